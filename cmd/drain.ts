@@ -10,9 +10,10 @@ export const command: Command = agentCommand({
   help: `drain [options] [node]
     Takes a member out of the load balancers, for example before maintenance:
     its tag drain=yes tells the programs that follow the cluster to send it no
-    new traffic. If its agent has a snapshot, the drain survives restarts until
-    -undo. The default node is the agent itself. Any other node must allow this
-    with "allow_drain": true in its configuration.
+    new traffic. A cache pool keeps it until a successor takes its slot. If its
+    agent has a snapshot, the drain survives restarts until -undo. The default
+    node is the agent itself. Any other node must allow this with
+    "allow_drain": true in its configuration.
     $ serf drain -reason="new disk" web3
     $ serf drain -undo web3`,
   flags: {
@@ -45,7 +46,7 @@ export const command: Command = agentCommand({
         call.terminal.err(`Warning: ${warning}.\n`);
       }
       const result = !undo
-        ? "gets no new traffic"
+        ? "gets no new traffic from load balancers"
         : outcome.isHeldByRollout
         ? "is being deployed, and gets traffic again when that has succeeded"
         : "gets traffic again";

@@ -97,6 +97,8 @@ function rowText(row: RpcPlugin): string {
   if (held !== null) {
     const effect = held.by === "cold"
       ? "ends the wait, and may leave the list empty"
+      : held.by === "alone"
+      ? "accepts the failures"
       : "takes them out of all lists";
     addField("held", [held.text, `\`serf plugin release ${name}\` ${effect}`]);
   }

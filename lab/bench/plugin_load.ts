@@ -9,6 +9,7 @@
  * without a plug-in. Linux only.
  */
 
+import { NO_OTHERS } from "../../test/tools/fake_views.ts";
 import { ViewDriver } from "../../lib/views/view_driver.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { monotonicMs } from "../../lib/net/clock.ts";
@@ -65,7 +66,12 @@ export async function measure(
     },
     log: () => {},
   });
-  const host = new AgentPlugins({ views, metrics, log: () => {} });
+  const host = new AgentPlugins({
+    views,
+    cluster: NO_OTHERS,
+    metrics,
+    log: () => {},
+  });
   const checked = await checkEntries(
     entry === undefined ? [] : [rawEntry(entry)],
   );

@@ -56,6 +56,7 @@ export type SerfView = Pick<
   | "awaySince"
   | "checkTags"
   | "coordinate"
+  | "departureOf"
   | "facts"
   | "goneForMs"
   | "isPruned"
@@ -622,6 +623,14 @@ export class SerfEngine implements Engine<Output> {
   /** Whether a member was forgotten because an operator removed it, and not by time. */
   isPruned(name: string): boolean {
     return this.#core.roster.isPruned(name);
+  }
+
+  /** What the cluster has lately said about the end of a member that this node does not know. */
+  departureOf(name: string): "left" | "pruned" | undefined {
+    const { roster } = this.#core;
+    const intent = roster.intents.get(name);
+    if (roster.isPruned(name) || intent?.isPrune) return "pruned";
+    return intent === undefined || intent.type === "join" ? undefined : "left";
   }
 
   /** The Lamport time of our next query, unless a query of another member arrives first. */

@@ -42,7 +42,10 @@ Deno.test("serf drain of the last server of a role is done, with a warning", asy
 
 Deno.test("serf drain marks the agent itself, and another one if it consents", async () => {
   await using a = await TestAgent.start("a");
-  assert.deepEqual(await drain(a), [0, "a gets no new traffic\n"]);
+  assert.deepEqual(await drain(a), [
+    0,
+    "a gets no new traffic from load balancers\n",
+  ]);
   assert.equal(drainTag(a, "a"), "yes");
   assert.deepEqual(await drain(a, "-undo", "-format=json", "a"), [
     0,
@@ -60,7 +63,7 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   }
   assert.deepEqual(await drain(a, "willing"), [
     0,
-    "willing gets no new traffic\n",
+    "willing gets no new traffic from load balancers\n",
   ]);
   await until("the tag", () => drainTag(a, "willing") === "yes");
   const explained = await serf(["drain", "-reason=new disk", "willing"], {

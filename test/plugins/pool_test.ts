@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { poolLines } from "../../lib/parts/plugins/kinds/twemproxy.ts";
+import { poolOf } from "../../lib/parts/plugins/pool.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 
 Deno.test("poolLines() gives a slot to the member that is most alive", () => {
@@ -9,17 +10,20 @@ Deno.test("poolLines() gives a slot to the member that is most alive", () => {
       status: status as "alive",
     });
   assert.deepEqual(
-    poolLines([
-      cache("1", "b", "failed"),
-      cache("2", "b"),
-      cache("3", "a", "alive", { drain: "yes" }),
-      cache("4", "a"),
-      cache("5", "c", "failed"),
-      cache("9", "b", "alive", { check: "critical:memory" }),
-      cache("6", "c", "left"),
-      cache("7", "d e"),
-      viewMember("8", {}, { ip: "fd00::8" }),
-    ], "11212"),
+    poolLines(
+      poolOf([
+        cache("1", "b", "failed"),
+        cache("2", "b"),
+        cache("3", "a", "alive", { drain: "yes" }),
+        cache("4", "a"),
+        cache("5", "c", "failed"),
+        cache("9", "b", "alive", { check: "critical:memory" }),
+        cache("6", "c", "left", { drain: "yes" }),
+        cache("7", "d e"),
+        viewMember("8", {}, { ip: "fd00::8" }),
+      ], "11212").members,
+      "11212",
+    ),
     [
       "servers:",
       "  - 10.0.0.7:11212:1 7-b8eb80",

@@ -92,7 +92,7 @@ Deno.test("twemproxy: on TCP it is restarted, and again if it dies", {
   };
   const first = await pidOf();
   // A failure moves no keys, so it causes no restart.
-  plugin.set([cacheAt(1, "a", "a", { status: "left" }), ...members]);
+  plugin.set([...members, cacheAt(1, "old", "a", { status: "failed" })]);
   await plugin.inStep();
   assert.equal(await pidOf(), first);
   Deno.kill(first, "SIGKILL");

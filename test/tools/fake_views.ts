@@ -1,5 +1,6 @@
 /** Lists of members that a test changes by hand. */
 
+import type { ClusterFacts } from "../../lib/parts/plugins/member_memory.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
 import type {
   Held,
@@ -68,3 +69,10 @@ export class FakeViews implements ViewSource {
     });
   }
 }
+
+/** A cluster in which every member that a view does not show was removed for good. */
+export const NO_OTHERS: ClusterFacts = {
+  member: () => undefined,
+  departureOf: () => "pruned",
+  timeouts: () => ({ viewHoldMs: 600_000, reconnectTimeoutMs: 86_400_000 }),
+};

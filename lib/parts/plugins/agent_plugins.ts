@@ -16,6 +16,7 @@ import type { ViewMember } from "../../views/member.ts";
 import type { TrafficStatus, ViewSource } from "../../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { type PluginFinding, worstFinding } from "./findings.ts";
+import type { ClusterFacts } from "./member_memory.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { PushedFiles } from "./plugin.ts";
 import type { RunningPlugin } from "./running.ts";
@@ -25,6 +26,7 @@ const CLOSE_MS_MAX = 2_000;
 
 export interface AgentPluginsOptions {
   readonly views: ViewSource;
+  readonly cluster: ClusterFacts;
   readonly metrics: Metrics;
   /** The files from `serf config push`; absent if the agent does not accept any. */
   readonly pushedFiles?: PushedFiles | undefined;
@@ -68,7 +70,7 @@ export class AgentPlugins {
     return this.#replacing !== undefined;
   }
 
-  /** The present member list of each plug-in that follows members. */
+  /** The present member list of each plug-in that follows the rule for traffic. */
   lists(): readonly (readonly [plugin: string, list: readonly ViewMember[]])[] {
     return [...this.#running].flatMap(([name, { list }]) =>
       list === undefined ? [] : [[name, list] as const]
@@ -93,7 +95,7 @@ export class AgentPlugins {
    *
    * @param node the name of the member, or "" for the problems of the plug-ins themselves
    * @param options.isLocal whether the findings stay at this agent, and so may quote errors
-   * @param options.isSelf whether the member is this agent, which all its plug-ins concern
+   * @param options.isSelf whether the member is this agent, which all its lists concern
    * @returns the findings, failures first
    */
   findings(
@@ -104,13 +106,19 @@ export class AgentPlugins {
       ([plugin, running]): PluginFinding | [] => {
         if (node === "") return worstFinding(running.status) ?? [];
         const { error } = running.status;
-        if (
-          error !== null &&
-          (isSelf || running.trafficStatusOf(node) !== undefined)
-        ) {
+        const isInPool = running.hasInPool(node);
+        const isConcerned = isInPool || isSelf && running.list !== undefined ||
+          running.trafficStatusOf(node) !== undefined;
+        if (error !== null && isConcerned) {
           const reason = isLocal ? `: ${error.text.split("\n")[0]}` : "";
-          const text = `the list is not in step${reason}`;
+          const text = `the ${
+            isInPool ? "pool" : "list"
+          } is not in step${reason}`;
           return { plugin, level: "warn", text };
+        }
+        if (isInPool) {
+          const text = "the cache pool keeps it, with its share of the keys";
+          return { plugin, level: "ok", text, isPool: true };
         }
         const verdict = running.servers?.members.get(node);
         if (verdict === undefined) return [];
@@ -183,7 +191,14 @@ export class AgentPlugins {
       old.requestCycle();
     }
     // Old plug-ins stop first, because a new one may take over their file or process.
-    await Promise.all((before.get(false) ?? []).map((old) => old.close()));
+    await Promise.all(
+      (before.get(false) ?? []).map((old) =>
+        old.close({
+          isRemoved: !this.#isClosed &&
+            !entries.some(({ name }) => name === old.entry.name),
+        })
+      ),
+    );
     this.#running = kept;
     const running = new Map<string, RunningPlugin>();
     for (const entry of entries) {
@@ -196,15 +211,23 @@ export class AgentPlugins {
 
   /** Starts one plug-in. If that fails, it logs the reason and returns `undefined`. */
   async #start(entry: CheckedEntry): Promise<RunningPlugin | undefined> {
-    const { views, metrics, pushedFiles, stateFolder } = this.#options;
+    const { views, cluster, metrics, pushedFiles, stateFolder } = this.#options;
     const log = (level: LogLevel, text: string) =>
       this.#options.log(level, `agent: Plug-in ${entry.name}: ${text}`);
     const onStatus = () => this.#updateGauges();
     try {
       const { RunningPlugin } = await import("./running.ts");
       const view = await views.open(entry.where, { takesAnyStatus: true });
-      const host = { view, metrics, pushedFiles, stateFolder, log, onStatus };
-      return new RunningPlugin(entry, host);
+      const host = {
+        view,
+        cluster,
+        metrics,
+        pushedFiles,
+        stateFolder,
+        log,
+        onStatus,
+      };
+      return await RunningPlugin.start(entry, host);
     } catch (error) {
       log("ERR", `Cannot start: ${(error as Error).message}`);
       return undefined;

@@ -16,6 +16,7 @@ import {
 } from "../../kit/selection.ts";
 import { optionWarnings, readOptions } from "../../kit/options.ts";
 import type { Plugin, PluginKind, PluginOptions } from "./plugin.ts";
+import type { Purpose } from "./purpose.ts";
 import { loadKind } from "./registry.ts";
 
 /** An entry as it was read from a configuration file, not yet validated. */
@@ -34,6 +35,9 @@ export interface CheckedEntry {
   readonly where: Selection;
   /** The options of the kind, with their defaults. */
   readonly options: PluginOptions;
+  readonly purpose: Purpose;
+  /** The option `port`; `undefined` if the kind has no such option. */
+  readonly port: string | undefined;
   /** The compiled form of `where`. */
   readonly selector: Selector;
   /** An instance that never runs. It serves for validation and previews. */
@@ -118,7 +122,21 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
     optionWarnings(kind.options, options),
     plugin.likelyMistakes ?? [],
   ].flat();
-  return { kind, name, where, options, selector, plugin, likelyMistakes };
+  const purpose = typeof kind.purpose === "string"
+    ? kind.purpose
+    : kind.purpose.of(options);
+  const port = typeof options.port === "string" ? options.port : undefined;
+  return {
+    kind,
+    name,
+    where,
+    options,
+    purpose,
+    port,
+    selector,
+    plugin,
+    likelyMistakes,
+  };
 }
 
 /**

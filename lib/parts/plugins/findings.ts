@@ -11,6 +11,8 @@ export interface PluginFinding {
    */
   readonly level: "ok" | "warn" | "fail";
   readonly text: string;
+  /** Set if a pool has the member, and so sends it requests whatever its state. */
+  readonly isPool?: true;
 }
 
 /** Why `EmptyListGuard` holds a list. */

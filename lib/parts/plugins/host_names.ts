@@ -10,6 +10,7 @@ import { formatIp, parseIp } from "../../kit/address.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { trafficOf } from "../../views/traffic.ts";
 import { type OptionsOf, textOption } from "../../kit/options.ts";
+import type { Purpose } from "./purpose.ts";
 import { safeNames } from "./servers.ts";
 
 export interface NamedHost {
@@ -21,6 +22,12 @@ export interface NamedHost {
   readonly getsTraffic: boolean;
   readonly member: ViewMember;
 }
+
+/** A name that all members share spreads requests over them, so it follows the rule for traffic. */
+export const NAMES_PURPOSE = {
+  of: ({ shared_name: name }: { readonly shared_name: string }): Purpose =>
+    name === "" ? "directory" : "list",
+};
 
 /**
  * Names with a meaning for the system or for browsers: `wpad` would configure the proxy

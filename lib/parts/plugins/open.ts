@@ -3,9 +3,10 @@
 import type { Answers } from "../../control/port/answers.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import { folderOf } from "../../net/disk/paths.ts";
-import type { LoadedPart, PortAgent } from "../part.ts";
+import type { LoadedPart, PartAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
+import type { ClusterFacts } from "./member_memory.ts";
 
 /** The settings of other parts that name a place on disk. */
 interface StatePaths {
@@ -14,19 +15,28 @@ interface StatePaths {
   readonly snapshotPath: string;
 }
 
-interface HostingAgent extends Pick<PortAgent, "log" | "metrics" | "views"> {
+type Timeouts = ReturnType<ClusterFacts["timeouts"]>;
+
+interface HostingAgent
+  extends Pick<PartAgent, "log" | "metrics" | "node" | "views"> {
   readonly exchange: Pick<AgentPluginsOptions, "pushedFiles"> | undefined;
   readonly process: { readonly configPaths: readonly string[] };
 }
 
 export const part: LoadedPart<
-  ParsedPlugins & StatePaths,
+  ParsedPlugins & StatePaths & Timeouts,
   HostingAgent,
   AgentPlugins
 > = {
   open(agent, settings) {
+    let timeouts: Timeouts = settings;
     const plugins = new AgentPlugins({
       views: agent.views,
+      cluster: {
+        member: (name) => agent.node.engine.member(name),
+        departureOf: (name) => agent.node.engine.departureOf(name),
+        timeouts: () => timeouts,
+      },
       metrics: agent.metrics,
       pushedFiles: agent.exchange?.pushedFiles,
       stateFolder: stateFolderOf(settings),
@@ -39,6 +49,7 @@ export const part: LoadedPart<
       // Before the join, the list of members would have only this one.
       start: () => plugins.replace(settings.plugins),
       reload: (next) => () => {
+        timeouts = next;
         // The reload does not wait, because a plug-in that is at work may take long to stop.
         plugins.replace(next.plugins).catch((error) =>
           agent.log(

@@ -10,6 +10,7 @@
 
 import type { ViewMember } from "../../views/member.ts";
 import type { OptionsOf, OptionTable, OptionValue } from "../../kit/options.ts";
+import type { Purpose } from "./purpose.ts";
 
 export type PluginOptions = OptionsOf<OptionTable>;
 
@@ -23,11 +24,8 @@ export interface PluginKind<T extends OptionTable = OptionTable> {
   /** A one-line description for `serf plugin list`. */
   readonly about: string;
   readonly options: T;
-  /**
-   * Whether its program sends requests to the members at the option `port`. Its status then has a
-   * summary of the list, and a list without a healthy server is a problem.
-   */
-  readonly isBalancer?: true;
+  /** What its program is. That decides which members it gets, and what reports say about it. */
+  readonly purpose: Purpose | { of(options: OptionsOf<T>): Purpose };
   /** Explains to the user what to add, once, to the configuration of the other program. */
   instructions(options: OptionsOf<T>): string;
   /**

@@ -8,6 +8,7 @@ import { readJson } from "../../kit/json_reader.ts";
 import { parseJson } from "../../kit/schema.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { contentFor } from "./plugin.ts";
+import { poolOf } from "./pool.ts";
 import { type ListedMember, viewMemberOf } from "../../views/member.ts";
 import { bytesToWrite, readTarget } from "./target_file.ts";
 
@@ -18,17 +19,21 @@ import { bytesToWrite, readTarget } from "./target_file.ts";
  * @throws {PluginError} if the plug-in cannot render valid content, or the content is too large
  */
 export async function previewOf(
-  { plugin, selector }: CheckedEntry,
+  { plugin, selector, purpose, port = "" }: CheckedEntry,
   members: readonly ListedMember[],
 ): Promise<string> {
   const selected = members.map((each) => viewMemberOf(each)).filter((member) =>
     selector.hasNameAndTags(member) && selector.hasStatus(member.status)
   ).sort((a, b) => a.name < b.name ? -1 : 1);
+  // A list does not say when a member left, so the preview shows the pool after the wait.
+  const listed = purpose === "pool"
+    ? poolOf(selected.filter(({ status }) => status !== "left"), port).members
+    : selected;
   const current = plugin.file && await readTarget(plugin.file);
   // A pushed file does not depend on the members, so its preview is the present file.
   const text = plugin.mode === "pushedFile"
     ? current ?? ""
-    : contentFor(plugin, selected, current);
+    : contentFor(plugin, listed, current);
   if (plugin.file !== undefined) bytesToWrite(plugin.file, text);
   return text;
 }

@@ -12,6 +12,7 @@ import type { Metrics } from "../../kit/metrics.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { inOneLine } from "../../kit/saved_text.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
+import { pathIn } from "../../net/disk/paths.ts";
 import { WakeUp } from "../../net/wake_up.ts";
 import type { RpcPlugin } from "../../control/protocol.ts";
 import { acceptsTraffic, healthOf } from "../../views/member.ts";
@@ -21,10 +22,8 @@ import {
   type LiveView,
   type Published,
   type TrafficStatus,
-  withKept,
 } from "../../views/published.ts";
 import { listSummary } from "../../views/summary.ts";
-import { FORCE_LEAVE_ADVICE } from "../../views/traffic_text.ts";
 import { Cycle, type CycleOutcome } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";
@@ -36,6 +35,9 @@ import {
   type PluginTools,
   type ServerHealth,
 } from "./plugin.ts";
+import { type ClusterFacts, MemberMemory } from "./member_memory.ts";
+import { followsTrafficRule, type Listing, listingOf } from "./purpose.ts";
+import { checksum } from "./servers.ts";
 import { ReturningServers } from "./returning_servers.ts";
 import { Schedule } from "./schedule.ts";
 
@@ -44,6 +46,7 @@ const STUCK_MS = 90_000;
 
 export interface PluginHost extends Omit<PluginTools, "wake"> {
   readonly view: LiveView;
+  readonly cluster: ClusterFacts;
   readonly metrics: Metrics;
   /** A folder of the agent that survives a restart; absent if it has none. */
   readonly stateFolder?: string | undefined;
@@ -58,8 +61,10 @@ export class RunningPlugin {
   readonly #plugin: Plugin;
   /** Whether the output depends on the members. It is false for a pushed file. */
   readonly #followsMembers: boolean;
-  /** The option `port`; `undefined` if the kind has no such option. */
-  readonly #port: string | undefined;
+  /** Only pools and monitors use it. */
+  readonly #memory: MemberMemory;
+  /** The members for the plug-in, as of the last change of the view or the last cycle. */
+  #listing: Listing;
   readonly #emptyListGuard: EmptyListGuard;
   readonly #cycle: Cycle;
   readonly #schedule: Schedule;
@@ -71,14 +76,40 @@ export class RunningPlugin {
   #running: Promise<void> | undefined;
   /** Whether the plug-in called `wake`, so that the next cycle retries refused content at once. */
   #isWoken = false;
-  /** The state of the view that the last successful cycle applied. */
-  #syncedView: Published | undefined;
+  /** The index of the view and the members that the last successful cycle applied. */
+  #syncedView: Pick<Published, "index" | "members"> | undefined;
   #lastOutcome: CycleOutcome = { isDone: false, hasApplied: false };
   #error: RpcPlugin["error"] = null;
   #lastChange: RpcPlugin["last_change"] = null;
   #isClosed = false;
 
-  constructor(entry: CheckedEntry, host: PluginHost) {
+  /** Starts a plug-in with the members that it remembers from the agent's previous run. */
+  static async start(
+    entry: CheckedEntry,
+    host: PluginHost,
+  ): Promise<RunningPlugin> {
+    const { name, purpose, selector, port, plugin } = entry;
+    const { cluster, stateFolder } = host;
+    const remembers = purpose === "pool" || purpose === "monitor";
+    // Several agents may share the folder, but not the plug-in's file.
+    const file = `.${name}-${checksum(plugin.file ?? "")}.serf.members`;
+    const memory = new MemberMemory({
+      cluster,
+      selector,
+      poolPort: purpose === "pool" ? port : undefined,
+      path: remembers && stateFolder ? pathIn(stateFolder, file) : undefined,
+      wallMs,
+      warn: (text) => host.log("WARN", text),
+    });
+    await memory.load();
+    return new RunningPlugin(entry, host, memory);
+  }
+
+  private constructor(
+    entry: CheckedEntry,
+    host: PluginHost,
+    memory: MemberMemory,
+  ) {
     this.entry = entry;
     this.#host = host;
     this.#plugin = entry.kind.open(entry.options, {
@@ -88,9 +119,9 @@ export class RunningPlugin {
         this.requestCycle();
       },
     });
-    this.#followsMembers = this.#plugin.mode !== "pushedFile";
-    const { port } = entry.options as { readonly port?: unknown };
-    this.#port = typeof port === "string" ? port : undefined;
+    this.#followsMembers = entry.purpose !== "file";
+    this.#memory = memory;
+    this.#listing = this.#readView();
     this.#emptyListGuard = new EmptyListGuard(entry.plugin);
     this.#cycle = new Cycle(
       this.#plugin,
@@ -98,7 +129,13 @@ export class RunningPlugin {
       host.stateFolder,
     );
     this.#schedule = new Schedule(this.#plugin, monotonicMs());
-    if (this.#followsMembers) host.view.subscribe(() => this.requestCycle());
+    if (this.#followsMembers) {
+      host.view.subscribe(() => {
+        if (this.#isClosed) return;
+        this.#listing = this.#readView();
+        this.requestCycle();
+      });
+    }
     this.#setTimer();
   }
 
@@ -135,8 +172,10 @@ export class RunningPlugin {
     nodes: ReadonlySet<string>,
     isDraining: boolean,
   ): string | undefined {
-    if (!this.#followsMembers) return undefined;
-    const { members } = this.#published;
+    const { purpose } = this.entry;
+    // A monitor follows a drain, too: it turns off the member's alarms.
+    if (!followsTrafficRule(purpose) && purpose !== "monitor") return undefined;
+    const { members } = this.#listing;
     // A cold view is empty, but the other program has the members of the last run.
     const isConcerned = this.#held?.by === "cold" ||
       [...members, ...this.#syncedView?.members ?? []]
@@ -168,37 +207,43 @@ export class RunningPlugin {
     return verdict?.is === "unknown" ? undefined : verdict?.servers;
   }
 
-  /** The present members of the view; absent if the plug-in does not follow members. */
+  /** The present members of the view; absent unless the plug-in follows the rule for traffic. */
   get list(): Published["current"] | undefined {
-    return this.#followsMembers ? this.#published.current : undefined;
+    return followsTrafficRule(this.entry.purpose)
+      ? this.#published.current
+      : undefined;
   }
 
   /** Whether the plug-in's list gives a member traffic; `undefined` if the member is not in it. */
   trafficStatusOf(node: string): TrafficStatus | undefined {
-    const { view } = this.#host;
-    return this.#followsMembers
-      ? view.trafficStatusOf(node, { port: this.#port })
+    const { purpose, port } = this.entry;
+    return followsTrafficRule(purpose)
+      ? this.#host.view.trafficStatusOf(node, { port })
       : undefined;
   }
 
+  /** Whether the plug-in is a pool that has this member. */
+  hasInPool(node: string): boolean {
+    return this.entry.purpose === "pool" &&
+      this.#listing.members.some(({ name }) => name === node);
+  }
+
   get status(): RpcPlugin {
-    const { members, keptText } = this.#published;
-    const followed = this.#followsMembers ? members : [];
-    const { name, kind: { name: use } } = this.entry;
+    const { name, kind: { name: use }, purpose, port = "" } = this.entry;
     const { file, warnings = [] } = this.#plugin;
     const { fileError, error, verdict } = this.#lastOutcome;
     const { servers } = this;
-    const hold = this.#followsMembers ? heldJson(this.#held) : null;
+    const hold = heldJson(this.#held);
     const down = [...servers?.members ?? []].filter(([, { isUp }]) => !isUp)
       .map(([member, { text }]) => ({
         member,
         text,
         ...(this.#returning.has(member, monotonicMs()) && { returning: true }),
       }));
-    const traffic = this.entry.kind.isBalancer && hold?.by !== "cold" &&
+    const traffic = purpose === "balancer" && hold?.by !== "cold" &&
       listSummary(
         this.#published,
-        this.#port ?? "",
+        port,
         new Set(lastingDown(down).map(({ member }) => member)),
       );
     return {
@@ -217,24 +262,15 @@ export class RunningPlugin {
         ...(hold?.by === "cold"
           ? [`The plug-in has been ${waitingForClusterText(hold.since)}`]
           : []),
-        ...(this.#followsMembers && keptText !== "" && keptText !== hold?.text
-          ? [`The list ${keptText}. ${FORCE_LEAVE_ADVICE}`]
-          : []),
+        ...this.#listing.warnings,
         // Without another error, this is the error.
         ...(fileError && error !== undefined
           ? [`The file cannot be updated. ${fileError.message}`]
           : []),
         ...(verdict?.is === "unknown" && verdict.text ? [verdict.text] : []),
         ...warnings,
-        ...followed.flatMap(({ name, flapping }) =>
-          flapping === undefined ? [] : [`${quoteText(name)} ${flapping}`]
-        ),
       ],
-      members:
-        members.filter(({ status, getsTraffic }) =>
-          status !== "left" || getsTraffic
-        )
-          .length,
+      members: this.#listing.count,
       ...(traffic && { traffic }),
       held: hold,
       error: this.#error,
@@ -247,25 +283,37 @@ export class RunningPlugin {
     return this.#host.view.published;
   }
 
+  #readView(): Listing {
+    return listingOf(this.#published, { ...this.entry, memory: this.#memory });
+  }
+
   /** Why the list is frozen, by the guard or by the view; `undefined` if it follows the members. */
   get #held(): Held | undefined {
-    return this.#emptyListGuard.held ?? this.#published.held;
+    return this.#emptyListGuard.held ?? this.#listing.held;
   }
 
   /** Takes the servers that are not healthy out of the list, at an operator's request. */
   release(): void {
     this.#emptyListGuard.release();
+    this.#memory.release();
     this.#host.view.release();
+    this.#listing = this.#readView();
     this.requestCycle();
   }
 
-  /** Waits for the cycle in progress, and stops. The other program keeps its last list. */
-  async close(): Promise<void> {
+  /**
+   * Waits for the cycle in progress, and stops. The other program keeps its last list.
+   *
+   * @param options.isRemoved whether the configuration no longer has the plug-in
+   */
+  async close({ isRemoved = false } = {}): Promise<void> {
     this.#isClosed = true;
     this.#wakeUp.set();
     this.#host.view.close();
     await this.#running;
     await this.#cycle.settled();
+    await this.#memory.close();
+    if (isRemoved) await this.#memory.erase();
     try {
       await this.#plugin.close?.();
     } catch (error) {
@@ -283,18 +331,19 @@ export class RunningPlugin {
 
   #setTimer(): void {
     if (this.#isClosed || this.#running !== undefined) return;
-    const { held } = this.#published;
+    const { held } = this.#listing;
     // A cold view needs no timer: it notifies its subscribers when it is filled.
-    const isCold = held?.by === "cold" && this.#followsMembers;
+    const isCold = held?.by === "cold";
     this.#wakeUp.set(isCold ? Infinity : this.#schedule.nextMs);
   }
 
   async #run(): Promise<void> {
-    const published = this.#published;
+    const { index } = this.#published;
     const isWoken = this.#isWoken;
     this.#isWoken = false;
     this.#schedule.begin();
-    const members = withKept(published);
+    // Remembered members expire without a change of the view.
+    const { members } = this.#listing = this.#readView();
     const heldBefore = this.#emptyListGuard.held;
     if (await this.#emptyListGuard.mustWait(members)) {
       this.#running = undefined;
@@ -318,7 +367,7 @@ export class RunningPlugin {
     const isDone = outcome.error === undefined;
     this.#schedule.end({ ...outcome, isDone }, monotonicMs());
     this.#running = undefined;
-    if (outcome.isDone) this.#syncedView = published;
+    if (outcome.isDone) this.#syncedView = { index, members };
     if (!isDone) this.#isWoken ||= isWoken;
     if (this.#plugin.mode === "pushedFile") {
       this.#plugin.onCycleEnd((outcome.error as Error | undefined)?.message);

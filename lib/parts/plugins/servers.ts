@@ -90,7 +90,7 @@ function stateOf({ member, state }: Traffic, port: string): ServerState {
  *
  * @param port the value of the option `PORT`
  */
-export function listedMembers(
+function listedMembers(
   members: readonly ViewMember[],
   port: string,
 ): ViewMember[] {
@@ -104,6 +104,8 @@ export function listedMembers(
 export interface ProxyServersOptions extends Pick<NameRules, "nameOf"> {
   /** The value of `PORT`. */
   readonly port: string;
+  /** The members to list. The default is `listedMembers`. */
+  readonly listed?: readonly ViewMember[];
   /** Whether a server that is not ours has this name. A member then gets another name. */
   isTaken?(name: string): boolean;
 }
@@ -119,12 +121,12 @@ const PROXY_NAME = /^[\w.-]{1,128}$/;
  */
 export function proxyServers(
   members: readonly ViewMember[],
-  { port, nameOf, isTaken = () => false }: ProxyServersOptions,
+  { port, nameOf, listed, isTaken = () => false }: ProxyServersOptions,
 ): { readonly servers: Server[]; readonly remarks: string[] } {
   const byMember = new Map(
     serversOf(members, port).map((each) => [each.member, each]),
   );
-  const names = safeNames(listedMembers(members, port), {
+  const names = safeNames(listed ?? listedMembers(members, port), {
     ...(nameOf && { nameOf }),
     fits: (name) => PROXY_NAME.test(name) && !isTaken(name),
   });

@@ -6,6 +6,7 @@
 
 import { mistakeIn, oneOf, openObject, text } from "../../kit/schema.ts";
 import { notesIn } from "../../serf/query/why_query.ts";
+import type { TrafficVerdict } from "../../views/traffic_text.ts";
 import type { PluginFinding } from "../plugins/findings.ts";
 import { listed } from "./check.ts";
 
@@ -50,8 +51,14 @@ export class ReportedFindings {
     for (const note of notesIn(payload)) {
       if (this.#all.length >= FINDINGS_MAX) return;
       if (mistakeIn(FINDING.json, note) !== undefined) continue;
-      const { plugin, level, text } = note as PluginFinding;
-      this.#all.push({ agent, plugin, level, text });
+      const { plugin, level, text, isPool } = note as PluginFinding;
+      this.#all.push({
+        agent,
+        plugin,
+        level,
+        text,
+        ...(isPool === true && { isPool }),
+      });
     }
   }
 }
@@ -65,4 +72,30 @@ export function findingsText(findings: readonly AgentFinding[]): string {
     `${text} (plug-in ${plugin} at ${agent})`
   );
   return listed(texts, "; ");
+}
+
+/** Whether a cache pool has the member that the findings are about. */
+export function isInPool(findings: readonly AgentFinding[]): boolean {
+  return findings.some(({ isPool }) => isPool);
+}
+
+/**
+ * Corrects a verdict for a member of a cache pool, which gets its requests in spite of drains,
+ * checks and flapping.
+ */
+export function verdictInPool(
+  verdict: TrafficVerdict | undefined,
+  check: { readonly name: string } | undefined,
+): TrafficVerdict | undefined {
+  if (verdict === undefined || verdict.cause === "checkWarns") return verdict;
+  if (verdict.cause === "flaps") return undefined;
+  return {
+    cause: "held",
+    isCertain: true,
+    detail: verdict.cause === "drained"
+      ? verdict.detail
+      : `its check ${check?.name} fails`,
+    advice:
+      "A cache pool ignores drains and checks, so that no keys move. To remove the server, stop it and run `serf force-leave -prune NODE`.",
+  };
 }

@@ -4,7 +4,7 @@
  */
 
 import { factName } from "../../facts/kinds.ts";
-import { type AgentFinding, findingsText } from "./balancers.ts";
+import { type AgentFinding, findingsText, isInPool } from "./balancers.ts";
 import type { Case, ListedTraffic } from "./evidence.ts";
 import { examinedText } from "./examined.ts";
 import { explain } from "./theories.ts";
@@ -119,6 +119,10 @@ function correctedTraffic(
   { asker, balancers = [] }: Case,
   verdicts: readonly [Verdict, ...Verdict[]],
 ): WorkReport {
+  if (isInPool(balancers)) {
+    const text = findingsText(balancers).replace(/^the /, "The ");
+    return { gets_work: true, lists: traffic.lists, text };
+  }
   const [{ cause }] = verdicts;
   const says = (wanted: Cause) =>
     verdicts.some((each) => each.cause === wanted);

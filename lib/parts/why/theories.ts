@@ -28,7 +28,7 @@
  * look alike from here.
  */
 
-import { findingsText } from "./balancers.ts";
+import { findingsText, isInPool, verdictInPool } from "./balancers.ts";
 import { type Case, Evidence } from "./evidence.ts";
 import {
   askerIsSlow,
@@ -452,7 +452,10 @@ function trafficTheory(cause: WorkCause): Theory {
   return {
     beats: ["slow", ...BACKGROUND],
     holds(e) {
-      const verdict = e.answers ? explainTraffic(e) : undefined;
+      const usual = e.answers ? explainTraffic(e) : undefined;
+      const verdict = isInPool(e.balancers)
+        ? verdictInPool(usual, e.check)
+        : usual;
       return verdict?.cause === cause ? verdict : undefined;
     },
   };

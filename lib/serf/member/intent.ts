@@ -22,6 +22,8 @@ export interface RecentIntent {
   readonly type: IntentType;
   readonly ltime: bigint;
   readonly atMs: number;
+  /** Whether it is a forced leave with `prune`. */
+  readonly isPrune: boolean;
 }
 
 const RECENT_INTENTS_MAX = 4_096;
@@ -46,6 +48,7 @@ export class RecentIntents {
     type: IntentType,
     ltime: bigint,
     nowMs: number,
+    isPrune = false,
   ): boolean {
     const known = this.#byName.get(name);
     if (known === undefined) {
@@ -55,7 +58,7 @@ export class RecentIntents {
     } else if (ltime <= known.ltime) {
       return false;
     }
-    this.#byName.set(name, { type, ltime, atMs: nowMs });
+    this.#byName.set(name, { type, ltime, atMs: nowMs, isPrune });
     return true;
   }
 

@@ -445,7 +445,7 @@ export class Roster {
     if (entry === undefined) {
       // Late copies of the intent that pruned a member must not apply to it when it returns.
       const isNew = !this.#pruned.isKnown(name, ltime) &&
-        this.#intents.upsert(name, "leave", ltime, core.nowMs);
+        this.#intents.upsert(name, "leave", ltime, core.nowMs, prune);
       return isNew ? "new" : "known";
     }
     if (ltime <= entry.statusLTime) return "known";

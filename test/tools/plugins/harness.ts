@@ -22,7 +22,7 @@ import type { PushedFiles } from "../../../lib/parts/plugins/plugin.ts";
 import type { RpcPlugin } from "../../../lib/control/protocol.ts";
 import type { ViewMember } from "../../../lib/views/member.ts";
 import type { Held } from "../../../lib/views/published.ts";
-import { FakeViews } from "../fake_views.ts";
+import { FakeViews, NO_OTHERS } from "../fake_views.ts";
 import { until } from "../until.ts";
 
 /** An entry as a configuration file has it. */
@@ -76,6 +76,7 @@ export class PluginBench implements AsyncDisposable {
     this.#views = new FakeViews(members);
     this.host = new AgentPlugins({
       views: this.#views,
+      cluster: NO_OTHERS,
       metrics: this.metrics,
       ...(pushedFiles && { pushedFiles }),
       log: (level, text) => this.log.push(`${level} ${text}`),

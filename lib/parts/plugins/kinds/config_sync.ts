@@ -49,6 +49,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "config-sync",
   about: "A file that 'serf config push' brings to all members",
   options: OPTIONS,
+  purpose: "file",
   instructions: ({ config, file }) =>
     `Let your program read ${file}. 'serf config push ${config} FILE' replaces it ` +
     "at all members.\nThe agent needs 'bodies_dir' in its configuration.",

@@ -26,6 +26,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "dns-forward",
   about: "Members in this machine's DNS, through the DNS port of an agent",
   options: OPTIONS,
+  purpose: "list",
   instructions: (options) => instructionsFor(readServer(options)),
 
   async inspect(options) {

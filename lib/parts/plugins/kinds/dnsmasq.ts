@@ -15,7 +15,12 @@ import { CLASS_CHAOS } from "../../../wire/dns/response.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
 import { signalByPidFile, signalCommand } from "../pid_file.ts";
 import { pollUntil } from "../poll_until.ts";
-import { hostsLines, NAME_OPTIONS, readNameOptions } from "../host_names.ts";
+import {
+  hostsLines,
+  NAME_OPTIONS,
+  NAMES_PURPOSE,
+  readNameOptions,
+} from "../host_names.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { type Finding, PluginError, type PluginKind } from "../plugin.ts";
 import { NameServer, nameTableOf, SERVER } from "../name_server.ts";
@@ -45,6 +50,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "dnsmasq",
   about: "Names of members in dnsmasq, without reloads",
   options: OPTIONS,
+  purpose: NAMES_PURPOSE,
   instructions: ({ file, domain }) =>
     [
       "Add to /etc/dnsmasq.d/serf.conf, and restart dnsmasq once:",

@@ -56,6 +56,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "exec",
   about: "Your own program, which gets all members as JSON when they change",
   options: OPTIONS,
+  purpose: "list",
   instructions: () =>
     "The program reads a line of JSON with all members. Exit status 0 tells that it\n" +
     "has succeeded; otherwise it is started again later.",

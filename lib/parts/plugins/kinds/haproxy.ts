@@ -135,7 +135,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "haproxy",
   about: "Servers of an HAProxy backend, without reloads",
   options: OPTIONS,
-  isBalancer: true,
+  purpose: "balancer",
   instructions: ({ backend, file, socket }) =>
     `${file} needs the backend, and a frontend that uses it:\n\n` +
     "    frontend all\n        bind :80\n" +

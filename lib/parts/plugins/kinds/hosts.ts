@@ -18,6 +18,7 @@ import {
   hostsLines,
   NAME_OPTIONS,
   type NameOptions,
+  NAMES_PURPOSE,
   readNameOptions,
 } from "../host_names.ts";
 import { writeFinding } from "../inspect.ts";
@@ -51,6 +52,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "hosts",
   about: "Names of members in /etc/hosts",
   options: OPTIONS,
+  purpose: NAMES_PURPOSE,
   instructions: ({ file }) =>
     `Nothing to add: all programs read ${file}.\n` +
     "The agent needs the right to write it.",

@@ -75,6 +75,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "nagios",
   about: "Hosts and services of Nagios, with your templates",
   options: OPTIONS,
+  purpose: "monitor",
   instructions: ({ config, file }) =>
     `Add to ${config}, when the agent has written the file:\n` +
     `  cfg_file=${file}\n` +
@@ -344,7 +345,6 @@ interface Host {
   /** The value of `host_name`. */
   readonly name: string;
   readonly member: ViewMember;
-  /** Whether the member has failed, even if a held view still lists it as alive. */
   readonly isDown: boolean;
 }
 
@@ -390,10 +390,11 @@ function hostsOf(
     members.filter(({ status }) => status === "alive" || status === "failed"),
     { fits: (name) => HOST_NAME.test(name) && !taken.has(name) },
   );
-  return [...names].map(([member, name]) => {
-    const isDown = member.status === "failed" || member.isHeld === true;
-    return { name, member, isDown };
-  });
+  return [...names].map(([member, name]) => ({
+    name,
+    member,
+    isDown: member.status === "failed",
+  }));
 }
 
 /**

@@ -96,7 +96,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "nginx",
   about: "Servers of an nginx upstream, with paced reloads",
   options: OPTIONS,
-  isBalancer: true,
+  purpose: "balancer",
   instructions: ({ file }) =>
     `Wait until the agent has written ${file}, because nginx refuses\n` +
     "to include a missing file. Then add it to your upstream; the agent reloads nginx:\n\n" +

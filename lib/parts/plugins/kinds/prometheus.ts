@@ -49,6 +49,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "prometheus",
   about: "Targets of Prometheus, in a file that it follows",
   options: OPTIONS,
+  purpose: "monitor",
   instructions: ({ file }) =>
     [
       "Add to prometheus.yml, and reload Prometheus once:",

@@ -55,7 +55,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "servers-file",
   about: "A file with the present servers, for applications: JSON, YAML, lines",
   options: OPTIONS,
-  isBalancer: true,
+  purpose: "balancer",
   instructions: ({ file }) =>
     `Let your application read ${file}. The file is replaced as a whole, so it\n` +
     "is complete at any moment. It lists the members that should get requests\n" +

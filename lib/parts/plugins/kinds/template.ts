@@ -68,6 +68,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "template",
   about: "Any file, from your own template, then a check and a reload",
   options: OPTIONS,
+  purpose: "list",
   instructions: ({ file, template }) =>
     `Let your program read ${file}, which follows ${template}.\n` +
     "Changes of the template are noticed within a minute, or on a reload of the agent.",

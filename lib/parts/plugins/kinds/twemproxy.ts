@@ -23,13 +23,8 @@ import {
   textOption,
 } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
-import {
-  listedMembers,
-  PORT,
-  proxyServers,
-  serversOf,
-  type ServerState,
-} from "../servers.ts";
+import { slotOf } from "../pool.ts";
+import { PORT, proxyServers } from "../servers.ts";
 import { type Block, readBlock, writeBlock } from "../block.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
 import { TwemproxyStatistics } from "./twemproxy_statistics.ts";
@@ -63,16 +58,20 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "twemproxy",
   about: "Servers of a twemproxy pool, for memcached and Redis",
   options: OPTIONS,
-  isBalancer: true,
+  purpose: "pool",
   instructions: ({ pool, file }) =>
     `${file} needs the pool, without its servers:\n\n` +
     `    ${pool}:\n` +
     `      listen: /run/serf/${pool}.sock 0666\n` +
     `      hash: fnv1a_64\n` +
     `      distribution: ketama\n` +
+    `      timeout: 400\n` +
     `      auto_eject_hosts: true\n\n` +
-    `A machine that replaces another one gets its share of the keys if it has its\n` +
-    "slot: `serf tags -set slot=cache3`.",
+    "For Redis, add `redis: true`. Ejection sends the keys of a server that does not\n" +
+    "answer to other servers. That suits a cache; leave it out for a store.\n\n" +
+    "Put the tags of each server into its agent's settings, so that they survive a\n" +
+    "restart. A machine that replaces another one gets its keys if it has its slot:\n\n" +
+    '    {"tags": {"role": "cache", "port": "11211", "slot": "cache3"}}',
   inspect: async ({ pool = "", file, nutcracker }) => {
     const text = await readTarget(file).catch(() => undefined) ?? "";
     return [
@@ -188,16 +187,14 @@ const PLACEHOLDER_SERVER = "  - 127.0.0.1:9:1 nowhere";
  * twemproxy distributes the keys by the names of the servers. A member with the tag `slot` is named
  * after its slot, so it inherits the keys of the slot's previous member. No other key moves.
  *
- * Members that are down or drain stay, since their keys would move to others and back.
- * twemproxy itself leaves out a server that does not answer (`auto_eject_hosts`).
+ * @param members those of the pool, one for each slot (`pool.ts`)
  */
 export function poolLines(
   members: readonly ViewMember[],
   port: string,
 ): string[] {
-  const owners = ownersOfSlots(members, port);
-  const options = { port, nameOf: slotOf };
-  const { servers, remarks } = proxyServers(owners, options);
+  const options = { port, nameOf: slotOf, listed: members };
+  const { servers, remarks } = proxyServers(members, options);
   const lines = servers.toSorted((a, b) => a.name < b.name ? -1 : 1).map((
     { name, address, port, member: { service } },
   ) => `  - ${address}:${port}:${Math.max(1, service.weight)} ${name}`);
@@ -206,29 +203,6 @@ export function poolLines(
     ...(lines.length > 0 ? lines : [PLACEHOLDER_SERVER]),
     ...remarks,
   ];
-}
-
-function slotOf({ name, service }: ViewMember): string {
-  return service.slot ?? name;
-}
-
-/** The states of a server, from best to worst. */
-const STATES: readonly ServerState[] = ["ready", "draining", "down"];
-
-/** Chooses one member for each slot: the one in the best state. */
-function ownersOfSlots(
-  members: readonly ViewMember[],
-  port: string,
-): ViewMember[] {
-  const states = new Map(
-    serversOf(members, port).map(({ member, state }) => [member, state]),
-  );
-  const rankOf = (member: ViewMember) =>
-    STATES.indexOf(states.get(member) ?? "down");
-  const here = listedMembers(members, port);
-  return [...Map.groupBy(here, slotOf).values()].map((rivals) =>
-    rivals.reduce((best, next) => rankOf(next) < rankOf(best) ? next : best)
-  );
 }
 
 /** The index of the line after the one that opens the pool. */

@@ -36,7 +36,12 @@ import type { ViewMember } from "../../../views/member.ts";
 import { offerAt, trafficOf } from "../../../views/traffic.ts";
 import { askCommand, type CommandEnd, runCommand } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
-import { hostsOf, NAME_OPTIONS, readHostName } from "../host_names.ts";
+import {
+  hostsOf,
+  NAME_OPTIONS,
+  NAMES_PURPOSE,
+  readHostName,
+} from "../host_names.ts";
 import { programFinding } from "../inspect.ts";
 import {
   type Finding,
@@ -91,6 +96,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "zone",
   about: "Names of members as a zone of BIND",
   options: OPTIONS,
+  purpose: NAMES_PURPOSE,
   instructions: ({ zone, file, shared_name: sharedName }) =>
     [
       "Add to named.conf, and run `rndc reconfig` once:",

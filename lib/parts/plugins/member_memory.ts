@@ -1,0 +1,234 @@
+/**
+ * Remembers the members of a pool or a monitor across a restart of the agent.
+ *
+ * A restarted agent learns only of live members. Without this memory, its pool would lack servers
+ * that the other proxies still have, and its monitor would drop the hosts that are down.
+ *
+ * A member that the node does not know counts as failed, unless it had left or the cluster says
+ * that it has. It is remembered for `reconnect_timeout` after a failure, as other agents list it,
+ * and for `views.hold` after a leave. A monitor remembers only members that it has seen fail.
+ *
+ *     {"members": [{"name": "c1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "cache"]],
+ *                   "status": "left", "since": 1767225600000}], "format": 1, ...}
+ */
+
+import { parseIp } from "../../kit/address.ts";
+import { utf8Bytes } from "../../kit/bytes.ts";
+import type { Selector } from "../../kit/selection.ts";
+import { replaceFile } from "../../net/disk/atomic_file.ts";
+import { FORMAT_FIELDS, readReplicated } from "../../net/disk/stored_format.ts";
+import { fileErrorText } from "../../net/system_error.ts";
+import type { SerfView } from "../../serf/engine.ts";
+import {
+  isLeaving,
+  type ViewMember,
+  viewMember,
+  viewMemberOf,
+} from "../../views/member.ts";
+import {
+  byName,
+  type Published,
+  withForgotten,
+} from "../../views/published.ts";
+import { poolOf } from "./pool.ts";
+
+/** What the agent knows about members that a view does not show. */
+export interface ClusterFacts extends Pick<SerfView, "member" | "departureOf"> {
+  /** The present values of `views.hold` and `reconnect_timeout`. */
+  timeouts(): {
+    readonly viewHoldMs: number;
+    readonly reconnectTimeoutMs: number;
+  };
+}
+
+export interface MemberMemoryOptions {
+  readonly cluster: ClusterFacts;
+  readonly selector: Selector;
+  /** The option `port` of a pool; `undefined` for a monitor. */
+  readonly poolPort: string | undefined;
+  /** The file; `undefined` if the agent has no folder that survives a restart. */
+  readonly path: string | undefined;
+  wallMs(): number;
+  warn(text: string): void;
+}
+
+interface StoredMember {
+  readonly name: string;
+  readonly addr: string;
+  readonly port: number;
+  readonly tags: readonly (readonly [string, string])[];
+  readonly status: string;
+  readonly since: number;
+}
+
+export class MemberMemory {
+  readonly #options: MemberMemoryOptions;
+  /** The members of the last update; `undefined` before the first, unless the file had some. */
+  #members: readonly ViewMember[] | undefined;
+  /** Lost members that a successor or an operator has removed, while the node still lists them. */
+  #removed: ReadonlySet<string> = new Set();
+  /** The JSON of the members in the file, to skip writes that change nothing. */
+  #saved: string | undefined;
+  #saving = Promise.resolve();
+  #hasFailed = false;
+
+  constructor(options: MemberMemoryOptions) {
+    this.#options = options;
+  }
+
+  /** Reads the members of the previous run. An unreadable file causes a warning. */
+  async load(): Promise<void> {
+    const { path, warn } = this.#options;
+    if (path === undefined) return;
+    try {
+      this.#members = await readReplicated(path, decodeMembers, warn);
+    } catch (error) {
+      warn(fileErrorText("open", path, error));
+    }
+  }
+
+  /** Returns the present and the remembered members, sorted by name, and stores them. */
+  update(published: Published): readonly ViewMember[] {
+    const { current } = published;
+    const { poolPort, selector } = this.#options;
+    const names = new Set(current.map(({ name }) => name));
+    // Without a file, as after an upgrade, the view may remember servers of the previous run.
+    const before = this.#members ??
+      (poolPort === undefined
+        ? []
+        : withForgotten(published).map((each) => each.real ?? each));
+    const absent = before.filter(({ name }) => !names.has(name))
+      .flatMap((each) => this.#present(each) ?? [])
+      .filter((each) =>
+        selector.hasNameAndTags(each) && selector.hasStatus(each.status)
+      );
+    const all = [...current, ...absent].sort(byName);
+    const staying = poolPort === undefined
+      ? all
+      : this.#stayingInPool(all, poolPort);
+    this.#members = poolPort === undefined
+      ? all.filter(({ name, status }) =>
+        status === "failed" || !names.has(name)
+      )
+      : staying;
+    this.#save();
+    return staying;
+  }
+
+  /** Forgets the members that have failed or left, until they are alive again. */
+  release(): void {
+    const lost = this.#members?.filter(({ status }) => status !== "alive");
+    this.#removed = this.#removed.union(new Set(lost?.map(({ name }) => name)));
+    this.#members &&= this.#members.filter(({ status }) => status === "alive");
+  }
+
+  /** Waits for the last write. It never rejects. */
+  async close(): Promise<void> {
+    await this.#saving;
+  }
+
+  /** Deletes the file, because the plug-in was removed. It never rejects. */
+  async erase(): Promise<void> {
+    const { path } = this.#options;
+    if (path !== undefined) await Deno.remove(path).catch(() => {});
+  }
+
+  /** The present state of a member that the view does not show; `undefined` to forget it. */
+  #present(before: ViewMember): ViewMember | undefined {
+    const { cluster, wallMs, poolPort } = this.#options;
+    const changedTo = (status: string) =>
+      status === before.status ? before.sinceMs : wallMs();
+    // The view shows a member that has returned only after a quiet moment.
+    const known = cluster.member(before.name);
+    if (known !== undefined) return viewMember(known, changedTo(known.status));
+    const departure = cluster.departureOf(before.name);
+    if (departure === "pruned") return undefined;
+    const hasLeft = departure === "left" || isLeaving(before);
+    if (hasLeft && poolPort === undefined) return undefined;
+    const status = hasLeft ? "left" : "failed";
+    const sinceMs = changedTo(status);
+    const isReaped = !hasLeft &&
+      wallMs() >= sinceMs + cluster.timeouts().reconnectTimeoutMs;
+    return isReaped ? undefined : { ...before, status, sinceMs };
+  }
+
+  /** Drops the members that left long ago, and for good those whose slot a live member has. */
+  #stayingInPool(all: readonly ViewMember[], port: string): ViewMember[] {
+    const { cluster, wallMs } = this.#options;
+    const leftAfterMs = wallMs() - cluster.timeouts().viewHoldMs;
+    const isOut = ({ name, status, sinceMs }: ViewMember) =>
+      status !== "alive" && this.#removed.has(name) ||
+      status === "left" && sinceMs <= leftAfterMs;
+    const { displaced } = poolOf(all.filter((each) => !isOut(each)), port);
+    const isReplaced = (member: ViewMember) =>
+      member.status !== "alive" && displaced.get(member)?.status === "alive";
+    const removed = new Set(
+      all.filter((each) => isOut(each) || isReplaced(each))
+        .map(({ name }) => name),
+    );
+    this.#removed = removed;
+    return all.filter(({ name }) => !removed.has(name));
+  }
+
+  #save(): void {
+    const { path } = this.#options;
+    if (path === undefined) return;
+    // Each write takes the newest members, so a burst of changes causes few writes.
+    this.#saving = this.#saving.then(() => this.#write(path));
+  }
+
+  async #write(path: string): Promise<void> {
+    const members = (this.#members ?? []).map(storedOf);
+    const text = JSON.stringify(members);
+    if (text === this.#saved) return;
+    const file = `${JSON.stringify({ members, ...FORMAT_FIELDS })}\n`;
+    try {
+      await replaceFile(path, utf8Bytes(file), { mode: 0o600 });
+      this.#saved = text;
+      this.#hasFailed = false;
+    } catch (error) {
+      if (!this.#hasFailed) {
+        const reason = fileErrorText("write", path, error);
+        this.#options.warn(
+          `Cannot remember its members for the next start: ${reason}`,
+        );
+      }
+      this.#hasFailed = true;
+    }
+  }
+}
+
+function storedOf(member: ViewMember): StoredMember {
+  const { name, ip: addr, port, tags, status, sinceMs: since } = member;
+  return { name, addr, port, tags: [...tags], status, since };
+}
+
+/** Parses the file; `undefined` if it is damaged. */
+function decodeMembers(text: string): ViewMember[] | undefined {
+  let file: unknown;
+  try {
+    file = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  const { members } = Object(file);
+  if (!Array.isArray(members) || !members.every(isStoredMember)) {
+    return undefined;
+  }
+  return members.map(({ addr, tags, since, ...rest }) =>
+    viewMemberOf(
+      { ...rest, addr: parseIp(addr) as Uint8Array, tags: new Map(tags) },
+      since,
+    )
+  );
+}
+
+function isStoredMember(value: unknown): value is StoredMember {
+  const { name, addr, port, tags, status, since } = Object(value);
+  const isText = (each: unknown) => typeof each === "string";
+  const isTag = (tag: unknown) =>
+    Array.isArray(tag) && tag.length === 2 && tag.every(isText);
+  return [name, addr, status].every(isText) && parseIp(addr) !== undefined &&
+    Number.isInteger(port) && Array.isArray(tags) && tags.every(isTag) &&
+    Number.isFinite(since);
+}

@@ -1,0 +1,160 @@
+/**
+ * What a kind of plug-in is, and which members it therefore gets.
+ *
+ * | Purpose     | Gets                                                    | Example     |
+ * | ----------- | ------------------------------------------------------- | ----------- |
+ * | `balancer`  | the list by the rule for traffic (`views/traffic.ts`)   | haproxy     |
+ * | `list`      | the same, for a program that we know nothing about      | template    |
+ * | `pool`      | stable membership (`pool.ts`)                           | twemproxy   |
+ * | `monitor`   | the members as they are                                 | nagios      |
+ * | `directory` | the members as they are, and lost ones that still serve | hosts       |
+ * | `file`      | no members                                              | config-sync |
+ *
+ * No plug-in runs before its agent has met the cluster, and none is told of failures that the agent
+ * does not believe because it hears nobody.
+ */
+
+import type { Selector } from "../../kit/selection.ts";
+import type { ViewMember } from "../../views/member.ts";
+import { type Held, type Published, withKept } from "../../views/published.ts";
+import { isKept, offerAt, trafficOf } from "../../views/traffic.ts";
+import {
+  ALONE_REASON,
+  FORCE_LEAVE_ADVICE,
+  namesText,
+} from "../../views/traffic_text.ts";
+import type { MemberMemory } from "./member_memory.ts";
+import { poolOf, poolWarnings } from "./pool.ts";
+
+export type Purpose =
+  | "balancer"
+  | "list"
+  | "pool"
+  | "monitor"
+  | "directory"
+  | "file";
+
+/** Whether drains, checks and failures decide which members the program sends requests to. */
+export function followsTrafficRule(purpose: Purpose): boolean {
+  return purpose === "balancer" || purpose === "list";
+}
+
+/** What a plug-in gets from one state of its view. */
+export interface Listing {
+  /** Sorted by name. */
+  readonly members: readonly ViewMember[];
+  /** How many members the status reports. */
+  readonly count: number;
+  /** Why the members are not the present ones; `undefined` if they are. */
+  readonly held: Held | undefined;
+  /** For the status: where the program's members differ from what people expect. */
+  readonly warnings: readonly string[];
+}
+
+export interface Reader {
+  readonly purpose: Purpose;
+  readonly selector: Selector;
+  /** The option `port`; `undefined` if the kind has no such option. */
+  readonly port: string | undefined;
+  readonly memory: Pick<MemberMemory, "update">;
+}
+
+const NOBODY: Listing = {
+  members: [],
+  count: 0,
+  held: undefined,
+  warnings: [],
+};
+
+/** Returns the members for a plug-in. For pools and monitors, it updates `reader.memory`. */
+export function listingOf(published: Published, reader: Reader): Listing {
+  const { purpose } = reader;
+  const { held } = published;
+  if (purpose === "file") return NOBODY;
+  if (held?.by === "cold") return { ...NOBODY, held };
+  switch (purpose) {
+    case "balancer":
+    case "list":
+      return trafficListing(published, reader);
+    case "pool":
+      return poolListing(published, reader);
+    case "monitor":
+      return monitorListing(published, reader);
+    case "directory":
+      return directoryListing(published);
+  }
+}
+
+function trafficListing(published: Published, { port }: Reader): Listing {
+  const { held, keptText } = published;
+  const members = withKept(published);
+  // `keptText` is also about the lists of single roles, which this plug-in may not make.
+  const isKeeping = keptText !== "" && keptText !== held?.text &&
+    trafficOf(members, port === undefined ? undefined : offerAt(port))
+      .some(isKept);
+  return {
+    members,
+    count:
+      published.members.filter(({ status, getsTraffic }) =>
+        status !== "left" || getsTraffic
+      ).length,
+    held,
+    warnings: [
+      ...(isKeeping ? [`The list ${keptText}. ${FORCE_LEAVE_ADVICE}`] : []),
+      ...published.members.flatMap(({ name, flapping }) =>
+        flapping === undefined ? [] : [`${namesText([name])} ${flapping}`]
+      ),
+    ],
+  };
+}
+
+/** A pool keeps failed members anyway, so it needs no hold while the agent is cut off. */
+function poolListing(published: Published, reader: Reader): Listing {
+  const { port = "", memory } = reader;
+  const pool = poolOf(memory.update(published), port);
+  const { members } = pool;
+  const warnings = poolWarnings(pool);
+  return { members, count: members.length, held: undefined, warnings };
+}
+
+function monitorListing(
+  published: Published,
+  { selector, memory }: Reader,
+): Listing {
+  const held = holdWhileAlone(published);
+  const current = held === undefined
+    ? published.current
+    : published.members.map(realMember)
+      .filter(({ status }) => selector.hasStatus(status));
+  const members = memory.update({ ...published, current });
+  const count = members.filter(({ status }) => status !== "left").length;
+  return { members, count, held, warnings: [] };
+}
+
+/** A name that a restart of agents removes would cut clients off from services that still run. */
+function directoryListing(published: Published): Listing {
+  const members = withKept(published).map(realMember);
+  const alive = members.filter(({ status }) => status === "alive");
+  const kept = trafficOf(members).filter(isKept)
+    .filter(({ member }) => member.status !== "alive")
+    .map(({ member }) => member.name);
+  return {
+    members,
+    count: alive.length + kept.length,
+    held: holdWhileAlone(published),
+    warnings: kept.length === 0 ? [] : [
+      `Keeps the names of ${namesText(kept)}: their agents are lost, ` +
+      `but too few other members are healthy. ${FORCE_LEAVE_ADVICE}`,
+    ],
+  };
+}
+
+function realMember(member: ViewMember): ViewMember {
+  return member.real ?? member;
+}
+
+function holdWhileAlone({ held }: Published): Held | undefined {
+  return held?.by === "alone"
+    ? { ...held, text: `ignores failures ${ALONE_REASON}` }
+    : undefined;
+}
