@@ -56,6 +56,9 @@ export class Balancer {
   servers: readonly ViewMember[] = [];
   /** How many dials the agent has begun. */
   dialCount = 0;
+  /** The most empty connections that a server has accepted without being healthy in between. */
+  emptyInRowMax = 0;
+  readonly #emptyInRow = new Map<string, number>();
   readonly #views: Views;
   readonly #world: World;
   readonly #gossip: Gossip;
@@ -163,6 +166,10 @@ export class Balancer {
       ((service ?? gossip) === "none" ? DIAL_TIMEOUT_MS : ROUND_TRIP_MS);
     this.#dials.push({ endMs, result: [dial, { service, gossip }] });
     this.dialCount++;
+    if (service !== "accepted") return;
+    const count = (this.#emptyInRow.get(dial.name) ?? 0) + 1;
+    this.#emptyInRow.set(dial.name, count);
+    this.emptyInRowMax = Math.max(this.emptyInRowMax, count);
   }
 
   #read(published: Published): void {
@@ -170,8 +177,12 @@ export class Balancer {
     this.#published = published;
     const { withKept, withLastServers = withKept, trafficOf, offerAt } =
       this.#views;
-    this.servers = trafficOf(withLastServers(published), offerAt(""))
-      .filter(({ state }) => state === "active").map(({ member }) => member);
+    const active = trafficOf(withLastServers(published), offerAt(""))
+      .filter(({ state }) => state === "active");
+    this.servers = active.map(({ member }) => member);
+    for (const { member, obstacle } of active) {
+      if (obstacle === undefined) this.#emptyInRow.delete(member.name);
+    }
   }
 
   #memberOf(report: Report): ViewMember {

@@ -14,7 +14,7 @@ import { loadViews } from "./balancer.ts";
 import { operationOf } from "./operations.ts";
 import { play, type Result } from "./play.ts";
 import { SITUATIONS, worldOf } from "./situations.ts";
-import { SERVICE_KINDS } from "./world.ts";
+import { DAY_S, SERVICE_KINDS } from "./world.ts";
 import { readArguments, wholeNumber } from "../arguments.ts";
 
 const COLUMNS = ["dead", "wrong", "sick", "short", "none", "dials"] as const;
@@ -59,8 +59,8 @@ const notes: string[] = [];
 console.log(
   `Mean of ${runs} operations; harm in seconds of the whole traffic\n`,
 );
-printRow("service", "views", ...COLUMNS);
-printRow("---", "---", ...COLUMNS.map(() => "---"));
+printRow("service", "views", ...COLUMNS, "most in a row");
+printRow("---", "---", ...COLUMNS.map(() => "---"), "---");
 for (const kind of kinds) {
   const all: Result[][] = [];
   for (const [side, views] of sides) {
@@ -73,7 +73,8 @@ for (const kind of kinds) {
     const means = COLUMNS.map((column) =>
       results.reduce((sum, each) => sum + each[column], 0) / runs
     );
-    printRow(kind, side, ...means.map((mean) => mean.toFixed(1)));
+    const inRow = Math.max(...results.map((each) => each.emptyInRowMax));
+    printRow(kind, side, ...means.map((mean) => mean.toFixed(2)), `${inRow}`);
     all.push(results);
   }
   const [ours = [], theirs] = all;
@@ -95,14 +96,20 @@ for (const kind of kinds) {
 }
 for (const [side, views] of sides) {
   let right = 0;
+  let inRow = 0;
   for (const each of SITUATIONS) {
     const { list } = await play(worldOf(each), views, {
       serversPath,
       endS: each.atS,
     });
     if (list === each.right) right++;
+    const day = await play(worldOf(each), views, { serversPath, endS: DAY_S });
+    inRow = Math.max(inRow, day.emptyInRowMax);
   }
-  notes.push(`${side}: right in ${right} of ${SITUATIONS.length} situations`);
+  notes.push(
+    `${side}: right in ${right} of ${SITUATIONS.length} situations; ` +
+      `within a day, a server gets at most ${inRow} empty connections in a row`,
+  );
 }
 if (runs === 1) notes.push(...operationOf(firstSeed, "tcp").story);
 console.log(`\n${notes.join("\n")}`);

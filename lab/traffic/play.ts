@@ -25,6 +25,8 @@ export interface Result extends Harm {
   /** The names in the list at the end, sorted. */
   readonly list: string;
   readonly dials: number;
+  /** See `Balancer.emptyInRowMax`. */
+  readonly emptyInRowMax: number;
 }
 
 /** @param serversPath a file that the run may write */
@@ -59,7 +61,8 @@ export async function play(
     nowMs = nextMs;
   }
   const list = balancer.servers.map(({ name }) => name).sort().join(" ");
-  return { ...harm, list, dials: balancer.dialCount };
+  const { dialCount: dials, emptyInRowMax } = balancer;
+  return { ...harm, list, dials, emptyInRowMax };
 }
 
 function addHarm(

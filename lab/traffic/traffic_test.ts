@@ -6,7 +6,7 @@ import { loadViews } from "./balancer.ts";
 import { operationOf } from "./operations.ts";
 import { play } from "./play.ts";
 import { SITUATIONS, worldOf } from "./situations.ts";
-import { World } from "./world.ts";
+import { type Change, DAY_S, World } from "./world.ts";
 
 const VIEWS = await loadViews();
 
@@ -25,6 +25,23 @@ Deno.test("while all is well, nobody is dialed", async () => {
   world.addMany("w", 50);
   const { dials, list } = await play(world, VIEWS, { serversPath: "" });
   assert.deepEqual([dials, list.split(" ").length], [0, 50]);
+});
+
+Deno.test("no server gets 100 empty connections in a row within a day, which MariaDB would punish", async () => {
+  const cases: readonly (readonly [count: number, Change])[] = [
+    [1, { service: "sick" }],
+    [4, { isCheckWrong: true }],
+    [4, { agent: "crashed" }],
+    [4, { agent: "left" }],
+  ];
+  for (const [count, change] of cases) {
+    const world = new World(1);
+    world.addMany("o", 2, { role: "other" });
+    world.set(10, world.addMany("w", 4).slice(0, count), change);
+    const options = { serversPath: "", endS: DAY_S };
+    const { emptyInRowMax } = await play(world, VIEWS, options);
+    assert.ok(emptyInRowMax > 60 && emptyInRowMax < 100, `${emptyInRowMax}`);
+  }
 });
 
 /** The means of release 0.2.1 in the same operations, from `main.ts --runs 200 --kind tcp --against`. */

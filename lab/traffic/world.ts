@@ -12,6 +12,7 @@ export const GOSSIP_PORT = 7946;
 export const SERVICE_PORT = 8080;
 /** The length of a run, s. */
 export const END_S = 1_500;
+export const DAY_S = 86_400;
 
 /**
  * What a dial can find out about the service.

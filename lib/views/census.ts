@@ -160,11 +160,18 @@ function stopAfter(
   const hasStopped = before.service.weight > 0 && acceptsTraffic(before) &&
     (!hasWeight || acceptsLessTraffic(before, after));
   if (hasStopped) {
-    return { atMs: nowMs, isOverdue: false, port: "answers", rules };
+    return { atMs: nowMs, isOverdue: false, port: "unprobed", rules };
   }
   const works = hasWeight && acceptsTraffic(after) &&
     after.service.checks.keys().every((name) => acceptsTraffic(after, name));
   if (works || before.stop === undefined) return undefined;
   const isBack = isLost(before) && !isLost(after);
-  return isBack ? { ...before.stop, port: "answers" } : before.stop;
+  const hasMoved = portsText(before) !== portsText(after);
+  return isBack || hasMoved
+    ? { ...before.stop, port: "unprobed", otherPorts: undefined }
+    : before.stop;
+}
+
+function portsText({ service: { port, ports } }: ViewMember): string {
+  return [port, ...[...ports.values()].sort()].join();
 }

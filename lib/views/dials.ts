@@ -9,8 +9,11 @@
  *           └───────────────────────────────────────────────────────────────────┘
  *
  * Only members that are lost or critical are dialed, so nothing happens while
- * all is well. A broken port is not dialed again: whatever answers there later
- * may be another machine.
+ * all is well. Each port that a list uses has its own state. A broken port is not
+ * dialed again: whatever answers there later may be another machine.
+ *
+ * Some servers ban a client for empty connections; MariaDB does after 100 in a
+ * row. So accepted dials back off, to about 40 in 10 minutes and 80 in a day.
  */
 
 import { type HostPort, parseIp } from "../kit/address.ts";
@@ -18,13 +21,18 @@ import {
   isLost,
   ownHealthOf,
   type PortState,
+  portStateOf,
   type ViewMember,
 } from "./member.ts";
+import { NAMED_PORTS } from "./published.ts";
+import { type Offer, offerAt } from "./traffic.ts";
 
 /** The most members that are dialed at the same time. The others wait for their turn. */
 export const DIALS_MAX = 32;
 /** Failed dials in a row that make a break. */
 const BREAK_DIALS = 3;
+/** The most ports of one member whose backoff is remembered while no list uses them. */
+const PAUSED_MAX = 64;
 const RETRY_MS = 1_000;
 const PERIOD_MIN_MS = 2_000;
 /**
@@ -34,9 +42,13 @@ const PERIOD_MIN_MS = 2_000;
 const PERIOD_MS_PER_MEMBER = 10;
 /** For the same reason, the readers spread their first dials over this time. */
 const SPREAD_MS_PER_MEMBER = 1;
+/** After an accepted dial, the next waits for this part of the time since the member stopped. */
+const BACKOFF = 1 / 8;
 
 export interface Dial {
   readonly name: string;
+  /** The port that the result is about; absent for a member without the tag `port`. */
+  readonly port?: number | undefined;
   /** Absent if the member has no port that can be dialed. */
   readonly service: HostPort | undefined;
   /** The gossip port, whose reply shows that the machine is up; absent for a live member. */
@@ -54,13 +66,21 @@ export interface Replies {
 
 interface Target {
   readonly dial: Dial;
+  /** When the member stopped. */
+  readonly stoppedMs: number;
   dueMs: number;
   failures: number;
   hasResult: boolean;
 }
 
 export class Dials {
-  readonly #targets = new Map<string, Target>();
+  /**
+   * The targets of each member. A target that no list needs stays here, so that
+   * a reader that comes and goes does not restart the backoff.
+   */
+  readonly #targets = new Map<string, readonly Target[]>();
+  /** The targets that a list needs now. */
+  readonly #wanted = new Set<Target>();
   readonly #running = new Set<Dial>();
   readonly #phase: number;
   readonly #clusterSize: () => number;
@@ -74,39 +94,62 @@ export class Dials {
   /** When `take` has a dial; `Infinity` if none is waiting, or too many are running. */
   get nextMs(): number {
     if (this.#running.size >= DIALS_MAX) return Infinity;
-    return this.#targets.values().reduce(
+    return this.#wanted.values().reduce(
       (ms, { dueMs }) => Math.min(ms, dueMs),
       Infinity,
     );
   }
 
-  /** Whether a member still counts as answering only because its first dial has not ended. */
+  /** Whether the state of a port is unknown or outdated, and its dial has not ended. */
   get isAnyUntried(): boolean {
-    return this.#targets.values().some(({ hasResult }) => !hasResult);
+    return this.#wanted.values().some(({ hasResult }) => !hasResult);
   }
 
   /**
    * Starts, continues or stops the dials of a member that has changed.
    *
-   * @param member `undefined` if no list needs it
+   * @param member `undefined` if it must not be dialed
+   * @param ports the ports that its lists use, as in `OpenOptions.ports`
    */
-  follow(name: string, member: ViewMember | undefined, nowMs: number): void {
-    const dial = member && dialOf(member);
-    if (dial === undefined) {
-      this.#targets.delete(name);
-      return;
-    }
-    const known = this.#targets.get(name);
-    if (JSON.stringify(known?.dial) === JSON.stringify(dial)) return;
+  follow(
+    name: string,
+    member: ViewMember | undefined,
+    ports: readonly string[],
+    nowMs: number,
+  ): void {
+    const known = this.#targets.get(name) ?? [];
+    const wasWanted = known.filter((each) => this.#wanted.delete(each));
+    this.#targets.delete(name);
+    if (member?.stop === undefined) return;
+    const stoppedMs = member.stop.atMs;
     const dueMs = nowMs +
       this.#phase * SPREAD_MS_PER_MEMBER * this.#clusterSize();
-    this.#targets.set(name, { dial, dueMs, failures: 0, hasResult: false });
+    const valid = known.filter(({ dial, stoppedMs: ms }) =>
+      ms === stoppedMs &&
+      JSON.stringify(dial) === JSON.stringify(dialOf(member, dial.port))
+    );
+    const wanted = portsToDial(member, ports).flatMap((port): Target[] => {
+      const target = valid.find(({ dial }) => dial.port === port);
+      if (target !== undefined) return [target];
+      const dial = dialOf(member, port);
+      return dial
+        ? [{ dial, stoppedMs, dueMs, failures: 0, hasResult: false }]
+        : [];
+    });
+    for (const target of wanted) {
+      this.#wanted.add(target);
+      const isOutdated = !wasWanted.includes(target) && target.dueMs <= nowMs;
+      if (isOutdated) target.hasResult = false;
+    }
+    const paused = valid.filter((each) => !wanted.includes(each));
+    const all = [...wanted, ...paused.slice(0, PAUSED_MAX)];
+    if (all.length > 0) this.#targets.set(name, all);
   }
 
   /** Returns the dials to start now, the longest waiting first. Each must end in `end`. */
   take(nowMs: number): Dial[] {
     const due = [
-      ...this.#targets.values().filter(({ dueMs }) => dueMs <= nowMs),
+      ...this.#wanted.values().filter(({ dueMs }) => dueMs <= nowMs),
     ]
       .sort((a, b) => a.dueMs - b.dueMs).slice(
         0,
@@ -122,15 +165,21 @@ export class Dials {
   /** Returns the new state of the port; `undefined` if the dial says nothing, or is outdated. */
   end(dial: Dial, replies: Replies, nowMs: number): PortState | undefined {
     this.#running.delete(dial);
-    const target = this.#targets.get(dial.name);
-    if (target?.dial !== dial) return undefined;
+    const target = this.#targets.get(dial.name)?.find((each) =>
+      each.dial === dial
+    );
+    if (target === undefined) return undefined;
     const answers = isAnswer(replies);
     const isFailure = answers === false && dial.gossip !== undefined;
     const periodMs = Math.max(
       PERIOD_MIN_MS,
       PERIOD_MS_PER_MEMBER * this.#clusterSize(),
     );
-    target.dueMs = nowMs + (isFailure ? RETRY_MS : periodMs);
+    const backoffMs = replies.service === "accepted"
+      ? BACKOFF * (nowMs - target.stoppedMs)
+      : 0;
+    target.dueMs = nowMs +
+      (isFailure ? RETRY_MS : Math.max(periodMs, Math.ceil(backoffMs)));
     target.hasResult = true;
     if (answers === undefined) return undefined;
     target.failures = isFailure ? target.failures + 1 : 0;
@@ -139,21 +188,38 @@ export class Dials {
   }
 }
 
-/** What to dial for a member; `undefined` if no result could change a list. */
-function dialOf(member: ViewMember): Dial | undefined {
-  const { name, stop, service: { address, port, isDraining, weight } } = member;
-  if (stop === undefined || stop.port === "broken") return undefined;
-  if (isDraining || weight === 0) return undefined;
+/** The ports in use at which the member is not healthy; `undefined` stands for a missing tag `port`. */
+function portsToDial(
+  member: ViewMember,
+  ports: readonly string[],
+): (number | undefined)[] {
+  const { isDraining, weight, ports: named } = member.service;
+  if (isDraining || weight === 0) return [];
+  const offers = ports.flatMap((each): Offer[] =>
+    each === NAMED_PORTS
+      ? [...named].map(([service, port]) => ({ service, port }))
+      : [offerAt(each)(member)]
+  ).filter(({ service, port }) =>
+    (port !== undefined || service === "") &&
+    (isLost(member) || ownHealthOf(member, service).state === "critical")
+  );
+  return [...new Set(offers.map(({ port }) => port))];
+}
+
+/** What to dial for a port of a member; `undefined` if no result could change a list. */
+function dialOf(
+  member: ViewMember,
+  port: number | undefined,
+): Dial | undefined {
+  const { name, service: { address } } = member;
+  if (portStateOf(member, port) === "broken") return undefined;
   const service = port !== undefined && parseIp(address) !== undefined
     ? { host: address, port }
     : undefined;
-  if (isLost(member)) {
-    return { name, service, gossip: { host: member.ip, port: member.port } };
-  }
-  const isCritical = ownHealthOf(member).state === "critical";
-  return isCritical && service
-    ? { name, service, gossip: undefined }
+  const gossip = isLost(member)
+    ? { host: member.ip, port: member.port }
     : undefined;
+  return service || gossip ? { name, port, service, gossip } : undefined;
 }
 
 /** Whether the replies mean that the member may still serve; `undefined` if they say nothing. */

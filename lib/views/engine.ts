@@ -22,7 +22,12 @@ import type { Timed } from "../kit/engine.ts";
 import type { Selector } from "../kit/selection.ts";
 import { Census } from "./census.ts";
 import { type Dial, Dials, type Replies } from "./dials.ts";
-import { isLost, roleOfMember, type ViewMember } from "./member.ts";
+import {
+  isLost,
+  portStateOf,
+  roleOfMember,
+  type ViewMember,
+} from "./member.ts";
 import type { Held } from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
 import { StableList } from "./stable_list.ts";
@@ -62,6 +67,8 @@ export class ViewEngine implements Timed {
   readonly census: Census;
   readonly #startedMs: number;
   readonly #lists = new Set<StableList>();
+  /** The ports that are dialed for each list. */
+  readonly #ports = new Map<StableList, readonly string[]>();
   readonly #dials: Dials;
   #isSilent = false;
   /**
@@ -237,26 +244,47 @@ export class ViewEngine implements Timed {
     nowMs: number,
   ): void {
     for (const [dial, replies] of ended) {
-      const port = this.#dials.end(
+      const state = this.#dials.end(
         dial,
         this.#isFollowing ? replies : { service: "unknown" },
         nowMs,
       );
-      const { stop } = this.census.member(dial.name) ?? {};
-      if (stop === undefined || port === undefined || port === stop.port) {
-        continue;
-      }
-      this.census.setStop(dial.name, { ...stop, port });
+      const member = this.census.member(dial.name);
+      if (member?.stop === undefined || state === undefined) continue;
+      if (state === portStateOf(member, dial.port)) continue;
+      const { stop, service } = member;
+      this.census.setStop(
+        dial.name,
+        dial.port === undefined || dial.port === service.port
+          ? { ...stop, port: state }
+          : {
+            ...stop,
+            otherPorts: new Map(stop.otherPorts).set(dial.port, state),
+          },
+      );
     }
     this.#update(nowMs);
   }
 
-  /** Dials a member only while a view selects it. */
+  /** Sets the ports that are dialed for a list, as in `OpenOptions.ports`. */
+  usePorts(list: StableList, ports: readonly string[], nowMs: number): void {
+    if (ports.length === 0) this.#ports.delete(list);
+    else this.#ports.set(list, ports);
+    for (const { name } of this.census.stopped) this.#planDials(name, nowMs);
+  }
+
+  /** Dials a member only at the ports of the lists that select it. */
   #planDials(name: string, nowMs: number): void {
-    const member = this.census.member(name);
-    const isWanted = member?.stop !== undefined &&
-      this.#lists.values().some((list) => list.selects(name));
-    this.#dials.follow(name, isWanted ? member : undefined, nowMs);
+    const { census } = this;
+    const member = census.rules.viewPortProbes
+      ? census.member(name)
+      : undefined;
+    const ports = member?.stop === undefined
+      ? []
+      : [...this.#ports].flatMap(([list, ports]) =>
+        list.selects(name) ? ports : []
+      );
+    this.#dials.follow(name, member, ports, nowMs);
   }
 
   // --- Operators ------------------------------------------------------------------
@@ -381,7 +409,7 @@ export class ViewEngine implements Timed {
   }
 
   /**
-   * Opens a list for a selection.
+   * Opens a list for a selection. It uses the tag `port`, until `usePorts`.
    *
    * @param epoch the first part of each index of the list; it must differ for
    *   each call
@@ -390,12 +418,12 @@ export class ViewEngine implements Timed {
     const cold = this.#cold;
     const list = new StableList(this.census, selector, epoch, cold, nowMs);
     this.#lists.add(list);
-    for (const { name } of this.census.stopped) this.#planDials(name, nowMs);
+    this.usePorts(list, [""], nowMs);
     return list;
   }
 
   close(list: StableList, nowMs: number): void {
     this.#lists.delete(list);
-    for (const { name } of this.census.stopped) this.#planDials(name, nowMs);
+    this.usePorts(list, [], nowMs);
   }
 }

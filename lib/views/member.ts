@@ -57,16 +57,39 @@ export interface Stop {
   readonly atMs: number;
   /** Whether `views.hold` has passed since then. */
   readonly isOverdue: boolean;
+  /** The state of the tag `port`, or of the machine if there is no such tag. */
   readonly port: PortState;
+  /** The states of other ports that lists use, by number. Read them with `portStateOf`. */
+  readonly otherPorts?: ReadonlyMap<number, PortState> | undefined;
   /** The agent's settings, which readers need for the rule. */
   readonly rules: Pick<
     ViewSettings,
-    "viewHoldMs" | "viewShrinkPercent" | "viewShrinkWindowMs"
+    "viewHoldMs" | "viewPortProbes" | "viewShrinkPercent" | "viewShrinkWindowMs"
   >;
 }
 
 /** The result of the dials so far; see `dials.ts`. */
-export type PortState = "answers" | "silent" | "broken";
+export type PortState = "unprobed" | "answers" | "silent" | "broken";
+
+/**
+ * What the dials have found at a port of a member.
+ *
+ * @param port the tag `port` if absent
+ */
+export function portStateOf(
+  { service, stop }: Pick<ViewMember, "service" | "stop">,
+  port = service.port,
+): PortState {
+  if (!stop?.rules.viewPortProbes) return "unprobed";
+  return port === undefined || port === service.port
+    ? stop.port
+    : stop.otherPorts?.get(port) ?? "unprobed";
+}
+
+/** A port counts as answering until a dial shows otherwise. */
+export function countsAsAnswering(state: PortState): boolean {
+  return state === "answers" || state === "unprobed";
+}
 
 /** What a member says about its service, in its tags. */
 export interface Service {

@@ -151,7 +151,16 @@ export interface OpenOptions {
    * error.
    */
   readonly takesAnyStatus?: boolean;
+  /**
+   * The ports that are dialed for this reader, each as for `offerAt`, or
+   * `NAMED_PORTS`. The default is the tag `port`, which `held` and `gets_work`
+   * are about. A reader that makes no list of servers passes none.
+   */
+  readonly ports?: readonly string[];
 }
+
+/** In `OpenOptions.ports`, stands for every tag `port.NAME`. */
+export const NAMED_PORTS = "*";
 
 /** Where readers get their views. The agent has it as `agent.views`. */
 export interface ViewSource {

@@ -14,6 +14,7 @@
  * Times are milliseconds of the wall clock. A member without `stopped` was
  * working when the file was written. `failed` says that its agent was lost
  * without a leave, and `broken` that its port had a break (`dials.ts`).
+ * `broken_ports` has the numbers of its other ports that had one.
  */
 
 import { parseIp } from "../kit/address.ts";
@@ -50,6 +51,7 @@ interface StoredMember {
   readonly stopped?: number;
   readonly failed?: unknown;
   readonly broken?: unknown;
+  readonly broken_ports?: readonly number[];
 }
 
 export interface ServersMemoryOptions {
@@ -168,7 +170,16 @@ function storedOf(
       ...(member.stop && { stopped: wallMs(member.stop.atMs) }),
       ...(isLost(member) && !isLeaving(member) && { failed: true }),
       ...(member.stop?.port === "broken" && { broken: true }),
+      ...brokenPortsOf(member),
     }));
+}
+
+function brokenPortsOf(
+  { stop }: ViewMember,
+): Pick<StoredMember, "broken_ports"> {
+  const ports = [...stop?.otherPorts ?? []]
+    .filter(([, state]) => state === "broken").map(([port]) => port);
+  return ports.length === 0 ? {} : { broken_ports: ports };
 }
 
 /** Parses the file; `undefined` if it is damaged. */
@@ -189,14 +200,17 @@ function decodeServers(
   if (!isValid) return undefined;
   const byName = new Map(members.map((each) => [each.name, each]));
   return [...byName.values()].map(
-    ({ name, addr, port, tags, stopped, failed, broken }) => {
+    ({ name, addr, port, tags, stopped, failed, broken, broken_ports }) => {
       // The wall clock may be behind after a reboot.
       const agoMs = Math.max(wallMs(startedMs), saved) - (stopped ?? Infinity);
       const atMs = startedMs - Math.max(0, agoMs);
       const stop: Stop = {
         atMs,
         isOverdue: false,
-        port: broken === true ? "broken" : "answers",
+        port: broken === true ? "broken" : "unprobed",
+        ...(broken_ports && {
+          otherPorts: new Map(broken_ports.map((port) => [port, "broken"])),
+        }),
         rules,
       };
       const listed = {
@@ -213,11 +227,14 @@ function decodeServers(
 }
 
 function isStoredMember(value: unknown): value is StoredMember {
-  const { name, addr, port, tags, stopped = 0 } = Object(value);
+  const { name, addr, port, tags, stopped = 0, broken_ports = [] } = Object(
+    value,
+  );
   const isTag = (tag: unknown) =>
     Array.isArray(tag) && tag.length === 2 &&
     tag.every((each) => typeof each === "string");
   return typeof name === "string" && typeof addr === "string" &&
     parseIp(addr) !== undefined && Number.isInteger(port) &&
-    Array.isArray(tags) && tags.every(isTag) && Number.isFinite(stopped);
+    Array.isArray(tags) && tags.every(isTag) && Number.isFinite(stopped) &&
+    Array.isArray(broken_ports) && broken_ports.every(Number.isInteger);
 }

@@ -59,6 +59,14 @@ export const VIEW_SETTINGS = {
     600_000,
     "Longest time that lists keep servers that are not healthy, unless no server is healthy",
   ),
+  viewPortProbes: {
+    kind: "boolean",
+    default: true,
+    key: "views.port_probes",
+    effect:
+      "Connects to the ports of lost and critical servers, to drop the dead ones from lists; with false, every port counts as answering",
+    appliedBy: "reload",
+  },
   viewFlapFailures: {
     kind: "integer",
     default: 3,

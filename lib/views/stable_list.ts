@@ -7,7 +7,9 @@
  * | Change                                      | Published                          |
  * | ------------------------------------------- | ---------------------------------- |
  * | stops, is forgotten or deselected           | immediately                        |
- * | loses its grade                             | immediately                        |
+ * | is given up, or its time is up              | immediately                        |
+ * | its port stops answering                    | immediately if the list keeps it,  |
+ * |                                             | else like a join                   |
  * | joins, returns, has new tags or address     | after `wait_min` without a change, |
  * |                                             | but after `wait_max` at most       |
  * | returns, but flaps (`flaps.ts`)             | after it has stayed healthy        |
@@ -24,7 +26,13 @@
 import type { Selector } from "../kit/selection.ts";
 import type { Census, CensusEntry } from "./census.ts";
 import { waitsUntilMs } from "./flaps.ts";
-import { acceptsLessTraffic, isLost, type ViewMember } from "./member.ts";
+import {
+  acceptsLessTraffic,
+  countsAsAnswering,
+  isLost,
+  portStateOf,
+  type ViewMember,
+} from "./member.ts";
 import {
   byName,
   type Held,
@@ -171,7 +179,12 @@ export class StableList {
       hasChanged = true;
       isUrgent ||= published !== undefined &&
         (!isSelected || !this.#census.entries.has(name) ||
-          isWorse(published.unbelieved ?? published.view, this.#entryOf(name)));
+          isWorse(
+            published.unbelieved ?? published.view,
+            this.#entryOf(name),
+          ) ||
+          this.keeps(name) &&
+            hasLostPort(published.view, member as ViewMember));
     }
     if (isUrgent) this.publish(nowMs);
     else if (hasChanged) this.#schedule(nowMs);
@@ -316,7 +329,7 @@ export class StableList {
 /** It names no members, because `/readyz` shows it to anybody. */
 const ALONE_TEXT = `keeps all its servers ${ALONE_REASON}`;
 
-/** Whether a member has stopped, or has lost its grade, since it was published. */
+/** Whether a member has stopped, or its time is up, since it was published. */
 function isWorse(
   published: ViewMember,
   { view, unbelieved = view }: CensusEntry,
@@ -327,7 +340,15 @@ function isWorse(
   if (published.stop === undefined || published.stop === stop) return false;
   return stop === undefined
     ? published.tags === view.tags && isLost(published) === isLost(view)
-    : stop.isOverdue || stop.port !== "answers";
+    : stop.isOverdue && !published.stop.isOverdue;
+}
+
+/** Whether a port of a member has stopped answering since it was published. */
+function hasLostPort(published: ViewMember, member: ViewMember): boolean {
+  return [undefined, ...member.stop?.otherPorts?.keys() ?? []].some((port) =>
+    countsAsAnswering(portStateOf(published, port)) &&
+    !countsAsAnswering(portStateOf(member, port))
+  );
 }
 
 function statusOf(

@@ -8,7 +8,14 @@
  */
 
 import type { Census } from "./census.ts";
-import { isLeaving, isLost, roleOfMember, type ViewMember } from "./member.ts";
+import {
+  countsAsAnswering,
+  isLeaving,
+  isLost,
+  portStateOf,
+  roleOfMember,
+  type ViewMember,
+} from "./member.ts";
 import { isKept, trafficByRole } from "./traffic.ts";
 
 /** When the next member becomes overdue; `Infinity` if none will. */
@@ -99,7 +106,7 @@ export function giveUpOutlived(
     const fromMs = (lastMs.get(roleOfMember(member)) ?? -Infinity) -
       census.rules.viewShrinkWindowMs;
     const mayHaveGrade = !isLost(member) ||
-      !isLeaving(member) && stop.port === "answers";
+      !isLeaving(member) && countsAsAnswering(portStateOf(member));
     if (!mayHaveGrade && stop.atMs < fromMs) census.setStop(name, undefined);
   }
 }

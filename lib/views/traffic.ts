@@ -28,9 +28,11 @@
 
 import {
   acceptsTraffic,
+  countsAsAnswering,
   isLeaving,
   isLost,
   ownHealthOf,
+  portStateOf,
   roleOfMember,
   type Stop,
   type ViewMember,
@@ -95,6 +97,8 @@ interface Candidate {
   readonly isLost: boolean;
   readonly hasLeft: boolean;
   readonly stop: Stop | undefined;
+  /** Whether the port that the list uses counts as answering. */
+  readonly answers: boolean;
   grade: Grade | undefined;
   isActive: boolean;
 }
@@ -152,12 +156,12 @@ export function trafficOf(
  * @param lastMs when the last server stopped; `undefined` while one is healthy
  */
 function gradeOf(
-  { obstacle, isCritical, hasLeft, stop }: Candidate,
+  { obstacle, isCritical, hasLeft, stop, answers }: Candidate,
   lastMs: number | undefined,
 ): Grade | undefined {
   if (obstacle === undefined) return "A";
   if (obstacle === "flapping") return "B";
-  if (stop === undefined || stop.port !== "answers") return undefined;
+  if (stop === undefined || !answers) return undefined;
   const { viewHoldMs, viewShrinkWindowMs } = stop.rules;
   const isInTime = lastMs === undefined
     ? !hasLeft && !stop.isOverdue
@@ -184,8 +188,8 @@ function choose(
     );
     return { chosen: bestGrades(graded), need };
   }
-  const live = allowed.filter(({ isLost, stop }) =>
-    !isLost && stop?.port === "answers"
+  const live = allowed.filter(({ isLost, stop, answers }) =>
+    !isLost && stop !== undefined && answers
   );
   if (live.length > 0) {
     return { chosen: regularFirst(live), need: "noneHealthy" };
@@ -239,6 +243,7 @@ function candidateOf(
     hasLeft: isLeaving(real),
     // A member without a port was never a server of this list.
     stop: lacksPort ? undefined : real.stop ?? lastLoss?.stop,
+    answers: countsAsAnswering(portStateOf(real, port)),
     grade: undefined,
     isActive: false,
   };

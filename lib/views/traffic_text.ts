@@ -10,7 +10,7 @@ import { DRAIN_REASON_BYTES_MAX, failedRolloutIn } from "../kit/drain_tags.ts";
 import { cutText, shortText } from "../kit/short_text.ts";
 import { oneLine } from "../kit/visible.ts";
 import { quoteText } from "../kit/quote.ts";
-import { isLeaving, isLost } from "./member.ts";
+import { isLeaving, isLost, portStateOf } from "./member.ts";
 import { timeText } from "./member_json.ts";
 import type { Published, TrafficStatus } from "./published.ts";
 import type { Traffic } from "./traffic.ts";
@@ -231,7 +231,7 @@ export function keptUntilMs(
     : undefined;
 }
 
-function stateText({ member, need, obstacle }: Traffic): string {
+function stateText({ member, need, obstacle, port }: Traffic): string {
   if (obstacle === "flapping") return "flapping";
   const real = member.real ?? member;
   const state = isLeaving(real)
@@ -239,7 +239,10 @@ function stateText({ member, need, obstacle }: Traffic): string {
     : isLost(real)
     ? "agent lost"
     : "check critical";
-  return `${state}, ${need === "lastServer" ? "stopped last" : "port answers"}`;
+  if (need === "lastServer") return `${state}, stopped last`;
+  if (portStateOf(real, port) !== "answers") return state;
+  const hasPort = (port ?? real.service.port) !== undefined;
+  return `${state}, ${hasPort ? "port" : "machine"} answers`;
 }
 
 /**

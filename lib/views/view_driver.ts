@@ -6,7 +6,7 @@
  *
  * Equal selections share a view. A view stays up to date after its last reader
  * has closed it, so a reader that only polls still gets a stable list whose
- * index keeps counting.
+ * index keeps counting. Its dials end soon after its last reader (`used_ports.ts`).
  *
  * `stable_list.ts` says when a list changes, and `traffic.ts` who gets traffic.
  */
@@ -46,6 +46,7 @@ import type { ViewSettings } from "./settings.ts";
 import { ServersMemory } from "./servers_memory.ts";
 import type { StableList } from "./stable_list.ts";
 import { lastingProblemOf, namesText } from "./traffic_text.ts";
+import { UsedPorts } from "./used_ports.ts";
 
 export { dialPorts } from "./dial_port.ts";
 
@@ -129,6 +130,7 @@ interface SharedView {
   readonly label: string;
   readonly list: StableList;
   readonly readers: Set<Set<Listener>>;
+  readonly ports: UsedPorts;
   notified: Published;
   /**
    * When the log next warns about a lasting problem; `Infinity` while there is
@@ -235,7 +237,7 @@ export class ViewDriver implements ViewSource {
 
   async open(
     selection: Selection,
-    { takesAnyStatus = false }: OpenOptions = {},
+    { takesAnyStatus = false, ports = [""] }: OpenOptions = {},
   ): Promise<LiveView> {
     const compile = needsCompiler(selection)
       ? (await import("../kit/re2.ts")).compileExpression
@@ -260,6 +262,7 @@ export class ViewDriver implements ViewSource {
         label: labelOf(selection),
         list,
         readers: new Set(),
+        ports: new UsedPorts(),
         notified,
         remindMs: Infinity,
       };
@@ -267,23 +270,31 @@ export class ViewDriver implements ViewSource {
       this.#noteHold(view, undefined, isLogged);
       this.#memory?.saveSoon();
     }
-    const reader = this.#readerOf(view);
+    const reader = this.#readerOf(view, ports);
+    const hasNewPorts = view.ports.add(ports);
+    if (isNew || hasNewPorts) {
+      this.#engine.usePorts(view.list, view.ports.all, monotonicMs());
+    }
     this.#views.set(key, view);
     this.#closeIdle();
     this.#publish();
-    if (isNew) await this.#firstDials();
+    if (hasNewPorts) await this.#firstDials(view);
     return reader;
   }
 
   /**
-   * Waits for the first dials of a new view. Otherwise a reader that asks only
+   * Waits for the dials that a new reader has started. Otherwise a reader that asks only
    * once would get servers that have been dead for minutes.
    */
-  async #firstDials(): Promise<void> {
+  async #firstDials({ list }: SharedView): Promise<void> {
+    const hasWaited = this.#engine.isAnyUntried;
     const endMs = monotonicMs() + DIAL_TIMEOUT_MS + 2 * REFRESH_INTERVAL_MS;
     while (this.#engine.isAnyUntried && monotonicMs() < endMs) {
       if (!await pause(4 * GATHER_MS, this.#closed.signal)) return;
     }
+    // Results that are not urgent would otherwise come too late for this reader.
+    if (hasWaited) list.publish(monotonicMs());
+    this.#publish();
   }
 
   /**
@@ -308,7 +319,7 @@ export class ViewDriver implements ViewSource {
     await yieldToSockets();
   }
 
-  #readerOf(view: SharedView): LiveView {
+  #readerOf(view: SharedView, ports: readonly string[]): LiveView {
     const own = new Set<Listener>();
     view.readers.add(own);
     return {
@@ -337,7 +348,11 @@ export class ViewDriver implements ViewSource {
       },
       trafficStatusOf: (name, reader) =>
         view.list.trafficStatusOf(name, monotonicMs(), reader),
-      close: () => view.readers.delete(own),
+      close: () => {
+        if (!view.readers.delete(own)) return;
+        view.ports.remove(ports, monotonicMs());
+        this.#arm();
+      },
     };
   }
 
@@ -416,6 +431,9 @@ export class ViewDriver implements ViewSource {
       this.#refreshedMs = nowMs;
     }
     this.#engine.handleTimeout(nowMs);
+    for (const { list, ports } of this.#views.values()) {
+      if (ports.expire(nowMs)) this.#engine.usePorts(list, ports.all, nowMs);
+    }
     for (const dial of this.#engine.takeDials(nowMs)) {
       this.#dial(dial).catch(reportError);
     }
@@ -541,9 +559,11 @@ export class ViewDriver implements ViewSource {
       // Hearing a member again need not change any member.
       this.#engine.hearsNobody ? monotonicMs() + LISTEN_INTERVAL_MS : Infinity,
     );
-    const remindMs = this.#views.values()
-      .reduce((ms, { remindMs }) => Math.min(ms, remindMs), Infinity);
-    this.#wakeUp.set(Math.min(refreshMs, dueMs, remindMs));
+    const viewsMs = this.#views.values().reduce(
+      (ms, { remindMs, ports }) => Math.min(ms, remindMs, ports.nextMs),
+      Infinity,
+    );
+    this.#wakeUp.set(Math.min(refreshMs, dueMs, viewsMs));
   }
 }
 

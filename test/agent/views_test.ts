@@ -15,7 +15,7 @@ import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
-import { acceptDial, rosterOf } from "../tools/view/cluster.ts";
+import { acceptDial, memberNamed, rosterOf } from "../tools/view/cluster.ts";
 import { readSettings } from "./read_settings.ts";
 import { TestAgent } from "./test_agent.ts";
 
@@ -90,6 +90,37 @@ Deno.test("equal selections share a view, which outlives its readers", async () 
   assert.equal(a.agent.metrics.gauge("agent.view.open").value, 2);
 });
 
+Deno.test("a view dials the ports of its readers, and a new reader gets the results", async () => {
+  const tags = { port: "80", "port.api": "81" };
+  let members = [memberNamed("a"), memberNamed("b", "alive", tags)];
+  const dialed: (number | undefined)[] = [];
+  const views = new ViewDriver({
+    rules: viewRules(SETTINGS, undefined),
+    startedMs: monotonicMs(),
+    metrics: new Metrics(),
+    engine: rosterOf(() => members),
+    dial: ({ port }) => (dialed.push(port), acceptDial()),
+    log: () => {},
+  });
+  try {
+    const view = await views.open({ name: "b" }, { ports: [] });
+    const critical = { ...tags, check: "critical:http" };
+    members = [memberNamed("a"), memberNamed("b", "alive", critical)];
+    views.membersChanged(new Set(["b"]));
+    await until("the hold", () => view.published.held !== undefined);
+    await views.open({ name: "b" }, { ports: ["api"] });
+    assert.deepEqual(new Set(dialed), new Set([81]));
+    assert.match(view.published.keptText, /\(check critical\)/);
+    await views.open({ name: "b" });
+    await until(
+      "the result",
+      () => /port answers/.test(view.published.keptText),
+    );
+  } finally {
+    await views.close();
+  }
+});
+
 Deno.test("a view whose only member dies is held, logged and counted, until it is released", async () => {
   await using a = await TestAgent.start("a", { expect: 3 });
   const { metrics, views } = a.agent;
@@ -108,7 +139,7 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
   assert.equal(view.published.members[0]?.isHeld, true);
   await a.logged(
     '[WARN] agent: View of members with "name=b" keeps "b" because no server is healthy ' +
-      "(agent lost, port answers), until one is healthy",
+      "(agent lost), until one is healthy",
   );
   assert.equal(held.value, 1);
   view.release();

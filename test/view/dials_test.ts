@@ -3,6 +3,10 @@
 import assert from "node:assert/strict";
 import { dialPorts } from "../../lib/views/dial_port.ts";
 import { type Dial, DIALS_MAX, type Replies } from "../../lib/views/dials.ts";
+import { NAMED_PORTS, withKept } from "../../lib/views/published.ts";
+import type { StableList } from "../../lib/views/stable_list.ts";
+import { offerAt, trafficOf } from "../../lib/views/traffic.ts";
+import { PORT_LINGER_MS, UsedPorts } from "../../lib/views/used_ports.ts";
 import { type FakeCluster, formed, shown } from "../tools/view/cluster.ts";
 
 const WEB = { role: "web", port: "80" };
@@ -37,6 +41,124 @@ Deno.test("only lost and critical members of a view are dialed, and no drained o
   cluster.set("alive", "b", WEB);
   cluster.advance(600_000);
   assert.equal(cluster.engine.nextDialMs, Infinity);
+});
+
+/** The servers that get traffic from a reader with this option `port`. */
+function servers({ published }: StableList, port: string): string {
+  return trafficOf(withKept(published), offerAt(port))
+    .filter(({ state }) => state === "active")
+    .map(({ member }) => member.name).join(" ");
+}
+
+Deno.test("accepted dials back off, and refused ones do not", () => {
+  for (
+    const [service, wanted] of [["accepted", 39], ["refused", 301]] as const
+  ) {
+    const { cluster, dialed } = site(() => ({ service }));
+    cluster.open(BY_ROLE);
+    cluster.set("alive", "a", CRITICAL);
+    cluster.advance(600_000);
+    assert.equal(dialed.length, wanted);
+  }
+});
+
+Deno.test("a reader that comes and goes does not restart the backoff", () => {
+  const { cluster, dialed } = site(() => ({ service: "accepted" }));
+  const list = cluster.open(BY_ROLE);
+  cluster.set("alive", "a", CRITICAL);
+  for (let minute = 0; minute < 24 * 60; minute++) {
+    cluster.engine.usePorts(list, [""], cluster.nowMs);
+    cluster.advance(PORT_LINGER_MS);
+    cluster.engine.usePorts(list, [], cluster.nowMs);
+    assert.equal(cluster.engine.nextDialMs, Infinity);
+    cluster.advance(60_000 - PORT_LINGER_MS);
+  }
+  assert.ok(dialed.length > 60 && dialed.length < 100, `${dialed.length}`);
+});
+
+Deno.test("a port is in use until shortly after its last reader", () => {
+  const ports = new UsedPorts();
+  assert.deepEqual([ports.add(["", "api"]), ports.add([""])], [true, false]);
+  ports.remove(["", "api"], 1_000);
+  assert.equal(ports.nextMs, 1_000 + PORT_LINGER_MS);
+  assert.equal(ports.expire(PORT_LINGER_MS), false);
+  assert.equal(ports.expire(ports.nextMs), true);
+  assert.deepEqual([ports.all, ports.nextMs], [[""], Infinity]);
+});
+
+Deno.test("without port probes nobody is dialed, and no text says that a port answers", () => {
+  const { cluster, dialed } = site(() => ({ service: "refused" }));
+  const list = cluster.open(BY_ROLE);
+  cluster.set("failed", "b c d");
+  cluster.advance(5_000);
+  assert.equal(servers(list, ""), "a");
+  const { length } = dialed;
+  Object.assign(cluster.engine.census.rules, { viewPortProbes: false });
+  cluster.engine.rulesChanged(cluster.nowMs);
+  cluster.set("alive", "d", CRITICAL);
+  cluster.advance(60_000);
+  assert.equal(dialed.length, length);
+  assert.equal(servers(list, ""), "a b c");
+  assert.match(list.published.keptText, /\(agent lost\), until/);
+});
+
+Deno.test("a list dials the port that it uses, and judges each port by itself", () => {
+  const both = { ...WEB, "port.api": "81", "port.db": "3306" };
+  for (const port of ["api", NAMED_PORTS]) {
+    const dialed = new Set<number | undefined>();
+    const { cluster } = site(({ service }) => {
+      dialed.add(service?.port);
+      return { service: service?.port === 81 ? "refused" : "accepted" };
+    });
+    cluster.set("alive", "a b c d", both);
+    const list = cluster.open(BY_ROLE);
+    cluster.engine.usePorts(list, ["", port], cluster.nowMs);
+    cluster.set("alive", "b c d", { ...both, "check.api": "critical:api" });
+    cluster.advance(1_000);
+    assert.deepEqual([...dialed], [81]);
+    assert.deepEqual([servers(list, "api"), servers(list, "")], [
+      "a",
+      "a b c d",
+    ]);
+    cluster.set("failed", "b c d");
+    cluster.advance(10_000);
+    assert.deepEqual([servers(list, "api"), servers(list, "")], [
+      "a",
+      "a b c d",
+    ]);
+    assert.equal(dialed.has(3306), port === NAMED_PORTS);
+  }
+});
+
+Deno.test("a list with a port number dials that number", () => {
+  const { cluster } = site(({ service }) => ({
+    service: service?.port === 9000 ? "accepted" : "refused",
+  }));
+  const list = cluster.open(BY_ROLE);
+  cluster.engine.usePorts(list, ["", "9000"], cluster.nowMs);
+  cluster.set("alive", "b c d", CRITICAL);
+  cluster.advance(1_000);
+  assert.deepEqual([servers(list, "9000"), servers(list, "")], [
+    "a b c d",
+    "a",
+  ]);
+});
+
+Deno.test("dials of members that no list keeps do not rebuild the list one by one", () => {
+  const names = Array.from({ length: 1_000 }, (_, i) => `w${i}`);
+  const { cluster } = site(() => ({ service: "refused" }));
+  cluster.set("alive", names.join(" "), WEB);
+  const list = cluster.open();
+  cluster.set("failed", names.slice(0, 300).join(" "));
+  let rebuilds = 0;
+  const publish = list.publish.bind(list);
+  list.publish = (nowMs) => {
+    rebuilds++;
+    publish(nowMs);
+  };
+  cluster.advance(60_000);
+  // One for the ports that turn silent, and one for their breaks.
+  assert.equal(rebuilds, 2);
 });
 
 Deno.test("the replies decide as the table of the page says", () => {

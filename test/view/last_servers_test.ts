@@ -79,8 +79,7 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
   assert.deepEqual(site.web.trafficStatusOf("a", 0), {
     getsTraffic: true,
     obstacle: "gone",
-    kept:
-      "because no server is healthy (agent left, port answers), until one is healthy",
+    kept: "because no server is healthy (agent left), until one is healthy",
   });
   assert.match(
     lastingProblemOf(site.all.published) ?? "",

@@ -48,7 +48,13 @@ Deno.test("the next run gets the members that have worked, and when they stopped
     {
       ...server("old", { role: "web" }),
       status: "failed",
-      stop: { atMs: -HOUR_MS, isOverdue: true, port: "broken", rules: RULES },
+      stop: {
+        atMs: -HOUR_MS,
+        isOverdue: true,
+        port: "broken",
+        otherPorts: new Map([[81, "broken"], [82, "answers"]]),
+        rules: RULES,
+      },
     },
     server("never well", { check: "critical:web" }),
   ]).save();
@@ -69,6 +75,7 @@ Deno.test("the next run gets the members that have worked, and when they stopped
     "failed",
     "broken",
   ]);
+  assert.deepEqual(second?.stop?.otherPorts, new Map([[81, "broken"]]));
   assert.ok((second?.stop?.atMs ?? 0) <= 5 - HOUR_MS);
   assert.deepEqual(others, []);
 });
@@ -93,7 +100,7 @@ Deno.test("the file of 0.2.1 opens, and the time between the runs counts", async
       stop?.port,
       Math.round(Math.abs(stop?.atMs ?? NaN) / HOUR_MS),
     ]),
-    [["failed", "answers", 0], ["left", "answers", 2]],
+    [["failed", "unprobed", 0], ["left", "unprobed", 2]],
   );
 });
 

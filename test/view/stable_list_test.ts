@@ -73,7 +73,7 @@ Deno.test("shrink: if more than half of the members fail, all are shown as they 
     sinceMs,
     untilMs: sinceMs + 600_000,
     text: 'keeps "a", "b", "c" because too few servers are healthy ' +
-      "(agent lost, port answers), until 00:11:10 UTC at the latest",
+      "(agent lost), until 00:11:10 UTC at the latest",
   });
 });
 

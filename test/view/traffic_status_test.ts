@@ -41,8 +41,7 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   const kept = {
     getsTraffic: true,
     obstacle: "check",
-    kept:
-      "because no server is healthy (check critical, port answers), until one is healthy",
+    kept: "because no server is healthy (check critical), until one is healthy",
   };
   assert.deepEqual(trafficStatusOf("a"), kept);
   assert.equal(current(list), "a! b! c! d! e!");
@@ -65,8 +64,7 @@ Deno.test("the view, its hold and the status of a member give the same reason", 
   const cluster = webServers();
   const list = cluster.open();
   cluster.set("failed", "a b c");
-  const reason =
-    "because too few servers are healthy (agent lost, port answers), " +
+  const reason = "because too few servers are healthy (agent lost), " +
     "until 00:12:00 UTC at the latest";
   assert.equal(list.trafficStatusOf("a", cluster.nowMs)?.kept, reason);
   assert.equal(list.published.held?.text, `keeps "a", "b", "c" ${reason}`);

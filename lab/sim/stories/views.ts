@@ -33,6 +33,7 @@ export const VIEW_RULES: Omit<ViewSettings, "expect"> = {
   viewShrinkWindowMs: 30_000,
   viewAlonePercent: 50,
   viewHoldMs: 600_000,
+  viewPortProbes: true,
   viewFlapFailures: 3,
   viewFlapWindowMs: 600_000,
   viewFlapWaitMinMs: 60_000,

@@ -57,6 +57,7 @@ import {
 } from "../part.ts";
 import {
   type LiveView,
+  NAMED_PORTS,
   type Published,
   withForgotten,
 } from "../../views/published.ts";
@@ -213,7 +214,7 @@ export class DnsPort implements AsyncDisposable {
    */
   static async open(agent: PortAgent, settings: DnsSettings): Promise<DnsPort> {
     const at = await READERS.dnsAddr(settings);
-    const view = await agent.views.open({});
+    const view = await agent.views.open({}, { ports: ["", NAMED_PORTS] });
     let sockets: SocketPair | undefined;
     try {
       sockets = await bindSockets(at);

@@ -26,7 +26,7 @@
  */
 
 import { roleOfMember, type ViewMember } from "../../views/member.ts";
-import { type Offer, trafficOf } from "../../views/traffic.ts";
+import { type Offer, offerAt, trafficOf } from "../../views/traffic.ts";
 import {
   ADDR,
   GOSSIP,
@@ -407,7 +407,7 @@ function memberRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
 }
 
 /**
- * The members with a port that are gone, but still get traffic in their role.
+ * The members with a port that are gone, but still get traffic in their role, at any port.
  */
 function goneTargetsOf(hosts: Hosts): ReadonlySet<ViewMember> {
   const offering = hosts.map(({ view }) => view)
@@ -415,7 +415,12 @@ function goneTargetsOf(hosts: Hosts): ReadonlySet<ViewMember> {
       service.port !== undefined || service.ports.size > 0
     );
   const kept = Map.groupBy(offering, roleOfMember).values()
-    .flatMap((role) => trafficOf(role))
+    .filter((role) => role.some(({ status }) => status !== "alive"))
+    .flatMap((role) => {
+      const names = role.flatMap(({ service }) => [...service.ports.keys()]);
+      return [undefined, ...[...new Set(names)].map(offerAt)]
+        .flatMap((offerOf) => trafficOf(role, offerOf));
+    })
     .filter(({ state, obstacle }) => state !== "out" && obstacle === "gone");
   return new Set(kept.map(({ member }) => member));
 }

@@ -217,7 +217,10 @@ export class AgentPlugins {
     const onStatus = () => this.#updateGauges();
     try {
       const { RunningPlugin } = await import("./running.ts");
-      const view = await views.open(entry.where, { takesAnyStatus: true });
+      const view = await views.open(entry.where, {
+        takesAnyStatus: true,
+        ports: portsOf(entry),
+      });
       const host = {
         view,
         cluster,
@@ -247,4 +250,11 @@ function identityOf({ kind, name, where, options }: CheckedEntry): string {
   const { name: names, status, tags = [] } = where;
   const members = [names, status, [...tags].sort()];
   return JSON.stringify([kind.name, name, members, options]);
+}
+
+/** The ports that are dialed for a plug-in: that of its list, and the tag `port` for its view. */
+function portsOf({ plugin, options }: CheckedEntry): string[] {
+  if (plugin.mode === "pushedFile") return [];
+  const { port } = options as { readonly port?: unknown };
+  return typeof port === "string" && port !== "" ? ["", port] : [""];
 }

@@ -110,6 +110,7 @@ const SETTINGS: Readonly<Record<string, Values>> = {
   "views.shrink_window": ["0s"],
   "views.alone_percent": NO_PERCENT,
   "views.hold": ["0s"],
+  "views.port_probes": [],
   "views.flap_failures": [-1],
   "views.flap_window": ["0s"],
   "views.flap_wait_min": ["0s", "1h"],

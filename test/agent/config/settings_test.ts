@@ -45,6 +45,7 @@ const DEFAULTS: Partial<AgentSettings> = {
   viewShrinkPercent: 50,
   viewShrinkWindowMs: 30_000,
   viewAlonePercent: 50,
+  viewPortProbes: true,
   viewFlapFailures: 3,
   viewFlapWindowMs: 600_000,
   viewFlapWaitMinMs: 60_000,

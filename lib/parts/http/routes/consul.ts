@@ -141,7 +141,8 @@ export function addConsul(app: App): void {
     types: ["application/json"],
   }, async ({ query }) => {
     requireSupported(query);
-    const { published } = await (view ??= app.agent.views.open({}));
+    const { published } =
+      await (view ??= app.agent.views.open({}, { ports: [] }));
     return json(published.held?.by === "cold" ? "" : LEADER);
   });
 

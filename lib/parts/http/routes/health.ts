@@ -84,7 +84,8 @@ export function addHealth(app: App): void {
     answer: REPORT,
     alsoStatus: 503,
   }, async ({ ask, query }) => {
-    const { published } = await (view ??= app.agent.views.open({}));
+    const { published } =
+      await (view ??= app.agent.views.open({}, { ports: [] }));
     const members = app.agent.members();
     const self = members.find(({ name }) => name === app.agent.name);
     const checks = readyChecks({
