@@ -400,6 +400,102 @@ export const SITUATIONS: readonly Situation[] = [
       world.grow(60, 1, 5);
     },
   },
+  {
+    title: "all checks are wrong before the balancer first starts",
+    servers: 2,
+    atS: 100,
+    right: "w1 w2",
+    story(world, w) {
+      world.restartBalancer(0, 50);
+      world.set(0, w(), CHECK_WRONG);
+    },
+  },
+  {
+    title: "all checks are wrong, and the machines are replaced",
+    servers: 3,
+    others: 3,
+    atS: 200,
+    right: "n1 n2",
+    story(world, w) {
+      world.set(10, w(), CHECK_WRONG);
+      world.at(60, () => world.addMany("n", 2, CHECK_WRONG));
+      world.terminate(100, w());
+    },
+  },
+  {
+    title: "the first server of a role warms up",
+    servers: 0,
+    atS: 60,
+    right: "",
+    wrong: "n1",
+    story: (world) => world.grow(10, 1, 120),
+  },
+  {
+    title: "the first server of a role does not listen yet",
+    servers: 0,
+    atS: 60,
+    right: "",
+    story: (world) => world.at(10, () => world.add("n1", DEAD)),
+  },
+  {
+    title: "w2 is retired but still runs, and soon w1's check is wrong",
+    servers: 2,
+    atS: 100,
+    right: "w1",
+    story(world, w) {
+      world.leave(10, w(2));
+      world.set(10, w(2), { duty: "retired" });
+      world.set(15, w(1), CHECK_WRONG);
+    },
+  },
+  {
+    title:
+      "three of four agents stop, and soon the fourth server answers with errors",
+    servers: 4,
+    atS: 100,
+    right: "w2 w3 w4",
+    wrong: "w1",
+    story(world, w) {
+      world.leave(10, w(2, 3, 4), 300);
+      world.set(15, w(1), SICK);
+    },
+  },
+  {
+    title:
+      "two agents crash, strangers get the addresses, and then w3 answers with errors",
+    servers: 4,
+    atS: 300,
+    right: "w4",
+    story(world, w) {
+      world.set(10, w(1, 2), CRASHED);
+      world.terminate(60, w(1, 2));
+      for (const machine of w(1, 2)) world.reuse(120, machine, "stranger");
+      world.set(200, w(3), SICK);
+    },
+  },
+  {
+    title: "all checks are wrong, and after 11 minutes a service dies",
+    servers: 4,
+    atS: 770,
+    right: "w2 w3 w4",
+    story(world, w) {
+      world.set(10, w(), CHECK_WRONG);
+      world.set(670, w(1), DEAD);
+    },
+  },
+  {
+    title:
+      "most agents are lost for minutes, and a stranger gets an address between two dials",
+    servers: 4,
+    atS: 500,
+    right: "w1 w2 w3",
+    wrong: FOUR,
+    story(world, w) {
+      world.set(10, w(2, 3, 4), CRASHED);
+      world.terminate(400, w(4));
+      world.reuse(412, w(4)[0] as Machine, "stranger");
+    },
+  },
 ];
 
 export function worldOf(

@@ -9,6 +9,7 @@ import {
   acceptsLessTraffic,
   acceptsTraffic,
   isLost,
+  seenStopOf,
   type Stop,
   type ViewMember,
 } from "./member.ts";
@@ -30,6 +31,8 @@ export class Census {
   readonly #entries = new Map<string, CensusEntry>();
   readonly #forgotten = new Map<string, ViewMember>();
   readonly #stopped = new Map<string, StoppedMember>();
+  /** The known members that an operator has released, until they work again. */
+  readonly #released = new Set<string>();
   /** For each member that has changed, whether it is new or may have other tags. */
   #changes = new Map<string, boolean>();
   /** Since when this agent has not believed failures; `undefined` while it does. */
@@ -88,7 +91,14 @@ export class Census {
     const forgotten = this.#forgotten.get(member.name);
     const known = this.#entries.get(member.name) ??
       (forgotten && { view: forgotten });
-    const stop = known && stopAfter(known.view, member, this.rules, nowMs);
+    const seen = known && stopAfter(known.view, member, this.rules, nowMs);
+    if (seen !== undefined || isWorking(member)) {
+      this.#released.delete(member.name);
+    }
+    const stop = seen ??
+      (this.#released.has(member.name)
+        ? undefined
+        : unseenStopOf(member, this.rules, nowMs));
     const view = stop === undefined ? member : { ...member, stop };
     const entry = known
       ? recordAfter(known, view, this.rules, nowMs)
@@ -105,16 +115,23 @@ export class Census {
     this.#changed(name, hasNewTags);
   }
 
-  /** Takes a member that the node does not know. It is kept only if it has a `stop`. */
+  /** Takes a member that the node does not know. It is kept only if it was seen working. */
   forget(member: ViewMember): void {
-    const { name, stop } = member;
+    const { name } = member;
     this.#entries.delete(name);
-    if (stop === undefined) this.#forgotten.delete(name);
+    this.#released.delete(name);
+    if (seenStopOf(member) === undefined) this.#forgotten.delete(name);
     else this.#forgotten.set(name, member);
     this.#changed(name, true);
     if (this.#forgotten.size <= FORGOTTEN_MAX) return;
     const [oldest] = this.#forgotten.values();
     if (oldest !== undefined) this.setStop(oldest.name, undefined);
+  }
+
+  /** Keeps a known member that is not healthy from getting a `stop` until it has worked again. */
+  markReleased(name: string): void {
+    const member = this.#entries.get(name)?.view;
+    if (member && !isWorking(member)) this.#released.add(name);
   }
 
   /** Replaces the `stop` of a member. Without one, no list keeps the member. */
@@ -162,14 +179,33 @@ function stopAfter(
   if (hasStopped) {
     return { atMs: nowMs, isOverdue: false, port: "unprobed", rules };
   }
-  const works = hasWeight && acceptsTraffic(after) &&
-    after.service.checks.keys().every((name) => acceptsTraffic(after, name));
-  if (works || before.stop === undefined) return undefined;
+  if (isWorking(after) || before.stop === undefined) return undefined;
+  if (before.stop.isUnseen && isLost(after)) return undefined;
   const isBack = isLost(before) && !isLost(after);
   const hasMoved = portsText(before) !== portsText(after);
   return isBack || hasMoved
     ? { ...before.stop, port: "unprobed", otherPorts: undefined }
     : before.stop;
+}
+
+/** The `stop` of a live member with a critical check that has no other. */
+function unseenStopOf(
+  member: ViewMember,
+  rules: ViewSettings,
+  nowMs: number,
+): Stop | undefined {
+  const isCritical = member.service.checks.values()
+    .some(({ state }) => state === "critical");
+  return isCritical && !isLost(member)
+    ? { atMs: nowMs, isUnseen: true, isOverdue: true, port: "unprobed", rules }
+    : undefined;
+}
+
+/** Whether a member accepts traffic for all its services. */
+function isWorking(member: ViewMember): boolean {
+  const { weight, checks } = member.service;
+  return weight > 0 && acceptsTraffic(member) &&
+    checks.keys().every((name) => acceptsTraffic(member, name));
 }
 
 function portsText({ service: { port, ports } }: ViewMember): string {

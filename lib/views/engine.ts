@@ -26,6 +26,7 @@ import {
   isLost,
   portStateOf,
   roleOfMember,
+  seenStopOf,
   type ViewMember,
 } from "./member.ts";
 import type { Held } from "./published.ts";
@@ -150,7 +151,7 @@ export class ViewEngine implements Timed {
         forcedOut.push(name);
       }
       if (known && roleOfMember(known.view) !== roleOfMember(member)) {
-        retagged.push([known.view, known.view.stop?.atMs ?? nowMs]);
+        retagged.push([known.view, seenStopOf(known.view)?.atMs ?? nowMs]);
       }
       const { lost } = census.apply(member, nowMs).flaps ?? {};
       if (lost?.flapping !== known?.flaps?.lost.flapping && lost?.flapping) {
@@ -316,6 +317,7 @@ export class ViewEngine implements Timed {
       const entry = known?.unbelieved
         ? census.apply(known.unbelieved, nowMs)
         : known;
+      census.markReleased(name);
       if (entry?.flaps === undefined) continue;
       census.setEntry({
         ...entry,
@@ -333,7 +335,8 @@ export class ViewEngine implements Timed {
   rulesChanged(nowMs: number): void {
     const { census } = this;
     for (const { name, stop } of census.stopped) {
-      const isOverdue = nowMs >= stop.atMs + census.rules.viewHoldMs;
+      const isOverdue = stop.isUnseen ||
+        nowMs >= stop.atMs + census.rules.viewHoldMs;
       census.setStop(name, { ...stop, isOverdue });
     }
     this.#update(nowMs);

@@ -28,8 +28,8 @@ export interface ViewMember extends Member {
    */
   readonly getsTraffic?: boolean;
   /**
-   * Absent if the member works, was never seen working, or was given up
-   * (`stopped.ts`).
+   * Absent if the member works, was given up (`stopped.ts`), or is lost and was
+   * never seen working.
    */
   readonly stop?: Stop | undefined;
   /** Set if it is alive, but its machine does not answer. */
@@ -51,10 +51,16 @@ export interface ViewMember extends Member {
   readonly flapping?: string;
 }
 
-/** What this agent knows about a member that has worked, and does not now. */
+/** What this agent knows about a member that does not work. */
 export interface Stop {
   /** When it stopped, on the monotonic clock. */
   readonly atMs: number;
+  /**
+   * Set for a live member with a critical check that this agent has never seen
+   * working, or has given up since. It has no grade, and is never a last server.
+   * `atMs` is when the agent found it so, and it is overdue from the start.
+   */
+  readonly isUnseen?: true;
   /** Whether `views.hold` has passed since then. */
   readonly isOverdue: boolean;
   /** The state of the tag `port`, or of the machine if there is no such tag. */
@@ -84,6 +90,11 @@ export function portStateOf(
   return port === undefined || port === service.port
     ? stop.port
     : stop.otherPorts?.get(port) ?? "unprobed";
+}
+
+/** The `stop` of a member that this agent has seen working. */
+export function seenStopOf({ stop }: ViewMember): Stop | undefined {
+  return stop?.isUnseen ? undefined : stop;
 }
 
 /** A port counts as answering until a dial shows otherwise. */

@@ -30,6 +30,7 @@ import {
   isLeaving,
   isLost,
   roleOfMember,
+  seenStopOf,
   type Stop,
   type ViewMember,
   viewMemberOf,
@@ -156,7 +157,7 @@ function storedOf(
 ): StoredMember[] {
   const workedMs = ({ stop }: ViewMember) => stop?.atMs ?? Number.MAX_VALUE;
   const servers = members.filter((each) =>
-    acceptsTraffic(each) || each.stop !== undefined
+    acceptsTraffic(each) || seenStopOf(each) !== undefined
   )
     .sort((a, b) => workedMs(b) - workedMs(a));
   return [...Map.groupBy(servers, roleOfMember).values()]

@@ -31,6 +31,7 @@ import {
   countsAsAnswering,
   isLost,
   portStateOf,
+  seenStopOf,
   type ViewMember,
 } from "./member.ts";
 import {
@@ -371,7 +372,7 @@ function statusOf(
   const returnsMs = waitsUntilMs(entry);
   const flapping = returnsMs > nowMs && entry.flaps?.lost.flapping;
   const addressOwner = addressOwnersOf([member], census).get(member);
-  const isUnseen = obstacle === "check" && !entry.loss && !member.stop;
+  const isUnseen = obstacle === "check" && !entry.loss && !seenStopOf(member);
   return {
     getsTraffic,
     ...(obstacle !== undefined && { obstacle }),

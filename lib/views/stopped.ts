@@ -1,6 +1,7 @@
 /**
  * Decides when an agent gives up a member that has stopped working. No list
- * keeps such a member until it has worked again.
+ * keeps such a member until it has worked again, except by point 3 of the rule if it is
+ * alive and was not released.
  *
  *     works ──▶ stopped ──`views.hold`──▶ overdue ──lost, and no list keeps it──▶ given up
  *                  │                                                                 ▲
@@ -79,7 +80,7 @@ export function giveUp(census: Census, members: readonly ViewMember[]): void {
   giveUpOutlived(
     census,
     members.flatMap((each) =>
-      each.stop ? [[each, each.stop.atMs] as const] : []
+      each.stop && !each.stop.isUnseen ? [[each, each.stop.atMs] as const] : []
     ),
   );
   for (const { name } of members) census.setStop(name, undefined);

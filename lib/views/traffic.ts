@@ -18,8 +18,11 @@
  *    grade than every regular server.
  * 2. B and C last for `views.hold`. While no server is healthy, their time stands
  *    still at the moment when the last one stopped.
- * 3. Without any grade, live servers that answer get the traffic, or else the
- *    last servers.
+ * 3. Without any grade, live servers that answer get the traffic, even if they
+ *    were never healthy, or else the last servers.
+ *
+ * A member that left has no grade while a live server that answers was healthy
+ * more recently.
  *
  * An agent that hears nobody does not believe failures at all (`engine.ts`).
  *
@@ -34,6 +37,7 @@ import {
   ownHealthOf,
   portStateOf,
   roleOfMember,
+  seenStopOf,
   type Stop,
   type ViewMember,
 } from "./member.ts";
@@ -96,8 +100,9 @@ interface Candidate {
   readonly isCritical: boolean;
   readonly isLost: boolean;
   readonly hasLeft: boolean;
+  /** Absent unless it was seen working. */
   readonly stop: Stop | undefined;
-  /** Whether the port that the list uses counts as answering. */
+  /** Whether it has a `stop` of any kind, and the port that the list uses counts as answering. */
   readonly answers: boolean;
   grade: Grade | undefined;
   isActive: boolean;
@@ -131,7 +136,12 @@ export function trafficOf(
     (ms, { stop }) => Math.max(ms, stop?.atMs ?? -Infinity),
     -Infinity,
   );
-  for (const each of allowed) each.grade = gradeOf(each, lastMs);
+  const liveMs = allowed.reduce(
+    (ms, { isLost, answers, stop }) =>
+      !isLost && answers ? Math.max(ms, stop?.atMs ?? ms) : ms,
+    -Infinity,
+  );
+  for (const each of allowed) each.grade = gradeOf(each, lastMs, liveMs);
   const { chosen, need } = choose(allowed, lastMs);
   for (const each of chosen) each.isActive = true;
   return all.map((each): Traffic => {
@@ -154,14 +164,17 @@ export function trafficOf(
  * Point 2, and the definition of the grades.
  *
  * @param lastMs when the last server stopped; `undefined` while one is healthy
+ * @param liveMs when the last live server whose port answers stopped
  */
 function gradeOf(
   { obstacle, isCritical, hasLeft, stop, answers }: Candidate,
   lastMs: number | undefined,
+  liveMs: number,
 ): Grade | undefined {
   if (obstacle === undefined) return "A";
   if (obstacle === "flapping") return "B";
   if (stop === undefined || !answers) return undefined;
+  if (hasLeft && stop.atMs < liveMs) return undefined;
   const { viewHoldMs, viewShrinkWindowMs } = stop.rules;
   const isInTime = lastMs === undefined
     ? !hasLeft && !stop.isOverdue
@@ -188,9 +201,7 @@ function choose(
     );
     return { chosen: bestGrades(graded), need };
   }
-  const live = allowed.filter(({ isLost, stop, answers }) =>
-    !isLost && stop !== undefined && answers
-  );
+  const live = allowed.filter(({ isLost, answers }) => !isLost && answers);
   if (live.length > 0) {
     return { chosen: regularFirst(live), need: "noneHealthy" };
   }
@@ -242,8 +253,9 @@ function candidateOf(
     isLost: isLost(real),
     hasLeft: isLeaving(real),
     // A member without a port was never a server of this list.
-    stop: lacksPort ? undefined : real.stop ?? lastLoss?.stop,
-    answers: countsAsAnswering(portStateOf(real, port)),
+    stop: lacksPort ? undefined : seenStopOf(real) ?? lastLoss?.stop,
+    answers: (real.stop ?? lastLoss?.stop) !== undefined &&
+      countsAsAnswering(portStateOf(real, port)),
     grade: undefined,
     isActive: false,
   };

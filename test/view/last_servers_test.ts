@@ -288,3 +288,33 @@ Deno.test("without an operator, no sequence of changes empties a list", () => {
     { numRuns: 1_000 },
   );
 });
+
+Deno.test("live servers that were never healthy get the traffic if nobody has a grade, until a release", () => {
+  const critical = { role: "web", port: "80", check: "critical:http" };
+  const cluster = formed("lb x");
+  const list = cluster.open({ tags: new Map([["role", "web"]]) });
+  const serving = () => {
+    cluster.advance(1_000);
+    return ["a", "b"].filter((name) =>
+      list.trafficStatusOf(name, cluster.nowMs)?.getsTraffic
+    ).join(" ");
+  };
+  cluster.set("alive", "a b", critical);
+  assert.equal(serving(), "a b");
+  assert.equal(shown(list), "a! b!");
+  cluster.set("failed", "a b");
+  assert.equal(serving(), "", "they are no last servers");
+  cluster.set("alive", "a b");
+  assert.equal(serving(), "a b");
+  cluster.engine.release(list, cluster.nowMs);
+  cluster.set("failed", "a");
+  cluster.set("alive", "a b", { ...critical, version: "2" });
+  assert.equal(serving(), "");
+  cluster.set("alive", "a", { role: "web", port: "80" });
+  assert.equal(serving(), "a");
+  cluster.set("alive", "a", critical);
+  assert.equal(serving(), "a");
+  cluster.set("alive", "c", critical);
+  cluster.set("forgotten", "c");
+  assert.equal(cluster.engine.census.member("c"), undefined);
+});

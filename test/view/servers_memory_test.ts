@@ -57,6 +57,16 @@ Deno.test("the next run gets the members that have worked, and when they stopped
       },
     },
     server("never well", { check: "critical:web" }),
+    {
+      ...server("unseen", { check: "critical:web" }),
+      stop: {
+        atMs: 0,
+        isUnseen: true,
+        isOverdue: true,
+        port: "answers",
+        rules: RULES,
+      },
+    },
   ]).save();
   const [first, second, ...others] = await memoryAt(path).memory.read(5);
   assert.deepEqual(
