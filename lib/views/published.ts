@@ -112,6 +112,8 @@ export interface TrafficStatus {
   readonly isUnseen?: true;
   /** Why and until when it gets traffic in spite of the obstacle: `because ..., until ...`. */
   readonly kept?: string;
+  /** Set if its agent is lost, but the last dial of its service port found it answering. */
+  readonly portAnswers?: true;
   /** The live member that has the address of this lost one. */
   readonly addressOwner?: string;
   /**

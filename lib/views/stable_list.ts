@@ -373,8 +373,11 @@ function statusOf(
   const flapping = returnsMs > nowMs && entry.flaps?.lost.flapping;
   const addressOwner = addressOwnersOf([member], census).get(member);
   const isUnseen = obstacle === "check" && !entry.loss && !seenStopOf(member);
+  const portAnswers = isLost(member) && traffic.port !== undefined &&
+    portStateOf(member, traffic.port) === "answers";
   return {
     getsTraffic,
+    ...(portAnswers && { portAnswers }),
     ...(obstacle !== undefined && { obstacle }),
     ...(isUnseen && { isUnseen }),
     ...(kept && { kept }),

@@ -9,9 +9,12 @@
  * | Level | The group                                                             |
  * | ----- | --------------------------------------------------------------------- |
  * | fail  | has a broken server and no healthy one, or must keep a broken server  |
- * | warn  | has a broken server                                                   |
+ * | warn  | has a broken server, or a failing side service                        |
  * | note  | has servers out of service on purpose, or a check that only warns     |
  * | ok    | has nothing of that                                                   |
+ *
+ * A role is judged by its main service, the one at the tag `port`. Of a member without
+ * that tag, every service counts.
  *
  * A member that is drained or has left is not broken, because an operator meant
  * that. The exception is a drain that a failed deploy has left.
@@ -44,6 +47,7 @@ export interface ServerRemark {
   readonly name: string;
   /**
    * `down` is a healthy member that a load balancer has taken out by its own check.
+   * `warning` has a check that warns, or a critical check of a side service.
    * `flapping` is kept out because it failed often, and `recovered` is needed in spite of that.
    * `damped` has checks that pass again, but still count as critical; only `serf doctor` finds that out.
    */
@@ -90,7 +94,8 @@ export interface RoleSummary extends ServersSummary {
   readonly role: string;
 }
 
-type State = ServerRemark["state"];
+/** `side-critical` has a critical check of a side service. The ports send it as `warning`. */
+type State = ServerRemark["state"] | "side-critical";
 
 /** The states, the worst first, each with its level and its words for one and for several. */
 const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
@@ -110,6 +115,11 @@ const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
     ],
     "down": ["warn", "is DOWN at the balancer", "are DOWN at the balancer"],
     "flapping": ["warn", "keeps failing", "keep failing"],
+    "side-critical": [
+      "warn",
+      "has a side service that fails its check",
+      "have a side service that fails its check",
+    ],
     "no-port": [
       "note",
       "has no port in its tags",
@@ -242,7 +252,7 @@ function hasJustStopped({ stop }: ViewMember): boolean {
 /**
  * Leaves out members that are forgotten or left long ago, unless they get traffic.
  *
- * @param service the only service whose checks count; all count if it is absent
+ * @param service the only service whose checks count; the main service if it is absent
  */
 function serversOf(
   traffic: readonly Traffic[],
@@ -276,8 +286,11 @@ function healthIn(member: ViewMember, service: string | undefined) {
   const whole = ownHealthOf(member, service);
   if (service !== undefined) return whole;
   const all = [whole, ...member.service.checks.values()];
-  return all.find(({ state }) => state === "critical") ??
+  const worst = all.find(({ state }) => state === "critical") ??
     all.find(({ state }) => state === "warning") ?? whole;
+  const isSide = worst.state === "critical" && worst !== whole &&
+    member.service.port !== undefined;
+  return isSide ? { ...worst, state: "side-critical" } : worst;
 }
 
 function stateOf(
@@ -298,14 +311,14 @@ function stateOf(
   if (obstacle === "flapping" && state !== "active") return "flapping";
   if (obstacle === "port") return "no-port";
   if (isDown) return "down";
-  if (health === "warning") return "warning";
+  if (health === "side-critical" || health === "warning") return health;
   if (obstacle === "flapping") return "recovered";
   return state === "standby" ? "standby" : undefined;
 }
 
 function isHealthy(state: State | undefined): boolean {
   return state === undefined ||
-    ["warning", "recovered", "standby"].includes(state);
+    ["side-critical", "warning", "recovered", "standby"].includes(state);
 }
 
 function summarize(all: readonly Server[], hasPorts: boolean): ServersSummary {
@@ -334,7 +347,11 @@ function summarize(all: readonly Server[], hasPorts: boolean): ServersSummary {
     details: [...groups.values()].slice(0, DETAILS_MAX).map(detailOf),
     members: special.slice(0, MEMBERS_MAX).map((
       { name, state, gets_traffic },
-    ) => ({ name, state, gets_traffic })),
+    ) => ({
+      name,
+      state: state === "side-critical" ? "warning" : state,
+      gets_traffic,
+    })),
   };
 }
 
@@ -358,8 +375,10 @@ function countsText(
 }
 
 /** @param group servers in the same state */
-function detailOf(group: readonly (Server & ServerRemark)[]): string {
-  const { state, checks } = group[0] as Server & ServerRemark;
+function detailOf(
+  group: readonly (Server & { readonly state: State })[],
+): string {
+  const { state, checks } = group[0] as typeof group[number];
   const names = group.slice(0, NAMES_MAX).map(({ name }) => name);
   const more = group.length - names.length;
   const last = more > 0 ? `${more} more` : names.pop();

@@ -212,10 +212,16 @@ export function keptReason(
   const need = isNone ? "no server is healthy" : "too few servers are healthy";
   const end = endMs !== undefined
     ? `${timeText(wallMs(endMs)).slice(11, 19)} UTC at the latest`
-    : isNone
+    : isNone && !hasGradeBesideHealthy(traffic)
     ? "one is healthy"
     : "enough are healthy";
   return `because ${need} (${stateText(traffic)}), until ${end}`;
+}
+
+/** Whether a kept server would still have its grade if another became healthy now. */
+function hasGradeBesideHealthy({ member, grade }: Traffic): boolean {
+  const real = member.real ?? member;
+  return grade !== undefined && !isLeaving(real) && !real.stop?.isOverdue;
 }
 
 /** When time takes a kept server out of its list; `undefined` if it never does. */
@@ -305,7 +311,8 @@ function flappingText(
   return flapping && until ? `${flapping} (${until})` : flapping;
 }
 
-function checkText(
+/** Describes a failing check, as a clause about its member. */
+export function checkText(
   { name, isCritical, output, since, heldUntil }: FailingCheck,
 ): string {
   if (heldUntil !== undefined) {

@@ -127,7 +127,7 @@ Deno.test("serf why says what agents can know of members whose checks all fail",
   const known = await whyAt(a);
   assert.match(
     known.verdict,
-    /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500"\. Lists keep it because no server is healthy \(check critical\), until one is healthy$/,
+    /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500"\. Lists keep it because no server is healthy \(check critical\), until enough are healthy$/,
   );
   assert.equal(known.cause, "held");
   // It has not seen them work.

@@ -139,7 +139,7 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
   assert.equal(view.published.members[0]?.isHeld, true);
   await a.logged(
     '[WARN] agent: View of members with "name=b" keeps "b" because no server is healthy ' +
-      "(agent lost), until one is healthy",
+      "(agent lost), until enough are healthy",
   );
   assert.equal(held.value, 1);
   view.release();

@@ -102,7 +102,7 @@ const INCIDENTS: Readonly<
   }],
   held: ["All services are down", {
     detail:
-      "its check web has failed. Lists keep it because no server is healthy (check critical, port answers), until one is healthy",
+      "its check web has failed. Lists keep it because no server is healthy (check critical, port answers), until enough are healthy",
   }],
   flaps: ["A service or member flaps", {
     detail: "failed 3 times within 10 min",

@@ -54,7 +54,26 @@ const CASES: readonly (readonly [(cluster: FakeCluster) => void, string])[] = [
         "port.api": "81",
         "check.api": "critical:db",
       }),
-    "fail web: none of 3 healthy, but 3 still get traffic; w1, w2 and w3 fail their check db",
+    "warn web: 3 of 3 get traffic; w1, w2 and w3 have a side service that fails its check db",
+  ],
+  [
+    (c) =>
+      c.set("alive", ALL, {
+        ...CRITICAL,
+        "port.api": "81",
+        "check.api": "critical:db",
+      }),
+    "fail web: none of 3 healthy, but 3 still get traffic; w1, w2 and w3 fail their check http",
+  ],
+  // Without the tag `port`, no service is known to be a side service.
+  [
+    (c) =>
+      c.set("alive", ALL, {
+        role: "web",
+        "port.api": "81",
+        "check.api": "critical:db",
+      }),
+    "fail web: 0 of 3 in service; w1, w2 and w3 fail their check db",
   ],
   [
     (c) => c.set("alive", "w1", UNDEPLOYED),

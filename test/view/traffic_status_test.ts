@@ -41,7 +41,8 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   const kept = {
     getsTraffic: true,
     obstacle: "check",
-    kept: "because no server is healthy (check critical), until one is healthy",
+    kept:
+      "because no server is healthy (check critical), until enough are healthy",
   };
   assert.deepEqual(trafficStatusOf("a"), kept);
   assert.equal(current(list), "a! b! c! d! e!");

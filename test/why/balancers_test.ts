@@ -67,9 +67,9 @@ Deno.test("it still gets traffic if another program has it", () => {
 });
 
 Deno.test("a held list gives no traffic to a server that is down", () => {
-  const { verdict, work } = reportWith({
+  const { verdict, advice, work } = reportWith({
     balancers: [DOWN],
-    checks: [{ name: "http", isCritical: true, output: "", since: "" }],
+    checks: [{ name: "http", isCritical: true, output: "500", since: "" }],
     traffic: {
       getsTraffic: true,
       obstacle: "check",
@@ -77,8 +77,42 @@ Deno.test("a held list gives no traffic to a server that is down", () => {
       lists: ["web"],
     },
   });
-  assert.match(verdict, /DOWN .*; its check http fails too$/);
+  assert.match(verdict, /DOWN .*; its check http has failed, with "500"$/);
+  assert.match(advice, /^Look at that service and its log/);
   assert.doesNotMatch(`${verdict} ${work?.text}`, /still gets traffic/);
+});
+
+Deno.test("if one of two lists has a kept server down, only the other is said to send it traffic", () => {
+  const kept = "because no server is healthy";
+  const { work } = reportWith({
+    balancers: [DOWN],
+    checks: [{ name: "http", isCritical: true, output: "", since: "" }],
+    traffic: {
+      getsTraffic: true,
+      obstacle: "check",
+      kept,
+      lists: ["web", "nginx"],
+    },
+  });
+  assert.equal(
+    work?.text,
+    `Only plug-in nginx may still send it traffic, ${kept}`,
+  );
+});
+
+Deno.test("a silent member whose service port answers is not said to be down", () => {
+  const causeWith = (more: { readonly portAnswers?: true }) =>
+    reportWith({
+      testimonies: new Map([["lb", ALIVE]]),
+      trials: new Map([["x", {
+        shortMs: undefined,
+        longMs: undefined,
+        stream: "failed",
+      }]]),
+      traffic: { getsTraffic: false, obstacle: "gone", lists: [], ...more },
+    }).cause;
+  assert.equal(causeWith({}), "silent");
+  assert.equal(causeWith({ portAnswers: true }), "gossipBlocked");
 });
 
 Deno.test("a crash explains more than the verdict of a balancer", () => {

@@ -5,6 +5,7 @@
 
 import { factName } from "../../facts/kinds.ts";
 import { type AgentFinding, findingsText, isInPool } from "./balancers.ts";
+import { listed } from "./check.ts";
 import type { Case, ListedTraffic } from "./evidence.ts";
 import { examinedText } from "./examined.ts";
 import { explain } from "./theories.ts";
@@ -155,13 +156,23 @@ function correctedTraffic(
       `No plug-in at ${asker} has it in a list. A list of its role would keep it ${traffic.kept}`;
     return { ...report, text };
   }
+  // Only some of the lists that keep the member still send it requests.
+  const sending = lists.filter((list) => !isDownIn(list));
+  const listsText =
+    !getsNone && traffic.kept !== undefined && traffic.lists.some(isDownIn)
+      ? sending.length === 0
+        ? "It gets no traffic from the plug-ins of this agent"
+        : `Only ${
+          listed(sending.map((list) => `plug-in ${list}`))
+        } may still send it traffic, ${traffic.kept}`
+      : report.text;
   const isInVerdict = ({ level }: AgentFinding) =>
     level === "fail" && says("balancerDown") ||
     level === "warn" && says("notInStep");
   const isUnselected = traffic.emptyLists !== undefined &&
     !says("unselected");
   const text = [
-    says("noPort") || says("unreachable") ? "" : report.text,
+    says("noPort") || says("unreachable") ? "" : listsText,
     isUnselected ? `No plug-in at ${asker} selects it` : "",
     findingsText(balancers.filter((each) => !isInVerdict(each)))
       .replace(/^the /, "The "),

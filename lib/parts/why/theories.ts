@@ -49,8 +49,12 @@ import {
   wasMissed,
 } from "./findings.ts";
 import { isSteady, lossText, type Symptom } from "./symptoms.ts";
-import type { Cause, Verdict } from "./words.ts";
-import { explainTraffic, type WorkCause } from "../../views/traffic_text.ts";
+import { type Cause, type Verdict, WORDS } from "./words.ts";
+import {
+  checkText,
+  explainTraffic,
+  type WorkCause,
+} from "../../views/traffic_text.ts";
 
 interface Theory {
   /**
@@ -74,6 +78,7 @@ const SILENCE: readonly Cause[] = [
   "turnsAway",
   "silent",
   "cut",
+  "gossipBlocked",
   "crashed",
 ];
 /**
@@ -177,6 +182,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     beats: [
       "silent",
       "cut",
+      "gossipBlocked",
       "misaddressed",
       "link",
       "oneWay",
@@ -202,6 +208,13 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       const isCut = !e.answers && e.stream === "failed" && length > 0;
       return isCut ? { blamed: [], detail: String(length) } : undefined;
     },
+  },
+  gossipBlocked: {
+    beats: ["silent", "cut"],
+    holds: (e) =>
+      !e.answers && e.trial?.stream === "failed" && e.traffic?.portAnswers
+        ? {}
+        : undefined,
   },
   isolated: {
     beats: SILENCE,
@@ -311,9 +324,16 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     holds({ answers, balancers, check }) {
       const down = balancers.filter(({ level }) => level === "fail");
       if (!answers || down.length === 0) return undefined;
-      const isFailing = check?.isCritical && check.heldUntil === undefined;
-      const also = isFailing ? `; its check ${check.name} fails too` : "";
-      return { isCertain: true, detail: findingsText(down) + also };
+      const detail = findingsText(down);
+      if (!check?.isCritical || check.heldUntil !== undefined) {
+        return { isCertain: true, detail };
+      }
+      // The member's own check agrees, so the network is not the cause.
+      return {
+        isCertain: true,
+        detail: `${detail}; ${checkText(check)}`,
+        advice: WORDS.checkFails.advice,
+      };
     },
   },
   noPort: obstacleTheory("port"),

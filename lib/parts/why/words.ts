@@ -67,6 +67,7 @@ export type Cause =
   | "moved"
   | "misaddressed"
   | "cut"
+  | "gossipBlocked"
   | "isolated"
   | "oneWay"
   | "link"
@@ -188,6 +189,12 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       `${who} and ${others(detail)} ${SILENT_TOGETHER}`,
     advice:
       `Look at what they share: a switch, a zone, a firewall, a route, power. Ask a member on their side. ${AFTER_SCALE_IN}`,
+  },
+  gossipBlocked: {
+    says: (who) =>
+      `The gossip port of ${who} is silent, but its service port answered the last probe: a firewall drops the gossip`,
+    advice:
+      "Allow UDP and TCP to its gossip port. If they are allowed, see whether its machine and its agent still run, and whether another machine has its address.",
   },
   isolated: {
     says: (_, { blamed }) =>
