@@ -5,6 +5,7 @@ import { parseIp } from "../../lib/kit/address.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { ask, short, zoneOf } from "../tools/dns/answers.ts";
 import { line } from "../tools/dns/dns_packet.ts";
+import { RULES } from "../tools/view/cluster.ts";
 
 const WEB = { role: "web", port: "80", dc: "eu" };
 
@@ -221,4 +222,24 @@ Deno.test("a long tag is one text in several pieces", () => {
   const note = "é".repeat(200);
   const zone = zoneOf([viewMember("n1", { note })]);
   assert.equal(short(zone, "n1.node.serf", "TXT"), `TXT note=${note}`);
+});
+
+Deno.test("a lost server that is kept only for a named port keeps its address", () => {
+  const tags = { ...WEB, "port.api": "81" };
+  const zone = zoneOf([
+    viewMember("n1", tags),
+    ...["n2", "n3"].map((name) => ({
+      ...viewMember(name, tags, { status: "failed" }),
+      stop: {
+        atMs: 0,
+        isOverdue: false,
+        port: "broken",
+        otherPorts: new Map([[81, "answers"]] as const),
+        rules: RULES,
+      } as const,
+    })),
+  ]);
+  assert.equal(short(zone, "web.role.serf", "A"), "A 10.0.0.1");
+  assert.match(short(zone, "_api._tcp.serf", "SRV"), /81 n2\.node\.serf/);
+  assert.equal(short(zone, "n2.node.serf", "A"), "A 10.0.0.2");
 });

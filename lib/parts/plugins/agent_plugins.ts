@@ -253,8 +253,8 @@ function identityOf({ kind, name, where, options }: CheckedEntry): string {
 }
 
 /** The ports that are dialed for a plug-in: that of its list, and the tag `port` for its view. */
-function portsOf({ plugin, options }: CheckedEntry): string[] {
-  if (plugin.mode === "pushedFile") return [];
-  const { port } = options as { readonly port?: unknown };
-  return typeof port === "string" && port !== "" ? ["", port] : [""];
+function portsOf({ purpose, port }: CheckedEntry): string[] {
+  // What these get does not depend on whether a port answers.
+  if (["file", "monitor", "pool"].includes(purpose)) return [];
+  return port ? ["", port] : [""];
 }
