@@ -130,13 +130,13 @@ Deno.test("serf why says what agents can know of members whose checks all fail",
     /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500"\. Lists keep it because no server is healthy \(check critical\), until enough are healthy$/,
   );
   assert.equal(known.cause, "held");
-  // It has not seen them work.
-  const { verdict, certain } = await whyAt(late);
+  // It has not seen them work, and lists them all the same.
+  const { verdict, cause } = await whyAt(late);
   assert.match(
     verdict,
-    /^b gets no traffic: its check web has failed since .*; agents that have seen it work may still keep it in their lists$/,
+    /^b still gets traffic, although .* \(check critical\), until one is healthy$/,
   );
-  assert.equal(certain, false);
+  assert.equal(cause, "held");
 });
 
 Deno.test("serf why does not call a check failed that is only kept back", async () => {

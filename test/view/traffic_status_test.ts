@@ -51,7 +51,10 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   cluster.advance(1_000);
   assert.equal(list.published, before, "the list has not changed");
   cluster.advance(600_000);
-  assert.deepEqual(trafficStatusOf("a"), kept);
+  assert.deepEqual(trafficStatusOf("a"), {
+    ...kept,
+    kept: "because no server is healthy (check critical), until one is healthy",
+  });
   cluster.set("alive", "e", WEB);
   cluster.advance(250);
   assert.deepEqual(trafficStatusOf("a"), {
