@@ -1,5 +1,6 @@
 /** `serf tags`: changes the tags of an agent. */
 
+import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { isYes, serviceTagWarnings } from "../lib/kit/service_tags.ts";
 import { agentCommand, type Command } from "./command.ts";
@@ -10,10 +11,14 @@ import { ownMember } from "./progress.ts";
 /** The longest time that the agent waits for the change to be broadcast. */
 const CHANGE_MS_MAX = 5_000;
 
+const LOST_AT_RESTART =
+  'this change is lost when the agent restarts. Put the tags into "tags" of its settings, or give it a "tags_file"';
+
 export const command: Command = agentCommand({
   help: `tags [options] ...
     Changes the tags of a running agent and tells the cluster. At least one
-    tag to set or to delete must be given.
+    tag to set or to delete must be given. Without a tags file, the change
+    lasts until the agent restarts.
     $ serf tags -set role=web -set port=8080
     $ serf tags -delete drain`,
   waitsForStart: true,
@@ -66,6 +71,10 @@ export const command: Command = agentCommand({
         );
         if (report) warnings.push(...drain.drainWarnings(report, isDraining));
       }
+      const changed = [...set.keys(), ...deleted];
+      if (call.terminal.isTerminal && await areLostAtRestart(client, changed)) {
+        warnings.push(LOST_AT_RESTART);
+      }
       for (const warning of warnings) {
         call.terminal.err(`Warning: ${warning}.\n`);
       }
@@ -82,3 +91,16 @@ export const command: Command = agentCommand({
     }, { wait: { what: "Telling the cluster", limitMs: CHANGE_MS_MAX } });
   },
 });
+
+/**
+ * Whether the agent says that it will forget a change of these tags. Earlier releases and
+ * HashiCorp's agent do not say it.
+ */
+async function areLostAtRestart(
+  client: RpcClient,
+  keys: readonly string[],
+): Promise<boolean> {
+  // A token that may change tags may lack the right to read.
+  const stats = await client.stats().catch(() => undefined);
+  return keys.some((key) => stats?.get("unsaved_tags")?.has(key));
+}

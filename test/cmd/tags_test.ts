@@ -1,8 +1,11 @@
 /** `serf tags` beyond the original; `captures_test.ts` has the rest. */
 
 import assert from "node:assert/strict";
+import { TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
+import { FakeTerminal } from "../tools/fake_terminal.ts";
+import { tempFolder } from "../tools/folder.ts";
 import type { Outcome } from "../tools/run.ts";
 
 function run(agent: FakeTarget, ...args: string[]): Promise<Outcome> {
@@ -37,4 +40,29 @@ Deno.test("serf tags says which tags load balancers ignore", async () => {
   const { code, stderr } = await run(new FakeTarget(), "-set", "port=http");
   assert.equal(code, 0);
   assert.match(stderr, /ignore the tag "port=http", which takes a number/);
+});
+
+Deno.test("serf tags warns at a terminal if a restart would undo the change", async () => {
+  const typed = async (agent: TestAgent, flag: string): Promise<string> => {
+    const terminal = new FakeTerminal();
+    terminal.isTerminal = true;
+    return (await serf(["tags", flag], { agent, terminal })).stderr;
+  };
+  const warning = /^Warning: this change is lost when the agent restarts/;
+  await using plain = await TestAgent.start("a", {
+    tags: new Map([["role", "cache"]]),
+  });
+  assert.match(await typed(plain, "-set=slot=cache3"), warning);
+  assert.match(await typed(plain, "-delete=role"), warning);
+  // These two restore what the settings have.
+  assert.equal(await typed(plain, "-delete=slot"), "");
+  assert.equal(await typed(plain, "-set=role=cache"), "");
+  const script = await serf(["tags", "-set=slot=cache3"], { agent: plain });
+  assert.equal(script.stderr, "");
+
+  using folder = tempFolder();
+  await using storing = await TestAgent.start("b", {
+    tagsFile: folder.at("tags"),
+  });
+  assert.equal(await typed(storing, "-set=slot=cache3"), "");
 });

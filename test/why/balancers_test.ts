@@ -168,7 +168,7 @@ Deno.test("a member is healthy only if it gets traffic, or is not meant to", () 
   });
   assert.deepEqual([cause, work?.text], [
     "healthy",
-    "No plug-in at lb selects it",
+    "No load balancer at lb selects it",
   ]);
 });
 
@@ -210,4 +210,20 @@ Deno.test("a finding that stands alone begins a sentence", () => {
     balancers: [{ ...DOWN, level: "warn", text: "the list is not in step" }],
   });
   assert.equal(work?.text, "The list is not in step (plug-in web at lb)");
+});
+
+Deno.test("a member of a cache pool keeps its traffic in spite of a drain", () => {
+  const text = "the cache pool keeps it";
+  const { cause, verdict, advice, work } = reportWith({
+    traffic: { getsTraffic: false, obstacle: "drain", lists: [] },
+    balancers: [{ ...UP, text, isPool: true }],
+  });
+  assert.equal(cause, "held");
+  assert.equal(verdict, "x still gets traffic, although it is draining");
+  assert.match(advice, /^A cache pool ignores drains/);
+  assert.deepEqual(work, {
+    gets_work: true,
+    lists: [],
+    text: "The cache pool keeps it (plug-in web at lb2)",
+  });
 });

@@ -86,6 +86,8 @@ export class OwnTags {
   readonly #drain: OwnDrain;
   readonly #locks: FileClaims | undefined;
   #userTags: Tags;
+  /** The tags of the settings, with which the agent would restart. */
+  #configured: Tags;
   /**
    * The changes made at runtime, plus the restored drain. A reload applies them
    * on top of the settings.
@@ -112,6 +114,7 @@ export class OwnTags {
     this.#changed = new Map(drain.restored);
     this.#driver = driver;
     this.#userTags = tags;
+    this.#configured = tags;
     this.#tagsFile = tagsFile;
     this.#fixed = fixed;
     this.#log = log;
@@ -174,6 +177,7 @@ export class OwnTags {
       const isGone = hasFile && stored === undefined;
       if (isGone && next.size > 0) await this.#save(next);
       this.#logKept(configured, next);
+      this.#configured = configured;
       return hasFile && !isEdited ? undefined : next;
     });
   }
@@ -203,6 +207,17 @@ export class OwnTags {
     });
     this.#lastChange = change.catch(() => {});
     await change;
+  }
+
+  /** The changes that a restart would undo: "set" or "deleted" for each tag. A drain is stored. */
+  get unsavedChanges(): ReadonlyMap<string, string> {
+    if (this.#tagsFile !== "") return new Map();
+    return new Map(
+      [...this.#changed].filter(([name, value]) =>
+        name !== DRAIN_TAG && name !== DRAIN_REASON_TAG &&
+        value !== this.#configured.get(name)
+      ).map(([name, value]) => [name, value === undefined ? "deleted" : "set"]),
+    );
   }
 
   /** See `OwnDrain.report`. */

@@ -173,7 +173,7 @@ function correctedTraffic(
     !says("unselected");
   const text = [
     says("noPort") || says("unreachable") ? "" : listsText,
-    isUnselected ? `No plug-in at ${asker} selects it` : "",
+    isUnselected ? `No load balancer at ${asker} selects it` : "",
     findingsText(balancers.filter((each) => !isInVerdict(each)))
       .replace(/^the /, "The "),
   ].filter((each) => each !== "").join(". ");
