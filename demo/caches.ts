@@ -8,7 +8,7 @@ import type { Stage } from "./stage.ts";
 interface Protocol {
   readonly program: ProgramName;
   flags(port: number): string[];
-  set(key: string): string;
+  set(key: string, value: string): string;
   get(key: string): string;
   /** Matches the end of the response to a get or a set. */
   readonly end: RegExp;
@@ -26,7 +26,7 @@ const PROTOCOLS = {
       // Needed by root only.
       ...["-u", "nobody"],
     ],
-    set: (key) => `set ${key} 0 0 1\r\n1\r\n`,
+    set: (key, value) => `set ${key} 0 0 ${value.length}\r\n${value}\r\n`,
     get: (key) => `get ${key}\r\n`,
     end: /(STORED|END|ERROR.*)\r\n$/,
     found: /^VALUE /,
@@ -38,10 +38,10 @@ const PROTOCOLS = {
     flags: (port) => [
       ...["--bind", "127.0.0.1", "--port", `${port}`, "--save", ""],
     ],
-    set: (key) => resp("SET", key, "1"),
+    set: (key, value) => resp("SET", key, value),
     get: (key) => resp("GET", key),
-    end: /^(\+OK|-.*|\$-1|\$1\r\n1|:\d+)\r\n$/,
-    found: /^\$1\r\n/,
+    end: /^(\+OK|-.*|\$-1|\$\d+\r\n\d+|:\d+)\r\n$/,
+    found: /^\$\d+\r\n/,
     count: "DBSIZE\r\n",
     counted: /:(\d+)/,
   },
@@ -118,7 +118,31 @@ ${kind === "redis" ? "  redis: true\n" : ""}`,
   async store(keys: readonly string[]): Promise<void> {
     const { set, end } = this.#protocol;
     using conn = await this.connect();
-    for (const key of keys) await ask(conn, set(key), end);
+    for (const key of keys) await ask(conn, set(key, "1"), end);
+  }
+
+  /**
+   * Stores a number through the proxy, on a new connection.
+   *
+   * @returns whether the cache has confirmed it
+   */
+  async write(key: string, digits: string): Promise<boolean> {
+    const { set, end } = this.#protocol;
+    using conn = await this.connect();
+    return /^(STORED|\+OK)/.test(await ask(conn, set(key, digits), end));
+  }
+
+  /**
+   * Reads a number through the proxy; `undefined` if the key is missing.
+   *
+   * @throws {Error} if the proxy reports an error
+   */
+  async read(key: string): Promise<string | undefined> {
+    const { get, end, found } = this.#protocol;
+    using conn = await this.connect();
+    const answer = await ask(conn, get(key), end);
+    if (/^-|ERROR/.test(answer)) throw new Error(answer);
+    return found.test(answer) ? answer.split("\r\n")[1] : undefined;
   }
 
   /** @returns how many of the keys the proxy finds */
