@@ -86,6 +86,9 @@ function rowText(row: RpcPlugin): string {
     const label = error === null ? "traffic" : "wanted";
     addField(label, [oneLine(summaryText(row.traffic))]);
   }
+  if (row.pool) {
+    addField("pool", [`${row.pool.healthy} of ${row.pool.servers} healthy`]);
+  }
   if (file !== undefined) addField("file", [file]);
   addField("down", (row.servers?.down ?? []).map(({ text }) => oneLine(text)));
   for (const warning of row.warnings ?? []) {

@@ -91,6 +91,9 @@ Deno.test("config-sync writes any bytes, with the wanted permissions", async () 
   // Before the first version, it is not in step.
   assert.equal(await bench.plugin?.failure(), "no app");
   assert.equal(bench.plugin?.status.in_step, false);
+  // That is a matter for `serf doctor`, and no cause in `serf why` of this member.
+  assert.equal(bench.plugin?.host.findings("")[0]?.level, "fail");
+  assert.deepEqual(bench.plugin?.host.findings("a", { isSelf: true }), []);
   const bytes = Uint8Array.from({ length: 256 }, (_, i) => i);
   bench.push(bytes);
   await bench.reported("1");

@@ -14,9 +14,9 @@ import { FakeCluster, RULES } from "../tools/view/cluster.ts";
 
 const DAY_MS = 86_400_000;
 const CACHE = { role: "cache", port: "11211" };
-const SELECTION = { tags: new Map([["role", "cache"]]) };
+const SELECTION = { tags: new Map([["role", "cache.*"]]) };
 
-/** An agent with one plug-in for the role `cache`, in a cluster with these caches. */
+/** An agent with one plug-in for the roles `cache.*`, in a cluster with these caches. */
 async function agentWith(
   purpose: Purpose,
   caches: string,
@@ -200,4 +200,21 @@ Deno.test("a restarted monitor still has the members that are down", async () =>
   departures.set("a", "left");
   assert.equal(shown(), "c");
   await memory.close();
+});
+
+Deno.test("only a plug-in that keeps a lost member says so", async () => {
+  for (const purpose of ["list", "directory", "monitor"] as const) {
+    const { cluster, listing } = await agentWith(purpose, "a b c");
+    // The role of z keeps it as its last server, but the whole list does not.
+    cluster.set("alive", "z", { role: "cache2", port: "11211" });
+    cluster.advance(1_000);
+    cluster.set("failed", "z");
+    assert.deepEqual(listing().warnings, [], purpose);
+  }
+  const { cluster, listing } = await agentWith("directory", "a");
+  cluster.set("left", "a");
+  assert.match(
+    `${listing().warnings}`,
+    /^Keeps the names of "a": their agents are lost/,
+  );
 });

@@ -52,6 +52,11 @@ export function worstFinding(
   if (!isInStep && error !== null) {
     return { plugin, level: "fail", text: `not in step since ${error.since}` };
   }
+  if (status.pool?.healthy === 0) {
+    return status.pool.servers === 0
+      ? { plugin, level: "warn", text: "its pool has no server" }
+      : { plugin, level: "fail", text: "its pool has no healthy server" };
+  }
   const { level, healthy } = status.traffic ?? {};
   if (level === "fail") {
     const text = healthy === 0

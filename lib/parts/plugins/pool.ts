@@ -12,6 +12,7 @@
  * `member_memory.ts` keeps the times, and this file assigns the slots.
  */
 
+import type { RpcPlugin } from "../../control/protocol.ts";
 import { healthOf, type ViewMember } from "../../views/member.ts";
 import { offerAt } from "../../views/traffic.ts";
 import { namesText } from "../../views/traffic_text.ts";
@@ -64,6 +65,20 @@ function rankOf(member: ViewMember, port: string): readonly number[] {
 
 function isBetter(a: readonly number[], b: readonly number[]): boolean {
   return (a.map((each, i) => each - (b[i] ?? 0)).find(Boolean) ?? 0) < 0;
+}
+
+/** Counts the servers for the status. A drained server counts as healthy, because it serves. */
+export function poolCounts(
+  { members }: Pool,
+  port: string,
+): NonNullable<RpcPlugin["pool"]> {
+  const offerOf = offerAt(port);
+  const servers = members.filter((each) => offerOf(each).port !== undefined);
+  const healthy = servers.filter((each) =>
+    each.status === "alive" &&
+    healthOf(each, offerOf(each).service).state !== "critical"
+  );
+  return { servers: servers.length, healthy: healthy.length };
 }
 
 const PRUNE_ADVICE = "`serf force-leave -prune NAME` removes a server for good";

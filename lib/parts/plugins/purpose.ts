@@ -14,6 +14,7 @@
  * does not believe because it hears nobody.
  */
 
+import type { RpcPlugin } from "../../control/protocol.ts";
 import type { Selector } from "../../kit/selection.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { type Held, type Published, withKept } from "../../views/published.ts";
@@ -24,7 +25,7 @@ import {
   namesText,
 } from "../../views/traffic_text.ts";
 import type { MemberMemory } from "./member_memory.ts";
-import { poolOf, poolWarnings } from "./pool.ts";
+import { poolCounts, poolOf, poolWarnings } from "./pool.ts";
 
 export type Purpose =
   | "balancer"
@@ -49,6 +50,7 @@ export interface Listing {
   readonly held: Held | undefined;
   /** For the status: where the program's members differ from what people expect. */
   readonly warnings: readonly string[];
+  readonly pool?: RpcPlugin["pool"];
 }
 
 export interface Reader {
@@ -114,7 +116,13 @@ function poolListing(published: Published, reader: Reader): Listing {
   const pool = poolOf(memory.update(published), port);
   const { members } = pool;
   const warnings = poolWarnings(pool);
-  return { members, count: members.length, held: undefined, warnings };
+  return {
+    members,
+    count: members.length,
+    held: undefined,
+    warnings,
+    pool: poolCounts(pool, port),
+  };
 }
 
 function monitorListing(

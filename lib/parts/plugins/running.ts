@@ -233,6 +233,7 @@ export class RunningPlugin {
     const { file, warnings = [] } = this.#plugin;
     const { fileError, error, verdict } = this.#lastOutcome;
     const { servers } = this;
+    const { pool } = this.#listing;
     const hold = heldJson(this.#held);
     const down = [...servers?.members ?? []].filter(([, { isUp }]) => !isUp)
       .map(([member, { text }]) => ({
@@ -272,6 +273,7 @@ export class RunningPlugin {
       ],
       members: this.#listing.count,
       ...(traffic && { traffic }),
+      ...(pool && { pool }),
       held: hold,
       error: this.#error,
       last_change: this.#lastChange,

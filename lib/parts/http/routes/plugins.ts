@@ -51,6 +51,10 @@ const PLUGIN = object({
       roles: list(text("A role"), "The roles of its servers"),
     }),
   ),
+  pool: optional(object({
+    servers: integer("How many servers its cache pool has"),
+    healthy: integer("How many of them are alive, without a critical check"),
+  })),
   held: HELD,
   error: nullable(object({
     text: text("Why it is not in step"),
