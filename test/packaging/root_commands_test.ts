@@ -132,7 +132,15 @@ Deno.test({
       // Pages of earlier releases gave such files to the agent.
       const said = await machine.call(`
         chown serf /etc/nginx/serf.servers
+        mkdir -p /var/cache/serf/0.2.1-0123abcd /root/.cache/serf/0.2.1-0123abcd
+        ls /var/cache/serf | grep -v 0123abcd > /opt/unpacked || :
         dpkg --install /opt/next.deb 2>&1`);
+      assert.equal(
+        await machine.call("ls /var/cache/serf"),
+        await machine.call("cat /opt/unpacked"),
+        "only the present version stays unpacked",
+      );
+      assert.equal(await exists("/root/.cache/serf/0.2.1-0123abcd"), false);
       const [, remedy] = /then run: (.*)/.exec(said) ?? assert.fail(said);
       await machine.call(`${remedy} && /usr/lib/serf/serf-root --review`);
       assert.equal(await machine.call(owner), "serf\n");
@@ -167,16 +175,22 @@ Deno.test({
       await machine.call("pgrep -x sleep");
     });
 
-    await t.step("no socket of root outlives the package", async () => {
-      const isActive = "systemctl is-active serf-root.socket || :";
-      assert.equal(await machine.call(isActive), "active\n");
-      await machine.call("dpkg --remove serf");
-      assert.equal(await machine.call(isActive), "inactive\n");
-      await machine.call(`
+    await t.step(
+      "root's socket ends with the package, and returns with it",
+      async () => {
+        const isActive = "systemctl is-active serf-root.socket || :";
+        assert.equal(await machine.call(isActive), "active\n");
+        await machine.call("dpkg --remove serf");
+        assert.equal(await machine.call(isActive), "inactive\n");
+        await machine.call(`
+        dpkg --install /opt/serf.deb
+        systemctl is-enabled serf-root.socket
+        ss -xlH src /run/serf-root.sock | grep -q serf-root
+        dpkg --purge serf
         test ! -h /etc/systemd/system/sockets.target.wants/serf-root.socket
         dpkg --install /opt/serf.deb
-        systemctl enable --now serf-root.socket
-        ss -xlH src /run/serf-root.sock | grep -q serf-root`);
-    });
+        ! systemctl is-active serf-root.socket`);
+      },
+    );
   },
 });
