@@ -93,25 +93,22 @@ export async function install(call: PluginCall, use: string): Promise<number> {
   }, WRITING);
 }
 
-/** Says how root comes to run these lines of its list; nothing if it does already. */
-async function rootAdvice(lines: readonly string[]): Promise<string[]> {
+/**
+ * Says how root comes to run these lines of its list; nothing if it does
+ * already. A line with `any-content` amounts to root, so it is left out: the
+ * status names a narrower step if the agent cannot write the file.
+ */
+async function rootAdvice(allLines: readonly string[]): Promise<string[]> {
+  const lines = allLines.filter((line) => !line.startsWith(ANY_CONTENT));
   const missing = await Promise.all(
     lines.map((line) => missingRootSteps(line)),
   );
   if (missing.every((steps) => steps === undefined)) return [];
-  const advice = [
+  return [
     `Unless the agent is root, run '${ENABLE_ROOT_SOCKET}' once,`,
     `and add to ${ROOT_COMMANDS}:`,
     ...lines.map((line) => `  ${line}`),
   ];
-  if (lines.some((line) => line.startsWith(ANY_CONTENT))) {
-    advice.push(
-      `With '${ANY_CONTENT}', whoever changes the file can do what the other ` +
-        "program may, often as root.",
-      "Leave that line out if the agent can write the file and run the check itself.",
-    );
-  }
-  return advice;
 }
 
 /**

@@ -156,3 +156,73 @@ Deno.test("root checks with the files and variables of the running HAProxy", {
   }
   assert.equal(Deno.readTextFileSync(file), `backend web\nserver ${good}\n`);
 });
+
+Deno.test("root changes only the members in a hosts file, and loses no edit", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  const file = `${root.folder}/hosts`;
+  const candidate = `${root.folder}/.hosts.serf.new`;
+  const write = async (text: string, check = ["test", "-s", candidate]) =>
+    (await runAsRoot(["write", ...check], { content: utf8Bytes(text) })).code;
+  const own = "127.0.0.1 localhost\n";
+  const block = (lines: string) =>
+    `# BEGIN serf members\n${lines}\n# END serf members\n`;
+  Deno.writeTextFileSync(file, own.trimEnd());
+  await root.allowFor({ use: "hosts", file });
+  const good = own + block("10.0.0.2 web1.example.com web1\nfe80::1 web2");
+  assert.equal(await write(good), 0);
+  for (
+    const refused of [
+      block("10.0.0.2 web1"),
+      `${good}10.0.0.9 other\n`,
+      own + block("not an address"),
+      `${own}# BEGIN serf members\n10.0.0.2 web1\n`,
+    ]
+  ) assert.equal(await write(refused), undefined, refused);
+  assert.equal(Deno.readTextFileSync(file), good);
+
+  // An edit after the agent has read the file.
+  const edited = `10.0.0.8 mine\n${good}`;
+  Deno.writeTextFileSync(file, edited);
+  assert.equal(await write(own + block("10.0.0.3 web3")), undefined);
+  assert.equal(Deno.readTextFileSync(file), edited);
+
+  // An edit during the check, also if the list allows any content.
+  const editing = ["sed", "-i", "s/mine/ours/", file, candidate];
+  root.allow(["any-content", ...editing]);
+  assert.equal(await write(good, editing), undefined);
+  assert.equal(Deno.readTextFileSync(file), edited.replace("mine", "ours"));
+});
+
+Deno.test("no advice has any-content, but a listed line still works", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  const file = `${root.folder}/servers.json`;
+  const entry = { use: "servers-file", file };
+  const members = [viewMember("a", { port: "80" })];
+  const [checked] = await checkEntries([rawEntry(entry)]);
+  const warning = () => asNobody(() => writeWarning("file", checked!.plugin));
+  const advice =
+    /denied\. Set "file" to a path in a folder that the agent can write$/;
+  assert.match(await warning() ?? "", advice);
+  await asNobody(async () => {
+    await using plugin = await PluginBench.start(entry, members);
+    assert.match(await plugin.failure(), advice);
+  });
+  root.allow([
+    "any-content",
+    "test",
+    "-s",
+    `${root.folder}/.servers.json.serf.new`,
+  ]);
+  assert.equal(await warning(), undefined);
+  await asNobody(async () => {
+    await using _plugin = await PluginBench.start(entry, members);
+    await until(
+      "the file",
+      () => Deno.stat(file).then(() => true, () => false),
+    );
+  });
+});

@@ -1,8 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  settingFinding,
-  writeFinding,
-} from "../../lib/parts/plugins/inspect.ts";
+import { settingFinding } from "../../lib/parts/plugins/inspect.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { rawEntry } from "../tools/plugins/harness.ts";
 
@@ -28,17 +25,4 @@ Deno.test("settingFinding() reads enabled sites, which are links", async () => {
     settingFinding(setting, [`${folder}/none`, `${folder}/enabled`]);
   assert.equal((await find("include /b")).isGood, true);
   assert.equal((await find("include /a")).isGood, false);
-});
-
-Deno.test("writeFinding() takes a file that is missing for one to create", async () => {
-  const folder = await Deno.makeTempDir({ prefix: "serf_inspect_" });
-  const file = `${folder}/hosts`;
-  assert.deepEqual(await writeFinding(file), {
-    isGood: true,
-    text: `${file} will be created`,
-  });
-  await Deno.writeTextFile(file, "");
-  assert.equal((await writeFinding(file)).text, `You can write ${file}`);
-  assert.equal((await writeFinding(folder)).isGood, false);
-  await Deno.remove(folder, { recursive: true });
 });

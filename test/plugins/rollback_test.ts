@@ -147,3 +147,21 @@ Deno.test("a rollback that fails is reported, and tried again", {
   assert.deepEqual([program.written, program.served], ["good", "good"]);
   assert.deepEqual(namesIn(disk.path), ["app"]);
 });
+
+Deno.test("an edit of a shared file during the check is not lost", async () => {
+  using folder = tempFolder();
+  const file = folder.at("hosts");
+  Deno.writeTextFileSync(file, "old\n");
+  const edits = ["edit\n"];
+  const cycle = new Cycle({
+    mode: "sharedFile",
+    file,
+    part: "block members",
+    render: (_, current) => `${current}members\n`,
+    check: () => Deno.writeTextFile(file, edits.pop() ?? "", { append: true }),
+  });
+  await cycle.run([]);
+  assert.equal(Deno.readTextFileSync(file), "old\nedit\n");
+  assert.equal((await cycle.run([])).isDone, true);
+  assert.equal(Deno.readTextFileSync(file), "old\nedit\nmembers\n");
+});

@@ -20,6 +20,14 @@ function times(
   });
 }
 
+Deno.test("a cycle that lacks access to its file is repeated within 4 s", () => {
+  const ends = Array(6).fill({ ...FAILED, lacksAccess: true });
+  assert.deepEqual(
+    times({}, ...ends),
+    [0, 1, 3, 7, 11, 15].map((s) => s * 1_000),
+  );
+});
+
 Deno.test("a cycle that fails is repeated ever more seldom, up to 30 s", () => {
   const ends = Array(8).fill(FAILED);
   assert.deepEqual(

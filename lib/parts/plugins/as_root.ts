@@ -66,19 +66,19 @@ export async function missingRootSteps(
         : `run '${ENABLE_ROOT_SOCKET}'`,
     );
   }
+  if (await isListed(line) === false) steps.push(listingStep(shownLine));
+  return steps.length === 0 ? undefined : steps.join(", and ");
+}
+
+/** Whether root's list allows a line; `undefined` if root keeps its list to itself. */
+export async function isListed(line: string): Promise<boolean | undefined> {
   try {
     const lines = (await Deno.readTextFile(ROOT_SOCKET.list)).split("\n")
       .map((each) => each.trimEnd());
-    if (!lines.includes(line) && !lines.includes(`${ANY_CONTENT} ${line}`)) {
-      steps.push(listingStep(shownLine));
-    }
+    return lines.includes(line) || lines.includes(`${ANY_CONTENT} ${line}`);
   } catch (error) {
-    // Root may keep its list to itself.
-    if (error instanceof Deno.errors.NotFound) {
-      steps.push(listingStep(shownLine));
-    }
+    return error instanceof Deno.errors.NotFound ? false : undefined;
   }
-  return steps.length === 0 ? undefined : steps.join(", and ");
 }
 
 /** The advice to put a line into root's list. */

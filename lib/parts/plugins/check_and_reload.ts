@@ -59,7 +59,10 @@ export function rootCheckOf(check: Command | undefined, file: string): Command {
   return commandFor(check ?? ["test", "-s", CANDIDATE], candidateOf(file));
 }
 
-/** The default of `rootWrite`: any content may change, and the file must not be empty. */
+/**
+ * The default of `rootWrite`: any content may change, and the file must not be empty. It serves
+ * those who have put such a line into root's list; no message advises it.
+ */
 export function defaultRootWrite(file: string): RootWrite {
   return { check: rootCheckOf(undefined, file), hasOnlyServers: false };
 }

@@ -26,7 +26,8 @@ import type { ViewMember } from "../../views/member.ts";
 import { equalBytes } from "../../kit/bytes.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
-import { listingStep, missingRootSteps, runAsRoot } from "./as_root.ts";
+import { ownWriteAdvice, writeAdvice } from "./access_advice.ts";
+import { listingStep, runAsRoot } from "./as_root.ts";
 import { Backup } from "./backup.ts";
 import { defaultRootWrite, rootWriteLine } from "./check_and_reload.ts";
 import { lineDiff } from "./line_diff.ts";
@@ -62,6 +63,8 @@ export interface CycleOutcome {
    * Why the cycle failed. It is absent after a success, and while a background write is running.
    */
   error?: unknown;
+  /** Set if the cycle failed because the file may not be written. */
+  lacksAccess?: true;
   /**
    * Why the file of a live plug-in was not written. The running program may have the members
    * anyway.
@@ -89,6 +92,9 @@ interface WriteFailure {
   /** The end of the backoff on the monotonic clock, ms. */
   readonly untilMs: number;
 }
+
+/** Neither the agent nor root may write the file. */
+class AccessError extends PluginError {}
 
 export class Cycle {
   readonly #plugin: Plugin;
@@ -156,6 +162,7 @@ export class Cycle {
       else await this.#run(members, outcome);
     } catch (error) {
       outcome.error = error;
+      if (error instanceof AccessError) outcome.lacksAccess = true;
       await this.#rollBack(outcome);
     }
     return outcome;
@@ -252,7 +259,7 @@ export class Cycle {
       // While this write waited for its turn, the members or other blocks may have changed.
       text = plugin.renderAgain(before);
       if (text === before) return text;
-      await this.#replaceChecked(plugin, text);
+      await this.#replaceChecked(plugin, text, before);
       diff = lineDiff(before, text);
       return text;
     }, (error) => {
@@ -311,7 +318,7 @@ export class Cycle {
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
       await backup?.save(this.#good?.text ?? before);
-      await this.#replaceChecked(plugin, text);
+      await this.#replaceChecked(plugin, text, before);
       return { text, before };
     } catch (error) {
       await backup?.discard();
@@ -327,12 +334,25 @@ export class Cycle {
 
   #recordFailure(text: FileContent, error: Error): void {
     const count = (this.#failureOf(text)?.count ?? 0) + 1;
-    const untilMs = monotonicMs() + backoffMs(count);
+    const waitMs = backoffMs(count, error instanceof AccessError);
+    const untilMs = monotonicMs() + waitMs;
     this.#failure = { text, error, count, untilMs };
   }
 
-  async #replaceChecked(plugin: FilePlugin, text: FileContent): Promise<void> {
-    await this.#replace(plugin, text, plugin.check?.bind(plugin));
+  /** @param before the content from which `text` was rendered */
+  async #replaceChecked(
+    plugin: FilePlugin,
+    text: FileContent,
+    before: FileContent | undefined,
+  ): Promise<void> {
+    const { file, part } = plugin;
+    await this.#replace(plugin, text, async (candidate) => {
+      await plugin.check?.(candidate);
+      // People edit shared files too. The next cycle renders the block into their version.
+      if (part !== undefined && !isSame(await readTarget(file), before)) {
+        throw new PluginError(`${file} was edited meanwhile; trying again`);
+      }
+    });
     this.#failure = undefined;
     this.#isOwnFile = true;
   }
@@ -364,16 +384,14 @@ export class Cycle {
         content: bytesOf(content),
       });
       if (code === 0) return;
-      const line = rootWriteLine(plugin);
-      if (line === undefined) throw error;
-      let text: string;
       if (code === undefined && output === "") {
-        const steps = await missingRootSteps(line) ?? listingStep(line);
-        text = `${error.message}. To let root write it, ${steps}`;
-      } else {
-        text = root.reasonIn?.(output) ??
-          `${output || root.check.join(" ")}: exit status ${code}`;
+        throw new AccessError(
+          `${error.message}. ${await adviceAfterRefusal(plugin, error.cause)}`,
+          { cause: error },
+        );
       }
+      const text = root.reasonIn?.(output) ??
+        `${output || root.check.join(" ")}: exit status ${code}`;
       throw new PluginError(text, { cause: error });
     }
   }
@@ -416,4 +434,18 @@ function isSame(
   return a instanceof Uint8Array && b instanceof Uint8Array
     ? equalBytes(a, b)
     : a === b;
+}
+
+/** The advice after root has not written a file, and has given no reason. */
+async function adviceAfterRefusal(
+  plugin: FilePlugin,
+  error: unknown,
+): Promise<string> {
+  const advice = await writeAdvice(plugin, error);
+  if (advice !== undefined) return advice;
+  // Nothing seems to be missing, so the agent cannot read root's list.
+  const line = rootWriteLine(plugin);
+  return line !== undefined && plugin.rootWrite?.hasOnlyServers
+    ? `To let root write it, ${listingStep(line)}`
+    : await ownWriteAdvice(plugin, error);
 }

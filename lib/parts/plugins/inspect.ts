@@ -1,7 +1,6 @@
 /** Read-only checks of other programs, whose results `serf plugin install` shows. */
 
 import { pathIn } from "../../net/disk/paths.ts";
-import { fileErrorText } from "../../net/system_error.ts";
 import { askCommand } from "./command.ts";
 import type { Finding } from "./plugin.ts";
 
@@ -48,17 +47,14 @@ export async function settingFinding(
   return { isGood: false, text };
 }
 
-/** Checks that the present user may write a file. The agent may run as another user. */
-export async function writeFinding(path: string): Promise<Finding> {
-  try {
-    (await Deno.open(path, { write: true })).close();
-    return { isGood: true, text: `You can write ${path}` };
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) {
-      return { isGood: true, text: `${path} will be created` };
-    }
-    return { isGood: false, text: fileErrorText("open", path, error) };
-  }
+/** Reads a property of a systemd unit. It is empty if there is no such unit, or no systemd. */
+export async function unitProperty(
+  unit: string,
+  name: string,
+): Promise<string> {
+  const show = ["systemctl", "show", "--value", `--property=${name}`, unit];
+  const end = await askCommand(show).catch(() => undefined);
+  return end?.code === 0 ? end.output : "";
 }
 
 async function filesAt(location: string): Promise<string[]> {

@@ -17,9 +17,12 @@ const DEFAULT_POLL_MS = 60_000;
 /**
  * The backoff after consecutive failures, ms: 1 s, 2 s, 4 s and so on. It stops growing at 30 s, so
  * that a program that comes back is not left waiting.
+ *
+ * @param lacksAccess whether the file may not be written. The backoff then stops at 4 s, because
+ * a retry is cheap, and somebody is probably following the advice right now
  */
-export function backoffMs(failures: number): number {
-  return Math.min(1_000 * 2 ** (failures - 1), 30_000);
+export function backoffMs(failures: number, lacksAccess = false): number {
+  return Math.min(1_000 * 2 ** (failures - 1), lacksAccess ? 4_000 : 30_000);
 }
 
 export class Schedule {
@@ -59,9 +62,10 @@ export class Schedule {
 
   /** Notes that a cycle has ended, and plans the next one. */
   end(
-    { isDone, hasApplied }: {
+    { isDone, hasApplied, lacksAccess }: {
       readonly isDone: boolean;
       readonly hasApplied: boolean;
+      readonly lacksAccess?: boolean;
     },
     nowMs: number,
   ): void {
@@ -70,7 +74,8 @@ export class Schedule {
     let gapMs = hasApplied ? this.#applyEveryMs : -Infinity;
     if (!isDone) {
       const leastMs = backoffMs(1);
-      waitMs = Math.max(leastMs, Math.min(backoffMs(this.#failures), waitMs));
+      const retryMs = backoffMs(this.#failures, lacksAccess);
+      waitMs = Math.max(leastMs, Math.min(retryMs, waitMs));
       gapMs = Math.max(leastMs, gapMs);
     }
     this.requestCycle(nowMs + waitMs);

@@ -3,8 +3,7 @@
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { checkReplaceable } from "../../net/disk/usable.ts";
 import { systemErrorText } from "../../net/system_error.ts";
-import { missingRootSteps } from "./as_root.ts";
-import { rootWriteLine } from "./check_and_reload.ts";
+import { writeAdvice } from "./access_advice.ts";
 import type { Plugin } from "./plugin.ts";
 
 /** Returns a warning if neither the agent nor root would write the file. */
@@ -22,9 +21,8 @@ export async function writeWarning(
     if (error instanceof Deno.errors.NotFound) return undefined;
     const text = `The plug-in ${name} cannot write ${plugin.file}: ` +
       systemErrorText(error);
-    const line = isOnlyWritable(error) ? rootWriteLine(plugin) : undefined;
-    if (line === undefined) return text;
-    const steps = await missingRootSteps(line);
-    return steps && `${text}. To let root write it, ${steps}`;
+    if (!isOnlyWritable(error)) return text;
+    const advice = await writeAdvice(plugin, error);
+    return advice && `${text}. ${advice}`;
   }
 }

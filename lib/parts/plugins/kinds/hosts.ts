@@ -12,6 +12,7 @@
  */
 
 import { isSameFile } from "../../../net/disk/path_info.ts";
+import { fileNameOf } from "../../../net/disk/paths.ts";
 import { lookupHost } from "../../../net/resolve.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import {
@@ -21,7 +22,7 @@ import {
   NAMES_PURPOSE,
   readNameOptions,
 } from "../host_names.ts";
-import { writeFinding } from "../inspect.ts";
+import { rootCheckOf } from "../check_and_reload.ts";
 import { pathOption, textOption } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
 import { readBlock, writeBlock } from "../block.ts";
@@ -53,10 +54,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   about: "Names of members in /etc/hosts",
   options: OPTIONS,
   purpose: NAMES_PURPOSE,
-  instructions: ({ file }) =>
-    `Nothing to add: all programs read ${file}.\n` +
-    "The agent needs the right to write it.",
-  inspect: async ({ file }) => [await writeFinding(file)],
+  instructions: ({ file }) => `Nothing to add: all programs read ${file}.`,
+  rootCommands: ({ file }) =>
+    isKnownToRoot(file) ? [rootCheckOf(undefined, file)] : [],
   open({ file, block, ...options }) {
     const names = readNameOptions(options);
     if (!/^[\w.-]+$/.test(block)) {
@@ -69,6 +69,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       mode: "sharedFile",
       file,
       part: `block ${block}`,
+      rootWrite: {
+        check: rootCheckOf(undefined, file),
+        hasOnlyServers: isKnownToRoot(file),
+      },
       render: (members, current = "") =>
         text = renderHosts(members, { current, block, names }),
       verify: async () =>
@@ -78,6 +82,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     };
   },
 };
+
+/** Whether root's script takes the file for a hosts file, in which it changes only our blocks. */
+function isKnownToRoot(file: string): boolean {
+  return fileNameOf(file) === "hosts";
+}
 
 /** Verifies that the system's resolver returns the addresses in the last lines of the block. */
 async function lookUp(lines: readonly string[]): Promise<Verdict> {

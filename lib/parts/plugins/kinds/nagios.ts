@@ -21,6 +21,7 @@ import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
 import { isCheckTag, type ViewMember } from "../../../views/member.ts";
 import { shortText } from "../../../kit/short_text.ts";
+import { GROUP, groupWithAccess, joinAdvice } from "../access_advice.ts";
 import { askCommand, COMPLAINT_MAX } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
@@ -181,7 +182,8 @@ class Nagios implements OwnFilePlugin {
     await checkWithTempFile(file, text, async (path) => {
       const command = [...this.#options.nagios, "-v", path];
       const { code, output } = await askCommand(command);
-      if (code !== 0) throw new PluginError(reasonIn(output));
+      if (code === 0) return;
+      throw new PluginError(await accessProblem(config) ?? reasonIn(output));
     });
   }
 
@@ -204,6 +206,8 @@ class Nagios implements OwnFilePlugin {
     const commands = await this.#setting("command_file");
     if (!await this.#isLoaded()) {
       const config = await this.#readConfig();
+      const problem = await accessProblem(config, ["object_cache_file"]);
+      if (problem !== undefined) throw new PluginError(problem);
       if (!config.includes(this.#ownLine)) {
         throw new PluginError(
           `Nagios does not read ${this.file}. Add to ${this.#options.config}: ` +
@@ -323,6 +327,34 @@ function statesIn(text: string): Map<string, boolean> {
     if (valueOf("has_been_checked") !== "1") return [];
     return [[valueOf("host_name") ?? "", valueOf("current_state") !== "0"]];
   }));
+}
+
+/**
+ * Names the files of the main configuration that the agent may not read, and the groups that may.
+ *
+ * @param keys the settings that name the files
+ * @returns `undefined` if no group would help
+ */
+async function accessProblem(
+  config: readonly string[],
+  keys: readonly string[] = ["resource_file", "object_cache_file"],
+): Promise<string | undefined> {
+  const groups = new Map<string, string>();
+  for (const line of config) {
+    const [, key = "", path = ""] = /^\s*(\w+)\s*=\s*(.*?)\s*$/.exec(line) ??
+      [];
+    if (!keys.includes(key)) continue;
+    try {
+      (await Deno.open(path)).close();
+    } catch (error) {
+      if (!(error instanceof Deno.errors.PermissionDenied)) continue;
+      const group = await groupWithAccess(path, GROUP.read);
+      if (group !== undefined) groups.set(path, group);
+    }
+  }
+  if (groups.size === 0) return undefined;
+  return `The agent may not read ${[...groups.keys()].join(" and ")}. ` +
+    await joinAdvice([...new Set(groups.values())]);
 }
 
 /** Extracts the errors from the output of `nagios -v`, which is mostly advice. */

@@ -27,6 +27,7 @@ import { slotOf } from "../pool.ts";
 import { PORT, proxyServers } from "../servers.ts";
 import { type Block, readBlock, writeBlock } from "../block.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
+import { systemdFindings } from "./twemproxy_inspect.ts";
 import { TwemproxyStatistics } from "./twemproxy_statistics.ts";
 import { PROCESS_WAIT, TwemproxySupervisor } from "./twemproxy_supervisor.ts";
 
@@ -72,7 +73,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     "Put the tags of each server into its agent's settings, so that they survive a\n" +
     "restart. A machine that replaces another one gets its keys if it has its slot:\n\n" +
     '    {"tags": {"role": "cache", "port": "11211", "slot": "cache3"}}',
-  inspect: async ({ pool = "", file, nutcracker }) => {
+  inspect: async ({ pool = "", file, nutcracker, restart }) => {
     const text = await readTarget(file).catch(() => undefined) ?? "";
     return [
       await programFinding([...nutcracker, "-V"], "nutcracker"),
@@ -80,6 +81,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       ...(hasOtherServers(readBlock(text, pool))
         ? [{ isGood: false, text: OTHER_SERVERS }]
         : []),
+      ...(restart === undefined ? await systemdFindings() : []),
     ];
   },
 

@@ -1,0 +1,133 @@
+/**
+ * Names the narrowest step that lets an unprivileged agent use a file.
+ *
+ * For a plug-in's file, the first of these that applies is advised:
+ *
+ * 1. Root writes it, if root can restrict the change to the members' lines (`as_root.ts`).
+ * 2. The agent joins the group that may write the folder, such as `bind`.
+ * 3. The agent gets the folder, if that holds only a file that people edit too.
+ * 4. The file moves into the agent's own folder.
+ *
+ * `any-content` is never advised, because it amounts to root. A line that is in root's list
+ * already keeps working.
+ */
+
+import { fileNameOf, folderOf, pathIn } from "../../net/disk/paths.ts";
+import { isSystemError } from "../../net/system_error.ts";
+import { isListed, missingRootSteps } from "./as_root.ts";
+import { rootWriteLine } from "./check_and_reload.ts";
+import type { FilePlugin } from "./plugin.ts";
+
+/** The folder that the packaged service may always write. */
+const STATE_FOLDER = "/var/lib/serf";
+/** New groups, and new writable paths of the unit, apply only to a new process. */
+const RESTART = "systemctl restart serf";
+/** The permission bits of a file's group. */
+export const GROUP = { read: 0o040, write: 0o020, search: 0o010 } as const;
+
+/**
+ * Says how root comes to write the plug-in's file, or else how the agent does.
+ *
+ * @param error why the agent could not write it
+ * @returns `undefined` if root would write it, as far as this user can see
+ */
+export async function writeAdvice(
+  plugin: FilePlugin,
+  error: unknown,
+): Promise<string | undefined> {
+  const line = rootWriteLine(plugin);
+  if (line !== undefined) {
+    const steps = await missingRootSteps(line);
+    if (steps === undefined) return undefined;
+    if (plugin.rootWrite?.hasOnlyServers || await isListed(line)) {
+      return `To let root write it, ${steps}`;
+    }
+  }
+  return await ownWriteAdvice(plugin, error);
+}
+
+/** Says how the agent comes to write the plug-in's file without root. */
+export async function ownWriteAdvice(
+  plugin: FilePlugin,
+  error: unknown,
+): Promise<string> {
+  const { file } = plugin;
+  const folder = folderOf(file);
+  const state = await Deno.stat(STATE_FOLDER).catch(() => undefined);
+  if (state === undefined || state.uid !== Deno.uid()) {
+    return 'Set "file" to a path in a folder that the agent can write';
+  }
+  // Under systemd, the unit forbids the write whatever the permissions are.
+  const isReadOnly = isSystemError(error, "EROFS");
+  const group = isReadOnly
+    ? undefined
+    : await groupWithAccess(folder, GROUP.write);
+  if (group !== undefined) return await joinAdvice([group]);
+  const user = await userName();
+  const isShared = plugin.part !== undefined;
+  if (isShared && await isAloneInFolder(file)) {
+    const unit = isReadOnly
+      ? `add ReadWritePaths=${folder} with 'systemctl edit serf', and `
+      : "";
+    return `To give the agent this folder, ${unit}run 'chown ${user} ${folder} && ${RESTART}'`;
+  }
+  // A folder of its own, because other programs may not list or watch the state folder.
+  const ownFolder = pathIn(STATE_FOLDER, fileNameOf(folder));
+  const ownFile = pathIn(ownFolder, fileNameOf(file));
+  const copy = isShared
+    ? `run 'install -d -o ${user} ${ownFolder} && cp ${file} ${ownFolder}', and `
+    : "";
+  return `To use a folder of the agent, ${copy}set "file": "${ownFile}" ` +
+    "in the plug-in's entry in /etc/serf. Then run 'serf reload', and point the other program there";
+}
+
+/**
+ * Finds the group that may use a path, or pass the folder above it that stops this user.
+ *
+ * @param bit the access that is needed, from `GROUP`
+ * @returns its name; `undefined` if there is none, or if it is root's
+ */
+export async function groupWithAccess(
+  path: string,
+  bit: number,
+): Promise<string | undefined> {
+  try {
+    const { gid, mode } = await Deno.stat(path);
+    if (!gid || ((mode ?? 0) & bit) === 0) return undefined;
+    return await nameIn("/etc/group", gid);
+  } catch (error) {
+    const isHidden = error instanceof Deno.errors.PermissionDenied;
+    return isHidden && folderOf(path) !== path
+      ? await groupWithAccess(folderOf(path), GROUP.search)
+      : undefined;
+  }
+}
+
+/** The advice to put the agent's user into groups. */
+export async function joinAdvice(groups: readonly string[]): Promise<string> {
+  const command = `usermod -aG ${groups.join()} ${await userName()}`;
+  return `To give the agent access, run '${command} && ${RESTART}'`;
+}
+
+async function isAloneInFolder(file: string): Promise<boolean> {
+  try {
+    const entries = await Array.fromAsync(Deno.readDir(folderOf(file)));
+    return entries.every(({ name }) => name === fileNameOf(file));
+  } catch {
+    return false;
+  }
+}
+
+async function userName(): Promise<string> {
+  return await nameIn("/etc/passwd", Deno.uid()) ?? "USER";
+}
+
+/** Looks up an id in /etc/passwd or /etc/group, whose lines begin with `NAME:PASSWORD:ID`. */
+async function nameIn(
+  table: string,
+  id: number | null,
+): Promise<string | undefined> {
+  const text = await Deno.readTextFile(table).catch(() => "");
+  return text.split("\n").map((line) => line.split(":"))
+    .find((fields) => fields[2] === `${id}`)?.[0];
+}
