@@ -3,7 +3,7 @@
 import type { Note, Page } from "./notes.ts";
 
 const MACHINES = ["lb", "web1", "web2"];
-const CONTINUES = { machines: MACHINES, continuesStart: true };
+export const CONTINUES = { machines: MACHINES, continuesStart: true };
 
 const WEB_SERVERS_ALIVE = `
   until [ $(serf members -status=alive -tag role=web | wc -l) = 2 ]; do sleep 0.1; done`;
@@ -32,8 +32,36 @@ class Chat(http.server.BaseHTTPRequestHandler):
 http.server.HTTPServer(("127.0.0.1", 8065), Chat).serve_forever()'`;
 
 /** Commands for one machine, in a script that runs on all. An earlier failure remains one. */
-function on(machine: string, commands: string): string {
+export function on(machine: string, commands: string): string {
   return `\n[ $? = 0 ] && if [ $(hostname) = ${machine} ]; then ${commands}; fi`;
+}
+
+/** Repeats a command until it succeeds. After a minute it fails, with the state of the plug-ins. */
+export function eventually(command: string): string {
+  return `(end=$((SECONDS + 60)); until ${command}; do
+    [ $SECONDS -lt $end ] || { serf plugin status; exit 1; }; sleep 0.2; done)`;
+}
+
+/** Waits until the status of the plug-ins has this text. */
+export function statusSays(text: string): string {
+  return eventually(`serf plugin status | grep -F "${text}"`);
+}
+
+const ALL_ALIVE = eventually("[ $(serf members -status=alive | wc -l) = 3 ]");
+export const RESTART_AGENT = `systemctl restart serf && ${ALL_ALIVE}`;
+
+/** Sends the same request for each of 40 keys, numbered by $n, and counts the matching answers. */
+function askCache(request: string, answer: string): string {
+  return `[ $(for n in $(seq 40); do printf "${request}\\r\\n"; done |
+    socat -t 5 - /run/serf/cache.sock | grep -c '${answer}') = 40 ]`;
+}
+
+/** Waits until Nagios' status file has a block with this output for a host. */
+function nagiosShows(block: string, host: string, output: string): string {
+  return eventually(
+    `awk -v RS= '/^${block} / && /host_name=${host}\\n/ && /plugin_output=${output}/' \\
+      /var/lib/nagios4/status.dat | grep -q .`,
+  );
 }
 
 /** Gives a web server the package `app` 1, and as its only source a folder with `app` 2. */
@@ -192,6 +220,74 @@ export const GUIDES: Readonly<Record<string, Page>> = {
     before: WEB_SERVICE,
     notes: { "serf config push web": { first: WEB_SERVERS_ALIVE } },
     after: on("web1", "grep '\"workers\": 4' /run/web/web.json"),
+  },
+  "docs/guides/nagios.md": {
+    ...CONTINUES,
+    continuesGuide: "docs/guides/pushed-files.md",
+    needs: ["nagios4"],
+    before: "true" + on(
+      "lb",
+      `sed -i 's/^status_update_interval=.*/status_update_interval=2/' /etc/nagios4/nagios.cfg &&
+       systemctl start nagios4`,
+    ),
+    notes: {
+      "usermod": {
+        // Without the guide, the messages lead to the same steps.
+        first: `! serf plugin install nagios | grep any-content &&
+          ${statusSays("/var/lib/serf/nagios4/serf.cfg")} &&
+          sed -i 's|"use"|"file": "/var/lib/serf/nagios4/serf.cfg", &|' /etc/serf/plugin-nagios.json &&
+          serf reload &&
+          ${
+          statusSays(
+            "usermod -aG www-data,nagios serf && systemctl restart serf",
+          )
+        } &&
+          rm /etc/serf/plugin-nagios.json`,
+      },
+    },
+    // The page that shares the machines has restarted each agent by now.
+    after: "true" + on(
+      "lb",
+      `${statusSays("nagios: in step, 3 members")} &&
+       ${nagiosShows("hoststatus", "web2", "Serf: alive")} &&
+       echo "[$(date +%s)] SCHEDULE_FORCED_SVC_CHECK;web2;web;0" > /var/lib/nagios4/rw/nagios.cmd &&
+       ${nagiosShows("servicestatus", "web2", "HTTP OK")}`,
+    ),
+  },
+  "docs/guides/twemproxy.md": {
+    ...CONTINUES,
+    continuesGuide: "docs/guides/nagios.md",
+    needs: ["memcached", "nutcracker", "socat"],
+    // As Debian's package leaves it.
+    before: "systemctl enable nutcracker",
+    notes: {
+      "systemctl disable": {
+        // Without the guide, the messages lead to the same steps.
+        first: `${
+          eventually(
+            "[ $(serf members -tag cache=yes -status=alive | wc -l) = 2 ]",
+          )
+        } &&
+          serf plugin install twemproxy -where cache=yes -set pool=cache -set port=cache > said &&
+          grep 'systemctl disable --now nutcracker' said && grep KillMode=process said &&
+          ${statusSays("folder, run 'chown serf /etc/nutcracker")} &&
+          rm /etc/serf/plugin-twemproxy.json`,
+      },
+      "printf 'get": {
+        first: `pgrep -n nutcracker > proxy &&
+          ${askCache("set key$n 0 0 1\\r\\nx", "^STORED")}`,
+      },
+    },
+    // Both servers have keys. The same process finds all, although the page that shares the
+    // machines has restarted each agent.
+    after: `if [ $(hostname) = lb ]; then
+        ${
+      askCache("get key$n", "^VALUE")
+    } && pgrep -n nutcracker | cmp - proxy &&
+          ! serf plugin install twemproxy -set pool=cache -dry-run | grep '^!!'
+      else
+        echo stats | socat - TCP:127.0.0.1:11211 | grep 'curr_items [1-9]'
+      fi`,
   },
   "docs/guides/monitoring.md": {
     ...CONTINUES,

@@ -23,7 +23,8 @@ export interface Page {
   readonly continuesStart?: boolean;
   /**
    * A guide that the reader has followed on them, after `docs/start.md`. To save time, that guide
-   * then has no machines of its own. Its `after` runs last, because it may break things.
+   * then has no machines of its own. It may continue another guide in turn. Its `after` runs
+   * last, because it may break things.
    */
   readonly continuesGuide?: string;
   /** Whether those machines have Debian's package of HashiCorp's Serf. */
@@ -32,13 +33,15 @@ export interface Page {
   readonly before?: string;
   /** By the beginning of a block or a command. */
   readonly notes?: Readonly<Record<string, Note>>;
-  /** What must work at the end; on each of the `machines`. */
-  readonly after?: string;
+  /** What must work at the end; on each of the `machines`. Several steps run one after another. */
+  readonly after?: string | readonly string[];
 }
 
 export interface Note {
   /** Why it does not run. */
   readonly skipped?: string;
+  /** The machine for this block and the following ones, if the page names none. */
+  readonly on?: string;
   /** Files that the reader then copies to the page's other machines. */
   readonly copied?: readonly string[];
   /** What is done directly before. */

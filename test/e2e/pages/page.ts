@@ -116,7 +116,7 @@ function generalized(text: string): string {
     .replaceAll(/\b[\da-f]{8,64}\b/g, "HASH")
     .replaceAll(/:[3-6]\d{4}\b/g, ":PORT")
     .replaceAll(/\b\d+(\.\d+)?m?s\b/g, "TIME")
-    .replaceAll(/ +$/gm, "")
+    .replaceAll(/[ \r]+(?=\n|$)/g, "")
     // Columns of times are aligned at the right.
     .replaceAll(/ +TIME/g, " TIME");
 }

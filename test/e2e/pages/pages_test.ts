@@ -29,7 +29,7 @@ const PATHS = Deno.env.get("SERF_PAGE")?.split(",") ?? [
 ];
 /** May be repeated until they show what has just happened elsewhere. */
 const ONLY_READS = new RegExp(
-  "^(cat /|dig |getent |journalctl |promtool query |curl( -fs)?( -H \\S+)? '?http|" +
+  "^(cat /|dig |getent |grep |journalctl |promtool query |curl( -fs)?( -H \\S+)? '?http|" +
     "(serf|deno task start) (config status|keys -status|members|plugin status|" +
     "rollout -status|rtt|seeds|timeline|why)\\b)",
 );
@@ -53,8 +53,15 @@ Deno.test.afterAll(() => shared[Symbol.dispose]());
 let isPacked: Promise<void> | undefined;
 const lacksMachine = lacksSandbox();
 
+/** The paths of the guides that a page continues, in the order in which they are followed. */
+function guidesBefore({ continuesGuide: path }: Page): string[] {
+  return path === undefined ? [] : [...guidesBefore(PAGES[path] ?? {}), path];
+}
+
 function cannotRun(page: Page): boolean {
-  return lacksMachine || lacks(...page.needs ?? []) ||
+  const needs = [page, ...guidesBefore(page).map((path) => PAGES[path])]
+    .flatMap((each) => each?.needs ?? []);
+  return lacksMachine || lacks(...needs) ||
     (page.hasSystemd === true || page.machines !== undefined) &&
       (SERF_FILE.length > 1 || lacksBootedMachine());
 }
@@ -69,7 +76,7 @@ testAtOnce(
     const isPartOfAnother = PATHS.map((other) => PAGES[other])
       .some((other) => other?.continuesGuide === path && !cannotRun(other));
     return !blocks.some(isTyped) || isPartOfAnother ? [] : [{
-      name: [page.continuesGuide ?? [], path].flat().join(", then "),
+      name: [...guidesBefore(page), path].join(", then "),
       ignore: cannotRun(page),
       async fn() {
         if (page.machines) return await followOnMachines(page, blocks);
@@ -137,13 +144,15 @@ async function followOnMachines(
     const [steps = ""] = read("docs/start.md").split(SET_UP.endsBefore);
     await follow(SET_UP, blocksOf(steps), readers);
   }
-  if (page.continuesGuide === undefined) {
-    return await follow(page, blocks, readers);
+  const guides = guidesBefore(page);
+  for (const path of guides) {
+    const guide = { ...PAGES[path], after: [] };
+    await follow(guide, blocksOf(read(path)), readers);
   }
-  const { after = "true", ...guide } = PAGES[page.continuesGuide] ?? {};
-  await follow(guide, blocksOf(read(page.continuesGuide)), readers);
   await follow(page, blocks, readers);
-  await follow({ after }, [], readers);
+  for (const path of guides.toReversed()) {
+    await follow({ after: PAGES[path]?.after ?? [] }, [], readers);
+  }
 }
 
 /** @param readers one for each machine, by its name */
@@ -166,17 +175,21 @@ async function follow(
     }
   };
   await doOn(all, (reader) => reader.succeed(page.before));
+  let place = all;
   for (const block of blocks) {
     const note = noteFor(page, block);
+    if (note.on !== undefined) place = [note.on];
     if (note.skipped !== undefined) continue;
-    const names = block.machines ?? all;
+    const names = block.machines ?? place;
     await doOn(names, (reader) => reader.follow(block, note));
     for (const path of note.copied ?? []) {
       const text = await readers.get(names[0] ?? "")?.read(path) ?? "";
       await doOn(all, (reader) => reader.write(path, text));
     }
   }
-  await doOn(all, (reader) => reader.succeed(page.after));
+  for (const step of [page.after].flat()) {
+    await doOn(all, (reader) => reader.succeed(step));
+  }
 }
 
 /** Sits at one machine. */

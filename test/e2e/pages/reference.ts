@@ -1,5 +1,12 @@
 /** The notes for the README and the reference; see `notes.ts`. */
 
+import {
+  CONTINUES,
+  eventually,
+  on,
+  RESTART_AGENT,
+  statusSays,
+} from "./guides.ts";
 import type { Page } from "./notes.ts";
 
 /** What `docs/reference/service.md` does. */
@@ -18,6 +25,29 @@ const SIMULATED = "test/cmd/operations_test.ts makes these faults";
 const PACKED = "test/packaging/npm_test.ts installs the package";
 const EMBEDDED = "test/packaging/library_test.ts runs these programs";
 const SYSTEMD = "needs systemd as process 1";
+
+/** The effect of each recipe for a kind of plug-in, on the machine that has it. */
+const RECIPES_WORK = `! serf plugin status | grep any-content` +
+  on("lb", eventually("getent hosts web2 | grep ^10.0.0.3")) +
+  on(
+    "lb",
+    eventually(
+      `promtool query instant http://127.0.0.1:9090 'count(up{job="serf"})' | grep '=> 3 '`,
+    ),
+  ) +
+  on(
+    "web1",
+    eventually("dig +short @127.0.0.1 web2.serf.example | grep -x 10.0.0.3"),
+  ) +
+  on(
+    "web2",
+    eventually("dig +short @127.0.0.1 web1.serf.example | grep -x 10.0.0.2"),
+  ) +
+  ` && ${
+    eventually(
+      "! serf plugin status | grep -E '^(hosts|dnsmasq|zone|prometheus): NOT'",
+    )
+  }`;
 
 export const REFERENCE: Readonly<Record<string, Page>> = {
   "README.md": {
@@ -171,7 +201,39 @@ END`,
     before: "machine web1 1 -tag role=web -tag port=8080",
   },
   "docs/reference/plugin-kinds.md": {
-    notes: { "serf ": { skipped: "test/demo/stories_test.ts runs each kind" } },
+    ...CONTINUES,
+    continuesGuide: "docs/guides/twemproxy.md",
+    needs: ["dig", "dnsmasq.service", "named", "prometheus", "promtool"],
+    before: "true" + on("lb", "sed -i /web/d /etc/hosts") +
+      on("web2", "systemctl start named"),
+    notes: {
+      "systemctl enable --now serf-root": {
+        on: "lb",
+        first: `serf plugin install hosts &&
+          ${statusSays("root-commands: test -s /etc/.hosts.serf.new")} &&
+          rm /etc/serf/plugin-hosts.json && serf reload`,
+      },
+      "serf plugin install dnsmasq": { on: "web1" },
+      "usermod -aG bind": {
+        on: "web2",
+        first: `serf plugin install zone -set=zone=serf.example &&
+          ${
+          statusSays("usermod -aG bind serf")
+        } && rm /etc/serf/plugin-zone.json`,
+      },
+      "serf plugin install prometheus": { on: "lb" },
+      "scrape_configs:": { file: "jobs.yml" },
+    },
+    after: [
+      "true" + on(
+        "lb",
+        `{ echo 'global: { scrape_interval: 1s }'; cat jobs.yml; } > /etc/prometheus/prometheus.yml &&
+         systemctl restart prometheus`,
+      ),
+      RECIPES_WORK,
+      RESTART_AGENT,
+      RECIPES_WORK,
+    ],
   },
   "docs/reference/root-commands.md": {
     before: "cd serf",
