@@ -187,12 +187,12 @@ Deno.test("nagios: a member with the name of another host gets another one", {
   await Deno.writeTextFile(config, "cfg_dir=hosts\n", { append: true });
   await using plugin = await PluginBench.start(
     entryFor(nagios),
-    ["monitor", "printer", "a"].map((name) => viewMember(name, {}, local)),
+    ["a", "monitor", "printer"].map((name) => viewMember(name, {}, local)),
   );
   await until(
     "the hosts",
     () =>
-      /host_name monitor-\w{6}\n[^]*host_name printer-\w{6}\n[^]*host_name a\n/
+      /host_name a\n[^]*host_name monitor-\w{6}\n[^]*host_name printer-\w{6}\n/
         .test(Deno.readTextFileSync(file)),
   );
   assert.match(
