@@ -10,6 +10,8 @@ export const PORT_LINGER_MS = 30_000;
 export class UsedPorts {
   readonly #uses = new Map<string, { readers: number; untilMs: number }>();
 
+  constructor(readonly lingerMs: number = PORT_LINGER_MS) {}
+
   /** The ports, as in `OpenOptions.ports`. */
   get all(): string[] {
     return [...this.#uses.keys()];
@@ -37,7 +39,7 @@ export class UsedPorts {
   remove(ports: readonly string[], nowMs: number): void {
     for (const port of ports) {
       const readers = (this.#uses.get(port)?.readers ?? 1) - 1;
-      this.#uses.set(port, { readers, untilMs: nowMs + PORT_LINGER_MS });
+      this.#uses.set(port, { readers, untilMs: nowMs + this.lingerMs });
     }
   }
 

@@ -119,6 +119,8 @@ export interface ViewDriverOptions {
    * no snapshot.
    */
   readonly serversPath?: string | undefined;
+  /** Replaces `PORT_LINGER_MS`. */
+  readonly portLingerMs?: number;
   /** Has the events from before the first view was opened. */
   readonly journal?: RecentEvents;
   log(level: LogLevel, text: string): void;
@@ -262,7 +264,7 @@ export class ViewDriver implements ViewSource {
         label: labelOf(selection),
         list,
         readers: new Set(),
-        ports: new UsedPorts(),
+        ports: new UsedPorts(this.#options.portLingerMs),
         notified,
         remindMs: Infinity,
       };

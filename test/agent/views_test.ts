@@ -90,7 +90,7 @@ Deno.test("equal selections share a view, which outlives its readers", async () 
   assert.equal(a.agent.metrics.gauge("agent.view.open").value, 2);
 });
 
-Deno.test("a view dials the ports of its readers, and a new reader gets the results", async () => {
+Deno.test("a view dials only the ports of its present readers, and a new reader gets the results", async () => {
   const tags = { port: "80", "port.api": "81" };
   let members = [memberNamed("a"), memberNamed("b", "alive", tags)];
   const dialed: (number | undefined)[] = [];
@@ -100,10 +100,13 @@ Deno.test("a view dials the ports of its readers, and a new reader gets the resu
     metrics: new Metrics(),
     engine: rosterOf(() => members),
     dial: ({ port }) => (dialed.push(port), acceptDial()),
+    portLingerMs: 0,
     log: () => {},
   });
   try {
-    const view = await views.open({ name: "b" }, { ports: [] });
+    // As `serf doctor` does. Its port is not dialed afterwards.
+    const view = await views.open({ name: "b" });
+    view.close();
     const critical = { ...tags, check: "critical:http" };
     members = [memberNamed("a"), memberNamed("b", "alive", critical)];
     views.membersChanged(new Set(["b"]));
