@@ -184,7 +184,7 @@ testCluster(
     };
     await cluster.eventually("the reason is told", async () => {
       const text = (await status())[0]?.error?.text;
-      return text?.includes("closed/servers: permission denied. To let") ||
+      return text?.includes("closed/servers: permission denied. Set ") ||
         text;
     });
     assert.equal(read(file), "old");
