@@ -51,10 +51,28 @@ const ALL_ALIVE = eventually("[ $(serf members -status=alive | wc -l) = 3 ]");
 export const RESTART_AGENT = `systemctl restart serf && ${ALL_ALIVE}`;
 
 /** Sends the same request for each of 40 keys, numbered by $n, and counts the matching answers. */
-function askCache(request: string, answer: string): string {
+function askCache(
+  request: string,
+  answer: string,
+  address = "/run/serf/cache.sock",
+): string {
   return `[ $(for n in $(seq 40); do printf "${request}\\r\\n"; done |
-    socat -t 5 - /run/serf/cache.sock | grep -c '${answer}') = 40 ]`;
+    socat -t 5 - ${address} | grep -c '${answer}') = 40 ]`;
 }
+
+/** The reference's other way to run twemproxy. It starts without web2, so it must be restarted. */
+const SYSTEMD_RUNS_TWEMPROXY = `
+  rm /etc/serf/plugin-twemproxy.json && serf reload && kill $(cat proxy) &&
+  sed -i 's/listen: .*/listen: 127.0.0.1:22121/; /web2$/d' /etc/nutcracker/nutcracker.yml &&
+  systemctl enable --now nutcracker &&
+  serf plugin install twemproxy -where cache=yes -set pool=cache -set port=cache \\
+    -set restart='systemctl restart nutcracker' -set restart_every=1s |
+    grep -x '  systemctl restart nutcracker' &&
+  echo systemctl restart nutcracker >> /etc/serf/root-commands && serf reload &&
+  ${
+  statusSays("twemproxy: in step, 2 members")
+} && systemctl is-active nutcracker &&
+  ${askCache("get key$n", "^VALUE", "TCP:127.0.0.1:22121")}`;
 
 /** Waits until Nagios' status file has a block with this output for a host. */
 function nagiosShows(block: string, host: string, output: string): string {
@@ -284,7 +302,8 @@ export const GUIDES: Readonly<Record<string, Page>> = {
         ${
       askCache("get key$n", "^VALUE")
     } && pgrep -n nutcracker | cmp - proxy &&
-          ! serf plugin install twemproxy -set pool=cache -dry-run | grep '^!!'
+          ! serf plugin install twemproxy -set pool=cache -dry-run | grep '^!!' &&
+          ${SYSTEMD_RUNS_TWEMPROXY}
       else
         echo stats | socat - TCP:127.0.0.1:11211 | grep 'curr_items [1-9]'
       fi`,

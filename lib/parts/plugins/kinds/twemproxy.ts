@@ -73,6 +73,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     "Put the tags of each server into its agent's settings, so that they survive a\n" +
     "restart. A machine that replaces another one gets its keys if it has its slot:\n\n" +
     '    {"tags": {"role": "cache", "port": "11211", "slot": "cache3"}}',
+  rootCommands: ({ restart }) => restart === undefined ? [] : [restart],
   inspect: async ({ pool = "", file, nutcracker, restart }) => {
     const text = await readTarget(file).catch(() => undefined) ?? "";
     return [
