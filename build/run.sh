@@ -2,7 +2,7 @@
 # The end of each script that starts the program: becomes the Deno at $runtime, with the
 # bundled program in $directory and its compiled code in $cache. If there is no Deno, it fails
 # with the reason in $missing. $launcher names the kind of script, and $serf_environment has the
-# output of `export -p` at its start.
+# output of `export -p` at its start. It needs the functions of own.sh.
 #
 # Whatever the program needs belongs into the program or into the flags of the build, since an
 # executable of `deno compile` has no such script. docs/reference/executable.md lists what this one adds.
@@ -54,6 +54,56 @@ case $* in
     ;;
 esac
 
+# Whether other users cannot replace our entries in a directory: it belongs to us or to root,
+# and it has the sticky bit or only its owner can write there.
+protects_entries() {
+  [ -n "$(find "$1/." -prune \( -user 0 -o -user "$user_id" \) \
+    \( -perm -1000 -o ! -perm -020 ! -perm -002 \) 2> /dev/null)" ]
+}
+
+# Whether a path exists, is not a link, and can be written only by us and root.
+is_trusted() {
+  listing=$(echo "$user_id" && LC_ALL=C ls -ldn "$1") || return
+  check_listing "$listing"
+  [ -z "$trouble" ]
+}
+
+# Copies $cache to $copy, and removes the copies of other builds and of interrupted starts. The
+# rename keeps simultaneous starts from using half-written files. If we cannot read the cache,
+# the copy starts empty.
+copy_cache() {
+  is_new_copy=yes
+  new=$(mktemp -d "$copy.XXXXXX") || return
+  { [ ! -r "$cache" ] || cp -R "$cache/." "$new"; } && chmod -R u+w "$new" && mv "$new" "$copy"
+  # If another start was faster, mv has put our directory inside its directory.
+  for old in "$copy/${new##*/}" "$private"/code-*; do
+    [ "$old" = "$copy" ] || rm -rf "$old"
+  done
+}
+
+# Sets cache to a writable copy below the temporary directory $1. Fails if it cannot make the
+# copy, or if another user could change it.
+use_cache_copy() {
+  private=$1/serf-$user_id
+  copy=$private/code-${directory##*/}
+  case $1 in
+    /*) protects_entries "$1" || return ;;
+    *) return 1 ;;
+  esac
+  [ -d "$private" ] || mkdir -m 700 "$private"
+  is_trusted "$private" || return
+  [ -d "$copy" ] || copy_cache
+  is_trusted "$copy" && [ -w "$copy" ] && cache=$copy
+}
+
+# Deno does not even read a cache that it cannot write, and compiles everything at each start.
+# In a container with a read-only root file system, /dev/shm is still writable.
+is_new_copy=no
+if [ ! -w "$cache" ] && ! mkdir -m 700 "$cache" 2> /dev/null; then
+  user_id=$(id -u)
+  { use_cache_copy "${TMPDIR:-/tmp}" || use_cache_copy /dev/shm; } 2> /dev/null
+fi
+
 # Variables for Deno. The program restores the old values for its child processes.
 [ -z "${DENO_DIR+x}" ] || export SERF_KEPT_DENO_DIR="$DENO_DIR"
 [ -z "${DENO_DISABLE_NODE_SHIM+x}" ] ||
@@ -86,9 +136,11 @@ if [ "${SERF_JIT:-}" = no ]; then
 fi
 
 # Deno leaves compiled code in the log of a database, from which each agent copies it into its
-# own memory. Once SQLite has moved it into the database, all agents share it.
+# own memory. Once SQLite has moved it into the database, all agents share it. A new copy is
+# left as it is: most containers start one agent once, and the move would only delay it.
 code=$DENO_DIR/v8_code_cache_v2
-if [ "${1:-}:${SERF_JIT:-yes}" = agent:yes ] && [ -s "$code-wal" ] && [ -w "$code-wal" ]; then
+if [ "${1:-}:${SERF_JIT:-yes}:$is_new_copy" = agent:yes:no ] &&
+  [ -s "$code-wal" ] && [ -w "$code-wal" ]; then
   DENO_DIR=$cache "$runtime" eval --no-config '
     const { DatabaseSync } = process.getBuiltinModule("node:sqlite");
     new DatabaseSync(Deno.args[0]).exec("PRAGMA wal_checkpoint(TRUNCATE)");

@@ -318,7 +318,8 @@ testUnpacking(
 testUnpacking(
   "all users can use what root has unpacked",
   async (shop, cache) => {
-    const options = { env: { SERF_CACHE_DIR: cache }, asNobody: true };
+    const env = { SERF_CACHE_DIR: cache, TMPDIR: shop.folder(0o1777) };
+    const options = { env, asNobody: true };
     const early = await shop.run(["version"], options);
     assert.match(early.stderr, /cannot make the directory/);
     await shop.unpackInto(cache);
