@@ -24,7 +24,7 @@ import {
 import type { Switch, Take } from "./scene.ts";
 
 /** How the samples of all seeds become one figure. The first three are times, ms. */
-export type Summary = "median" | "9 of 10" | "99 of 100" | "mean" | "sum";
+export type Summary = "median" | "9 of 10" | "mean" | "sum";
 
 export interface Row {
   /** The name in `docs/internals/gossip.md`. */
@@ -209,14 +209,6 @@ export const ROWS: readonly Row[] = [
     play: gapAmongOriginals,
   },
   {
-    title: "push/pull: gap",
-    addition: "gap",
-    measure: "events of a storm with a cut, 15 members",
-    summary: "99 of 100",
-    seeds: 3,
-    play: (take) => stormTimes(take, { nodes: 15 }),
-  },
-  {
     title: "event links",
     addition: "eventLinks",
     measure: "reversed pairs of 9,000 at 30 % loss",
@@ -242,8 +234,6 @@ export function figureOf(
       return percentile(samples, 0.5) ?? NaN;
     case "9 of 10":
       return percentile(samples, 0.9) ?? NaN;
-    case "99 of 100":
-      return percentile(samples, 0.99) ?? NaN;
     case "mean":
       return sum / samples.length;
     case "sum":
