@@ -26,6 +26,7 @@ import { clusterProblem } from "./member/cluster_name.ts";
 import { Finder } from "./member/finder.ts";
 import { Joins } from "./member/join.ts";
 import { Departures } from "./member/leave.ts";
+import { nameMismatch } from "./member/name_mismatch.ts";
 import { nodeNameProblem } from "./member/node_name.ts";
 import { OwnIntents } from "./member/own_intent.ts";
 import { OwnTags } from "./member/tags.ts";
@@ -168,6 +169,7 @@ export class Node {
       clusterMark: clusterMarkOf(config.clusterName),
       marksPackets: ({ meta }) => marksPackets(meta),
       refuseCluster: (nodes) => clusterProblem(nodes, config.clusterName),
+      refuseUnrequested: (states) => nameMismatch(this.core, states),
       refuseMember: ({ name }) =>
         config.validateNodeNames ? nodeNameProblem(name) : undefined,
     };

@@ -78,8 +78,12 @@ export function makeSeed(cluster: Cluster, seed: SimNode): void {
 }
 
 /**
- * Gives the address of a node that is down to a stranger, if both clusters have a name. Otherwise
- * the address stays unused: the clusters would merge, as clusters of HashiCorp's agents do.
+ * Gives the address of a node that is down to a stranger. Two cases are exceptions:
+ *
+ * - If neither cluster has a name, the address is reused only if all members know that the node
+ *   has left. At the address of a failed member such clusters merge, as those of HashiCorp do.
+ * - A namesake answers the pings of an unnamed cluster, which would never notice the failure. So
+ *   the stranger gets another node name there.
  */
 export function reuseAddress(
   cluster: Cluster,
@@ -90,9 +94,23 @@ export function reuseAddress(
   const { addr } = node;
   cluster.changeAddress(node);
   node.disk = "";
-  if (kind === "unnamed" || cluster.configOf(node).clusterName === "") return;
+  const isNamed = cluster.configOf(node).clusterName !== "";
+  if (!isNamed && kind === "unnamed" && !isLeftEverywhere(cluster, node)) {
+    return;
+  }
   cluster.faults.addressReuse++;
-  moveIn(cluster, addr, kind === "namesake" ? node.name : STRANGER, kind);
+  const name = kind === "namesake" && isNamed ? node.name : STRANGER;
+  moveIn(cluster, addr, name, kind);
+}
+
+/** Whether all other nodes are up, and list a node as left. */
+function isLeftEverywhere(cluster: Cluster, node: SimNode): boolean {
+  return cluster.nodes.every((other) =>
+    other === node ||
+    other.engine?.members().some(({ name, status }) =>
+      name === node.name && status === "left"
+    )
+  );
 }
 
 /** Starts a foreign cluster of two nodes, one of them at this address, and has it send an event. */

@@ -103,7 +103,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       onKeepOpen: (stream, ping) =>
         this.#additions.watches.accept(stream, ping),
       acceptsUnmarked: (message) =>
-        this.#additions.guard.acceptsUnmarked(message),
+        this.#additions.guard.accepts(message, false),
       onState: (stream, state, from) =>
         this.#pushPulls.answer(stream, state, from),
     });
@@ -467,7 +467,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       this.#refuse(error, from);
       return;
     }
-    if (!isMarked && !this.#additions.guard.acceptsUnmarked(message)) {
+    if (!this.#additions.guard.accepts(message, isMarked)) {
       // After a restart our table is empty, so the accuser may still be a member of our cluster.
       if (message.kind === "suspect" || message.kind === "dead") {
         this.#noteAccuser(message, from);

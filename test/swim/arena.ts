@@ -98,6 +98,10 @@ export class Node implements EngineHost {
   isPruned(): boolean {
     return false;
   }
+  refuseUnrequested(): string | undefined {
+    return undefined;
+  }
+
   refuseCluster(): string | undefined {
     return undefined;
   }

@@ -20,7 +20,8 @@
  *
  * An address is not an identity. A seed that is removed from the list is never joined again, even
  * if a dial to it is under way. At a seed whose member has left, `successor.ts` decides whether
- * we join the node that answers.
+ * we join the node that answers. At any former address, `name_mismatch.ts` keeps a named cluster
+ * apart from an unnamed one.
  *
  * Source: serf `serf.go` (reconnect, and handleRejoin, which tries one member after the other).
  */
@@ -39,6 +40,7 @@ import type { JoinListener, JoinTarget } from "../../swim/engine.ts";
 import type { JoinOutcome } from "../../swim/output.ts";
 import type { SerfCore } from "../core.ts";
 import { joinErrorText, type Joins } from "./join.ts";
+import { nameMismatch } from "./name_mismatch.ts";
 import type { KnownEntry } from "./roster.ts";
 import { successorProblem, tellsClustersApart } from "./successor.ts";
 
@@ -228,7 +230,7 @@ export class Finder {
     const { name, address } = target;
     core.log("INFO", `attempting reconnect to ${name} ${address}`);
     // Only the push/pull matters, so the result is ignored.
-    this.#joins.seek(target, undefined);
+    this.#joins.seek(this.#withNameCheck(target), undefined);
   }
 
   #due(candidate: Candidate): void {
@@ -259,7 +261,7 @@ export class Finder {
       const candidate = this.#waiting[index];
       if (candidate === undefined) return;
       this.#waiting.splice(index, 1);
-      const { from, target } = candidate;
+      const { from } = candidate;
       if (this.#isFound(candidate)) {
         if (from !== "seed") this.#drop(candidate);
         else this.#checkAfter(this.#options.intervalMs, candidate);
@@ -270,27 +272,59 @@ export class Finder {
       const attempt = { candidate };
       this.#running.add(attempt);
       const onEnd: JoinListener = (outcome) => this.#tried(attempt, outcome);
-      const guarded = from === "seed" ? this.#guarded(candidate) : target;
-      this.#joins.seek(guarded, ignoreOld, onEnd);
+      this.#joins.seek(this.#guarded(candidate), ignoreOld, onEnd);
     }
   }
 
-  /** The target of a seed, with the checks that it is still listed, and of `successor.ts`. */
-  #guarded(seed: Candidate): JoinTarget {
+  /** The target of a candidate, with the checks that its source needs. */
+  #guarded(candidate: Candidate): JoinTarget {
+    switch (candidate.from) {
+      case "seed":
+        return this.#guardedSeed(candidate);
+      case "snapshot":
+        return this.#withNameCheck(candidate.target);
+      case "mdns":
+        return candidate.target;
+    }
+  }
+
+  /** The target of a seed, with the checks that it is still listed, and still of our cluster. */
+  #guardedSeed(seed: Candidate): JoinTarget {
     const core = this.#core;
     const { address } = seed.target;
     const target = { ...seed.target, isWanted: () => this.#isListed(seed) };
     const last = this.#lastMembers.get(address);
-    if (last === undefined || tellsClustersApart(core)) return target;
+    if (last === undefined) {
+      // A new seed, or any seed of a lone node, is a request to join. Other seeds may be outdated.
+      const isRequested = core.nowMs < seed.quickUntilMs ||
+        !core.roster.hasOthersAlive();
+      return isRequested ? target : this.#withNameCheck(target);
+    }
     // A pruned member was forced to leave, although we have never seen it as left.
     if (core.roster.isPruned(last.name)) last.hasFailed = false;
-    if (last.hasFailed) return target;
+    if (last.hasFailed || tellsClustersApart(core)) {
+      return this.#withNameCheck(target);
+    }
     const former = { name: last.name, address };
     const isSeed = (address: string) =>
       this.#candidates.has(keyOf({ from: "seed", target: { address } }));
-    return {
+    return this.#withNameCheck({
       ...target,
       refusePeer: (states) => successorProblem(core, states, former, isSeed),
+    });
+  }
+
+  /** Adds the check of `name_mismatch.ts` to a target, before its other check. */
+  #withNameCheck(target: JoinTarget): JoinTarget {
+    const { address } = target;
+    return {
+      ...target,
+      refusePeer: (states) => {
+        const problem = nameMismatch(this.#core, states);
+        if (problem === undefined) return target.refusePeer?.(states);
+        return `at ${address}, ${problem}. ` +
+          `If they belong together, run 'serf join ${address}'`;
+      },
     };
   }
 

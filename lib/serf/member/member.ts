@@ -80,6 +80,11 @@ export function nodeFacts(node: NodeDescriptor): NodeFacts {
   return facts;
 }
 
+/** Whether the address of a node has a valid length. A peer's state may list nodes with others. */
+export function hasAddress({ addr }: NodeDescriptor): boolean {
+  return addr.length === 4 || addr.length === 16;
+}
+
 /** `ip:port` of a node. */
 export function nodeAddress(node: NodeDescriptor): string {
   return formatEndpoint(nodeFacts(node).ip, node.port);

@@ -10,14 +10,14 @@
  * - if it is alone, or only with nodes at our seeds: new seeds may have met each other first.
  *
  * This is a guess. It keeps a replaced seed apart that has met a new member first. So we do not
- * guess where a key, a label or `cluster_name` tells clusters apart, nor at the address of a failed
- * member, where HashiCorp's agents also join whatever answers.
+ * guess where a key, a label or `cluster_name` tells clusters apart (see `name_mismatch.ts`), nor at
+ * the address of a failed member, where HashiCorp's agents also join whatever answers.
  */
 
 import { quoteText } from "../../kit/quote.ts";
 import type { NodeDescriptor, NodeState } from "../../wire/messages.ts";
 import type { SerfCore } from "../core.ts";
-import { nodeAddress } from "./member.ts";
+import { hasAddress, nodeAddress } from "./member.ts";
 
 /** Whether another cluster would refuse us, or we would refuse it, so that no guess is needed. */
 export function tellsClustersApart({ config, swim }: SerfCore): boolean {
@@ -65,9 +65,4 @@ function isOurMember(core: SerfCore, node: NodeDescriptor): boolean {
   }
   return entry.status === "failed" || entry.status === "left" ||
     (hasAddress(node) && nodeAddress(entry.node) === nodeAddress(node));
-}
-
-/** Whether an address has a valid length. The states of the peer have not been validated yet. */
-function hasAddress({ addr }: NodeDescriptor): boolean {
-  return addr.length === 4 || addr.length === 16;
 }

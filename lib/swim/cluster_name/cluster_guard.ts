@@ -1,5 +1,5 @@
 /**
- * Protects a cluster that has a name from the packets of other clusters.
+ * Keeps the packets and push/pulls of two clusters apart, if at least one of them has a name.
  *
  * Members go on sending to the address of a dead member for a while, and by then it may belong
  * to a member of another cluster. The source address cannot tell us this, since NAT changes the
@@ -12,9 +12,18 @@
  * HashiCorp's agents, our earlier releases and nodes without a cluster name do not mark their
  * packets. Such a node joins by a push/pull, and the other members hear of it in marked packets.
  * Until then, they answer its pings, but ignore its claims about other members.
+ *
+ * A node without a name has the opposite rule: it accepts marked packets only while it knows a
+ * member that marks its packets.
  */
 
-import type { Message, NodeDescriptor, PushPull } from "../../wire/messages.ts";
+import type {
+  Message,
+  NodeDescriptor,
+  NodeState,
+  PushPull,
+} from "../../wire/messages.ts";
+import { META_BYTES_MAX } from "../config.ts";
 import type { SwimCore } from "../protocol/core.ts";
 
 /**
@@ -22,10 +31,14 @@ import type { SwimCore } from "../protocol/core.ts";
  * their members in random order, so the first ones are a fair sample.
  */
 const SAMPLE_MAX = 64;
+/** A meta of this length has no room to announce marks, so its node may or may not send them. */
+const FULL_META_BYTES = META_BYTES_MAX - 2;
 
 export interface ClusterNameHost {
   /** Returns why a peer that lists these members belongs to another cluster, or `undefined`. */
   refuseCluster(nodes: readonly NodeDescriptor[]): string | undefined;
+  /** Returns why we merge with a peer that lists these members only in a join, or `undefined`. */
+  refuseUnrequested(states: readonly NodeState[]): string | undefined;
   /** Whether a member announces that it adds a cluster mark to its packets. */
   marksPackets(node: NodeDescriptor): boolean;
 }
@@ -33,12 +46,10 @@ export interface ClusterNameHost {
 export class ClusterGuard {
   readonly #core: SwimCore;
   readonly #host: ClusterNameHost;
-  /** The name of the member that we last found not to mark its packets; it is checked first. */
-  #unmarkedName = "";
-  /**
-   * The value of `Membership.nodeChanges` when we last found that all members mark their packets.
-   */
-  #allMarkedAt = -1;
+  /** The name of the member that last made the cluster mixed; it is checked first. */
+  #differentName = "";
+  /** The value of `Membership.nodeChanges` when we last found that the cluster is not mixed. */
+  #uniformAt = -1;
 
   constructor(core: SwimCore, host: ClusterNameHost) {
     this.#core = core;
@@ -46,13 +57,15 @@ export class ClusterGuard {
   }
 
   /**
-   * Returns why the peer belongs to another cluster, or `undefined` if it does not or our cluster
-   * has no name. Periodic push/pulls are checked too, because either side may have dialed the
-   * address of a dead member that now belongs to another cluster.
+   * Returns why the peer belongs to another cluster, or `undefined` if it does not. Periodic
+   * push/pulls are checked too, because either side may have dialed the address of a dead member
+   * that now belongs to another cluster.
    */
   refusesPeer({ join, states }: PushPull): string | undefined {
     const { host, members } = this.#core;
-    if (host.clusterMark === undefined) return undefined;
+    if (host.clusterMark === undefined) {
+      return join ? undefined : this.#host.refuseUnrequested(states);
+    }
     const live = states.filter(({ state, incarnation }) =>
       state === "alive" || incarnation === 0
     );
@@ -61,7 +74,8 @@ export class ClusterGuard {
     if (problem !== undefined || join) return problem;
     // Nodes without a cluster name may join on purpose, but must not be merged by accident.
     const isKnown = states.some(({ node }) => members.get(node.name));
-    return isKnown ? undefined : "the peer knows no member of our cluster";
+    if (!isKnown) return "the peer knows no member of our cluster";
+    return this.#host.refuseUnrequested(states);
   }
 
   /** Returns whether a packet has the mark of another cluster, and logs it if so. */
@@ -73,10 +87,10 @@ export class ClusterGuard {
     return true;
   }
 
-  /** Whether we believe a message that came without a mark. */
-  acceptsUnmarked(message: Message): boolean {
+  /** Whether we believe a message of a packet that `refusesPacket` has let pass. */
+  accepts(message: Message, isMarked: boolean): boolean {
     const core = this.#core;
-    if (core.host.clusterMark === undefined) return true;
+    if (isMarked === this.#isNamed) return true;
     switch (message.kind) {
       case "ping":
       case "indirectPing":
@@ -84,28 +98,38 @@ export class ClusterGuard {
       case "nack":
         return true;
       case "alive": {
-        // A known member may have restarted without the cluster name, or as HashiCorp's agent.
+        // A known member may have restarted with or without a cluster name, or as HashiCorp's agent.
         const { name, addr, port } = message.node;
         const known = core.members.get(name)?.node;
-        return known?.isAt(addr, core.portOf(port)) || this.#hasUnmarked();
+        return known?.isAt(addr, core.portOf(port)) || this.#isMixed();
       }
       default:
-        return this.#hasUnmarked();
+        return this.#isMixed();
     }
   }
 
-  /** Whether any member sends unmarked packets. Dead members count, as they may only be cut off. */
-  #hasUnmarked(): boolean {
+  get #isNamed(): boolean {
+    return this.#core.host.clusterMark !== undefined;
+  }
+
+  /**
+   * Whether a member marks its packets and we do not, or the reverse. Dead members count, as they
+   * may only be cut off.
+   */
+  #isMixed(): boolean {
     const { config, members } = this.#core;
-    const host = this.#host;
-    if (members.nodeChanges === this.#allMarkedAt) return false;
-    const last = members.get(this.#unmarkedName);
-    if (last !== undefined && !host.marksPackets(last.node)) return true;
+    const differs = (node: NodeDescriptor) =>
+      this.#host.marksPackets(node)
+        ? !this.#isNamed
+        : this.#isNamed || node.meta.length >= FULL_META_BYTES;
+    if (members.nodeChanges === this.#uniformAt) return false;
+    const last = members.get(this.#differentName);
+    if (last !== undefined && differs(last.node)) return true;
     const found = members.all().find(({ name, node }) =>
-      name !== config.name && !host.marksPackets(node)
+      name !== config.name && differs(node)
     );
-    if (found === undefined) this.#allMarkedAt = members.nodeChanges;
-    else this.#unmarkedName = found.name;
+    if (found === undefined) this.#uniformAt = members.nodeChanges;
+    else this.#differentName = found.name;
     return found !== undefined;
   }
 }

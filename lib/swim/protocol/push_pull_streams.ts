@@ -165,7 +165,7 @@ export class PushPullStreams {
       const why = `received invalid message ${message.kind}, expected pushPull`;
       streams.fail(stream, why);
     } else if (isHandshake) {
-      const asked = { ...message, join: true };
+      const asked = { ...message, join: join !== undefined };
       const problem = this.#core.hooks.refusesPeer(asked);
       if (problem !== undefined) {
         streams.refuse("ERR", `Refused to join: ${problem}`);

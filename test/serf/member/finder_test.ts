@@ -82,6 +82,7 @@ class Bench extends FinderBench {
       aliveCount: 1,
       addresses: () => this.alive,
       has: () => false,
+      hasOthersAlive: () => this.alive.size > 0,
       isPruned: () => false,
       entryAt: (address) =>
         this.alive.has(address)

@@ -5,6 +5,8 @@ import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
 import { SerfEngine } from "../../../lib/serf/engine.ts";
 import { Cluster, type ClusterOptions } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
+import { META_BYTES_MAX } from "../../../lib/swim/config.ts";
+import { encodeTags } from "../../../lib/wire/serf_tags.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -112,20 +114,28 @@ const FAILURES: Record<string, Departure> = {
 };
 
 /**
- * Replaces a1 by a node with another name or the same one, which may have met b1 first.
+ * Replaces a1 by a node with another name or the same one, which may have met b1 first. `ours` and
+ * `theirs` are the cluster names before and after the replacement.
  *
  * @returns the live members at a2, and at the successor
  */
 function afterReplacement(
   net: Machines,
   depart: Departure,
-  { name, hasPeer }: { name: string; hasPeer: boolean },
+  { name, hasPeer, ours = "", theirs = "" }: {
+    name: string;
+    hasPeer: boolean;
+    ours?: string;
+    theirs?: string;
+  },
 ): string[] {
-  const a1 = net.start("a1");
-  const a2 = net.start("a2", { via: a1 });
+  const a1 = net.start("a1", { clusterName: ours });
+  const a2 = net.start("a2", { via: a1, clusterName: ours });
   depart(net, a1, a2);
   net.run(2 * MINUTE_MS);
-  net.start(name, { on: a1, ...hasPeer && { via: net.start("b1") } });
+  const clusterName = theirs;
+  const peer = hasPeer && { via: net.start("b1", { clusterName }) };
+  net.start(name, { on: a1, clusterName, ...peer });
   net.run(10 * MINUTE_MS);
   return [alive(a2), alive(a1)];
 }
@@ -154,6 +164,132 @@ for (const [what, depart] of Object.entries(FAILURES)) {
     assert.deepEqual(seen, MERGED);
   });
 }
+
+/** The cluster names of two clusters, of which only one has a name. */
+const ONE_NAMED = [
+  { ours: "production", theirs: "" },
+  { ours: "", theirs: "production" },
+] as const;
+
+for (const [what, depart] of Object.entries({ ...LEAVES, ...FAILURES })) {
+  Deno.test(`the address of ${what} does not merge a named cluster with an unnamed one`, () => {
+    for (const names of ONE_NAMED) {
+      for (
+        const [name, hasPeer, theirs] of [
+          ["b2", true, "b1 b2"],
+          ["b2", false, "b2"],
+          ["a1", true, "a1 b1"],
+        ] as const
+      ) {
+        const successor = { ...names, name, hasPeer };
+        const seen = afterReplacement(new Machines(), depart, successor);
+        assert.deepEqual(seen, ["a2", theirs], JSON.stringify(successor));
+      }
+    }
+  });
+
+  Deno.test(`at the address of ${what}, a node joins a replacement with its cluster name`, () => {
+    const names = { ours: "production", theirs: "production" };
+    const successor = { ...names, ...WITH_A_PEER };
+    const seen = afterReplacement(new Machines(), depart, successor);
+    assert.deepEqual(seen, MERGED);
+  });
+}
+
+Deno.test("a member that restarts without seeds is found, although it has gained or lost the cluster name", () => {
+  for (const names of ONE_NAMED) {
+    for (
+      const depart of [
+        leaveAsSeed,
+        FAILURES["a failed member"],
+        FAILURES["a member of the snapshot"],
+      ] as Departure[]
+    ) {
+      const successor = { ...names, name: "a1", hasPeer: false };
+      const seen = afterReplacement(new Machines(), depart, successor);
+      assert.deepEqual(seen, ["a1 a2", "a1 a2"]);
+    }
+  }
+});
+
+Deno.test("a named and an unnamed cluster stay apart if an address is reused before the failure is noticed", () => {
+  for (const { ours, theirs } of ONE_NAMED) {
+    for (const name of ["b2", "a3"]) {
+      const net = new Machines();
+      const a1 = net.start("a1", { clusterName: ours });
+      const a2 = net.start("a2", { via: a1, clusterName: ours });
+      const a3 = net.start("a3", { via: a1, clusterName: ours });
+      const b1 = net.start("b1", { clusterName: theirs });
+      net.run(MINUTE_MS);
+      net.sim.crash(a3, "machineCrash");
+      net.start(name, { on: a3, via: b1, clusterName: theirs });
+      net.send(a1, "deploy");
+      net.start("a4", { via: a2, clusterName: ours });
+      net.run(5 * MINUTE_MS);
+      assert.deepEqual(net.ran.sort(), ["a1: deploy", "a2: deploy"]);
+      assert.equal(alive(b1), ["b1", name].sort().join(" "));
+      assert.doesNotMatch(alive(a1), /b/);
+    }
+  }
+});
+
+Deno.test("at a seed that was down at the start, only a lone node ignores that the cluster name differs", () => {
+  for (const { ours, theirs } of ONE_NAMED) {
+    for (const isAlone of [true, false]) {
+      const net = new Machines();
+      const seed = net.sim.addNode("seed");
+      const a1 = net.start("a1", { clusterName: ours });
+      if (!isAlone) net.start("a2", { via: a1, clusterName: ours });
+      net.setSeeds(a1, [seed]);
+      net.run(2 * MINUTE_MS);
+      const b1 = net.start("b1", { clusterName: theirs });
+      net.start("b2", { on: seed, via: b1, clusterName: theirs });
+      net.run(10 * MINUTE_MS);
+      assert.equal(alive(a1), isAlone ? "a1 b1 b2" : "a1 a2");
+    }
+  }
+});
+
+Deno.test("new named nodes that meet each other first still join the unnamed cluster at their seed", () => {
+  const net = new Machines();
+  const old = net.start("old");
+  const clusterName = "production";
+  const n1 = net.start("n1", { clusterName });
+  net.start("n2", { via: n1, clusterName });
+  net.setSeeds(n1, [old]);
+  net.run(MINUTE_MS);
+  assert.equal(alive(old), "n1 n2 old");
+});
+
+Deno.test("the named and the unnamed half of a cluster find each other after a partition", () => {
+  const net = new Machines();
+  const via = net.start("a1");
+  net.start("a2", { via });
+  for (const name of ["a3", "a4"]) {
+    net.start(name, { via, clusterName: "production" });
+  }
+  net.run(MINUTE_MS);
+  net.sim.partition([0, 0, 1, 1]);
+  net.run(10 * MINUTE_MS);
+  assert.equal(alive(via), "a1 a2");
+  net.sim.heal();
+  net.run(5 * MINUTE_MS);
+  for (const node of net.sim.nodes) assert.equal(alive(node), "a1 a2 a3 a4");
+});
+
+Deno.test("unnamed members hear a named member whose tags leave no room to announce its marks", () => {
+  const net = new Machines();
+  const via = net.start("a1");
+  const clusterName = "production";
+  const named = net.start("a2", { via, clusterName });
+  const tags = new Map([["cluster", clusterName], ["t", "x".repeat(484)]]);
+  assert.equal(encodeTags(tags, 5).length, META_BYTES_MAX - 2);
+  net.sim.call(named, (engine, nowMs) => engine.setTags(tags, nowMs));
+  net.run(MINUTE_MS);
+  net.send(named, "deploy");
+  net.run(300);
+  assert.deepEqual(net.ran, ["a2: deploy", "a1: deploy"]);
+});
 
 Deno.test("with a key, a label or a name, a node joins the successor of a seed that has left", () => {
   for (
