@@ -52,8 +52,18 @@ Deno.test("PushPulls.merge() takes over clocks, intents and events (`pushpull_me
   assert.equal(core.clock.time, 100n);
   assert.equal(core.eventClock.time, 50n);
   assert.equal(core.queryClock.time, 60n);
-  assert.deepEqual(recent.get("w"), { type: "join", ltime: 7n, atMs: 9 });
-  assert.deepEqual(recent.get("v"), { type: "left", ltime: 1n, atMs: 9 });
+  assert.deepEqual(recent.get("w"), {
+    type: "join",
+    ltime: 7n,
+    atMs: 9,
+    isPrune: false,
+  });
+  assert.deepEqual(recent.get("v"), {
+    type: "left",
+    ltime: 1n,
+    atMs: 9,
+    isPrune: false,
+  });
   assert.deepEqual(parts.takeEvents(), ["user: old@3="]);
   assert.equal(queues.backlog.size, 0, "nothing of it is passed on");
 });

@@ -46,7 +46,7 @@ Deno.test("Roster applies a leave intent that came before the member", async (t)
   await t.step("`intent_not_consumed`", () => {
     roster.joined(nodeOf("z"));
     assert.deepEqual(parts.takeEvents(), ["member-join: z(alive)"]);
-    const known = { type: "leave", ltime: 10n, atMs: 0 };
+    const known = { type: "leave", ltime: 10n, atMs: 0, isPrune: false };
     assert.deepEqual(parts.recent.get("z"), known);
   });
   await t.step("`forced_leave_prune_of_failed`", () => {
