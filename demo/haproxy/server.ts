@@ -1,6 +1,6 @@
 /** HAProxy as an ordinary user, with an empty backend "web". */
 
-import type { Stage } from "../stage.ts";
+import { pathOf, type Stage } from "../stage.ts";
 
 export interface Haproxy {
   readonly url: string;
@@ -36,7 +36,11 @@ backend web
     balance roundrobin
 `,
   );
-  const process = stage.start("haproxy", ["-W", "-f", file]);
+  // The signal for a reload would kill an HAProxy that has not set up its handler yet.
+  const process = stage.run("haproxy", [
+    ...["sh", "-c", `trap '' USR2; exec "$@"`, "sh"],
+    ...[pathOf("haproxy"), "-W", "-f", file],
+  ]);
   return { url: `http://127.0.0.1:${port}/`, file, socket, process };
 }
 
