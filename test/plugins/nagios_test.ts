@@ -271,3 +271,23 @@ Deno.test("nagios: an agent that is another user can check the configuration", {
   );
   assert.match(await plugin.failure(), /^Nagios does not read .* Add to/);
 });
+
+Deno.test("nagios: a frozen process is not in step", {
+  ignore: lacks("nagios4"),
+}, async () => {
+  await using stage = new Stage();
+  const nagios = new Nagios(stage);
+  await using plugin = await PluginBench.start(entryFor(nagios), [
+    viewMember("a", {}, local),
+  ]);
+  await plugin.failure();
+  const process = nagios.start();
+  await plugin.verified();
+  process.kill("SIGSTOP");
+  try {
+    assert.match(await plugin.failure(), /^Nagios has stopped updating /);
+  } finally {
+    process.kill("SIGCONT");
+  }
+  await plugin.inStep();
+});

@@ -296,3 +296,22 @@ Deno.test(
     assert.equal(Deno.readTextFileSync(restarts), "\n");
   },
 );
+
+Deno.test("twemproxy: a frozen process is not in step", {
+  ignore: lacks("nutcracker"),
+}, async () => {
+  await using stage = new Stage();
+  await using caches = new Caches(stage, "memcached");
+  await using plugin = await PluginBench.start(entryFor(caches), [
+    cacheAt(1, "a"),
+  ]);
+  await plugin.verified();
+  const pid = Number(await Deno.readTextFile(caches.pidFile));
+  Deno.kill(pid, "SIGSTOP");
+  try {
+    assert.match(await plugin.failure(), /^twemproxy does not answer at /);
+  } finally {
+    Deno.kill(pid, "SIGCONT");
+  }
+  await plugin.verified();
+});

@@ -12,6 +12,9 @@ const ANSWER_BYTES_MAX = 16 * 1_024 * 1_024;
 /** The pause before another attempt to connect, ms. */
 const RETRY_MS = 20;
 
+/** The other program has accepted the connection, but has not answered in time. */
+export class NoAnswerError extends Error {}
+
 /**
  * Sends a text, and reads the answer until the other program closes the connection.
  *
@@ -38,7 +41,7 @@ export async function askSocket(
     }
     return utf8Text(concatBytes(parts));
   } catch (error) {
-    throw isLate ? new Error("no answer") : error;
+    throw isLate ? new NoAnswerError("no answer") : error;
   } finally {
     clearTimeout(timer);
     closeQuietly(conn);

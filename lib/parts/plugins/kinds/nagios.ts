@@ -49,6 +49,8 @@ const LOADING = { msMax: 30_000, everyMs: 100 };
 const FULL_PIPE = { msMax: 10_000, everyMs: 50 };
 /** How long Nagios may take to process a command, ms. */
 const COMMAND_DELAY_MS = 2_000;
+/** Nagios counts as frozen if its status file is this much later than two intervals, ms. */
+const STATUS_LATE_MS = 10_000;
 
 const OPTIONS = {
   file: pathOption("The file to write", "/etc/nagios4/serf.cfg"),
@@ -121,6 +123,10 @@ class Nagios implements OwnFilePlugin {
   #reportedMs = -Infinity;
   /** When Nagios wrote its cache, which it does at each start. */
   #startedMs: number | undefined;
+  /** The time of the status file, and since when we have seen it, on the monotonic clock. */
+  #lastStatus:
+    | { readonly modifiedMs: number; readonly seenMs: number }
+    | undefined;
 
   constructor(options: Options) {
     this.#options = options;
@@ -199,6 +205,7 @@ class Nagios implements OwnFilePlugin {
       return { is: "different", text };
     }
     await sendCommands(await this.#setting("command_file"), []);
+    await this.#requireUpdates();
     return doubt ?? { is: "same" };
   }
 
@@ -263,6 +270,25 @@ class Nagios implements OwnFilePlugin {
       return undefined;
     } catch (error) {
       return { is: "unknown", text: (error as Error).message };
+    }
+  }
+
+  /** @throws {PluginError} if Nagios no longer writes its status file, because it is frozen */
+  async #requireUpdates(): Promise<void> {
+    const path = await this.#setting("status_file").catch(() => "");
+    const info = await Deno.stat(path).catch(() => undefined);
+    // People turn the status file off by naming /dev/null.
+    if (!info?.isFile) return;
+    const modifiedMs = info.mtime?.getTime() ?? 0;
+    if (this.#lastStatus?.modifiedMs !== modifiedMs) {
+      this.#lastStatus = { modifiedMs, seenMs: monotonicMs() };
+    }
+    const config = (await this.#readConfig()).join("\n");
+    const [, seconds = "60"] =
+      /^\s*status_update_interval\s*=\s*(\d+)/m.exec(config) ?? [];
+    const limitMs = 2_000 * Number(seconds) + STATUS_LATE_MS;
+    if (monotonicMs() > this.#lastStatus.seenMs + limitMs) {
+      throw new PluginError(`Nagios has stopped updating ${path}. Restart it`);
     }
   }
 

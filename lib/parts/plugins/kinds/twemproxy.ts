@@ -103,9 +103,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       runCommand([...options.nutcracker, "-t", "-c", path]);
     const verify = async (): Promise<Verdict> => {
       if (restart !== undefined) return await statistics.verify(lines);
-      return await own.hasRead(await readTarget(file) ?? "")
-        ? { is: "same" }
-        : { is: "different", text: `twemproxy has not read ${file}` };
+      if (!await own.hasRead(await readTarget(file) ?? "")) {
+        return { is: "different", text: `twemproxy has not read ${file}` };
+      }
+      await own.requireAnswer();
+      return { is: "same" };
     };
 
     return {

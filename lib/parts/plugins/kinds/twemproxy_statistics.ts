@@ -6,8 +6,8 @@
  * not compared with the file's time, because the clock may have been set back in between.
  */
 
-import { askSocket } from "../ask_socket.ts";
-import type { Verdict } from "../plugin.ts";
+import { askSocket, NoAnswerError } from "../ask_socket.ts";
+import { PluginError, type Verdict } from "../plugin.ts";
 import { pollUntil } from "../poll_until.ts";
 
 /** How long we wait for a process to become a second old, and how often we poll meanwhile, ms. */
@@ -47,10 +47,13 @@ export class TwemproxyStatistics {
     this.#seen = { modifiedMs: await this.#modifiedMs(), start };
   }
 
-  /** @param lines the lines of our block in the pool */
+  /**
+   * @param lines the lines of our block in the pool
+   * @throws {PluginError} as `askStatistics`
+   */
   async verify(lines: readonly string[]): Promise<Verdict> {
     const { file, pool, stats_port: port } = this.#options;
-    const statistics = await this.#ask();
+    const statistics = await askStatistics(port);
     if (statistics === undefined) {
       const text =
         `twemproxy has no statistics at 127.0.0.1:${port} (stats_port)`;
@@ -77,17 +80,31 @@ export class TwemproxyStatistics {
       : { is: "same" };
   }
 
-  async #ask(): Promise<Statistics | undefined> {
-    const port = this.#options.stats_port;
-    try {
-      return JSON.parse(await askSocket({ hostname: "127.0.0.1", port }));
-    } catch {
-      return undefined;
-    }
+  /** A frozen process counts as absent here, so that it can still be restarted. */
+  #ask(): Promise<Statistics | undefined> {
+    return askStatistics(this.#options.stats_port).catch(() => undefined);
   }
 
   async #modifiedMs(): Promise<number> {
     return (await Deno.stat(this.#options.file)).mtime?.getTime() ?? 0;
+  }
+}
+
+/**
+ * @returns `undefined` if no twemproxy listens at the port
+ * @throws {PluginError} if the process is frozen
+ */
+export async function askStatistics(
+  port: number,
+): Promise<Statistics | undefined> {
+  try {
+    return JSON.parse(await askSocket({ hostname: "127.0.0.1", port }));
+  } catch (cause) {
+    if (!(cause instanceof NoAnswerError)) return undefined;
+    throw new PluginError(
+      `twemproxy does not answer at 127.0.0.1:${port}. Kill or restart it`,
+      { cause },
+    );
   }
 }
 
