@@ -484,7 +484,7 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "the halves of a cluster stay apart when the network is mended",
     file: "lib/serf/member/finder.ts",
-    right: "this.#joins.seek(target, undefined);",
+    right: "this.#joins.seek(this.#withNameCheck(target), undefined);",
     wrong: "void target;",
     tests: ["lab/sim/stories/partition_test.ts"],
   },
