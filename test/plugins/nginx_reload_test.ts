@@ -191,7 +191,9 @@ test("it has not read the file while one of many old workers is active", async (
   assert.equal(await plugin.verdict(), "different");
   assert.equal(await open(nginx).verdict(), "different");
   await plugin.apply();
-  assert.equal(await nginx.get(), "a");
+  assert.ok(!(await nginx.children("worker process$")).includes(first));
+  // The replacements get the same signal as that worker, but may react a moment later.
+  await until("a", async () => await nginx.get() === "a");
 });
 
 test(
