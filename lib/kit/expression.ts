@@ -23,6 +23,11 @@ export function isPlainExpression(expression: string): boolean {
   return PLAIN.test(expression);
 }
 
+/** Returns an expression that matches just this text. Source: Go's `regexp.QuoteMeta`. */
+export function literalExpression(text: string): string {
+  return text.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&");
+}
+
 /** Whether an expression or one of its alternatives is empty, as after a variable that is not set. */
 export function hasEmptyChoice(expression: string): boolean {
   return expression.replace(/\\./gs, "x").split("|").includes("");

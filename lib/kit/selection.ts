@@ -1,17 +1,21 @@
 /**
- * Selects members by expressions on their names, statuses and tags.
+ * Selects members by conditions on their names, statuses and tags. Commands, plug-ins, HTTP, the
+ * library and the dashboard all use this file.
  *
- * | Place                                      | An expression must match                |
- * | ------------------------------------------ | --------------------------------------- |
- * | control port, views, `where` of a plug-in  | the whole text, between `^` and `$`     |
- * | tags in a query                            | any part of the text                    |
+ * An expression must match the whole value, and a missing tag counts as empty. HashiCorp's
+ * requests keep their own rules, on which scripts may rely:
  *
- * An expression is put between `^` and `$` unchanged, without a group, so `n1|x3` means
- * "begins with n1, or ends with x3". The original does the same, and scripts may rely on
- * it. A missing tag counts as empty.
+ * | Place                          | `web\|db` matches a value that      |
+ * | ------------------------------ | ----------------------------------- |
+ * | everywhere else                | is `web` or `db`                    |
+ * | the request `members-filtered` | begins with `web` or ends with `db` |
+ * | `tags` of a query              | contains `web` or `db`              |
  *
  * Most selections have only plain words, which need no compiler. Callers check with
  * `needsCompiler`, and load the library for expressions only when necessary.
+ *
+ * `conditions.ts` reads and checks what users write, `selection_advice.ts` explains a surprising
+ * result, and `query_filters.ts` converts conditions for a query.
  *
  * Not for: queries that arrive from peers (`lib/serf/query/filter.ts`), whose work is
  * limited for each peer.
@@ -43,14 +47,27 @@ const KEPT_SIZE_MAX = 512;
  */
 const WORK_MAX = 524_288;
 
+export const TAG_PREFIX = "tag.";
+
+/** One condition, such as `role=web` or `role!=web`. */
+export interface Condition {
+  /** `name`, `status` or `tag.NAME`. */
+  readonly key: string;
+  readonly expression: string;
+  /** Whether the value must not match. */
+  readonly isNegated: boolean;
+}
+
 /** Conditions on members, all of which must hold. An absent or empty one accepts all. */
 export interface Selection {
   readonly name?: string;
   readonly status?: string;
   readonly tags?: ReadonlyMap<string, string>;
+  /** The conditions that the other fields cannot hold: negated ones, and further ones on a key. */
+  readonly more?: readonly Condition[];
 }
 
-interface Selectable {
+export interface Selectable {
   readonly name: string;
   readonly status: string;
   readonly tags?: ReadonlyMap<string, string> | undefined;
@@ -61,19 +78,91 @@ export interface Selector {
   hasStatus(status: string): boolean;
 }
 
-/** All statuses that a member can have. */
-const STATUSES = ["none", "alive", "leaving", "left", "failed"];
+/** The statuses that users see. */
+export const STATUSES: readonly string[] = [
+  "alive",
+  "leaving",
+  "left",
+  "failed",
+];
 
-/** The same text for equal selections, and only for those. */
-export function selectionKey({ name, status, tags }: Selection): string {
+/** Converts conditions to a selection. */
+export function selectionOf(conditions: readonly Condition[]): Selection {
+  const fields: { name?: string; status?: string } = {};
+  const tags = new Map<string, string>();
+  const more: Condition[] = [];
+  for (const condition of conditions) {
+    const { key, expression, isNegated } = condition;
+    const tag = tagOf(key);
+    const field = key as keyof typeof fields;
+    const isTaken = tag === undefined ? field in fields : tags.has(tag);
+    if (isNegated || isTaken) more.push(condition);
+    else if (tag === undefined) fields[field] = expression;
+    else tags.set(tag, expression);
+  }
+  return {
+    ...fields,
+    ...(tags.size > 0 && { tags }),
+    ...(more.length > 0 && { more }),
+  };
+}
+
+/** Converts a selection to conditions. */
+export function conditionsOf(
+  { name, status, tags, more = [] }: Selection,
+): Condition[] {
+  const pairs: (readonly [string, string])[] = [
+    ...[...tags ?? []].map(([tag, text]) => [TAG_PREFIX + tag, text] as const),
+    ...(status ? [["status", status] as const] : []),
+    ...(name ? [["name", name] as const] : []),
+  ];
+  return [
+    ...pairs.map(([key, expression]) => (
+      { key, expression, isNegated: false }
+    )),
+    ...more,
+  ];
+}
+
+/** The tag that a key means; `undefined` for `name` and `status`. */
+export function tagOf(key: string): string | undefined {
+  return key.startsWith(TAG_PREFIX) ? key.slice(TAG_PREFIX.length) : undefined;
+}
+
+/** The value that a member has for a key. */
+export function valueOf(member: Selectable, key: string): string {
+  const tag = tagOf(key);
+  if (tag !== undefined) return member.tags?.get(tag) ?? "";
+  return key === "name" ? member.name : member.status;
+}
+
+/**
+ * Anchors an expression, so that it matches only whole values.
+ *
+ * After `^`, a leading `*` is valid and stands for any text, so `*.eu` works like a wildcard. It
+ * keeps that meaning inside the group.
+ */
+export function wholeExpression(expression: string): string {
+  return expression.includes("|")
+    ? `^(?:${expression.replace(/^\*/, ".*")})$`
+    : `^${expression}$`;
+}
+
+/** The same text for equal selections, and only for those. It is stored on disk. */
+export function selectionKey(
+  { name, status, tags, more = [] }: Selection,
+): string {
   const sorted = [...tags ?? []].sort(([a], [b]) => a < b ? -1 : 1);
-  return JSON.stringify([name ?? "", status ?? "", sorted]);
+  const rest = more.map(({ key, isNegated, expression }) =>
+    JSON.stringify([key, isNegated, expression])
+  );
+  return JSON.stringify([name ?? "", status ?? "", sorted, ...rest.sort()]);
 }
 
 /** Whether the other functions will need a compiler for this selection. */
-export function needsCompiler({ name, status, tags }: Selection): boolean {
-  return ![name ?? "", status ?? "", ...(tags?.values() ?? [])]
-    .every(isPlainExpression);
+export function needsCompiler(selection: Selection): boolean {
+  return !conditionsOf(selection)
+    .every(({ expression }) => isPlainExpression(expression));
 }
 
 /**
@@ -86,7 +175,7 @@ export function compileSelection(
   selection: Selection,
   compile: CompileExpression | undefined,
 ): Selector {
-  const matcherOf = matcherMaker(compile, KEPT_SIZE_MAX, true);
+  const matcherOf = matcherMaker(compile, KEPT_SIZE_MAX, "whole");
   return selectorOf(selection, matcherOf);
 }
 
@@ -95,9 +184,10 @@ export function statusWarning(
   { status }: Selection,
   selector: Selector,
 ): string | undefined {
-  return STATUSES.some(selector.hasStatus)
-    ? undefined
-    : `no member has the status "${status}", only alive, leaving, left or failed`;
+  if (["none", ...STATUSES].some(selector.hasStatus)) return undefined;
+  return status
+    ? `no member has the status "${status}", only alive, leaving, left or failed`
+    : "the conditions exclude every status";
 }
 
 /**
@@ -109,13 +199,14 @@ export function statusWarning(
  *
  * @param compile may be `undefined` unless `needsCompiler`
  * @param options.isWhole with false, an expression may match a part of a text
+ * @param options.isGrouped with false, an expression stands between `^` and `$` unchanged
  * @throws {SyntaxError} when an expression is malformed, or costs too much work
  */
 export function filterMembers<T extends Selectable>(
   members: readonly T[],
   selection: Selection,
   compile: CompileExpression | undefined,
-  { isWhole = true } = {},
+  { isWhole = true, isGrouped = true } = {},
 ): T[] {
   let workLeft = WORK_MAX;
   const spend = (work: number) => {
@@ -131,14 +222,31 @@ export function filterMembers<T extends Selectable>(
       return matches(text);
     });
   };
+  const extent = !isWhole ? "part" : isGrouped ? "whole" : "ungrouped";
   const selector = selectorOf(
     selection,
-    matcherMaker(compile, EXPRESSION_SIZE_MAX, isWhole, limited),
+    matcherMaker(compile, EXPRESSION_SIZE_MAX, extent, limited),
   );
   return members.filter((member) =>
     selector.hasNameAndTags(member) && selector.hasStatus(member.status)
   );
 }
+
+/** The members that fulfil all conditions; see `filterMembers`. */
+export function selectMembers<T extends Selectable>(
+  members: readonly T[],
+  conditions: readonly Condition[],
+  compile: CompileExpression | undefined,
+): T[] {
+  return filterMembers(members, { more: conditions }, compile);
+}
+
+/** The text that is compiled for an expression, by how much of a value it must match. */
+const ANCHORED = {
+  whole: wholeExpression,
+  ungrouped: (expression: string) => `^${expression}$`,
+  part: (expression: string) => expression,
+};
 
 /**
  * Compiles the expressions of one selection. A request could hold thousands, and nothing
@@ -147,17 +255,17 @@ export function filterMembers<T extends Selectable>(
 function matcherMaker(
   compile: CompileExpression | undefined,
   sizeMax: number,
-  isWhole: boolean,
+  extent: keyof typeof ANCHORED,
   limited = (matches: Matcher, _size: number): Matcher => matches,
 ): (expression: string) => Matcher {
   let sizeLeft = sizeMax;
   return (expression) => {
     if (isPlainExpression(expression)) {
-      return isWhole
-        ? (text) => text === expression
-        : (text) => text.includes(expression);
+      return extent === "part"
+        ? (text) => text.includes(expression)
+        : (text) => text === expression;
     }
-    const whole = isWhole ? `^${expression}$` : expression;
+    const whole = ANCHORED[extent](expression);
     const size = expressionSize(whole);
     sizeLeft -= size;
     if (sizeLeft < 0) throw new SyntaxError(TOO_LARGE);
@@ -166,20 +274,22 @@ function matcherMaker(
 }
 
 function selectorOf(
-  { name = "", status = "", tags = new Map() }: Selection,
+  selection: Selection,
   matcherOf: (expression: string) => Matcher,
 ): Selector {
-  // Compiled even if unused, because the original always refuses a bad one.
-  const hasTag = [...tags].map(([tag, expression]) =>
-    [tag, matcherOf(expression)] as const
-  );
-  const hasStatus = memoized(matcherOf(status));
-  const hasName = matcherOf(name);
+  const onStatus: Matcher[] = [];
+  const onOthers: Selector["hasNameAndTags"][] = [];
+  for (const { key, expression, isNegated } of conditionsOf(selection)) {
+    const matches = matcherOf(expression);
+    const holds: Matcher = isNegated ? (text) => !matches(text) : matches;
+    const tag = tagOf(key);
+    if (key === "status") onStatus.push(memoized(holds));
+    else if (tag === undefined) onOthers.push(({ name }) => holds(name));
+    else onOthers.push(({ tags }) => holds(tags?.get(tag) ?? ""));
+  }
   return {
-    hasNameAndTags: (member) =>
-      hasTag.every(([tag, matches]) => matches(member.tags?.get(tag) ?? "")) &&
-      (name === "" || hasName(member.name)),
-    hasStatus: (each) => status === "" || hasStatus(each),
+    hasNameAndTags: (member) => onOthers.every((holds) => holds(member)),
+    hasStatus: (status) => onStatus.every((holds) => holds(status)),
   };
 }
 

@@ -26,6 +26,10 @@ Deno.test("compileSelection() selects by name and tags as `serf members` does", 
   const tags = new Map([["role", "web|db"], ["zone", ""]]);
   assert.ok(selects({ tags }, "a", { role: "db" }));
   assert.ok(!selects({ tags }, "a", { role: "cache" }));
+  assert.ok(!selects({ tags }, "a", { role: "webhook" }));
+  assert.ok(!selects({ tags }, "a", { role: "old-db" }));
+  assert.ok(!selects({ name: "web1|web2" }, "web10"));
+  assert.ok(selects({ name: "*.eu|db1" }, "web1.eu"));
   assert.ok(!selects({ tags }, "a", { role: "db", zone: "b" }));
 });
 
@@ -54,7 +58,7 @@ Deno.test("statusWarning() names a status that no member can have", () => {
   assert.equal(doubtOf("alive|failed"), undefined);
 });
 
-Deno.test("filterMembers() sets expressions between ^ and $ without a group", () => {
+Deno.test("filterMembers() can set expressions between ^ and $ without a group", () => {
   const asked: string[] = [];
   const compile = (expression: string) => {
     asked.push(expression);
@@ -62,7 +66,7 @@ Deno.test("filterMembers() sets expressions between ^ and $ without a group", ()
   };
   const filter = { name: "n1|x3", status: "", tags: new Map([["a", "b*"]]) };
   assert.ok(needsCompiler(filter));
-  filterMembers([member("n1")], filter, compile);
+  filterMembers([member("n1")], filter, compile, { isGrouped: false });
   assert.deepEqual(asked, ["^b*$", "^n1|x3$"]);
 });
 

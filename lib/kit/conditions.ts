@@ -1,0 +1,160 @@
+/**
+ * Reads and checks the conditions that users write.
+ *
+ * | After `-where`  | In an object          | Selects members whose tag `role` |
+ * | --------------- | --------------------- | -------------------------------- |
+ * | `role=web`      | `{"role": "web"}`     | is `web`                         |
+ * | `role!=web`     | `{"role!": "web"}`    | is not `web`, or is missing      |
+ * | `tag.role=web`  | `{"tag.role": "web"}` | is `web`; also for a tag `name`  |
+ *
+ * A missing tag counts as empty, so an expression that matches the empty text selects every
+ * member without the tag. That is meant with `^$`. Otherwise it is usually a variable that is not
+ * set, and it must not run handlers; see `emptyMatchOf`.
+ */
+
+import { defined } from "./assert.ts";
+import { type CompileExpression, isPlainExpression } from "./expression.ts";
+import {
+  type Condition,
+  STATUSES,
+  TAG_PREFIX,
+  tagOf,
+  wholeExpression,
+} from "./selection.ts";
+import { oneLine } from "./visible.ts";
+
+/** Builds a condition from the texts before and after its `=`. */
+export function conditionOf(written: string, expression: string): Condition {
+  const isNegated = written.endsWith("!");
+  const key = isNegated ? written.slice(0, -1) : written;
+  const isComplete = key === "name" || key === "status" ||
+    tagOf(key) !== undefined;
+  return { key: isComplete ? key : TAG_PREFIX + key, expression, isNegated };
+}
+
+/** Builds conditions from the entries of an object or a map. */
+export function conditionsFrom(
+  pairs: Iterable<readonly [key: string, expression: string]>,
+): Condition[] {
+  return [...pairs].map(([key, expression]) => conditionOf(key, expression));
+}
+
+/** The shortest text before the `=` of a condition, such as `role!` or `tag.name`. */
+export function writtenKey({ key, isNegated }: Condition): string {
+  const short = tagOf(key) ?? key;
+  const isClear = conditionOf(short, "").key === key;
+  return (isClear ? short : key) + (isNegated ? "!" : "");
+}
+
+/** A condition as a user writes it, for messages. */
+export function conditionText(condition: Condition): string {
+  return oneLine(`${writtenKey(condition)}=${condition.expression}`);
+}
+
+/**
+ * Tells whether an expression matches the empty text, and why. The engine decides that, so no
+ * spelling of an empty alternative gets through.
+ *
+ * | Result       | Examples                                              |
+ * | ------------ | ----------------------------------------------------- |
+ * | `none`       | `web`, `.+`, `web-(eu\|)`                             |
+ * | `explicit`   | `^$`, `web\|^$`                                       |
+ * | `repetition` | `.*`, `[0-9]*`                                        |
+ * | `accidental` | the empty text, `web\|`, `(web\|)`, `(web)?`, `*`     |
+ *
+ * @param compile may be `undefined` for a plain expression
+ * @throws {SyntaxError} if the expression is malformed
+ */
+export function emptyMatchOf(
+  expression: string,
+  compile: CompileExpression | undefined,
+): "none" | "explicit" | "repetition" | "accidental" {
+  if (isPlainExpression(expression)) {
+    return expression === "" ? "accidental" : "none";
+  }
+  const matchesEmpty = (text: string) =>
+    defined(compile, "compiler of expressions")(`^${text}$`)("");
+  if (!matchesEmpty(expression)) return "none";
+  // Each step takes away one deliberate way to match the empty text.
+  const withoutAnchors = expression.replace(/(\^|\\A)(?=\$|\\z)/g, "$1x");
+  if (!matchesEmpty(withoutAnchors)) return "explicit";
+  const withoutStars = withoutAnchors.replace(/\*|\{0,\}/g, "+");
+  return matchesEmpty(withoutStars) ? "accidental" : "repetition";
+}
+
+/** A condition that is almost certainly not meant, and how to write it instead. */
+export interface Mistake {
+  readonly problem: string;
+  /** One sentence; empty if there is nothing to suggest. */
+  readonly remedy: string;
+}
+
+/**
+ * Finds an empty value, an empty alternative, or a lone `*` for a tag.
+ *
+ * @throws {SyntaxError} if the expression is malformed
+ */
+export function emptyMistake(
+  condition: Condition,
+  compile: CompileExpression | undefined,
+): Mistake | undefined {
+  const { key, expression } = condition;
+  const isTag = tagOf(key) !== undefined;
+  // Every member has a name and a status, so a wildcard for them does what is meant.
+  const checked = isTag ? expression : expression.replace(/^\*/, ".*");
+  if (emptyMatchOf(checked, compile) !== "accidental") return undefined;
+  const what = expression === ""
+    ? "has no value"
+    : expression === "*"
+    ? "also matches a missing tag"
+    : "has an empty alternative";
+  const form = (text: string) =>
+    conditionText({ key, expression: text, isNegated: false });
+  return {
+    problem: `${conditionText(condition)} ${what}`,
+    remedy: isTag
+      ? `Write '${form(".+")}' for members with this tag, and ` +
+        `'${form("^$")}' for members without it.`
+      : "",
+  };
+}
+
+/** Finds a malformed expression, or a word that is no status. */
+export function syntaxMistake(
+  { key, expression }: Condition,
+  compile: CompileExpression | undefined,
+): Mistake | undefined {
+  const wrong = key === "status" && !expression.includes("(")
+    ? expression.split("|").find((word) =>
+      word !== "" && isPlainExpression(word) && !STATUSES.includes(word)
+    )
+    : undefined;
+  if (wrong !== undefined) {
+    return {
+      problem: `There is no status '${wrong}'`,
+      remedy: `Write one of ${STATUSES.join(", ")}, or several with | ` +
+        "between them.",
+    };
+  }
+  if (isPlainExpression(expression)) return undefined;
+  // The form without a group is compiled too, because `a)|(b` would break out of the group.
+  for (const text of [`^${expression}$`, wholeExpression(expression)]) {
+    try {
+      defined(compile, "compiler of expressions")(text);
+    } catch (error) {
+      if (!(error instanceof SyntaxError)) throw error;
+      const reason = error.message.replace(text, () => expression);
+      return {
+        problem: oneLine(`Invalid expression '${expression}': ${reason}`),
+        remedy: "The syntax is that of RE2; a backslash before a character " +
+          "takes it as it is.",
+      };
+    }
+  }
+  return undefined;
+}
+
+/** A mistake as one message, for an error without a separate line of advice. */
+export function mistakeText({ problem, remedy }: Mistake): string {
+  return remedy === "" ? problem : `${problem}. ${remedy.replace(/\.$/, "")}`;
+}
