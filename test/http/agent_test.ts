@@ -33,11 +33,39 @@ Deno.test("PATCH /v1/tags sets tags and deletes those that are null", async () =
   assert.equal(tags.get("drain"), "yes");
   await client.request("POST", "/v1/drain", { undo: true });
   assert.equal(tags.has("drain"), false);
+  await assert.rejects(
+    client.request("POST", "/v1/drain", { reason: "two\nlines" }),
+    { status: 400, message: /must be one line/ },
+  );
+  assert.equal(tags.has("drain"), false);
   assert.deepEqual(access.lines, [
     "tags release -old: ok",
     "drain: ok",
     "drain -undo: ok",
+    "drain: The reason for a drain must be one line without control characters",
   ]);
+});
+
+Deno.test("a change that no member confirms says that it has taken effect here", async () => {
+  await using port = await servePort(
+    new FakeTarget({
+      tagsError: "timeout waiting for update broadcast",
+      onLeave: () =>
+        Promise.reject(new Error("timeout while waiting for graceful leave")),
+    }),
+  );
+  using client = new HttpClient({ address: port.url });
+  const changes = [
+    ["PATCH", "/v1/tags", { a: "1" }, /broadcast; the tags have changed/],
+    ["POST", "/v1/drain", {}, /broadcast; the tags have changed/],
+    ["POST", "/v1/leave", undefined, /leave; the agent ends anyway$/],
+  ] as const;
+  for (const [method, path, body, message] of changes) {
+    await assert.rejects(client.request(method, path, body), {
+      status: 502,
+      message,
+    });
+  }
 });
 
 Deno.test("POST /v1/join says how many have answered, or why none", async () => {

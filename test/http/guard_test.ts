@@ -261,6 +261,82 @@ Deno.test("a request whose token is revoked while it waits gets no answer", asyn
   );
 });
 
+const postAsCi = (port: TestPort, path: string, body: unknown) =>
+  fetch(port.url + path, {
+    method: "POST",
+    headers: {
+      "Authorization": "Bearer good",
+      "Content-Type": "application/json",
+    },
+    body: JSON.stringify(body),
+  });
+
+Deno.test("a change whose token expires while it runs gets its answer, and is not logged as refused", async () => {
+  const access = new TokenAccess();
+  const expire = () => [...access.allowed].forEach((s) => access.revoke(s));
+  const target = new FakeTarget({ access });
+  const report = target.onChangeKeys();
+  target.onChangeKeys = () => (expire(), report);
+  target.onJoin = () => (expire(), Promise.resolve(1));
+  target.onQuery = (_, listener) => {
+    expire();
+    listener.onReply({ kind: "ack", from: "n1" });
+    listener.onDone();
+  };
+  await using port = await servePort(target);
+  const changes: readonly (readonly [string, Scope, unknown, RegExp])[] = [
+    [
+      "/v1/queries/results",
+      "query:deploy",
+      { name: "deploy" },
+      /"sent": ?true/,
+    ],
+    ["/v1/queries", "query:deploy", { name: "deploy" }, /"sent": ?true/],
+    ["/v1/join", "join", { addresses: ["n2"] }, /"contacted": ?1/],
+    ["/v1/keys", "keys", { action: "use", key: "k" }, /"nodes"/],
+  ];
+  for (const [path, scope, body, expected] of changes) {
+    access.allowed.add(scope);
+    const answer = await postAsCi(port, path, body);
+    assert.match(await answer.text(), expected, path);
+    assert.equal(answer.status, 200, path);
+    assert.equal(access.allowed.size, 0, path);
+  }
+  assert.deepEqual(access.lines, [
+    "query deploy: ok",
+    "query deploy: ok",
+    "join n2: ok",
+    "keys use: ok",
+  ]);
+});
+
+Deno.test("a query that is refused says that it was not sent", async () => {
+  const access = new TokenAccess();
+  const target = new FakeTarget({ access });
+  await using port = await servePort(target);
+  for (const path of ["/v1/queries", "/v1/queries/results"]) {
+    const outcome = async (request: Promise<Response>) => {
+      const { status, sent } = await (await request).json();
+      return `${status} sent=${sent}`;
+    };
+    const deploy = (more: object = {}) =>
+      outcome(postAsCi(port, path, { name: "deploy", ...more }));
+    const bare = (headers: Record<string, string>) =>
+      outcome(fetch(port.url + path, { method: "POST", headers }));
+    access.revoke("query:deploy");
+    assert.equal(await deploy(), "403 sent=false");
+    assert.equal(await bare({ Authorization: "Bearer x" }), "401 sent=false");
+    assert.equal(await bare({ Origin: "http://other.test" }), "403 sent=false");
+    assert.equal(await bare({}), "415 sent=false");
+    access.allowed.add("query:deploy");
+    assert.equal(await deploy({ timeout: "soon" }), "400 sent=false");
+    assert.deepEqual(target.calls, []);
+    target.queryError = "no way";
+    assert.equal(await deploy(), "502 sent=false");
+    target.calls.length = 0;
+  }
+});
+
 Deno.test("paths have no tricks", async () => {
   await using port = await servePort(new FakeTarget());
   const paths =

@@ -46,7 +46,7 @@ Deno.test("POST /v1/queries streams acks and answers, and who is missing", async
     { event: "response", data: { from: "a", payload: "0.3" } },
     {
       event: "done",
-      data: { asked: 2, acked: 1, responses: 1, missing: ["b"] },
+      data: { asked: 2, acked: 1, responses: 1, missing: ["b"], sent: true },
     },
   ]);
   assert.deepEqual(target.calls, [
@@ -61,6 +61,50 @@ Deno.test("a query ends when its asker disconnects", async () => {
   await answer.body?.cancel();
   await until("its end", () => target.givenUp === 1);
   assert.equal(port.metrics.streams.value, 0);
+});
+
+Deno.test("a query is not sent if its answer would be one stream too many", async () => {
+  const target = new FakeTarget({ onQuery: () => {} });
+  await using port = await servePort(target, { streamsMax: 1 });
+  const first = await post(port, "/v1/queries", { name: "first" });
+  for (const path of ["/v1/queries", "/v1/queries/results"]) {
+    const answer = await post(port, path, { name: "second" });
+    const { status, sent } = await answer.json();
+    assert.deepEqual([status, sent, target.calls.length], [503, false, 1]);
+  }
+  await first.body?.cancel();
+});
+
+Deno.test("a query that the agent refuses frees its stream", async () => {
+  await using port = await servePort(new FakeTarget({ queryError: "no way" }));
+  const answer = await post(port, "/v1/queries", { name: "x" });
+  assert.equal(await problemOf(answer), "502 no way");
+  assert.equal(port.metrics.streams.value, 0);
+});
+
+Deno.test("an internal error after a query was sent says that it was sent", async () => {
+  const target = new FakeTarget({
+    query(_, listener) {
+      queueMicrotask(() => listener.onDone());
+      return () => assert.fail("a bug");
+    },
+  });
+  await using port = await servePort(target);
+  const answer = await post(port, "/v1/queries/results", { name: "x" });
+  const { status, sent } = await answer.json();
+  assert.deepEqual([status, sent], [500, true]);
+});
+
+Deno.test("OpenAPI requires sent in the errors of queries, and only there", async () => {
+  await using port = await servePort(new FakeTarget());
+  const { paths } = await (await fetch(`${port.url}/openapi.json`)).json();
+  const hasSent = (path: string): boolean =>
+    paths[path].post.responses.default.content["application/problem+json"]
+      .schema.required.includes("sent");
+  assert.deepEqual(
+    ["/v1/queries", "/v1/queries/results", "/v1/join"].map(hasSent),
+    [true, true, false],
+  );
 });
 
 Deno.test("programs answer queries by their id, once and in time", async () => {

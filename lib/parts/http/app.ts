@@ -122,8 +122,9 @@ export class App {
     const startMs = monotonicMs();
     metrics.requests.add();
     let answer: HttpAnswer;
+    let isAccepted = false;
     try {
-      answer = await this.#answer(request);
+      answer = await this.#answer(request, () => isAccepted = true);
       if (!isByteStream(answer.body)) {
         metrics.durations.record(monotonicMs() - startMs);
       }
@@ -139,13 +140,18 @@ export class App {
         problem = new Problem(500, "Internal error; see the agent's log");
       }
       (problem.status < 500 ? metrics.problems : metrics.failures).add();
-      answer = problem.toAnswer();
+      const { spec } = this.#match(request.method, pathOf(request)) ?? {};
+      answer = problem.toAnswer(spec?.sendsQuery ? { sent: isAccepted } : {});
     }
     const type = answer.body === "" ? {} : JSON_TYPE;
     return { ...answer, headers: { ...HEADERS, ...type, ...answer.headers } };
   }
 
-  async #answer(request: HttpRequest): Promise<HttpAnswer> {
+  /** @param onAccepted called when the agent has accepted the endpoint's `forwards` request */
+  async #answer(
+    request: HttpRequest,
+    onAccepted: () => void,
+  ): Promise<HttpAnswer> {
     const { access, answers, commands } = this.agent;
     refuseForeignPages(request, this.hosts);
     const path = pathOf(request);
@@ -174,21 +180,26 @@ export class App {
       caller,
       query: readQuery(querySchema, parameters, spec),
       body: spec.body && await readBody(request, spec.body.json, spec),
-      ask: ({ command }, args, more) =>
-        perform(() =>
+      async ask({ command }, args, more) {
+        const answer = await perform(() =>
           answers[commands.get(command)?.name as keyof Answers](args as never, {
             rights: caller.rights,
             pendingQuery: () => undefined,
             openQuery: () => {},
             ...more,
           })
-        ) as Promise<never>,
+        );
+        if (command === spec.forwards?.command) onAccepted();
+        return answer as never;
+      },
       reserveStream: (end) =>
         this.admission.reserveStream(request.peer, caller, end),
     };
     const scopes = typeof scope === "function" ? scope(argsOf(call)) : scope;
     this.#requireRights(caller, scopes, request);
     const answer = await this.#carryOut(endpoint, call);
+    // A change has happened by now. A refusal would tell the client that it may try again.
+    if (endpoint.method !== "GET") return answer;
     const { body } = answer;
     try {
       // Check again: a long poll may have waited for minutes, and the token may have expired.
@@ -218,16 +229,20 @@ export class App {
     }
   }
 
+  #match(method: string, path: string): Endpoint | undefined {
+    const wanted = method === "HEAD" ? "GET" : method;
+    return this.endpoints.find((endpoint) =>
+      endpoint.method === wanted && endpoint.pattern.test(path)
+    );
+  }
+
   /**
    * Finds the endpoint for a method and a path.
    *
    * @throws {Problem} 404 or 405 if there is none
    */
   #find(method: string, path: string): Endpoint {
-    const wanted = method === "HEAD" ? "GET" : method;
-    const found = this.endpoints.find((endpoint) =>
-      endpoint.method === wanted && endpoint.pattern.test(path)
-    );
+    const found = this.#match(method, path);
     if (found !== undefined) return found;
     const allowed = this.#methodsAt(path);
     throw new Problem(405, `${path} takes ${allowed.join(" and ")}`, {

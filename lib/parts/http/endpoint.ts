@@ -102,6 +102,8 @@ export interface EndpointSpec<
   readonly forwards?: R;
   /** Returns the arguments of that request, if it has any. */
   args?(call: Call<P, Q, B>): ArgsOf<R>;
+  /** Whether that request sends a query. Every error then says in `sent` whether it was sent. */
+  readonly sendsQuery?: boolean;
   /** The right as OpenAPI shows it, if it depends on the arguments, such as `event:NAME`. */
   readonly needs?: string;
   /** The right that a caller needs. Without this and `forwards`, anyone may call the endpoint. */

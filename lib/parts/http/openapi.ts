@@ -8,18 +8,25 @@ import { VERSION } from "../../kit/version.ts";
 import type { Endpoint } from "./endpoint.ts";
 import {
   type Fields,
+  flag,
   integer,
   type JsonSchema,
   object,
   text,
 } from "../../kit/schema.ts";
 
-/** The schema of an error. It allows further fields, such as the report of `/v1/keys`. */
-const { additionalProperties: _, ...PROBLEM } = object({
-  title: text("The name of the status"),
-  status: integer("The status"),
-  detail: text("What is wrong, and how to correct it"),
-}).json;
+/** Returns the schema of an error. It allows further fields, such as the report of `/v1/keys`. */
+function problemSchemaOf({ sendsQuery }: Endpoint["spec"]): JsonSchema {
+  const { additionalProperties: _, ...schema } = object({
+    title: text("The name of the status"),
+    status: integer("The status"),
+    detail: text("What is wrong, and how to correct it"),
+    ...(sendsQuery && {
+      sent: flag("Whether the query was sent. If not, no handler has run"),
+    }),
+  }).json;
+  return schema;
+}
 
 export function openApiOf(endpoints: readonly Endpoint[]): unknown {
   const paths: Record<string, Record<string, unknown>> = {};
@@ -85,7 +92,9 @@ function operationOf(
       ...successOf(spec),
       default: {
         description: "A problem document (RFC 9457)",
-        content: { "application/problem+json": { schema: PROBLEM } },
+        content: {
+          "application/problem+json": { schema: problemSchemaOf(spec) },
+        },
       },
     },
   };

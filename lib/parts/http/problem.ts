@@ -54,10 +54,11 @@ export class Problem extends Error {
     super(detail, { cause: options.cause });
   }
 
-  toAnswer(): HttpAnswer {
+  /** @param fields what the endpoint adds to all its problem documents */
+  toAnswer(fields: Readonly<Record<string, unknown>> = {}): HttpAnswer {
     const { status, message: detail, options } = this;
     const title = STATUS_TEXTS[status] ?? "Error";
-    return json({ title, status, detail, ...options.more }, {
+    return json({ title, status, detail, ...options.more, ...fields }, {
       status,
       headers: {
         ...options.headers,

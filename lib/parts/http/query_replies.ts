@@ -31,6 +31,7 @@ export function queryRecords(asked: readonly string[]): QueryRecords {
       acked: ackedBy.size,
       responses,
       missing: asked.filter((name) => !ackedBy.has(name)),
+      sent: true,
       ...(lost > 0 && { lost }),
     });
   return {

@@ -66,7 +66,7 @@ export function streamOf(
   call: LastingCall,
   source: RecordSource,
   onEnd: () => void = () => {},
-): HttpAnswer {
+): HttpAnswer & { readonly body: ByteStream } {
   const isNdjson = call.request.headers.get("accept")?.includes(NDJSON) ??
     false;
   let release: () => void;

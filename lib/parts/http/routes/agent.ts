@@ -6,8 +6,9 @@ import * as requests from "../../../control/requests.ts";
 import { VERSION } from "../../../kit/version.ts";
 import { DRAIN_TAG } from "../../../views/member.ts";
 import type { RpcStats } from "../../../control/protocol.ts";
-import type { App } from "../app.ts";
+import { type App, perform } from "../app.ts";
 import { type HttpAnswer, json } from "../message.ts";
+import { Problem } from "../problem.ts";
 import {
   flag,
   integer,
@@ -29,6 +30,26 @@ const AGENT = object({
 });
 
 const TAGS = record(text("The value"), "The agent's tags");
+
+const TAGS_CHANGED =
+  "the tags have changed at this agent, but no other member has confirmed them yet";
+
+/**
+ * Waits for a change. If only its broadcast times out, the change has happened, and the error says
+ * so. The engine's own error texts are HashiCorp's, so they cannot change.
+ */
+async function explainTimeout(
+  change: Promise<void>,
+  effect: string,
+): Promise<void> {
+  try {
+    await change;
+  } catch (cause) {
+    const { message } = cause as Error;
+    if (!/^timeout (while )?waiting for /.test(message)) throw cause;
+    throw new Problem(502, `${message}; ${effect}`, { cause });
+  }
+}
 
 function ownTags(stats: RpcStats): HttpAnswer {
   return json(Object.fromEntries(stats.get("tags") ?? []));
@@ -88,7 +109,7 @@ export function addAgent(app: App): void {
       return { set, delete: deleted };
     },
   }, async (call, change) => {
-    await change();
+    await explainTimeout(change(), TAGS_CHANGED);
     const answer = ownTags(await call.ask(requests.stats, undefined));
     if (!Object.hasOwn(call.body, DRAIN_TAG)) return answer;
     return { ...answer, headers: await drainHeaders(app, call.caller) };
@@ -104,10 +125,11 @@ export function addAgent(app: App): void {
     }),
     change: ({ body }) => body.undo ? "drain -undo" : "drain",
   }, async ({ ask, caller, body: { undo = false, reason = "" } }) => {
-    checkDrainReason(reason);
+    await perform(() => checkDrainReason(reason));
     const set = new Map(undo ? [] : [[DRAIN_TAG, "yes"]]);
     if (!undo && reason !== "") set.set(DRAIN_REASON_TAG, reason);
-    await ask(requests.tags, { set, delete: undo ? [DRAIN_TAG] : [] });
+    const changes = { set, delete: undo ? [DRAIN_TAG] : [] };
+    await explainTimeout(ask(requests.tags, changes), TAGS_CHANGED);
     return { status: 204, headers: await drainHeaders(app, caller), body: "" };
   });
 
@@ -125,5 +147,5 @@ export function addAgent(app: App): void {
   app.add("POST", "/v1/leave", {
     about: "Leave the cluster and end this agent",
     forwards: requests.leave,
-  });
+  }, (_, ask) => explainTimeout(ask(), "the agent ends anyway"));
 }

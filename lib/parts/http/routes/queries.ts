@@ -95,6 +95,7 @@ export function addQueries(app: App): void {
   app.add("POST", "/v1/queries", {
     about: "Send a query, and stream its acks and responses",
     forwards: requests.query,
+    sendsQuery: true,
     needs: "query:NAME",
     body: QUERY,
     types: STREAM_TYPES,
@@ -104,13 +105,21 @@ export function addQueries(app: App): void {
       await expectedResponders(queryOf(call.body), app.agent),
     );
     let giveUp = () => {};
-    await ask({ openQuery: (start) => void (giveUp = start(replies)) });
-    return streamOf(call, replies, () => giveUp());
+    // The stream comes first, so that a query is not sent and then refused for lack of a slot.
+    const answer = streamOf(call, replies, () => giveUp());
+    try {
+      await ask({ openQuery: (start) => void (giveUp = start(replies)) });
+    } catch (error) {
+      answer.body.close();
+      throw error;
+    }
+    return answer;
   });
 
   app.add("POST", "/v1/queries/results", {
     about: "Send a query, and get one result for each member",
     forwards: requests.queryResults,
+    sendsQuery: true,
     needs: "query:NAME",
     body: QUERY,
     answer: RESULTS,
