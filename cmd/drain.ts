@@ -49,6 +49,8 @@ export const command: Command = agentCommand({
         ? "gets no new traffic from load balancers"
         : outcome.isHeldByRollout
         ? "is being deployed, and gets traffic again when that has succeeded"
+        : outcome.isUnhealthy
+        ? "is no longer drained"
         : "gets traffic again";
       return call.print({
         text: `${oneLine(outcome.node)} ${result}\n`,

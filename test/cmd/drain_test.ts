@@ -40,6 +40,26 @@ Deno.test("serf drain of the last server of a role is done, with a warning", asy
   }
 });
 
+Deno.test("serf drain -undo promises no traffic while a check is critical", async () => {
+  const tags = new Map([["check", "critical:web"]]);
+  await using a = await TestAgent.start("a", { tags });
+  await drain(a);
+  const { code, stdout, stderr } = await serf(["drain", "-undo"], { agent: a });
+  assert.deepEqual([code, stdout], [0, "a is no longer drained\n"]);
+  assert.equal(stderr, "Warning: a has a critical health check: web.\n");
+  assert.equal(drainTag(a, "a"), undefined);
+});
+
+Deno.test("serf drain says that a name is not that of a member", async () => {
+  await using a = await TestAgent.start("a");
+  for (const args of [["nosuch"], ["-undo", "nosuch"]]) {
+    assert.deepEqual(await drain(a, ...args), [
+      1,
+      "Error draining: There is no member nosuch\n",
+    ]);
+  }
+});
+
 Deno.test("serf drain marks the agent itself, and another one if it consents", async () => {
   await using a = await TestAgent.start("a");
   assert.deepEqual(await drain(a), [

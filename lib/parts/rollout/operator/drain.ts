@@ -14,7 +14,7 @@ import {
   drainReportOf,
 } from "../drain.ts";
 import { neededServer } from "../servers.ts";
-import { roleOfMember } from "../../../views/member.ts";
+import { roleOfMember, type ViewMember } from "../../../views/member.ts";
 import { ask } from "../../../operator/ask.ts";
 import { listMembers } from "../../../operator/members.ts";
 
@@ -35,6 +35,8 @@ export interface DrainOutcome {
   readonly node: string;
   /** Whether a rollout keeps the member drained, although the operator's drain has ended. */
   readonly isHeldByRollout: boolean;
+  /** Whether a critical health check may keep traffic away, although the drain has ended. */
+  readonly isUnhealthy: boolean;
   /** Warnings for the operator, each one line without a period. */
   readonly warnings: readonly string[];
 }
@@ -53,6 +55,7 @@ export async function drain(
   const own = stats.get("agent")?.get("name") ?? "";
   const node = order.node ?? own;
   const role = isDraining ? await roleThatNeeds(client, node) : undefined;
+  const critical = isDraining ? [] : await criticalChecks(client, node);
   const report = node === own
     ? await drainOwn(client, order, stats.get("tags")?.has(DRAIN_REASON_TAG))
     : await drainOther(client, node, order);
@@ -65,8 +68,32 @@ export async function drain(
     );
   }
   if (role !== undefined) warnings.unshift(lastServerWarning(node, role));
+  const isUnhealthy = critical.length > 0;
+  if (isUnhealthy) {
+    warnings.push(
+      oneLine(`${node} has a critical health check: ${critical.join(", ")}`),
+    );
+  }
   const isHeldByRollout = !isDraining && report?.rollout !== undefined;
-  return { node, isHeldByRollout, warnings };
+  return { node, isHeldByRollout, isUnhealthy, warnings };
+}
+
+/** Returns `undefined` if the client's agent knows no such member. */
+async function findMember(
+  client: RpcClient,
+  node: string,
+): Promise<ViewMember | undefined> {
+  return (await listMembers(client)).find(({ name }) => name === node);
+}
+
+/** Returns the names of a member's critical checks, including those of single services. */
+async function criticalChecks(
+  client: RpcClient,
+  node: string,
+): Promise<string[]> {
+  const member = await findMember(client, node);
+  return [...member?.service.checks.values() ?? []]
+    .flatMap(({ state, checks }) => state === "critical" ? checks : []);
 }
 
 /** Returns a member's role if the member is the last server of that role that gets traffic. */
@@ -148,6 +175,8 @@ async function drainOther(
     throw new Error(
       acks.has(node)
         ? `${node}: its agent does not know this request`
+        : await findMember(client, node) === undefined
+        ? `There is no member ${node}`
         : `${node} did not answer`,
     );
   }
