@@ -11,6 +11,7 @@ import type { QueryReply } from "../serf/output.ts";
 import {
   bareResult,
   decodeResult,
+  RESULT_OUTPUT_BYTES_MAX,
   type ResultState,
   type WholeResult,
 } from "../wire/query_results.ts";
@@ -221,7 +222,7 @@ export function haveAllSucceeded(results: readonly MemberResult[]): boolean {
 /**
  * Converts a reply to a query for results into the replies of an ordinary
  * query: an ack if the member received the query, and also a response if it
- * succeeded with complete output.
+ * succeeded and its output was not too long.
  */
 export function ordinaryReplies(reply: QueryReply): QueryReply[] {
   if (reply.kind === "ack") return [];
@@ -229,7 +230,8 @@ export function ordinaryReplies(reply: QueryReply): QueryReply[] {
   const { state, output, isTruncated } = decodeResult(reply.payload);
   if (state === "no-answer") return [];
   const ack = { kind: "ack", from } as const;
-  return state === "ok" && !isTruncated
+  const isTooLong = isTruncated && output.length >= RESULT_OUTPUT_BYTES_MAX;
+  return state === "ok" && !isTooLong
     ? [ack, { kind: "response", from, payload: output }]
     : [ack];
 }

@@ -31,6 +31,8 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
       "query:job=echo 1",
       "query:two=echo first",
       "query:two=echo second; exit 3",
+      "query:overlap,query:overlap=echo once",
+      "query:held=echo early; (while echo late; do sleep 0.1; done) &",
       "query:bytes=printf '\\377'",
       { filter: "query:hang", script: "sleep 60", timeout: "50ms" },
     ],
@@ -71,6 +73,24 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
     assert.deepEqual(hung.map(({ state }) => state), ["timeout", "no-handler"]);
     const [bytes] = await http.queryResults("bytes", { nodes: ["agent"] });
     assert.equal(bytes?.output_base64, "/w==");
+  });
+
+  await t.step("with one run of a handler whose filters overlap", async () => {
+    const results = await client.queryResults("overlap", { nodes: ["agent"] });
+    assert.deepEqual(rows(results), ["agent ok once"]);
+  });
+
+  await t.step("truncated if a process still holds the output", async () => {
+    const nodes = ["agent"];
+    const [whole] = await http.queryResults("job", { nodes });
+    const [held] = await http.queryResults("held", { nodes });
+    assert.deepEqual([whole?.truncated, held?.truncated], [false, true]);
+    assert.equal(held?.state, "ok");
+    assert.match(held.output, /^early\n/);
+    // A query without results still gets its response.
+    const replies = await client.query("held", { nodes, isReliable: true });
+    const { responses } = await replies.collect();
+    assert.match(responses[0]?.text ?? "", /^early\n/);
   });
 
   await t.step("from programs that answer at a port", async () => {
@@ -132,7 +152,7 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
   });
 });
 
-Deno.test("a query that loses its place among the waiting events has failed", async () => {
+Deno.test("a query that loses its place among the waiting events is not-started", async () => {
   const reports: Progress[] = [];
   const release = Promise.withResolvers<void>();
   const handlers = new EventHandlers({
@@ -159,12 +179,15 @@ Deno.test("a query that loses its place among the waiting events has failed", as
   for (let i = 0; i < WAITING_MAX + 2; i++) {
     handlers.handle(queryEvent({ wantsResult: true }));
   }
-  assert.deepEqual(states(), ["failed"]);
+  assert.deepEqual(states(), ["not-started"]);
   // A reload drops those that wait, and the one that runs goes on.
   handlers.replace([]);
   release.resolve();
   await until("it has ended", () => states().includes("ok"));
-  assert.deepEqual(states(), [...Array(WAITING_MAX + 1).fill("failed"), "ok"]);
+  assert.deepEqual(states(), [
+    ...Array(WAITING_MAX + 1).fill("not-started"),
+    "ok",
+  ]);
   await handlers.stop();
 });
 

@@ -121,6 +121,8 @@ export interface HandlerResult {
 /** One run of a script. */
 interface Run extends HandlerResult {
   readonly end: ProgramEnd;
+  /** Whether a process that it started still held its output open, so that its end may be lost. */
+  readonly isHeld: boolean;
 }
 
 interface RunOptions {
@@ -346,8 +348,8 @@ export class EventHandlers {
           this.#pending.get(event)?.endLane(lane);
         },
         onSkipped: (event) => {
-          const error = `it did not get its turn with ${label}`;
-          this.#pending.get(event)?.add(lane, { state: "failed", error });
+          const error = `dropped from the queue of ${label}`;
+          this.#pending.get(event)?.add(lane, { state: "not-started", error });
           this.#pending.get(event)?.endLane(lane);
         },
         warn: (text) => this.#warn(text),
@@ -361,10 +363,13 @@ export class EventHandlers {
   async #invokeAll(lane: Lane, event: SerfEvent): Promise<void> {
     const pending = this.#pending.get(event);
     for (const handler of lane.handlers) {
-      // A script runs once for each of its filters that matches.
-      for (const filter of handler.filters) {
+      // As in the original, a script runs once for each of its filters that matches. A query for
+      // results promises at most one run.
+      const matches = handler.filters
+        .filter((filter) => isEventWanted([filter], event)).length;
+      const runs = pending === undefined ? matches : Math.min(matches, 1);
+      for (let run = 0; run < runs; run++) {
         if (this.#stopping.signal.aborted) return;
-        if (!isEventWanted([filter], event)) continue;
         if (pending !== undefined && event !== this.#arriving) {
           const mayBegin = !pending.isOver &&
             await this.#options.mayBegin?.(event as QueryEvent) !== false;
@@ -459,7 +464,7 @@ export class EventHandlers {
       log("DEBUG", `agent: Event '${event.type}' script output: ${text}`);
     }
     const status = failureText(end);
-    if (status === undefined) return { end, output, stderr };
+    if (status === undefined) return { end, output, stderr, isHeld };
     this.#counts.failed.add();
     const isNotRun = end.kind === "exited" && NOT_RUN_CODES.includes(end.code);
     const problem = isNotRun ? await scriptProblem(script) : undefined;
@@ -467,7 +472,7 @@ export class EventHandlers {
       (lastLineOf(stderr ?? EMPTY_BYTES) || lastLineOf(output));
     const failure = reason === "" ? status : `${status}: ${reason}`;
     log("ERR", `agent: Error invoking script '${script}': ${failure}`);
-    return { end, output, stderr, failure };
+    return { end, output, stderr, isHeld, failure };
   }
 
   #respond(query: QueryEvent, output: Uint8Array): void {
@@ -503,13 +508,14 @@ export function lastLineOf(output: Uint8Array): string {
   return cutText(text.split(/[\r\n]/).at(-1) ?? "", LINE_MAX);
 }
 
-function outcomeOf({ end, output, stderr, failure }: Run): Outcome {
+function outcomeOf({ end, output, stderr, isHeld, failure }: Run): Outcome {
   const failed = end.kind === "timedOut" ? "timeout" : "failed";
   return {
     state: failure === undefined ? "ok" : failed,
     error: failure ?? "",
     output,
     stderr: stderr ?? EMPTY_BYTES,
+    isTruncated: isHeld,
     ...(end.kind === "exited" && { exitCode: end.code }),
   };
 }

@@ -87,6 +87,7 @@ export class PendingResult implements Handling {
         { state: "timeout", error: `one handler was ${decisive.error}` }),
       output: concatBytes(runs.flatMap(({ output }) => output ?? [])),
       stderr: concatBytes(runs.flatMap(({ stderr }) => stderr ?? [])),
+      isTruncated: runs.some(({ isTruncated }) => isTruncated),
     };
   }
 }

@@ -71,6 +71,8 @@ export interface Outcome {
   readonly output?: Uint8Array;
   /** The last 8 KiB are sent. */
   readonly stderr?: Uint8Array;
+  /** Whether the end of the output may be missing. */
+  readonly isTruncated?: boolean;
 }
 
 /** Handlers that have a query. They report an outcome when they have ended. */
@@ -326,7 +328,8 @@ function resultOf(outcome: Outcome, ms: number): Result {
   const head: ResultHead = {
     state,
     error: firstBytes(error.replace(/\s*[\r\n]\s*/g, " "), ERROR_BYTES_MAX),
-    isTruncated: output.length < allOutput.length ||
+    isTruncated: outcome.isTruncated === true ||
+      output.length < allOutput.length ||
       stderr.length < allStderr.length,
     outputBytes: output.length,
     stderrBytes: stderr.length,
