@@ -12,7 +12,7 @@
  *     drain ──load balancers confirm──▶ run ──▶ settle, recheck ──they confirm its end──▶ ...
  *
  * Before each wave, and until its handlers start, `traffic.ts` checks that a server is
- * left. `rechecks.ts` has deployed members repeat their health checks.
+ * left. After each wave, `wave_end.ts` waits and checks that its members are still healthy.
  *
  * The members do the work and remember their states (`lib/parts/rollout/ledger.ts`). The command
  * only polls them with idempotent requests. So it may be killed at any time, and lost packets do no
@@ -25,7 +25,6 @@
  */
 
 import { formatDuration } from "../../../kit/duration.ts";
-import { shortList } from "../../../kit/visible.ts";
 import { newRunId } from "../../../net/entropy.ts";
 import { LEASE_MS } from "../ledger.ts";
 import type {
@@ -46,7 +45,6 @@ import {
   recallStates,
 } from "./memory.ts";
 import { outcomeOf, RolloutNews } from "./news.ts";
-import { Rechecks } from "./rechecks.ts";
 import { type ExpectedPlan, requireExpectedPlan } from "./resume.ts";
 import {
   AbortedError,
@@ -61,9 +59,7 @@ import {
   stopReason,
 } from "./state.ts";
 import { RolloutTraffic } from "./traffic.ts";
-
-/** The longest settle time after the last wave, ms. No further wave depends on it. */
-const LAST_SETTLE_MS = 10_000;
+import { WaveEnd } from "./wave_end.ts";
 
 /** Shows the progress of a rollout to the user. */
 export interface RolloutScreen {
@@ -350,17 +346,19 @@ export class Steering {
 
   async #runWaves(rollout: Rollout, traffic: RolloutTraffic): Promise<void> {
     const { members } = rollout;
-    const rechecks = new Rechecks(
-      this.cluster,
-      rollout,
-      this.#by,
-      (node, text) =>
-        this.screen?.remark(node, `is no longer healthy: ${text}`),
-    );
+    const waveEnd = new WaveEnd(this.cluster, rollout, traffic, {
+      by: this.#by,
+      signal: this.#ended.signal,
+      screen: this.screen,
+      warn: (text) => this.options.warn?.(text),
+      announce: () => this.#announce(),
+      change: (node, report) => this.#change(node, report),
+      requireRunning: () => this.#requireRunning(),
+    });
     const runWave = async (wave: readonly string[]) => {
       await this.#deployWave(rollout, traffic, wave);
-      rechecks.add(wave);
-      await this.#endWave(rollout, traffic, rechecks, wave);
+      waveEnd.addDeployed(wave);
+      await waveEnd.run(wave);
     };
     await traffic.begin(this.#recorders);
     // First finish the members that were being deployed when the last command was killed.
@@ -369,7 +367,7 @@ export class Steering {
       await runWave(busy);
     } else {
       // Repeat the settle time, which the kill may have cut short.
-      await this.#endWave(rollout, traffic, rechecks, namesIn(members, "ok"));
+      await waveEnd.run(namesIn(members, "ok"));
     }
     while (true) {
       const reason = stopReason(rollout);
@@ -400,72 +398,6 @@ export class Steering {
       this.#runOurs(plan, traffic, ours),
       this.#runHashiCorp(plan, hashicorp),
     ]);
-  }
-
-  /**
-   * Waits for the settle time, and marks members as failed if they have become unhealthy or have
-   * disappeared. With a drain, it then waits until the load balancers use the others again.
-   */
-  async #endWave(
-    rollout: Rollout,
-    traffic: RolloutTraffic,
-    rechecks: Rechecks,
-    wave: readonly string[],
-  ): Promise<void> {
-    const { plan, members } = rollout;
-    const isStopped = () => stopReason(rollout) !== undefined;
-    if (wave.length === 0 || isStopped()) return;
-    const isLast = namesIn(members, "waiting").length === 0;
-    const lastSettleMs = rechecks.isPossible ? LAST_SETTLE_MS : 0;
-    const settleMs = Math.min(plan.settleMs, isLast ? lastSettleMs : Infinity);
-    if (!isLast || settleMs > 0) await this.#announce();
-    if (settleMs > 0) {
-      this.screen?.settling(settleMs, isLast);
-      await this.cluster.pause(settleMs, this.#ended.signal);
-    }
-    this.#requireRunning();
-    const rechecked = await rechecks.run();
-    for (const [node, report] of rechecked) this.#change(node, report);
-    const successful = () => this.#inState(wave, "ok");
-    if (settleMs > 0) {
-      const text = "the member is gone since its deploy";
-      for (const node of await this.#goneOf(successful(), isLast)) {
-        this.#change(node, { state: "failed", text });
-      }
-    }
-    const excused = successful()
-      .filter((node) => members.get(node)?.verified === "some");
-    if (excused.length > 0) {
-      this.options.warn?.(
-        "checks that already failed before the deploy are ignored at " +
-          `${shortList(excused)}, so the service may be down there`,
-      );
-    }
-    if (plan.drainMs === undefined) return;
-    const unchecked = successful().filter((node) => !rechecked.has(node));
-    for (const [node, text] of await traffic.unhealthy(unchecked)) {
-      this.#change(node, { state: "failed", text });
-    }
-    if (!isStopped()) await traffic.awaitReturn(successful());
-  }
-
-  /**
-   * Selects the deployed members whose absence counts as a failure. After the last wave, a handler
-   * may shut its machine down on purpose, so only the crash of a member with checks counts there.
-   */
-  async #goneOf(
-    nodes: readonly string[],
-    isLast: boolean,
-  ): Promise<string[]> {
-    const statuses = new Map(
-      (await this.cluster.members()).map(({ name, status }) => [name, status]),
-    );
-    return nodes.filter((node) =>
-      isLast
-        ? statuses.get(node) === "failed" &&
-          this.#members.get(node)?.verified !== undefined
-        : statuses.get(node) !== "alive"
-    );
   }
 
   /**
