@@ -1,5 +1,6 @@
 /** `serf query`: asks the members a question and shows their answers. */
 
+import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { utf8Text } from "../lib/kit/bytes.ts";
 import { renderJson } from "../lib/kit/json_writer.ts";
 import { oneLine } from "../lib/kit/visible.ts";
@@ -17,7 +18,7 @@ import { formatFlag } from "./format.ts";
 import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { notePartialMatches } from "./partial_matches.ts";
 import { queryLimitMs } from "./progress.ts";
-import { readTargets } from "./query_targets.ts";
+import { readTargets, type Targets } from "./query_targets.ts";
 import type { Terminal } from "./terminal.ts";
 import { untilInterrupted } from "./watch.ts";
 import { whereFlag } from "./where.ts";
@@ -122,10 +123,11 @@ export const command: Command = agentCommand({
       const options = { ...targets, payload, relayFactor, timeoutMs };
       if (values.results) {
         const { askForResults } = await import("./query_results.ts");
-        return await askForResults(call, client, name, options, values.group);
+        const text = values.group ? "groups" : "rows";
+        const layout = values.format === "json" ? "json" : text;
+        return await askForResults(call, client, name, options, layout);
       }
-      // For an ordinary query, an empty list means all members.
-      if (targets.nodes?.length === 0) {
+      if (await selectsNobody(targets, client)) {
         return call.fail("No member matches, so none was asked");
       }
       const answers = new Answers(terminal, values.format === "json");
@@ -145,6 +147,19 @@ export const command: Command = agentCommand({
     }, { unsupportedText: NO_RESULTS });
   },
 });
+
+/** Whether names and statuses leave no member. An ordinary query would not report that. */
+async function selectsNobody(
+  { nodes, statuses }: Targets,
+  client: RpcClient,
+): Promise<boolean> {
+  if (nodes?.length === 0) return true;
+  if (statuses === undefined) return false;
+  const named = nodes && new Set(nodes);
+  return !(await client.members()).some(({ name, status }) =>
+    statuses.includes(status) && named?.has(name) !== false
+  );
+}
 
 const LINE_END = 0x0a;
 

@@ -17,11 +17,15 @@ import {
 } from "../lib/control/member_results.ts";
 import { reportError } from "../lib/platform/mod.ts";
 import type { AgentCall } from "./command.ts";
-import { renderColumns } from "./format.ts";
+import { cellText, renderColumns } from "./format.ts";
+import type { Terminal } from "./terminal.ts";
 
 const INDENT = "    ";
 /** Wide enough for `999ms`, so that the columns are the same in most runs. */
 const TIME_WIDTH_MIN = 5;
+/** The widths in rows that are printed one by one. They fit `not-started` and `59.999s`. */
+const STATE_WIDTH = 11;
+const LIVE_TIME_WIDTH = 7;
 /** How long an interrupted command waits for what the handlers have printed so far, ms. */
 const WRAP_UP_MS = 3_000;
 const DAY_MS = 86_400_000;
@@ -30,14 +34,15 @@ const DAY_MS = 86_400_000;
  * Sends the query and prints the results. Ctrl-C and SIGTERM end the query as its deadline would.
  * A second one prints the results received so far.
  *
- * @param isGrouped whether the text shows equal results once
+ * @param layout `rows` shows each result as it arrives, if a person reads the output. `groups` shows
+ * equal results once, and `json` is not text.
  */
 export async function askForResults(
   call: Pick<AgentCall, "conclude" | "countDown" | "errorFields" | "terminal">,
   client: RpcClient,
   name: string,
   options: QueryResultsOptions,
-  isGrouped = false,
+  layout: "rows" | "groups" | "json",
 ): Promise<number> {
   const wrapUp = new AbortController();
   const giveUp = new AbortController();
@@ -50,6 +55,9 @@ export async function askForResults(
   let isClosed = false;
   client.closed.then(() => isClosed = true).catch(reportError);
   let waiting: ReadonlySet<string> = new Set();
+  const live = layout === "rows" && call.terminal.isTerminal
+    ? new LiveRows(call.terminal)
+    : undefined;
   const wait = {
     what: () => `Waiting for ${shortList([...waiting])}`,
     limitMs: options.timeoutMs || RESULTS_TIMEOUT_MS,
@@ -60,14 +68,16 @@ export async function askForResults(
         ...options,
         signal: giveUp.signal,
         onProgress: (members) => waiting = members,
+        onResult: (result) => live?.print(result, waiting),
       }, wrapUp.signal));
     const results = list.sorted();
     if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
       throw new Error("the agent has not said whom it has asked");
     }
-    const render = isGrouped ? renderGroups : renderResults;
+    const render = layout === "groups" ? renderGroups : renderResults;
     return call.conclude({
-      text: render(results, new Date(), list.away),
+      text: live?.rest(results, list.away) ??
+        render(results, new Date(), list.away),
       json: listJson(list),
     }, haveAllSucceeded(results) ? undefined : summaryOf(results));
   } catch (error) {
@@ -81,19 +91,47 @@ export async function askForResults(
   }
 }
 
-/**
- * Renders one row for each member, and a summary. A single line of output is
- * shown in the row. Longer output is indented below it, so that it cannot
- * imitate another member's row.
- */
+/** Prints the row of each member as soon as it has finished. */
+class LiveRows {
+  readonly #printed = new Set<string>();
+  #nameWidth: number | undefined;
+
+  constructor(private readonly terminal: Pick<Terminal, "out">) {}
+
+  /** @param waiting the members without a result. The agent names all before the first result */
+  print(result: MemberResult, waiting: ReadonlySet<string>): void {
+    this.#printed.add(result.node);
+    this.terminal.out(`${this.#row(result, waiting)}\n`);
+  }
+
+  /** Renders the rows of the members whose results never came, and the summary. */
+  rest(results: readonly MemberResult[], away: readonly string[]): string {
+    const missing = results.filter(({ node }) => !this.#printed.has(node));
+    const names = missing.map(({ node }) => node);
+    const rows = missing.map((result) => this.#row(result, names));
+    return [...rows, ...endLines(results, away), ""].join("\n");
+  }
+
+  #row(result: MemberResult, others: Iterable<string>): string {
+    const { node, state } = result;
+    this.#nameWidth ??= [node, ...others].reduce(
+      (most, name) => Math.max(most, cellText(name).length),
+      0,
+    );
+    const name = cellText(node).padEnd(this.#nameWidth);
+    const time = durationText(result).padStart(LIVE_TIME_WIDTH);
+    const head = `${name}  ${state.padEnd(STATE_WIDTH)}  ${time}`;
+    return rowLines(head, result, new Date()).join("\n");
+  }
+}
+
+/** Renders one row for each member, and a summary. */
 export function renderResults(
   results: readonly MemberResult[],
   now: Date,
   away: readonly string[] = [],
 ): string {
-  const times = results.map(({ ms }) =>
-    ms === undefined ? "" : ms === 0 ? "0ms" : formatDuration(ms)
-  );
+  const times = results.map(durationText);
   const width = times.reduce(
     (most, { length }) => Math.max(most, length),
     TIME_WIDTH_MIN,
@@ -103,14 +141,25 @@ export function renderResults(
     results.map(({ node, state }) => [node, state, ""]),
   ).split("\n");
   const lines = results.flatMap((result, i) => {
-    const { remark, below } = detailsOf(result, now);
     const time = (times[i] ?? "").padStart(width);
-    return [
-      `${heads[i]}${time}  ${visibleLine(remark)}`.trimEnd(),
-      ...indented(below),
-    ];
+    return rowLines(`${heads[i]}${time}`, result, now);
   });
   return [...lines, ...endLines(results, away), ""].join("\n");
+}
+
+/**
+ * A single line of output is shown in the row. Longer output is indented below it, so that it
+ * cannot imitate another member's row.
+ *
+ * @param head the name, the state and the duration
+ */
+function rowLines(head: string, result: MemberResult, now: Date): string[] {
+  const { remark, below } = detailsOf(result, now);
+  return [`${head}  ${visibleLine(remark)}`.trimEnd(), ...indented(below)];
+}
+
+function durationText({ ms }: MemberResult): string {
+  return ms === undefined ? "" : ms === 0 ? "0ms" : formatDuration(ms);
 }
 
 /**
@@ -181,7 +230,9 @@ function detailsOf(
   const { state, error, failedSinceMs, isTruncated } = result;
   if (failedSinceMs !== undefined) {
     const time = timeText(new Date(failedSinceMs), now);
-    return { remark: `failed since ${time}`, below: [] };
+    // The first part of the error only says that the member has failed.
+    const more = error.split("; ").slice(1);
+    return { remark: [`failed since ${time}`, ...more].join("; "), below: [] };
   }
   // This state needs no explanation.
   if (state === "no-handler") return { remark: "", below: [] };

@@ -11,6 +11,7 @@ import {
   readWhere,
   selectionOf,
   selectWhere,
+  STATUSES,
   tagKey,
   warnOfRepeatedTags,
 } from "./where.ts";
@@ -27,6 +28,8 @@ export interface Targets {
   readonly nodes?: readonly string[];
   /** Whether `nodes` were chosen from the agent's list, and not named by the user. */
   readonly areNodesMatched?: boolean;
+  /** Absent for members in any status. */
+  readonly statuses?: readonly string[];
   /** Expressions that must match somewhere in the values of tags. */
   readonly tags: ReadonlyMap<string, string>;
 }
@@ -94,20 +97,27 @@ async function nodesOf(
   const named = given.length > 0
     ? given
     : await namesIn(conditions.get("name")?.[0], client);
-  if (conditions.size === 0) return named ? { nodes: named } : {};
-  // Without a condition on the status, a token needs no right to list the members.
-  const listed = conditions.has("status") || named === undefined
-    ? await client.members()
-    : [];
+  const only = (key: string): Conditions =>
+    new Map([[key, conditions.get(key) ?? []]]);
+  const allowed = await selectWhere(
+    STATUSES.map((status) => ({ name: "", status })),
+    only("status"),
+  );
+  const byStatus = conditions.has("status")
+    ? { statuses: allowed.map(({ status }) => status) }
+    : {};
+  if (named === undefined && !conditions.has("name")) return byStatus;
   const { unlistedMembers } = await import("../lib/operator/members.ts");
-  const names = named ??
-    [...listed.map(({ name }) => name), ...await unlistedMembers(client)];
-  const statuses = new Map(listed.map(({ name, status }) => [name, status]));
-  const candidates = names.map((name) => (
-    { name, status: statuses.get(name) ?? "failed" }
-  ));
-  const selected = await selectWhere(candidates, conditions);
+  const names = named ?? [
+    ...(await client.members()).map(({ name }) => name),
+    ...await unlistedMembers(client),
+  ];
+  const selected = await selectWhere(
+    names.map((name) => ({ name, status: "" })),
+    only("name"),
+  );
   return {
+    ...byStatus,
     nodes: selected.map(({ name }) => name),
     areNodesMatched: named === undefined,
   };

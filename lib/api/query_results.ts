@@ -10,14 +10,15 @@ import { type QueryResultsOptions, textMap } from "./requests.ts";
  * @throws {RangeError} if an expression is empty
  */
 export async function collectResults(
-  { nodes, tags, onProgress, onAway }: QueryResultsOptions,
+  { nodes, tags, onProgress, onResult, onAway }: QueryResultsOptions,
   send: () => Promise<QueryReplies>,
 ): Promise<ResultList> {
   checkResultFilters(textMap(tags));
   const list = new ResultList();
   if (nodes?.length === 0) return list;
   for await (const reply of await send()) {
-    list.add(reply);
+    const result = list.add(reply);
+    if (result !== undefined) onResult?.(result);
     onProgress?.(list.waiting);
   }
   if (list.away.length > 0) onAway?.(list.away);

@@ -1,5 +1,6 @@
 /** Arguments and options that `SerfNode` and `RpcClient` share. */
 
+import type { MemberResult } from "../control/member_results.ts";
 import { copyBytes, utf8Bytes } from "../kit/bytes.ts";
 import type { QueryParams } from "../serf/engine.ts";
 
@@ -90,11 +91,21 @@ export interface QueryOptions {
    * @internal for `serf query -where`
    */
   readonly areNodesMatched?: boolean;
+  /**
+   * Only members with one of these statuses are asked and counted; absent for all, and empty for
+   * none. An `RpcClient` needs the right `read` for this.
+   *
+   * @internal for `where`
+   */
+  readonly statuses?: readonly string[];
 }
 
 /** The options of `queryResults`. */
-export interface QueryResultsOptions
-  extends Pick<QueryOptions, "payload" | "relayFactor" | "areNodesMatched"> {
+export interface QueryResultsOptions extends
+  Pick<
+    QueryOptions,
+    "payload" | "relayFactor" | "areNodesMatched" | "statuses"
+  > {
   /** Only these members are asked; absent for all. An empty list asks nobody. */
   readonly nodes?: readonly string[];
   /**
@@ -119,6 +130,12 @@ export interface QueryResultsOptions
    * set.
    */
   readonly onProgress?: (waiting: ReadonlySet<string>) => void;
+  /**
+   * Called with each result as it arrives.
+   *
+   * @internal for `serf query -results`
+   */
+  readonly onResult?: (result: MemberResult) => void;
   /** Called at the end with the members that were not asked because they have just left, if any. */
   readonly onAway?: (names: readonly string[]) => void;
 }
@@ -137,13 +154,16 @@ export function queryParams(
       | "wantsResults"
       | "wantsAway"
       | "areNodesMatched"
+      | "statuses"
     >
   > {
-  const { payload, tags } = options;
+  const { payload, tags, statuses, areNodesMatched } = options;
   return {
     name,
     ...(payload !== undefined && { payload: payloadBytes(payload) }),
     ...(tags !== undefined && { filterTags: textMap(tags) }),
+    ...(statuses !== undefined && { statuses }),
+    ...(areNodesMatched && { areNodesMatched }),
     filterNodes: options.nodes ?? [],
     requestAck: options.acks ?? false,
     relayFactor: options.relayFactor ?? 0,

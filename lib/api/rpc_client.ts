@@ -27,7 +27,7 @@ import type { Coordinate } from "../coordinate/coordinate.ts";
 import { KeyError } from "../net/key_error.ts";
 import { decodeEvent, decodeLine, decodeReply } from "../control/records.ts";
 import type { MemberResult, ResultList } from "../control/member_results.ts";
-import { decodeBody, type Request } from "../control/request.ts";
+import { type ArgsOf, decodeBody, type Request } from "../control/request.ts";
 import type { RpcEventPart } from "../control/requests.ts";
 import * as requests from "../control/requests.ts";
 import { decodeValue, type MsgpackValue } from "../wire/msgpack_value.ts";
@@ -434,17 +434,34 @@ export class RpcClient {
     if (replies.isEnded) return replies;
     this.#subscriptions.add(replies);
     const { payload, filterTags, ...query } = queryParams(name, options);
-    const { isReliable, areNodesMatched = false } = options;
-    const args = {
+    const { isReliable, areNodesMatched = false, statuses } = options;
+    let args: ArgsOf<typeof request> & ArgsOf<typeof requests.query> = {
       ...query,
       payload,
       filterTags,
-      isReliable,
+      ...(isReliable && { isReliable }),
       areNodesMatched,
       wantsAway: true,
     };
     let stop = () => {};
     try {
+      if (statuses !== undefined) {
+        const { namesForStatuses } = await import("./status_fallback.ts");
+        const { filterNodes } = query;
+        const wantsResults = request === requests.queryResults;
+        args = {
+          ...args,
+          byStatus: { statuses, filterNodes, areNodesMatched },
+          filterNodes: await namesForStatuses(
+            await this.members(),
+            options,
+            wantsResults,
+          ),
+          areNodesMatched: areNodesMatched || filterNodes.length === 0,
+        };
+        // The caller may have given up meanwhile.
+        if (replies.isEnded) return replies;
+      }
       const seq = await this.#caller.openStream(request, args, (body, seq) => {
         const record = decodeReply(body);
         // HashiCorp's agents send replies without a sender at the end of a query.

@@ -110,18 +110,17 @@ export class ResultList {
    * Adds a reply. An ack announces a member whose result is expected, and a
    * response has the result.
    *
+   * @returns the result that the reply has brought, if any
    * @throws {WireError} if the payload of a response is not a result
    */
-  add(reply: QueryReply): void {
-    if (reply.kind === "ack") {
-      this.#waiting.add(reply.from);
-      return;
-    }
+  add(reply: QueryReply): MemberResult | undefined {
+    if (reply.kind === "ack") return void this.#waiting.add(reply.from);
     const result = decodeResult(reply.payload);
     if (result.isAway) return void this.#away.push(reply.from);
     if (result.isUnsent) this.#unsentCount++;
     this.#results.push(memberResult(reply.from, result));
     this.#waiting.delete(reply.from);
+    return this.#results.at(-1);
   }
 
   /**

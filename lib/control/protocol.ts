@@ -185,7 +185,10 @@ export interface RpcEventPage {
 
 /** A query as a client asks it. The agent chooses the default timeout. */
 export type RpcQuery = Required<
-  Omit<QueryParams, "wantsResults" | "wantsAway" | "areNodesMatched">
+  Omit<
+    QueryParams,
+    "wantsResults" | "wantsAway" | "areNodesMatched" | "statuses"
+  >
 >;
 
 /** A change of the keys of the cluster, or a request to list them. */

@@ -302,8 +302,22 @@ const queryFields = {
   payload: ["Payload", payload],
 } as const;
 
+/**
+ * Selects members by status; see `QueryParams.statuses`. Its fields replace those of the request,
+ * where the client lists the members with these statuses for agents that do not know this field.
+ */
+const byStatus = [
+  "ByStatus",
+  struct({
+    statuses: ["Statuses", slice(str)],
+    filterNodes: ["FilterNodes", slice(str)],
+    areNodesMatched: ["Matched", bool],
+  }),
+] as const;
+
 export const query = request("query", {
   args: struct(queryFields, {
+    byStatus,
     /**
      * Sends it internally as a query for results, so that lost packets are
      * requested again. The client still gets ordinary records, as it does from
@@ -323,6 +337,7 @@ export const query = request("query", {
  */
 export const queryResults = request("query-results", {
   args: struct(queryFields, {
+    byStatus,
     wantsAway: ["Away", bool],
     areNodesMatched: ["Matched", bool],
   }),

@@ -58,6 +58,8 @@ const INTENTS_SHARE = 0.25;
 
 export class Queues {
   readonly backlog: Readonly<Backlog> = new Backlog();
+  /** Longest message that is gossiped, bytes. */
+  readonly messageBytesMax: number;
   readonly #core: SerfBase;
   readonly #implicitAcks = new ImplicitAcks();
   readonly #leaves: Readonly<Record<Origin, BroadcastQueue>>;
@@ -74,6 +76,7 @@ export class Queues {
   /** @param messageBytesMax longest user message that any packet can carry */
   constructor(core: SerfBase, messageBytesMax: number) {
     this.#core = core;
+    this.messageBytesMax = messageBytesMax;
     const { queueDepthMax, swim } = core.config;
     const options = {
       retransmitMult: swim.profile.retransmitMult,

@@ -3,7 +3,7 @@
  *
  *     ask ──▶ RunningQueries ◀── responses ─────────────┐
  *      │                                                 │ to ourselves
- *      ├──▶ the "Query" queue (gossip)                   │
+ *      ├──▶ the "Query" queue (gossip), DirectQuery      │
  *      ▼                                                 │
  *     ArrivedQueries ──▶ Answers ──▶ datagrams to others ┘
  *      │      ▲
@@ -47,6 +47,8 @@ import type { QueryEvent } from "../event.ts";
 import { KeptResults, type Progress } from "./kept_results.ts";
 import { meantMembers, namesMembers } from "./meant_members.ts";
 import { OutputFetcher } from "./output_fetcher.ts";
+import { copyFor } from "./direct_query.ts";
+import { hasWantedStatus } from "./recipients.ts";
 import { ResultCollector, WRAP_UP_MS_MAX } from "./result_collector.ts";
 import { KeyManager, type KeyRequestParams } from "./key_manager.ts";
 import { KeyQueries } from "./key_query.ts";
@@ -261,7 +263,8 @@ export class Queries {
     const query = this.#running.start({ params, sink, hasAnswers });
     const operation = core.begin();
     this.#ltimes.set(operation, query.message.ltime);
-    this.#send(query);
+    if (query.isForNobody) this.#running.complete(query.message.ltime);
+    else this.#send(query);
     return operation;
   }
 
@@ -299,9 +302,13 @@ export class Queries {
     const { message } = query;
     const operation = core.begin();
     this.#ltimes.set(operation, message.ltime);
+    const isCounted = (name: string) =>
+      hasWantedStatus(core.roster, given, name);
     const collector = new ResultCollector({
       core,
       query: message,
+      queryFor: (name) => query.direct ? copyFor(message, name) : message,
+      isCounted,
       patienceMs: this.#running.timeoutMs(timeoutMs),
       timeoutMs: params.timeoutMs,
       fetcher: this.#fetcher,
@@ -310,11 +317,13 @@ export class Queries {
       onComplete: () => this.#running.complete(message.ltime),
     });
     this.#collectors.set(operation, collector);
-    for (const from of given.wantsAway ? meant.left : []) {
+    for (const from of given.wantsAway ? meant.left.filter(isCounted) : []) {
       sink.reply({ kind: "response", from, payload: encodeResult(AWAY) });
     }
     // If no live member matches, nothing is sent.
-    if (collector.begin(meant)) this.#send(query);
+    if (collector.begin({ ...meant, asked: meant.asked.filter(isCounted) })) {
+      this.#send(query);
+    }
     return operation;
   }
 
@@ -347,8 +356,12 @@ export class Queries {
    * Queues a query of our own before it is handled here, because our own answer may complete the
    * query and withdraw it from the queue.
    */
-  #send({ message, broadcast }: StartedQuery): void {
-    this.#core.queues.putQuery(broadcast, "own", message);
+  #send({ message, gossiped, broadcast, direct }: StartedQuery): void {
+    this.#core.queues.putQuery(broadcast, "own", gossiped);
+    if (direct !== undefined) {
+      this.#arrived.handle(gossiped, undefined);
+      direct.start();
+    }
     this.#arrived.handle(message, undefined);
   }
 }

@@ -16,6 +16,9 @@
  * | fetching          | the end, or the member fails or leaves      | `incomplete` |
  * | any other         | the member fails or leaves                  | `no-answer`  |
  *
+ * A member that fails in the phase running or fetching may only be cut off, so it gets `RETURN_MS`
+ * to come back.
+ *
  * A member gets no lease after its result, and no substitute while its lease lasts. So no handler
  * begins after we have reported (`confirmation.ts`).
  *
@@ -77,6 +80,7 @@ const REMINDER_ID = 0x8000_0000;
 /** See above, ms. */
 const QUIET_MS = 2_000;
 export const WRAP_UP_MS_MAX = 30_000;
+const RETURN_MS = 60_000;
 
 export interface CollectorOptions {
   readonly core: SerfCore;
@@ -86,6 +90,10 @@ export interface CollectorOptions {
   /** How long to wait for members that don't say that a handler runs, ms. */
   readonly patienceMs: number;
   readonly fetcher: OutputFetcher;
+  /** The query as a reminder brings it to this member. */
+  queryFor(name: string): QueryMessage;
+  /** Whether the query is for members with the present status of this member. */
+  isCounted(name: string): boolean;
   /** Gets an ack for each member that is asked, and a response with its result. */
   reply(reply: QueryReply): void;
   /** Delivers a reminder to this node without the network. */
@@ -114,6 +122,8 @@ interface Awaited {
   leasedUntilMs: number;
   /** When it got its first lease, ms. */
   firstLeaseMs?: number;
+  /** Its last known absence. This outlasts the member's removal from the list. */
+  absence?: WholeResult | undefined;
 }
 
 export class ResultCollector {
@@ -184,6 +194,7 @@ export class ResultCollector {
    * @param untilMs when the lease would end
    */
   grant(name: string, untilMs: number): boolean {
+    if (!this.#asked.has(name) && !this.#options.isCounted(name)) return false;
     const member = this.#wrapUpAgeMs === undefined && this.#find(name);
     if (!member || member.phase.kind === "fetching") return false;
     if (this.#absence(name) !== undefined) return false;
@@ -370,7 +381,8 @@ export class ResultCollector {
     // The member has answered the last reminder, or has ignored enough of them.
     const hadItsChance = kind === "foreign" || tries >= QUICK_TRIES ||
       tries === 0 && kind === "received";
-    const isGivenUp = this.#absence(name) !== undefined ||
+    const isAbsent = this.#noteAbsence(member) !== undefined;
+    const isGivenUp = isAbsent && !(isAtWork && this.#mayReturn(name)) ||
       !isAtWork && hadItsChance && this.#isPatienceOver;
     // While results keep arriving, this one may be in the same queue. A reminder would double it.
     const { nowMs } = this.#core;
@@ -416,7 +428,7 @@ export class ResultCollector {
   }
 
   #remind(member: Awaited, pieces: readonly number[]): void {
-    const { query, remindSelf } = this.#options;
+    const { query, queryFor, remindSelf } = this.#options;
     const { name, queryClock, roster, swim } = this.#core;
     const isSilent = member.phase.kind === "silent";
     const reminder: QueryMessage = {
@@ -431,7 +443,9 @@ export class ResultCollector {
         ltime: query.ltime,
         id: query.id,
         pieces,
-        query: isSilent ? encodeSerfMessage(query) : EMPTY_BYTES,
+        query: isSilent
+          ? encodeSerfMessage(queryFor(member.name))
+          : EMPTY_BYTES,
         ageMs: Math.min(
           Math.ceil(this.#wrapUpAgeMs ?? this.#ageMs),
           0xffff_ffff,
@@ -463,14 +477,34 @@ export class ResultCollector {
     return { ...result, failedSinceMs: Math.round(wallMs - goneMs) };
   }
 
+  #noteAbsence(member: Awaited): WholeResult | undefined {
+    if (this.#core.roster.has(member.name)) {
+      member.absence = this.#absence(member.name);
+    }
+    return member.absence;
+  }
+
+  /** Whether a member has failed so recently that we still wait for it. */
+  #mayReturn(name: string): boolean {
+    const { nowMs, roster } = this.#core;
+    return this.#wrapUpAgeMs === undefined &&
+      roster.member(name)?.status === "failed" &&
+      (roster.goneForMs(name, nowMs) ?? Infinity) < RETURN_MS;
+  }
+
   /** The result of a member for which we wait no longer; see the table above. */
-  #substitute({ name, phase, firstLeaseMs }: Awaited): WholeResult {
-    const absence = this.#absence(name);
+  #substitute(member: Awaited): WholeResult {
+    const { phase, firstLeaseMs } = member;
+    const absence = this.#noteAbsence(member);
     if (phase.kind === "fetching") {
       const why = absence?.error ?? "the rest did not come in time";
       return withOutput(phase.head, phase.fetch.received, why);
     }
-    if (absence !== undefined) return absence;
+    if (absence !== undefined) {
+      return phase.kind === "running"
+        ? { ...absence, error: `${absence.error}; it had begun` }
+        : absence;
+    }
     switch (phase.kind) {
       case "silent":
         return bareResult("no-answer", "it has not confirmed the query");

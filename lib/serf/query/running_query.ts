@@ -36,12 +36,15 @@
  * start, plus `SPARE_REPLIES` for those that join later. Replies from senders whose names are
  * longer than a member's can be are dropped.
  *
+ * A query may have any number of names. If they do not fit into one message, each member gets its
+ * own copy (`direct_query.ts`).
+ *
  * Source: serf `query.go` (QueryResponse, DefaultQueryTimeout), `serf.go` (Query,
  * handleQueryResponse).
  */
 
 import type { Timer } from "../../kit/deadlines.ts";
-import { copyBytes, EMPTY_BYTES } from "../../kit/bytes.ts";
+import { copyBytes, EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { nanosecondsOf } from "../../kit/duration.ts";
 import { retransmitLimit } from "../../swim/protocol/broadcast_queue.ts";
 import { NAME_LENGTH_MAX } from "../../swim/config.ts";
@@ -57,6 +60,8 @@ import type { Confirmation } from "../../wire/query_results.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { QueryReply } from "../output.ts";
 import { userMessage } from "../queues.ts";
+import { clockQueryOf, copyFor, DirectQuery } from "./direct_query.ts";
+import { recipientsOf } from "./recipients.ts";
 
 /** A question to the cluster. */
 export interface QueryParams {
@@ -65,6 +70,13 @@ export interface QueryParams {
   readonly payload?: Uint8Array;
   /** Only these members answer; absent or empty for all. */
   readonly filterNodes?: readonly string[];
+  /**
+   * Only members with one of these statuses are asked and counted; absent for all, and empty for
+   * none. The asking node applies this to its own list of members.
+   *
+   * @internal
+   */
+  readonly statuses?: readonly string[] | undefined;
   /**
    * An RE2 expression for each tag name. It must match somewhere in the value
    * of that tag; a missing tag counts as empty.
@@ -140,8 +152,14 @@ export interface QueryRequest {
 /** A query that runs, and has yet to be handled here and gossiped. */
 export interface StartedQuery {
   readonly message: QueryMessage;
-  /** The message as it is gossiped. */
+  /** The message that is gossiped. It is `message`, unless there is `direct`. */
+  readonly gossiped: QueryMessage;
+  /** The bytes of `gossiped`. */
   readonly broadcast: Uint8Array;
+  /** Present if each member gets its own copy. */
+  readonly direct: DirectQuery | undefined;
+  /** Whether the filters select no member. Such a query must not be sent. */
+  readonly isForNobody: boolean;
 }
 
 const QUERIES_MAX = 1_024;
@@ -152,7 +170,10 @@ const PROTOCOL_MIN = 4;
 interface RunningQuery {
   readonly id: number;
   readonly request: QueryRequest;
+  /** The names in its filter; `undefined` if it has none. */
+  readonly recipients: readonly string[] | undefined;
   readonly broadcast: Uint8Array;
+  readonly direct: DirectQuery | undefined;
   readonly beganMs: number;
   readonly deadlineMs: number;
   /** When it is forgotten. */
@@ -177,15 +198,10 @@ export class RunningQueries {
     const core = this.#core;
     const { params, overtimeMs = 0 } = request;
     const timeoutMs = this.timeoutMs(params.timeoutMs, request.timeoutMsMin);
-    const message = this.#message(params, timeoutMs);
-    const body = encodeSerfMessage(message);
-    const limit = core.config.queryBytesMax;
-    if (body.length > limit) {
-      const remedy = params.wantsResults && message.filters.length > 0
-        ? "; its filters count too, so name fewer members, or select them by a tag"
-        : "";
-      throw new RangeError(`query exceeds limit of ${limit} bytes${remedy}`);
-    }
+    const recipients = recipientsOf(core.roster, params);
+    const message = this.#message(params, recipients, timeoutMs);
+    const direct = this.#directQuery(message, recipients ?? []);
+    const gossiped = direct === undefined ? message : clockQueryOf(message);
     this.#makeRoom();
     const { ltime, id } = message;
     const timedOut = () => {
@@ -195,7 +211,9 @@ export class RunningQueries {
     const query: RunningQuery = {
       id,
       request,
-      broadcast: userMessage(body),
+      recipients,
+      broadcast: userMessage(encodeSerfMessage(gossiped)),
+      direct,
       beganMs: core.nowMs,
       deadlineMs: core.nowMs + timeoutMs,
       timer: core.deadlines.add(core.nowMs + timeoutMs + overtimeMs, timedOut),
@@ -205,7 +223,31 @@ export class RunningQueries {
       hasEnded: false,
     };
     this.#queries.set(ltime, query);
-    return { message, broadcast: query.broadcast };
+    const { broadcast } = query;
+    const isForNobody = recipients?.length === 0;
+    return { message, gossiped, broadcast, direct, isForNobody };
+  }
+
+  /**
+   * Prepares the copies of a query, unless it can be gossiped as one message.
+   *
+   * @throws {RangeError} if it is too long even with a single name
+   */
+  #directQuery(
+    message: QueryMessage,
+    names: readonly string[],
+  ): DirectQuery | undefined {
+    const core = this.#core;
+    const limit = core.config.queryBytesMax;
+    const { length } = encodeSerfMessage(message);
+    const fits = length <= limit &&
+      (names.length <= 1 || length < core.queues.messageBytesMax);
+    if (fits) return undefined;
+    const copy = names.length > 1 && copyFor(message, longestOf(names));
+    if (!copy || encodeSerfMessage(copy).length > limit) {
+      throw new RangeError(`query exceeds limit of ${limit} bytes`);
+    }
+    return new DirectQuery(core, message, names);
   }
 
   /** Handles an ack or an answer, which may belong to no query of ours. */
@@ -220,10 +262,13 @@ export class RunningQueries {
       core.refuse("WARN", text);
       return;
     }
+    query.direct?.heard(from);
     if (query.hasEnded || core.nowMs > query.timer.atMs) return;
-    const { sink } = query.request;
+    const { params, sink } = query.request;
     if (sink.hear !== undefined) return sink.hear(response);
     const isAck = (response.flags & ResponseFlag.ack) !== 0;
+    // Copies always ask for acks.
+    if (isAck && query.direct !== undefined && !params.requestAck) return;
     const outcome = this.#register(query, from, isAck);
     if (outcome === "refused") {
       core.metrics.responsesDropped.add();
@@ -247,6 +292,7 @@ export class RunningQueries {
     const { nowMs } = this.#core;
     const query = this.#queries.get(ltime);
     if (query?.id !== id || query.hasEnded) return undefined;
+    query.direct?.heard(member);
     const leftMs = query.deadlineMs - nowMs;
     const beginMs = Math.min(leftMs, this.timeoutMs(undefined));
     const isGranted = leftMs > 0 &&
@@ -255,11 +301,12 @@ export class RunningQueries {
     return isGranted ? { ageMs, leftMs, beginMs } : undefined;
   }
 
-  /** Ends a query that has all its replies, and stops gossiping it; `done` is called. */
+  /** Ends a query that has all its replies, and stops sending it; `done` is called. */
   complete(ltime: bigint): void {
     const query = this.#queries.get(ltime);
     if (query === undefined) return;
-    this.#core.queues.withdrawQuery(query.broadcast);
+    if (query.direct !== undefined) query.direct.stop();
+    else this.#core.queues.withdrawQuery(query.broadcast);
     this.#end(query);
   }
 
@@ -272,7 +319,10 @@ export class RunningQueries {
   abandon(error: string): void {
     const queries = [...this.#queries.values()];
     this.#queries.clear();
-    for (const query of queries) this.#end(query, error);
+    for (const query of queries) {
+      query.direct?.stop();
+      this.#end(query, error);
+    }
   }
 
   /**
@@ -290,19 +340,23 @@ export class RunningQueries {
     return Math.max(spreadMs, leastMs);
   }
 
-  #message(params: QueryParams, timeoutMs: number): QueryMessage {
+  #message(
+    params: QueryParams,
+    recipients: readonly string[] | undefined,
+    timeoutMs: number,
+  ): QueryMessage {
     const { config, queryClock, random } = this.#core;
     if (config.protocolVersion < PROTOCOL_MIN) {
       throw new StateError("Feature not supported");
     }
-    const { relayFactor = 0, filterNodes = [], filterTags = [] } = params;
+    const { relayFactor = 0, filterTags = [] } = params;
     const isInRange = relayFactor >= 0 && relayFactor <= 255;
     if (!isInRange || !Number.isInteger(relayFactor)) {
       throw new RangeError("Relay factor must be between 0 and 255");
     }
     const filters: Uint8Array[] = [];
-    if (filterNodes.length > 0) {
-      filters.push(encodeFilter({ kind: "node", nodes: filterNodes }));
+    if (recipients !== undefined) {
+      filters.push(encodeFilter({ kind: "node", nodes: recipients }));
     }
     for (const [tag, expr] of filterTags) {
       filters.push(encodeFilter({ kind: "tag", tag, expr }));
@@ -358,15 +412,17 @@ export class RunningQueries {
   }
 
   /** Whether no node owes an ack or answer any more, or the sink has enough. */
-  #isComplete({ request, ackedBy, answeredBy }: RunningQuery): boolean {
+  #isComplete(
+    { request, recipients, ackedBy, answeredBy }: RunningQuery,
+  ): boolean {
     const { params, sink, hasAnswers = true, mayEndEarly = true } = request;
     if (sink.isSatisfied?.()) return true;
     if (!mayEndEarly) return false;
-    const { filterNodes = [], requestAck } = params;
+    const { requestAck } = params;
     const isDone = (name: string) =>
       (!requestAck || ackedBy.has(name)) &&
       (!hasAnswers || answeredBy.has(name));
-    if (filterNodes.length > 0) return filterNodes.every(isDone);
+    if (recipients !== undefined) return recipients.every(isDone);
     if (!isDone(this.#core.name)) return false;
     // This cheap test settles all arrivals but the last ones.
     const repliers = hasAnswers ? answeredBy : ackedBy;
@@ -385,4 +441,10 @@ export class RunningQueries {
     query.answeredBy.clear();
     query.request.sink.done(error);
   }
+}
+
+function longestOf(names: readonly string[]): string {
+  return names.reduce((longest, name) =>
+    utf8Bytes(name).length > utf8Bytes(longest).length ? name : longest
+  );
 }

@@ -46,8 +46,16 @@ export class ResultCluster {
   /** `undefined` for a member whose application ignores the query. */
   handlerOf: (name: string) => Handler | undefined = () => prints("done\n");
 
-  /** The members are `n0` and up, padded with zeros. They have run for two seconds. */
-  constructor(size: number, options: ClusterOptions) {
+  /**
+   * The members have run for two seconds.
+   *
+   * @param nameOf by default, the names are `n0` and up, padded with zeros
+   */
+  constructor(
+    size: number,
+    options: ClusterOptions,
+    nameOf?: (index: number) => string,
+  ) {
     const settings = { swim: { logLevel: "WARN" } } as const;
     this.sim = new Cluster({ settings, ...options });
     this.sim.observers.push({
@@ -56,7 +64,9 @@ export class ResultCluster {
       },
       onLog: (_node, _level, text) => void this.complaints.push(text),
     });
-    const nodes = this.sim.addNodes(size);
+    const nodes = nameOf === undefined
+      ? this.sim.addNodes(size)
+      : Array.from({ length: size }, (_, i) => this.sim.addNode(nameOf(i)));
     if (options.makeEngine === undefined) this.sim.startFormed(nodes);
     else {
       for (const node of nodes) this.sim.start(node, nodes.slice(0, 1));

@@ -135,14 +135,58 @@ Deno.test("a silent member gets the time of an ordinary query, unless there is a
   assert.deepEqual(states(results), ["n0 ok", "n1 no-answer", "n2 ok"]);
 });
 
-Deno.test("a member that crashes while its handler runs is not waited for", () => {
-  const cluster = new ResultCluster(3, { seed: 1 });
-  const { sim } = cluster;
-  cluster.handlerOf = (name) => name === "n1" ? {} : prints("");
-  sim.after(1_000, () => sim.crash(sim.node(1)));
-  const { results, ms } = cluster.ask();
-  assert.deepEqual(states(results), ["n0 ok", "n1 no-answer", "n2 ok"]);
-  assert.ok(ms < 15_000, `${ms} ms`);
+Deno.test("a member that is cut off during a long job reports its result when it is back", () => {
+  for (const jobMs of [8_000, 35_000]) {
+    const cluster = new ResultCluster(3, { seed: 1 });
+    const { sim } = cluster;
+    const statusOfN1 = () =>
+      sim.node(0).engine?.members().find(({ name }) => name === "n1")?.status;
+    cluster.handlerOf = (name) => prints(outputOf(name, 4_096), jobMs);
+    sim.after(3_000, () => sim.partition([0, 1, 0]));
+    sim.after(20_000, () => {
+      assert.equal(statusOfN1(), "failed");
+      sim.heal();
+    });
+    const { results } = cluster.ask({ timeoutMs: 600_000 });
+    assert.deepEqual(states(results), ["n0 ok", "n1 ok", "n2 ok"]);
+    assert.equal(results[1]?.output, outputOf("n1", 4_096));
+    assert.deepEqual(cluster.runs.sort(), ["n0", "n1", "n2"]);
+  }
+});
+
+Deno.test("a member that fails during its handler gets a minute within the timeout, and one that leaves does not", () => {
+  const FAILED = "the member has failed; it had begun";
+  const LEFT = "the member has left; it had begun";
+  for (
+    const [fault, timeoutMs, error, leastMs, mostMs] of [
+      ["crash", 300_000, FAILED, 61_000, 75_000],
+      ["crash", 30_000, FAILED, 30_000, 33_000],
+      ["leave", 300_000, LEFT, 1_000, 10_000],
+      ["prune", 300_000, FAILED, 20_000, 25_000],
+    ] as const
+  ) {
+    const cluster = new ResultCluster(3, { seed: 1 });
+    const { sim } = cluster;
+    cluster.handlerOf = (name) => name === "n1" ? {} : prints("");
+    sim.after(
+      1_000,
+      () => sim[fault === "leave" ? fault : "crash"](sim.node(1)),
+    );
+    if (fault === "prune") {
+      sim.after(
+        20_000,
+        () =>
+          sim.call(
+            sim.node(2),
+            (engine, nowMs) => engine.forceLeave("n1", { prune: true }, nowMs),
+          ),
+      );
+    }
+    const { results, ms } = cluster.ask({ timeoutMs });
+    assert.deepEqual(states(results), ["n0 ok", "n1 no-answer", "n2 ok"]);
+    assert.equal(results[1]?.error, error);
+    assert.ok(ms >= leastMs && ms < mostMs, `${fault}: ${ms} ms`);
+  }
 });
 
 Deno.test("a reminder brings the query to a member that gossip has missed", () => {
