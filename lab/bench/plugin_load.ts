@@ -61,7 +61,7 @@ export async function measure(
     engine: {
       isPruned: () => false,
       members: () => [...members],
-      member: (name) => members[indexes.get(name) ?? -1],
+      metMember: (name) => members[indexes.get(name) ?? -1],
       statusMs: () => 0,
     },
     log: () => {},

@@ -328,10 +328,8 @@ const SNAPSHOTS: readonly Mistake[] = [
     effect: "an agent whose members were all down when it started stays alone",
     file: "lib/serf/snapshot/snapshot.ts",
     right: `this.#recordGone(name);
-        return this.#note(
-          FAILED_PREFIX,`,
-    wrong: `return this.#note(
-          FAILED_PREFIX,`,
+        return this.#recordFailed(member);`,
+    wrong: "return this.#recordFailed(member);",
     tests: ["test/serf/snapshot/crash_test.ts"],
   },
 ];

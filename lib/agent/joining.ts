@@ -135,11 +135,6 @@ export class Joining {
   async atStart(console: AgentConsole): Promise<boolean> {
     const { startJoin, replayOnJoin } = this.#settings;
     if (startJoin.length === 0) return true;
-    this.#agent.setSeeds([], {
-      intervalMs: 0,
-      ignoreOld: !replayOnJoin,
-      isIncomplete: true,
-    });
     console.say(`Joining cluster...(replay: ${replayOnJoin})`);
     try {
       await this.#book.ready;

@@ -6,7 +6,7 @@ import { unmetMembers } from "../serf/query/meant_members.ts";
 /** The most names that the section of `serf info` lists. */
 const MISSING_MAX = 256;
 
-/** The section of `serf info` with the members that only the snapshot knows. */
+/** The section of `serf info` with the members of the snapshot that are not listed. */
 export const MISSING_SECTION = "missing";
 /** The section with the servers that only the views know, each with its status. */
 export const REMEMBERED_SECTION = "remembered";
@@ -16,9 +16,8 @@ export const MET_NOBODY =
   "This node has seeds, but has not met another member yet";
 
 /**
- * Builds that section: the members that the agent knew before it restarted, and has not met since.
- * A restarted agent learns only of live members, so these are not in its list and their tags are
- * unknown.
+ * Builds that section: the members that the agent knew before it restarted, and does not list yet,
+ * because it is still trying to rejoin.
  */
 export function missingSection(
   engine: Pick<SerfView, "awaySince" | "member">,

@@ -64,6 +64,7 @@ export type SerfView = Pick<
   | "hasOthers"
   | "localMember"
   | "member"
+  | "metMember"
   | "memberList"
   | "members"
   | "nextQueryTime"
@@ -600,6 +601,12 @@ export class SerfEngine implements Engine<Output> {
   /** The member with that name, whatever its status. */
   member(name: string): Member | undefined {
     return this.#core.roster.member(name);
+  }
+
+  /** Like `member`, but without the members that only the snapshot knows, which cause no events. */
+  metMember(name: string): Member | undefined {
+    const { roster } = this.#core;
+    return roster.has(name) ? roster.member(name) : undefined;
   }
 
   /** The failed or left members that may come back, each with the time when it went away, ms. */

@@ -236,6 +236,8 @@ export class Node {
     const exchange = { isReply, states, ignoreOld };
     const mustRefute = yield* this.#pushPulls.merge(body, exchange);
     this.snapshot?.ignoreBefore(this.core.past.boundaryTime);
+    const { roster } = this.core;
+    if (roster.aliveCount > 1) roster.listEarlierMembers();
     if (mustRefute) this.intents.announceJoin();
   }
 }

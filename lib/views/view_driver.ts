@@ -106,7 +106,7 @@ export interface ViewDriverOptions {
   readonly metrics: Metrics;
   readonly engine: Pick<
     SerfView,
-    "isPruned" | "member" | "members" | "statusMs"
+    "isPruned" | "metMember" | "members" | "statusMs"
   >;
   /** Whether the machine of a live member is silent. */
   isUnreachable?(name: string): boolean;
@@ -386,14 +386,16 @@ export class ViewDriver implements ViewSource {
   }
 
   #changeAll(): void {
-    for (const { name } of this.#options.engine.members()) {
-      this.#changed.set(name, undefined);
+    const { engine } = this.#options;
+    for (const { name } of engine.members()) {
+      // The views have their own memory of the members before a restart.
+      if (engine.metMember(name)) this.#changed.set(name, undefined);
     }
   }
 
   #changeOf(name: string): MemberChange {
     const { engine } = this.#options;
-    const member = engine.member(name);
+    const member = engine.metMember(name);
     const statusMs = this.#wallMs(engine.statusMs(name) ?? 0);
     const isUnreachable = this.#options.isUnreachable?.(name);
     return [name, member && viewMember(member, statusMs, isUnreachable)];

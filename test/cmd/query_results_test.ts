@@ -157,6 +157,48 @@ Deno.test("members that the agent misses count after its restart, and one that h
   assert.equal((await ask(a, "job")).code, 0);
 });
 
+Deno.test("after a restart, a dead member counts only for its own tags, and can be cleaned up", async () => {
+  using folder = tempFolder({});
+  const options = (role: string) => ({
+    eventHandlers: ["query:job=true"],
+    tags: new Map([["role", role]]),
+  });
+  const start = () =>
+    TestAgent.start("a", {
+      ...options("lb"),
+      snapshotPath: `${folder.path}/s`,
+    });
+  await using web = await TestAgent.start("web", options("web"));
+  await using worker = await TestAgent.start("worker", options("worker"));
+  {
+    await using a = await start();
+    await joined(a, web, worker);
+    await a.agent.shutdown();
+    await worker.agent.shutdown();
+    await until("it has failed", () => web.agent.aliveCount === 1);
+  }
+  await using a = await start();
+  await until("a has rejoined", () => a.agent.members().length === 3);
+  const webs = await ask(a, "-where=role=web", "job");
+  assert.deepEqual([webs.code, webs.rows], [0, ["web ok"]]);
+  const workers = await ask(a, "-where=role=worker", "job");
+  assert.deepEqual([workers.code, workers.rows], [1, ["worker no-answer"]]);
+  const cleanUp = await serf(["force-leave", "-match=w.*"], { agent: a });
+  assert.match(cleanUp.stdout, /^worker +forgotten\n$/);
+  assert.equal((await ask(a, "job")).code, 0);
+});
+
+for (const seeds of ["startJoin", "retryJoin"]) {
+  Deno.test(`an agent knows that it has seeds before it begins to join (${seeds})`, async () => {
+    await using a = await TestAgent.start("a", {
+      eventHandlers: ["query:job=true"],
+      [seeds]: [freeAddress().text],
+    });
+    const { code, sent } = await ask(a, "job");
+    assert.deepEqual([code, sent], [1, false]);
+  });
+}
+
 Deno.test("an agent that has seeds and has met nobody sends nothing", async () => {
   await using a = await TestAgent.start("a", {
     eventHandlers: ["query:job=true"],

@@ -33,7 +33,7 @@ export const part: LoadedPart<
     const plugins = new AgentPlugins({
       views: agent.views,
       cluster: {
-        member: (name) => agent.node.engine.member(name),
+        member: (name) => agent.node.engine.metMember(name),
         departureOf: (name) => agent.node.engine.departureOf(name),
         timeouts: () => timeouts,
       },

@@ -26,12 +26,7 @@
  * Source: serf `serf.go` (reconnect, and handleRejoin, which tries one member after the other).
  */
 
-import {
-  formatEndpoint,
-  formatIp,
-  parseIp,
-  splitHostPort,
-} from "../../kit/address.ts";
+import { formatEndpoint, formatIp } from "../../kit/address.ts";
 import type { Timer } from "../../kit/deadlines.ts";
 import { putNewest } from "../../kit/newest.ts";
 import { quoteText } from "../../kit/quote.ts";
@@ -39,6 +34,7 @@ import type { Random } from "../../kit/random.ts";
 import type { JoinListener, JoinTarget } from "../../swim/engine.ts";
 import type { JoinOutcome } from "../../swim/output.ts";
 import type { SerfCore } from "../core.ts";
+import { parseAddress } from "./earlier.ts";
 import { joinErrorText, type Joins } from "./join.ts";
 import { nameMismatch } from "./name_mismatch.ts";
 import type { KnownEntry } from "./roster.ts";
@@ -165,7 +161,7 @@ export class Finder {
     this.#forgetSnapshotMs = nowMs + config.reconnectTimeoutMs;
     this.#waiting = [...this.#candidates.values()];
     this.#unanswered = this.#waiting.length;
-    if (this.#unanswered === 0) this.#logNoAnswer();
+    if (this.#unanswered === 0) this.#noneAnswered();
     this.advance();
   }
 
@@ -370,7 +366,7 @@ export class Finder {
     else this.#logMissed(candidate, errors);
     if (candidate.from === "snapshot") {
       if (isReached) return this.#rejoined();
-      if (candidate.isUntried && --this.#unanswered === 0) this.#logNoAnswer();
+      if (candidate.isUntried && --this.#unanswered === 0) this.#noneAnswered();
     }
     this.#missed(candidate);
     this.advance();
@@ -396,6 +392,12 @@ export class Finder {
       else this.#checkAfter(core.config.reconnectIntervalMs, candidate);
     }
     this.advance();
+  }
+
+  /** Ends the first round, because no member of the snapshot has answered. */
+  #noneAnswered(): void {
+    this.#core.roster.listEarlierMembers();
+    this.#logNoAnswer();
   }
 
   /** Schedules the next check of a candidate at which no member was found, with backoff. */
@@ -457,9 +459,9 @@ export class Finder {
     for (const [name, text] of table) {
       // Our own address may be listed under another name.
       if (name === core.name || text === own) continue;
-      const address = endpointOf(text);
-      if (address !== undefined) {
-        others.push({ name, address });
+      const parsed = parseAddress(text);
+      if (parsed !== undefined) {
+        others.push({ name, address: formatEndpoint(parsed.ip, parsed.port) });
         continue;
       }
       const [quotedName, quotedAddress] = [quoteText(name), quoteText(text)];
@@ -542,17 +544,4 @@ export class Finder {
 
 function keyOf({ from, target }: Pick<Candidate, "from" | "target">): string {
   return `${from} ${target.address}`;
-}
-
-/** `ip:port` in the form for drivers; `undefined` if the text is no address. */
-function endpointOf(text: string): string | undefined {
-  try {
-    const { host, port } = splitHostPort(text);
-    const ip = parseIp(host);
-    if (port === 0 || ip === undefined) return undefined;
-    return formatEndpoint(formatIp(ip), port);
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
 }

@@ -29,6 +29,7 @@ import type { LeaveIntent } from "../../wire/serf_messages.ts";
 import type { Coordinates } from "../coordinates.ts";
 import type { SerfBase } from "../base.ts";
 import type { MemberEventType } from "../event.ts";
+import type { EarlierMembers, RestoredMember } from "./earlier.ts";
 import { RecentIntents } from "./intent.ts";
 import {
   type Member,
@@ -60,16 +61,6 @@ const GAUGES = {
  */
 export type LeaveVerdict = "new" | "known" | "refute";
 
-/** The members that we knew before our start, as the snapshot remembers them. */
-export interface EarlierMembers {
-  /** Like `Roster.awaySince`. If it names a member that the roster has, the roster is right. */
-  awaySince(): Iterable<[string, number]>;
-  /** Notes that a failed or left member was forced to leave, so it is not expected back. */
-  forcedOut(name: string): void;
-  /** Notes that a peer lists a member as left, which is newer than what the snapshot says. */
-  leftElsewhere(name: string): void;
-}
-
 /** The writable record of one member. Simulations have millions of these, so it must stay small. */
 export class RosterEntry {
   /** A type brand: a read-only `KnownEntry` cannot be passed as a writable `RosterEntry`. */
@@ -94,6 +85,8 @@ export class Roster {
   readonly #pruned = new PrunedNames();
   /** Absent without a snapshot. */
   #earlier: EarlierMembers | undefined;
+  /** The members that only the snapshot knows; absent before `listEarlierMembers`. */
+  #restored: Map<string, RestoredMember> | undefined;
   readonly #entries: Map<string, KnownEntry>;
   /**
    * The failed and the left members, each with the time when it went away, in the order of
@@ -144,7 +137,7 @@ export class Roster {
 
   // --- Views ----------------------------------------------------------------
 
-  /** Members of every status. */
+  /** Members of every status, without those that only the snapshot knows. */
   get size(): number {
     return this.#entries.size;
   }
@@ -172,13 +165,15 @@ export class Roster {
     return this.#gone.left.size;
   }
 
+  /** Whether we know a member other than from the snapshot. */
   has(name: string): boolean {
     return this.#entries.has(name);
   }
 
   member(name: string): Member | undefined {
     const entry = this.#entries.get(name);
-    return entry && memberOf(entry.node, entry.status);
+    if (entry === undefined) return this.#restored?.get(name)?.member;
+    return memberOf(entry.node, entry.status);
   }
 
   /** The entry of a member: its last descriptor, its status, and since when it has that status. */
@@ -192,6 +187,7 @@ export class Roster {
     if (known !== undefined) return known;
     const list = [...this.#entries.values()]
       .map((entry) => memberOf(entry.node, entry.status))
+      .concat([...this.#restored?.values() ?? []].map(({ member }) => member))
       .sort((a, b) => a.name < b.name ? -1 : 1);
     this.#list = new WeakRef(list);
     return list;
@@ -208,6 +204,8 @@ export class Roster {
       const isTooLate = status === "leaving" && statusLTime > 0n;
       ltimes.set(name, isTooLate ? statusLTime - 1n : statusLTime);
     }
+    // A peer that has pruned one of these while we were down then repeats its intent.
+    for (const name of this.#restored?.keys() ?? []) ltimes.set(name, 0n);
     return ltimes;
   }
 
@@ -229,7 +227,9 @@ export class Roster {
 
   goneForMs(name: string, nowMs: number): number | undefined {
     const entry = this.#entries.get(name);
-    const goneMs = entry && this.#goneMs(entry);
+    const goneMs = entry
+      ? this.#goneMs(entry)
+      : this.#restored?.get(name)?.goneMs;
     return goneMs === undefined ? undefined : nowMs - goneMs;
   }
 
@@ -257,6 +257,18 @@ export class Roster {
   /** Tells the roster which members the snapshot remembers from before our start. */
   setEarlierMembers(earlier: EarlierMembers): void {
     this.#earlier = earlier;
+  }
+
+  /** Begins to list the members that only the snapshot knows; see `earlier.ts`. */
+  listEarlierMembers(): void {
+    if (this.#earlier === undefined || this.#restored !== undefined) return;
+    this.#restored = new Map();
+    for (const restored of this.#earlier.members()) {
+      const { name } = restored.member;
+      if (!this.#entries.has(name)) this.#restored.set(name, restored);
+    }
+    this.#reapRestored();
+    this.#noteListChange();
   }
 
   /** Whether a member was removed by a forced leave with `prune`. */
@@ -327,6 +339,7 @@ export class Roster {
   joined(node: NodeDescriptor): void {
     const core = this.#core;
     this.#pruned.delete(node.name);
+    this.#restored?.delete(node.name);
     const known = this.#change(node.name);
     const entry = known ?? new RosterEntry(node);
     if (known === undefined) {
@@ -426,7 +439,7 @@ export class Roster {
     // A member that is gone sends nothing, so this must be a forced leave.
     if (wasGone && verdict === "new") {
       if (this.#entries.has(intent.node)) this.#forcedOut.add(intent.node);
-      this.#earlier?.forcedOut(intent.node);
+      this.#removeEarlier(intent.node);
     }
     return verdict;
   }
@@ -488,6 +501,7 @@ export class Roster {
     }
     this.#core.clock.witness(ltime);
     this.#earlier?.leftElsewhere(node);
+    if (this.member(node)?.status === "failed") this.#removeEarlier(node);
     this.#intents.upsert(node, "left", ltime, this.#core.nowMs);
     this.#followClock();
     return "known";
@@ -540,6 +554,7 @@ export class Roster {
     const { config, nowMs } = this.#core;
     this.#reapOf("failed", config.reconnectTimeoutMs);
     this.#reapOf("left", config.tombstoneTimeoutMs);
+    this.#reapRestored();
     this.#intents.expire(config.recentIntentTimeoutMs, nowMs);
     this.#pruned.expire(config.tombstoneTimeoutMs, nowMs);
     this.#resetStuckLeaves();
@@ -573,6 +588,21 @@ export class Roster {
     }
   }
 
+  #reapRestored(): void {
+    const { config, nowMs } = this.#core;
+    for (const [name, { member, goneMs }] of this.#restored ?? []) {
+      const timeoutMs = member.status === "left"
+        ? config.tombstoneTimeoutMs
+        : config.reconnectTimeoutMs;
+      if (nowMs - goneMs > timeoutMs) this.#removeEarlier(name);
+    }
+  }
+
+  #removeEarlier(name: string): void {
+    this.#earlier?.remove(name);
+    if (this.#restored?.delete(name)) this.#noteListChange();
+  }
+
   #erase(entry: KnownEntry): void {
     this.#entries.delete(entry.node.name);
     this.#forcedOut.delete(entry.node.name);
@@ -602,8 +632,12 @@ export class Roster {
   }
 
   #noteChange({ node }: KnownEntry): void {
-    this.#changes++;
     this.#changed?.add(node.name);
+    this.#noteListChange();
+  }
+
+  #noteListChange(): void {
+    this.#changes++;
     this.#list = undefined;
   }
 

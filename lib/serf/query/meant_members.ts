@@ -5,12 +5,11 @@
  * | A member that                                              | Is           |
  * | ---------------------------------------------------------- | ------------ |
  * | has failed                                                 | meant        |
- * | only the snapshot knows, in the first hour after the start | meant        |
  * | has left within the last hour, as for a reboot             | only named   |
  * | has left earlier, or was forced to leave                   | not meant    |
  *
- * A restarted node learns only of live members, so it does not know the tags of those in its
- * snapshot. Any filter for tags may therefore mean them.
+ * A restarted node lists the members of its snapshot once it has tried to rejoin
+ * (`member/earlier.ts`). Until then they are *unmet*, and any filter for tags may mean them.
  */
 
 import type { CompileExpression } from "../../kit/expression.ts";
@@ -32,7 +31,7 @@ export function leftLately(members: Members, nowMs: number): string[] {
     .map(([name]) => name);
 }
 
-/** Of those, the members that only the snapshot knows. */
+/** Of those, the members of the snapshot that are not listed yet. */
 export function unmetMembers(members: Members, nowMs: number): string[] {
   return leftLately(members, nowMs)
     .filter((name) => members.member(name) === undefined);
@@ -42,7 +41,7 @@ export function unmetMembers(members: Members, nowMs: number): string[] {
 export interface MeantMembers {
   /** Each of them gets a result. A filter for nodes may name members that do not exist. */
   readonly asked: readonly string[];
-  /** The members that only the snapshot knows. */
+  /** See `unmetMembers`. */
   readonly unmet: ReadonlySet<string>;
   /** The members that would be asked if they had not just left. */
   readonly left: readonly string[];
@@ -80,13 +79,13 @@ export function meantMembers(
     isWhole: false,
   }).map(({ name }) => name);
   if (isNamed) {
-    const unknown = [...named].filter((name) => !roster.has(name));
+    const unknown = [...named].filter((name) => !roster.member(name));
     return { asked: [...matching, ...unknown], unmet, left: [] };
   }
   const hasLeft = (name: string) =>
     unmet.has(name)
       ? config.snapshot?.restored.left?.has(name) === true
-      : away.has(name);
+      : roster.member(name)?.status === "left";
   const meant = [...matching, ...[...unmet].filter(isListed)];
   const asked = meant.filter((name) => !hasLeft(name));
   return { asked, unmet, left: meant.filter(hasLeft) };

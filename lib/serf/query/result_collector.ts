@@ -174,7 +174,7 @@ export class ResultCollector {
       const why = unmet.has(name)
         ? "the asking agent has not met it since its start"
         : "there is no such member";
-      const absence = roster.has(name)
+      const absence = roster.member(name)
         ? this.#absence(name)
         : bareResult("no-answer", why);
       return [this.#add(name), absence] as const;

@@ -13,6 +13,7 @@
  *     # failed: NAME ADDR    it failed, and may be found again; only we use this line,
  *                            to HashiCorp's Serf it is a comment
  *     # left: NAME TIME      it left then, ms since 1970, and may come back; also ours
+ *     # details: JSON        the tags of the member in the line before; see `details.ts`
  *     # ...                  comments, and `coordinate: ...`: ignored
  *
  * After a crash, the last line may be incomplete, and there are runs of NUL bytes if the file
@@ -31,6 +32,7 @@ import { putNewest } from "../../kit/newest.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { shortText } from "../../kit/short_text.ts";
 import { decodeText } from "../../wire/text.ts";
+import { DETAILS_PREFIX, type MemberDetails, parseDetails } from "./details.ts";
 
 export const ALIVE_PREFIX = "alive: ";
 export const NOT_ALIVE_PREFIX = "not-alive: ";
@@ -59,6 +61,8 @@ const MEMBERS_MAX = 65_536;
 export const FAILED_MEMBERS_MAX = 1_024;
 /** Most members kept that have left. Only the latest ones matter. */
 export const LEFT_MEMBERS_MAX = 64;
+/** Most members whose details are kept: as many as the three tables can hold. */
+export const DETAILS_MAX = MEMBERS_MAX + FAILED_MEMBERS_MAX + LEFT_MEMBERS_MAX;
 /** Most complaints in full; further ones are only counted. */
 const COMPLAINTS_MAX = 64;
 const SHOWN_MAX = 256;
@@ -100,6 +104,8 @@ export interface RestoredSnapshot {
   readonly failed: ReadonlyMap<string, string>;
   /** When members have left that may come back, ms since 1970; absent if there are none. */
   readonly left?: ReadonlyMap<string, number>;
+  /** The tags of these members, as far as the file has them; absent if it has none. */
+  readonly details?: ReadonlyMap<string, MemberDetails>;
   /** Newest times seen by the three clocks, 0 if none; unsigned 64 bits. */
   readonly clock: bigint;
   readonly eventClock: bigint;
@@ -225,6 +231,9 @@ class Reader {
   readonly #members = new Map<string, string>();
   readonly #failed = new Map<string, string>();
   readonly #left = new Map<string, number>();
+  readonly #details = new Map<string, MemberDetails>();
+  /** The member that was read last, and the number of its line. */
+  #lastMember: { readonly name: string; readonly line: number } | undefined;
   #clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
   #queryClockAtLeave: bigint | undefined;
   readonly #complaints: SnapshotComplaint[] = [];
@@ -257,6 +266,8 @@ class Reader {
   cut(from: number, to: number): void {
     if (this.#cuts === 0) this.#firstCutAt = from;
     this.#cuts++;
+    // The details after a cut may be those of a member whose line was lost.
+    this.#lastMember = undefined;
     this.#cutBytes += to - from;
   }
 
@@ -278,6 +289,7 @@ class Reader {
       members: this.#members,
       failed: this.#failed,
       ...(this.#left.size > 0 && { left: this.#left }),
+      ...(this.#details.size > 0 && { details: this.#details }),
       ...this.#clocks,
       ...(this.#queryClockAtLeave !== undefined &&
         { queryClockAtLeave: this.#queryClockAtLeave }),
@@ -298,10 +310,7 @@ class Reader {
       if (this.#readMember(info, this.#members, membersMax)) return;
       this.#complain("WARN", `Failed to parse address: ${shown(line)}`);
     } else if (line.startsWith(NOT_ALIVE_PREFIX)) {
-      const name = line.slice(NOT_ALIVE_PREFIX.length);
-      this.#members.delete(name);
-      this.#failed.delete(name);
-      this.#left.delete(name);
+      this.#remove(line.slice(NOT_ALIVE_PREFIX.length));
     } else if (clock !== undefined) {
       this.#readClock(clock, line.slice(CLOCK_LINES[clock].prefix.length));
     } else if (line.startsWith(COORDINATE_PREFIX)) {
@@ -317,6 +326,9 @@ class Reader {
       const [, name, time] = /^(.*) (\d{1,15})\r?$/s.exec(info) ?? [];
       if (name === undefined) return;
       putNewest(this.#left, name, Number(time), LEFT_MEMBERS_MAX);
+      this.#lastMember = { name, line: this.#lineNumber };
+    } else if (line.startsWith(DETAILS_PREFIX)) {
+      this.#readDetails(line);
     } else if (!line.startsWith(COMMENT_PREFIX)) {
       this.#complainAboutLine();
     }
@@ -332,11 +344,25 @@ class Reader {
     const space = info.lastIndexOf(" ");
     if (space < 0) return false;
     const name = info.slice(0, space);
+    this.#remove(name);
+    putNewest(table, name, info.slice(space + 1).replace(/\r$/, ""), most);
+    this.#lastMember = { name, line: this.#lineNumber };
+    return true;
+  }
+
+  #readDetails(line: string): void {
+    const member = this.#lastMember;
+    if (member?.line !== this.#lineNumber - 1) return;
+    const details = parseDetails(line);
+    if (details === undefined) return;
+    putNewest(this.#details, member.name, details, DETAILS_MAX);
+  }
+
+  #remove(name: string): void {
     this.#members.delete(name);
     this.#failed.delete(name);
     this.#left.delete(name);
-    putNewest(table, name, info.slice(space + 1).replace(/\r$/, ""), most);
-    return true;
+    this.#details.delete(name);
   }
 
   #readClock(name: ClockName, text: string): void {
@@ -363,6 +389,7 @@ class Reader {
     this.#members.clear();
     this.#failed.clear();
     this.#left.clear();
+    this.#details.clear();
     const { queryClock } = this.#clocks;
     if (queryClock > 0n) this.#queryClockAtLeave = queryClock;
     this.#clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };

@@ -20,6 +20,8 @@
  *   during an outage looks for it afterwards.
  * - So does the time at which a member has left. A change of the key must wait for such a member
  *   even if all others have been restarted since, and no longer list it.
+ * - Each member has its tags in the file, so that a restarted node can select those that it has
+ *   not met again. A change of tags records the member again.
  * - A rewritten file means the same as before, even after a leave: it holds the earlier members
  *   and clocks, the leave, and then the clock.
  * - A restored clock that is too far ahead to be right is ignored: it was written during an
@@ -40,11 +42,17 @@ import type { SerfCore } from "../core.ts";
 import type { MemberEventType, SerfEvent } from "../event.ts";
 import { type LamportClock, nextLTime } from "../lamport.ts";
 import type { Member } from "../member/member.ts";
-import type { EarlierMembers } from "../member/roster.ts";
+import {
+  type EarlierMembers,
+  parseAddress,
+  type RestoredMember,
+} from "../member/earlier.ts";
+import { detailsLine, type MemberDetails } from "./details.ts";
 import {
   ALIVE_PREFIX,
   CLOCK_LINES,
   type ClockName,
+  DETAILS_MAX,
   FAILED_MEMBERS_MAX,
   FAILED_PREFIX,
   LEAVE_LINE,
@@ -61,6 +69,15 @@ const COMPACT_BYTES_MIN = 128 * 1_024;
 const COMPACT_BYTES_PER_MEMBER = 256;
 /** A name in the file cannot contain these. */
 const UNWRITABLE = /[\n\0]/;
+/** The file does not have the protocol versions of members. */
+const UNKNOWN_VERSIONS = {
+  protocolMin: 0,
+  protocolMax: 0,
+  protocolCur: 0,
+  delegateMin: 0,
+  delegateMax: 0,
+  delegateCur: 0,
+} as const;
 
 /** A clock, and how far the file has followed it. */
 class RecordedClock {
@@ -107,6 +124,7 @@ export class Snapshot implements EarlierMembers {
   readonly #failed: Map<string, string>;
   /** When members have left that may come back, ms since 1970. */
   readonly #left: Map<string, number>;
+  readonly #details: Map<string, MemberDetails>;
   /** When we first saw an event, which is our own join. */
   #startMs: number | undefined;
   readonly #clock: RecordedClock;
@@ -138,6 +156,7 @@ export class Snapshot implements EarlierMembers {
     this.#alive = new Map(restored.members);
     this.#failed = new Map(restored.failed);
     this.#left = new Map(restored.left);
+    this.#details = new Map(restored.details);
     core.roster.setEarlierMembers(this);
     this.#bytes = restored.bytes;
     for (const { level, text } of restored.complaints) core.log(level, text);
@@ -231,7 +250,29 @@ export class Snapshot implements EarlierMembers {
     }
   }
 
-  forcedOut(name: string): void {
+  *members(): Generator<RestoredMember> {
+    const { nowMs, dependencies } = this.#core;
+    const wallMs = dependencies.wallMs?.();
+    const tables = [this.#alive, this.#failed, this.#left];
+    for (const name of tables.flatMap((table) => [...table.keys()])) {
+      const details = this.#details.get(name);
+      const address = parseAddress(
+        this.#alive.get(name) ?? this.#failed.get(name) ?? details?.address ??
+          "",
+      );
+      if (address === undefined) continue;
+      const goneWallMs = this.#left.get(name) ?? details?.failedMs;
+      const goneMs = goneWallMs === undefined || wallMs === undefined
+        ? this.#startMs ?? nowMs
+        : nowMs - Math.max(0, wallMs - goneWallMs);
+      const status = this.#left.has(name) ? "left" : "failed";
+      const tags = details?.tags ?? new Map();
+      const member = { ...UNKNOWN_VERSIONS, ...address, name, tags };
+      yield { member: { ...member, status }, goneMs };
+    }
+  }
+
+  remove(name: string): void {
     this.leftElsewhere(name);
     this.forget(name);
   }
@@ -251,43 +292,42 @@ export class Snapshot implements EarlierMembers {
   #record(type: MemberEventType, member: Member): void {
     const { name } = member;
     switch (type) {
-      case "member-join": {
-        const { membersMax } = this.#core.config.swim;
-        return this.#note(ALIVE_PREFIX, member, this.#alive, membersMax);
-      }
+      case "member-join":
+        return this.#recordAlive(member);
+      case "member-update":
+        // Only its tags have changed, so the line of a member that is gone must stay.
+        if (this.#alive.has(name)) this.#recordAlive(member);
+        return;
       case "member-leave":
         this.#recordGone(name);
-        return this.#recordLeft(name);
+        return this.#recordLeft(member);
       case "member-failed":
         this.#recordGone(name);
-        return this.#note(
-          FAILED_PREFIX,
-          member,
-          this.#failed,
-          FAILED_MEMBERS_MAX,
-        );
+        return this.#recordFailed(member);
       case "member-reap":
         return this.forget(name);
-      case "member-update":
-        return;
     }
   }
 
-  /** Records the address of a member, and moves the member to a table. */
-  #note(
-    prefix: string,
-    { name, ip, port }: Member,
-    members: Map<string, string>,
-    membersMax: number,
-  ): void {
+  #recordAlive({ name, ip, port, tags }: Member): void {
     const address = formatEndpoint(ip, port);
-    const line = `${prefix}${name} ${address}`;
+    const line = `${ALIVE_PREFIX}${name} ${address}`;
     if (!this.#isWritable(name, line)) return;
     this.#failed.delete(name);
     this.#left.delete(name);
-    // The reader applies the same limit, so our tables always match the file.
-    putNewest(members, name, address, membersMax);
-    this.#append(line);
+    // The reader applies the same limits, so our tables always match the file.
+    putNewest(this.#alive, name, address, this.#core.config.swim.membersMax);
+    this.#appendMember(name, line, { tags });
+  }
+
+  #recordFailed({ name, ip, port, tags }: Member): void {
+    const address = formatEndpoint(ip, port);
+    const line = `${FAILED_PREFIX}${name} ${address}`;
+    if (!this.#isWritable(name, line)) return;
+    putNewest(this.#failed, name, address, FAILED_MEMBERS_MAX);
+    const { wallMs } = this.#core.dependencies;
+    const time = wallMs && { failedMs: Math.round(wallMs()) };
+    this.#appendMember(name, line, { tags, ...time });
   }
 
   #recordGone(name: string): void {
@@ -296,18 +336,33 @@ export class Snapshot implements EarlierMembers {
     this.#alive.delete(name);
     this.#failed.delete(name);
     this.#left.delete(name);
+    this.#details.delete(name);
     this.#append(line);
   }
 
   /** Records when a member left. This needs a wall clock, because the engine's clock restarts. */
-  #recordLeft(name: string): void {
+  #recordLeft({ name, ip, port, tags }: Member): void {
     const { wallMs } = this.#core.dependencies;
     if (wallMs === undefined || name === this.#core.name) return;
     const leftMs = Math.round(wallMs());
     const line = `${LEFT_PREFIX}${name} ${leftMs}`;
     if (!this.#isWritable(name, line)) return;
     putNewest(this.#left, name, leftMs, LEFT_MEMBERS_MAX);
-    this.#append(line);
+    this.#appendMember(name, line, { tags, address: formatEndpoint(ip, port) });
+  }
+
+  #appendMember(name: string, line: string, details: MemberDetails): void {
+    putNewest(this.#details, name, details, DETAILS_MAX);
+    this.#append(this.#withDetails(name, line));
+  }
+
+  /** Adds the details to the line of a member, unless escaping has made them too long. */
+  #withDetails(name: string, line: string): string {
+    const details = this.#details.get(name);
+    const second = details && detailsLine(details);
+    if (second === undefined) return line;
+    const fits = utf8Bytes(second).length <= LINE_BYTES_MAX;
+    return fits ? `${line}\n${second}` : line;
   }
 
   #isWritable(name: string, line: string): boolean {
@@ -348,14 +403,15 @@ export class Snapshot implements EarlierMembers {
 
   #contents(): string {
     const lines: string[] = [];
-    for (const [name, address] of this.#alive) {
-      lines.push(`${ALIVE_PREFIX}${name} ${address}`);
-    }
-    for (const [name, address] of this.#failed) {
-      lines.push(`${FAILED_PREFIX}${name} ${address}`);
-    }
-    for (const [name, leftMs] of this.#left) {
-      lines.push(`${LEFT_PREFIX}${name} ${leftMs}`);
+    const tables = [
+      [ALIVE_PREFIX, this.#alive],
+      [FAILED_PREFIX, this.#failed],
+      [LEFT_PREFIX, this.#left],
+    ] as const;
+    for (const [prefix, table] of tables) {
+      for (const [name, value] of table) {
+        lines.push(this.#withDetails(name, `${prefix}${name} ${value}`));
+      }
     }
     const clockLine = this.#clock.line;
     lines.push(clockLine, this.#eventClock.line, this.#queryClock.line);

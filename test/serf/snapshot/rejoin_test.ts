@@ -255,7 +255,7 @@ Deno.test("SerfEngine finds a member that comes back later without a snapshot", 
     cluster.run(10);
     const alone = cluster.revive(c, { disk });
     cluster.run(20 * 60_000);
-    assert.deepEqual(alone.statuses(), ["c: alive"]);
+    assert.deepEqual(alone.statuses(), ["a: failed", "b: failed", "c: alive"]);
     const back = cluster.make(late.name, {}, {}, late);
     cluster.call(back, (engine, nowMs) => engine.start(nowMs));
     cluster.runUntil(

@@ -131,7 +131,8 @@ Deno.test("SerfEngine: two halves that start apart with their snapshots meet", (
   });
   cluster.run(60_000);
   for (const node of halves) {
-    assert.equal(node.statuses().length, 2, "its own half");
+    const alive = node.statuses().filter((each) => each.endsWith("alive"));
+    assert.equal(alive.length, 2, "its own half");
     node.partition = 0;
   }
   cluster.runUntil(

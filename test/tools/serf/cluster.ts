@@ -145,6 +145,8 @@ export class Node {
 
 /** What a test may look into. */
 export interface ClusterOptions {
+  /** Whether the nodes have a wall clock, which shows the simulated time. */
+  readonly hasWallClock?: boolean;
   /** Compiler for the filters of queries, by the name of the node that evaluates them. */
   readonly compilerOf?: (name: string) => CompileExpression;
   /** Sees every output before it is performed. */
@@ -209,6 +211,7 @@ export class Cluster {
         nextNonce: () => new Uint8Array(12).fill(++nonces),
         compileExpression: this.#options.compilerOf?.(name) ??
           compileExpression,
+        ...(this.#options.hasWallClock && { wallMs: () => this.nowMs }),
       },
       onOutput: (node, output) => this.#options.onOutput?.(node, output),
       cut: (group) => {

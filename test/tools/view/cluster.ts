@@ -54,7 +54,7 @@ export function rosterOf(
 ): ViewDriverOptions["engine"] {
   return {
     members: () => [...members()],
-    member: (name) => members().find((member) => member.name === name),
+    metMember: (name) => members().find((member) => member.name === name),
     statusMs: () => statusMs,
     isPruned: () => false,
   };

@@ -1,0 +1,52 @@
+/**
+ * The line `# details: JSON` of a snapshot. It follows the line of a member, and has what
+ * HashiCorp's format lacks to list that member after a restart:
+ *
+ *     alive: web1 10.0.0.5:7946
+ *     # details: {"tags":{"role":"web"}}
+ *     # left: web2 1767225600000
+ *     # details: {"tags":{"role":"web"},"address":"10.0.0.6:7946"}
+ *
+ * HashiCorp's agent and our earlier releases take it for a comment. If they record a member again,
+ * no details follow, so outdated details are never used.
+ */
+
+export const DETAILS_PREFIX = "# details: ";
+
+export interface MemberDetails {
+  readonly tags: ReadonlyMap<string, string>;
+  /** `ip:port` of a member that has left. The other lines have an address themselves. */
+  readonly address?: string;
+  /** When a failed member failed, ms since 1970. */
+  readonly failedMs?: number;
+}
+
+/** Formats the line; `undefined` if there is nothing to record. */
+export function detailsLine(details: MemberDetails): string | undefined {
+  const { tags, address, failedMs } = details;
+  if (tags.size === 0 && (address ?? failedMs) === undefined) return undefined;
+  return DETAILS_PREFIX + JSON.stringify({
+    tags: Object.fromEntries(tags),
+    address,
+    failed_ms: failedMs,
+  });
+}
+
+/** Parses a line that begins with `DETAILS_PREFIX`; `undefined` if it is malformed. */
+export function parseDetails(line: string): MemberDetails | undefined {
+  let json: Record<string, unknown> | null;
+  try {
+    json = JSON.parse(line.slice(DETAILS_PREFIX.length));
+  } catch {
+    return undefined;
+  }
+  const { tags, address, failed_ms: failedMs } = json ?? {};
+  if (typeof tags !== "object" || tags === null) return undefined;
+  const pairs = Object.entries(tags);
+  if (pairs.some(([, value]) => typeof value !== "string")) return undefined;
+  return {
+    tags: new Map(pairs),
+    ...(typeof address === "string" && { address }),
+    ...(typeof failedMs === "number" && { failedMs }),
+  };
+}

@@ -1,0 +1,107 @@
+/** A restarted node lists the members of its snapshot that it does not meet again. */
+
+import assert from "node:assert/strict";
+import { utf8Bytes } from "../../../lib/kit/bytes.ts";
+import { Cluster, type Node } from "../../tools/serf/cluster.ts";
+import { readText } from "../../tools/serf/snapshots.ts";
+
+const MINUTE_MS = 60_000;
+const WORKER = new Map([["role", "worker"], ["__proto__", 'a "b"\nleave']]);
+
+/** The member `dead` has failed ten minutes ago, and `us`, which has a snapshot, has just crashed. */
+function afterFailure(): { cluster: Cluster; peer: Node; us: Node } {
+  const cluster = new Cluster({ hasWallClock: true });
+  const peer = cluster.start("peer");
+  const us = cluster.start("us", { snapshot: { restored: readText("") } });
+  const dead = cluster.start("dead", { tags: new Map([["role", "new"]]) });
+  for (const node of [us, dead]) cluster.finish(node, cluster.join(node, peer));
+  cluster.settle();
+  cluster.call(dead, (engine, nowMs) => engine.setTags(WORKER, nowMs));
+  cluster.run(5_000);
+  cluster.crash(dead);
+  cluster.run(10 * MINUTE_MS);
+  cluster.crash(us);
+  return { cluster, peer, us };
+}
+
+function forceLeave(cluster: Cluster, at: Node, prune: boolean): void {
+  cluster.call(
+    at,
+    (engine, nowMs) => engine.forceLeave("dead", { prune }, nowMs),
+  );
+  cluster.run(10_000);
+}
+
+Deno.test("a member that only the snapshot knows is listed as failed, with its last tags", () => {
+  const { cluster, us } = afterFailure();
+  const again = cluster.revive(us);
+  assert.deepEqual(again.statuses(), ["us: alive"], "before it has rejoined");
+  cluster.run(5_000);
+  assert.deepEqual(again.statuses(), [
+    "dead: failed",
+    "peer: alive",
+    "us: alive",
+  ]);
+  assert.deepEqual(again.engine.member("dead")?.tags, WORKER);
+  const goneForMs = again.engine.goneForMs("dead", cluster.nowMs) ?? 0;
+  assert.equal(Math.round(goneForMs / MINUTE_MS), 10);
+  assert.equal(again.engine.metMember("dead"), undefined);
+});
+
+Deno.test("it is reaped `reconnect_timeout` after its failure, without an event", () => {
+  const { cluster, us } = afterFailure();
+  const again = cluster.revive(us, {
+    serf: { reconnectTimeoutMs: 15 * MINUTE_MS },
+  });
+  cluster.run(4 * MINUTE_MS);
+  assert.equal(again.engine.member("dead")?.status, "failed");
+  cluster.run(2 * MINUTE_MS);
+  assert.deepEqual(again.statuses(), ["peer: alive", "us: alive"]);
+  assert.equal(readText(again.disk).failed.size, 0);
+  assert.deepEqual(again.events.filter((line) => line.includes("dead")), []);
+});
+
+for (const prune of [false, true]) {
+  for (const when of ["at this node", "elsewhere", "while this node is down"]) {
+    Deno.test(`a forced leave ${when} removes it (prune: ${prune})`, () => {
+      const { cluster, peer, us } = afterFailure();
+      if (when === "while this node is down") forceLeave(cluster, peer, prune);
+      const again = cluster.revive(us);
+      cluster.run(5_000);
+      if (when === "at this node") forceLeave(cluster, again, prune);
+      if (when === "elsewhere") forceLeave(cluster, peer, prune);
+      cluster.run(90_000);
+      assert.deepEqual(again.statuses(), ["peer: alive", "us: alive"]);
+      assert.equal(readText(again.disk).failed.size, 0);
+      assert.notEqual(peer.engine.member("dead")?.status, "failed");
+    });
+  }
+}
+
+Deno.test("a snapshot of an earlier release gives members without tags", () => {
+  const { cluster, us } = afterFailure();
+  const disk = utf8Bytes(us.disk.replaceAll(/^# details: .*\n/gm, ""));
+  const again = cluster.revive(us, { disk });
+  cluster.run(5_000);
+  const { status, tags } = again.engine.member("dead") ?? {};
+  assert.deepEqual([status, tags], ["failed", new Map()]);
+});
+
+Deno.test("readSnapshot() uses only the details directly after a member's last line", () => {
+  const member = "alive: a 1.1.1.1:1\n";
+  const details = '# details: {"tags":{"role":"web"}}\n';
+  const roleOf = (text: string) =>
+    readText(text).details?.get("a")?.tags.get("role");
+  assert.equal(roleOf(member + details), "web");
+  assert.equal(roleOf((member + details).replaceAll("\n", "\r\n")), "web");
+  const unused = [
+    member + details + member,
+    `${member}clock: 1\n${details}`,
+    `${member}\0\0${details}`,
+    `${member}${details}leave\n`,
+    ...["null", "{", '{"tags":{"role":1}}'].map((json) =>
+      `${member}# details: ${json}\n`
+    ),
+  ];
+  for (const text of unused) assert.equal(roleOf(text), undefined, text);
+});
