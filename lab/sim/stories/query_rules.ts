@@ -1,31 +1,39 @@
 /**
  * The promises of `docs/reference/queries.md` as rules, in a small cluster with random faults.
  *
- *     deno task sim:queries [SEEDS [FIRST_SEED]]
+ *     deno task sim:queries [SEEDS [FIRST_SEED [EARLIER]]]
+ *
+ * `EARLIER` is a folder with the source of an earlier release, 0.2.2 or later. Every second member
+ * then runs its engine.
  *
  * | Rule        | Is broken if                                                                    |
  * | ----------- | ------------------------------------------------------------------------------- |
- * | `success`   | all results are `ok`, but a known member has not run it, or an output differs   |
+ * | `success`   | all results are `ok`, but a meant member has not run it, or an output differs   |
  * | `once`      | a member runs a query for results twice, or one from before its start           |
  * | `oncePlain` | the same for a plain query                                                      |
  * | `neverLate` | a handler begins after the asker has reported its member's result               |
+ * | `selection` | a member runs a query, although its name or its status excludes it              |
  * | `fresh`     | a member drops a query in a calm cluster, even if the asker's clock is behind   |
  *
  * A plain query has only its Lamport time. A restarted member cannot tell that it is old if the first
  * member that it meets has not heard of it either. Such runs are counted as `untold`.
+ *
+ * Some queries select by status or by names, and some have no room for their names.
  *
  * Members restart, leave and pause, some handlers restart their own agent, the network is cut and
  * loses packets, and an eavesdropper delivers old packets again. Each member runs its handlers one
  * after another, as the shared lane of an agent does.
  */
 
+import { Buffer } from "node:buffer";
+import { pathToFileURL } from "node:url";
 import {
   haveAllSucceeded,
   ResultList,
 } from "../../../lib/control/member_results.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { Random } from "../../../lib/kit/random.ts";
-import { SerfEngine, StateError } from "../../../lib/serf/engine.ts";
+import { type QueryParams, SerfEngine } from "../../../lib/serf/engine.ts";
 import type { QueryEvent, SerfEvent } from "../../../lib/serf/event.ts";
 import type { OperationResult, QueryReply } from "../../../lib/serf/output.ts";
 import type { Lifecycle } from "../../../lib/sim/cluster_options.ts";
@@ -37,8 +45,19 @@ const SIZE = 6;
 const STEPS = 60;
 /** How many packets the eavesdropper keeps for each member. */
 const OVERHEARD_MAX = 300;
+/** Beside this payload, a query has room for one of the names, but not for three. */
+const LONG_PAYLOAD = new Uint8Array(790);
+const NAME_LENGTH = 45;
 
-export type Rule = "success" | "once" | "oncePlain" | "neverLate" | "fresh";
+export type Rule =
+  | "success"
+  | "once"
+  | "oncePlain"
+  | "neverLate"
+  | "selection"
+  | "fresh";
+
+type Selection = Pick<QueryParams, "filterNodes" | "statuses" | "payload">;
 
 export interface RulesReport {
   readonly violations: { readonly rule: Rule; readonly text: string }[];
@@ -55,8 +74,13 @@ interface Job {
   /** The member whose handler restarts its agent. */
   readonly restarts: SimNode | undefined;
   readonly ranAt: Set<SimNode>;
+  readonly hasNames: boolean;
   /** The members that the asker knew, or `undefined` if it had not met any. */
   readonly known: readonly string[] | undefined;
+  /** The members that its names and statuses select, by the asker's list when it began. */
+  readonly selected: ReadonlySet<string>;
+  /** The members that must not run it. One that the asker believes absent may be alive. */
+  readonly excluded: ReadonlySet<string>;
   /** Only for a query for results. */
   readonly list: ResultList | undefined;
   readonly reported: Set<string>;
@@ -87,14 +111,17 @@ class Story {
   readonly #known = new Map<SimNode, Set<string>>();
   readonly #overheard = new Map<string, [from: string, bytes: Uint8Array][]>();
 
-  constructor(seed: number) {
+  /** The names of the members that run an earlier release. */
+  readonly #earlier = new Set<string>();
+
+  constructor(seed: number, Earlier: typeof SerfEngine | undefined) {
     this.#random = new Random(seed);
     this.#hasSnapshots = seed % 2 === 0;
     const overhear = (name: string, from: string, bytes: Uint8Array) => {
       const packets = this.#overheard.get(name) ?? [];
       this.#overheard.set(name, packets);
       // Each query has "job" in its name, and nothing is compressed.
-      if (!String.fromCharCode(...bytes).includes("job")) return;
+      if (!Buffer.from(bytes).includes("job")) return;
       if (packets.push([from, bytes.slice()]) > OVERHEARD_MAX) packets.shift();
     };
     this.#sim = new Cluster({
@@ -102,7 +129,8 @@ class Story {
       link: { loss: seed % 3 * 0.1, duplication: 0.02, reordering: 0.02 },
       ...(this.#hasSnapshots && { snapshots: { rejoinAfterLeave: false } }),
       makeEngine: (config, seeds) =>
-        new class extends SerfEngine {
+        new class extends (this.#earlier.has(config.swim.name) && Earlier ||
+          SerfEngine) {
           override handlePacket(from: string, bytes: Uint8Array, ms: number) {
             overhear(config.swim.name, from, bytes);
             super.handlePacket(from, bytes, ms);
@@ -110,11 +138,15 @@ class Story {
         }(config, seeds),
     });
     this.#sim.observers.push(this);
+    for (let i = 0; i < SIZE; i++) {
+      const { name } = this.#sim.addNode(`n${i}`.padEnd(NAME_LENGTH, "."));
+      if (Earlier !== undefined && i % 2 === 1) this.#earlier.add(name);
+    }
   }
 
   run(): void {
     const sim = this.#sim;
-    const nodes = sim.addNodes(SIZE);
+    const { nodes } = sim;
     for (const node of nodes) sim.start(node, nodes.slice(0, 1));
     this.#wait(15_000);
     for (let step = 0; step < STEPS; step++) {
@@ -206,7 +238,9 @@ class Story {
     if (!asker.isServing || life === undefined) return undefined;
     const name = `job${this.#jobs.size}`;
     const restarts = this.#pick(sim.nodes);
+    const selection = isCalm ? {} : this.#selection(asker);
     const job: Job = {
+      ...this.#membersOf(selection, asker),
       name,
       asker,
       beganMs: sim.nowMs,
@@ -214,6 +248,7 @@ class Story {
       outputBytes: this.#pick([10, 10, 20_000]),
       restarts: !isCalm && this.#random.chance(0.1) ? restarts : undefined,
       ranAt: new Set(),
+      hasNames: (selection.filterNodes ?? []).length > 0,
       known: life.hasMet ? [...this.#known.get(asker) ?? []] : undefined,
       list: wantsResults ? new ResultList() : undefined,
       reported: new Set(),
@@ -224,7 +259,7 @@ class Story {
     this.#call(asker, (engine, nowMs) => {
       try {
         const operation = engine.query(
-          { name, timeoutMs, wantsResults },
+          { ...selection, name, timeoutMs, wantsResults },
           nowMs,
         );
         life.jobs.set(operation, job);
@@ -235,11 +270,44 @@ class Story {
           this.#call(asker, (each, ms) => each.wrapUpQuery(operation, ms));
         });
       } catch (error) {
-        if (!(error instanceof StateError)) throw error;
+        // An earlier release has its own class.
+        if ((error as Error).name !== "StateError") throw error;
         this.#count("refusal");
       }
     });
     return job;
+  }
+
+  #selection(asker: SimNode): Selection {
+    if (this.#earlier.has(asker.name) || this.#random.chance(0.4)) return {};
+    const names = this.#sim.nodes.map(({ name }) => name)
+      .filter(() => this.#random.chance(0.7));
+    const filterNodes = this.#pick([[], names, names]);
+    const statuses = this.#pick(
+      [undefined, undefined, ["alive"], ["alive"], ["failed", "leaving"]],
+    );
+    const isLong = this.#random.chance(0.7);
+    if (statuses !== undefined) this.#count("status");
+    if (isLong && filterNodes.length >= 3) this.#count("split");
+    return { filterNodes, statuses, ...(isLong && { payload: LONG_PAYLOAD }) };
+  }
+
+  #membersOf(
+    { filterNodes = [], statuses }: Selection,
+    asker: SimNode,
+  ): Pick<Job, "selected" | "excluded"> {
+    const [selected, excluded] = [new Set<string>(), new Set<string>()];
+    const listed = asker.engine?.members() ?? [];
+    for (const { name } of this.#sim.nodes) {
+      const status = listed.find((each) => each.name === name)?.status ??
+        "failed";
+      const isNamed = filterNodes.length === 0 || filterNodes.includes(name);
+      const mayBeAlive = status === "failed" || status === "left";
+      if (!isNamed) excluded.add(name);
+      else if (statuses?.includes(status) ?? true) selected.add(name);
+      else if (!mayBeAlive || !statuses?.includes("alive")) excluded.add(name);
+    }
+    return { selected, excluded };
   }
 
   onReply(node: SimNode, operation: number, reply: QueryReply): void {
@@ -261,9 +329,13 @@ class Story {
     if (!haveAllSucceeded(results)) return;
     this.#count("success");
     const fail = (text: string) => this.#fail("success", `${job.name} ${text}`);
-    if (job.known === undefined) fail("was asked before the join");
+    // A query that names its members does not wait for the join.
+    if (job.known === undefined && !job.hasNames) {
+      fail("was asked before the join");
+    }
     for (const node of this.#sim.nodes) {
-      const isMeant = job.known?.includes(node.name) && !node.hasLeft;
+      const isMeant = job.known?.includes(node.name) && !node.hasLeft &&
+        job.selected.has(node.name);
       if (isMeant && !job.ranAt.has(node)) fail(`has not run at ${node.name}`);
     }
     for (const { node, output } of results) {
@@ -311,6 +383,7 @@ class Story {
     else if (job.ranAt.has(node)) this.#fail(once, `${what} runs again`);
     else if (isOld) this.#fail(once, `${what} is old`);
     if (job.reported.has(node.name)) this.#fail("neverLate", what);
+    if (job.excluded.has(node.name)) this.#fail("selection", what);
     job.ranAt.add(node);
     this.#count("run");
     life.isBusy = true;
@@ -391,11 +464,19 @@ function outputOf({ name, outputBytes }: Job, member: string): string {
   return `${name} ${member} `.padEnd(outputBytes, member);
 }
 
-/** Plays the story for some seeds, and adds up the reports. */
-export function queryRules(seeds: number, firstSeed = 1): RulesReport {
+/**
+ * Plays the story for some seeds, and adds up the reports.
+ *
+ * @param Earlier the engine of an earlier release, for every second member
+ */
+export function queryRules(
+  seeds: number,
+  firstSeed = 1,
+  Earlier?: typeof SerfEngine,
+): RulesReport {
   const sum: RulesReport = { violations: [], counts: new Map() };
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-    const story = new Story(seed);
+    const story = new Story(seed, Earlier);
     story.run();
     for (const { rule, text } of story.report.violations) {
       sum.violations.push({ rule, text: `seed ${seed}, ${text}` });
@@ -408,17 +489,22 @@ export function queryRules(seeds: number, firstSeed = 1): RulesReport {
 }
 
 if (import.meta.main) {
-  const usage = "Usage: deno task sim:queries [SEEDS [FIRST_SEED]]";
-  const { seeds, firstSeed } = readArguments(usage, (args) => {
-    const [seeds = "200", first] = positionals(args, 2);
+  const usage = "Usage: deno task sim:queries [SEEDS [FIRST_SEED [EARLIER]]]";
+  const { seeds, firstSeed, earlier } = readArguments(usage, (args) => {
+    const [seeds = "200", first, earlier] = positionals(args, 3);
     return {
+      earlier,
       seeds: wholeNumber("SEEDS", seeds),
       firstSeed: first === undefined
         ? undefined
         : wholeNumber("FIRST_SEED", first, 0),
     };
   });
-  const { violations, counts } = queryRules(seeds, firstSeed);
+  const Earlier: typeof SerfEngine | undefined = earlier === undefined
+    ? undefined
+    : (await import(pathToFileURL(`${earlier}/lib/serf/engine.ts`).href))
+      .SerfEngine;
+  const { violations, counts } = queryRules(seeds, firstSeed, Earlier);
   console.log([...counts].sort().map((pair) => pair.join(" ")).join(", "));
   for (const [rule, broken] of Map.groupBy(violations, ({ rule }) => rule)) {
     console.log(`${rule}: broken ${broken.length} times`);

@@ -7,6 +7,7 @@ import { queryRules } from "./query_rules.ts";
 const HAPPENINGS = [
   ...["crash", "leave", "pause", "cut", "replay", "interrupt", "behind"],
   ...["success", "refusal", "drop", "incomplete", "timeout"],
+  ...["status", "split"],
 ];
 
 Deno.test("under faults a success is true, and a handler runs at most once and never late", () => {
