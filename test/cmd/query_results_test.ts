@@ -1,9 +1,12 @@
 /** What a script can rely on in `serf query -results`, with real agents and handlers. */
 
 import assert from "node:assert/strict";
+import { renderResults } from "../../cmd/query_results.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { OpenParts } from "../../lib/agent/open_parts.ts";
+import { ResultList } from "../../lib/control/member_results.ts";
 import { HttpClient, RpcClient } from "../../lib/mod.ts";
+import { bareResult, encodeResult } from "../../lib/wire/query_results.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 import { Nodes, sees } from "../api/serf_nodes.ts";
 import { serf } from "../tools/command.ts";
@@ -347,6 +350,95 @@ Deno.test("a filter never reaches more than was meant", async (t) => {
           "2 of 3 succeeded\n",
       );
     },
+  );
+});
+
+Deno.test("statuses and many long names select members at every entry point", async () => {
+  await using ends = new AsyncDisposableStack();
+  const folder = ends.use(tempFolder({ log: "" }));
+  const start = async (name: string) =>
+    ends.use(
+      await TestAgent.start(name, {
+        tags: new Map([["role", name.slice(0, 3)]]),
+        eventHandlers: [
+          `query:job=echo ${name.slice(0, 4)} | tee -a ${folder.path}/log`,
+        ],
+      }),
+    );
+  const names = [1, 2, 3, 4, 5].map((i) => `web${i}`.padEnd(200, "x"));
+  const [db, dead] = [await start("db01"), await start("web9")];
+  await joined(db, dead, ...await Promise.all(names.map(start)));
+  await dead.agent.shutdown();
+  await until("one has failed", () => db.agent.aliveCount === 6);
+  const WEB = "web1 web2 web3 web4 web5";
+  const takeRuns = () => {
+    const lines = folder.read("log").split("\n").slice(0, -1).sort();
+    Deno.writeTextFileSync(`${folder.path}/log`, "");
+    return lines.join(" ");
+  };
+
+  for (
+    const [runs, code, ...conditions] of [
+      ["db01", 0, "role=db0", "status=alive"],
+      [`db01 ${WEB}`, 0, "status=alive"],
+      [WEB, 1, "name=web.*"],
+      [WEB, 0, "name=web.*", "status=alive"],
+      [WEB, 0, `name=${names.join("|")}`],
+      ["", 1, "status=failed"],
+    ] as const
+  ) {
+    const flags = conditions.map((each) => `-where=${each}`);
+    const answer = await ask(db, ...flags, "job");
+    assert.deepEqual([takeRuns(), answer.code], [runs, code], `${flags}`);
+  }
+  const plain = ["query", "-where=name=web.*", "-where=status=alive", "job"];
+  assert.match((await serf(plain, { agent: db })).stdout, /Responses: 5\n$/);
+  assert.equal(takeRuns(), WEB);
+
+  const address = freeAddress().text;
+  const settings = { ...DEFAULT_SETTINGS, httpAddr: address };
+  await new OpenParts().open("ports", db.agent, settings, ends);
+  const client = ends.use(await db.connect());
+  const http = ends.use(new HttpClient({ address: `http://${address}` }));
+  const node = await ends.use(new Nodes()).start("node", { onLog: () => {} });
+  await node.join(db.gossipAddress);
+  await until("all know the node", () => db.agent.aliveCount === 7);
+  for (const entry of [client, http, node]) {
+    const results = await entry.queryResults("job", {
+      nodes: names,
+      timeoutMs: 60_000,
+    });
+    assert.deepEqual(results.map(({ state }) => state), names.map(() => "ok"));
+    assert.equal(takeRuns(), WEB);
+  }
+});
+
+Deno.test("on a terminal, the row of a member appears when it has finished", async () => {
+  await using fleet = await withSlowHandler();
+  const terminal = new FakeTerminal();
+  terminal.isTerminal = true;
+  const end = serf(["query", "-results", "slow"], { agent: fleet.a, terminal });
+  await until("a has its row", () => terminal.stdout === "a  no-handler\n");
+  fleet.release();
+  assert.match(
+    (await end).stdout,
+    /^a {2}no-handler\nb {2}failed +\S+s {2}exit status 5: broken\n {4}step 1\n {4}stderr: broken\n0 of 2 succeeded\n$/,
+  );
+});
+
+Deno.test("the row of a member that has failed says whether it had begun", () => {
+  const list = new ResultList();
+  const now = new Date(2030, 0, 1, 17, 0);
+  for (const [from, more] of [["a", ""], ["b", "; it had begun"]] as const) {
+    const payload = encodeResult({
+      ...bareResult("no-answer", `the member has failed${more}`),
+      failedSinceMs: now.getTime() - 120_000,
+    });
+    list.add({ kind: "response", from, payload });
+  }
+  assert.match(
+    renderResults(list.sorted(), now),
+    /^a .* failed since 16:58\nb .* failed since 16:58; it had begun\n/,
   );
 });
 
