@@ -16,8 +16,8 @@
  * | fetching          | the end, or the member fails or leaves      | `incomplete` |
  * | any other         | the member fails or leaves                  | `no-answer`  |
  *
- * A member that fails in the phase running or fetching may only be cut off, so it gets `RETURN_MS`
- * to come back.
+ * A member that fails may only be cut off. If it is running or fetching, or has got a lease, it has
+ * `RETURN_MS` to come back.
  *
  * A member gets no lease after its result, and no substitute while its lease lasts. So no handler
  * begins after we have reported (`confirmation.ts`).
@@ -382,7 +382,8 @@ export class ResultCollector {
     const hadItsChance = kind === "foreign" || tries >= QUICK_TRIES ||
       tries === 0 && kind === "received";
     const isAbsent = this.#noteAbsence(member) !== undefined;
-    const isGivenUp = isAbsent && !(isAtWork && this.#mayReturn(name)) ||
+    const mayHaveBegun = isAtWork || member.firstLeaseMs !== undefined;
+    const isGivenUp = isAbsent && !(mayHaveBegun && this.#mayReturn(name)) ||
       !isAtWork && hadItsChance && this.#isPatienceOver;
     // While results keep arriving, this one may be in the same queue. A reminder would double it.
     const { nowMs } = this.#core;

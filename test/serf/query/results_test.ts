@@ -136,13 +136,19 @@ Deno.test("a silent member gets the time of an ordinary query, unless there is a
 });
 
 Deno.test("a member that is cut off during a long job reports its result when it is back", () => {
-  for (const jobMs of [8_000, 35_000]) {
+  // The last cut comes before the member has reported that its handler runs.
+  for (
+    const [jobMs, cutMs] of [[8_000, 3_000], [35_000, 3_000], [
+      35_000,
+      100,
+    ]] as const
+  ) {
     const cluster = new ResultCluster(3, { seed: 1 });
     const { sim } = cluster;
     const statusOfN1 = () =>
       sim.node(0).engine?.members().find(({ name }) => name === "n1")?.status;
     cluster.handlerOf = (name) => prints(outputOf(name, 4_096), jobMs);
-    sim.after(3_000, () => sim.partition([0, 1, 0]));
+    sim.after(cutMs, () => sim.partition([0, 1, 0]));
     sim.after(20_000, () => {
       assert.equal(statusOfN1(), "failed");
       sim.heal();
