@@ -12,6 +12,7 @@ import {
   type RolloutPlan,
   type RolloutRequest,
 } from "../../lib/parts/rollout/messages.ts";
+import { groupsOfTen } from "../../lib/parts/rollout/operator/memory.ts";
 
 const PLAN: RolloutPlan = {
   name: "deploy",
@@ -167,4 +168,19 @@ Deno.test("a member refuses a request that names another rollout", () => {
   assert.match(ask(run).answer.refused ?? "", /^named no rollout, but 9a9b/);
   assert.equal(ask(run).task, undefined);
   assert.equal(ask({ ...run, name: "config:app" }).answer.refused, undefined);
+});
+
+Deno.test("the notes about a group of members fit into a message, however long the names are", () => {
+  for (const length of [2, 45, 200]) {
+    const names = Array.from(
+      { length: 30 },
+      (_, i) => `${i}`.padEnd(length, "x"),
+    );
+    const groups = [...groupsOfTen(names)];
+    assert.deepEqual(groups.flat(), names);
+    for (const group of groups) {
+      const notes = Object.fromEntries(group.map((name) => [name, "running"]));
+      assert.ok(JSON.stringify(notes).length <= 600, `names of ${length}`);
+    }
+  }
 });

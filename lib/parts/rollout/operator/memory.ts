@@ -1,5 +1,6 @@
 /** Reads the state of a rollout from the members, which all remember it, and aborts rollouts. */
 
+import { groupsOf } from "../../../kit/name_groups.ts";
 import { newRunId } from "../../../net/entropy.ts";
 import type {
   MemberState,
@@ -154,11 +155,16 @@ export async function askEverybody(
   throw new RolloutError(`No answer from ${lost.join(", ")}`);
 }
 
-/** Splits members into groups whose states fit into one message. */
+/** The space for names in a message that also has their states, bytes. */
+const NOTED_NAMES_BYTES = 480;
+
+/** Splits members into groups of at most ten, whose states fit into one message. */
 export function* groupsOfTen(
   nodes: readonly string[],
 ): Generator<readonly string[]> {
-  for (let at = 0; at < nodes.length; at += 10) yield nodes.slice(at, at + 10);
+  for (const some of groupsOf(nodes, NOTED_NAMES_BYTES)) {
+    for (let at = 0; at < some.length; at += 10) yield some.slice(at, at + 10);
+  }
 }
 
 /**
