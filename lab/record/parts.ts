@@ -193,10 +193,10 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   members: {
     commands: [
-      "deno task bench:crowd -members=10000 -rounds=3 -jobs=idle,departures,restart",
+      "deno task bench:crowd -real-time -members=10000 -rounds=3 -jobs=idle,departures,restart",
     ],
     quick: ["deno task bench:crowd -members=20 -jobs=restart"],
-    minutes: 2,
+    minutes: 4,
     isTimed: true,
     show: ([jobs = []]) => [
       columns(jobs, {

@@ -4,7 +4,7 @@ import { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { SerfProcess } from "../../../test/tools/process.ts";
 import { until } from "../../../test/tools/until.ts";
 import { cpuSecondsOf } from "../footprint.ts";
-import { inRealTime } from "./helper.ts";
+import { launcherOf } from "./helper.ts";
 
 export const GOSSIP = "127.0.0.1:7000";
 const RPC = "127.0.0.1:7001";
@@ -13,17 +13,28 @@ export const DNS = { hostname: "127.0.0.1", port: 7_003 } as const;
 /** The event that has a handler. */
 export const HANDLED = "bench";
 
+const TEMPLATE =
+  "{% for s in servers %}server {{ s.name }} {{ s.addr }}:{{ s.port }}\n{% endfor %}";
+
+export interface AgentOptions {
+  readonly isRealTime: boolean;
+  /** Whether a template plug-in lists the servers of the role `web`. */
+  readonly hasTemplate: boolean;
+}
+
 export class MeasuredAgent implements AsyncDisposable {
   readonly program: string;
   readonly #folder = Deno.makeTempDirSync({ prefix: "serf_crowd_" });
+  readonly #options: AgentOptions;
   readonly #args: readonly string[];
   #process: SerfProcess | undefined;
   #rpc: RpcClient | undefined;
   /** Processor time of its processes that have ended, s. */
   #endedCpuSeconds = 0;
 
-  constructor(program: string) {
+  constructor(program: string, options: AgentOptions) {
     this.program = program;
+    this.#options = options;
     this.#args = [
       "agent",
       "-node=agent",
@@ -44,15 +55,24 @@ export class MeasuredAgent implements AsyncDisposable {
       dns_addr: addressOf(DNS),
       dns: { transfer: [DNS.hostname] },
       event_log: `${this.#folder}/events`,
+      ...(this.#options.hasTemplate && { plugins: this.#writeTemplate() }),
     };
     Deno.writeTextFileSync(path, JSON.stringify(config));
     return path;
   }
 
+  /** @returns the setting `plugins` */
+  #writeTemplate(): object[] {
+    const template = `${this.#folder}/template`;
+    Deno.writeTextFileSync(template, TEMPLATE);
+    const file = `${this.#folder}/servers`;
+    return [{ use: "template", template, file, where: { role: "web" } }];
+  }
+
   async start(): Promise<void> {
     this.#process = new SerfProcess(this.#args, {
       program: [this.program],
-      through: inRealTime("agent"),
+      through: launcherOf("agent", this.#options.isRealTime),
       // An agent that waits for this process to read its log would seem to pause.
       logFile: "/dev/null",
     });

@@ -5,13 +5,16 @@ const PRIORITIES = { members: 1, agent: 2, pinger: 3 } as const;
 type Role = keyof typeof PRIORITIES;
 
 /**
- * Begins a command that waits for no ordinary process, whatever else the machine does, and that
- * ends with this one.
+ * The start of a command that ends with this process.
+ *
+ * @param isRealTime whether it preempts all ordinary processes of the machine
  */
-export function inRealTime(role: Role): [string, ...string[]] {
-  const inheritance = ["--pdeathsig", "KILL"];
-  const priority = String(PRIORITIES[role]);
-  return ["setpriv", ...inheritance, "chrt", "--fifo", priority];
+export function launcherOf(
+  role: Role,
+  isRealTime: boolean,
+): [string, ...string[]] {
+  const priority = ["chrt", "--fifo", String(PRIORITIES[role])];
+  return ["setpriv", "--pdeathsig", "KILL", ...(isRealTime ? priority : [])];
 }
 
 export class Helper implements AsyncDisposable {
@@ -21,10 +24,11 @@ export class Helper implements AsyncDisposable {
 
   private constructor(
     role: "members" | "pinger",
+    isRealTime: boolean,
     args: readonly string[],
   ) {
     const path = new URL(`${role}.ts`, import.meta.url).pathname;
-    const [program, ...options] = inRealTime(role);
+    const [program, ...options] = launcherOf(role, isRealTime);
     this.#child = new Deno.Command(program, {
       args: [...options, Deno.execPath(), "run", "-A", path, ...args],
       stdin: "piped",
@@ -37,9 +41,10 @@ export class Helper implements AsyncDisposable {
   /** Starts a program, and waits until it is ready. */
   static async start(
     role: "members" | "pinger",
+    isRealTime: boolean,
     ...args: readonly string[]
   ): Promise<Helper> {
-    const helper = new Helper(role, args);
+    const helper = new Helper(role, isRealTime, args);
     await helper.#answer();
     return helper;
   }

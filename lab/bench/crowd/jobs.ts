@@ -1,14 +1,16 @@
 /** What the measured agent has to do, one job after another. */
 
 import { TYPE } from "../../../lib/wire/dns/record.ts";
-import { pause } from "../../../test/tools/until.ts";
+import { pause, until } from "../../../test/tools/until.ts";
 import { HANDLED, type MeasuredAgent } from "./agent.ts";
 import { askDns, get, HttpClient } from "./clients.ts";
 import type { Order } from "./members.ts";
+import { endOfProbes } from "./probes.ts";
 
 /** An agent among invented members. */
 export interface Crowd {
   readonly agent: MeasuredAgent;
+  readonly members: number;
   /** Makes the members do something. */
   order(order: Order): Promise<void>;
 }
@@ -19,6 +21,11 @@ export interface Job {
   readonly isOurs?: true;
   /** How long the agent is still busy after the job, ms. */
   readonly settleMs: number;
+  /**
+   * How many changes it makes. If this is set, its processor time is that of one change, without
+   * what the agent needs in the job `idle`.
+   */
+  readonly changes?: number;
   run(crowd: Crowd): Promise<unknown>;
 }
 
@@ -29,6 +36,9 @@ const LATER_MS = 3_500;
 /** How long changes go on while clients read, ms. */
 const READING_MS = 4_000;
 const CHANGES = { do: "change", perSecond: 10, ms: READING_MS } as const;
+
+const SINGLE_CHANGES = 8;
+const ONE_A_SECOND = { perSecond: 1, ms: 1_000 * SINGLE_CHANGES } as const;
 
 const times = <T>(count: number, work: () => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: count }, work));
@@ -91,16 +101,32 @@ const command = (...args: readonly string[]): Job => ({
   run: ({ agent }) => agent.run(...args),
 });
 
+const failing = (title: string, failures: Order): Job => ({
+  title,
+  settleMs: SHORTLY_MS,
+  async run({ members, order }) {
+    await order(failures);
+    await endOfProbes(members);
+  },
+});
+
 export const JOBS: Readonly<Record<string, Job>> = {
   exchange: {
     title: "first exchange of state",
     settleMs: LATER_MS,
-    run: ({ order }) => order({ do: "exchange" }),
+    async run({ agent, members, order }) {
+      await order({ do: "exchange" });
+      await until("the agent knows all members", async () => {
+        const stats = await agent.rpc.stats();
+        return Number(stats.get("serf")?.get("members")) > members;
+      }, { everyMs: 500 });
+    },
   },
   idle: {
-    title: "idle for 3 s",
+    title: "idle for 4 s",
     settleMs: 0,
-    run: () => pause(3_000),
+    // The readers poll every 2 s.
+    run: () => pause(4_000),
   },
   again: {
     title: "another exchange",
@@ -111,6 +137,12 @@ export const JOBS: Readonly<Record<string, Job>> = {
     title: "10 changes/s",
     settleMs: LATER_MS,
     run: ({ order }) => order(CHANGES),
+  },
+  tag: {
+    title: "one change of tags",
+    settleMs: 2 * SHORTLY_MS,
+    changes: SINGLE_CHANGES,
+    run: ({ order }) => order({ do: "change", ...ONE_A_SECOND }),
   },
   members: command("members"),
   filter: command("members", "-name=member-7.*"),
@@ -149,11 +181,15 @@ export const JOBS: Readonly<Record<string, Job>> = {
     run: ({ order }) =>
       order({ do: "event", name: HANDLED, perSecond: 50, ms: 2_000 }),
   },
-  departures: {
-    title: "a tenth of the members fails",
-    settleMs: LATER_MS,
-    run: ({ order }) => order({ do: "fail", share: 0.1 }),
+  failure: {
+    ...failing("one failure", { do: "failSingly", ...ONE_A_SECOND }),
+    changes: SINGLE_CHANGES,
   },
+  departures: failing("a tenth of the members fails", {
+    do: "fail",
+    share: 0.1,
+  }),
+  outage: failing("30 % of the members fail", { do: "fail", share: 0.3 }),
   incident: {
     title: "all members fail and return",
     settleMs: LATER_MS,

@@ -4,14 +4,18 @@
  *     deno task bench:crowd
  *     deno task bench:crowd -members=10000 -rounds=5 -jobs=polls,consul
  *     deno task bench:crowd -first=dist/serf -second=/tmp/older/serf
+ *     deno task bench:crowd -second= -readers -role-size=100 -jobs=tag,failure,outage
  *
  * The other members are invented (`members.ts`). While an agent does a job, another process
  * pings it each 10 ms (`pinger.ts`): the longest silence is what other members see. Agents of
  * both implementations take turns. Needs Linux, root, `ip` and `nft`, for a network of its own.
+ *
+ * Processor time hardly depends on other work of the machine. Pauses do, unless `-real-time` lets
+ * the benchmark preempt that work.
  */
 
 import { taskFlags } from "../../../build/task_flags.ts";
-import { type FlagValues, textFlag } from "../../../cmd/flags.ts";
+import { booleanFlag, type FlagValues, textFlag } from "../../../cmd/flags.ts";
 import { pause } from "../../../test/tools/until.ts";
 import { OwnNetwork } from "../cluster/network.ts";
 import { GOSSIP, hasHttp, MeasuredAgent } from "./agent.ts";
@@ -19,6 +23,7 @@ import { Helper } from "./helper.ts";
 import { type Crowd, JOBS } from "./jobs.ts";
 import type { Pause } from "./pinger.ts";
 import { renderPlot } from "./plot.ts";
+import { startReaders } from "./readers.ts";
 import { renderTable, type Sample } from "./report.ts";
 import { wholeNumber } from "../../arguments.ts";
 
@@ -33,11 +38,21 @@ const FLAGS = {
   "members": textFlag("Sizes of the cluster.", "300,3000,10000"),
   "rounds": textFlag("How often each is measured.", "1"),
   "jobs": textFlag("Only these, such as consul,polls."),
+  "role-size": textFlag("Members in each role; by default all are in one."),
+  "readers": booleanFlag(
+    "Adds a dashboard, serf top, DNS lookups, a scrape and a template.",
+  ),
+  "real-time": booleanFlag("Preempts all other work of the machine."),
   "plot": textFlag("File for a picture, in SVG."),
 };
 
 /** @throws {Error} for a value that makes no sense */
-function checkFlags({ members, rounds, jobs }: FlagValues<typeof FLAGS>): void {
+function checkFlags(options: FlagValues<typeof FLAGS>): void {
+  const { members, rounds, jobs, readers, "role-size": roleSize } = options;
+  if (roleSize !== "") wholeNumber("-role-size", roleSize);
+  if (readers && jobsOf(jobs).includes("restart")) {
+    throw new Error("-readers needs -jobs without restart");
+  }
   for (const size of members.split(",")) wholeNumber("-members", size);
   wholeNumber("-rounds", rounds);
   for (const id of jobs === "" ? [] : jobs.split(",")) {
@@ -45,38 +60,59 @@ function checkFlags({ members, rounds, jobs }: FlagValues<typeof FLAGS>): void {
   }
 }
 
+/** The jobs to run for the flag `-jobs`, with the jobs that they depend on. */
+function jobsOf(flag: string): string[] {
+  if (flag === "") return Object.keys(JOBS);
+  const ids = flag.split(",");
+  const needsIdle = ids.some((id) => JOBS[id]?.changes !== undefined);
+  // Without the first job, the agent is alone.
+  return [...new Set(["exchange", ...(needsIdle ? ["idle"] : []), ...ids])];
+}
+
 /** Lets a new agent do the jobs. */
 async function measure(
   program: string,
   members: number,
-  jobs: readonly string[],
+  options: FlagValues<typeof FLAGS>,
   add: (
     job: string,
     costs: Pick<Sample, "pauseMs" | "cpuMs" | "peakMb">,
   ) => void,
 ): Promise<void> {
-  await using agent = new MeasuredAgent(program);
+  const isRealTime = options["real-time"];
+  const isOurs = hasHttp(program);
+  await using agent = new MeasuredAgent(program, {
+    isRealTime,
+    hasTemplate: options.readers,
+  });
   await agent.start();
   await using crowd = await Helper.start(
     "members",
+    isRealTime,
     String(members),
+    String(Math.ceil(members / Number(options["role-size"] || members))),
     String(PORT),
     GOSSIP,
   );
-  await using pinger = await Helper.start("pinger", GOSSIP);
+  await using pinger = await Helper.start("pinger", isRealTime, GOSSIP);
   const order: Crowd["order"] = async (given) =>
     void await crowd.ask(JSON.stringify(given));
-  const isOurs = hasHttp(program);
+  await using _readers = options.readers && isOurs
+    ? await startReaders(agent)
+    : undefined;
   // The agent finishes its start first.
   await pause(2_000);
-  for (const id of jobs) {
+  /** The part of a core that the agent needs without changes. */
+  let idleLoad = 0;
+  for (const id of jobsOf(options.jobs)) {
     const job = JOBS[id];
     if (job === undefined) throw new Error(`There is no job ${id}`);
     if (job.isOurs && !isOurs) continue;
     agent.forgetPeak();
     const cpuBefore = agent.cpuSeconds;
+    const startMs = performance.now();
     await pinger.ask("");
-    await job.run({ agent, order });
+    await job.run({ agent, members, order });
     await pause(job.settleMs);
     const { longestMs, ownLatenessMs }: Pause = JSON.parse(
       await pinger.ask(""),
@@ -86,9 +122,14 @@ async function measure(
         `${job.title}: the machine was busy, for ${ownLatenessMs.toFixed()} ms`,
       );
     }
+    const cpuMs = 1_000 * (agent.cpuSeconds - cpuBefore);
+    const elapsedMs = performance.now() - startMs;
+    if (id === "idle") idleLoad = cpuMs / elapsedMs;
     add(job.title, {
       pauseMs: longestMs,
-      cpuMs: 1_000 * (agent.cpuSeconds - cpuBefore),
+      cpuMs: job.changes === undefined
+        ? cpuMs
+        : Math.max(0, cpuMs - idleLoad * elapsedMs) / job.changes,
       peakMb: agent.peakMb,
     });
   }
@@ -96,10 +137,6 @@ async function measure(
 
 async function run(options: FlagValues<typeof FLAGS>): Promise<void> {
   const { first, second, rounds, plot } = options;
-  // Without the first job, the agent is alone.
-  const jobs = options.jobs === ""
-    ? Object.keys(JOBS)
-    : [...new Set(["exchange", ...options.jobs.split(",")])];
   const programs = new Map([
     [first, first],
     // The same program twice shows how much is noise.
@@ -112,7 +149,7 @@ async function run(options: FlagValues<typeof FLAGS>): Promise<void> {
     for (let round = 1; round <= Number(rounds); round++) {
       for (const [label, program] of programs) {
         console.error(`${members} members, round ${round}: ${label}`);
-        await measure(program, members, jobs, (job, costs) => {
+        await measure(program, members, options, (job, costs) => {
           samples.push({ members, job, program: label, ...costs });
         });
       }

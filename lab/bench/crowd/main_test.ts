@@ -5,29 +5,25 @@ import { lacks, lacksAbility } from "../../../test/tools/programs.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname;
 const JOBS = "members,transfer,consul,log,restart";
+const ignore = Deno.build.os !== "linux" || lacks("serf", "ip", "nft") ||
+  lacksAbility("a network of its own", Deno.uid() === 0);
+
+/** Runs the benchmark, and returns the rows of its table. */
+async function measure(...flags: readonly string[]): Promise<string[]> {
+  const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
+    args: ["run", "-A", "lab/bench/crowd/main.ts", "-members=20", ...flags],
+    cwd: ROOT,
+  }).output();
+  assert.ok(success, new TextDecoder().decode(stderr));
+  return new TextDecoder().decode(stdout).trim().split("\n").slice(2);
+}
 
 Deno.test({
   name: "bench:crowd measures both implementations, and draws it",
-  ignore: Deno.build.os !== "linux" || lacks("serf", "ip", "nft") ||
-    lacksAbility("a network of its own", Deno.uid() === 0),
+  ignore,
   async fn() {
     const plot = Deno.makeTempFileSync({ suffix: ".svg" });
-    const { success, stdout, stderr } = await new Deno.Command(
-      Deno.execPath(),
-      {
-        args: [
-          "run",
-          "-A",
-          "lab/bench/crowd/main.ts",
-          "-members=20",
-          `-jobs=${JOBS}`,
-          `-plot=${plot}`,
-        ],
-        cwd: ROOT,
-      },
-    ).output();
-    assert.ok(success, new TextDecoder().decode(stderr));
-    const rows = new TextDecoder().decode(stdout).trim().split("\n").slice(2);
+    const rows = await measure(`-jobs=${JOBS}`, `-plot=${plot}`);
     // The first exchange brings the members.
     assert.equal(rows.length, 1 + JOBS.split(",").length);
     for (const row of rows) {
@@ -35,5 +31,19 @@ Deno.test({
     }
     assert.match(Deno.readTextFileSync(plot), /^<svg[^]*restart/);
     Deno.removeSync(plot);
+  },
+});
+
+Deno.test({
+  name: "bench:crowd measures a failure and its probes beside readers",
+  ignore,
+  async fn() {
+    const rows = await measure(
+      "-second=",
+      "-readers",
+      "-role-size=5",
+      "-jobs=outage",
+    );
+    assert.match(rows.at(-1) ?? "", /30 % of the members fail .* [\d.]+ MB /);
   },
 });

@@ -1,7 +1,7 @@
 /**
  * Invents the other members of a large cluster, in a process of its own:
  *
- *     deno run -A lab/bench/crowd/members.ts MEMBERS PORT AGENT
+ *     deno run -A lab/bench/crowd/members.ts MEMBERS ROLES PORT AGENT
  *
  * Each has an address of its own on loopback. One socket answers the pings to all of them, and
  * one listener the exchanges of state. Lines on standard input say what happens
@@ -39,8 +39,12 @@ import { push, sealStream } from "../../../test/tools/wire/whole.ts";
 export type Order =
   /** All of them tell the agent about themselves, in one exchange of state. */
   | { readonly do: "exchange" }
-  /** Some change a tag, so many a second. */
-  | { readonly do: "change"; readonly perSecond: number; readonly ms: number }
+  /** Members of the role `web` change a tag or fail, so many a second. */
+  | {
+    readonly do: "change" | "failSingly";
+    readonly perSecond: number;
+    readonly ms: number;
+  }
   /** That share of them fails, as fast as gossip could tell it. */
   | { readonly do: "fail"; readonly share: number }
   /** All that have failed are back. */
@@ -73,17 +77,20 @@ export class InventedMembers {
   readonly #codec = new PacketCodec(CONFIG);
   readonly #socket: Deno.DatagramConn;
   readonly #agent: Deno.NetAddr;
+  readonly #roles: number;
   #changes = 0;
   #ltime = 1n;
 
-  constructor(count: number, port: number, agent: Deno.NetAddr) {
+  /** @param roles the members take turns in so many roles, of which the first is `web` */
+  constructor(count: number, roles: number, port: number, agent: Deno.NetAddr) {
+    this.#roles = roles;
     this.#agent = agent;
     this.#states = Array.from({ length: count }, (_, i) => ({
       node: {
         name: `member-${i}.example.internal`,
         addr: Uint8Array.of(127, 1 + (i >> 16), (i >> 8) & 255, i & 255),
         port,
-        meta: metaOf(i, 0),
+        meta: metaOf(i, roles, 0),
         vsn: VERSIONS,
       },
       incarnation: 1,
@@ -104,6 +111,11 @@ export class InventedMembers {
         return await this.#exchange();
       case "change":
         return await repeat(order, () => this.#change());
+      case "failSingly":
+        return await repeat(
+          order,
+          () => this.#gossip([this.#kill(this.#nextOfWeb())]),
+        );
       case "fail":
         return await this.#fail(Math.round(order.share * this.#states.length));
       case "return":
@@ -144,23 +156,31 @@ export class InventedMembers {
   }
 
   async #change(): Promise<void> {
-    const i = this.#changes++ % this.#states.length;
-    await this.#gossip([this.#revive(i, metaOf(i, this.#changes))]);
+    const i = this.#nextOfWeb();
+    const meta = metaOf(i, this.#roles, this.#changes);
+    await this.#gossip([this.#revive(i, meta)]);
+  }
+
+  /** The index of the member of the role `web` whose turn it is to change. */
+  #nextOfWeb(): number {
+    const size = Math.ceil(this.#states.length / this.#roles);
+    return this.#changes++ % size * this.#roles;
   }
 
   async #fail(count: number): Promise<void> {
     const messages: Uint8Array[] = [];
     for (let i = this.#states.length - count; i < this.#states.length; i++) {
-      const { node, incarnation } = this.#states[i] as NodeState;
-      this.#states[i] = { node, incarnation, state: "dead" };
-      messages.push(encodeMessage({
-        kind: "dead",
-        incarnation,
-        node: node.name,
-        from: node.name,
-      }));
+      messages.push(this.#kill(i));
     }
     await this.#gossip(messages);
+  }
+
+  /** @returns the message that says that the member is dead */
+  #kill(i: number): Uint8Array {
+    const { node, incarnation } = this.#states[i] as NodeState;
+    this.#states[i] = { node, incarnation, state: "dead" };
+    const { name } = node;
+    return encodeMessage({ kind: "dead", incarnation, node: name, from: name });
   }
 
   async #return(): Promise<void> {
@@ -278,9 +298,9 @@ async function write(
 }
 
 /** Tags as a real cluster has them. */
-function metaOf(i: number, change: number): Uint8Array {
+function metaOf(i: number, roles: number, change: number): Uint8Array {
   const tags = {
-    role: "web",
+    role: i % roles === 0 ? "web" : `role${i % roles}`,
     dc: `dc${i % 3}`,
     port: "8080",
     rev: `${change}`,
@@ -289,13 +309,18 @@ function metaOf(i: number, change: number): Uint8Array {
 }
 
 if (import.meta.main) {
-  const [count, port, agent = ""] = Deno.args;
+  const [count, roles, port, agent = ""] = Deno.args;
   const [hostname = "", agentPort] = agent.split(":");
-  const members = new InventedMembers(Number(count), Number(port), {
-    transport: "tcp",
-    hostname,
-    port: Number(agentPort),
-  });
+  const members = new InventedMembers(
+    Number(count),
+    Number(roles),
+    Number(port),
+    {
+      transport: "tcp",
+      hostname,
+      port: Number(agentPort),
+    },
+  );
   console.log("ready");
   const lines = Deno.stdin.readable.pipeThrough(new TextDecoderStream());
   for await (const text of lines) {
