@@ -88,6 +88,39 @@ export function byName(a: ViewMember, b: ViewMember): number {
   return a.name < b.name ? -1 : 1;
 }
 
+/** A member that has changed is in both arrays, with its old and its new state. */
+export interface Difference {
+  readonly removed: readonly ViewMember[];
+  readonly added: readonly ViewMember[];
+}
+
+/**
+ * Compares two lists that are sorted by name. An unchanged member is the same object in
+ * both, so this takes next to no time for it.
+ */
+export function differenceOf(
+  before: readonly ViewMember[],
+  after: readonly ViewMember[],
+): Difference {
+  const removed: ViewMember[] = [];
+  const added: ViewMember[] = [];
+  for (let i = 0, j = 0; i < before.length || j < after.length;) {
+    const old = before[i];
+    const next = after[j];
+    if (old === next) {
+      i++;
+      j++;
+    } else if (old && (next === undefined || old.name <= next.name)) {
+      removed.push(old);
+      i++;
+    } else {
+      added.push(next as ViewMember);
+      j++;
+    }
+  }
+  return { removed, added };
+}
+
 /** A reader that makes one list of servers from its view. */
 export interface ListReader {
   /**

@@ -338,7 +338,8 @@ export class DnsPort implements AsyncDisposable {
     // A cold view is empty, but agents that start together need these answers
     // to find each other.
     const members = isCold ? published.current : withForgotten(published);
-    return this.#zone = new Zone(members, { ...this.#options, serial, isCold });
+    const options = { ...this.#options, serial, isCold };
+    return this.#zone = new Zone(members, options, this.#zone);
   }
 
   // --- UDP ----------------------------------------------------------------------

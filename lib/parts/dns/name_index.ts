@@ -2,11 +2,12 @@
  * An index from one kind of name, such as node names or tags, to the hosts that
  * have it.
  *
- * A zone with thousands of members is rebuilt after each change, and most
- * questions need only one kind of name. So each index is built when a question
- * first needs it.
+ * Most questions need only one kind of name, so an index is built when a question
+ * first needs it. Each change makes a new zone. Its indexes take over the names
+ * that the change does not touch.
  */
 
+import { byName as inNameOrder } from "../../views/published.ts";
 import {
   dnsNameOf,
   GOSSIP,
@@ -22,14 +23,43 @@ export type Hosts = readonly Host[];
 /** Names with their hosts. A name may occur several times. */
 type Groups = Iterable<readonly [name: string, hosts: Hosts]>;
 
+/** How the hosts of a zone differ from those of the zone before it. */
+interface HostChange {
+  readonly removed: Hosts;
+  readonly added: Hosts;
+}
+
 export class NameIndex {
-  readonly #groups: () => Groups;
+  readonly #hosts: Hosts;
+  readonly #groupsOf: (hosts: Hosts) => Groups;
   #byName: ReadonlyMap<string, Hosts> | undefined;
   /** All proper suffixes of the names, such as `role` for `web.role`. */
   #above: ReadonlySet<string> | undefined;
 
-  constructor(groups: () => Groups) {
-    this.#groups = groups;
+  constructor(hosts: Hosts, groupsOf: (hosts: Hosts) => Groups) {
+    this.#hosts = hosts;
+    this.#groupsOf = groupsOf;
+  }
+
+  /** Builds this index from that of the zone before, if a question has needed that one. */
+  takeOver(before: NameIndex, change: HostChange): void {
+    if (before.#byName === undefined) return;
+    const removed = merge(this.#groupsOf(change.removed));
+    const added = merge(this.#groupsOf(change.added));
+    const byName = new Map(before.#byName);
+    let hasSameNames = true;
+    for (const name of new Set([...removed.keys(), ...added.keys()])) {
+      const known = byName.get(name);
+      const hosts = changed(known ?? [], {
+        removed: removed.get(name) ?? [],
+        added: added.get(name) ?? [],
+      });
+      if (hosts.length === 0) byName.delete(name);
+      else byName.set(name, hosts);
+      hasSameNames &&= byName.has(name) === (known !== undefined);
+    }
+    this.#byName = byName;
+    if (hasSameNames) this.#above = before.#above;
   }
 
   get(name: string): Hosts | undefined {
@@ -43,7 +73,7 @@ export class NameIndex {
   }
 
   get all(): ReadonlyMap<string, Hosts> {
-    return this.#byName ??= merge(this.#groups());
+    return this.#byName ??= merge(this.#groupsOf(this.#hosts));
   }
 }
 
@@ -102,7 +132,20 @@ export function* groupByService(hosts: Hosts): Groups {
   yield [GOSSIP, hosts];
 }
 
-export function groupBy(
+export function groupByNode(hosts: Hosts): Groups {
+  return groupBy(hosts, ({ node }) => [node]);
+}
+
+/** Groups the hosts whose service has its own IP address by their node names. */
+export function groupByOwnIp(hosts: Hosts): Groups {
+  return groupByNode(hosts.filter(({ hasOwnIp }) => hasOwnIp));
+}
+
+export function groupByReverse(hosts: Hosts): Groups {
+  return groupBy(hosts, ({ reverse }) => reverse);
+}
+
+function groupBy(
   hosts: Hosts,
   namesOf: (host: Host) => readonly string[],
 ): Groups {
@@ -126,6 +169,26 @@ function merge(groups: Groups): ReadonlyMap<string, Hosts> {
     byName.set(name, others === undefined ? hosts : union(others, hosts));
   }
   return byName;
+}
+
+/** Applies a change to hosts, and keeps them in the order of the zone. */
+export function changed(hosts: Hosts, { removed, added }: HostChange): Hosts {
+  const gone = new Set(removed.map(({ view }) => view));
+  const result: Host[] = [];
+  const waiting = added.toSorted((a, b) => inZoneOrder(b, a));
+  for (const host of hosts) {
+    while (
+      waiting.length > 0 && inZoneOrder(waiting.at(-1) as Host, host) < 0
+    ) {
+      result.push(waiting.pop() as Host);
+    }
+    if (!gone.has(host.view)) result.push(host);
+  }
+  return result.concat(waiting.reverse());
+}
+
+function inZoneOrder(a: Host, b: Host): number {
+  return a.sortKey - b.sortKey || inNameOrder(a.view, b.view);
 }
 
 export function union(a: Hosts, b: Hosts): Hosts {

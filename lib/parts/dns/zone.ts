@@ -26,6 +26,7 @@
  */
 
 import { roleOfMember, type ViewMember } from "../../views/member.ts";
+import { differenceOf } from "../../views/published.ts";
 import { type Offer, offerAt, trafficOf } from "../../views/traffic.ts";
 import {
   ADDR,
@@ -38,8 +39,11 @@ import {
   serviceNameOf,
 } from "./names.ts";
 import {
+  changed,
   common,
-  groupBy,
+  groupByNode,
+  groupByOwnIp,
+  groupByReverse,
   groupByService,
   groupByTag,
   type Hosts,
@@ -111,6 +115,7 @@ const TYPES: readonly RecordType[] = [
 
 export class Zone {
   readonly options: ZoneOptions;
+  readonly #members: readonly ViewMember[];
   readonly #all: Hosts;
   readonly #nodes: NameIndex;
   readonly #addresses: NameIndex;
@@ -124,21 +129,39 @@ export class Zone {
    */
   #goneTargets: ReadonlySet<ViewMember> | undefined;
 
-  /** Makes a zone of members in any status. */
-  constructor(members: readonly ViewMember[], options: ZoneOptions) {
+  /**
+   * Makes a zone.
+   *
+   * @param members in any status, sorted by name
+   * @param before an earlier zone of the same domain; its work is reused for the unchanged members
+   */
+  constructor(
+    members: readonly ViewMember[],
+    options: ZoneOptions,
+    before?: Zone,
+  ) {
     this.options = options;
-    const hosts = members.map((view) => hostOf(view, options.domain))
-      .filter((host) => host !== undefined);
-    this.#all = sortedByKey(hosts);
-    const all = this.#all;
-    const nodes = (hosts: Hosts) => groupBy(hosts, ({ node }) => [node]);
-    this.#nodes = new NameIndex(() => nodes(all));
-    this.#addresses = new NameIndex(() =>
-      nodes(all.filter(({ hasOwnIp }) => hasOwnIp))
+    this.#members = members;
+    const hostsOf = (members: readonly ViewMember[]) =>
+      members.map((view) => hostOf(view, options.domain))
+        .filter((host) => host !== undefined);
+    const { removed, added } = differenceOf(
+      before ? before.#members : [],
+      members,
     );
-    this.#tags = new NameIndex(() => groupByTag(all));
-    this.#services = new NameIndex(() => groupByService(all));
-    this.#reverse = new NameIndex(() => groupBy(all, ({ reverse }) => reverse));
+    const change = { removed: hostsOf(removed), added: hostsOf(added) };
+    const all = this.#all = changed(before ? before.#all : NO_HOSTS, change);
+    this.#nodes = new NameIndex(all, groupByNode);
+    this.#addresses = new NameIndex(all, groupByOwnIp);
+    this.#tags = new NameIndex(all, groupByTag);
+    this.#services = new NameIndex(all, groupByService);
+    this.#reverse = new NameIndex(all, groupByReverse);
+    if (before === undefined) return;
+    this.#nodes.takeOver(before.#nodes, change);
+    this.#addresses.takeOver(before.#addresses, change);
+    this.#tags.takeOver(before.#tags, change);
+    this.#services.takeOver(before.#services, change);
+    this.#reverse.takeOver(before.#reverse, change);
   }
 
   find(name: string): Found {
@@ -328,19 +351,6 @@ export class Zone {
     if (a === this.#all) return b;
     return b === this.#all ? a : common(a, b);
   }
-}
-
-/**
- * Sorts hosts by `sortKey`. It packs key and index into one number, because
- * numbers sort ten times as fast as objects.
- */
-function sortedByKey(hosts: Hosts): Hosts {
-  const { length } = hosts;
-  const keys = Float64Array.from(
-    hosts,
-    ({ sortKey }, i) => sortKey * length + i,
-  );
-  return Array.from(keys.sort(), (key) => hosts[key % length] as Host);
 }
 
 function isTransport(label: string): boolean {
