@@ -48,6 +48,11 @@ export class Chores {
     this.#moment = moment;
   }
 
+  /** Whether a chore has yet to end. */
+  get isBusy(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /**
    * Queues a chore. If no other is queued, its first slice runs before this returns, so a short
    * chore is then complete. A chore may start other chores, which run after it.

@@ -326,6 +326,10 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#core.chores.start(chore);
   }
 
+  get hasChores(): boolean {
+    return this.#core.chores.isBusy;
+  }
+
   /** Calls the function when the chores that were started so far have finished. */
   afterChores(callback: () => void): void {
     this.#core.chores.follow(callback);

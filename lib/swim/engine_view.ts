@@ -38,4 +38,6 @@ export interface SwimView {
   member(name: string): SwimMember | undefined;
   /** All members in no particular order; dead and left ones stay for a while. */
   members(): readonly SwimMember[];
+  /** Whether an incremental task, such as the merge of a large push/pull, has yet to end. */
+  readonly hasChores: boolean;
 }

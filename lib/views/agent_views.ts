@@ -143,6 +143,7 @@ export class AgentViews implements ViewSource {
       engine: node.engine,
       isUnreachable: (name) => swim.isUnreachable(name),
       hearsNobody: (nowMs) => swim.hearsNobody(nowMs),
+      isMerging: () => swim.hasChores,
       dial: dialPorts,
       log: (level, text) => this.#host.log(level, text),
     });

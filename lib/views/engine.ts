@@ -374,6 +374,16 @@ export class ViewEngine implements Timed {
     );
   }
 
+  /**
+   * Says that more members are about to arrive, so that this is not a quiet moment.
+   * Otherwise a slow agent would make a list after each slice of a large exchange of
+   * state, and its readers would delay the next slice.
+   */
+  postpone(nowMs: number): void {
+    for (const list of this.#lists) list.postpone(nowMs);
+    if (this.#cold !== undefined) this.#scheduleOpening(nowMs);
+  }
+
   handleTimeout(nowMs: number): void {
     if (this.#cold !== undefined && nowMs >= this.#openMs) {
       this.#openLists(nowMs);

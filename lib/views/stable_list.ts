@@ -1,6 +1,6 @@
 /**
- * The list of one view: it selects members from the census, has `traffic.ts`
- * judge them, and decides when readers see a change.
+ * The list of one view: it selects members from the census, has them judged
+ * (`judged_members.ts`), and decides when readers see a change.
  *
  * How soon a change is published, with the names of the settings `views.*`:
  *
@@ -26,6 +26,7 @@
 import type { Selector } from "../kit/selection.ts";
 import type { Census, CensusEntry } from "./census.ts";
 import { waitsUntilMs } from "./flaps.ts";
+import { JudgedMembers, type Judgement } from "./judged_members.ts";
 import {
   acceptsLessTraffic,
   countsAsAnswering,
@@ -41,13 +42,7 @@ import {
   type Published,
   type TrafficStatus,
 } from "./published.ts";
-import {
-  isHeld,
-  judgedMember,
-  looksSame,
-  shownMember,
-  withTrafficFlag,
-} from "./shown.ts";
+import { isHeld, judgedMember, looksSame, shownMember } from "./shown.ts";
 import { addressOwnersOf } from "./stopped.ts";
 import {
   isKept,
@@ -66,6 +61,11 @@ import {
 const LIST_NAMES = ["members", "current", "kept", "forgotten"] as const;
 type Content = Omit<Published, "index">;
 
+/** A selected member. */
+interface Entry extends CensusEntry {
+  readonly isForgotten?: true;
+}
+
 const EMPTY: Content = {
   members: [],
   current: [],
@@ -80,9 +80,9 @@ export class StableList {
   readonly #selector: Selector;
   readonly #epoch: string;
   /** The selected members, known or forgotten. */
-  readonly #selected = new Map<string, CensusEntry>();
+  readonly #selected = new JudgedMembers();
   /** For each member that has changed since the last publication, its entry then, if it had one. */
-  readonly #unpublished = new Map<string, CensusEntry | undefined>();
+  readonly #unpublished = new Map<string, Entry | undefined>();
   /** The names of the members that got traffic then, without being healthy. */
   #keptNames: ReadonlySet<string> = new Set();
   #cold: Held | undefined;
@@ -108,7 +108,7 @@ export class StableList {
     this.#cold = cold;
     for (const member of census.all()) {
       if (selector.hasNameAndTags(member)) {
-        this.#selected.set(member.name, this.#entryOf(member.name));
+        this.#selected.set(this.#entryOf(member.name));
       }
     }
     this.publish(nowMs);
@@ -121,7 +121,7 @@ export class StableList {
 
   /** Whether the selection has a member, in any status. */
   selects(name: string): boolean {
-    return this.#selected.has(name);
+    return this.#selected.get(name) !== undefined;
   }
 
   /** Whether the whole list, or the list of its role, keeps a member that is not healthy. */
@@ -135,7 +135,9 @@ export class StableList {
     nowMs: number,
     reader?: ListReader,
   ): TrafficStatus | undefined {
-    const members = this.#entries().map((entry) => judgedMember(entry, nowMs));
+    const members = this.#selected.entries.map((entry) =>
+      judgedMember(entry, nowMs)
+    );
     const traffic = reader === undefined ? trafficByRole(members) : trafficOf(
       members,
       reader.port === undefined ? undefined : offerAt(reader.port),
@@ -164,7 +166,7 @@ export class StableList {
     let isUrgent = false;
     for (const [name, hasNewTags] of changes) {
       const member = this.#census.member(name);
-      const published =
+      const published: Entry | undefined =
         (this.#unpublished.has(name) ? this.#unpublished : this.#selected).get(
           name,
         );
@@ -175,11 +177,12 @@ export class StableList {
           ? this.#selector.hasNameAndTags(member)
           : this.selects(name));
       if (!isSelected && !this.#selected.delete(name)) continue;
-      if (isSelected) this.#selected.set(name, this.#entryOf(name));
+      if (isSelected) this.#selected.set(this.#entryOf(name));
       this.#unpublished.set(name, published);
       hasChanged = true;
       isUrgent ||= published !== undefined &&
-        (!isSelected || !this.#census.entries.has(name) ||
+        (!isSelected ||
+          !published.isForgotten && !this.#census.entries.has(name) ||
           isWorse(
             published.unbelieved ?? published.view,
             this.#entryOf(name),
@@ -189,6 +192,11 @@ export class StableList {
     }
     if (isUrgent) this.publish(nowMs);
     else if (hasChanged) this.#schedule(nowMs);
+  }
+
+  /** Treats this moment as a change, if a publication waits for a quiet moment. */
+  postpone(nowMs: number): void {
+    if (this.#changedMs !== undefined) this.#schedule(nowMs);
   }
 
   /** Ends the cold phase. */
@@ -207,27 +215,21 @@ export class StableList {
     );
   }
 
-  #entryOf(name: string): CensusEntry {
+  #entryOf(name: string): Entry {
     const { entries, forgotten } = this.#census;
-    return entries.get(name) ?? { view: forgotten.get(name) as ViewMember };
-  }
-
-  #entries(): CensusEntry[] {
-    return [...this.#selected.values()];
+    return entries.get(name) ??
+      { view: forgotten.get(name) as ViewMember, isForgotten: true };
   }
 
   /** Publishes all changes now. */
   publish(nowMs: number): void {
-    const entries = this.#entries();
+    const judgement = this.#selected.judge(nowMs);
     this.#unpublished.clear();
     this.#changedMs = undefined;
-    this.#dueMs = this.#returnMs = Infinity;
-    for (const entry of entries) {
-      const untilMs = waitsUntilMs(entry);
-      if (untilMs > nowMs) this.#returnMs = Math.min(this.#returnMs, untilMs);
-    }
+    this.#dueMs = Infinity;
+    this.#returnMs = judgement.returnMs;
     const last = this.#published;
-    const next = { ...this.#contentOf(entries, nowMs) };
+    const next = { ...this.#contentOf(judgement, nowMs) };
     // An unchanged list keeps its array, so that readers can compare by identity.
     for (const name of LIST_NAMES) {
       if (isSameList(next[name], last[name])) next[name] = last[name];
@@ -246,52 +248,47 @@ export class StableList {
     this.#published = { ...next, index: `${this.#epoch}-${this.#version}` };
   }
 
-  #contentOf(entries: readonly CensusEntry[], nowMs: number): Content {
-    const judged = entries.map((entry) => judgedMember(entry, nowMs));
-    const traffic = trafficByRole(judged);
-    const { forgotten } = this.#census;
+  #contentOf({ all, keptByWhole }: Judgement, nowMs: number): Content {
+    const { forgotten, wallMs } = this.#census;
     const isKnown = ({ name }: ViewMember) =>
       forgotten.size === 0 || !forgotten.has(name);
     const current = this.#listOf(
-      entries.map(({ view, unbelieved = view }, i) =>
-        withTrafficFlag(unbelieved, traffic[i] as Traffic)
-      ).filter(isKnown),
+      all.map(({ current }) => current).filter(isKnown),
     );
     if (this.#cold !== undefined) {
       return { ...EMPTY, current, held: this.#cold };
     }
 
-    // Usually no member has stopped, and we skip a second pass over thousands.
-    const isAnyStopped = judged.some(({ stop, lastLoss }) => stop ?? lastLoss);
-    const whole = isAnyStopped ? trafficOf(judged, offerAt("")) : traffic;
-    const kept = traffic.map((byRole, i) =>
-      isKept(byRole) ? byRole : whole[i] as Traffic
-    )
-      .filter(isKept);
-    this.#keptNames = new Set(kept.map(({ member }) => member.name));
-    const hasHealthy = traffic.some(({ grade }) => grade === "A");
-    const held = new Set(traffic.filter((each) => isHeld(each, hasHealthy)));
-    const shown = entries.map((entry, i) => {
-      const own = traffic[i] as Traffic;
-      const isShownHealthy = isKept(own) && held.has(own);
-      return shownMember(entry, own, { isShownHealthy, nowMs });
-    });
-    const keptByWhole = new Set(
-      this.#selector.hasStatus("alive")
-        ? shown.filter((_, i) => isKept(whole[i] as Traffic))
-        : [],
+    const keptByRole = all.filter(({ traffic }) => isKept(traffic));
+    const kept = new Map(keptByWhole);
+    for (const { traffic } of keptByRole) {
+      kept.set(traffic.member.name, traffic);
+    }
+    this.#keptNames = new Set(kept.keys());
+    const keptInOrder = [...kept.values()]
+      .sort((a, b) => byName(a.member, b.member));
+    const hasHealthy = all.some(({ traffic }) => traffic.grade === "A");
+    const held = new Set(
+      keptByRole.filter(({ traffic }) => isHeld(traffic, hasHealthy)),
     );
+    const shown = all.map((each) =>
+      held.size > 0 && held.has(each)
+        ? shownMember(each.entry, each.traffic, { isShownHealthy: true, nowMs })
+        : each.shown
+    );
+    const hasKept = keptByWhole.size > 0 && this.#selector.hasStatus("alive");
+    const isKeptByWhole = ({ name }: ViewMember) =>
+      hasKept && keptByWhole.has(name);
     const isMember = (each: ViewMember) =>
-      isKnown(each) || each.isHeld || keptByWhole.has(each);
-    const isAlone = entries.some(({ unbelieved }) => unbelieved !== undefined);
-    const { wallMs } = this.#census;
+      isKnown(each) || each.isHeld || isKeptByWhole(each);
+    const isAlone = all.some(({ entry }) => entry.unbelieved !== undefined);
     return {
       members: this.#listOf(shown.filter(isMember)),
       current,
-      kept: [...keptByWhole].sort(byName),
-      keptText: isAlone ? ALONE_TEXT : keptText(kept, wallMs),
+      kept: shown.filter(isKeptByWhole),
+      keptText: isAlone ? ALONE_TEXT : keptText(keptInOrder, wallMs),
       forgotten: shown.filter((each) => !isMember(each)),
-      held: this.#heldOf(isAlone, [...held]),
+      held: this.#heldOf(isAlone, [...held].map(({ traffic }) => traffic)),
     };
   }
 
@@ -320,10 +317,9 @@ export class StableList {
     return isSame ? last : next;
   }
 
-  /** Keeps the members whose status is selected, and sorts them by name. */
+  /** Keeps the members whose status is selected. */
   #listOf(members: readonly ViewMember[]): ViewMember[] {
-    return members.filter(({ status }) => this.#selector.hasStatus(status))
-      .sort(byName);
+    return members.filter(({ status }) => this.#selector.hasStatus(status));
   }
 }
 

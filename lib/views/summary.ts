@@ -27,14 +27,14 @@ import {
   roleOfMember,
   type ViewMember,
 } from "./member.ts";
-import { type Published, withForgotten, withKept } from "./published.ts";
 import {
-  isKept,
-  offerAt,
-  type Traffic,
-  trafficByRole,
-  trafficOf,
-} from "./traffic.ts";
+  differenceOf,
+  type Published,
+  withForgotten,
+  withKept,
+} from "./published.ts";
+import { sampleOf } from "./sample.ts";
+import { isKept, offerAt, type Traffic, trafficOf } from "./traffic.ts";
 
 /** How bad a state is. Only `warn` and `fail` are reasons for an alarm. */
 export type SummaryLevel = "ok" | "note" | "warn" | "fail";
@@ -151,46 +151,81 @@ interface Server extends Omit<ServerRemark, "state"> {
   readonly isKept: boolean;
 }
 
+/** The last summary of each role, with all values that it was made from. */
+export type RoleCache = Map<string, {
+  readonly inputs: readonly unknown[];
+  readonly summary: RoleSummary | undefined;
+}>;
+
+/** Returns a listed member as the agent knows it now; `undefined` if it is forgotten. */
+type CurrentOf = (member: ViewMember) => ViewMember | undefined;
+
 /**
  * Summarizes each role of a view of all members, the worst first. A role whose
  * members have all left is included for `views.hold` more.
  *
  * @param down the members that a load balancer of this agent has taken out
  * @param damped the members whose critical checks all pass again
+ * @param cache lets the next call skip the roles that have not changed
  */
 export function roleSummaries(
   published: Published,
   down: ReadonlySet<string>,
   damped: ReadonlySet<string> = new Set(),
+  cache: RoleCache = new Map(),
 ): RoleSummary[] {
   // A cold view has no list yet, but it knows some members.
   const members = published.held?.by === "cold"
     ? published.current
     : withForgotten(published);
-  const current = currentOf(published);
-  const roles = Map.groupBy(
-    trafficByRole(members),
-    ({ member }) => roleOfMember(member),
-  );
-  return [...roles].flatMap(([role, traffic]): RoleSummary[] => {
-    const servers = serversOf(traffic, current, down).map((each): Server =>
-      each.state === "critical" && damped.has(each.name)
-        ? { ...each, state: "damped", checks: "" }
-        : each
-    );
-    const isRetired = traffic.every(({ member }) =>
-      isLeaving(member) && !hasJustStopped(member)
-    );
-    if (isRetired || servers.length === 0) return [];
-    const hasPorts = traffic.some(({ port }) => port !== undefined);
-    const summary = summarize(servers, hasPorts);
-    // Members without a role do not stand in for each other, so they cannot be down as a group.
-    const isCapped = role === "" && summary.level === "fail";
-    return [{ role, ...summary, ...(isCapped && { level: "warn" }) }];
+  const roles = Map.groupBy(members, roleOfMember);
+  const facts = { currentOf: currentIn(published, members), down, damped };
+  for (const role of cache.keys()) if (!roles.has(role)) cache.delete(role);
+  const marks = JSON.stringify([[...down], [...damped]]);
+  return [...roles].flatMap(([role, list]) => {
+    if (role === "") {
+      const traffic = trafficOf(sampleOf(members, list));
+      return roleSummary(role, traffic.slice(0, list.length), facts) ?? [];
+    }
+    const inputs = [marks, ...list, ...list.map(facts.currentOf)];
+    const known = cache.get(role);
+    const isSame = known?.inputs.length === inputs.length &&
+      inputs.every((each, i) => each === known.inputs[i]);
+    const summary = isSame
+      ? known.summary
+      : roleSummary(role, trafficOf(list, offerAt("")), facts);
+    cache.set(role, { inputs, summary });
+    return summary ?? [];
   }).sort((a, b) =>
     LEVELS.indexOf(b.level) - LEVELS.indexOf(a.level) ||
     Number(a.role === "") - Number(b.role === "") || (a.role < b.role ? -1 : 1)
   );
+}
+
+/** @returns `undefined` for a role that is no longer shown */
+function roleSummary(
+  role: string,
+  traffic: readonly Traffic[],
+  { currentOf, down, damped }: {
+    readonly currentOf: CurrentOf;
+    readonly down: ReadonlySet<string>;
+    readonly damped: ReadonlySet<string>;
+  },
+): RoleSummary | undefined {
+  const servers = serversOf(traffic, currentOf, down).map((each): Server =>
+    each.state === "critical" && damped.has(each.name)
+      ? { ...each, state: "damped", checks: "" }
+      : each
+  );
+  const isRetired = traffic.every(({ member }) =>
+    isLeaving(member) && !hasJustStopped(member)
+  );
+  if (isRetired || servers.length === 0) return undefined;
+  const hasPorts = traffic.some(({ port }) => port !== undefined);
+  const summary = summarize(servers, hasPorts);
+  // Members without a role do not stand in for each other, so they cannot be down as a group.
+  const isCapped = role === "" && summary.level === "fail";
+  return { role, ...summary, ...(isCapped && { level: "warn" }) };
 }
 
 /**
@@ -204,7 +239,8 @@ export function listSummary(
   port: string,
   down: ReadonlySet<string>,
 ): ServersSummary & { readonly roles: readonly string[] } {
-  const traffic = trafficOf(withKept(published), offerAt(port)).map((
+  const members = withKept(published);
+  const traffic = trafficOf(members, offerAt(port)).map((
     each,
   ): Traffic =>
     // The rule ignores ports if no member has one, but a balancer cannot.
@@ -213,7 +249,8 @@ export function listSummary(
       : each
   );
   const service = /^\d+$/.test(port) ? "" : port;
-  const servers = serversOf(traffic, currentOf(published), down, service);
+  const currentOf = currentIn(published, members);
+  const servers = serversOf(traffic, currentOf, down, service);
   const roles = traffic.filter(({ port }) => port !== undefined)
     .map(({ member }) => roleOfMember(member));
   const summary = { ...summarize(servers, true), roles: [...new Set(roles)] };
@@ -241,8 +278,14 @@ export function worstLevel(levels: readonly SummaryLevel[]): SummaryLevel {
   return LEVELS.findLast((level) => levels.includes(level)) ?? "ok";
 }
 
-function currentOf({ current }: Published): ReadonlyMap<string, ViewMember> {
-  return new Map(current.map((member) => [member.name, member]));
+function currentIn(
+  { current }: Published,
+  listed: readonly ViewMember[],
+): CurrentOf {
+  const { removed, added } = differenceOf(listed, current);
+  const differing = new Set(removed);
+  const byName = new Map(added.map((member) => [member.name, member]));
+  return (member) => differing.has(member) ? byName.get(member.name) : member;
 }
 
 function hasJustStopped({ stop }: ViewMember): boolean {
@@ -256,16 +299,17 @@ function hasJustStopped({ stop }: ViewMember): boolean {
  */
 function serversOf(
   traffic: readonly Traffic[],
-  current: ReadonlyMap<string, ViewMember>,
+  currentOf: CurrentOf,
   down: ReadonlySet<string>,
   service?: string,
 ): Server[] {
   return traffic.flatMap((each): Server[] => {
     const { name } = each.member;
+    const current = currentOf(each.member);
     // An agent that hears nobody lists failed members as alive.
-    const member = current.get(name) ?? each.member.real ?? each.member;
+    const member = current ?? each.member.real ?? each.member;
     const isActive = each.state === "active";
-    const isPast = !current.has(name) ||
+    const isPast = current === undefined ||
       isLeaving(member) && !hasJustStopped(member);
     if (isPast && !isActive) return [];
     const health = healthIn(member, service);

@@ -112,6 +112,8 @@ export interface ViewDriverOptions {
   isUnreachable?(name: string): boolean;
   /** Whether no member has been heard for a while. */
   hearsNobody?(nowMs: number): boolean;
+  /** Whether the node may be in the middle of a large exchange of state. */
+  isMerging?(): boolean;
   /** Makes the connections of a dial. It never rejects. */
   dial(dial: Dial, closed: AbortSignal): Promise<Replies>;
   /**
@@ -434,6 +436,7 @@ export class ViewDriver implements ViewSource {
       this.#engine.handleDials(this.#dialed.splice(0), nowMs);
       this.#refreshedMs = nowMs;
     }
+    if (this.#options.isMerging?.()) this.#engine.postpone(nowMs);
     this.#engine.handleTimeout(nowMs);
     for (const { list, ports } of this.#views.values()) {
       if (ports.expire(nowMs)) this.#engine.usePorts(list, ports.all, nowMs);

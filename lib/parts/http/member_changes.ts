@@ -11,7 +11,11 @@
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { acceptsTraffic, type ViewMember } from "../../views/member.ts";
 import { heldJson, memberJson } from "../../views/member_json.ts";
-import type { LiveView, Published } from "../../views/published.ts";
+import {
+  differenceOf,
+  type LiveView,
+  type Published,
+} from "../../views/published.ts";
 import { WeakMemo } from "./weak_memo.ts";
 import { MemberLists } from "./member_lists.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
@@ -92,13 +96,13 @@ function changesBetween(
   to: Published,
   list: ListName,
 ): StreamRecord[] {
-  const before = new Map(from[list].map((each) => [each.name, each]));
+  const { removed, added } = differenceOf(from[list], to[list]);
+  const before = new Map(removed.map((each) => [each.name, each]));
   const records: { event: string; json: string }[] = [];
-  for (const each of to[list]) {
+  for (const each of added) {
     const { name } = each;
     const known = before.get(name);
     before.delete(name);
-    if (known === each) continue;
     if (known === undefined || memberText(known) !== memberText(each)) {
       records.push({ event: "put", json: memberText(each) });
     }

@@ -9,6 +9,7 @@ import type { Published } from "../../views/published.ts";
 import {
   isBroken,
   LEVELS,
+  type RoleCache,
   roleSummaries,
   type RoleSummary,
   roleText,
@@ -117,6 +118,7 @@ const summarized = new WeakMap<
   Published,
   { readonly key: string; readonly roles: readonly RoleSummary[] }
 >();
+const byRole: RoleCache = new Map();
 
 function rolesIn(
   published: Published,
@@ -126,10 +128,8 @@ function rolesIn(
   const key = JSON.stringify([down, damped]);
   const last = summarized.get(published);
   if (last?.key === key) return last.roles;
-  const roles = roleSummaries(published, new Set(down), new Set(damped)).slice(
-    0,
-    ROLES_MAX,
-  );
+  const roles = roleSummaries(published, new Set(down), new Set(damped), byRole)
+    .slice(0, ROLES_MAX);
   summarized.set(published, { key, roles });
   return roles;
 }

@@ -1,0 +1,147 @@
+/**
+ * The members of one view, each with the decision of `trafficByRole`.
+ *
+ * A change concerns only the role of the member, so the decisions about all other
+ * roles are reused. Members without a role depend on the whole view. They are judged
+ * each time, within a sample of it (`sample.ts`).
+ */
+
+import type { CensusEntry } from "./census.ts";
+import { waitsUntilMs } from "./flaps.ts";
+import { roleOfMember, type ViewMember } from "./member.ts";
+import { byName } from "./published.ts";
+import { hasStopped, sampleOf } from "./sample.ts";
+import { judgedMember, shownMember, withTrafficFlag } from "./shown.ts";
+import { isKept, offerAt, type Traffic, trafficOf } from "./traffic.ts";
+
+/** A member with the decision about it. */
+export interface Judged {
+  readonly entry: CensusEntry;
+  /** The decision within its role. */
+  readonly traffic: Traffic;
+  /** The member for `Published.current`. */
+  readonly current: ViewMember;
+  /** The member for `Published.members`, unless the view shows it as healthy. */
+  readonly shown: ViewMember;
+}
+
+export interface Judgement {
+  /** Sorted by name. */
+  readonly all: readonly Judged[];
+  /** The members that the whole view keeps, if it is one list of servers, by name. */
+  readonly keptByWhole: ReadonlyMap<string, Traffic>;
+  /** When the next flapping member may return; `Infinity` if none waits. */
+  readonly returnMs: number;
+}
+
+/** Holds the latest values of a member, so that a change does not disturb the order. */
+interface Slot {
+  entry: CensusEntry;
+  /** The member as the rule judges it. */
+  member: ViewMember;
+  /** Absent until it is first judged. */
+  judged?: Judged;
+}
+
+export class JudgedMembers {
+  readonly #slots = new Map<string, Slot>();
+  readonly #roles = new Map<string, Set<Slot>>();
+  /** The roles that `judge` must judge again. */
+  #outdated = new Set<string>();
+  /** The slots by name; `undefined` after a member was added or removed. */
+  #sorted: readonly Slot[] | undefined;
+
+  get(name: string): CensusEntry | undefined {
+    return this.#slots.get(name)?.entry;
+  }
+
+  get entries(): CensusEntry[] {
+    return [...this.#slots.values()].map(({ entry }) => entry);
+  }
+
+  set(entry: CensusEntry): void {
+    const { view } = entry;
+    let slot = this.#slots.get(view.name);
+    if (slot === undefined) {
+      this.#slots.set(view.name, slot = { entry, member: view });
+      this.#sorted = undefined;
+    } else this.#leaveRole(slot);
+    slot.entry = entry;
+    slot.member = view;
+    const role = roleOfMember(view);
+    this.#roles.set(role, (this.#roles.get(role) ?? new Set()).add(slot));
+    this.#outdated.add(role);
+  }
+
+  /** Removes a member, and returns whether it was there. */
+  delete(name: string): boolean {
+    const slot = this.#slots.get(name);
+    if (slot === undefined) return false;
+    this.#leaveRole(slot);
+    this.#sorted = undefined;
+    return this.#slots.delete(name);
+  }
+
+  #leaveRole(slot: Slot): void {
+    const role = roleOfMember(slot.entry.view);
+    const slots = this.#roles.get(role);
+    slots?.delete(slot);
+    if (slots?.size === 0) this.#roles.delete(role);
+    this.#outdated.add(role);
+  }
+
+  /** Brings all decisions up to date. */
+  judge(nowMs: number): Judgement {
+    const roles = this.#outdated.add("");
+    this.#outdated = new Set();
+    let returnMs = Infinity;
+    for (const role of roles) {
+      const slots = [...this.#roles.get(role) ?? []];
+      for (const slot of slots) {
+        slot.member = judgedMember(slot.entry, nowMs);
+        const untilMs = waitsUntilMs(slot.entry);
+        if (untilMs <= nowMs) continue;
+        // Time alone will change this role.
+        this.#outdated.add(role);
+        returnMs = Math.min(returnMs, untilMs);
+      }
+      if (role === "") continue;
+      this.#record(slots, trafficOf(slots.map(memberOf), offerAt("")), nowMs);
+    }
+    const sorted = this.#sorted ??= [...this.#slots.values()]
+      .sort((a, b) => byName(a.member, b.member));
+    const roleless = [...this.#roles.get("") ?? []];
+    const sample = sampleOf(sorted.map(memberOf), roleless.map(memberOf));
+    if (roleless.length > 0) this.#record(roleless, trafficOf(sample), nowMs);
+    const kept = sample.some(hasStopped)
+      ? trafficOf(sample, offerAt("")).filter(isKept)
+      : [];
+    return {
+      all: sorted.map(({ judged }) => judged as Judged),
+      keptByWhole: new Map(kept.map((each) => [each.member.name, each])),
+      returnMs,
+    };
+  }
+
+  /** @param decisions starts with the decisions about these slots, in the same order */
+  #record(
+    slots: readonly Slot[],
+    decisions: readonly Traffic[],
+    nowMs: number,
+  ): void {
+    slots.forEach((slot, i) => {
+      const { entry } = slot;
+      const traffic = decisions[i] as Traffic;
+      slot.judged = {
+        entry,
+        traffic,
+        current: withTrafficFlag(entry.unbelieved ?? entry.view, traffic),
+        shown: shownMember(entry, traffic, { isShownHealthy: false, nowMs }),
+      };
+    });
+  }
+}
+
+function memberOf({ member }: Slot): ViewMember {
+  return member;
+}
