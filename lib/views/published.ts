@@ -104,7 +104,9 @@ export function differenceOf(
 ): Difference {
   const removed: ViewMember[] = [];
   const added: ViewMember[] = [];
-  for (let i = 0, j = 0; i < before.length || j < after.length;) {
+  let i = 0;
+  let j = 0;
+  while (i < before.length || j < after.length) {
     const old = before[i];
     const next = after[j];
     if (old === next) {
