@@ -55,7 +55,7 @@ import {
   ALONE_REASON,
   keptReason,
   keptText,
-  keptUntilMs,
+  shrinkHoldOf,
 } from "./traffic_text.ts";
 
 const LIST_NAMES = ["members", "current", "kept", "forgotten"] as const;
@@ -295,26 +295,19 @@ export class StableList {
   /** Describes the hold. It keeps its object while nothing about it changes. */
   #heldOf(isAlone: boolean, held: readonly Traffic[]): Held | undefined {
     if (!isAlone && held.length === 0) return undefined;
-    const { wallMs, aloneSinceMs = 0, rules } = this.#census;
+    const { wallMs, aloneSinceMs = 0 } = this.#census;
     const last = this.#published.held;
-    const lastMs = held.reduce(
-      (ms, { member }) => Math.max(ms, member.stop?.atMs ?? ms),
-      -Infinity,
-    );
-    const hasEnd = !isAlone &&
-      held.every((each) =>
-        keptUntilMs(each) !== undefined || !isLost(each.member)
-      );
-    const next: Held = {
-      by: isAlone ? "alone" : "shrink",
-      sinceMs: last !== undefined && last.by !== "cold"
-        ? last.sinceMs
-        : wallMs(isAlone ? aloneSinceMs : lastMs),
-      untilMs: hasEnd ? wallMs(lastMs + rules.viewHoldMs) : undefined,
-      text: isAlone ? ALONE_TEXT : keptText(held, wallMs),
-    };
-    const isSame = next.text === last?.text && next.untilMs === last.untilMs;
-    return isSame ? last : next;
+    const next: Held = isAlone
+      ? {
+        by: "alone",
+        sinceMs: wallMs(aloneSinceMs),
+        untilMs: undefined,
+        text: ALONE_TEXT,
+      }
+      : shrinkHoldOf(held, wallMs);
+    if (last === undefined || last.by === "cold") return next;
+    const isSame = next.text === last.text && next.untilMs === last.untilMs;
+    return isSame ? last : { ...next, sinceMs: last.sinceMs };
   }
 
   /** Keeps the members whose status is selected. */

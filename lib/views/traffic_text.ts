@@ -12,7 +12,7 @@ import { oneLine } from "../kit/visible.ts";
 import { quoteText } from "../kit/quote.ts";
 import { isLeaving, isLost, portStateOf } from "./member.ts";
 import { timeText } from "./member_json.ts";
-import type { Published, TrafficStatus } from "./published.ts";
+import type { Held, Published, TrafficStatus } from "./published.ts";
 import type { Traffic } from "./traffic.ts";
 
 /**
@@ -267,6 +267,29 @@ export function keptText(
     const names = group.map(({ member }) => member.name);
     return `keeps ${namesText(names)} ${keptReason(last, wallMs)}`;
   }).sort().join("; ");
+}
+
+/**
+ * Describes the hold of a list that keeps these servers.
+ *
+ * @param held at least one server
+ */
+export function shrinkHoldOf(
+  held: readonly Traffic[],
+  wallMs: (nowMs: number) => number,
+): Held {
+  const stops = held.flatMap(({ member }) => member.stop ?? []);
+  const lastMs = stops.reduce((ms, { atMs }) => Math.max(ms, atMs), -Infinity);
+  const holdMs = stops[0]?.rules.viewHoldMs ?? 0;
+  const hasEnd = held.every((each) =>
+    keptUntilMs(each) !== undefined || !isLost(each.member)
+  );
+  return {
+    by: "shrink",
+    sinceMs: wallMs(lastMs),
+    untilMs: hasEnd ? wallMs(lastMs + holdMs) : undefined,
+    text: keptText(held, wallMs),
+  };
 }
 
 export function namesText(names: readonly string[]): string {

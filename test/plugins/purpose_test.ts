@@ -218,3 +218,26 @@ Deno.test("only a plug-in that keeps a lost member says so", async () => {
     /^Keeps the names of "a": their agents are lost/,
   );
 });
+
+Deno.test("a list is held if it keeps servers only at its own port.NAME", () => {
+  const tags = { ...CACHE, "port.admin": "9100" };
+  const cluster = new FakeCluster();
+  cluster.set("alive", "a b c", tags);
+  const list = cluster.open(SELECTION);
+  const heldAt = (port: string) =>
+    listingOf(list.published, {
+      purpose: "balancer",
+      selector: compileSelection(SELECTION, compileExpression),
+      port,
+      memory: { update: ({ members }) => members },
+    }).held;
+  const critical = { ...tags, "check.admin": "critical:http" };
+  cluster.set("alive", "a", critical);
+  assert.equal(heldAt("admin"), undefined);
+  cluster.set("alive", "b", critical);
+  assert.equal(heldAt(""), undefined);
+  assert.match(
+    heldAt("admin")?.text ?? "",
+    /^keeps "a", "b" because too few servers are healthy/,
+  );
+});

@@ -16,13 +16,16 @@
 
 import type { RpcPlugin } from "../../control/protocol.ts";
 import type { Selector } from "../../kit/selection.ts";
+import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { type Held, type Published, withKept } from "../../views/published.ts";
+import { isHeld } from "../../views/shown.ts";
 import { isKept, offerAt, trafficOf } from "../../views/traffic.ts";
 import {
   ALONE_REASON,
   FORCE_LEAVE_ADVICE,
   namesText,
+  shrinkHoldOf,
 } from "../../views/traffic_text.ts";
 import type { MemberMemory } from "./member_memory.ts";
 import { poolCounts, poolOf, poolWarnings } from "./pool.ts";
@@ -88,8 +91,10 @@ export function listingOf(published: Published, reader: Reader): Listing {
 }
 
 function trafficListing(published: Published, { port }: Reader): Listing {
-  const { held, keptText } = published;
+  const { keptText } = published;
   const members = withKept(published);
+  const held = published.held ??
+    (port && keptText === "" ? holdAt(members, port) : undefined);
   // `keptText` is also about the lists of single roles, which this plug-in may not make.
   const isKeeping = keptText !== "" && keptText !== held?.text &&
     trafficOf(members, port === undefined ? undefined : offerAt(port))
@@ -108,6 +113,22 @@ function trafficListing(published: Published, { port }: Reader): Listing {
       ),
     ],
   };
+}
+
+/**
+ * The hold of a list that does not use the tag `port`. The view does not report it, because
+ * it judges its members by that tag.
+ */
+function holdAt(
+  members: readonly ViewMember[],
+  port: string,
+): Held | undefined {
+  const traffic = trafficOf(members, offerAt(port));
+  const hasHealthy = traffic.some(({ grade }) => grade === "A");
+  const held = traffic.filter((each) => isHeld(each, hasHealthy));
+  if (held.length === 0) return undefined;
+  const epochMs = wallMs() - monotonicMs();
+  return shrinkHoldOf(held, (ms) => Math.round(epochMs + ms));
 }
 
 /** A pool keeps failed members anyway, so it needs no hold while the agent is cut off. */
