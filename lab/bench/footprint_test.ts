@@ -50,7 +50,7 @@ Deno.test("bench:overhead compares ours with an empty program", {
   ignore,
 }, async () => {
   const [costs = [], growth = []] = await measure("bench:overhead", "--events");
-  assert.deepEqual([costs.length, growth.length], [7, 2]);
+  assert.deepEqual([costs.length, growth.length], [10, 2]);
   for (const row of [...costs.slice(1), ...growth.slice(1)]) {
     const [, value = "", reference = ""] = row;
     assert.match(value, FIGURE);

@@ -8,6 +8,8 @@
  * leave behind, which takes two minutes. `--quick` only shows that the benchmark works; its figures
  * mean little. Linux only.
  *
+ * A production agent has a key, an HTTP port, a DNS port and a health check.
+ *
  * The figures are facts, not limits, because our code cannot remove most of these costs:
  *
  * - Even an empty program needs more processor time than the whole start of HashiCorp's agent.
@@ -62,6 +64,8 @@ interface Setup extends Effort {
   readonly ours: string;
   /** The path of the empty program. */
   readonly empty: string;
+  /** The path of the configuration of a production agent. */
+  readonly production: string;
 }
 
 /** A figure beside the figure that it is compared with. */
@@ -125,6 +129,24 @@ function agentArgs(rpc = freeAddress().text): string[] {
   return ["agent", `-bind=${freeAddress().text}`, `-rpc-addr=${rpc}`];
 }
 
+/** Writes the configuration of a production agent, and returns its path. */
+function writeProductionConfig(scratch: string): string {
+  const path = `${scratch}/production.json`;
+  const http = freeAddress().text;
+  const config = {
+    encrypt_key: crypto.getRandomValues(new Uint8Array(32)).toBase64(),
+    http_addr: http,
+    dns_addr: freeAddress().text,
+    checks: [{ name: "web", http: `http://${http}/healthz`, interval: "5s" }],
+  };
+  Deno.writeTextFileSync(path, JSON.stringify(config), { mode: 0o600 });
+  return path;
+}
+
+function productionArgs(config: string): string[] {
+  return [...agentArgs(), `-config-file=${config}`];
+}
+
 async function measureCommands(
   { ours, empty, commandStarts }: Setup,
 ): Promise<Comparison[]> {
@@ -148,15 +170,17 @@ async function measureCommands(
 }
 
 async function measureStarts(
-  { ours, empty, agentStarts }: Setup,
+  { ours, empty, production, agentStarts }: Setup,
 ): Promise<Comparison[]> {
   const agents: Started[] = [];
+  const productionAgents: Started[] = [];
   const others: Started[] = [];
   for (let i = 0; i <= agentStarts; i++) {
     for (
       const [list, program, args, text] of [
         [others, empty, ["stay"], "ready"],
         [agents, ours, agentArgs(), READY],
+        [productionAgents, ours, productionArgs(production), READY],
       ] as const
     ) {
       const started = await start(program, args, text);
@@ -167,16 +191,23 @@ async function measureStarts(
   }
   const compare = (
     title: string,
+    list: readonly Started[],
     of: (started: Started) => number,
   ): Comparison => ({
     title,
-    value: median(agents.map(of)),
+    value: median(list.map(of)),
     reference: median(others.map(of)),
     unit: "ms",
   });
   return [
-    compare("start of an agent", ({ ms }) => ms),
-    compare("start of an agent: processor time", ({ cpuMs }) => cpuMs),
+    compare("start of an agent", agents, ({ ms }) => ms),
+    compare("start of an agent: processor time", agents, ({ cpuMs }) => cpuMs),
+    compare("start of a production agent", productionAgents, ({ ms }) => ms),
+    compare(
+      "start of a production agent: processor time",
+      productionAgents,
+      ({ cpuMs }) => cpuMs,
+    ),
   ];
 }
 
@@ -208,16 +239,26 @@ async function measureGrowth(
 }
 
 async function measureMemory(
-  { ours, empty, idleMs }: Setup,
-): Promise<Comparison> {
+  { ours, empty, production, idleMs }: Setup,
+): Promise<Comparison[]> {
   const agent = await start(ours, agentArgs(), READY);
+  const productionAgent = await start(ours, productionArgs(production), READY);
   const other = await start(empty, ["stay"], "ready");
   await pause(idleMs);
-  const value = memoryOf(agent.process.pid).residentMb;
-  const reference = memoryOf(other.process.pid).residentMb;
-  await agent.process.kill();
-  await other.process.kill();
-  return { title: "idle agent: resident memory", value, reference, unit: "MB" };
+  const compare = (title: string, { process }: Started): Comparison => ({
+    title: `${title}: resident memory`,
+    value: memoryOf(process.pid).residentMb,
+    reference: memoryOf(other.process.pid).residentMb,
+    unit: "MB",
+  });
+  const comparisons = [
+    compare("idle agent", agent),
+    compare("idle production agent", productionAgent),
+  ];
+  for (const { process } of [agent, productionAgent, other]) {
+    await process.kill();
+  }
+  return comparisons;
 }
 
 function cellsOf({ title, value, reference, unit }: Comparison): string[] {
@@ -240,11 +281,16 @@ if (import.meta.main) {
   const effort = values.quick ? QUICK : FULL;
   const scratch = Deno.makeTempDirSync();
   try {
-    const setup = { ...effort, ours, empty: await buildEmpty(scratch) };
+    const setup = {
+      ...effort,
+      ours,
+      empty: await buildEmpty(scratch),
+      production: writeProductionConfig(scratch),
+    };
     const comparisons = [
       ...await measureCommands(setup),
       ...await measureStarts(setup),
-      await measureMemory(setup),
+      ...await measureMemory(setup),
     ];
     print([
       ["", "ours", "empty program", "difference"],

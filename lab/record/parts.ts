@@ -182,10 +182,10 @@ export const PARTS: Readonly<Record<string, Part>> = {
     quick: ["deno task bench:overhead --quick"],
     minutes: 0.5,
     isTimed: true,
-    // The figures of an agent itself are in other tables.
     show: ([costs = []]) => [
       columns(costs, {
         "": "",
+        "ours": "Ours",
         "empty program": "An empty program needs",
         "difference": "Our code adds",
       }),
