@@ -18,6 +18,11 @@ import { BroadcastQueue } from "../../lib/swim/protocol/broadcast_queue.ts";
 import type { EngineSeeds } from "../../lib/swim/protocol/core.ts";
 import { SWIM_LIMITS } from "../../lib/swim/limits.ts";
 import {
+  addClusterMark,
+  clusterMarkOf,
+  MARK_OVERHEAD_BYTES,
+} from "../../lib/wire/cluster_mark.ts";
+import {
   COMPOUND_HEADER_BYTES,
   encodeCompound,
 } from "../../lib/wire/compound.ts";
@@ -124,7 +129,7 @@ export class OriginalEngine extends SerfEngine {
       }
       return kept.length === 0
         ? []
-        : [{ ...output, bytes: encodeCompound(kept) }];
+        : [{ ...output, bytes: this.#packetOf(kept) }];
     });
     return [...outputs, ...this.#events.splice(0), ...this.#packets.splice(0)];
   }
@@ -143,12 +148,13 @@ export class OriginalEngine extends SerfEngine {
     for (const { address } of others.slice(0, gossipNodes)) {
       const parts = this.#queue.take({
         which: "any",
-        roomBytes: this.#config.swim.packetBytesMax - COMPOUND_HEADER_BYTES,
+        roomBytes: this.#config.swim.packetBytesMax - COMPOUND_HEADER_BYTES -
+          (this.#config.clusterName === "" ? 0 : MARK_OVERHEAD_BYTES),
         copies: 1,
         members: members.length,
       });
       if (parts.length === 0) return;
-      const bytes = encodeCompound(parts);
+      const bytes = this.#packetOf(parts);
       this.#packets.push({ kind: "packet", to: address, bytes });
     }
   }
@@ -157,6 +163,15 @@ export class OriginalEngine extends SerfEngine {
     const ownMs = super.nextDeadlineMs();
     if (this.#queue.size === 0) return ownMs;
     return Math.min(ownMs ?? Infinity, this.#roundMs);
+  }
+
+  /** Keeps the mark of a named cluster. The node announces marks, so members drop other packets. */
+  #packetOf(parts: readonly Uint8Array[]): Uint8Array {
+    const mark = clusterMarkOf(this.#config.clusterName);
+    const compound = encodeCompound(parts);
+    return mark === undefined
+      ? compound
+      : addClusterMark(compound, mark).slice();
   }
 
   /** @param isOwn whether it is our own unless it is known */

@@ -37,6 +37,19 @@ function entryOf(run: number, changes: Partial<Entry> = {}): Entry {
 
 // --- Runs ---------------------------------------------------------------------
 
+Deno.test("a named cluster with the model of the original keeps its events from a stranger", () => {
+  const run = 7;
+  const options = optionsOf(run);
+  assert.ok(circumstancesOf(run).isMixed && options.settings?.clusterName);
+  const report = play(run, {
+    ...options,
+    untilMs: 40_000,
+    demandsAgreement: false,
+  });
+  assert.ok(report.faults.addressReuse > 0);
+  assert.deepEqual(report.violations, []);
+});
+
 Deno.test("a campaign has all sizes and circumstances", () => {
   const runs = Array.from({ length: 2_000 }, (_, i) => circumstancesOf(i + 1));
   const sizes = [...runs, circumstancesOf(8_192)].map(({ nodes }) => nodes);
