@@ -104,7 +104,7 @@ export class Inbox {
     const received = this.#decode(body);
     if (received === undefined) return;
     const { message } = received;
-    if (this.#isFarAhead(message, from)) return;
+    if (this.#isFarAhead(message)) return;
     if (this.#core.isLogged("DEBUG") && message.kind !== "relay") {
       this.#core.log("DEBUG", received.logLine ??= logLineOf(message));
     }
@@ -157,20 +157,16 @@ export class Inbox {
   }
 
   /**
-   * Refuses a message whose Lamport time is impossibly far ahead. If a member gossiped it, that
-   * member believes the time, as HashiCorp's agents do. We then start a push/pull with it, so that
-   * our clocks can follow (see `lamport.ts`).
+   * Refuses a message whose Lamport time is impossibly far ahead (see `lamport.ts`).
    *
    * @returns whether the message was refused
    */
-  #isFarAhead(message: SerfMessage, from: string): boolean {
+  #isFarAhead(message: SerfMessage): boolean {
     const core = this.#core;
     const { kind } = message;
     if (kind === "queryResponse" || kind === "relay") return false;
     const clock = core[CLOCKS[kind]];
-    if (!core.refusesTime(clock, message.ltime, kind)) return false;
-    core.swim.wantPushPull("farAhead", from);
-    return true;
+    return core.refusesTime(clock, message.ltime, kind);
   }
 
   /**

@@ -10,7 +10,8 @@
  * A single forged message must not be able to cause a wrap. No honest cluster reaches 2^63, so
  * times from there on are accepted only if they are close to our clock. HashiCorp's Serf accepts
  * any time and continues from it. We follow such a member when it shows its clock in a push/pull
- * that we have started, because a stranger cannot answer that. This keeps a mixed cluster together.
+ * that we have started, because a stranger cannot answer that. So the periodic push/pull brings
+ * a mixed cluster together again.
  *
  * Source: Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System" (1978);
  * serf `lamport.go`.

@@ -51,8 +51,10 @@ import type { Streams } from "./transport/streams.ts";
 /**
  * The names by which the simulator switches additions off (`EngineSeeds.without`). The evidence of
  * crashes and of silence have settings instead. `eventLinks` belongs to the layer above.
+ * `all` stands for every addition in this file, and leaves the protocol with `PLAIN_SWIM`.
  */
 export type Addition =
+  | "all"
   | "eagerPush"
   | "neighbours"
   | "legacyPeers"
@@ -107,7 +109,8 @@ export class Additions implements Hooks {
     host: EngineHost,
     without?: ReadonlySet<string>,
   ) {
-    const has = this.#has = (addition: Addition) => !without?.has(addition);
+    const has = this.#has = (addition: Addition) =>
+      !without?.has(addition) && !without?.has("all");
     const ring = this.#ring = new HashRing((node) => host.echoes(node));
     for (const { node } of core.members.all()) ring.add(node);
     const roundTrips = this.#roundTrips = new RoundTrips(
@@ -163,6 +166,7 @@ export class Additions implements Hooks {
       wantPushPull: (address) =>
         this.extraPushPulls.wantPushPull("addressForm", address),
     });
+    if (has("all")) core.hooks = this;
   }
 
   /** Schedules the work that an input has caused. */
@@ -180,7 +184,7 @@ export class Additions implements Hooks {
   ): void {
     this.#ring.update(before, after);
     if (before && !after) this.#roundTrips.forget(before.name);
-    if (after && !before) this.silence.measure(after.name);
+    if (after && !before) this.silence.planMeasuring();
   }
 
   onForgotten(member: Member): void {

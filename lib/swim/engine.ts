@@ -112,7 +112,6 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const report = new ProbeReport(core);
     const protocol = { core, claims, gossiper, pushPulls, report, streams };
     this.#additions = new Additions(protocol, host, dependencies.without);
-    core.hooks = this.#additions;
     this.#core = core;
     this.facts = core.facts;
     this.metrics = core.metrics;
@@ -479,10 +478,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       return;
     }
     this.#heardMs = this.#core.nowMs;
-    if (this.#isFarAhead(message)) {
-      this.wantPushPull("farAhead", from);
-      return;
-    }
+    if (this.#isFarAhead(message)) return;
     switch (message.kind) {
       case "ping":
         if (this.#prober.ping(message, from)) {

@@ -148,8 +148,8 @@ export const SWIM_LIMITS: SwimLimits = {
 
 /**
  * Limits the checks for a silent machine (`silence_evidence.ts`), by the suspect. Anyone can forge a
- * suspicion, and a check costs at most twelve pings and five dials. The burst covers a fifth of a
- * cluster of a thousand members.
+ * suspicion, and a check costs the suspect at most 15 pings and 14 dials. The burst covers a fifth
+ * of a cluster of a thousand members.
  */
 export const SILENCE_CHECKS: ReplyRates = {
   perDestination: { perSecond: 0.5, burst: 3 },

@@ -213,6 +213,12 @@ Deno.test("a node still works with members that believe a far time", () => {
       (engine, nowMs) => engine.handlePacket(STRANGER, packet, nowMs),
     );
   }
+  // The periodic push/pull brings the clocks together.
+  cluster.runUntil(
+    () => BigInt(b.engine.stats().get("query_time") as string) > far,
+    60_000,
+    "b follows",
+  );
   cluster.settle();
   for (const node of nodes) {
     node.answer = () => node.name;
@@ -271,7 +277,7 @@ Deno.test("clocks that a member has brought to their end wrap without harm", () 
   ]);
 });
 
-Deno.test("a far time that no member has passed on causes no question", () => {
+Deno.test("a far time causes no push/pull", () => {
   const { cluster, nodes } = joined(["a", "b"]);
   const [a, b] = nodes as [Node, Node];
   const exchanges = () =>
@@ -286,10 +292,7 @@ Deno.test("a far time that no member has passed on causes no question", () => {
     );
   }
   cluster.run(1_000);
-  assert.ok(
-    exchanges() - before <= 3,
-    "a few at most, whatever the claimed name",
-  );
+  assert.equal(exchanges(), before);
   assert.equal(a.engine.stats().get("query_time"), "1");
 });
 

@@ -8,6 +8,7 @@ import {
   type SilenceOptions,
   SilenceRun,
 } from "./silence.ts";
+import { Cluster } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 import { encodeMessage } from "../../../lib/wire/messages.ts";
 
@@ -24,7 +25,7 @@ function runOf(options: Partial<SilenceOptions> = {}): [SilenceRun, SimNode] {
 }
 
 function sent(
-  { cluster }: SilenceRun,
+  { cluster }: Pick<SilenceRun, "cluster">,
   what: "packetsOut" | "streamsOut",
 ): number {
   return cluster.nodes.reduce((sum, { traffic }) => sum + traffic[what], 0);
@@ -71,6 +72,61 @@ Deno.test("a fifth of the machines at once is out long before they fail", () => 
   const { outMs } = run.silence(run.pick(6));
   assert.ok(outMs <= 5_000, `${outMs}`);
   assert.equal(run.removedNames.length, 6);
+});
+
+Deno.test("a third of the machines at once is out in 4 s in the median", () => {
+  const times = seeds(11).map((seed) => {
+    const [run] = runOf({ seed, nodes: 30, isYoung: true });
+    run.wait(1_000);
+    const { outMs } = run.silence(run.pick(10));
+    assert.equal(run.removedNames.length, 10);
+    return outMs;
+  }).sort((a, b) => a - b);
+  assert.ok((times[5] as number) <= 4_000, `${times}`);
+});
+
+Deno.test("with heavy loss, no reader of a silent machine has to wait for its failure", () => {
+  for (const seed of seeds(3)) {
+    const [run, victim] = runOf({ seed, nodes: 60, link: { loss: 0.25 } });
+    const { outMs } = run.silence([victim]);
+    assert.ok(outMs <= 4_000, `seed ${seed}: ${outMs}`);
+  }
+});
+
+Deno.test("with heavy loss, a paused member keeps its traffic at every reader", () => {
+  const [run] = runOf({ nodes: 30, isYoung: true, link: { loss: 0.25 } });
+  for (const node of run.pick(20)) {
+    run.cluster.pause(node);
+    run.wait(3_500);
+    run.cluster.resume(node);
+    run.wait(1_500);
+  }
+  assert.deepEqual(run.removedNames, []);
+});
+
+Deno.test("a reader that joins causes no more streams than another member", () => {
+  for (const nodes of [25, 100]) {
+    const [plain, reader] = [false, true].map((isReader) => {
+      const cluster = new Cluster({ seed: 1 });
+      const [late, ...members] = cluster.addNodes(nodes) as [
+        SimNode,
+        ...SimNode[],
+      ];
+      cluster.startFormed(members);
+      cluster.runUntil(3_000);
+      const before = sent({ cluster }, "streamsOut");
+      cluster.start(late, members.slice(0, 1));
+      if (isReader) {
+        cluster.call(
+          late,
+          (engine, nowMs) => engine.watchReachability?.(nowMs),
+        );
+      }
+      cluster.runUntil(6_000);
+      return sent({ cluster }, "streamsOut") - before;
+    }) as [number, number];
+    assert.ok(reader <= plain + 2, `${nodes} nodes: ${reader} and ${plain}`);
+  }
 });
 
 for (const [name, trouble] of Object.entries(HARMLESS_TROUBLES)) {

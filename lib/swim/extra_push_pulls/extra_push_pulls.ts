@@ -7,7 +7,6 @@
  * | `introduction` | Two groups have just met, and the smaller one has to learn of the larger   |
  * | `move`         | Members list our name as dead at our old address                           |
  * | `addressForm`  | We have restarted among HashiCorp's agents, see `address_form.ts`          |
- * | `farAhead`     | A member's message only makes sense if we have missed very many updates    |
  * | `digest`       | A member's digest of recent user events differs from ours                  |
  * | `gap`          | A user event that should have arrived is missing                           |
  * | `query`        | A query has come before any state, which would tell whether it is old      |
@@ -50,7 +49,6 @@ export type PushPullReason =
   | "introduction"
   | "move"
   | "addressForm"
-  | "farAhead"
   | "digest"
   | "gap"
   | "query";

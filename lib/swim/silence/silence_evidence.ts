@@ -20,6 +20,7 @@
  */
 
 import { FactKind } from "../../facts/kinds.ts";
+import type { Timer } from "../../kit/deadlines.ts";
 import type { Suspect } from "../../wire/messages.ts";
 import { SILENCE_CHECKS } from "../limits.ts";
 import type { Claims } from "../protocol/claims.ts";
@@ -32,18 +33,16 @@ import type { Streams } from "../transport/streams.ts";
 
 /**
  * The steps of a check, each with a ping. We count steps and not time, so that our own delays do
- * not look like silence. With 25 % loss, all pings and dials to a healthy member fail in one check
- * of 100,000.
+ * not look like silence.
+ *
+ * Each step but the first also opens a new connection, because the system repeats a lost SYN only
+ * after a second. Only these dials show that a paused process is there. With 25 % loss, all of them
+ * fail in one check of 100,000. Fewer are not enough, because every reader runs its own check.
  */
-const STEPS = 9;
-/**
- * The steps that also dial. The first does not, because a healthy member answers its ping. Each
- * dial is a new one, because the system repeats a lost dial only after a second.
- */
-const DIALING_STEPS = [1, 2, 3, 4, 5];
+const STEPS = 15;
 /** This many steps take as long as we would wait for one answer. */
-const STEPS_PER_WAIT = 6;
-/** How many other members we ping at the start of a check, to see whether we hear anybody. */
+const STEPS_PER_WAIT = 10;
+/** How many other members each step pings until one answers, to see whether we hear anybody. */
 const CONTROLS = 3;
 /**
  * HashiCorp's agents and our earlier releases do not say whether their dial was answered. Up to
@@ -76,6 +75,7 @@ export class SilenceEvidence {
   readonly #passedOn = new WeakSet<Suspicion>();
   /** The names of the unreachable members. */
   readonly #marks = new Set<string>();
+  readonly #measuring: Timer;
   #isReader = false;
 
   /** @param hasJustPaused whether our own process stood still a moment ago */
@@ -91,6 +91,7 @@ export class SilenceEvidence {
     this.#streams = streams;
     this.#roundTrips = roundTrips;
     this.#hasJustPaused = hasJustPaused;
+    this.#measuring = core.deadlines.add(Infinity, () => this.#measure());
   }
 
   get #isOn(): boolean {
@@ -108,21 +109,31 @@ export class SilenceEvidence {
   watch(): void {
     if (this.#isReader) return;
     this.#isReader = true;
-    for (const member of this.#core.members.all()) {
-      this.measure(member.name);
-      this.#check(member);
-    }
+    this.planMeasuring();
+    for (const member of this.#core.members.all()) this.#check(member);
   }
 
   /**
-   * Measures the round trip of a new member, so that its check need not wait for the whole probe
+   * Measures the round trips of new members soon, so that a check need not wait for the whole probe
    * timeout. In a large cluster that would cost many pings, and a suspicion takes longer anyway.
+   *
+   * The delay matters when we join. During the merge every cluster looks small, and the members do
+   * not know us yet, so each would answer our ping with a push/pull.
    */
-  measure(name: string): void {
+  planMeasuring(): void {
+    if (!this.#isReader) return;
+    const { config, nowMs } = this.#core;
+    this.#measuring.set(nowMs + config.profile.probeTimeoutMs);
+  }
+
+  #measure(): void {
     const core = this.#core;
-    if (!this.#isReader || !this.#isOn || !this.#isSmall) return;
-    const member = core.members.get(name);
-    if (member?.isLive && !core.isSelf(name)) this.#roundTrips.measure(member);
+    if (!this.#isOn || !this.#isSmall) return;
+    for (const member of core.members.all()) {
+      if (member.isLive && !core.isSelf(member.name)) {
+        this.#roundTrips.measure(member);
+      }
+    }
   }
 
   get #isSmall(): boolean {
@@ -169,10 +180,7 @@ export class SilenceEvidence {
     if (suspicion === undefined || this.#checked.has(suspicion)) return;
     // No short check can tell such a delay from silence, so the suspicion decides.
     if (this.#roundTrips.wasLate(name)) return;
-    const controls = core.members.pick(
-      CONTROLS,
-      ({ state }) => state === "alive",
-    );
+    const controls = this.#randomControls();
     if (controls.length === 0) return;
     if (!this.#budget.take(address, core.nowMs)) {
       core.metrics.silenceNoticesRefused.add();
@@ -193,10 +201,13 @@ export class SilenceEvidence {
       isAnswered: false,
       isControlAnswered: false,
     };
-    for (const { name, address } of controls) {
-      core.sendAlone(address, core.pingTo(name, check.controlSeqNo));
-    }
     this.#step(check, 0);
+  }
+
+  /** Each step asks other members, because the previous ones may have gone silent too. */
+  #randomControls(): Member[] {
+    const { members } = this.#core;
+    return members.pick(CONTROLS, ({ state }) => state === "alive");
   }
 
   #step(check: Check, index: number): void {
@@ -209,7 +220,13 @@ export class SilenceEvidence {
     const ping = core.pingTo(member.name, seqNo);
     // The ping carries no gossip, which would probably be lost.
     core.sendAlone(member.address, ping);
-    if (DIALING_STEPS.includes(index)) {
+    if (!check.isControlAnswered) {
+      for (const { name, address } of this.#randomControls()) {
+        core.sendAlone(address, core.pingTo(name, check.controlSeqNo));
+      }
+    }
+    // A healthy member answers the first ping, and needs no dial.
+    if (index > 0) {
       this.#streams.ping(member, ping, core.nowMs + STEPS * stepMs, {
         onDial: (_, outcome) => check.isAnswered ||= outcome !== "failed",
       });

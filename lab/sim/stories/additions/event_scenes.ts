@@ -1,9 +1,6 @@
 /** Scenes in which user events spread. Each returns its samples. */
 
-import { FAR_LTIME } from "../../../../lib/serf/lamport.ts";
 import type { SimNode } from "../../../../lib/sim/node.ts";
-import { encodeMessage } from "../../../../lib/wire/messages.ts";
-import { encodeSerfMessage } from "../../../../lib/wire/serf_messages.ts";
 import { LIMIT_MS, Scene, type SceneOptions, type Take } from "./scene.ts";
 
 /** Sends user events, and follows each to the members. */
@@ -138,26 +135,4 @@ export function gapAmongOriginals(take: Take): number[] {
   scene.cutOff(alone, 1_500, () => events.send(sender));
   events.send(sender);
   return events.times().slice(0, 1);
-}
-
-/** HashiCorp's agents believe a forged, very high Lamport time. How long their next event takes. */
-export function eventAfterForgedTime(take: Take): number[] {
-  const scene = new Scene(withoutDigests(take), { nodes: 8, isMixed: true });
-  const sender = scene.members[1] as SimNode;
-  const body = encodeSerfMessage({
-    kind: "userEvent",
-    ltime: FAR_LTIME + 2n ** 40n,
-    name: "forged",
-    payload: new Uint8Array(0),
-    coalesce: false,
-  });
-  const bytes = encodeMessage({ kind: "user", body });
-  scene.cluster.call(
-    sender,
-    (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
-  );
-  scene.wait(1_000);
-  const events = new Events(scene, scene.ours);
-  events.send(sender);
-  return events.times();
 }

@@ -23,14 +23,14 @@ export function crashTime(take: Take, options: SceneOptions): number[] {
   return [scene.timeUntil(() => hasFailedEverywhere(scene, victim))];
 }
 
-/** From the silence of a machine until it is out of traffic everywhere, ms. */
-export function silenceTime(take: Take, nodes: number): number[] {
+/** From the silence of some machines until all of them are out of traffic everywhere, ms. */
+export function silenceTime(take: Take, nodes: number, silent = 1): number[] {
   const run = new SilenceRun({
     ...optionsWithout(take),
     nodes,
     isFormed: true,
   });
-  return [run.silence(run.pick(1)).outMs];
+  return [run.silence(run.pick(silent)).outMs];
 }
 
 /**

@@ -29,7 +29,6 @@ const NOT_IN_ORIGINAL: ReadonlySet<Addition> = new Set([
   "stranger",
   "introduction",
   "move",
-  "farAhead",
   "digest",
   "gap",
 ]);
@@ -56,17 +55,15 @@ export function optionsWithout(
     seed,
     makeEngine(config, seeds) {
       if (isMixed && isOriginal(config.swim)) {
-        // HashiCorp's agents believe any Lamport time.
-        const limits = { ...config.limits, farLTime: 2n ** 64n };
-        return new OriginalEngine(originalConfig({ ...config, limits }), {
+        return new OriginalEngine(originalConfig(config), {
           ...seeds,
           without: NOT_IN_ORIGINAL,
         });
       }
       const swim = {
         ...config.swim,
-        crashEvidence: !off.has("crashEvidence"),
-        silenceEvidence: !off.has("silenceEvidence"),
+        crashEvidence: !off.has("crashEvidence") && !off.has("all"),
+        silenceEvidence: !off.has("silenceEvidence") && !off.has("all"),
       };
       return new SerfEngine({ ...config, swim }, { ...seeds, without: off });
     },

@@ -2,7 +2,6 @@
 
 import { percentile } from "../lifeguard.ts";
 import {
-  eventAfterForgedTime,
   eventTimes,
   gapAmongOriginals,
   lastEventMissed,
@@ -121,6 +120,14 @@ export const ROWS: readonly Row[] = [
     play: (take) => silenceTime(take, 15),
   },
   {
+    title: "ring probes",
+    addition: "ringProbes",
+    measure: "10 silent machines of 30 out of traffic",
+    summary: "median",
+    seeds: 30,
+    play: (take) => silenceTime(take, 30, 10),
+  },
+  {
     title: "reminders",
     addition: "reminders",
     measure: "false failures in 360 cuts of 3 s, 8 members",
@@ -183,14 +190,6 @@ export const ROWS: readonly Row[] = [
     summary: "median",
     seeds: 30,
     play: restartElsewhere,
-  },
-  {
-    title: "push/pull: far ahead",
-    addition: "farAhead",
-    measure: "event after a forged Lamport time, mixed",
-    summary: "median",
-    seeds: 30,
-    play: eventAfterForgedTime,
   },
   {
     title: "push/pull: digest",

@@ -13,7 +13,6 @@ const SEEDS = {
   prompts: 2,
   stranger: 2,
   move: 2,
-  farAhead: 2,
   digest: 3,
   gap: 3,
 } as const;
