@@ -336,6 +336,13 @@ const SNAPSHOTS: readonly Mistake[] = [
 
 const SWIM: readonly Mistake[] = [
   {
+    effect: "a paused member loses its traffic, because the check never dials",
+    file: "lib/swim/silence/silence_evidence.ts",
+    right: "if (index > 0) {",
+    wrong: "if (index < 0) {",
+    tests: ["lab/sim/faults_sweep_test.ts"],
+  },
+  {
     effect: "a live member that was accused is shown as failed",
     file: "lib/swim/protocol/claims.ts",
     right: "isNewer(claimed, core.incarnation) ? claimed : core.incarnation,",

@@ -21,7 +21,7 @@ function runsFor(nodes: number): number {
   return Math.max(5, Math.min(30, Math.round(1_000 / nodes)));
 }
 
-/** @returns whether no healthy member lost its traffic, except a paused one during loss */
+/** @returns whether no healthy member lost its traffic */
 export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
   const optionsOf = (nodes: number, loss: number, runs = runsFor(nodes)) =>
     Array.from(
@@ -67,7 +67,9 @@ export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
   };
   for (const nodes of sizes) {
     for (const loss of losses) row(nodes, loss, 1);
-    row(nodes, 0, Math.ceil(nodes / 5), Math.ceil(runsFor(nodes) / 2));
+    for (const oneIn of [5, 3]) {
+      row(nodes, 0, Math.ceil(nodes / oneIn), Math.ceil(runsFor(nodes) / 2));
+    }
   }
   console.log();
   printTableHead(["nodes", "loss", "trouble", "runs", "healthy members out"]);
@@ -76,9 +78,7 @@ export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
     for (const loss of new Set([0, Math.max(...losses)])) {
       const runs = optionsOf(nodes, loss);
       const wrong = runs.flatMap((each) => lostTraffic(each, trouble)).length;
-      // Only dials show that a paused process is there, and all of them may be lost.
-      const isPromised = loss === 0 || !name.includes("pause");
-      if (isPromised) mistakes += wrong;
+      mistakes += wrong;
       printTableRow([nodes, `${100 * loss} %`, name, runs.length, wrong]);
     }
   }

@@ -80,6 +80,8 @@ export interface Fate {
 
 /** First wait before TCP sends a lost piece again, ms. Source: RFC 6298, as in Linux. */
 const RETRANSMIT_MS = 200;
+/** The same for a SYN and its answer, when no round trip has been measured yet. */
+const HANDSHAKE_RETRANSMIT_MS = 1_000;
 /** A piece that is lost this often in a row ends the stream. */
 const RETRANSMITS_MAX = 8;
 /** A stream that breaks does so within this many bytes. */
@@ -300,6 +302,19 @@ export class Network {
    * @returns `undefined` if it never arrives
    */
   streamDelayMs(from: number, to: number): number | undefined {
+    return this.#delayWithRetransmitsMs(from, to, RETRANSMIT_MS);
+  }
+
+  /** Like `streamDelayMs`, for a SYN or the answer to it. */
+  handshakeDelayMs(from: number, to: number): number | undefined {
+    return this.#delayWithRetransmitsMs(from, to, HANDSHAKE_RETRANSMIT_MS);
+  }
+
+  #delayWithRetransmitsMs(
+    from: number,
+    to: number,
+    firstWaitMs: number,
+  ): number | undefined {
     const random = this.#streamRandoms[from] as Random;
     const jitter = random.fraction();
     const tail = random.fraction();
@@ -307,7 +322,7 @@ export class Network {
     const lossDraw = random.fraction();
     if (this.#meetsCut(from, to)) return undefined;
     let delayMs = this.#latencyMs(from, to, jitter, tail);
-    let waitMs = RETRANSMIT_MS;
+    let waitMs = firstWaitMs;
     const loss = this.#lossOf(from, to);
     let chance = loss;
     for (let sent = 1; lossDraw < chance; sent++) {

@@ -72,7 +72,7 @@ export class Streams {
     dialer.startedMs = this.#clock.nowMs;
     this.#open(dialer);
     this.#setId(dialer, id);
-    const delayMs = network.streamDelayMs(node.index, acceptor.index);
+    const delayMs = network.handshakeDelayMs(node.index, acceptor.index);
     if (to === undefined || delayMs === undefined) this.#fail(dialer);
     else {
       const atMs = this.#clock.nowMs + delayMs;
@@ -150,14 +150,14 @@ export class Streams {
     }
     if (!node.isUp || isRefused || this.#network.meetsFirewall(node.index)) {
       const { index } = dialer.node;
-      this.#fail(dialer, this.#network.streamDelayMs(node.index, index));
+      this.#fail(dialer, this.#network.handshakeDelayMs(node.index, index));
       return;
     }
     this.#open(acceptor);
     this.#send(dialer, (engine, id, clockMs) => {
       this.#connected(dialer);
       engine.handleDialed(id, clockMs);
-    });
+    }, { isHandshake: true });
     this.#deliverTo(acceptor, (engine, clockMs) => {
       const port = EPHEMERAL_PORT_MIN + this.#dials++ % EPHEMERAL_PORTS;
       const from = `${dialer.node.ip}:${port}`;
@@ -243,10 +243,12 @@ export class Streams {
   }
 
   /** Sends one piece to an end, which cannot overtake an earlier one. */
-  #send(to: StreamEnd, arrival: Arrival): void {
+  #send(to: StreamEnd, arrival: Arrival, { isHandshake = false } = {}): void {
     const { connection, node, other } = to;
     if (connection.isSilent) return;
-    const delayMs = this.#network.streamDelayMs(other.node.index, node.index);
+    const delayMs = isHandshake
+      ? this.#network.handshakeDelayMs(other.node.index, node.index)
+      : this.#network.streamDelayMs(other.node.index, node.index);
     if (delayMs === undefined) {
       connection.isSilent = true;
       return;

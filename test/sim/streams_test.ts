@@ -57,6 +57,21 @@ Deno.test("dialing a node that is down is refused; dialing across a cut times ou
   ]);
 });
 
+Deno.test("a lost SYN, or a lost answer to it, is repeated after a second", () => {
+  const { cluster, a, b, engineA } = pair({ link: { ...STEADY, loss: 0.3 } });
+  for (let streamId = 1; streamId <= 100; streamId++) {
+    ask(cluster, a, { kind: "dial", streamId, to: b.address });
+  }
+  const dialedBy = (atMs: number) => {
+    cluster.runUntil(atMs);
+    return engineA.inputs.filter((text) => text.startsWith("dialed")).length;
+  };
+  const atOnce = dialedBy(10);
+  assert.ok(atOnce > 30 && atOnce < 70, `${atOnce}`);
+  assert.equal(dialedBy(999), atOnce);
+  assert.ok(dialedBy(1_010) > atOnce);
+});
+
 Deno.test("a crash closes the streams at the other ends", () => {
   const { cluster, a, b, engineA } = pair();
   ask(cluster, a, { kind: "dial", streamId: 1, to: b.address });

@@ -242,13 +242,13 @@ export class OrderChecker {
 const UNDER_WAY_MS = 10_000;
 
 /**
- * Rule 10: a node that starts with an empty disk delivers no event from before. An event counts
- * as still spreading while older nodes receive it for the first time, because a node that was
- * paused, for example, then gossips it again.
+ * Rule 10: a node that starts with an empty disk delivers no event from before. HashiCorp's agents
+ * gossip an event however late they get it, so it counts as still spreading while one of them
+ * receives it for the first time. Our agents have no such excuse, not even after a pause.
  */
 export class PastChecker {
   readonly #report: Report;
-  /** By event name: when it was sent, or last reached an older node for the first time. */
+  /** By event name: when it was sent, or last reached an older foreign node for the first time. */
   readonly #heardMs = new Map<string, number>();
   /** By observer; absent for those that had a snapshot. */
   readonly #startedMs = new Map<number, number>();
@@ -273,7 +273,7 @@ export class PastChecker {
     if (startedMs !== undefined) this.#startedMs.set(index, startedMs - byMs);
   }
 
-  /** @param isForeign whether the node may also deliver old events */
+  /** @param isForeign whether the node follows HashiCorp's rules, and may deliver old events */
   check(
     observer: Pick<SimNode, "index" | "name">,
     { name }: Pick<UserEvent, "name">,
@@ -284,13 +284,13 @@ export class PastChecker {
     const startedMs = this.#startedMs.get(observer.index) ?? -Infinity;
     if (heardMs === undefined) return;
     if (heardMs + UNDER_WAY_MS >= startedMs) {
-      this.hears(name, nowMs);
+      if (isForeign) this.hears(name, nowMs);
       return;
     }
     if (isForeign) return;
     this.#report(
       "nothing old",
-      `${observer.name}, started at ${startedMs} ms, delivers ${name}, last new to others at ${heardMs} ms`,
+      `${observer.name}, started at ${startedMs} ms, delivers ${name}, which was spreading until ${heardMs} ms`,
     );
   }
 }

@@ -3,8 +3,7 @@
  * its load balancers, and checks that no healthy member loses its traffic by such a mark.
  *
  * A member is healthy while its process exists, paused and slow ones included, and at most one
- * other running member is cut off from it. Lost, late and repeated packets are no excuse, with
- * one exception: only dials show that a paused or slow process is there, and all of them may be lost.
+ * other running member is cut off from it. Lost, late and repeated packets are no excuse.
  *
  * 1. *healthy keeps traffic*: a node only marks a member that was not healthy, or was cut off from
  *    this node, a moment ago.
@@ -14,7 +13,6 @@
  * pings.
  */
 
-import type { Action } from "../actions.ts";
 import type { Cluster, ClusterObserver, Lifecycle } from "../cluster.ts";
 import type { SimNode } from "../node.ts";
 import type { Report } from "./violation.ts";
@@ -29,8 +27,6 @@ export class TrafficChecker implements ClusterObserver {
   readonly #healthyMs = new Map<SimNode, number>();
   /** Until when two nodes were cut off from each other, ms, by `pairOf`; infinite while they are. */
   readonly #cutMs = new Map<string, number>();
-  /** Until when each node was paused or slow on a network with loss, ms; infinite while it is. */
-  readonly #stalledMs = new Map<SimNode, number>();
   /** The marks of each node at its last input. */
   readonly #marked = new Map<SimNode, readonly string[]>();
 
@@ -40,23 +36,7 @@ export class TrafficChecker implements ClusterObserver {
     cluster.observers.push(this);
   }
 
-  onAction(action: Action): void {
-    if (action.kind !== "slow") return;
-    const node = this.#cluster.node(action.node);
-    this.#noteStall(node, action.byMs > 0 || node.isPaused);
-  }
-
-  #noteStall(node: SimNode, isStalled: boolean): void {
-    const { network, nowMs } = this.#cluster;
-    if (isStalled && network.profile.loss > 0) {
-      this.#stalledMs.set(node, Infinity);
-    } else if (this.#stalledMs.get(node) === Infinity) {
-      this.#stalledMs.set(node, nowMs);
-    }
-  }
-
   onLifecycle(node: SimNode, change: Lifecycle): void {
-    this.#noteStall(node, node.isPaused || node.slowMs > 0);
     this.onTopology();
     if (change !== "started") return;
     this.#marked.delete(node);
@@ -114,7 +94,6 @@ export class TrafficChecker implements ClusterObserver {
       const sinceMs = Math.max(
         this.#healthyMs.get(subject) ?? Infinity,
         this.#cutMs.get(pairOf(node, subject)) ?? -Infinity,
-        this.#stalledMs.get(subject) ?? -Infinity,
       );
       const forMs = Math.round(this.#cluster.nowMs - sinceMs);
       if (!before.includes(name) && forMs > OUTDATED_MS) {
