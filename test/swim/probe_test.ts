@@ -1,6 +1,8 @@
 /** How engines find out who has failed, and who only seems to. */
 
 import assert from "node:assert/strict";
+import type { Member } from "../../lib/swim/protocol/member.ts";
+import { ProbeRound } from "../../lib/swim/protocol/probe_round.ts";
 import { encodeMessage } from "../../lib/wire/messages.ts";
 import { Arena, feed, type Node } from "./arena.ts";
 
@@ -43,6 +45,19 @@ Deno.test("a network that stays without UDP gives a warning a minute, not each s
   const warnings = a.logs.filter((line) => line.includes("UDP probes failed"));
   assert.ok(warnings.length >= 60, `${warnings.length}`);
   assert.ok(warnings.length < 70, `${warnings.length}`);
+});
+
+Deno.test("a failed probe worsens our health score only if no nack has come", () => {
+  const deltas = [0, 1, 3].map((nacks) => {
+    const round = new ProbeRound({ incarnation: 1 } as Member, 0);
+    for (let helper = 0; helper < 3; helper++) {
+      round.asked(true);
+      if (helper < nacks) round.nack(`helper-${helper}`);
+    }
+    const outcome = round.outcomeWithoutAck;
+    return outcome.kind === "silent" && outcome.awarenessDelta;
+  });
+  assert.deepEqual(deltas, [3, 0, 0]);
 });
 
 Deno.test("isAnswered tells whether the answers of members reach us", () => {

@@ -10,7 +10,9 @@
  *       └── nothing ───────────────────────────────────────▶ silent
  *
  * A nack says "I am here, but the target did not answer me". So missing nacks, not missing acks,
- * suggest that this node itself is unhealthy.
+ * suggest that this node itself is unhealthy. Lifeguard counts each missing nack. We count them only
+ * if all are missing: one nack shows that we send and receive in time, and the other helpers may
+ * have failed together with the target.
  *
  * This class only collects answers. `probe.ts` sends the pings and sets the timers, and
  * `probe_report.ts` records the outcome.
@@ -79,9 +81,7 @@ export class ProbeRound {
   get outcomeWithoutAck(): ProbeOutcome {
     if (this.#isStreamAnswered) return { kind: "answeredByStream" };
     const nacks = this.#nackedBy?.size ?? 0;
-    const awarenessDelta = this.#expectedNacks > 0
-      ? Math.max(this.#expectedNacks - nacks, 0)
-      : 1;
+    const awarenessDelta = nacks > 0 ? 0 : Math.max(this.#expectedNacks, 1);
     return { kind: "silent", nacks, awarenessDelta };
   }
 }
