@@ -124,7 +124,7 @@ export const ROWS: readonly Row[] = [
     addition: "ringProbes",
     measure: "10 silent machines of 30 out of traffic",
     summary: "median",
-    seeds: 30,
+    seeds: 11,
     play: (take) => silenceTime(take, 30, 10),
   },
   {
