@@ -11,7 +11,7 @@
 
 import { oneLine } from "../lib/kit/visible.ts";
 import { type Command, type Commands, failUsage } from "./command.ts";
-import { STATUSES } from "./where.ts";
+import { STATUSES } from "../lib/kit/selection.ts";
 import { shownFlag } from "./flags.ts";
 import { partsOfHelp } from "./help_text.ts";
 import type { Environment } from "./terminal.ts";

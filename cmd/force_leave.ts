@@ -78,7 +78,7 @@ async function forceOutAll(
   const { match, prune, "older-than": goneMs } = call.values;
   return await call.withClient("Error force leaving", async (client) => {
     const members = (await client.members({
-      name: match,
+      ...(match !== "" && { where: { name: match } }),
       status: prune ? "failed|left" : "failed",
     })).filter(({ name }) => node === undefined || name === node);
     const nodes = members.map(({ name }) => name);

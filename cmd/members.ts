@@ -4,6 +4,7 @@ import { formatEndpoint, formatIp } from "../lib/kit/address.ts";
 import { compareText, type JsonValue } from "../lib/kit/json_writer.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { RpcMember } from "../lib/control/protocol.ts";
+import { conditionsOf, STATUSES } from "../lib/kit/selection.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { checkExpressions, wildcardAdvice } from "./expressions.ts";
 import { checkFormat, renderColumns, trimmed } from "./format.ts";
@@ -11,9 +12,8 @@ import { booleanFlag, pairFlag, parsePairs, textFlag } from "./flags.ts";
 import type { Terminal } from "./terminal.ts";
 import { watch } from "./watch.ts";
 import {
+  adviseOnSelection,
   readWhere,
-  selectWhere,
-  STATUSES,
   warnOfRepeatedTags,
   whereFlag,
 } from "./where.ts";
@@ -65,12 +65,23 @@ export const command: Command = agentCommand({
     for (const text of wildcardAdvice(filter)) terminal.err(`${text}\n`);
     return await call.withClient("Error retrieving members", async (client) => {
       const list = async () => {
+        const all = await client.members(filter);
+        const selected = conditions.length === 0
+          ? all
+          : await (await import("../lib/control/where.ts")).selectWhere(
+            all,
+            conditions,
+          );
         // HashiCorp's agents list their members in no particular order.
-        const members =
-          (await selectWhere(await client.members(filter), conditions))
-            .sort((a, b) => compareText(a.name, b.name));
+        const members = selected.toSorted((a, b) =>
+          compareText(a.name, b.name)
+        );
         if (members.length === 0 && terminal.isTerminal) {
           terminal.err("No member matches.\n");
+        }
+        // After HashiCorp's flags, the list lacks members that the advice would need.
+        if (!values.watch && conditionsOf(filter).length === 0) {
+          await adviseOnSelection(conditions, all, terminal);
         }
         return {
           text: trimmed(membersText(members, { isDetailed })),

@@ -3,6 +3,7 @@
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { utf8Text } from "../lib/kit/bytes.ts";
 import { renderJson } from "../lib/kit/json_writer.ts";
+import type { QueryFilters } from "../lib/kit/query_filters.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { QueryReply } from "../lib/control/records.ts";
 import { agentCommand, type Command } from "./command.ts";
@@ -18,7 +19,6 @@ import { formatFlag } from "./format.ts";
 import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { notePartialMatches } from "./partial_matches.ts";
 import { queryLimitMs } from "./progress.ts";
-import { readTargets, type Targets } from "./query_targets.ts";
 import type { Terminal } from "./terminal.ts";
 import { untilInterrupted } from "./watch.ts";
 import { whereFlag } from "./where.ts";
@@ -80,7 +80,10 @@ export const command: Command = agentCommand({
   async run(call) {
     const { terminal, values } = call;
     if (values.results) call.errorFields = { sent: false };
-    const findTargets = await readTargets(values, terminal);
+    const { filtersOf, printWhyNobody, readTargets } = await import(
+      "./query_targets.ts"
+    );
+    const wanted = await readTargets(values, terminal);
     const relayFactor = values["relay-factor"];
     if (relayFactor < 0 || relayFactor > RELAY_FACTOR_MAX) {
       return call.fail(
@@ -118,16 +121,25 @@ export const command: Command = agentCommand({
         values.node,
         parsePairs(values.tag),
       );
-      const targets = await findTargets(client);
+      const targets = await filtersOf(wanted, client, terminal);
+      const explain = () => printWhyNobody(wanted, client, terminal);
       const timeoutMs = values.timeout;
       const options = { ...targets, payload, relayFactor, timeoutMs };
       if (values.results) {
         const { askForResults } = await import("./query_results.ts");
         const text = values.group ? "groups" : "rows";
         const layout = values.format === "json" ? "json" : text;
-        return await askForResults(call, client, name, options, layout);
+        return await askForResults(
+          call,
+          client,
+          name,
+          options,
+          layout,
+          explain,
+        );
       }
       if (await selectsNobody(targets, client)) {
+        await explain();
         return call.fail("No member matches, so none was asked");
       }
       const answers = new Answers(terminal, values.format === "json");
@@ -143,6 +155,7 @@ export const command: Command = agentCommand({
       );
       if (end === "interrupted") return 1;
       answers.end(acks);
+      if (answers.isEmpty) await explain();
       return 0;
     }, { unsupportedText: NO_RESULTS });
   },
@@ -150,7 +163,7 @@ export const command: Command = agentCommand({
 
 /** Whether names and statuses leave no member. An ordinary query would not report that. */
 async function selectsNobody(
-  { nodes, statuses }: Targets,
+  { nodes, statuses }: QueryFilters,
   client: RpcClient,
 ): Promise<boolean> {
   if (nodes?.length === 0) return true;
@@ -176,6 +189,11 @@ export class Answers {
     >,
     private readonly isJson: boolean,
   ) {}
+
+  /** Whether no member has replied. */
+  get isEmpty(): boolean {
+    return this.#acks.length === 0 && this.#count === 0;
+  }
 
   /** Prints a text, unless the format is JSON. */
   printText(text: string): void {

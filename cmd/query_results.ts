@@ -36,6 +36,7 @@ const DAY_MS = 86_400_000;
  *
  * @param layout `rows` shows each result as it arrives, if a person reads the output. `groups` shows
  * equal results once, and `json` is not text.
+ * @param onNobody called if no member was asked
  */
 export async function askForResults(
   call: Pick<AgentCall, "conclude" | "countDown" | "errorFields" | "terminal">,
@@ -43,6 +44,7 @@ export async function askForResults(
   name: string,
   options: QueryResultsOptions,
   layout: "rows" | "groups" | "json",
+  onNobody: () => Promise<void>,
 ): Promise<number> {
   const wrapUp = new AbortController();
   const giveUp = new AbortController();
@@ -74,6 +76,7 @@ export async function askForResults(
     if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
       throw new Error("the agent has not said whom it has asked");
     }
+    if (results.length === 0) await onNobody();
     const render = layout === "groups" ? renderGroups : renderResults;
     return call.conclude({
       text: live?.rest(results, list.away) ??

@@ -46,11 +46,7 @@ import {
 import type { Task } from "../lib/parts/rollout/operator/steering.ts";
 import { refuseEmpty } from "./empty_flags.ts";
 import { rolloutResults } from "./results_json.ts";
-import {
-  missedNames,
-  readPlanWhere,
-  requireKnownNames,
-} from "./rollout_where.ts";
+import { checkPlanWhere, missedNames, readPlanWhere } from "./rollout_where.ts";
 import { whereFlag } from "./where.ts";
 
 const FLAGS = {
@@ -193,7 +189,7 @@ export const command: Command = agentCommand({
     }
     return await call.withClient("Error in the rollout", async (client) => {
       const where = await readPlanWhere(values.where, terminal, client);
-      await requireKnownNames(where, client);
+      await checkPlanWhere(where, terminal, client);
       return await deploy(call, client, name, {
         kind: "new",
         plan: { ...plan, where },

@@ -1,17 +1,25 @@
 /** The flag `-where` of `serf rollout`, and the members that it names. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
+import { compilerFor, knownOf } from "../lib/control/where.ts";
+import { listedNames } from "../lib/kit/query_filters.ts";
+import {
+  type Condition,
+  selectMembers,
+  TAG_PREFIX,
+} from "../lib/kit/selection.ts";
+import { requireExclusions } from "../lib/kit/selection_advice.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import {
+  conditionsOfPlan,
   listMembers,
   planConditions,
-  planSelection,
 } from "../lib/operator/members.ts";
 import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import type { Rollout } from "../lib/parts/rollout/operator/state.ts";
 import { FlagError } from "./flags.ts";
 import type { Terminal } from "./terminal.ts";
-import { namesIn, readWhere, selectionOf, tagKey } from "./where.ts";
+import { adviseOnSelection, readWhere } from "./where.ts";
 
 type Where = RolloutPlan["where"];
 
@@ -28,27 +36,39 @@ export async function readPlanWhere(
 ): Promise<Where> {
   let texts = given;
   for (const key of ["name", "status"]) {
-    const hasKey = (text: string) => text.startsWith(`${key}=`);
+    const hasKey = (text: string) =>
+      text.startsWith(`${key}=`) || text.startsWith(`${key}!=`);
     if (!texts.some(hasKey)) continue;
     if (!(await client.members()).some(({ tags }) => tags?.has(key))) continue;
     terminal.err(
       `Warning: -where ${key}= means the tag '${key}' here, because members ` +
-        `have it. Write ${tagKey(key)}=, which means that in all commands.\n`,
+        `have it. Write ${TAG_PREFIX}${key}=, which means that in all commands.\n`,
     );
-    texts = texts.map((text) => hasKey(text) ? tagKey(text) : text);
+    texts = texts.map((text) => hasKey(text) ? TAG_PREFIX + text : text);
   }
-  const conditions = await readWhere(texts, terminal, { refusesEmpty: true });
-  return planConditions(await selectionOf(conditions, client));
+  return planConditions(
+    await readWhere(texts, terminal, { runsHandlers: true }),
+  );
 }
 
-/** @throws {FlagError} if a list of names has a member that does not exist */
-export async function requireKnownNames(
+/**
+ * Compares the conditions of a new rollout with the members, and prints any doubts.
+ *
+ * @throws {FlagError} if a list of names has a member that does not exist
+ * @throws {RangeError} if a `!=` is written wrongly
+ */
+export async function checkPlanWhere(
   where: Where,
+  terminal: Pick<Terminal, "err">,
   client: RpcClient,
 ): Promise<void> {
-  const names = await namesIn(planSelection(where).name, client);
-  if (names === undefined) return;
-  const known = new Set((await client.members()).map(({ name }) => name));
+  const conditions = conditionsOfPlan(where);
+  if (conditions.length === 0) return;
+  const members = await client.members();
+  requireExclusions(conditions, await knownOf(members));
+  await adviseOnSelection(conditions, members, terminal);
+  const names = await namesOf(conditions, client);
+  const known = new Set(members.map(({ name }) => name));
   const unknown = names.filter((name) => !known.has(name));
   if (unknown.length === 0) return;
   throw new FlagError(
@@ -67,8 +87,9 @@ export async function missedNames(
   { plan: { where }, members }: Rollout,
   client: RpcClient,
 ): Promise<ReadonlyMap<string, string>> {
-  const selection = planSelection(where);
-  const absent = (await namesIn(selection.name, client) ?? [])
+  const conditions = conditionsOfPlan(where);
+  const hasStatus = conditions.some(({ key }) => key === "status");
+  const absent = (await namesOf(conditions, client))
     .filter((name) => !members.has(name));
   const missed = new Map<string, string>();
   if (absent.length === 0) return missed;
@@ -78,7 +99,20 @@ export async function missedNames(
     const member = matching.find(({ name }) => name === node);
     const isForgotten = !known.some(({ name }) => name === node);
     if (member !== undefined) missed.set(node, member.status);
-    else if (isForgotten && !selection.status) missed.set(node, "unknown");
+    else if (isForgotten && !hasStatus) missed.set(node, "unknown");
   }
   return missed;
+}
+
+/** Returns the names that the conditions list, without those that another one on names excludes. */
+async function namesOf(
+  conditions: readonly Condition[],
+  client: RpcClient,
+): Promise<string[]> {
+  const onName = conditions.filter(({ key }) => key === "name");
+  if (onName.length === 0) return [];
+  const compile = await compilerFor(onName);
+  const names = listedNames(onName, await client.members(), compile) ?? [];
+  const named = names.map((name) => ({ name, status: "" }));
+  return selectMembers(named, onName, compile).map(({ name }) => name);
 }

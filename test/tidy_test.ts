@@ -225,6 +225,7 @@ const PURE = [
 
 /** Files of parts that import only pure code, and still wait or know the time zone. */
 const IMPURE_FILES = [
+  "lib/control/where.ts",
   "lib/parts/http/input.ts",
   "lib/parts/http/selection.ts",
   "lib/log/line.ts",

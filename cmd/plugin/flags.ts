@@ -7,7 +7,7 @@ export const FLAGS = {
   "where": pairFlag(`where=KEY=VALUE
     For install and render: only members whose name, status
     or tag KEY matches as a whole, such as -where=role=web.
-    May be given for several keys.`),
+    KEY!=VALUE excludes them. May be given for several keys.`),
   "set": listFlag(`set=KEY=VALUE
     For install and render: an option of the plug-in; \`serf
     plugin show\` lists them. May be given several times.`),

@@ -24,7 +24,8 @@ import type { Finding, PluginKind } from "../../lib/parts/plugins/plugin.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import type { RpcPlugin } from "../../lib/control/protocol.ts";
 import { addEntry, writeEntry, WRITING } from "../entry_file.ts";
-import { readWhere, tagKey } from "../where.ts";
+import { groupedExpression } from "../../lib/kit/selection.ts";
+import { readWhere } from "../where.ts";
 import { givenOptions } from "../given_options.ts";
 import type { PluginCall } from "./flags.ts";
 import { reportOf, statusText } from "./status.ts";
@@ -182,15 +183,17 @@ export async function entryOf(
   kind: PluginKind,
 ): Promise<RawEntry> {
   const where = new Map<string, string>();
-  for (const [key, expressions] of await readWhere(values.where, terminal)) {
-    const [expression = "", other] = new Set(expressions);
-    // The plug-in follows members that do not exist yet, so it needs one expression for each key.
-    if (other !== undefined) {
+  for (const condition of await readWhere(values.where, terminal)) {
+    const key = (condition.key === "tag.role" ? "role" : condition.key) +
+      (condition.isNegated ? "!" : "");
+    const expression = groupedExpression(condition.expression);
+    // An object in a file has one expression for each key.
+    if ((where.get(key) ?? expression) !== expression) {
       throw new SyntaxError(
-        `-where has two conditions on ${key}. For either value, write 'A|B'`,
+        `-where has two conditions on ${condition.key}. For either value, write 'A|B'`,
       );
     }
-    where.set(key === tagKey("role") ? "role" : key, expression);
+    where.set(key, expression);
   }
   const entry = new Map<string, JsonRead>([["use", kind.name]]);
   if (values.name !== "") entry.set("name", values.name);

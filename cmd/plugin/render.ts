@@ -16,6 +16,8 @@ import { savedText, TextMistake } from "../../lib/kit/saved_text.ts";
 import { readLimited } from "../../lib/net/disk/read_saved.ts";
 import type { PluginCall } from "./flags.ts";
 import { configuredEntry } from "../entry_file.ts";
+import { conditionsOf } from "../../lib/kit/selection.ts";
+import { adviseOnSelection } from "../where.ts";
 import { checkedEntry, entryOf } from "./install.ts";
 import { reportOf } from "./status.ts";
 
@@ -54,6 +56,7 @@ async function show(
   members: readonly ListedMember[],
 ): Promise<number> {
   const checked = await checkedEntry(entry);
+  await adviseOnSelection(conditionsOf(checked.where), members, call.terminal);
   const text = await previewOf(checked, members);
   if (!text.isWellFormed() && call.values.format === "text") {
     // The file contains other people's lines that are not UTF-8. Print their

@@ -212,6 +212,7 @@ export const is = {
 export const QUERY_OPTIONS = {
   payload,
   nodes: list(text),
+  where: record(text),
   tags: record(text),
   acks: flag,
   relayFactor: number,
@@ -224,7 +225,7 @@ export function resultsOptions(
   more: Readonly<Record<string, Kind>> = {},
 ): Kind {
   const fields = { ...QUERY_OPTIONS, acks: absent, onAway: callback, ...more };
-  return optional(options(fields, {}, ["nodes", "tags"]));
+  return optional(options(fields, {}, ["where", "nodes", "tags"]));
 }
 
 const KEY = { key: text };

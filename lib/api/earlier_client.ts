@@ -235,6 +235,7 @@ checkCalls(RpcClient, {
       name: is.text,
       status: is.text,
       tags: is.record(is.text),
+      where: is.record(is.text),
     }),
   },
   join: {

@@ -12,11 +12,11 @@
 import { base64Text } from "../kit/bytes.ts";
 import { fetcherOf } from "../platform/mod.ts";
 import type { PayloadJson } from "../parts/journal/journal.ts";
-import {
-  checkResultFilters,
-  type MemberResultJson,
-} from "../control/member_results.ts";
+import { type MemberResultJson } from "../control/member_results.ts";
 import { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
+import { checkResultFilters } from "../control/where.ts";
+import { warnOnce } from "./near_misses.ts";
+import { conditionsIn } from "./where.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
 import { is, resultsOptions } from "./argument_kinds.ts";
 import { systemErrorText, withCode } from "../net/system_error.ts";
@@ -52,6 +52,8 @@ export interface HttpMemberSelection {
   readonly name?: string;
   /** Expressions for whole values of tags, by name. */
   readonly tags?: TextMap;
+  /** Conditions as after `-where`, such as `{ role: "web", "dc!": "eu" }`. */
+  readonly where?: TextMap;
 }
 
 /** An event in the cluster; `docs/reference/http.md` describes its `data`. */
@@ -191,7 +193,9 @@ export class HttpClient implements Disposable {
     options: HttpQueryOptions = {},
   ): Promise<MemberResultJson[]> {
     const { payload = "", nodes, tags, relayFactor, timeoutMs = 0 } = options;
-    checkResultFilters(textMap(tags));
+    const where = options.where && Object.fromEntries(textMap(options.where));
+    const payloadFields = payloadJson(payload);
+    await checkResultFilters(textMap(tags));
     // An agent of 0.2.1 would ask every member.
     if (nodes?.length === 0) return [];
     const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + REQUEST_TIMEOUT_MS;
@@ -199,18 +203,24 @@ export class HttpClient implements Disposable {
     const { signal = limit } = options;
     const body = {
       name,
-      ...payloadJson(payload),
+      ...payloadFields,
       nodes,
+      where,
       tags: Object.fromEntries(textMap(tags)),
       relay: relayFactor,
       timeout: `${timeoutMs}ms`,
     };
-    const { results, away = [] } = await this.#request<
-      { results: MemberResultJson[]; away?: { name: string }[] }
+    const { results, away = [], warnings = [] } = await this.#request<
+      {
+        results: MemberResultJson[];
+        away?: { name: string }[];
+        warnings?: string[];
+      }
     >(
       { method: "POST", path: "/v1/queries/results", body },
       AbortSignal.any([signal, limit]),
     );
+    for (const text of warnings) warnOnce(text);
     if (away.length > 0) options.onAway?.(away.map(({ name }) => name));
     return results;
   }
@@ -290,11 +300,14 @@ export class HttpClient implements Disposable {
   }
 }
 
-function queryOf({ status, name, tags }: HttpMemberSelection): string {
+function queryOf({ status, name, tags, where }: HttpMemberSelection): string {
   const query = new URLSearchParams();
   if (status !== undefined) query.set("status", status);
   if (name !== undefined) query.set("name", name);
   for (const [tag, value] of textMap(tags)) query.set(`tag.${tag}`, value);
+  for (const { key, isNegated, expression } of conditionsIn(where)) {
+    query.append(isNegated ? `${key}!` : key, expression);
+  }
   return query.size === 0 ? "" : `?${query}`;
 }
 
@@ -358,6 +371,7 @@ const SELECTION = is.maybe({
   status: is.text,
   name: is.text,
   tags: is.record(is.text),
+  where: is.record(is.text),
 });
 
 checkCalls(HttpClient, {

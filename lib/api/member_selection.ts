@@ -1,11 +1,10 @@
 /**
- * Selects members for a program.
- *
- * Not for: the filters of the control port (`lib/kit/selection.ts`), whose RE2
- * expressions have peculiarities that scripts rely on.
+ * Selects members for a program, by texts and JavaScript's expressions. `where` follows the rules
+ * of `lib/kit/selection.ts`, and the node applies it.
  */
 
 import type { Member, MemberStatus } from "../serf/member/member.ts";
+import type { TextMap } from "./requests.ts";
 
 /** A text that must be equal, or an expression that must match somewhere. */
 export type TextPattern = string | RegExp;
@@ -20,6 +19,8 @@ export interface MemberSelection {
   readonly tags?:
     | Readonly<Record<string, TextPattern>>
     | ReadonlyMap<string, TextPattern>;
+  /** Conditions on whole values as after `-where`, such as `{ role: "web|api", "dc!": "eu" }`. */
+  readonly where?: TextMap;
 }
 
 export function isSelected(

@@ -62,3 +62,10 @@ export class QueryReplies extends Subscription<ReceivedReply> {
     return { acks, responses };
   }
 }
+
+/** The replies to a query that was for nobody, and was not sent. */
+export function noReplies(): QueryReplies {
+  const replies = new QueryReplies(undefined, () => {});
+  replies.end();
+  return replies;
+}

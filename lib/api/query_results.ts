@@ -1,6 +1,7 @@
 /** Waits for the results of a query, for a node and for a client. */
 
-import { checkResultFilters, ResultList } from "../control/member_results.ts";
+import { ResultList } from "../control/member_results.ts";
+import { checkResultFilters } from "../control/where.ts";
 import type { QueryReplies } from "./query_replies.ts";
 import { type QueryResultsOptions, textMap } from "./requests.ts";
 
@@ -13,7 +14,7 @@ export async function collectResults(
   { nodes, tags, onProgress, onResult, onAway }: QueryResultsOptions,
   send: () => Promise<QueryReplies>,
 ): Promise<ResultList> {
-  checkResultFilters(textMap(tags));
+  await checkResultFilters(textMap(tags));
   const list = new ResultList();
   if (nodes?.length === 0) return list;
   for await (const reply of await send()) {

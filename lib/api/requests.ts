@@ -52,6 +52,14 @@ export interface QueryOptions {
    */
   readonly nodes?: readonly string[];
   /**
+   * Only members that fulfil these conditions are asked, as with `-where`:
+   * `{ role: "web|api", "dc!": "eu", status: "alive" }`. Each value is an RE2 expression for the
+   * whole value, and a `!` after a key excludes members. `*` and an empty alternative are refused.
+   *
+   * @default {}
+   */
+  readonly where?: TextMap;
+  /**
    * Only members with these tags are asked. Each value is an RE2 expression that must match
    * somewhere in the member's tag; a missing tag counts as empty.
    *
@@ -104,7 +112,7 @@ export interface QueryOptions {
 export interface QueryResultsOptions extends
   Pick<
     QueryOptions,
-    "payload" | "relayFactor" | "areNodesMatched" | "statuses"
+    "payload" | "where" | "relayFactor" | "areNodesMatched" | "statuses"
   > {
   /** Only these members are asked; absent for all. An empty list asks nobody. */
   readonly nodes?: readonly string[];

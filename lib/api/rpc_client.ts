@@ -35,7 +35,7 @@ import type { DoctorReport } from "../parts/why/check.ts";
 import type { WhyReport } from "../parts/why/report.ts";
 import { doctor, why } from "../parts/why/requests.ts";
 import { reportError } from "../platform/mod.ts";
-import { QueryReplies } from "./query_replies.ts";
+import { noReplies, QueryReplies } from "./query_replies.ts";
 import {
   EVENTS_WAITING_MAX,
   type Payload,
@@ -86,6 +86,8 @@ export interface RpcMemberSelection {
   readonly status?: string;
   /** All of these tags; a missing tag counts as empty. */
   readonly tags?: TextMap;
+  /** Conditions on whole values as after `-where`, such as `{ role: "web|api", "dc!": "eu" }`. */
+  readonly where?: TextMap;
 }
 
 /**
@@ -158,12 +160,15 @@ export class RpcClient {
   /**
    * Lists the members that the agent knows. Our agents sort them by name.
    *
-   * A malformed expression makes the agent close the connection.
+   * A malformed expression makes the agent close the connection; one in `where` is a `SyntaxError`.
    */
   async members(selection: RpcMemberSelection = {}): Promise<RpcMember[]> {
     const { name = "", status = "", tags } = selection;
     const filter = { name, status, tags: textMap(tags) };
-    return [...await this.call(requests.membersFiltered, filter)];
+    const members = await this.call(requests.membersFiltered, filter);
+    if (selection.where === undefined) return [...members];
+    const { membersWhere } = await import("./where.ts");
+    return await membersWhere(members, selection.where);
   }
 
   /**
@@ -373,7 +378,15 @@ export class RpcClient {
     name: string,
     options: QueryOptions = {},
   ): Promise<QueryReplies> {
-    return await this.#ask(requests.query, name, options);
+    if (options.where === undefined) {
+      return await this.#ask(requests.query, name, options);
+    }
+    // Copy before the first `await`, because the caller may then reuse its array.
+    const payload = options.payload && payloadBytes(options.payload);
+    const resolved = await this.#resolve({ ...options, payload }, false);
+    return resolved.nodes?.length === 0
+      ? noReplies()
+      : await this.#ask(requests.query, name, resolved);
   }
 
   /**
@@ -409,16 +422,34 @@ export class RpcClient {
     // Loaded here, because few clients ask for results.
     const { collectResults } = await import("./query_results.ts");
     const stops = [options.signal ?? [], wrapUpSignal ?? []].flat();
-    return await collectResults(
-      options,
+    const resolved = await this.#resolve({ ...options, payload }, true);
+    const list = await collectResults(
+      resolved,
       () =>
         this.#ask(
           requests.queryResults,
           name,
-          { ...options, payload },
+          resolved,
           AbortSignal.any(stops),
         ),
     );
+    const isStopped = stops.some(({ aborted }) => aborted);
+    if (options.where && !isStopped && list.sorted().length === 0) {
+      const { warnOfNobody } = await import("./where.ts");
+      await warnOfNobody(options.where, () => this.members());
+    }
+    return list;
+  }
+
+  /** Converts `where` to the filters that a query carries. */
+  async #resolve<Options extends QueryOptions>(
+    options: Options,
+    wantsResults: boolean,
+  ): Promise<Options> {
+    if (options.where === undefined) return options;
+    // Loaded here, because most commands have no conditions, and should start quickly.
+    const { resolveWhere } = await import("./where.ts");
+    return await resolveWhere(options, wantsResults, () => this.members());
   }
 
   async #ask(

@@ -4,9 +4,7 @@
  */
 
 import { base64Text, equalBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
-import { hasEmptyChoice } from "../kit/expression.ts";
 import { compareText } from "../kit/json_writer.ts";
-import { quoteText } from "../kit/quote.ts";
 import type { QueryReply } from "../serf/output.ts";
 import {
   bareResult,
@@ -160,25 +158,6 @@ function memberResult(node: string, result: WholeResult): MemberResult {
 
 function isText(bytes: Uint8Array): boolean {
   return equalBytes(utf8Bytes(utf8Text(bytes)), bytes);
-}
-
-/**
- * Refuses the filters of a query for results that would select more than was meant.
- *
- * @throws {RangeError} if an expression is empty, as that of a variable which is not set
- */
-export function checkResultFilters(
-  tags: ReadonlyMap<string, string> = new Map(),
-): void {
-  for (const [tag, expression] of tags) {
-    if (!hasEmptyChoice(expression)) continue;
-    throw new RangeError(
-      `The expression for the tag ${
-        quoteText(tag)
-      } is empty, or has an empty alternative, and would ` +
-        "match every member. Write ^$ for members without this tag",
-    );
-  }
 }
 
 export function resultJson(result: MemberResult): MemberResultJson {

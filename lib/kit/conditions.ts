@@ -13,9 +13,15 @@
  */
 
 import { defined } from "./assert.ts";
-import { type CompileExpression, isPlainExpression } from "./expression.ts";
+import {
+  type CompileExpression,
+  EXPRESSION_SIZE_MAX,
+  expressionSize,
+  isPlainExpression,
+} from "./expression.ts";
 import {
   type Condition,
+  isLongList,
   STATUSES,
   TAG_PREFIX,
   tagOf,
@@ -99,6 +105,7 @@ export function emptyMistake(
   compile: CompileExpression | undefined,
 ): Mistake | undefined {
   const { key, expression } = condition;
+  if (isLongList(condition)) return undefined;
   const isTag = tagOf(key) !== undefined;
   // Every member has a name and a status, so a wildcard for them does what is meant.
   const checked = isTag ? expression : expression.replace(/^\*/, ".*");
@@ -121,9 +128,10 @@ export function emptyMistake(
 
 /** Finds a malformed expression, or a word that is no status. */
 export function syntaxMistake(
-  { key, expression }: Condition,
+  condition: Condition,
   compile: CompileExpression | undefined,
 ): Mistake | undefined {
+  const { key, expression } = condition;
   const wrong = key === "status" && !expression.includes("(")
     ? expression.split("|").find((word) =>
       word !== "" && isPlainExpression(word) && !STATUSES.includes(word)
@@ -136,7 +144,7 @@ export function syntaxMistake(
         "between them.",
     };
   }
-  if (isPlainExpression(expression)) return undefined;
+  if (isPlainExpression(expression) || isLongList(condition)) return undefined;
   // The form without a group is compiled too, because `a)|(b` would break out of the group.
   for (const text of [`^${expression}$`, wholeExpression(expression)]) {
     try {
@@ -152,6 +160,29 @@ export function syntaxMistake(
     }
   }
   return undefined;
+}
+
+/**
+ * Checks conditions that decide where handlers run.
+ *
+ * @throws {SyntaxError} if an expression is malformed, or all of them are too large together
+ * @throws {RangeError} for an empty value or alternative, with the right form
+ */
+export function requireClearConditions(
+  conditions: readonly Condition[],
+  compile: CompileExpression | undefined,
+): void {
+  let sizeLeft = EXPRESSION_SIZE_MAX;
+  for (const condition of conditions) {
+    const { expression } = condition;
+    const isCompiled = !isPlainExpression(expression) && !isLongList(condition);
+    sizeLeft -= isCompiled ? expressionSize(expression) : 1;
+    if (sizeLeft < 0) throw new SyntaxError("The conditions are too large");
+    const malformed = syntaxMistake(condition, compile);
+    if (malformed) throw new SyntaxError(mistakeText(malformed));
+    const empty = emptyMistake(condition, compile);
+    if (empty) throw new RangeError(mistakeText(empty));
+  }
 }
 
 /** A mistake as one message, for an error without a separate line of advice. */

@@ -28,11 +28,6 @@ export function literalExpression(text: string): string {
   return text.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&");
 }
 
-/** Whether an expression or one of its alternatives is empty, as after a variable that is not set. */
-export function hasEmptyChoice(expression: string): boolean {
-  return expression.replace(/\\./gs, "x").split("|").includes("");
-}
-
 /** Largest expression that is accepted; see `expressionSize`. */
 export const EXPRESSION_SIZE_MAX = 4_096;
 

@@ -15,13 +15,11 @@
  */
 
 import { utf8Bytes } from "./bytes.ts";
-import {
-  type CompileExpression,
-  isPlainExpression,
-  literalExpression,
-} from "./expression.ts";
+import { type CompileExpression, literalExpression } from "./expression.ts";
 import {
   type Condition,
+  isLongList,
+  namesIn,
   type Selectable,
   selectMembers,
   STATUSES,
@@ -38,7 +36,7 @@ const VALUES_BYTES_MAX = 128;
 export interface QueryTargets {
   readonly where: readonly Condition[];
   /** HashiCorp's filters: expressions that must match somewhere in the values of tags. */
-  readonly tags?: Iterable<readonly [tag: string, expression: string]>;
+  readonly tags?: readonly (readonly [tag: string, expression: string])[];
   /** Names that the user has listed; absent for all members. */
   readonly nodes?: readonly string[] | undefined;
 }
@@ -67,7 +65,8 @@ export function needForMembers(
   if (onName.length === 0 || targets.nodes !== undefined) return "none";
   const list = onName.find((each) => listedNames([each]) !== undefined);
   if (list === undefined) return "required";
-  return /(?<!\\)\./.test(list.expression) ? "optional" : "none";
+  const hasWildcard = /(?<!\\)\./.test(list.expression) && !isLongList(list);
+  return hasWildcard ? "optional" : "none";
 }
 
 /**
@@ -120,13 +119,9 @@ export function listedNames(
   members: readonly Selectable[] = [],
   compile?: CompileExpression,
 ): string[] | undefined {
-  const isName = (name: string) =>
-    name !== "" && isPlainExpression(name.replaceAll(".", ""));
   for (const condition of conditions) {
-    if (condition.key !== "name" || condition.isNegated) continue;
-    const names = condition.expression.replace(/^\(+(.*?)\)+$/, "$1")
-      .replaceAll("\\.", ".").split("|");
-    if (!names.every(isName)) continue;
+    const names = condition.isNegated ? undefined : namesIn(condition);
+    if (names === undefined) continue;
     const listed = new Set(names);
     const isComplete = members.length === 0 ||
       selectMembers(members, [condition], compile)

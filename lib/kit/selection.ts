@@ -37,7 +37,7 @@ const TOO_LARGE = "error parsing regexp: expression too large";
 
 /**
  * The largest total size of the expressions in a long-lived selection, in units of
- * `expressionSize`. It costs a few milliseconds per member at worst. A list of fifty names fits.
+ * `expressionSize`. It costs a few milliseconds per member at worst.
  */
 const KEPT_SIZE_MAX = 512;
 
@@ -46,6 +46,9 @@ const KEPT_SIZE_MAX = 512;
  * `^web-[0-9]{1,3}-(a|b|c)[0-9]{1,20}$` against 65,536 names of 20 characters.
  */
 const WORK_MAX = 524_288;
+
+/** The longest list of names that is compiled, in characters; it fits `KEPT_SIZE_MAX`. */
+const LIST_LENGTH_MAX = 500;
 
 export const TAG_PREFIX = "tag.";
 
@@ -137,15 +140,40 @@ export function valueOf(member: Selectable, key: string): string {
 }
 
 /**
- * Anchors an expression, so that it matches only whole values.
+ * Puts alternatives in parentheses, so that they match whole values between `^` and `$`. Files and
+ * plans have this form, because earlier releases do not add the group themselves.
  *
  * After `^`, a leading `*` is valid and stands for any text, so `*.eu` works like a wildcard. It
  * keeps that meaning inside the group.
  */
-export function wholeExpression(expression: string): string {
+export function groupedExpression(expression: string): string {
   return expression.includes("|")
-    ? `^(?:${expression.replace(/^\*/, ".*")})$`
-    : `^${expression}$`;
+    ? `(${expression.replace(/^\*/, ".*")})`
+    : expression;
+}
+
+/** Anchors an expression, so that it matches only whole values. */
+export function wholeExpression(expression: string): string {
+  return `^${groupedExpression(expression)}$`;
+}
+
+/** Returns the names in a condition that reads as a list, such as `name=web1|web2.eu`. */
+export function namesIn({ key, expression }: Condition): string[] | undefined {
+  if (key !== "name") return undefined;
+  const names = expression.replace(/^\({1,2}([^()]*)\){1,2}$/, "$1")
+    .replaceAll("\\.", ".").split("|");
+  const isName = (name: string) =>
+    name !== "" && isPlainExpression(name.replaceAll(".", ""));
+  return names.every(isName) ? names : undefined;
+}
+
+/**
+ * Whether a condition lists so many names that they are looked up in a set, and not compiled. So
+ * a list may have any length. Its dots match only dots.
+ */
+export function isLongList(condition: Condition): boolean {
+  return condition.expression.length > LIST_LENGTH_MAX &&
+    namesIn(condition) !== undefined;
 }
 
 /** The same text for equal selections, and only for those. It is stored on disk. */
@@ -257,9 +285,14 @@ function matcherMaker(
   sizeMax: number,
   extent: keyof typeof ANCHORED,
   limited = (matches: Matcher, _size: number): Matcher => matches,
-): (expression: string) => Matcher {
+): (condition: Condition) => Matcher {
   let sizeLeft = sizeMax;
-  return (expression) => {
+  return (condition) => {
+    const { expression } = condition;
+    if (extent === "whole" && isLongList(condition)) {
+      const names = new Set(namesIn(condition));
+      return (text) => names.has(text);
+    }
     if (isPlainExpression(expression)) {
       return extent === "part"
         ? (text) => text.includes(expression)
@@ -275,12 +308,13 @@ function matcherMaker(
 
 function selectorOf(
   selection: Selection,
-  matcherOf: (expression: string) => Matcher,
+  matcherOf: (condition: Condition) => Matcher,
 ): Selector {
   const onStatus: Matcher[] = [];
   const onOthers: Selector["hasNameAndTags"][] = [];
-  for (const { key, expression, isNegated } of conditionsOf(selection)) {
-    const matches = matcherOf(expression);
+  for (const condition of conditionsOf(selection)) {
+    const { key, isNegated } = condition;
+    const matches = matcherOf(condition);
     const holds: Matcher = isNegated ? (text) => !matches(text) : matches;
     const tag = tagOf(key);
     if (key === "status") onStatus.push(memoized(holds));

@@ -1,7 +1,14 @@
 /** Lists an agent's members over RPC, in the form that `lib/views/traffic.ts` takes. */
 
 import type { RpcClient } from "../api/rpc_client.ts";
-import type { Selection } from "../kit/selection.ts";
+import { selectWhere } from "../control/where.ts";
+import { conditionOf, writtenKey } from "../kit/conditions.ts";
+import {
+  type Condition,
+  groupedExpression,
+  selectionOf,
+  TAG_PREFIX,
+} from "../kit/selection.ts";
 import type { Member } from "../serf/member/member.ts";
 import {
   ALONE_SECTION,
@@ -12,45 +19,57 @@ import {
 import { type ViewMember, viewMember } from "../views/member.ts";
 
 /**
- * The keys for the name and the status among the conditions of a rollout. `-where` cannot name such
- * tags, and commands of earlier releases find no member that has them.
+ * Begins the keys of a plan that are not tags. `-where` cannot name such tags, and commands of
+ * earlier releases find no member that has them.
  */
-const NAME_KEY = "=name";
-const STATUS_KEY = "=status";
+const SPECIAL = "=";
+const NAME_KEY = `${SPECIAL}name`;
+const STATUS_KEY = `${SPECIAL}status`;
 
-/** Converts a selection to the conditions in the plan of a rollout. */
+/**
+ * Converts conditions for the plan of a rollout, which has one expression for each key. A negated
+ * or a second condition is written out in a key, such as `=tag.role!=web`. Its value is `yes`,
+ * because an expression such as `^$` would let an earlier command select every member.
+ */
 export function planConditions(
-  { name, status, tags = new Map() }: Selection,
+  conditions: readonly Condition[],
 ): Record<string, string> {
+  const { name, status, tags = new Map(), more = [] } = selectionOf(
+    conditions.map((each) => (
+      { ...each, expression: groupedExpression(each.expression) }
+    )),
+  );
   return {
     ...Object.fromEntries(tags),
     ...(name !== undefined && { [NAME_KEY]: name }),
     ...(status !== undefined && { [STATUS_KEY]: status }),
+    ...Object.fromEntries(
+      more.map((
+        { key, isNegated, expression },
+      ) => [`${SPECIAL}${key}${isNegated ? "!" : ""}=${expression}`, "yes"]),
+    ),
   };
 }
 
-/** Converts the conditions in the plan of a rollout back to a selection. */
-export function planSelection(where: Readonly<Record<string, string>>): {
-  readonly name: string | undefined;
-  readonly status: string | undefined;
-  readonly tags: Readonly<Record<string, string>>;
-} {
-  const { [NAME_KEY]: name, [STATUS_KEY]: status, ...tags } = where;
-  return { name, status, tags };
+/** Converts the conditions in the plan of a rollout back. */
+export function conditionsOfPlan(
+  where: Readonly<Record<string, string>>,
+): Condition[] {
+  return Object.entries(where).map(([key, value]) => {
+    const [, special, expression = value] = /^=([^=]*)(?:=(.*))?$/s.exec(key) ??
+      [];
+    return special === undefined
+      ? { key: TAG_PREFIX + key, expression, isNegated: false }
+      : conditionOf(special, expression);
+  });
 }
 
 /** Returns the conditions of a plan with the keys that a user would write after `-where`. */
 export function conditionTexts(
   where: Readonly<Record<string, string>>,
 ): (readonly [key: string, expression: string])[] {
-  const keys = new Map([
-    [NAME_KEY, "name"],
-    [STATUS_KEY, "status"],
-    ["name", "tag.name"],
-    ["status", "tag.status"],
-  ]);
-  return Object.entries(where)
-    .map(([key, expression]) => [keys.get(key) ?? key, expression]);
+  return conditionsOfPlan(where)
+    .map((condition) => [writtenKey(condition), condition.expression]);
 }
 
 /**
@@ -62,8 +81,8 @@ export async function listMembers(
   client: Pick<RpcClient, "members">,
   where: Readonly<Record<string, string>> = {},
 ): Promise<readonly ViewMember[]> {
-  const { name = "", status = "", tags } = planSelection(where);
-  return (await client.members({ name, status, tags })).map((member) =>
+  const all = await client.members();
+  return (await selectWhere(all, conditionsOfPlan(where))).map((member) =>
     viewMember({
       ...member,
       ip: "",

@@ -11,6 +11,7 @@
  * `stable_list.ts` says when a list changes, and `traffic.ts` who gets traffic.
  */
 
+import { conditionText } from "../kit/conditions.ts";
 import { Budget } from "../kit/budget.ts";
 import type { LogLevel } from "../kit/log.ts";
 import type { Metrics } from "../kit/metrics.ts";
@@ -582,11 +583,12 @@ function wallEpochMs(): number {
  * Names a selection in the log: `all members`, or its conditions as in the
  * flags of `serf members`.
  */
-function labelOf({ name, status, tags }: Selection): string {
+function labelOf({ name, status, tags, more = [] }: Selection): string {
   const conditions = [
     ...(name ? [`name=${name}`] : []),
     ...(status ? [`status=${status}`] : []),
     ...[...tags ?? []].map(([tag, value]) => `tag ${tag}=${value}`),
+    ...more.map(conditionText),
   ];
   return conditions.length === 0
     ? "all members"

@@ -41,6 +41,7 @@ GET    /v1/sd/prometheus                 |                                 | rea
 GET    /v1/events                        |                                 | stream
 GET    /v1/event-log                     |                                 | stream
 GET    /v1/queries                       |                                 | stream
+GET    /v1/queries/targets               |                                 | read
 POST   /v1/queries/{id}/response         | {"payload": "x"}                | respond
 POST   /v1/events                        | {"name": "deploy"}              | event:deploy event:*
 POST   /v1/events                        | {"name": "config:app"}          | event:config:app event:*

@@ -28,7 +28,7 @@ function filtersOf(where: Record<string, string>) {
 
 Deno.test("queryFilters() anchors a tag's expression, and lists statuses", () => {
   assert.deepEqual(filtersOf({ role: "web|api", "status!": "failed|left" }), {
-    role: "^(?:web|api)$",
+    role: "^(web|api)$",
     statuses: ["alive", "leaving"],
   });
 });

@@ -1,5 +1,11 @@
 /** The query parameters that select members, and how they open a view of those members. */
 
+import { conditionOf } from "../../kit/conditions.ts";
+import {
+  type Condition,
+  selectionOf,
+  TAG_PREFIX,
+} from "../../kit/selection.ts";
 import type { LiveView, ViewSource } from "../../views/published.ts";
 import { Problem } from "./problem.ts";
 import { type FieldValues, optional, record, text } from "../../kit/schema.ts";
@@ -13,13 +19,33 @@ export const SELECTION = {
   ),
   name: optional(text("Expression for the whole name, such as `web-.*`")),
   role: optional(text("Expression for the tag `role`; short for tag.role")),
+  "status!": optional(text("The status must not match: status!=left")),
+  "name!": optional(text("The name must not match")),
+  "role!": optional(text("The tag `role` must not match: role!=web")),
   tag: optional(
     record(
       text("Expression (RE2)"),
-      "Expression for the whole value of the tag NAME, such as tag.dc=east",
+      "Expression for the whole value of the tag NAME, such as tag.dc=east. With tag.dc!=east, it must not match",
     ),
   ),
 };
+
+const KEYS = ["status", "name", "role", "status!", "name!", "role!"] as const;
+
+/** Converts the parameters to conditions. */
+export function conditionsIn(
+  query: FieldValues<typeof SELECTION>,
+): Condition[] {
+  const tags = Object.entries(query.tag ?? {})
+    .map(([tag, expression]) => conditionOf(TAG_PREFIX + tag, expression));
+  return [
+    ...KEYS.flatMap((key) => {
+      const expression = query[key];
+      return expression === undefined ? [] : conditionOf(key, expression);
+    }),
+    ...tags,
+  ];
+}
 
 /**
  * Opens the view of the selected members. The caller must close it.
@@ -28,16 +54,10 @@ export const SELECTION = {
  */
 export async function openView(
   views: ViewSource,
-  { status, name, role, tag }: FieldValues<typeof SELECTION>,
+  query: FieldValues<typeof SELECTION>,
 ): Promise<LiveView> {
-  const tags = new Map(Object.entries(tag ?? {}));
-  if (role !== undefined) tags.set("role", role);
   try {
-    return await views.open({
-      ...(status !== undefined && { status }),
-      ...(name !== undefined && { name }),
-      ...(tags.size > 0 && { tags }),
-    });
+    return await views.open(selectionOf(conditionsIn(query)));
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     throw new Problem(400, error.message, { cause: error });

@@ -8,6 +8,7 @@
  * configured.
  */
 
+import { selectionKey } from "../../kit/selection.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { pause } from "../../net/clock.ts";
@@ -247,9 +248,7 @@ export class AgentPlugins {
 
 /** Returns a key that is equal for entries with the same configuration. */
 function identityOf({ kind, name, where, options }: CheckedEntry): string {
-  const { name: names, status, tags = [] } = where;
-  const members = [names, status, [...tags].sort()];
-  return JSON.stringify([kind.name, name, members, options]);
+  return JSON.stringify([kind.name, name, selectionKey(where), options]);
 }
 
 /** The ports that are dialed for a plug-in: that of its list, and the tag `port` for its view. */

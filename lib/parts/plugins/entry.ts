@@ -6,11 +6,19 @@
  */
 
 import { isSameFile } from "../../net/disk/path_info.ts";
+import {
+  conditionOf,
+  emptyMistake,
+  mistakeText,
+} from "../../kit/conditions.ts";
 import type { JsonRead } from "../../kit/json_reader.ts";
 import {
   compileSelection,
+  type Condition,
+  conditionsOf,
   needsCompiler,
   type Selection,
+  selectionOf,
   type Selector,
   statusWarning,
 } from "../../kit/selection.ts";
@@ -44,6 +52,8 @@ export interface CheckedEntry {
   readonly plugin: Plugin;
   /** Probable mistakes in `where`, in the options, and those that the plug-in itself has found. */
   readonly likelyMistakes: readonly string[];
+  /** Conditions that also select members without their tag, probably by accident. */
+  readonly whereWarnings: readonly string[];
 }
 
 /**
@@ -122,6 +132,11 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
     optionWarnings(kind.options, options),
     plugin.likelyMistakes ?? [],
   ].flat();
+  // In a file, an empty text is a released way to select the members without a tag.
+  const whereWarnings = conditionsOf(where)
+    .filter(({ expression }) => expression !== "")
+    .flatMap((condition) => emptyMistake(condition, compile) ?? [])
+    .map((mistake) => `in "where", ${mistakeText(mistake)}`);
   const purpose = typeof kind.purpose === "string"
     ? kind.purpose
     : kind.purpose.of(options);
@@ -136,12 +151,13 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
     selector,
     plugin,
     likelyMistakes,
+    whereWarnings,
   };
 }
 
 /**
  * Reads `where`, which selects the members by `name`, `status`, `role` and `tag.NAME`. Each value
- * is an expression as in `serf members`.
+ * is an expression as after `-where`, and a `!` after a key negates the condition.
  *
  * @throws {SyntaxError} for an unknown key, or a value that is not a string
  */
@@ -150,23 +166,20 @@ function readWhere(value: JsonRead): Selection {
   if (!(value instanceof Map)) {
     throw new SyntaxError('"where" must be an object, such as {"role": "web"}');
   }
-  const selection: { name?: string; status?: string } = {};
-  const tags = new Map<string, string>();
+  const conditions: Condition[] = [];
   for (const [key, expression] of value as ReadonlyMap<string, JsonRead>) {
     if (typeof expression !== "string") {
       throw new SyntaxError(`"${key}" in "where" must be a text`);
     }
-    if (key === "name" || key === "status") selection[key] = expression;
-    else if (key === "role") tags.set(key, expression);
-    else if (key.startsWith("tag.")) tags.set(key.slice(4), expression);
-    else {
+    if (!/^((name|status|role)!?$|tag\.)/.test(key)) {
       throw new SyntaxError(
         `"${key}" in "where" is none of "name", "status", "role" and ` +
           `"tag.NAME"; did you mean "tag.${key}"?`,
       );
     }
+    conditions.push(conditionOf(key, expression));
   }
-  return { ...selection, ...(tags.size > 0 && { tags }) };
+  return selectionOf(conditions);
 }
 
 /**

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { choiceOf, hashOf } from "../../../lib/parts/http/ui/address.js";
 import { Ages } from "../../../lib/parts/http/ui/ages.js";
 import { verdictOf } from "../../../lib/parts/http/ui/answers.js";
-import { conditionOf, targetsOf } from "../../../lib/parts/http/ui/where.js";
+import { conditionOf, whereOf } from "../../../lib/parts/http/ui/where.js";
 
 function member(
   name: string,
@@ -69,23 +69,18 @@ Deno.test("the header is green only if the page knows that all is well", () => {
   assert.deepEqual(levels, ["ok", "unknown", "unknown", "warn"]);
 });
 
-Deno.test("a query reaches no more members than its conditions mean", () => {
-  const members = [
-    member("w1", "alive", { role: "web" }),
-    member("w10", "alive", { role: "webhook" }),
-    member("x.y"),
-  ];
-  assert.deepEqual(targetsOf("role=web", members), {
-    fields: { tags: { role: "^(?:web)$" } },
-    names: ["w1"],
+Deno.test("the dialog passes its conditions to the agent unchanged", () => {
+  assert.deepEqual(whereOf(" role=web|api dc!=eu name!=a status=alive"), {
+    "tag.role": "web|api",
+    "tag.dc!": "eu",
+    "name!": "a",
+    "status": "alive",
   });
-  assert.deepEqual(targetsOf("name=w1|nope", members).fields.nodes, ["w1"]);
-  assert.deepEqual(targetsOf("name=nope", members).fields.nodes, []);
-  assert.deepEqual(targetsOf(conditionOf("role", ""), members).names, ["x.y"]);
-  assert.deepEqual(targetsOf(conditionOf("name", "w."), members).names, []);
-  for (
-    const bad of ["web", "role=", "role=a role=b", "role=a)|(b", "status=alive"]
-  ) {
-    assert.throws(() => targetsOf(bad, members), SyntaxError, bad);
+  assert.deepEqual(whereOf(conditionOf("role", "")), { "tag.role": "^$" });
+  assert.deepEqual(whereOf(conditionOf("name", "w. 1")), {
+    name: "w\\.\\x{20}1",
+  });
+  for (const bad of ["web", "role=a tag.role=b"]) {
+    assert.throws(() => whereOf(bad), SyntaxError, bad);
   }
 });

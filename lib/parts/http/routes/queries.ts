@@ -2,7 +2,20 @@
 
 import * as requests from "../../../control/requests.ts";
 import { monotonicMs } from "../../../net/clock.ts";
-import { filterMembers, needsCompiler } from "../../../kit/selection.ts";
+import { conditionsFrom } from "../../../kit/conditions.ts";
+import type { QueryFilters, QueryTargets } from "../../../kit/query_filters.ts";
+import {
+  filterMembers,
+  needsCompiler,
+  selectMembers,
+} from "../../../kit/selection.ts";
+import { type Known, whyNobody } from "../../../kit/selection_advice.ts";
+import type { ArgsOf } from "../../../control/request.ts";
+import {
+  checkedFilters,
+  checkResultFilters,
+  knownOf,
+} from "../../../control/where.ts";
 import type { RpcQuery } from "../../../control/protocol.ts";
 import {
   haveAllSucceeded,
@@ -28,6 +41,7 @@ import {
   text,
   type ValueOf,
 } from "../../../kit/schema.ts";
+import { conditionsIn, SELECTION } from "../selection.ts";
 import { RESUMABLE, STREAM_TYPES, streamOf } from "../streams.ts";
 import type { HttpTarget } from "../endpoint.ts";
 import { readDuration } from "../wait.ts";
@@ -41,10 +55,16 @@ const QUERY = object({
       "Only these members answer. An empty list means all, but nobody for /v1/queries/results",
     ),
   ),
+  where: optional(
+    record(
+      text("Expression (RE2) for the whole value"),
+      "Conditions as after -where. A key is name, status, or a tag; a ! after it excludes the members that match",
+    ),
+  ),
   tags: optional(
     record(
       text("Expression (RE2)"),
-      "An expression for each tag name; it must match somewhere in the member's value of that tag",
+      "An expression for each tag name; it must match somewhere in the member's value of that tag. For whole values, use where",
     ),
   ),
   relay: optional(
@@ -60,6 +80,16 @@ const QUERY = object({
   ),
 });
 
+const WARNINGS = list(
+  text("A sentence"),
+  "Why no member matches, or more members than may be meant",
+);
+
+const TARGETS = object({
+  names: list(text("A name"), "The members that match, unless they have left"),
+  warnings: WARNINGS,
+});
+
 const RESULTS = object({
   ok: flag("Whether at least one member was asked, and all have succeeded"),
   sent: flag("Whether the query was sent. If not, no handler has run"),
@@ -67,6 +97,7 @@ const RESULTS = object({
     object({ name: text("The member"), status: text("Always left") }),
     "Members that were not asked, because they have just left",
   ),
+  warnings: optional(WARNINGS),
   results: list(
     object({
       node: text("The member"),
@@ -100,15 +131,18 @@ export function addQueries(app: App): void {
     body: QUERY,
     types: STREAM_TYPES,
     args: ({ body }) => queryOf(body),
-  }, async (call, ask) => {
+  }, async (call) => {
+    const { query, isForNobody } = await resolve(call.body, app.agent, false);
     const replies = queryRecords(
-      await expectedResponders(queryOf(call.body), app.agent),
+      isForNobody ? [] : await expectedResponders(query, app.agent),
     );
     let giveUp = () => {};
     // The stream comes first, so that a query is not sent and then refused for lack of a slot.
     const answer = streamOf(call, replies, () => giveUp());
     try {
-      await ask({ openQuery: (start) => void (giveUp = start(replies)) });
+      await call.ask(requests.query, query, {
+        openQuery: (start) => void (giveUp = start(replies)),
+      });
     } catch (error) {
       answer.body.close();
       throw error;
@@ -123,18 +157,23 @@ export function addQueries(app: App): void {
     needs: "query:NAME",
     body: QUERY,
     answer: RESULTS,
-    args: ({ body }) => ({ ...queryOf(body), wantsAway: true }),
-  }, async ({ body, reserveStream, request }, ask) => {
+    args: ({ body }) => queryOf(body),
+  }, async ({ ask, body, caller, reserveStream, request }) => {
+    const { query, isForNobody, warnings } = await resolve(
+      body,
+      app.agent,
+      true,
+    );
     const list = new ResultList();
     const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const release = reserveStream(() => end());
     request.onGone(end);
     let giveUp = () => {};
     try {
-      await ask({
+      await ask(requests.queryResults, { ...query, wantsAway: true }, {
         openQuery(start) {
           // The rights are checked and audited, although nobody is asked.
-          if (body.nodes?.length === 0) return end();
+          if (isForNobody) return end();
           giveUp = start({ onReply: (reply) => list.add(reply), onDone: end });
         },
       });
@@ -143,8 +182,28 @@ export function addQueries(app: App): void {
       giveUp();
       release();
     }
-    return json({ ok: haveAllSucceeded(list.sorted()), ...listJson(list) });
+    return json({
+      ok: haveAllSucceeded(list.sorted()),
+      ...listJson(list),
+      // Warnings name members and their tags.
+      ...(warnings.length > 0 && caller.rights.allows("read") && { warnings }),
+    });
   });
+
+  app.add("GET", "/v1/queries/targets", {
+    about: "List the members that a query with these conditions would ask",
+    scope: "read",
+    query: SELECTION,
+    answer: TARGETS,
+  }, ({ query }) =>
+    perform(async () => {
+      const where = conditionsIn(query);
+      const known = await knownOf(app.agent.members());
+      const { warnings } = review({ where }, known);
+      const names = selectMembers(known.members, where, known.compile)
+        .filter(({ status }) => status !== "left").map(({ name }) => name);
+      return json({ names, warnings });
+    }));
 
   app.add("GET", "/v1/queries", {
     about: "Stream the queries of members, to answer them",
@@ -194,18 +253,80 @@ function queryOf(body: ValueOf<typeof QUERY>): RpcQuery {
   };
 }
 
+interface ResolvedQuery {
+  readonly query: RpcQuery & ArgsOf<typeof requests.queryResults>;
+  readonly isForNobody: boolean;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Builds the query of a body, and converts its `where` to filters.
+ *
+ * @param wantsResults whether an empty list of `nodes` means nobody, and not everybody
+ * @throws {Problem} 400 if a condition is malformed, or would reach more members than was meant
+ */
+async function resolve(
+  body: ValueOf<typeof QUERY>,
+  target: HttpTarget,
+  wantsResults: boolean,
+): Promise<ResolvedQuery> {
+  const query = queryOf(body);
+  const nodes = wantsResults || body.nodes?.length ? body.nodes : undefined;
+  const where = conditionsFrom(Object.entries(body.where ?? {}));
+  if (where.length === 0) {
+    return { query, isForNobody: nodes?.length === 0, warnings: [] };
+  }
+  const { filters, warnings } = await perform(async () => {
+    if (wantsResults) await checkResultFilters(query.filterTags);
+    const targets = { where, tags: [...query.filterTags], nodes };
+    return review(targets, await knownOf(target.members()));
+  });
+  const { tags: filterTags, nodes: filterNodes = [] } = filters;
+  const { areNodesMatched = false } = filters;
+  // An empty list of names would mean all members, but an empty list of statuses means none.
+  const statuses = filters.nodes?.length === 0 ? [] : filters.statuses;
+  const byStatus = statuses && { statuses, filterNodes, areNodesMatched };
+  return {
+    query: {
+      ...query,
+      filterTags,
+      filterNodes,
+      areNodesMatched,
+      ...(byStatus && { byStatus }),
+    },
+    isForNobody: statuses?.length === 0,
+    warnings,
+  };
+}
+
+/** Checks the targets of a query, and collects all that its sender should know. */
+function review(
+  targets: QueryTargets,
+  known: Known,
+): { filters: QueryFilters; warnings: string[] } {
+  const warnings: string[] = [];
+  const filters = checkedFilters(targets, known, (text) => warnings.push(text));
+  return {
+    filters,
+    warnings: [...warnings, ...whyNobody(targets.where, known)],
+  };
+}
+
 /**
  * Returns the names of the members that a query selects, as far as this agent knows them.
  *
  * @throws {Problem} 400 if an expression is malformed or too large
  */
 async function expectedResponders(
-  { filterNodes, filterTags }: RpcQuery,
+  { filterNodes, filterTags, byStatus, areNodesMatched }:
+    ResolvedQuery["query"],
   target: HttpTarget,
 ): Promise<readonly string[]> {
+  if (byStatus?.statuses.includes("alive") === false) return [];
   // Without a tag filter, named members are expected to answer even if this agent does not know
   // them. With one, only members that it knows to be alive can match.
-  if (filterTags.size === 0 && filterNodes.length > 0) return filterNodes;
+  const isNamed = filterNodes.length > 0 && !areNodesMatched && !byStatus;
+  if (filterTags.size === 0 && isNamed) return filterNodes;
   const selection = { status: "alive", tags: filterTags };
   const compile = needsCompiler(selection)
     ? (await import("../../../kit/re2.ts")).compileExpression

@@ -277,7 +277,7 @@ class App extends Component {
           </div>
         </main>
         <${SendDialog}
-          ...${{ members, role, selected }}
+          ...${{ role, selected }}
           isOpen=${isSending} onClose=${() => change({ isSending: false })}
         />
       </div>

@@ -5,13 +5,12 @@ import { countText, listText } from "./format.js";
 import { html } from "./html.js";
 import { Mark } from "./marks.js";
 import { ask, failureOf, keepToken, userToken } from "./stream.js";
-import { conditionOf, targetsOf } from "./where.js";
+import { conditionOf, whereOf } from "./where.js";
 
 /**
  * @typedef {object} Props
  * @property {boolean} isOpen
  * @property {() => void} onClose
- * @property {ReadonlyMap<string, import("./state.js").Member>} members
  * @property {string | undefined} role the role that the page shows
  * @property {string | undefined} selected the member that the page explains
  *
@@ -26,11 +25,15 @@ import { conditionOf, targetsOf } from "./where.js";
  * @typedef {object} Progress
  * @property {"event" | "query"} kind
  * @property {string} where the members that a query is for
+ * @property {string} targets who would get the query, or what is wrong with `where`
  * @property {boolean} isSending
  * @property {string} result
  * @property {boolean} hasFailed
  * @property {readonly Answer[]} answers
  */
+
+/** How long after the last keystroke the dialog asks who would get the query, ms. */
+const TYPING_MS = 150;
 
 const NO_RESULT = { result: "", hasFailed: false, answers: [] };
 
@@ -39,8 +42,17 @@ export class SendDialog extends Component {
   /** @type {HTMLDialogElement | null} */
   #dialog = null;
 
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
   /** @type {Progress} */
-  state = { kind: "event", where: "", isSending: false, ...NO_RESULT };
+  state = {
+    kind: "event",
+    where: "",
+    targets: "",
+    isSending: false,
+    ...NO_RESULT,
+  };
 
   /** @param {Props} before */
   componentDidUpdate(before) {
@@ -53,7 +65,10 @@ export class SendDialog extends Component {
       ? conditionOf("role", role)
       : "";
     // The results of a query that still runs belong to its conditions.
-    if (!this.state.isSending) this.setState({ ...NO_RESULT, where });
+    if (!this.state.isSending) {
+      this.setState(NO_RESULT);
+      this.#setWhere(where);
+    }
     this.#dialog?.showModal();
   }
 
@@ -69,15 +84,12 @@ export class SendDialog extends Component {
         await post("v1/events", { name, payload });
         this.setState({ result: `Sent ${name}` });
       } else {
-        const { fields } = targetsOf(where, this.props.members.values());
+        const body = { name, payload, where: whereOf(where) };
         this.setState({ result: "Waiting for the results…" });
-        const body = { name, payload, ...fields };
         this.#show(await (await post("v1/queries/results", body)).json());
       }
     } catch (error) {
-      const isOurs = error instanceof SyntaxError;
-      const result = isOurs ? error.message : failureOf(error).text;
-      this.setState({ result, hasFailed: true });
+      this.setState({ result: errorText(error), hasFailed: true });
     }
     this.setState({ isSending: false });
   };
@@ -100,19 +112,14 @@ export class SendDialog extends Component {
     this.setState({ result: count + left, hasFailed: !ok, answers });
   }
 
-  /** Says who would get the query. */
-  #targetsText() {
-    try {
-      const { names } = targetsOf(
-        this.state.where,
-        this.props.members.values(),
-      );
-      return names.length === 0
-        ? "No member matches"
-        : `${countText(names.length, "member")}: ${listText(names)}`;
-    } catch (error) {
-      return /** @type {Error} */ (error).message;
-    }
+  /** @param {string} where */
+  #setWhere(where) {
+    this.setState({ where, targets: "…" });
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(async () => {
+      const targets = await targetsText(where).catch(errorText);
+      if (this.state.where === where) this.setState({ targets });
+    }, TYPING_MS);
   }
 
   render() {
@@ -155,13 +162,13 @@ export class SendDialog extends Component {
               <label>Members
                 <input
                   name="where" autocomplete="off" autocapitalize="none" spellcheck="false"
-                  placeholder="All, or such as role=web dc=eu, or name=web1|web2"
+                  placeholder="All, or such as role=web dc!=eu, or name=web1|web2"
                   value=${where}
                   onInput=${(/** @type {any} */ event) =>
-                    this.setState({ where: event.target.value })}
+                    this.#setWhere(event.target.value)}
                 />
               </label>
-              <p class="note targets">${this.#targetsText()}</p>
+              <p class="note targets">${this.state.targets}</p>
             `}
           <label>Token
             <input
@@ -181,6 +188,27 @@ export class SendDialog extends Component {
       </dialog>
     `;
   }
+}
+
+/**
+ * Asks the agent who would get the query.
+ *
+ * @param {string} where
+ */
+async function targetsText(where) {
+  const parameters = new URLSearchParams(whereOf(where));
+  /** @type {{ names: string[], warnings: string[] }} */
+  const { names, warnings } =
+    await (await ask(`v1/queries/targets?${parameters}`)).json();
+  const count = names.length === 0
+    ? "No member matches"
+    : `${countText(names.length, "member")}: ${listText(names)}`;
+  return [count, warnings.join(" ")].filter((text) => text !== "").join(". ");
+}
+
+/** @param {unknown} error */
+function errorText(error) {
+  return error instanceof SyntaxError ? error.message : failureOf(error).text;
 }
 
 /**

@@ -1,51 +1,31 @@
-/** The members that a query is for, written as in `-where`: `role=web dc=eu|us name=web[12]`. */
-
-/** @typedef {import("./state.js").Member} Member */
+/**
+ * The members that a query is for, written as in `-where`: `role=web dc!=eu name=web[12]`. The
+ * agent checks and applies the conditions, so that they mean the same as everywhere else.
+ */
 
 /**
- * Converts the conditions into the fields of a query. Each expression must match a whole value.
+ * Converts the conditions into the field `where` of a query.
  *
  * @param {string} text conditions with spaces between them; empty for all members
- * @param {Iterable<Pick<Member, "name" | "status" | "tags">>} members
- * @returns {{ fields: { tags: Record<string, string>, nodes?: string[] }, names: string[] }}
- * `names` has the members that it is for
+ * @returns {Record<string, string>} its keys also serve as parameters of `/v1/queries/targets`
  * @throws {SyntaxError} with a text for the user
  */
-export function targetsOf(text, members) {
+export function whereOf(text) {
   /** @type {Map<string, string>} */
-  const expressions = new Map();
+  const where = new Map();
   for (const condition of text.split(/\s+/).filter((each) => each !== "")) {
-    const [, given, value] = /^([^=]+)=(.+)$/.exec(condition) ?? [];
-    if (given === undefined || value === undefined) {
+    const [, given, expression] = /^([^=]+)=(.*)$/.exec(condition) ?? [];
+    if (given === undefined || expression === undefined) {
       throw new SyntaxError(`Write ${condition} as KEY=EXPRESSION`);
     }
-    if (given === "status") {
-      throw new SyntaxError("Choose members by name or by tag");
+    const isComplete = /^((name|status)!?$|tag\.)/.test(given);
+    const key = isComplete ? given : `tag.${given}`;
+    if (where.has(key)) {
+      throw new SyntaxError(`Give only one condition with ${given}=`);
     }
-    const isTag = given !== "name" && !given.startsWith("tag.");
-    const key = isTag ? `tag.${given}` : given;
-    if (expressions.has(key)) {
-      throw new SyntaxError(`Give only one condition for ${given}`);
-    }
-    // By itself, so that `a)|(b` cannot escape from the anchors.
-    new RegExp(value);
-    expressions.set(key, `^(?:${value})$`);
+    where.set(key, expression);
   }
-  const tests = [...expressions].map(([key, expression]) => (
-    { key, pattern: new RegExp(expression) }
-  ));
-  const names = [...members].filter(({ name, status, tags }) => {
-    const values = new Map(Object.entries(tags));
-    return status !== "left" &&
-      tests.every(({ key, pattern }) =>
-        pattern.test(key === "name" ? name : values.get(key.slice(4)) ?? "")
-      );
-  }).map(({ name }) => name);
-  const hasNames = expressions.delete("name");
-  const tags = Object.fromEntries(
-    [...expressions].map(([key, expression]) => [key.slice(4), expression]),
-  );
-  return { fields: { tags, ...(hasNames && { nodes: names }) }, names };
+  return Object.fromEntries(where);
 }
 
 /**
@@ -56,6 +36,6 @@ export function targetsOf(text, members) {
  */
 export function conditionOf(key, value) {
   const escaped = value.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")
-    .replace(/\s/g, "\\s");
+    .replace(/\s/g, (space) => `\\x{${space.charCodeAt(0).toString(16)}}`);
   return `${key}=${escaped || "^$"}`;
 }

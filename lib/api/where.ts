@@ -1,0 +1,73 @@
+/** The option `where` of the library, which selects members as `-where` does. */
+
+import {
+  checkResultFilters,
+  explainNobody,
+  type ListMembers,
+  resolveTargets,
+  selectWhere,
+} from "../control/where.ts";
+import { conditionsFrom, conditionText } from "../kit/conditions.ts";
+import type { QueryFilters, QueryTargets } from "../kit/query_filters.ts";
+import { type Condition, type Selectable, tagOf } from "../kit/selection.ts";
+import { warnOnce } from "./near_misses.ts";
+import { type QueryOptions, type TextMap, textMap } from "./requests.ts";
+
+/** @throws {RangeError} if the expression for the name or the status is empty */
+export function conditionsIn(where: TextMap | undefined): Condition[] {
+  const conditions = conditionsFrom(textMap(where));
+  const empty = conditions
+    .find(({ key, expression }) => expression === "" && !tagOf(key));
+  if (empty === undefined) return conditions;
+  throw new RangeError(`${conditionText(empty)} has no value`);
+}
+
+/** @param wantsResults whether an empty list of `nodes` means nobody, and not everybody */
+export function targetsIn(
+  { where, tags, nodes }: Pick<QueryOptions, "where" | "tags" | "nodes">,
+  wantsResults: boolean,
+): QueryTargets {
+  return {
+    where: conditionsIn(where),
+    tags: [...textMap(tags)],
+    nodes: wantsResults || nodes?.length ? nodes : undefined,
+  };
+}
+
+/** Replaces `tags` and `nodes` of a query's options by the filters that they and `where` became. */
+export function withFilters<Options extends QueryOptions>(
+  options: Options,
+  filters: QueryFilters,
+): Options {
+  // An empty list that meant all members is dropped, because it now means nobody.
+  return { ...options, nodes: undefined, ...filters };
+}
+
+/** The members of a client's list that fulfil the conditions. */
+export function membersWhere<T extends Selectable>(
+  members: readonly T[],
+  where: TextMap,
+): Promise<T[]> {
+  return selectWhere(members, conditionsIn(where));
+}
+
+/** Converts `where` for a client, which lists the members only if the conditions need that. */
+export async function resolveWhere<Options extends QueryOptions>(
+  options: Options,
+  wantsResults: boolean,
+  listMembers: ListMembers,
+): Promise<Options> {
+  if (wantsResults) await checkResultFilters(textMap(options.tags));
+  const targets = targetsIn(options, wantsResults);
+  const filters = await resolveTargets(targets, listMembers, warnOnce);
+  return withFilters(options, filters);
+}
+
+/** Gives each reason why the conditions select no member as a warning, once. */
+export async function warnOfNobody(
+  where: TextMap,
+  listMembers: ListMembers,
+): Promise<void> {
+  const reasons = await explainNobody(conditionsIn(where), listMembers);
+  for (const text of reasons) warnOnce(text);
+}

@@ -1,0 +1,152 @@
+/**
+ * Applies the rules of `lib/kit/selection.ts` for commands, clients and the HTTP port. It loads the
+ * compiler of expressions, and lists the members, only when the conditions need them.
+ */
+
+import { emptyMatchOf, requireClearConditions } from "../kit/conditions.ts";
+import {
+  type CompileExpression,
+  isPlainExpression,
+} from "../kit/expression.ts";
+import {
+  needForMembers,
+  type QueryFilters,
+  queryFilters,
+  type QueryTargets,
+} from "../kit/query_filters.ts";
+import { quoteText } from "../kit/quote.ts";
+import {
+  type Condition,
+  filterMembers,
+  needsCompiler,
+  type Selectable,
+  selectMembers,
+} from "../kit/selection.ts";
+import {
+  type Known,
+  mayTakeUntagged,
+  requireExclusions,
+  selectionWarnings,
+  whyNobody,
+} from "../kit/selection_advice.ts";
+import { isTokenRefusal } from "./protocol.ts";
+
+/** Lists all members that an agent knows. */
+export type ListMembers = () => Promise<readonly Selectable[]>;
+
+export async function compilerFor(
+  conditions: readonly Condition[],
+): Promise<CompileExpression | undefined> {
+  return needsCompiler({ more: conditions }) ? await compiler() : undefined;
+}
+
+/** Prepares members for the functions of `lib/kit/selection_advice.ts`. */
+export async function knownOf(members: readonly Selectable[]): Promise<Known> {
+  return { members, compile: await compiler() };
+}
+
+/**
+ * Returns the members that fulfil all conditions, in their order.
+ *
+ * @throws {SyntaxError} if an expression is malformed or too large
+ */
+export async function selectWhere<T extends Selectable>(
+  members: readonly T[],
+  conditions: readonly Condition[],
+): Promise<T[]> {
+  return selectMembers(members, conditions, await compilerFor(conditions));
+}
+
+/**
+ * Checks whom a query is for, and converts that to its filters.
+ *
+ * @throws {SyntaxError} if an expression is malformed or too large
+ * @throws {RangeError} if a condition would reach more members than was meant
+ */
+export async function resolveTargets(
+  targets: QueryTargets,
+  listMembers: ListMembers,
+  warn: (text: string) => void,
+): Promise<QueryFilters> {
+  const { where } = targets;
+  const need = needForMembers(targets);
+  const compile = need === "none" ? await compilerFor(where) : await compiler();
+  requireClearConditions(where, compile);
+  const hasDoubt = where.some((each) => mayTakeUntagged(each, compile));
+  const members = need === "required"
+    ? await listMembers()
+    : need === "optional" || hasDoubt
+    ? await unlessRefused(listMembers)
+    : undefined;
+  return members === undefined
+    ? queryFilters(targets, [], compile)
+    : checkedFilters(targets, await knownOf(members), warn);
+}
+
+/** Works like `resolveTargets`, for a caller that has the members and the compiler at hand. */
+export function checkedFilters(
+  targets: QueryTargets,
+  known: Known,
+  warn: (text: string) => void,
+): QueryFilters {
+  requireClearConditions(targets.where, known.compile);
+  requireExclusions(targets.where, known);
+  for (const text of selectionWarnings(targets.where, known)) warn(text);
+  return queryFilters(targets, known.members, known.compile);
+}
+
+/**
+ * Refuses the `tags` of a query for results if they would select more than was meant.
+ *
+ * @throws {SyntaxError} if an expression is malformed or too large
+ * @throws {RangeError} if an expression is empty, as that of a variable which is not set
+ */
+export async function checkResultFilters(
+  tags: ReadonlyMap<string, string> = new Map(),
+): Promise<void> {
+  const compile = needsCompiler({ tags }) ? await compiler() : undefined;
+  // This limits the size of all expressions together, before each is compiled again.
+  filterMembers([], { tags }, compile, { isWhole: false });
+  for (const [tag, expression] of tags) {
+    if (!await hasEmptyAlternative(expression)) continue;
+    throw new RangeError(
+      `The expression for the tag ${quoteText(tag)} is empty, or has an ` +
+        "empty alternative, and would match members without this tag. " +
+        "Write ^$ for those",
+    );
+  }
+}
+
+/** Whether a valid expression is empty, or has an empty alternative in any spelling. */
+export async function hasEmptyAlternative(
+  expression: string,
+): Promise<boolean> {
+  const compile = isPlainExpression(expression) ? undefined : await compiler();
+  return emptyMatchOf(expression, compile) === "accidental";
+}
+
+/** Returns the reasons why the conditions select nobody; none if the members may not be listed. */
+export async function explainNobody(
+  conditions: readonly Condition[],
+  listMembers: ListMembers,
+): Promise<string[]> {
+  if (conditions.length === 0) return [];
+  const members = await unlessRefused(listMembers);
+  return members ? whyNobody(conditions, await knownOf(members)) : [];
+}
+
+/** Returns `undefined` if the client's token lacks the right `read`. */
+async function unlessRefused(
+  listMembers: ListMembers,
+): Promise<readonly Selectable[] | undefined> {
+  try {
+    return await listMembers();
+  } catch (error) {
+    if (isTokenRefusal((error as Error).message)) return undefined;
+    throw error;
+  }
+}
+
+async function compiler(): Promise<CompileExpression> {
+  return (await import("../kit/re2.ts")).compileExpression;
+}

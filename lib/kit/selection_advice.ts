@@ -1,0 +1,166 @@
+/** Explains why a selection has no members, or more members than its author may expect. */
+
+import {
+  conditionOf,
+  conditionText,
+  emptyMatchOf,
+  mistakeText,
+} from "./conditions.ts";
+import { type CompileExpression, literalExpression } from "./expression.ts";
+import { nearest } from "./nearest.ts";
+import {
+  type Condition,
+  type Selectable,
+  selectMembers,
+  tagOf,
+  valueOf,
+} from "./selection.ts";
+import { oneLine, shortList } from "./visible.ts";
+
+/** The members that an agent knows, and a compiler for any expression. */
+export interface Known {
+  readonly members: readonly Selectable[];
+  readonly compile: CompileExpression;
+}
+
+/** Habits from other tools, each with the correction of an expression. */
+const HABITS: readonly (readonly [
+  reason: string,
+  correct: (expression: string) => string,
+])[] = [
+  ["The only operators are = and !=", (text) => text.replace(/^[=~]/, "")],
+  ["Special characters need a backslash", literalExpression],
+  ["Alternatives have | between them", (text) => text.replace(/, ?/g, "|")],
+  ["Any text is .*", (text) => text.replace(/(?<!\.)\*/g, ".*")],
+];
+
+/** Words that other tools use for the name of a member. */
+const NAME_WORDS = ["node", "host", "hostname", "member"];
+
+/** Returns the reasons why no member fulfils the conditions; none if a member does. */
+export function whyNobody(
+  conditions: readonly Condition[],
+  known: Known,
+): string[] {
+  const selectsNobody = (some: readonly Condition[]) =>
+    selectMembers(known.members, some, known.compile).length === 0;
+  if (conditions.length === 0 || !selectsNobody(conditions)) return [];
+  const reasons = conditions.filter((each) => selectsNobody([each]))
+    .map((each) =>
+      each.isNegated
+        ? `'${conditionText(each)}' excludes every member.`
+        : `No member has '${conditionText(each)}'. ` +
+          noMatchReason(each, known)
+    );
+  return reasons.length > 0
+    ? reasons
+    : ["Each condition matches some members, but no member matches them all."];
+}
+
+/** Warns of `.*` that takes members without the tag, and of `!=` that is probably misspelled. */
+export function selectionWarnings(
+  conditions: readonly Condition[],
+  known: Known,
+): string[] {
+  const selected = selectMembers(known.members, conditions, known.compile);
+  return conditions.flatMap((condition) => {
+    const { key, isNegated } = condition;
+    const text = conditionText(condition);
+    if (isNegated) {
+      const isDoubtful = !matchesSome(condition, known) &&
+        (isUnknownTag(key, known) || correctionOf(condition, known));
+      return isDoubtful
+        ? `'${text}' excludes no member. ${noMatchReason(condition, known)}`
+        : [];
+    }
+    if (!mayTakeUntagged(condition, known.compile)) return [];
+    const untagged = selected.filter((member) => valueOf(member, key) === "");
+    if (untagged.length === 0) return [];
+    return `'${text}' also selects members without this tag: ` +
+      `${shortList(untagged.map(({ name }) => name))}. For members with it, ` +
+      `write '${conditionText({ ...condition, expression: ".+" })}'.`;
+  });
+}
+
+/** Whether a condition such as `canary=.*` accepts a missing tag without saying so. */
+export function mayTakeUntagged(
+  { key, expression, isNegated }: Condition,
+  compile: CompileExpression | undefined,
+): boolean {
+  return !isNegated && tagOf(key) !== undefined &&
+    emptyMatchOf(expression, compile) === "repetition";
+}
+
+/**
+ * Refuses a `!=` that excludes no member only because it is written wrongly, such as
+ * `role!=web,db`. It would run handlers on just the members that it was meant to spare.
+ *
+ * @throws {RangeError} with the right form
+ */
+export function requireExclusions(
+  conditions: readonly Condition[],
+  known: Known,
+): void {
+  for (const condition of conditions) {
+    if (!condition.isNegated || matchesSome(condition, known)) continue;
+    const remedy = correctionOf(condition, known);
+    if (remedy === undefined) continue;
+    const problem = `${conditionText(condition)} excludes no member`;
+    throw new RangeError(mistakeText({ problem, remedy }));
+  }
+}
+
+/** Says why the expression of a condition matches no member. */
+function noMatchReason(condition: Condition, known: Known): string {
+  const correction = correctionOf(condition, known);
+  if (correction !== undefined) return correction;
+  const { key } = condition;
+  if (isUnknownTag(key, known)) {
+    const tag = tagOf(key) ?? "";
+    const tags = known.members.flatMap(({ tags }) => [...tags?.keys() ?? []]);
+    const meant = nearest(tag, new Set([...tags, "name", "status"]));
+    return oneLine(
+      `The tag '${tag}' is not set on any member.` +
+        (meant === undefined ? "" : ` Did you mean '${meant}'?`),
+    );
+  }
+  const values = new Set(known.members.map((each) => valueOf(each, key)));
+  values.delete("");
+  return "The whole value must match, and the values are: " +
+    `${shortList([...values].sort())}.`;
+}
+
+/** Tries common corrections, and describes the first that makes the expression match a member. */
+function correctionOf(condition: Condition, known: Known): string | undefined {
+  const tag = tagOf(condition.key) ?? "";
+  const candidates = HABITS.map(([reason, correct]) => (
+    { reason, ...condition, expression: correct(condition.expression) }
+  ));
+  if (isUnknownTag(condition.key, known)) {
+    const written = NAME_WORDS.includes(tag)
+      ? "name"
+      : tag.replace(/^tags\./, "tag.");
+    const reason = oneLine(`The tag '${tag}' is not set on any member`);
+    const { key } = conditionOf(written, "");
+    candidates.unshift({ reason, ...condition, key });
+  }
+  const found = candidates.find((each) => matchesSome(each, known));
+  return found && `${found.reason}: write '${conditionText(found)}'.`;
+}
+
+/** Whether the expression matches a member's value, even if the condition is negated. */
+function matchesSome(condition: Condition, known: Known): boolean {
+  const positive = { ...condition, isNegated: false };
+  try {
+    return selectMembers(known.members, [positive], known.compile).length > 0;
+  } catch (error) {
+    // A correction may be malformed.
+    if (error instanceof SyntaxError) return false;
+    throw error;
+  }
+}
+
+function isUnknownTag(key: string, { members }: Known): boolean {
+  const tag = tagOf(key);
+  return tag !== undefined && !members.some(({ tags }) => tags?.has(tag));
+}
