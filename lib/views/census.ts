@@ -31,6 +31,8 @@ export class Census {
   readonly #entries = new Map<string, CensusEntry>();
   readonly #forgotten = new Map<string, ViewMember>();
   readonly #stopped = new Map<string, StoppedMember>();
+  /** When each member stopped that is not overdue. */
+  readonly #stoppedMs = new Map<string, number>();
   /** The known members that an operator has released, until they work again. */
   readonly #released = new Set<string>();
   /** For each member that has changed, whether it is new or may have other tags. */
@@ -64,6 +66,13 @@ export class Census {
   /** The known and forgotten members that have a `stop`. */
   get stopped(): StoppedMember[] {
     return [...this.#stopped.values()];
+  }
+
+  /** When the next member becomes overdue; `Infinity` if none will. */
+  get nextOverdueMs(): number {
+    let firstMs = Infinity;
+    for (const ms of this.#stoppedMs.values()) firstMs = Math.min(firstMs, ms);
+    return firstMs + this.rules.viewHoldMs;
   }
 
   /** A known or forgotten member. */
@@ -159,6 +168,9 @@ export class Census {
     const member = this.member(name);
     if (member?.stop === undefined) this.#stopped.delete(name);
     else this.#stopped.set(name, member as StoppedMember);
+    if (member?.stop?.isOverdue === false) {
+      this.#stoppedMs.set(name, member.stop.atMs);
+    } else this.#stoppedMs.delete(name);
   }
 }
 

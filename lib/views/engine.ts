@@ -38,7 +38,6 @@ import {
   giveUpOutlived,
   giveUpOverdue,
   markOverdue,
-  nextOverdueMs,
 } from "./stopped.ts";
 
 /** Of two members, neither can tell which is cut off. */
@@ -412,7 +411,7 @@ export class ViewEngine implements Timed {
       this.#cold === undefined ? Infinity : this.#openMs,
       this.#restoredUntilMs ?? Infinity,
       this.census.aloneSinceMs === undefined
-        ? nextOverdueMs(this.census)
+        ? this.census.nextOverdueMs
         : Infinity,
     );
     for (const list of this.#lists) {

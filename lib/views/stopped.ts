@@ -19,16 +19,8 @@ import {
 } from "./member.ts";
 import { isKept, trafficByRole } from "./traffic.ts";
 
-/** When the next member becomes overdue; `Infinity` if none will. */
-export function nextOverdueMs({ stopped, rules }: Census): number {
-  return stopped.reduce(
-    (ms, { stop }) =>
-      stop.isOverdue ? ms : Math.min(ms, stop.atMs + rules.viewHoldMs),
-    Infinity,
-  );
-}
-
 export function markOverdue(census: Census, nowMs: number): void {
+  if (nowMs < census.nextOverdueMs) return;
   for (const { name, stop } of census.stopped) {
     if (stop.isOverdue || nowMs < stop.atMs + census.rules.viewHoldMs) continue;
     census.setStop(name, { ...stop, isOverdue: true });
