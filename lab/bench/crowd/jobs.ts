@@ -104,9 +104,9 @@ const command = (...args: readonly string[]): Job => ({
 const failing = (title: string, failures: Order): Job => ({
   title,
   settleMs: SHORTLY_MS,
-  async run({ members, order }) {
+  async run({ agent, members, order }) {
     await order(failures);
-    await endOfProbes(members);
+    await endOfProbes(agent, members);
   },
 });
 
