@@ -36,8 +36,9 @@ export const ENGINE_FLAGS = `--v8-flags=${
  * a cache, the flag would only cost time.
  *
  * All functions are compiled in advance, and Deno stores the result. Otherwise each start compiles
- * the 800 functions that it calls, and the first join many more: 15 agents that start together
- * take up to a third longer, and their joins up to twice as long. An agent has 2 MB more in
- * memory, most of which all agents share (`run.sh`), and up to 7 MB more among 10,000 members.
+ * the 800 functions that it calls, and the first join many more: a start takes a fifth more
+ * processor time, the first join two thirds more, and the first event twice as much. An agent has
+ * about 5 MB more resident memory, of which 2 MB are private (`run.sh`), and up to 7 MB more among
+ * 10,000 members.
  */
 export const CACHED_AGENT_FLAG = "--no-lazy";
