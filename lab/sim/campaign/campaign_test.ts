@@ -50,6 +50,16 @@ Deno.test("a named cluster with the model of the original keeps its events from 
   assert.deepEqual(report.violations, []);
 });
 
+Deno.test("a slow reader leaves a paused member its traffic", () => {
+  const run = 574;
+  const options = {
+    ...optionsOf(run),
+    untilMs: 105_000,
+    demandsAgreement: false,
+  };
+  assert.deepEqual(play(run, options).violations, []);
+});
+
 Deno.test("a campaign has all sizes and circumstances", () => {
   const runs = Array.from({ length: 2_000 }, (_, i) => circumstancesOf(i + 1));
   const sizes = [...runs, circumstancesOf(8_192)].map(({ nodes }) => nodes);

@@ -59,7 +59,9 @@ interface Check {
   readonly seqNo: number;
   readonly controlSeqNo: number;
   isAnswered: boolean;
-  isControlAnswered: boolean;
+  /** The index of the current step, and of the step in which the first control answered. */
+  step: number;
+  controlStep: number | undefined;
 }
 
 export class SilenceEvidence {
@@ -197,9 +199,10 @@ export class SilenceEvidence {
       suspicion,
       stepMs: waitMs / STEPS_PER_WAIT,
       seqNo: core.acks.expect(() => check.isAnswered = true),
-      controlSeqNo: core.acks.expect(() => check.isControlAnswered = true),
+      controlSeqNo: core.acks.expect(() => check.controlStep ??= check.step),
       isAnswered: false,
-      isControlAnswered: false,
+      step: 0,
+      controlStep: undefined,
     };
     this.#step(check, 0);
   }
@@ -211,27 +214,38 @@ export class SilenceEvidence {
   }
 
   #step(check: Check, index: number): void {
-    const core = this.#core;
-    const { member, suspicion, stepMs, seqNo } = check;
-    if (index === STEPS || check.isAnswered || suspicion.isOver) {
+    const { deadlines, nowMs } = this.#core;
+    // Our last dial gets as long as the control took. Otherwise a slow reader would hear the answer
+    // to its first control ping, but to none of its dials.
+    const isOver = index >= STEPS + (check.controlStep ?? 0);
+    if (isOver || check.isAnswered || check.suspicion.isOver) {
       this.#end(check);
       return;
     }
+    check.step = index;
+    if (index < STEPS) this.#ask(check, index);
+    deadlines.add(nowMs + check.stepMs, () => this.#step(check, index + 1));
+  }
+
+  #ask(check: Check, index: number): void {
+    const core = this.#core;
+    const { member, stepMs, seqNo } = check;
     const ping = core.pingTo(member.name, seqNo);
     // The ping carries no gossip, which would probably be lost.
     core.sendAlone(member.address, ping);
-    if (!check.isControlAnswered) {
+    if (check.controlStep === undefined) {
       for (const { name, address } of this.#randomControls()) {
         core.sendAlone(address, core.pingTo(name, check.controlSeqNo));
       }
     }
     // A healthy member answers the first ping, and needs no dial.
     if (index > 0) {
-      this.#streams.ping(member, ping, core.nowMs + STEPS * stepMs, {
+      // The dial must outlast the check, which a slow control can make twice as long.
+      const endMs = core.nowMs + (2 * STEPS - index) * stepMs;
+      this.#streams.ping(member, ping, endMs, {
         onDial: (_, outcome) => check.isAnswered ||= outcome !== "failed",
       });
     }
-    core.deadlines.add(core.nowMs + stepMs, () => this.#step(check, index + 1));
   }
 
   #end(check: Check): void {
@@ -240,7 +254,7 @@ export class SilenceEvidence {
     core.acks.forget(check.seqNo);
     core.acks.forget(check.controlSeqNo);
     if (check.isAnswered || suspicion.isOver || !this.#isOn) return;
-    if (!check.isControlAnswered || this.#hasJustPaused()) {
+    if (check.controlStep === undefined || this.#hasJustPaused()) {
       // We may be the one who is cut off or slow. The next suspect message begins another check.
       this.#checked.delete(suspicion);
       return;
