@@ -165,6 +165,7 @@ export class Node {
         const digest = this.core.userEvents.digest.encode();
         return concatBytes([coordinate, digest], transient);
       },
+      hasLeft: (name) => this.core.roster.entry(name)?.status === "left",
       isPruned: (name) => this.core.roster.isPruned(name),
       clusterMark: clusterMarkOf(config.clusterName),
       marksPackets: ({ meta }) => marksPackets(meta),

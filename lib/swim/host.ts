@@ -32,6 +32,9 @@ export interface SwimHost {
   /** Payload of an ack to a direct ping; empty for none. */
   ackPayload(): Uint8Array;
 
+  /** Whether a member that SWIM holds as dead is known to have left. */
+  hasLeft(name: string): boolean;
+
   /** Returns why a node may not become a member, or `undefined` if it may. */
   refuseMember(node: NodeDescriptor): string | undefined;
 

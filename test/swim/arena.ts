@@ -117,6 +117,10 @@ export class Node implements EngineHost {
   localState(): Uint8Array {
     return this.state;
   }
+  hasLeft(): boolean {
+    return false;
+  }
+
   ackPayload(): Uint8Array {
     return new Uint8Array(0);
   }

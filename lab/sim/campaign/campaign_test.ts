@@ -60,6 +60,18 @@ Deno.test("a slow reader leaves a paused member its traffic", () => {
   assert.deepEqual(play(run, options).violations, []);
 });
 
+Deno.test("a stranger gets no gossip at the address of a member that failed and then left", () => {
+  const run = 275;
+  const options = {
+    ...optionsOf(run),
+    untilMs: 40_000,
+    demandsAgreement: false,
+  };
+  const report = play(run, options);
+  assert.ok(report.faults.addressReuse > 0);
+  assert.deepEqual(report.violations, []);
+});
+
 Deno.test("a campaign has all sizes and circumstances", () => {
   const runs = Array.from({ length: 2_000 }, (_, i) => circumstancesOf(i + 1));
   const sizes = [...runs, circumstancesOf(8_192)].map(({ nodes }) => nodes);

@@ -64,11 +64,16 @@ export class Gossiper {
     return this.#core.members.pick(count, (member) => this.#isTarget(member));
   }
 
-  /** Recently dead members get gossip, too, so that they can refute their death. */
-  #isTarget({ isLive, state, stateChangedMs }: Member): boolean {
-    const { config: { profile }, nowMs } = this.#core;
+  /**
+   * Recently dead members get gossip, too, so that they can refute their death. Members that have
+   * left since then get none, because their address may already belong to another cluster.
+   */
+  #isTarget({ name, isLive, state, stateChangedMs }: Member): boolean {
+    const { config: { profile }, host, nowMs } = this.#core;
     return isLive ||
-      (state === "dead" && nowMs - stateChangedMs <= profile.gossipToTheDeadMs);
+      (state === "dead" &&
+        nowMs - stateChangedMs <= profile.gossipToTheDeadMs &&
+        !host.hasLeft(name));
   }
 
   /** Sends one packet of broadcasts to each of the targets. */
