@@ -318,6 +318,10 @@ class PlantedEngine implements SimEngine {
   members(): readonly Member[] {
     return this.#engine.members();
   }
+  metMember(name: string): Member | undefined {
+    return this.#engine.metMember(name);
+  }
+
   takeChangedMembers(): ReadonlySet<string> {
     return this.#engine.takeChangedMembers();
   }

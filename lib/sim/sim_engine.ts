@@ -39,8 +39,9 @@ export interface SimEngine extends
     | "userEvent"
   > {
   members(): readonly Member[];
-  /** This method and the next two are optional, so that custom engines need not have them. */
+  /** This method and the next three are optional, so that custom engines need not have them. */
   takeChangedMembers?(): ReadonlySet<string>;
+  metMember?: SerfEngine["metMember"];
   setSeeds?: SerfEngine["setSeeds"];
   watchReachability?: SerfEngine["watchReachability"];
   readonly swim:
@@ -58,3 +59,10 @@ export type EngineFactory = (
   config: SerfConfig,
   seeds: EngineSeeds,
 ) => SimEngine;
+
+/** The members of an engine, without those that only its snapshot knows. */
+export function metMembers(engine: SimEngine): readonly Member[] {
+  const members = engine.members();
+  if (engine.metMember === undefined) return members;
+  return members.filter(({ name }) => engine.metMember?.(name));
+}

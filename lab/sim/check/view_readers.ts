@@ -16,6 +16,7 @@ import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
 import { viewMember } from "../../../lib/views/member.ts";
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
 import type { Held, Published } from "../../../lib/views/published.ts";
+import { metMembers } from "../../../lib/sim/sim_engine.ts";
 import { expectedMembers } from "../../../lib/views/agent_views.ts";
 import type { ViewSettings } from "../../../lib/views/settings.ts";
 import type { Selector } from "../../../lib/kit/selection.ts";
@@ -135,7 +136,7 @@ export class ViewReaders implements ClusterObserver {
     const isFirst = agent.lookedMs === -Infinity;
     agent.lookedMs = nowMs;
     const changed = node.engine.takeChangedMembers?.();
-    if (isFirst || changed?.size !== 0) agent.members = node.engine.members();
+    if (isFirst || changed?.size !== 0) agent.members = metMembers(node.engine);
     const names = isFirst || changed === undefined
       ? agent.members.map(({ name }) => name)
       : changed;

@@ -44,7 +44,7 @@ import {
 import type { Action } from "../actions.ts";
 import { VPN_IP } from "../machines.ts";
 import type { SimNode } from "../node.ts";
-import type { SimEngine } from "../sim_engine.ts";
+import { metMembers, type SimEngine } from "../sim_engine.ts";
 import { checkOwnCluster } from "./stranger_checker.ts";
 import type { Report, Violation } from "./violation.ts";
 
@@ -138,7 +138,8 @@ export class Checkers implements ClusterObserver {
     const node = this.#cluster.node(action.node);
     if (!node.isUp) return;
     // An event from before the first join may wait for it.
-    const waitMs = node.engine?.members().length === 1 ? EARLY_MS_MAX : 0;
+    const isAlone = node.engine && metMembers(node.engine).length === 1;
+    const waitMs = isAlone ? EARLY_MS_MAX : 0;
     this.#past.hears(action.name, this.#cluster.nowMs + waitMs);
     if (this.#isForeign(node)) return;
     this.#order.sends(node, action.name, this.#cluster.nowMs);
