@@ -79,7 +79,7 @@ export class SortedList<T> {
 }
 
 /** How many items at the beginning pass a test that fails for all after them. */
-function countWhile<T>(
+export function countWhile<T>(
   items: readonly T[],
   passes: (item: T) => boolean,
 ): number {

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
+import { type Host, hostOf } from "../../lib/parts/dns/names.ts";
 import { Zone } from "../../lib/parts/dns/zone.ts";
 import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import { byName } from "../../lib/views/published.ts";
@@ -21,6 +22,7 @@ const QUESTIONS = [
 const changes = fc.array(
   fc.record({
     name: fc.constantFrom("a", "A", "b", "c.x", "d", "e"),
+    isLastOfBatch: fc.boolean(),
     isForgotten: fc.constantFrom(false, false, true),
     tags: fc.record({
       role: fc.constantFrom("web", "Web", "a.b"),
@@ -31,13 +33,13 @@ const changes = fc.array(
   { maxLength: 20, size: "max" },
 );
 
-/** All records and some answers, in an order that does not depend on the zone's past. */
+/** All record sets and some answers, in an order that does not depend on the zone's past. */
 function contentOf(zone: Zone): string[] {
   const answers = QUESTIONS.flatMap((name): unknown[] => {
     const found = zone.find(name);
     return typeof found === "string" ? [[name, found]] : found(TYPE.PTR);
   });
-  return [...[...zone.recordSets()].flat(), ...answers]
+  return [...zone.recordSets(), ...answers]
     .map((each) => JSON.stringify(each)).sort();
 }
 
@@ -45,9 +47,10 @@ Deno.test("after any changes, a zone equals one that is built from scratch", () 
   fc.assert(fc.property(changes, (changes) => {
     const known = new Map<string, ViewMember>();
     let zone = zoneOf([]);
-    for (const { name, isForgotten, tags } of changes) {
+    for (const { name, isForgotten, tags, isLastOfBatch } of changes) {
       if (isForgotten) known.delete(name);
       else known.set(name, viewMember(memberNamed(name, "alive", tags), 0));
+      if (!isLastOfBatch) continue;
       const members = [...known.values()].sort(byName);
       zone = new Zone(members, zone.options, zone);
       assert.deepEqual(contentOf(zone), contentOf(zoneOf(members)));
@@ -75,4 +78,25 @@ Deno.test("a change indexes the tags of the changed member only", () => {
   const after = new Zone(members.slice(1), before.options, before);
   assert.equal(addressesIn(after), 99);
   assert.deepEqual([...indexed], [members[0]?.name]);
+});
+
+Deno.test("a change finds its place in the zone without reading most hosts", () => {
+  const members = manyMembers(1_000).sort(byName);
+  const before = zoneOf(members);
+  before.find("web.role.serf");
+  const read = new Set<Host>();
+  for (const view of members) {
+    const host = hostOf(view, before.options.domain) as Host;
+    Object.defineProperty(host, "view", {
+      get: () => {
+        read.add(host);
+        return view;
+      },
+    });
+  }
+  const failed = { ...members[500] as ViewMember, status: "failed" } as const;
+  const after = new Zone(members.with(500, failed), before.options, before);
+  assert.ok(read.size < 30, `${read.size} hosts were read`);
+  const found = after.find("web.role.serf");
+  assert.equal(typeof found === "string" ? found : found(TYPE.A).length, 999);
 });

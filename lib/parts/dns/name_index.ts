@@ -7,6 +7,7 @@
  * that the change does not touch.
  */
 
+import { countWhile } from "../../kit/sorted_list.ts";
 import { byName as inNameOrder } from "../../views/published.ts";
 import {
   dnsNameOf,
@@ -166,25 +167,29 @@ function merge(groups: Groups): ReadonlyMap<string, Hosts> {
   const byName = new Map<string, Hosts>();
   for (const [name, hosts] of groups) {
     const others = byName.get(name);
-    byName.set(name, others === undefined ? hosts : union(others, hosts));
+    byName.set(
+      name,
+      others === undefined ? hosts : union(others, hosts).toSorted(inZoneOrder),
+    );
   }
   return byName;
 }
 
-/** Applies a change to hosts, and keeps them in the order of the zone. */
+/**
+ * Applies a change to hosts, and keeps them in the order of the zone. The unchanged hosts
+ * are copied without being read.
+ */
 export function changed(hosts: Hosts, { removed, added }: HostChange): Hosts {
-  const gone = new Set(removed.map(({ view }) => view));
+  const gone = new Set(removed);
   const result: Host[] = [];
-  const waiting = added.toSorted((a, b) => inZoneOrder(b, a));
-  for (const host of hosts) {
-    while (
-      waiting.length > 0 && inZoneOrder(waiting.at(-1) as Host, host) < 0
-    ) {
-      result.push(waiting.pop() as Host);
-    }
-    if (!gone.has(host.view)) result.push(host);
+  let next = 0;
+  for (const host of [...removed, ...added].sort(inZoneOrder)) {
+    const place = countWhile(hosts, (each) => inZoneOrder(each, host) < 0);
+    while (next < place) result.push(hosts[next++] as Host);
+    if (gone.has(host)) next++;
+    else result.push(host);
   }
-  return result.concat(waiting.reverse());
+  return result.concat(hosts.slice(next));
 }
 
 function inZoneOrder(a: Host, b: Host): number {
