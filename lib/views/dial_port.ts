@@ -11,6 +11,8 @@ import type { Dial, Replies, Reply } from "./dials.ts";
 export const DIAL_TIMEOUT_MS = 1_200;
 /** The gossip port is dialed only if the service has not replied by then. */
 const HEAD_START_MS = 200;
+/** The reason for aborting a dial. Without one, each abort creates an error with a stack trace. */
+const ENDED = new Error("The dial has ended");
 
 /** Ends within `DIAL_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */
 export async function dialPorts(
@@ -19,7 +21,7 @@ export async function dialPorts(
 ): Promise<Replies> {
   const ended = new AbortController();
   const { signal } = ended;
-  const end = () => ended.abort();
+  const end = () => ended.abort(ENDED);
   closed.addEventListener("abort", end);
   const timer = setTimeout(end, DIAL_TIMEOUT_MS);
   const dialService = async (to: HostPort): Promise<Reply> => {
