@@ -4,6 +4,7 @@
  * remembers stopped members that the node has forgotten.
  */
 
+import { Deadlines, type Timer } from "../kit/deadlines.ts";
 import { type LossRecord, recordAfter } from "./flaps.ts";
 import {
   acceptsLessTraffic,
@@ -32,7 +33,9 @@ export class Census {
   readonly #forgotten = new Map<string, ViewMember>();
   readonly #stopped = new Map<string, StoppedMember>();
   /** When each member stopped that is not overdue. */
-  readonly #stoppedMs = new Map<string, number>();
+  readonly #stopTimes = new Deadlines<string>();
+  /** The entries of `#stopTimes`, by name. */
+  readonly #stopTimeOf = new Map<string, Timer<string>>();
   /** The known members that an operator has released, until they work again. */
   readonly #released = new Set<string>();
   /** For each member that has changed, whether it is new or may have other tags. */
@@ -70,9 +73,12 @@ export class Census {
 
   /** When the next member becomes overdue; `Infinity` if none will. */
   get nextOverdueMs(): number {
-    let firstMs = Infinity;
-    for (const ms of this.#stoppedMs.values()) firstMs = Math.min(firstMs, ms);
-    return firstMs + this.rules.viewHoldMs;
+    return (this.#stopTimes.nextMs() ?? Infinity) + this.rules.viewHoldMs;
+  }
+
+  /** Whether a member in `stopped` is overdue. */
+  get isAnyOverdue(): boolean {
+    return this.#stopped.size > this.#stopTimes.size;
   }
 
   /** A known or forgotten member. */
@@ -168,9 +174,10 @@ export class Census {
     const member = this.member(name);
     if (member?.stop === undefined) this.#stopped.delete(name);
     else this.#stopped.set(name, member as StoppedMember);
+    this.#stopTimeOf.get(name)?.close();
     if (member?.stop?.isOverdue === false) {
-      this.#stoppedMs.set(name, member.stop.atMs);
-    } else this.#stoppedMs.delete(name);
+      this.#stopTimeOf.set(name, this.#stopTimes.add(member.stop.atMs, name));
+    } else this.#stopTimeOf.delete(name);
   }
 }
 

@@ -17,6 +17,7 @@
  */
 
 import { type HostPort, parseIp } from "../kit/address.ts";
+import { Deadlines, type Timer } from "../kit/deadlines.ts";
 import {
   isLost,
   ownHealthOf,
@@ -79,8 +80,9 @@ export class Dials {
    * a reader that comes and goes does not restart the backoff.
    */
   readonly #targets = new Map<string, readonly Target[]>();
-  /** The targets that a list needs now. */
-  readonly #wanted = new Set<Target>();
+  /** The targets that a list needs now, each with a timer at its `dueMs`. */
+  readonly #wanted = new Map<Target, Timer<Target>>();
+  readonly #timers = new Deadlines<Target>();
   readonly #running = new Set<Dial>();
   readonly #phase: number;
   readonly #clusterSize: () => number;
@@ -94,15 +96,12 @@ export class Dials {
   /** When `take` has a dial; `Infinity` if none is waiting, or too many are running. */
   get nextMs(): number {
     if (this.#running.size >= DIALS_MAX) return Infinity;
-    return this.#wanted.values().reduce(
-      (ms, { dueMs }) => Math.min(ms, dueMs),
-      Infinity,
-    );
+    return this.#timers.nextMs() ?? Infinity;
   }
 
   /** Whether the state of a port is unknown or outdated, and its dial has not ended. */
   get isAnyUntried(): boolean {
-    return this.#wanted.values().some(({ hasResult }) => !hasResult);
+    return this.#wanted.keys().some(({ hasResult }) => !hasResult);
   }
 
   /**
@@ -118,6 +117,7 @@ export class Dials {
     nowMs: number,
   ): void {
     const known = this.#targets.get(name) ?? [];
+    for (const target of known) this.#wanted.get(target)?.close();
     const wasWanted = known.filter((each) => this.#wanted.delete(each));
     this.#targets.delete(name);
     if (member?.stop === undefined) return;
@@ -137,7 +137,7 @@ export class Dials {
         : [];
     });
     for (const target of wanted) {
-      this.#wanted.add(target);
+      this.#wanted.set(target, this.#timers.add(target.dueMs, target));
       const isOutdated = !wasWanted.includes(target) && target.dueMs <= nowMs;
       if (isOutdated) target.hasResult = false;
     }
@@ -148,18 +148,15 @@ export class Dials {
 
   /** Returns the dials to start now, the longest waiting first. Each must end in `end`. */
   take(nowMs: number): Dial[] {
-    const due = [
-      ...this.#wanted.values().filter(({ dueMs }) => dueMs <= nowMs),
-    ]
-      .sort((a, b) => a.dueMs - b.dueMs).slice(
-        0,
-        DIALS_MAX - this.#running.size,
-      );
-    for (const target of due) {
+    const due: Dial[] = [];
+    while (this.#running.size < DIALS_MAX) {
+      const target = this.#timers.takeDue(nowMs);
+      if (target === undefined) break;
       target.dueMs = Infinity;
       this.#running.add(target.dial);
+      due.push(target.dial);
     }
-    return due.map(({ dial }) => dial);
+    return due;
   }
 
   /** Returns the new state of the port; `undefined` if the dial says nothing, or is outdated. */
@@ -180,6 +177,7 @@ export class Dials {
       : 0;
     target.dueMs = nowMs +
       (isFailure ? RETRY_MS : Math.max(periodMs, Math.ceil(backoffMs)));
+    this.#wanted.get(target)?.set(target.dueMs);
     target.hasResult = true;
     if (answers === undefined) return undefined;
     target.failures = isFailure ? target.failures + 1 : 0;

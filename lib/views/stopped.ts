@@ -32,6 +32,7 @@ export function giveUpOverdue(
   census: Census,
   isKeptByView: (name: string) => boolean,
 ): void {
+  if (!census.isAnyOverdue) return;
   const overdue = census.stopped.filter((each) =>
     each.stop.isOverdue && isLost(each) && !isKeptByView(each.name)
   );

@@ -63,6 +63,25 @@ Deno.test("a failure and its port probes judge the member's role, not the cluste
   cluster.assertFewJudged();
 });
 
+Deno.test("the timer reads no stopped member until one is overdue", () => {
+  const cluster = formed("a b c d");
+  cluster.open();
+  cluster.set("failed", "a");
+  const { engine } = cluster;
+  const stop = engine.census.member("a")?.stop ?? assert.fail();
+  let reads = 0;
+  Object.defineProperty(stop, "isOverdue", {
+    get: () => {
+      reads++;
+      return false;
+    },
+  });
+  engine.handleTimeout(cluster.nowMs);
+  assert.equal(reads, 0);
+  cluster.advance(engine.census.rules.viewHoldMs);
+  assert.equal(engine.census.member("a")?.stop, undefined);
+});
+
 Deno.test("only the role that has changed is summarized again", () => {
   const cluster = new WatchedCluster();
   const list = cluster.open();
