@@ -236,13 +236,19 @@ export class ArrivedQueries {
       onEnd,
       ...(!isAlways && {
         isCleared: () => !this.#mayBeOld(query),
-        // HashiCorp's agents would log a warning for each request.
-        mayAsk: () => {
-          const meta = core.roster.entry(event.sourceNode)?.node.meta;
-          return meta !== undefined && echoes(meta);
-        },
+        mayAsk: () => this.#mayAsk(event.sourceNode),
       }),
     });
+  }
+
+  /**
+   * Whether to request a confirmation from an asker. HashiCorp's agents would log a warning for each
+   * request, so we wait for the first state, which tells what kind of agent it is. An asker that we
+   * do not know even then is asked: a join leaves out the members that are suspected or failed.
+   */
+  #mayAsk(asker: string): boolean {
+    const meta = this.#parts.core.roster.entry(asker)?.node.meta;
+    return meta === undefined ? this.#hasState : echoes(meta);
   }
 
   #deliver(query: WaitingQuery): void {

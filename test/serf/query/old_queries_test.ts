@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { SerfEngine } from "../../../lib/serf/engine.ts";
 import type { ClusterOptions } from "../../../lib/sim/mod.ts";
+import type { SimNode } from "../../../lib/sim/node.ts";
 import { outputOf, prints, ResultCluster } from "./result_cluster.ts";
 
 /** A cluster, and a function that delivers all packets to `n1` once more. */
@@ -154,3 +155,38 @@ Deno.test("a member that is paused at the deadline is not said to have run its h
     "timeout",
   ]);
 });
+
+for (const hasSnapshot of [false, true]) {
+  Deno.test(`a fresh plain query runs at a restarted member that has not met the asker, ${hasSnapshot ? "with" : "without"} a snapshot`, () => {
+    const { cluster, sim, wait, send } = overheard(
+      hasSnapshot ? { snapshots: { rejoinAfterLeave: false } } : {},
+    );
+    const [asker, restarted, other] = [sim.node(0), sim.node(1), sim.node(2)];
+    // The asker misses some queries, so its clock is behind the next join.
+    sim.partition(sim.nodes.map((node) => Number(node === asker)));
+    const tick = { name: "tick", filterNodes: ["nobody"], timeoutMs: 1 };
+    for (let i = 0; i < 3; i++) {
+      sim.call(other, (engine, nowMs) => engine.query(tick, nowMs));
+    }
+    // A member that joins learns only of live members.
+    const statusOfAsker = ({ engine }: SimNode) =>
+      (engine as SerfEngine).metMember(asker.name)?.status;
+    const hasFailed = () => statusOfAsker(other) === "failed";
+    assert.ok(sim.runUntil(sim.nowMs + 60_000, hasFailed));
+    sim.crash(restarted);
+    sim.restart(restarted, [other]);
+    wait(100);
+    assert.equal(statusOfAsker(restarted), undefined);
+    // Only datagrams between these two get through, so they cannot meet.
+    sim.heal();
+    sim.network.refuse();
+    for (const node of sim.nodes.slice(2)) {
+      sim.block(asker, node);
+      sim.block(node, asker);
+    }
+    send(false);
+    wait(4_000);
+    assert.equal(statusOfAsker(restarted), undefined);
+    assert.deepEqual(cluster.runs, ["n1"]);
+  });
+}
