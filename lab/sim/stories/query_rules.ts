@@ -16,7 +16,7 @@
  * | `fresh`     | a member drops a query in a calm cluster, even if the asker's clock is behind   |
  *
  * A plain query has only its Lamport time. A restarted member cannot tell that it is old if the first
- * member that it meets has not heard of it either. Such runs are counted as `untold`.
+ * state that it gets is from a member that had not heard of it either. Such runs count as `untold`.
  *
  * Some queries select by status or by names, and some have no room for their names.
  *
@@ -39,7 +39,9 @@ import type { OperationResult, QueryReply } from "../../../lib/serf/output.ts";
 import type { Lifecycle } from "../../../lib/sim/cluster_options.ts";
 import { Cluster } from "../../../lib/sim/mod.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
+import type { StreamId } from "../../../lib/swim/output.ts";
 import { positionals, readArguments, wholeNumber } from "../../arguments.ts";
+import { FirstState } from "./first_state.ts";
 
 const SIZE = 6;
 const STEPS = 60;
@@ -94,8 +96,6 @@ class Life {
   readonly jobs = new Map<number, Job>();
   isBusy = false;
   hasMet = false;
-  /** The lowest query clock among the other members when it met the first of them. */
-  lowestClock = 0;
 
   constructor(readonly startedMs: number) {}
 }
@@ -109,6 +109,8 @@ class Story {
   readonly #lives = new Map<SimNode, Life>();
   /** The members that each node has met, in this process or according to its snapshot. */
   readonly #known = new Map<SimNode, Set<string>>();
+  /** By the name of the member, for its present process. */
+  readonly #firstStates = new Map<string, FirstState>();
   readonly #overheard = new Map<string, [from: string, bytes: Uint8Array][]>();
 
   /** The names of the members that run an earlier release. */
@@ -128,14 +130,26 @@ class Story {
       seed,
       link: { loss: seed % 3 * 0.1, duplication: 0.02, reordering: 0.02 },
       ...(this.#hasSnapshots && { snapshots: { rejoinAfterLeave: false } }),
-      makeEngine: (config, seeds) =>
-        new class extends (this.#earlier.has(config.swim.name) && Earlier ||
-          SerfEngine) {
+      makeEngine: (config, seeds) => {
+        const { name } = config.swim;
+        const firstState = new FirstState(name);
+        this.#firstStates.set(name, firstState);
+        const Engine = this.#earlier.has(name) && Earlier || SerfEngine;
+        return new class extends Engine {
           override handlePacket(from: string, bytes: Uint8Array, ms: number) {
-            overhear(config.swim.name, from, bytes);
+            overhear(name, from, bytes);
             super.handlePacket(from, bytes, ms);
           }
-        }(config, seeds),
+          override handleStreamData(
+            id: StreamId,
+            bytes: Uint8Array,
+            ms: number,
+          ) {
+            firstState.read(id, bytes);
+            super.handleStreamData(id, bytes, ms);
+          }
+        }(config, seeds);
+      },
     });
     this.#sim.observers.push(this);
     for (let i = 0; i < SIZE; i++) {
@@ -357,15 +371,7 @@ class Story {
       const known = this.#known.get(node) ?? new Set();
       for (const { name } of event.members) known.add(name);
       if (!node.isLeaving) this.#known.set(node, known);
-      if (
-        !life.hasMet && event.members.some(({ name }) => name !== node.name)
-      ) {
-        life.hasMet = true;
-        const others = this.#sim.nodes.filter((each) =>
-          each !== node && each.isUp
-        );
-        life.lowestClock = Math.min(...others.map(clockOf));
-      }
+      life.hasMet ||= event.members.some(({ name }) => name !== node.name);
     }
     if (event.type !== "query" || !this.#jobs.has(event.name)) return;
     this.#later(node, 0, () => this.#report(node, event, "running"));
@@ -378,7 +384,8 @@ class Story {
     const what = `${job.name} of ${job.asker.name} at ${node.name}`;
     const once = job.list === undefined ? "oncePlain" : "once";
     const isOld = job.beganMs < life.startedMs;
-    const isUntold = life.hasMet && query.ltime >= life.lowestClock;
+    const toldClock = this.#firstStates.get(node.name)?.queryClock;
+    const isUntold = toldClock !== undefined && query.ltime >= toldClock;
     if (isOld && isUntold && !query.wantsResult) this.#count("untold");
     else if (job.ranAt.has(node)) this.#fail(once, `${what} runs again`);
     else if (isOld) this.#fail(once, `${what} is old`);
