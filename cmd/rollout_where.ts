@@ -36,8 +36,7 @@ export async function readPlanWhere(
 ): Promise<Where> {
   let texts = given;
   for (const key of ["name", "status"]) {
-    const hasKey = (text: string) =>
-      text.startsWith(`${key}=`) || text.startsWith(`${key}!=`);
+    const hasKey = (text: string) => text.startsWith(`${key}=`);
     if (!texts.some(hasKey)) continue;
     if (!(await client.members()).some(({ tags }) => tags?.has(key))) continue;
     terminal.err(

@@ -296,6 +296,9 @@ Deno.test("serf rollout keeps a server in the list of a plug-in, and names who i
   await serf(["tags", "-set=status=canary"], { agent: n1 });
   const tagged = await fleet.rollout(0, "deploy", "-where=status=canary");
   assert.match(tagged.stdout, /\nWave 1: n1\n.*\nDone: 1 ok\n$/);
+  // Earlier releases had no `!=`, so it always means the status.
+  const negated = await fleet.rollout(0, "deploy", "-where=status!=alive");
+  assert.match(negated.stdout, /^No live member matches\n/);
 });
 
 Deno.test("serf rollout begins only if all members can take part", async () => {

@@ -313,6 +313,19 @@ Deno.test("every entry point selects the same members", async (t) => {
     },
   );
 
+  await t.step("a list refuses a != that can exclude nobody", async () => {
+    const refused = [
+      ["status!=faild", /no status 'faild'/],
+      ["name!=", /name!= has no value/],
+    ] as const;
+    for (const path of ["/v1/members", "/v1/sd/prometheus"]) {
+      for (const [condition, message] of refused) {
+        const answer = fleet.http.request("GET", `${path}?${condition}`);
+        await assert.rejects(answer, message);
+      }
+    }
+  });
+
   await t.step("commands warn of .*, and say why nobody matches", async () => {
     for (const command of [["members"], ["query", "-results"], ["rollout"]]) {
       const stderrOf = async (...conditions: string[]) => {

@@ -26,3 +26,16 @@ Deno.test("settingFinding() reads enabled sites, which are links", async () => {
   assert.equal((await find("include /b")).isGood, true);
   assert.equal((await find("include /a")).isGood, false);
 });
+
+Deno.test("a condition that selects more than it seems to gets a warning", async () => {
+  const warningsOf = async (where: Record<string, string>) => {
+    const [checked] = await checkEntries([rawEntry({ use: "nginx", where })]);
+    return checked?.whereWarnings.join() ?? "";
+  };
+  assert.match(await warningsOf({ role: "web|" }), /empty alternative/);
+  for (const key of ["name", "status", "name!", "role!"]) {
+    assert.match(await warningsOf({ [key]: "" }), /has no value/);
+  }
+  assert.match(await warningsOf({ "status!": "faild" }), /no status 'faild'/);
+  assert.equal(await warningsOf({ role: "", "status!": "left" }), "");
+});

@@ -1,10 +1,12 @@
 /** The query parameters that select members, and how they open a view of those members. */
 
-import { conditionOf } from "../../kit/conditions.ts";
+import { compilerFor } from "../../control/where.ts";
+import { conditionOf, requireClearConditions } from "../../kit/conditions.ts";
 import {
   type Condition,
   selectionOf,
   TAG_PREFIX,
+  tagOf,
 } from "../../kit/selection.ts";
 import type { LiveView, ViewSource } from "../../views/published.ts";
 import { Problem } from "./problem.ts";
@@ -57,9 +59,17 @@ export async function openView(
   query: FieldValues<typeof SELECTION>,
 ): Promise<LiveView> {
   try {
-    return await views.open(selectionOf(conditionsIn(query)));
+    const conditions = conditionsIn(query);
+    // A misspelled status or an empty name would exclude nobody. After `=`, an empty value has
+    // always meant all members.
+    const exclusions = conditions
+      .filter(({ key, isNegated }) => isNegated && tagOf(key) === undefined);
+    requireClearConditions(exclusions, await compilerFor(exclusions));
+    return await views.open(selectionOf(conditions));
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
+    if (!(error instanceof SyntaxError || error instanceof RangeError)) {
+      throw error;
+    }
     throw new Problem(400, error.message, { cause: error });
   }
 }

@@ -10,17 +10,18 @@ import {
   conditionOf,
   emptyMistake,
   mistakeText,
+  syntaxMistake,
 } from "../../kit/conditions.ts";
 import type { JsonRead } from "../../kit/json_reader.ts";
 import {
   compileSelection,
   type Condition,
-  conditionsOf,
   needsCompiler,
   type Selection,
   selectionOf,
   type Selector,
   statusWarning,
+  tagOf,
 } from "../../kit/selection.ts";
 import { optionWarnings, readOptions } from "../../kit/options.ts";
 import type { Plugin, PluginKind, PluginOptions } from "./plugin.ts";
@@ -52,7 +53,7 @@ export interface CheckedEntry {
   readonly plugin: Plugin;
   /** Probable mistakes in `where`, in the options, and those that the plug-in itself has found. */
   readonly likelyMistakes: readonly string[];
-  /** Conditions that also select members without their tag, probably by accident. */
+  /** Conditions that probably select more members than was meant. */
   readonly whereWarnings: readonly string[];
 }
 
@@ -120,7 +121,8 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
       '"name" must be a text of at most 64 letters, digits, "_", "." and "-"',
     );
   }
-  const where = readWhere(raw.get("where") ?? null);
+  const conditions = readWhere(raw.get("where") ?? null);
+  const where = selectionOf(conditions);
   const compile = needsCompiler(where)
     ? (await import("../../kit/re2.ts")).compileExpression
     : undefined;
@@ -133,9 +135,14 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
     plugin.likelyMistakes ?? [],
   ].flat();
   // In a file, an empty text is a released way to select the members without a tag.
-  const whereWarnings = conditionsOf(where)
-    .filter(({ expression }) => expression !== "")
-    .flatMap((condition) => emptyMistake(condition, compile) ?? [])
+  const whereWarnings = conditions
+    .filter(({ key, expression, isNegated }) =>
+      expression !== "" || isNegated || tagOf(key) === undefined
+    )
+    .flatMap((each) =>
+      (each.isNegated ? syntaxMistake(each, compile) : undefined) ??
+        emptyMistake(each, compile) ?? []
+    )
     .map((mistake) => `in "where", ${mistakeText(mistake)}`);
   const purpose = typeof kind.purpose === "string"
     ? kind.purpose
@@ -161,8 +168,8 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
  *
  * @throws {SyntaxError} for an unknown key, or a value that is not a string
  */
-function readWhere(value: JsonRead): Selection {
-  if (value === null) return {};
+function readWhere(value: JsonRead): Condition[] {
+  if (value === null) return [];
   if (!(value instanceof Map)) {
     throw new SyntaxError('"where" must be an object, such as {"role": "web"}');
   }
@@ -179,7 +186,7 @@ function readWhere(value: JsonRead): Selection {
     }
     conditions.push(conditionOf(key, expression));
   }
-  return selectionOf(conditions);
+  return conditions;
 }
 
 /**
