@@ -240,4 +240,9 @@ Deno.test("a list is held if it keeps servers only at its own port.NAME", () => 
     heldAt("admin")?.text ?? "",
     /^keeps "a", "b" because too few servers are healthy/,
   );
+  // The main service of other members is held meanwhile.
+  cluster.set("alive", "a", { ...critical, check: "critical:web" });
+  cluster.set("alive", "c", { ...tags, check: "critical:web" });
+  assert.match(heldAt("")?.text ?? "", /^keeps "a", "c" because/);
+  assert.match(heldAt("admin")?.text ?? "", /"b"/);
 });

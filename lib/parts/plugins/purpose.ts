@@ -20,10 +20,16 @@ import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { type Held, type Published, withKept } from "../../views/published.ts";
 import { isHeld } from "../../views/shown.ts";
-import { isKept, offerAt, trafficOf } from "../../views/traffic.ts";
+import {
+  isKept,
+  offerAt,
+  type Traffic,
+  trafficOf,
+} from "../../views/traffic.ts";
 import {
   ALONE_REASON,
   FORCE_LEAVE_ADVICE,
+  keptText,
   namesText,
   shrinkHoldOf,
 } from "../../views/traffic_text.ts";
@@ -91,14 +97,19 @@ export function listingOf(published: Published, reader: Reader): Listing {
 }
 
 function trafficListing(published: Published, { port }: Reader): Listing {
-  const { keptText } = published;
   const members = withKept(published);
-  const held = published.held ??
-    (port && keptText === "" ? holdAt(members, port) : undefined);
-  // `keptText` is also about the lists of single roles, which this plug-in may not make.
-  const isKeeping = keptText !== "" && keptText !== held?.text &&
-    trafficOf(members, port === undefined ? undefined : offerAt(port))
-      .some(isKept);
+  const traffic = trafficOf(
+    members,
+    port === undefined ? undefined : offerAt(port),
+  );
+  const kept = traffic.filter(isKept);
+  // The view judges its members by the tag `port`, so a list with another port has its own hold.
+  const hasOwnHold = Boolean(port) &&
+    (published.held?.by ?? "shrink") === "shrink";
+  const held = hasOwnHold ? holdOf(traffic) : published.held;
+  const text = hasOwnHold ? keptText(kept, toWallMs) : published.keptText;
+  // The view's text is also about the lists of single roles, which this plug-in may not make.
+  const isKeeping = kept.length > 0 && text !== "" && text !== held?.text;
   return {
     members,
     count:
@@ -107,7 +118,7 @@ function trafficListing(published: Published, { port }: Reader): Listing {
       ).length,
     held,
     warnings: [
-      ...(isKeeping ? [`The list ${keptText}. ${FORCE_LEAVE_ADVICE}`] : []),
+      ...(isKeeping ? [`The list ${text}. ${FORCE_LEAVE_ADVICE}`] : []),
       ...published.members.flatMap(({ name, flapping }) =>
         flapping === undefined ? [] : [`${namesText([name])} ${flapping}`]
       ),
@@ -115,20 +126,14 @@ function trafficListing(published: Published, { port }: Reader): Listing {
   };
 }
 
-/**
- * The hold of a list that does not use the tag `port`. The view does not report it, because
- * it judges its members by that tag.
- */
-function holdAt(
-  members: readonly ViewMember[],
-  port: string,
-): Held | undefined {
-  const traffic = trafficOf(members, offerAt(port));
+function holdOf(traffic: readonly Traffic[]): Held | undefined {
   const hasHealthy = traffic.some(({ grade }) => grade === "A");
   const held = traffic.filter((each) => isHeld(each, hasHealthy));
-  if (held.length === 0) return undefined;
-  const epochMs = wallMs() - monotonicMs();
-  return shrinkHoldOf(held, (ms) => Math.round(epochMs + ms));
+  return held.length === 0 ? undefined : shrinkHoldOf(held, toWallMs);
+}
+
+function toWallMs(ms: number): number {
+  return Math.round(wallMs() - monotonicMs() + ms);
 }
 
 /** A pool keeps failed members anyway, so it needs no hold while the agent is cut off. */
