@@ -199,7 +199,7 @@ Deno.test("why, info and force-leave know a server that only the lists remember"
   const run = (...args: string[]) => serf(args, { agent: a });
   assert.match(
     (await run("why", "web1")).stdout,
-    /^web1 is no longer a member.*\n.*\n.*would keep it because no server/,
+    /^web1 is not in contact with this agent.*\n.*\n.*would keep it because no server/,
   );
   assert.match((await run("info")).stdout, /^remembered:\n\tweb1 = left$/m);
   assert.equal((await run("force-leave", "web1")).stderr, "");

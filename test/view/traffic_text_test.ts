@@ -172,7 +172,7 @@ Deno.test("serf why knows a server that only a list remembers", () => {
   });
   assert.match(
     verdict,
-    /^x is no longer a member, but the lists of this agent remember it/,
+    /^x is not in contact with this agent, but its lists remember it/,
   );
   assert.equal(
     work?.text,

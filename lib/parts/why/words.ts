@@ -126,9 +126,9 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   remembered: {
     says: (who) =>
-      `${who} is no longer a member, but the lists of this agent remember it as a server`,
+      `${who} is not in contact with this agent, but its lists remember it as a server`,
     advice:
-      "If it is gone for good, `serf force-leave NODE` at this agent drops it.",
+      "`serf why -all NODE` asks the others what happened. If it is gone for good, `serf force-leave NODE` at this agent drops it.",
   },
   crashed: {
     says: (who) =>
