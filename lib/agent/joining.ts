@@ -148,7 +148,7 @@ export class Joining {
         throw new Error(errors.join("\n"));
       }
       const contacted = await retryWhileRefused(
-        () => this.#agent.join(addresses, replayOnJoin),
+        () => this.#agent.join(addresses, replayOnJoin, { areSeeds: true }),
         {
           isRefused: (error) => isSystemError(error, "ECONNREFUSED"),
           pause: (ms) => this.#pause(ms, this.#signal),
@@ -207,7 +207,9 @@ export class Joining {
       }
       agent.log("INFO", `agent: Joining cluster...(replay: ${replay})`);
       try {
-        const contacted = await agent.join(addresses, replay);
+        const contacted = await agent.join(addresses, replay, {
+          areSeeds: true,
+        });
         agent.log("INFO", `agent: ${joinedText(agent, contacted)}`);
         return "joined";
       } catch (error) {

@@ -214,16 +214,20 @@ export class SerfEngine implements Engine<Output> {
    * Exchanges state with each of the addresses and, if one answers, tells the cluster
    * that we are here. Joins run one after the other.
    *
-   * @param options `ignoreOld`: past user events are not delivered
+   * @param options `ignoreOld`: past user events are not delivered. `areSeeds`: the addresses come
+   * from the configuration, and may be outdated
    * @throws {StateError} when we are not alive, or too many joins wait
    */
   join(
     targets: readonly JoinTarget[],
-    options: { readonly ignoreOld: boolean },
+    options: { readonly ignoreOld: boolean; readonly areSeeds?: boolean },
     nowMs: number,
   ): OperationId {
-    const { joins } = this.#node;
-    return this.#at(nowMs, () => joins.start(targets, options.ignoreOld));
+    const { joins, finder } = this.#node;
+    const checked = options.areSeeds
+      ? targets.map((target) => finder.firstJoinTarget(target))
+      : targets;
+    return this.#at(nowMs, () => joins.start(checked, options.ignoreOld));
   }
 
   /**

@@ -192,6 +192,20 @@ export class Finder {
     this.advance();
   }
 
+  /**
+   * Prepares a seed for the first join after a start. That join is a request to merge, unless the
+   * snapshot had a member at the address, which may have gone to another cluster since.
+   */
+  firstJoinTarget(seed: JoinTarget): JoinTarget {
+    const { members, failed, details } = this.#core.config.snapshot?.restored ??
+      {};
+    const isFormer =
+      [members, failed].some((table) =>
+        table?.values().some((address) => address === seed.address)
+      ) || details?.values().some(({ address }) => address === seed.address);
+    return isFormer ? this.#withNameCheck(seed) : seed;
+  }
+
   /** Whether another member may be at a seed that has not answered. */
   get isSearching(): boolean {
     const { name, roster } = this.#core;
@@ -294,7 +308,9 @@ export class Finder {
       // A new seed, or any seed of a lone node, is a request to join. Other seeds may be outdated.
       const isRequested = core.nowMs < seed.quickUntilMs ||
         !core.roster.hasOthersAlive();
-      return isRequested ? target : this.#withNameCheck(target);
+      return isRequested
+        ? this.firstJoinTarget(target)
+        : this.#withNameCheck(target);
     }
     // A pruned member was forced to leave, although we have never seen it as left.
     if (core.roster.isPruned(last.name)) last.hasFailed = false;

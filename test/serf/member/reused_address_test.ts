@@ -372,3 +372,30 @@ Deno.test("a name is introduced and removed one member at a time", () => {
     }
   }
 });
+
+for (const [ours, theirs] of [["production", ""], ["", "test"]] as const) {
+  Deno.test(`after a restart, a seed of the snapshot does not merge "${ours}" with "${theirs}"`, () => {
+    const net = new Machines();
+    const a1 = net.start("a1", { clusterName: ours });
+    const a2 = net.start("a2", { via: a1, clusterName: ours });
+    const a3 = net.start("a3", { via: a1, clusterName: ours });
+    net.sim.crash(a1);
+    net.run(2 * MINUTE_MS);
+    const b1 = net.start("b1", { clusterName: theirs });
+    net.start("b2", { on: a1, via: b1, clusterName: theirs });
+    const join = (areSeeds: boolean) => {
+      const options = { ignoreOld: true, areSeeds };
+      net.sim.call(a2, (engine, nowMs) => {
+        engine.join([{ address: a1.address }], options, nowMs);
+      });
+      net.run(5 * MINUTE_MS);
+    };
+    net.sim.crash(a2);
+    net.sim.start(a2);
+    net.setSeeds(a2, [a1, a3]);
+    join(true);
+    assert.deepEqual([alive(a2), alive(b1)], ["a2 a3", "b1 b2"]);
+    join(false);
+    assert.equal(alive(a2), "a2 a3 b1 b2", "`serf join` still merges them");
+  });
+}
