@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { writeScripts } from "../../build/library.ts";
 import {
+  copyPackages,
   HAS_RUN_TIMES,
-  linkPackages,
   pathOf,
   RUN_TIMES,
 } from "../platform/run_times.ts";
@@ -46,7 +46,7 @@ for (const name of RUN_TIMES) {
   }, async () => {
     using project = tempFolder();
     writeScripts(ROOT, ["lib/mod.ts"], project.path);
-    linkPackages(project.path);
+    copyPackages(project.path);
     Deno.writeTextFileSync(
       join(project.path, "package.json"),
       JSON.stringify({

@@ -20,8 +20,8 @@ import { freeAddress } from "../tools/e2e/ports.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
 import { until } from "../tools/until.ts";
 import {
+  copyPackages,
   HAS_RUN_TIMES,
-  linkPackages,
   pathOf,
   RUN_TIMES,
 } from "../platform/run_times.ts";
@@ -65,7 +65,7 @@ async function pack(folder: string): Promise<string> {
 
 /** Makes a project that has the package and the programs of the page. */
 async function makeProject(folder: string, packed: string): Promise<void> {
-  linkPackages(folder);
+  copyPackages(folder);
   const place = join(folder, "node_modules", manifest.name);
   Deno.mkdirSync(place, { recursive: true });
   const { code, stderr } = await run(

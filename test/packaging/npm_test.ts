@@ -12,8 +12,8 @@ import { freeAddress } from "../tools/e2e/ports.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { until } from "../tools/until.ts";
 import {
+  copyPackages,
   HAS_RUN_TIMES,
-  linkPackages,
   pathOf,
   RUN_TIMES,
 } from "../platform/run_times.ts";
@@ -117,7 +117,7 @@ async function install(project: string): Promise<string> {
     cwd: ROOT,
   }).output();
   assert.ok(success, new TextDecoder().decode(stderr));
-  linkPackages(project);
+  copyPackages(project);
   const place = join(project, "node_modules", manifest.name);
   for (const path of ["package.json", ...manifest.files]) {
     Deno.mkdirSync(dirname(join(place, path)), { recursive: true });

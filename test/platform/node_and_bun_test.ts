@@ -10,7 +10,7 @@ import { writeScripts } from "../../build/library.ts";
 import { PortSource } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { ROOT, run } from "../tools/run.ts";
-import { HAS_RUN_TIMES, linkPackages, pathOf, RUN_TIMES } from "./run_times.ts";
+import { copyPackages, HAS_RUN_TIMES, pathOf, RUN_TIMES } from "./run_times.ts";
 
 const RUNNER = "test/platform/deno_names.ts";
 /** Those in a line share a process. */
@@ -84,7 +84,7 @@ Deno.test({
     const { path } = folder;
     writeScripts(ROOT, [RUNNER, ...TESTS.flat()], path);
     folder.write("test/tools/e2e/ports.js", PORTS);
-    linkPackages(path);
+    copyPackages(path);
     for (const name of RUN_TIMES) {
       const program = await pathOf(name);
       await t.step(name, async () => {

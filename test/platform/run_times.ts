@@ -1,5 +1,6 @@
 /** Other run-times for the library, and the packages that it needs there. */
 
+import { cpSync } from "node:fs";
 import { fetched, lacksPackages } from "../tools/fetched.ts";
 
 /** Packages that have the program itself, and where. */
@@ -32,11 +33,12 @@ const PACKAGES = {
 const FOLDER = /^.*?\/\d+\.\d+\.\d+\//;
 
 /** Installs the packages of the library in a folder, without asking npm. */
-export function linkPackages(folder: string): void {
+export function copyPackages(folder: string): void {
   Deno.mkdirSync(`${folder}/node_modules/@noble`, { recursive: true });
   for (const [name, imported] of Object.entries(PACKAGES)) {
     const { pathname } = new URL(import.meta.resolve(imported));
     const [own = ""] = FOLDER.exec(pathname) ?? [];
-    Deno.symlinkSync(own, `${folder}/node_modules/${name}`);
+    // Deno does not follow a link out of `node_modules` for a static import.
+    cpSync(own, `${folder}/node_modules/${name}`, { recursive: true });
   }
 }
