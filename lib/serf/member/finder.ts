@@ -199,10 +199,11 @@ export class Finder {
   firstJoinTarget(seed: JoinTarget): JoinTarget {
     const { members, failed, details } = this.#core.config.snapshot?.restored ??
       {};
-    const isFormer =
-      [members, failed].some((table) =>
-        table?.values().some((address) => address === seed.address)
-      ) || details?.values().some(({ address }) => address === seed.address);
+    const isFormer = [
+      ...members?.values() ?? [],
+      ...failed?.values() ?? [],
+      ...[...details?.values() ?? []].map(({ address }) => address),
+    ].includes(seed.address);
     return isFormer ? this.#withNameCheck(seed) : seed;
   }
 
