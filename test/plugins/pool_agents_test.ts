@@ -75,8 +75,10 @@ class Traffic implements AsyncDisposable {
       const proxy = proxies[this.#round % proxies.length] as Caches;
       for (const key of KEYS) {
         const value = await proxy.read(key).catch(() => "failed" as const);
+        // A write after a failed read would hide that the key was missing.
+        if (value === "failed") continue;
         const last = confirmed.get(key);
-        if (last !== undefined && value !== "failed") {
+        if (last !== undefined) {
           if (value === undefined) this.missed++;
           else if (Number(value) < last) this.stale++;
         }
