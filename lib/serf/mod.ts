@@ -18,6 +18,7 @@ export {
   type RestoredSnapshot,
   type SnapshotComplaint,
 } from "./snapshot/file.ts";
+export type { MemberDetails } from "./snapshot/details.ts";
 export * from "./event.ts";
 export * from "./output.ts";
 export type { Member, MemberStatus } from "./member/member.ts";

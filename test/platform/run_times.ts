@@ -38,7 +38,6 @@ export function copyPackages(folder: string): void {
   for (const [name, imported] of Object.entries(PACKAGES)) {
     const { pathname } = new URL(import.meta.resolve(imported));
     const [own = ""] = FOLDER.exec(pathname) ?? [];
-    // Deno does not follow a link out of `node_modules` for a static import.
     cpSync(own, `${folder}/node_modules/${name}`, { recursive: true });
   }
 }

@@ -13,7 +13,9 @@
 
 export const DETAILS_PREFIX = "# details: ";
 
+/** What a snapshot has about a member beside its name and address. */
 export interface MemberDetails {
+  /** Its last tags. */
   readonly tags: ReadonlyMap<string, string>;
   /** `ip:port` of a member that has left. The other lines have an address themselves. */
   readonly address?: string;
