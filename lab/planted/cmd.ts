@@ -39,8 +39,8 @@ export const CMD_MISTAKES: readonly Mistake[] = [
   {
     effect: "serf members lists the members in any order",
     file: "cmd/members.ts",
-    right: ".sort((a, b) => compareText(a.name, b.name))",
-    wrong: ".reverse()",
+    right: "compareText(a.name, b.name)",
+    wrong: "compareText(b.name, a.name)",
     tests: ["test/cmd/captures_test.ts"],
   },
   {

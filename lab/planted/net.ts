@@ -14,8 +14,8 @@ export const NET_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a node gets old events with each join, and new ones only",
   file: DRIVER,
-  right: "{ ignoreOld: !options.replay }",
-  wrong: "{ ignoreOld: options.replay }",
+  right: "{ ignoreOld: !options.replay, areSeeds }",
+  wrong: "{ ignoreOld: options.replay, areSeeds }",
   tests: ["test/net/driver_test.ts", "test/api/serf_node_test.ts"],
 }, {
   effect: "a node that has lost its name goes on under it",

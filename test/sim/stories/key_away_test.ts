@@ -122,7 +122,12 @@ Deno.test("members that were all restarted remember from their snapshots who is 
   story.start(0, 1);
   story.start(1, 0);
   story.pass(5_000);
-  assert.equal(cluster.node(0).engine?.members().length, 2);
+  assert.deepEqual(
+    cluster.node(0).engine?.members().map(({ name, status }) =>
+      `${name} ${status}`
+    ),
+    ["n0 alive", "n1 alive", "n3 failed", "n4 left", "n5 failed"],
+  );
   await story.interrupt(0, changeTo(2));
   assert.deepEqual(story.keptFor.toSorted(), ["n3", "n4", "n5"]);
 
