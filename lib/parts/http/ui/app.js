@@ -7,6 +7,7 @@
  */
 
 import { Component, render } from "preact";
+import { ActionDialog } from "./actions.js";
 import { choiceOf, hashOf } from "./address.js";
 import { Agent } from "./agent.js";
 import { Ages } from "./ages.js";
@@ -276,6 +277,7 @@ class App extends Component {
             <${ClusterMap} ...${map} />
           </div>
         </main>
+        <${ActionDialog} />
         <${SendDialog}
           ...${{ role, selected }}
           isOpen=${isSending} onClose=${() => change({ isSending: false })}

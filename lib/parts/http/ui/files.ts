@@ -3,6 +3,8 @@
  * two packages are rewritten to relative paths.
  */
 
+import actions from "./actions.js" with { type: "text" };
+import actionsStyle from "./actions.css" with { type: "text" };
 import address from "./address.js" with { type: "text" };
 import agent from "./agent.js" with { type: "text" };
 import ages from "./ages.js" with { type: "text" };
@@ -32,6 +34,7 @@ import where from "./where.js" with { type: "text" };
 import why from "./why.js" with { type: "text" };
 
 const SCRIPTS = {
+  "actions.js": actions,
   "address.js": address,
   "agent.js": agent,
   "ages.js": ages,
@@ -62,6 +65,7 @@ export const FILES: ReadonlyMap<string, string> = new Map([
   ["index.html", page],
   ["style.css", style],
   ["panels.css", panels],
+  ["actions.css", actionsStyle],
   ["roles.css", rolesStyle],
   ...Object.entries(SCRIPTS).map(([name, text]): [string, string] => [
     name,

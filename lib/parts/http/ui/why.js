@@ -1,6 +1,7 @@
 /** The row below a selected member, which explains its state as `serf why` does. */
 
 import { Component } from "preact";
+import { Actions } from "./actions.js";
 import { ageText, listText } from "./format.js";
 import { html } from "./html.js";
 import { ask, failureOf } from "./stream.js";
@@ -82,6 +83,7 @@ export class Why extends Component {
       <tr class="why">
         <td colspan="5">
           <p role="status"><b>${text}</b> ${advice} ${traffic}</p>
+          <${Actions} name=${this.props.name} status=${this.props.status} />
           <ol>
             ${lines.map((line) =>
               html`<li key=${line.text}>
