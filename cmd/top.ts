@@ -21,7 +21,7 @@ import type { JsonValue } from "../lib/kit/json_writer.ts";
 import { roles } from "../lib/parts/why/requests.ts";
 import type { RolesReport } from "../lib/parts/why/roles.ts";
 import { LEVELS, roleText } from "../lib/views/summary.ts";
-import { STATE_ORDER } from "../lib/parts/http/ui/order.js";
+import { placeOf } from "../lib/parts/http/ui/states.js";
 import { agentCommand, type Command } from "./command.ts";
 import { cellText } from "./format.ts";
 import { integerFlag } from "./flags.ts";
@@ -222,7 +222,7 @@ type Row = Frame["members"][number];
 
 /** Sorts by state, then by descending round trip time, then by name. */
 function byAttention(a: Row, b: Row): number {
-  return STATE_ORDER.indexOf(stateOf(a)) - STATE_ORDER.indexOf(stateOf(b)) ||
+  return placeOf(stateOf(a)) - placeOf(stateOf(b)) ||
     (b.rtt_ms ?? -1) - (a.rtt_ms ?? -1) || (a.name < b.name ? -1 : 1);
 }
 

@@ -22,5 +22,5 @@ Deno.test("the dashboard says if a member gets traffic against its status", () =
   const healthy = shown("web1");
   assert.equal(healthy(), "alive: ");
   assert.equal(healthy(false), "alive: gets no traffic");
-  assert.equal(shown("web1", { drain: "yes" })(), "draining: ");
+  assert.equal(shown("web1", { drain: "yes" })(), "drained: ");
 });

@@ -51,7 +51,7 @@ Deno.test("an age belongs to the state beside it, or is absent", () => {
   see("member-update", 9_000, "a", {});
   assert.equal(ages.sinceMsOf(member("a")), 9_000);
   see("member-update", 9_000, "b", { drain: "yes" });
-  assert.equal(ages.sinceMsOf(member("b", "draining")), undefined);
+  assert.equal(ages.sinceMsOf(member("b", "drained")), undefined);
   assert.equal(ages.sinceMsOf(member("a", "unreachable")), undefined);
   ages.seeChange(member("a"), member("a", "unreachable"), 12_000);
   assert.equal(ages.sinceMsOf(member("a", "unreachable")), 12_000);

@@ -2,7 +2,7 @@
  * Finds out since when a member has been in the state that its row shows.
  *
  * The agent reports only since when a member has had its status, and a member that is critical,
- * draining or unreachable is still `alive`. So the page takes these moments from the events, and
+ * drained or unreachable is still `alive`. So the page takes these moments from the events, and
  * from the changes that it sees itself. If neither has the moment, the row has no age.
  */
 
@@ -84,6 +84,6 @@ export class Ages {
  * @param {Readonly<Record<string, string>>} tags
  */
 function kindByTags({ check = "", drain = "" }) {
-  if (/^\s*(yes|true|1|on)\s*$/i.test(drain)) return "draining";
+  if (/^\s*(yes|true|1|on)\s*$/i.test(drain)) return "drained";
   return /^(critical|warning):/.exec(check)?.[1] ?? "alive";
 }

@@ -22,7 +22,7 @@ export function memberOf(
     : unreachable
     ? "unreachable"
     : service.drain
-    ? "draining"
+    ? "drained"
     : service.health ?? status;
   // A list that programs follow may be held, so traffic and health can disagree.
   const isHealthy = kind === "alive" || kind === "warning";

@@ -17,7 +17,6 @@ import htm from "htm" with { type: "text" };
 import map from "./map.js" with { type: "text" };
 import marks from "./marks.js" with { type: "text" };
 import members from "./members.js" with { type: "text" };
-import order from "./order.js" with { type: "text" };
 import panels from "./panels.css" with { type: "text" };
 import page from "./index.html" with { type: "text" };
 import layout from "./layout.js" with { type: "text" };
@@ -26,6 +25,7 @@ import roles from "./roles.js" with { type: "text" };
 import rolesStyle from "./roles.css" with { type: "text" };
 import send from "./send.js" with { type: "text" };
 import state from "./state.js" with { type: "text" };
+import states from "./states.js" with { type: "text" };
 import story from "./story.js" with { type: "text" };
 import stream from "./stream.js" with { type: "text" };
 import style from "./style.css" with { type: "text" };
@@ -48,11 +48,11 @@ const SCRIPTS = {
   "marks.js": marks,
   "members.js": members,
   "layout.js": layout,
-  "order.js": order,
   "preact.js": preact,
   "roles.js": roles,
   "send.js": send,
   "state.js": state,
+  "states.js": states,
   "story.js": story,
   "stream.js": stream,
   "timeline.js": timeline,

@@ -17,7 +17,7 @@ const TRIANGLE = html`<path d="M0-4.5l4.5 8.5h-9z" />`;
 const SHAPES = {
   alive: html`<circle r="4.5" />`,
   leaving: HALF,
-  draining: HALF,
+  drained: HALF,
   unreachable: html`
     <circle r="3.75" class="hollow" />
     <path d="M-4 4l8-8" class="line" />

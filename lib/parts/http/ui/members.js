@@ -5,7 +5,7 @@ import { ageText, countText, rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
 import { rttMsOf } from "./layout.js";
-import { STATE_ORDER } from "./order.js";
+import { byStateAndName, STATES } from "./states.js";
 import { Why } from "./why.js";
 
 /**
@@ -15,8 +15,6 @@ import { Why } from "./why.js";
 
 /** The most rows shown. Longer lists are slow to draw, and nobody reads them. */
 const ROWS_MAX = 500;
-
-const NAMES = new Intl.Collator("en", { numeric: true });
 
 /**
  * The members that match the filter, in the order of the list.
@@ -33,8 +31,10 @@ function visibleMembers(members, { filter, hidden }) {
       return words.every((word) => text.includes(word));
     })
     .sort((a, b) =>
-      STATE_ORDER.indexOf(a.kind) - STATE_ORDER.indexOf(b.kind) ||
-      NAMES.compare(a.name, b.name)
+      byStateAndName({ state: a.kind, name: a.name }, {
+        state: b.kind,
+        name: b.name,
+      })
     );
 }
 
@@ -157,7 +157,7 @@ function Toggles({ members, hidden, change }) {
   };
   return html`
     <div class="toggles" role="group" aria-label="Shown statuses">
-      ${STATE_ORDER.map((kind) => {
+      ${STATES.map(({ word: kind }) => {
         const count = members.filter((member) => member.kind === kind).length;
         return (count > 0 || hidden.has(kind)) && html`
           <button

@@ -6,7 +6,7 @@
  * @property {string} addr
  * @property {number} port
  * @property {string} status
- * @property {string} kind the status, or for an alive member its problem, such as `draining`
+ * @property {string} kind the status, or for an alive member its problem, such as `drained`
  * @property {string} traffic whether it gets traffic, if `kind` suggests the opposite; else empty
  * @property {Readonly<Record<string, string>>} tags
  * @property {number} sinceMs when it got its status

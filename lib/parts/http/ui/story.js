@@ -39,7 +39,7 @@ const RESULTS = new Map([
   ["unknown", { kind: "warning", text: "has no known result in" }],
 ]);
 /** The marks of tag changes, from the most to the least important. */
-const CHANGE_KINDS = ["critical", "warning", "draining", "ok", "updated"];
+const CHANGE_KINDS = ["critical", "warning", "drained", "ok", "updated"];
 const CHECK_TAG = /^check(?:\.(.*))?$/s;
 const DRAIN_TAG = /^drain(\.|$)/;
 /** How many requests and titles of rollouts are remembered. The oldest is forgotten first. */
@@ -238,7 +238,7 @@ function changeOf(known, tags) {
   if (isDraining(after) && !isDraining(before)) {
     const reason = after.get("drain.reason");
     const text = reason ? `drains: ${reason}` : "drains";
-    parts.push({ kind: "draining", text });
+    parts.push({ kind: "drained", text });
   } else if (isDraining(before) && !isDraining(after)) {
     parts.push({ kind: "ok", text: "no longer drains" });
   }
