@@ -156,7 +156,7 @@ function configPage(configuration: readonly Section[]): string {
   const intro = configuration[0] as Section;
   return page("serf-config", 5, "configuration files of the Serf agent", [
     { title: "Description", lines: renderBlocks(intro.blocks) },
-    ...[...settingGroups().keys(), "Values"]
+    ...["From the environment", ...settingGroups().keys(), "Values"]
       .map((title) => asPart(sectionOf(configuration, title))),
     asPart(sectionOf(read("handlers.md"), "Event handlers")),
     asPart(sectionOf(read("handlers.md"), "Options")),

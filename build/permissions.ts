@@ -11,6 +11,7 @@
  */
 
 import { LIBC_PATHS } from "../lib/platform/libc.ts";
+import { LOCAL_CONFIG } from "../lib/agent/config/local_config.ts";
 import { POD_VARIABLES } from "../lib/agent/providers/kubernetes.ts";
 import { SERVICE_VARIABLES } from "../lib/agent/service_notify.ts";
 import {
@@ -19,11 +20,12 @@ import {
   STEERING_VARIABLES,
 } from "../lib/platform/launcher.ts";
 
-/** Variables that the commands read. Those of systemd are also removed, and TZ may be set. */
+/** Variables that the commands read. Some are also removed, and TZ may be set. */
 const READ_VARIABLES = [
   "SERF_RPC_ADDR",
   "SERF_RPC_AUTH",
   "SERF_RPC_CA",
+  LOCAL_CONFIG,
   "OTEL_DENO",
   "TZ",
   ...POD_VARIABLES,

@@ -56,6 +56,7 @@ async function runTwoAgents(path: string, folder: string): Promise<void> {
     // A self-extracting file must not run what another one has unpacked.
     SERF_CACHE_DIR: join(folder, "cache"),
     // The user may have set these for a real cluster.
+    SERF_LOCAL_CONFIG: "",
     SERF_RPC_AUTH: "",
     SERF_RPC_CA: "",
   };

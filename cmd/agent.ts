@@ -17,6 +17,7 @@ import {
   SETTINGS,
   type UnreadSettings,
 } from "../lib/agent/config/table.ts";
+import { takeLocalConfig } from "../lib/agent/config/local_config.ts";
 import { isAccessControl } from "../lib/agent/config/lost_guards.ts";
 import { AgentConsole } from "../lib/agent/console.ts";
 import type { AgentLog } from "../lib/log/log.ts";
@@ -136,8 +137,9 @@ export const command: Command = {
     help: `agent [options]
       Starts a Serf agent, which takes part in a cluster as one of its
       members and runs until it is interrupted or told to leave. All other
-      commands talk to a running agent. Settings come from files and flags;
-      on SIGHUP the agent reads them again.
+      commands talk to a running agent. Settings come from files, from JSON
+      in the variable SERF_LOCAL_CONFIG, and from flags; the later ones win.
+      On SIGHUP the agent reads the files again.
       $ serf agent -node=web1 -retry-join=10.0.0.1
       $ serf agent -config-dir=/etc/serf -check`,
     flags: AGENT_FLAGS,
@@ -155,6 +157,7 @@ export const command: Command = {
     const console = new AgentConsole(terminal);
     const sources = {
       ...sourcesOf(args, flags),
+      localConfig: takeLocalConfig((name) => terminal.env(name)),
       world: {
         hostname: () => Deno.hostname(),
         say: (message: string) => console.say(message),
@@ -188,7 +191,8 @@ export const command: Command = {
       dropPermissions: (settings, isInit) =>
         terminal.keepOnly(
           agentNeeds(settings, {
-            hasConfigFiles: sources.paths.length > 0,
+            hasConfigFiles: sources.paths.length > 0 ||
+              sources.localConfig !== undefined,
             isInit,
           }),
         ),

@@ -5,6 +5,7 @@
 
 import { readKeyringFile } from "../lib/access/keyring_file.ts";
 import { portRows } from "../lib/access/open_ports.ts";
+import { LOCAL_CONFIG } from "../lib/agent/config/local_config.ts";
 import type {
   MergedSettings,
   SettingsLayer,
@@ -85,7 +86,7 @@ export async function summarizeSecurity(
 
 interface Encryption {
   readonly on: boolean;
-  /** Where the keys come from: the path of a file, or `command line`. */
+  /** Where the keys come from: the path of a file, the variable, or `command line`. */
   readonly keys_from: string | null;
   /** Number of keys; `null` if the file cannot be read. */
   readonly keys: number | null;
@@ -107,7 +108,9 @@ async function encryptionOf(
     return { on: false, keys_from: null, keys: null, mode: null };
   }
   const from = keyringFile || (originOf("encryptKey", layers) ?? COMMAND_LINE);
-  const mode = from === COMMAND_LINE ? undefined : await modeOf(from);
+  const mode = from === COMMAND_LINE || from === LOCAL_CONFIG
+    ? undefined
+    : await modeOf(from);
   return {
     on: true,
     keys_from: from,

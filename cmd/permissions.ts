@@ -25,7 +25,10 @@ const SEED_NEEDS: Partial<Record<Scheme, readonly Permission[]>> = {
 export function agentNeeds(
   settings: PlainSettings & { readonly eventHandlers: readonly unknown[] },
   { hasConfigFiles, isInit }: {
-    /** A reload reads these files, which may then name scripts, plug-ins and other seeds. */
+    /**
+     * A reload reads these files, which may then name scripts, plug-ins and other seeds.
+     * `SERF_LOCAL_CONFIG` counts as one, since it can hold every setting of a file.
+     */
     readonly hasConfigFiles: boolean;
     /** As process 1, the agent signals all other processes when it exits. */
     readonly isInit: boolean;

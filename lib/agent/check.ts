@@ -69,13 +69,13 @@ export interface CheckReport {
 }
 
 export async function checkConfiguration(
-  { paths, flags, flagMistakes, world }: GivenSources,
+  { paths, localConfig, flags, flagMistakes, world }: GivenSources,
 ): Promise<CheckReport> {
   const notes: string[] = [];
   const mistakes: SettingError[] = [...flagMistakes];
   const layers: SettingsLayer[] = [];
   let isUnreadable = false;
-  for await (const file of configFiles(paths)) {
+  for await (const file of configFiles(paths, { localConfig })) {
     layers.push(file.layer);
     if (file.error !== undefined) mistakes.push(file.error);
     isUnreadable ||= file.isUnreadable;

@@ -21,6 +21,7 @@ import {
 } from "../access/open_ports.ts";
 import { DEFAULT_BIND_PORT } from "./config/settings.ts";
 import { originsOf } from "./config/layers.ts";
+import { isFileOrigin } from "./config/local_config.ts";
 import {
   hasGuard,
   type MergedSettings,
@@ -50,7 +51,7 @@ export async function securityWarnings(
   );
   const files = new Map<string, string>();
   for (const layer of layers) {
-    if (layer.origin === undefined) continue;
+    if (!isFileOrigin(layer.origin)) continue;
     const secrets = SETTINGS.flatMap((setting) => secretsOf(setting, layer));
     files.set(layer.origin, secrets.join(" and "));
   }

@@ -16,7 +16,11 @@ const LOOK_INTERVAL_MS = 50;
 /** Of the output, this much of the end is shown in a failure. */
 const SHOWN_CHARS = 20_000;
 /** Variables of the person at the keyboard, which must not steer a test. */
-const PERSONAL_VARIABLES = ["SERF_RPC_ADDR", "SERF_RPC_AUTH"];
+const PERSONAL_VARIABLES = [
+  "SERF_RPC_ADDR",
+  "SERF_RPC_AUTH",
+  "SERF_LOCAL_CONFIG",
+];
 /**
  * Starts HashiCorp's agent with SIGHUP ignored, as nohup does. The agent changes that when
  * it begins to listen for signals, which is a moment after it says that it runs. Before,

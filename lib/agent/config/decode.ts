@@ -21,6 +21,7 @@ import {
 } from "../../kit/json_reader.ts";
 import { nearest } from "../../kit/nearest.ts";
 import { savedText, TextMistake } from "../../kit/saved_text.ts";
+import { withoutSecretsIn } from "../../kit/secret_text.ts";
 import { DecodeReport, HINT_INDENT } from "./decode_report.ts";
 import {
   FILE_SETTINGS,
@@ -250,11 +251,9 @@ class Decoder {
   ): Value | undefined {
     const found = goTypeName(value);
     if (found === (type === "int" ? "float64" : type)) return value as Value;
-    const isSecret = FILE_SETTINGS.get(name)?.isSecret;
-    const shown = isSecret ? "(set)" : goValueText(value);
     return this.#report.refuse(
       `'${name}' expected type '${type}', got unconvertible type ` +
-        `'${found}', value: '${shown}'`,
+        `'${found}', value: '${shownValue(name, value)}'`,
       name,
     );
   }
@@ -382,6 +381,18 @@ function findKey(
     if (writtenKey.toLowerCase() === key) return writtenKey;
   }
   return undefined;
+}
+
+/**
+ * Formats a value of the wrong type for an error, without secrets. A misplaced
+ * brace can move a key or a token into the value of another setting.
+ */
+function shownValue(name: string, value: JsonRead): string {
+  const text = goValueText(withoutSecretsIn(value) as JsonRead);
+  const hasSecret = [...FILE_SETTINGS].some(([key, { isSecret }]) =>
+    isSecret && (key === name || text.toLowerCase().includes(`${key}:`))
+  );
+  return hasSecret ? "(set)" : text;
 }
 
 /** The kind of a value in Go's reflection. */

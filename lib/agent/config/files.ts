@@ -9,9 +9,12 @@
  * `<(command)`, is allowed only at the start, and only if the command line
  * names it directly.
  *
+ * The text of `SERF_LOCAL_CONFIG` counts as one more file, after all others.
+ *
  * Source: serf `config.go` (ReadConfigPaths).
  */
 
+import { utf8Bytes } from "../../kit/bytes.ts";
 import { compareText } from "../../kit/json_writer.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { pathIn } from "../../net/disk/paths.ts";
@@ -19,6 +22,7 @@ import { readLimited } from "../../net/disk/read_saved.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { decodeConfig, type DecodedConfig } from "./decode.ts";
+import { LOCAL_CONFIG } from "./local_config.ts";
 import type { SettingsLayer } from "./table.ts";
 import type { FolderNames } from "./unread_files.ts";
 
@@ -33,6 +37,8 @@ const CONFIG_BYTES_MAX = 1 << 20;
 export interface ReadOptions {
   /** Whether the agent is running and has read the files before. */
   readonly isReload?: boolean;
+  /** The text of `SERF_LOCAL_CONFIG`, if it is set. */
+  readonly localConfig?: string | undefined;
 }
 
 /** One file, or a path that could not be read. */
@@ -44,7 +50,7 @@ export interface ConfigFile extends Pick<DecodedConfig, "isUnreadable"> {
 /** Reads all files that the paths name. Errors are part of the results. */
 export async function* configFiles(
   paths: readonly string[],
-  { isReload = false }: ReadOptions = {},
+  { isReload = false, localConfig }: ReadOptions = {},
 ): AsyncGenerator<ConfigFile> {
   for (const path of paths) {
     let names: FolderNames | undefined;
@@ -73,6 +79,9 @@ export async function* configFiles(
       if (!named.includes(real)) others.push(name);
     }
     yield* reportUnread(path, { ...names, others });
+  }
+  if (localConfig !== undefined) {
+    yield decoded(utf8Bytes(localConfig), LOCAL_CONFIG);
   }
 }
 
@@ -155,12 +164,16 @@ async function readFile(
   } catch (error) {
     return failure(path, error);
   }
-  const { layer, problem, isUnreadable } = decodeConfig(bytes, path);
+  return decoded(bytes, path);
+}
+
+function decoded(bytes: Uint8Array, origin: string): ConfigFile {
+  const { layer, problem, isUnreadable } = decodeConfig(bytes, origin);
   return {
-    layer: { ...layer, origin: path },
+    layer: { ...layer, origin },
     isUnreadable,
     ...(problem !== undefined && {
-      error: new ConfigError(`Error decoding '${path}': ${problem}`),
+      error: new ConfigError(`Error decoding '${origin}': ${problem}`),
     }),
   };
 }

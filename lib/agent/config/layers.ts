@@ -1,10 +1,10 @@
 /**
  * Merges layers of settings, and tracks which layer each value came from.
  *
- * Each configuration file is a layer, and the command line is the last one. A
- * later layer replaces a single value, and adds to a list or map. Nothing is
- * validated here, because a bad value does no harm if a later layer replaces
- * it.
+ * Each configuration file is a layer, `SERF_LOCAL_CONFIG` is the next, and the
+ * command line is the last. A later layer replaces a single value, and adds to
+ * a list or map. Nothing is validated here, because a bad value does no harm if
+ * a later layer replaces it.
  *
  * Source: serf `config.go` (MergeConfig).
  */
@@ -101,8 +101,8 @@ function isCollected(kind: SettingKind | undefined): boolean {
  * Returns where the value of a setting comes from: the last layer that sets it,
  * or all layers that add to a list or map.
  *
- * @returns file paths, with `undefined` for the command line; empty if the
- *   default applies
+ * @returns file paths or the variable's name, with `undefined` for the command
+ *   line; empty if the default applies
  */
 export function originsOf(
   name: SettingName,

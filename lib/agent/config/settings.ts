@@ -72,10 +72,12 @@ export interface ConfigWorld {
   say?(message: string): void;
 }
 
-/** The sources of settings that the command line names. */
+/** The sources of settings that the command line and the environment give. */
 export interface GivenSources {
   /** Files and directories, in their order. */
   readonly paths: readonly string[];
+  /** The text of `SERF_LOCAL_CONFIG`. It ranks above the files and below the flags. */
+  readonly localConfig?: string | undefined;
   /**
    * The layer of the valid flags. `flagMistakes` has the errors of the others.
    */
@@ -108,14 +110,18 @@ export class SettingsSources {
   }
 
   /**
-   * Reads the files, and merges them with the flags.
+   * Reads the files, and merges them with the variable and the flags.
    *
    * @throws {ConfigError} for the first error
    */
-  async merge(options: ReadOptions = {}): Promise<MergedSettings> {
-    const { paths, flags, flagMistakes: [mistake], world } = this.given;
+  async merge(
+    options: Pick<ReadOptions, "isReload"> = {},
+  ): Promise<MergedSettings> {
+    const { paths, localConfig, flags, flagMistakes: [mistake], world } =
+      this.given;
     if (mistake !== undefined) throw mistake;
-    this.#layers = [...await readConfigPaths(paths, options), flags];
+    const files = await readConfigPaths(paths, { ...options, localConfig });
+    this.#layers = [...files, flags];
     const [lost] = lostGuards(this.layers);
     if (lost !== undefined) throw lost;
     this.#merged = mergeSettings(this.layers, world);

@@ -13,6 +13,7 @@ import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { PATH } from "../../kit/setting.ts";
 import type { AgentSettings } from "./agent_settings.ts";
+import { isFileOrigin } from "./local_config.ts";
 import { DECLARATIONS } from "./parts.ts";
 import { type SettingName, SETTINGS, type SettingsLayer } from "./table.ts";
 
@@ -85,7 +86,7 @@ export async function checkFilesApart(
     );
     // An item that replaces the file that declares it would remove itself.
     const origin = originsOfItems(writer, layers)[index];
-    if (origin !== undefined) {
+    if (isFileOrigin(origin)) {
       others.push(await usedPathOf(origin, CONFIGURATION));
     }
     await add(path, owner, { writer }, others);
