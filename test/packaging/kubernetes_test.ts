@@ -220,7 +220,8 @@ class Pod implements AsyncDisposable {
   }
 }
 
-for (const file of FILES) {
+// `examples_test.ts` runs the sidecar.
+for (const file of FILES.filter((file) => !file.endsWith("/sidecar.yaml"))) {
   Deno.test({
     name: `${file}: agents in pods find each other, and leave on SIGTERM`,
     ignore: lacks("unshare") || lacksOwnMounts() || lacksMoreLoopbacks(),

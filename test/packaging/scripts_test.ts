@@ -36,6 +36,8 @@ Deno.test({
       ],
     ]);
     assert.equal(code, 0, stdout);
+    const bash = await run(["shellcheck", "packaging/compose/with-serf.sh"]);
+    assert.equal(bash.code, 0, bash.stdout);
   },
 });
 

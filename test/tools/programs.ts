@@ -106,6 +106,10 @@ const PROGRAMS = {
     use: "a load balancer that follows Consul's paths",
     isInstalled: true,
   },
+  "docker-compose": {
+    use: "a check of the example for Compose",
+    isInstalled: true,
+  },
   dig: {
     debian: "bind9-dnsutils",
     use: "questions to name servers",
@@ -260,6 +264,11 @@ const PROGRAMS = {
   unshare: {
     debian: "util-linux",
     use: "an agent as process 1",
+    isInstalled: false,
+  },
+  nsenter: {
+    debian: "util-linux",
+    use: "commands in the containers of the examples",
     isInstalled: false,
   },
   setpriv: {

@@ -330,7 +330,6 @@ END
   "docs/reference/containers.md": {
     notes: {
       "docker ": { skipped: "needs Docker and the images of a registry" },
-      "address=$(docker": { skipped: "needs Docker" },
       'echo "{\\"encrypt_key': { skipped: "needs Kubernetes" },
       "kubectl ": { skipped: "needs Kubernetes" },
     },

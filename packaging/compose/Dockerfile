@@ -1,0 +1,18 @@
+# The two images of compose.yaml. `serf` is the image of packaging/docker/Dockerfile. They
+# inherit its settings, and its health check, which asks the agent.
+
+FROM serf AS base
+USER root
+COPY --chmod=755 with-serf.sh /usr/local/bin/with-serf
+ENTRYPOINT ["with-serf"]
+
+FROM base AS lb
+RUN apt-get update && apt-get install -y --no-install-recommends haproxy
+COPY --chmod=644 haproxy.cfg /etc/haproxy/haproxy.cfg
+USER serf
+
+# Put your application in place of nginx.
+FROM base AS web
+RUN apt-get update && apt-get install -y --no-install-recommends nginx-light
+COPY --chmod=644 nginx.conf /etc/nginx/nginx.conf
+USER serf
