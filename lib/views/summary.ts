@@ -49,7 +49,7 @@ export interface ServerRemark {
    * `down` is a healthy member that a load balancer has taken out by its own check.
    * `warning` has a check that warns, or a critical check of a side service.
    * `flapping` is kept out because it failed often, and `recovered` is needed in spite of that.
-   * `damped` has checks that pass again, but still count as critical; only `serf doctor` finds that out.
+   * `damped` has checks that pass again, but still count as critical; only a query to the member shows that.
    */
   readonly state:
     | "failed"
@@ -221,8 +221,7 @@ function roleSummary(
     isLeaving(member) && !hasJustStopped(member)
   );
   if (isRetired || servers.length === 0) return undefined;
-  const hasPorts = traffic.some(({ port }) => port !== undefined);
-  const summary = summarize(servers, hasPorts);
+  const summary = summarize(servers);
   // Members without a role do not stand in for each other, so they cannot be down as a group.
   const isCapped = role === "" && summary.level === "fail";
   return { role, ...summary, ...(isCapped && { level: "warn" }) };
@@ -253,7 +252,7 @@ export function listSummary(
   const servers = serversOf(traffic, currentOf, down, service);
   const roles = traffic.filter(({ port }) => port !== undefined)
     .map(({ member }) => roleOfMember(member));
-  const summary = { ...summarize(servers, true), roles: [...new Set(roles)] };
+  const summary = { ...summarize(servers), roles: [...new Set(roles)] };
   if (summary.healthy > 0 || summary.level === "fail") return summary;
   return { ...summary, level: summary.kept > 0 ? "fail" : "warn" };
 }
@@ -365,7 +364,7 @@ function isHealthy(state: State | undefined): boolean {
     ["side-critical", "warning", "recovered", "standby"].includes(state);
 }
 
-function summarize(all: readonly Server[], hasPorts: boolean): ServersSummary {
+function summarize(all: readonly Server[]): ServersSummary {
   const count = (test: (server: Server) => boolean) => all.filter(test).length;
   const counts = {
     servers: count((each) => each.state !== "left" || each.gets_traffic),
@@ -387,7 +386,7 @@ function summarize(all: readonly Server[], hasPorts: boolean): ServersSummary {
   return {
     level,
     ...counts,
-    text: countsText(counts, hasPorts),
+    text: countsText(counts),
     details: [...groups.values()].slice(0, DETAILS_MAX).map(detailOf),
     members: special.slice(0, MEMBERS_MAX).map((
       { name, state, gets_traffic },
@@ -404,12 +403,8 @@ function countsText(
     "servers" | "serving" | "healthy",
     number
   >,
-  hasPorts: boolean,
 ): string {
   if (servers === 0) return "no servers";
-  if (!hasPorts) {
-    return `${Math.min(serving, healthy)} of ${servers} in service`;
-  }
   const traffic = serving === 1 ? "gets traffic" : "get traffic";
   return serving > healthy
     ? `${

@@ -73,7 +73,7 @@ const CASES: readonly (readonly [(cluster: FakeCluster) => void, string])[] = [
         "port.api": "81",
         "check.api": "critical:db",
       }),
-    "fail web: 0 of 3 in service; w1, w2 and w3 fail their check db",
+    "fail web: none of 3 healthy, but 3 still get traffic; w1, w2 and w3 fail their check db",
   ],
   [
     (c) => c.set("alive", "w1", UNDEPLOYED),
@@ -135,7 +135,7 @@ Deno.test("roleSummaries() says who gets traffic, and how bad that is", () => {
     const { roles } = after(change);
     assert.deepEqual(
       roles.toSorted(),
-      [wanted, "ok lb: 2 of 2 in service"].sort(),
+      [wanted, "ok lb: 2 of 2 get traffic"].sort(),
     );
     assert.ok(wanted.startsWith("ok") || roles[0] === wanted, "worst first");
   }
@@ -157,7 +157,7 @@ Deno.test("a retired role is an alarm only at a balancer that still selects it",
   assert.match(now.roles[0] ?? "", /^note web: .* have left$/);
   assert.match(now.list, /^fail none of 3 healthy/);
   const later = after((c) => (c.set("left", ALL), c.advance(600_000)));
-  assert.deepEqual(later.roles, ["ok lb: 2 of 2 in service"]);
+  assert.deepEqual(later.roles, ["ok lb: 2 of 2 get traffic"]);
   assert.match(later.list, /^(warn|fail) /);
 });
 
@@ -179,7 +179,7 @@ Deno.test("members without a role are never down as a group", () => {
   );
   assert.equal(
     roles[0],
-    "warn (no role): 0 of 1 in service; x fails its check disk",
+    "warn (no role): 0 of 1 get traffic; x fails its check disk",
   );
 });
 
