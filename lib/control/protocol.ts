@@ -343,7 +343,12 @@ export interface RpcPlugin {
     readonly roles: readonly string[];
   };
   /** How many servers its cache pool has, and how many are healthy; absent for other kinds. */
-  readonly pool?: { readonly servers: number; readonly healthy: number };
+  readonly pool?: {
+    readonly servers: number;
+    readonly healthy: number;
+    /** The roles of its servers. */
+    readonly roles?: readonly string[];
+  };
   /** Why an older list is used; null if it is current. */
   readonly held: {
     readonly by: "shrink" | "alone" | "cold";

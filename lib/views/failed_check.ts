@@ -2,6 +2,9 @@
  * Encodes and decodes a member's answer to the query `serf-checks`, which has
  * the details of its failing checks. Its tags have only their names, because
  * each change of a tag is gossiped to all members.
+ *
+ * With the payload `all N`, the query asks for all checks, beginning at index N.
+ * The answer is a `ChecksPage`. Releases up to 0.2.2 ignore the payload.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -36,6 +39,7 @@ const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
  * The lengths to which outputs are cut, tried in order until the answer fits.
  */
 const OUTPUT_CHARS = [600, 300, 150, 70, 30, 0];
+const PAGE_OUTPUT_CHARS = 80;
 
 export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
   for (const charsMax of OUTPUT_CHARS) {
@@ -54,17 +58,68 @@ export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
   return encodeFailed(checks.slice(0, -1));
 }
 
+/** As many of a member's checks as fit into one answer. */
+export interface ChecksPage {
+  readonly checks: readonly FailedCheck[];
+  /** How many checks the member has; absent if it has sent only the failing ones. */
+  readonly total?: number;
+}
+
+/** The payload of a query for all checks, beginning at this index. */
+export function pageRequest(start: number): Uint8Array {
+  return utf8Bytes(`all ${start}`);
+}
+
+/** @returns `undefined` if the query asks only for the failing checks */
+export function pageStartOf(payload: Uint8Array): number | undefined {
+  const text = String.fromCharCode(...payload.subarray(0, 8));
+  const [, start] = /^all (\d{1,3})$/.exec(text) ?? [];
+  return start === undefined ? undefined : Number(start);
+}
+
+/** The output of a passing check stays at its agent. */
+export function encodePage(
+  all: readonly FailedCheck[],
+  start: number,
+): Uint8Array {
+  const checks = all.slice(start).map((
+    { name, service, state, since, held_until, output },
+  ) => ({
+    name,
+    service,
+    state,
+    since,
+    held_until,
+    output: state === "passing" ? "" : cutText(output, PAGE_OUTPUT_CHARS),
+  }));
+  for (;; checks.pop()) {
+    const bytes = utf8Bytes(JSON.stringify({ total: all.length, checks }));
+    if (bytes.length <= ANSWER_BYTES_MAX) return bytes;
+  }
+}
+
+/** Decodes the answer to `pageRequest`, also from a member that ignores the payload. */
+export function decodePage(payload: Uint8Array): ChecksPage {
+  const { total, checks } = Object(jsonIn(payload));
+  return Number.isInteger(total) && Array.isArray(checks)
+    ? { total, checks: checks.filter(isFailedCheck) }
+    : { checks: decodeFailed(payload) };
+}
+
 /**
  * Decodes an answer. Any member can send one, so malformed entries are dropped.
  */
 export function decodeFailed(payload: Uint8Array): readonly FailedCheck[] {
-  let items: unknown;
-  try {
-    items = parseJson(utf8Text(payload));
-  } catch {
-    return [];
-  }
+  const items = jsonIn(payload);
   return Array.isArray(items) ? items.filter(isFailedCheck) : [];
+}
+
+function jsonIn(payload: Uint8Array): unknown {
+  try {
+    return parseJson(utf8Text(payload));
+  } catch {
+    return undefined;
+  }
 }
 
 function isFailedCheck(item: unknown): item is FailedCheck {

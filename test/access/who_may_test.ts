@@ -32,8 +32,10 @@ GET    /v1/watch/members                 |                                 | rea
 GET    /v1/agent                         |                                 | read
 GET    /v1/tags                          |                                 | read
 GET    /v1/roles                         |                                 | read
+GET    /v1/roles/examined                |                                 | read
 GET    /v1/plugins                       |                                 | read
 GET    /v1/why/{name}                    |                                 | read
+GET    /v1/why/{name}/checks             |                                 | read
 GET    /v1/rtt?to=x                      |                                 | read
 GET    /v1/coordinates                   |                                 | read
 GET    /metrics                          |                                 | read
@@ -104,6 +106,8 @@ RPC    seeds                             |                                 | rea
 RPC    why                               | {"Node": "a"}                   | read
 RPC    doctor                            | {}                              | read
 RPC    roles                             |                                 | read
+RPC    examined-roles                    |                                 | read
+RPC    member-checks                     | {"Node": "a"}                   | read
 RPC    checks                            |                                 | read
 RPC    failed-checks                     | {"Nodes": []}                   | read
 RPC    run-checks                        | {"Name": ""}                    | tags:check tags:*

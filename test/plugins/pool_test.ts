@@ -51,7 +51,7 @@ Deno.test("a pool without a healthy server is an alarm, and says nothing about t
   }, [cache("alive")]);
   const finding = () => worstFinding({ ...plugin.status, error: null })?.text;
   assert.deepEqual([plugin.status.pool, plugin.status.traffic, finding()], [
-    { servers: 1, healthy: 1 },
+    { servers: 1, healthy: 1, roles: [""] },
     undefined,
     undefined,
   ]);

@@ -190,6 +190,8 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
     ...pluginAnswersOf(plugins, own),
     why: ({ node, all }) => agent.why(node, all),
     roles: () => rolesOf({ views: agent.views, services: { plugins } }),
+    examinedRoles: () => rolesOf({ views: agent.views, services: { plugins } }),
+    memberChecks: () => Promise.resolve({ checks: [], complete: true }),
     doctor: ({ all }) => agent.doctor(all),
     forceLeave: ({ node, prune }) => agent.forceLeave(node, prune),
     forceLeaveAll: (request) =>

@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import {
   decodeFailed,
+  decodePage,
   encodeFailed,
+  encodePage,
   type FailedCheck,
 } from "../../lib/views/failed_check.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
@@ -37,4 +39,18 @@ Deno.test("decodeFailed() takes anything else for no checks", () => {
       JSON.stringify([{ ...good, since: "today" }, { ...good, output: 5 }]),
     ]
   ) assert.deepEqual(decodeFailed(utf8Bytes(text)), [], text);
+});
+
+Deno.test("a page keeps the output of passing checks back", () => {
+  const passing = { ...failed("db", "a secret"), state: "passing" };
+  assert.deepEqual(decodePage(encodePage([failed("web", "503"), passing], 1)), {
+    total: 2,
+    checks: [{ ...passing, output: "" }],
+  });
+});
+
+Deno.test("decodePage() tells the answer of an earlier release from a whole list", () => {
+  const checks = [failed("web", "503")];
+  assert.deepEqual(decodePage(encodeFailed(checks)), { checks });
+  assert.deepEqual(decodePage(utf8Bytes("{")), { checks: [] });
 });

@@ -54,3 +54,29 @@ Deno.test("a plug-in that is only applying a change is no problem", () => {
     "ok web: 1 of 1 gets traffic",
   ]);
 });
+
+Deno.test("a plug-in's problem is its role's only if it has no error of its own", () => {
+  const cluster = new FakeCluster();
+  cluster.set("alive", "lb", { role: "lb" });
+  cluster.set("alive", "w1", { role: "web", port: "80" });
+  const list = cluster.open();
+  cluster.set("alive", "w1", { role: "web", port: "80", check: "critical:x" });
+  cluster.advance(6_000);
+  const idle = { use: "", members: 1, held: null, last_change: null };
+  const well = { ...idle, in_step: true, error: null };
+  const traffic = listSummary(list.published, "", new Set());
+  const error = { text: "nginx does not run", since: "" };
+  const { plugins } = rolesReport(list.published, [
+    { ...well, name: "balancer", traffic },
+    { ...well, name: "stuck", traffic, in_step: false, error },
+    { ...well, name: "keeps", warnings: ['The list keeps "w1" because'] },
+    { ...well, name: "warns", warnings: ['"w1" has no address'] },
+    { ...well, name: "fine" },
+  ]);
+  assert.deepEqual(
+    plugins.filter((each) => each.caused_by_role === "web").map(({ name }) =>
+      name
+    ),
+    ["balancer", "keeps"],
+  );
+});

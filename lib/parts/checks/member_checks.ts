@@ -14,6 +14,7 @@ import type { AnswersTo } from "../../control/port/answers.ts";
 import type { LoadedPart, PartAgent, ServiceHealth } from "../part.ts";
 import { waitAtMost } from "../../net/clock.ts";
 import { ConfigError } from "../../net/start_error.ts";
+import { encodePage, pageStartOf } from "../../views/failed_check.ts";
 import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
 import type { ChecksSettings } from "./part.ts";
@@ -41,7 +42,15 @@ export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
           name === "" ? await driver.runAll() : [await driver.run(name)],
       } satisfies AnswersTo<typeof requests>,
       service: driver,
-      answerer: () => (query) => agent.answer(query, driver.failed()),
+      answerer: () => (query) => {
+        const start = pageStartOf(query.payload);
+        agent.answer(
+          query,
+          start === undefined
+            ? driver.failed()
+            : encodePage(driver.reports(), start),
+        );
+      },
       reload(next) {
         const specs = checksOf(next);
         return () => {

@@ -13,7 +13,7 @@
  */
 
 import type { RpcPlugin } from "../../control/protocol.ts";
-import { healthOf, type ViewMember } from "../../views/member.ts";
+import { healthOf, roleOfMember, type ViewMember } from "../../views/member.ts";
 import { offerAt } from "../../views/traffic.ts";
 import { namesText } from "../../views/traffic_text.ts";
 
@@ -78,7 +78,8 @@ export function poolCounts(
     each.status === "alive" &&
     healthOf(each, offerOf(each).service).state !== "critical"
   );
-  return { servers: servers.length, healthy: healthy.length };
+  const roles = [...new Set(servers.map(roleOfMember))];
+  return { servers: servers.length, healthy: healthy.length, roles };
 }
 
 const PRUNE_ADVICE = "`serf force-leave -prune NAME` removes a server for good";

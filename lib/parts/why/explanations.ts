@@ -2,9 +2,15 @@
 
 import type { AnswersTo } from "../../control/port/answers.ts";
 import type { LoadedPart } from "../part.ts";
+import { AllChecks } from "./all_checks.ts";
 import { FailedChecks } from "./ask_checks.ts";
 import { MemberSurveys } from "./ask_members.ts";
-import { type ExaminedAgent, rolesOf, whyOf } from "./diagnosis.ts";
+import {
+  dampedMembers,
+  type ExaminedAgent,
+  rolesOf,
+  whyOf,
+} from "./diagnosis.ts";
 import type { ExaminedSettings } from "./observations.ts";
 import type * as requests from "./requests.ts";
 
@@ -12,11 +18,15 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
   open(agent, settings) {
     let current = settings;
     const others = new FailedChecks(agent.node);
+    const allChecks = new AllChecks(agent.node);
     const surveys = new MemberSurveys(agent.node);
     return {
       answers: {
         why: ({ node, all }) => whyOf(agent, node, { all, others, surveys }),
         roles: () => rolesOf(agent),
+        examinedRoles: async () =>
+          await rolesOf(agent, await dampedMembers(agent, others)),
+        memberChecks: ({ node }) => allChecks.of(node),
         failedChecks: ({ nodes }) => others.of(nodes),
         async doctor({ all }, asker) {
           const { examineAgent } = await import("./agent_doctor.ts");
@@ -32,7 +42,10 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
         current = next;
         return [];
       },
-      close: () => surveys.close(),
+      close() {
+        surveys.close();
+        allChecks.close();
+      },
     };
   },
 };

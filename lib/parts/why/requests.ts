@@ -4,6 +4,7 @@ import { bool, lossyStr, map, slice, str, struct } from "../../wire/record.ts";
 import { document, json, only } from "../../control/records.ts";
 import { request } from "../../control/request.ts";
 import type { FailedCheck } from "../../views/failed_check.ts";
+import type { MemberChecks } from "./all_checks.ts";
 import type { DoctorReport } from "./check.ts";
 import type { WhyReport } from "./report.ts";
 import type { RolesReport } from "./roles.ts";
@@ -22,6 +23,22 @@ export const doctor = request("doctor", {
 
 export const roles = request("roles", {
   answer: document<RolesReport>(),
+  scope: "read",
+});
+
+/**
+ * Like `roles`, but asks critical members whether their checks are only damped. It takes 2 s if a
+ * member does not answer.
+ */
+export const examinedRoles = request("examined-roles", {
+  answer: document<RolesReport>(),
+  scope: "read",
+});
+
+/** Asks a member for all its checks. It takes 2 s if the member does not answer. */
+export const memberChecks = request("member-checks", {
+  args: struct({ node: ["Node", str] }),
+  answer: document<MemberChecks>(),
   scope: "read",
 });
 

@@ -5,6 +5,7 @@
  */
 
 import type { RpcPlugin } from "../../control/protocol.ts";
+import { quoteText } from "../../kit/quote.ts";
 import type { Published } from "../../views/published.ts";
 import {
   isBroken,
@@ -16,7 +17,12 @@ import {
   type SummaryLevel,
   worstLevel,
 } from "../../views/summary.ts";
-import { lastingDown, pluginState } from "../plugins/findings.ts";
+import {
+  lastingDown,
+  type PluginFinding,
+  pluginState,
+  worstFinding,
+} from "../plugins/findings.ts";
 import { type Check, check, listed, type Problem } from "./check.ts";
 
 /** The state of the roles and of the plug-ins, as one agent sees it. */
@@ -34,6 +40,8 @@ export interface RolesReport {
     readonly name: string;
     readonly level: SummaryLevel;
     readonly text: string;
+    /** The role whose broken servers cause the plug-in's problem; absent if it has its own. */
+    readonly caused_by_role?: string;
   }[];
 }
 
@@ -58,9 +66,15 @@ export function rolesReport(
   const roles = rolesIn(published, down.map(({ member }) => member), damped)
     .map((role) => withBalancers(role, statuses))
     .sort((a, b) => LEVELS.indexOf(b.level) - LEVELS.indexOf(a.level));
-  const plugins = statuses.map((status) => (
-    { name: status.name, ...pluginState(status) }
-  ));
+  const plugins = statuses.map((status) => {
+    const state = pluginState(status);
+    const cause = roles.find((role) => causes(role, status, state));
+    return {
+      name: status.name,
+      ...state,
+      ...(cause && { caused_by_role: cause.role }),
+    };
+  });
   const doubt = DOUBTS[published.held?.by ?? ""];
   const findings = [
     ...roles.map((role) => ({ level: role.level, text: roleText(role) })),
@@ -81,6 +95,27 @@ export function rolesReport(
     roles,
     plugins,
   };
+}
+
+/**
+ * Whether the state of a plug-in only repeats the problem of a role: its balancer lacks the role's
+ * broken servers, or its list keeps them. An error, or a graver level, is a problem of its own.
+ */
+function causes(
+  role: RoleSummary,
+  status: RpcPlugin,
+  { level, text }: Pick<PluginFinding, "level" | "text">,
+): boolean {
+  const isGraver = LEVELS.indexOf(level) > LEVELS.indexOf(role.level);
+  const isStuck = status.error !== null || status.held?.by === "cold";
+  if (level === "ok" || isGraver || isStuck) return false;
+  const broken = role.members.filter(isBroken).map(({ name }) => name);
+  if (worstFinding(status) === undefined) {
+    return text.startsWith("The list keeps ") &&
+      broken.some((name) => text.includes(quoteText(name)));
+  }
+  const { roles = [] } = status.traffic ?? status.pool ?? {};
+  return broken.length > 0 && roles.includes(role.role);
 }
 
 /**

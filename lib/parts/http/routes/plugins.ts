@@ -54,6 +54,7 @@ const PLUGIN = object({
   pool: optional(object({
     servers: integer("How many servers its cache pool has"),
     healthy: integer("How many of them are alive, without a critical check"),
+    roles: list(text("A role"), "The roles of its servers"),
   })),
   held: HELD,
   error: nullable(object({

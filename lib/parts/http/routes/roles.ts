@@ -38,7 +38,7 @@ export const SUMMARY = {
     object({
       name: text("The member"),
       state: text(
-        "failed, unreachable, critical, deploy-failed, down (at a balancer), flapping, no-port, warning, recovered, drained, weight-0, left or standby",
+        "failed, unreachable, critical, deploy-failed, damped, down (at a balancer), flapping, no-port, warning, recovered, drained, weight-0, left or standby",
       ),
       gets_traffic: flag("Whether it gets traffic"),
     }),
@@ -62,6 +62,9 @@ const REPORT = object({
       name: text("Its name in the configuration"),
       level: LEVEL,
       text: text("Its state for people"),
+      caused_by_role: optional(
+        text("The role whose broken servers cause the plug-in's problem"),
+      ),
     }),
     "The plug-ins of this agent",
   ),
@@ -71,6 +74,12 @@ export function addRoles(app: App): void {
   app.add("GET", "/v1/roles", {
     about: "Summarize the health of each role, and of this agent's plug-ins",
     forwards: requests.roles,
+    answer: REPORT,
+  }, async (_, ask) => json(await ask()));
+  app.add("GET", "/v1/roles/examined", {
+    about:
+      "Summarize the roles, after asking critical members whether their checks pass again",
+    forwards: requests.examinedRoles,
     answer: REPORT,
   }, async (_, ask) => json(await ask()));
 }

@@ -79,6 +79,25 @@ const REPORT = object({
   ),
 });
 
+const CHECKS = object({
+  checks: list(
+    object({
+      name: text("Its name in the member's configuration"),
+      service: optional(text("The service that it is about")),
+      state: text("pending, starting, passing, warning or critical"),
+      since: text("When it entered this state"),
+      held_until: optional(
+        text("Until when it counts as failed, although it passes again"),
+      ),
+      output: text("The beginning of its output; empty if it passes"),
+    }),
+    "The member's checks, in the configured order",
+  ),
+  complete: flag(
+    "False if the member did not answer, or its release reports only failing checks",
+  ),
+});
+
 export function addWhy(app: App): void {
   const total = new Budget(TOTAL_RATE);
   const sources = new SourceBudgets(SOURCE_RATE, { sourcesMax: SOURCES_MAX });
@@ -99,6 +118,16 @@ export function addWhy(app: App): void {
     },
     answer: REPORT,
     args: ({ path: { name }, query: { all = false } }) => ({ node: name, all }),
+  }, async ({ request }, ask) => {
+    spend(request.peer.source);
+    return json(await ask());
+  });
+
+  app.add("GET", "/v1/why/{name}/checks", {
+    about: "Ask a member for all its checks",
+    forwards: requests.memberChecks,
+    answer: CHECKS,
+    args: ({ path: { name } }) => ({ node: name }),
   }, async ({ request }, ask) => {
     spend(request.peer.source);
     return json(await ask());
