@@ -151,7 +151,8 @@ async function play(
     const names = [...stdout.matchAll(/(WARN|FAIL|NOTE) +(\S+)/g)].map((
       [, word, check],
     ) => `${word} ${check}`);
-    const header = page.locator(".summary");
+    const lines = await page.locator(".summary, #problems summary")
+      .allInnerTexts();
     const level = (await page.evaluate(
       "document.querySelector('.summary').classList[1]",
     )) as string;
@@ -165,7 +166,7 @@ async function play(
         /^(WARN|FAIL)/m.test(top),
       ],
       [
-        `${level}: ${(await header.innerText()).replace(/\s+/g, " ")}`,
+        `${level}: ${lines.join("; ").replace(/\s+/g, " ")}`,
         level !== "ok" && level !== "note",
       ],
       [alerts.join(", ") || "none", alerts.length > 0],

@@ -34,7 +34,7 @@ for (const { name, width, height, colorScheme } of PICTURES) {
   page.setDefaultTimeout(PATIENCE_MS);
   await page.goto(`${port.url}/ui/`);
   await page.getByText("Round trip times").waitFor({ state: "attached" });
-  await page.locator("#roles").getByText("get traffic").waitFor();
+  await page.locator("#problems").getByText("web", { exact: true }).waitFor();
   const path = join(folder, `${name}.png`);
   await page.screenshot({ path });
   const { success } = await new Deno.Command("pngquant", {

@@ -60,8 +60,8 @@ Deno.test("serf timeline says what a change of tags means", () => {
       "web2 changed tags",
       "web1 changed tags: v=2",
       "web1 passes its checks http, db; fails its check ui of the service admin",
-      "web1 passes its check ui of the service admin; drains: new disk",
-      "web1 no longer drains; changed tags: no v",
+      "web1 passes its check ui of the service admin; is drained: new disk",
+      "web1 is no longer drained; changed tags: no v",
       "a, b joined",
     ],
   );

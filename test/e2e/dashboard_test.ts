@@ -34,11 +34,21 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     extraArgs: [`-http-addr=${http.text}`, `-tokens-file=${tokensFile}`],
   });
   const join = [n1.gossip.text];
+  // More checks than fit into one answer to a query.
+  const checks = Array.from(
+    { length: 20 },
+    (_, i) => ({ name: `job${i}`, ttl: "1h" }),
+  );
   const n2 = await cluster.start({
     ...options,
     name: "n2",
     tags: { role: "db" },
-    extraArgs: ["-event-handler=query:disk=echo no space left; exit 1"],
+    extraArgs: [
+      "-event-handler=query:disk=echo no space left; exit 1",
+      `-config-file=${
+        cluster.writeFile("n2.json", JSON.stringify({ checks }))
+      }`,
+    ],
     join,
   });
   let n3 = await cluster.start({ ...options, name: "n3", join });
@@ -53,6 +63,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     dialog.dismiss();
   });
   const header = page.locator(".summary");
+  const problems = page.locator("#problems");
   const row = (name: string) =>
     page.getByRole("row").filter({
       has: page.getByRole("button", { name, exact: true }),
@@ -99,8 +110,9 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
   await step("a member dies and returns without a reload", async () => {
     await n3.process.kill();
     await row("n3").getByText("failed").waitFor();
-    await header.getByText("(no role): 0 of 1 in service; n3 has failed")
-      .waitFor();
+    await problems.getByText("n3 has failed").waitFor();
+    assert.equal(await header.innerText(), "1 problem");
+    assert.equal(await row("n3").locator(".number").innerText(), "");
     n3 = await cluster.restart(n3);
     await row("n3").getByText("alive").waitFor();
     await header.getByText("All is well: 3 members").waitFor();
@@ -111,12 +123,29 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     // The page asks once, and a member may answer too late.
     await cluster.eventually("all three say why", async () => {
       await choose();
-      await why.getByRole("status").waitFor();
+      await why.getByRole("status").getByText("n3 ").waitFor();
+      await why.getByText("Asking").waitFor({ state: "detached" });
       const text = await why.innerText();
       await choose();
       return /^\s*n3 is healthy; it was restarted/.test(text) &&
           text.includes("Seen by n1, n2 and n3") || text;
     });
+  });
+  await step("a row opens all checks of its member", async () => {
+    await n2.succeed("ours", "check", ["pass", "job3"]);
+    await n2.succeed("ours", "check", ["warn", "job19", MARKUP]);
+    await row("n2").locator(".status").getByText("warning").waitFor();
+    const lines = page.locator(".member-checks li");
+    await cluster.eventually("all checks", async () => {
+      await row("n2").locator(".address").click();
+      await page.getByText("Asking for its").waitFor({ state: "detached" });
+      const texts = await lines.allInnerTexts();
+      await row("n2").locator(".address").click();
+      return texts.length === 20 &&
+          texts[0]?.startsWith("job19 warning") && texts[0].endsWith(MARKUP) &&
+          texts[19]?.startsWith("job3 passing") || texts.join();
+    });
+    await n2.succeed("ours", "check", ["pass", "job19"]);
   });
   await step("the filter finds tags", async () => {
     await page.keyboard.press("/");
@@ -183,6 +212,18 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     await page.getByText("Live", { exact: true }).waitFor();
     await row("n2").getByText("alive").waitFor();
   });
+  await step("a damped check is not called failing", async () => {
+    // Seven failures make the hold five minutes long.
+    for (let i = 0; i < 7; i++) {
+      await n2.succeed("ours", "check", ["fail", "job0"]);
+      await n2.succeed("ours", "check", ["pass", "job0"]);
+    }
+    await problems.getByText("n2 passes its checks again").waitFor();
+    await row("n2").getByText("damped").click();
+    await page.locator(".member-checks")
+      .getByText("passes again, but counts as failed until").waitFor();
+    await row("n2").getByText("damped").click();
+  });
   await step(
     "it shows a mass failure, which programs do not see yet",
     async () => {
@@ -190,9 +231,9 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await row("n3").getByText("failed").waitFor();
       await n2.process.kill();
       await row("n2").getByText("failed").waitFor();
-      await header.getByText("db: 0 of 1 in service; n2 has failed").waitFor();
-      await page.getByText(/^The list for load balancers and DNS keeps "n3" /)
-        .waitFor();
+      await problems.getByText("n2 has failed").waitFor();
+      await problems.getByText("n3 has failed").waitFor();
+      await row("n3").getByText("still gets traffic").waitFor();
       const answer = await fetch(`http://${http.text}/v1/members?status=alive`);
       const { members, current } = await answer.json();
       assert.deepEqual([members.length, current.length], [2, 1]);

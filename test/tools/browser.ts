@@ -18,6 +18,9 @@ interface Locator {
   filter(options: { readonly has: Locator }): Locator;
   waitFor(options?: { readonly state: "attached" | "detached" }): Promise<void>;
   click(): Promise<void>;
+  dblclick(): Promise<void>;
+  boundingBox(): Promise<Record<"x" | "y" | "width" | "height", number> | null>;
+  allInnerTexts(): Promise<string[]>;
   fill(text: string): Promise<void>;
   count(): Promise<number>;
   innerText(): Promise<string>;
@@ -28,6 +31,11 @@ interface Page
   readonly keyboard: Readonly<
     Record<"press" | "type", (text: string) => Promise<void>>
   >;
+  readonly mouse: {
+    move(x: number, y: number): Promise<void>;
+    down(): Promise<void>;
+    up(): Promise<void>;
+  };
   on(event: "pageerror", listener: (error: Error) => void): void;
   on(
     event: "dialog",

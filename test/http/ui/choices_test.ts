@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { choiceOf, hashOf } from "../../../lib/parts/http/ui/address.js";
 import { Ages } from "../../../lib/parts/http/ui/ages.js";
-import { verdictOf } from "../../../lib/parts/http/ui/answers.js";
+import { verdictOf } from "../../../lib/parts/http/ui/verdict.js";
 import { conditionOf, whereOf } from "../../../lib/parts/http/ui/where.js";
 
 function member(
@@ -59,7 +59,13 @@ Deno.test("an age belongs to the state beside it, or is absent", () => {
 
 Deno.test("the header is green only if the page knows that all is well", () => {
   const report = { level: "ok", text: "", roles: [], plugins: [] } as const;
-  const well = { report, failure: undefined, checks: [], members: new Map() };
+  const well = {
+    report,
+    failure: undefined,
+    held: undefined,
+    checks: [],
+    members: new Map(),
+  };
   const levels = [
     {},
     { report: undefined },

@@ -1,6 +1,5 @@
 /** Converts the answers of the HTTP port into the page's state; see `state.js`. */
 
-import { countText } from "./format.js";
 import { isInternalQuery } from "./story.js";
 
 /**
@@ -24,16 +23,44 @@ export function memberOf(
     : service.drain
     ? "drained"
     : service.health ?? status;
-  // A list that programs follow may be held, so traffic and health can disagree.
-  const isHealthy = kind === "alive" || kind === "warning";
-  const difference = getsTraffic ? "still gets traffic" : "gets no traffic";
-  const traffic = getsTraffic === isHealthy ? "" : difference;
+  const traffic = trafficNote(kind, getsTraffic);
   const sinceMs = Date.parse(since);
   return { name, addr, port, status, kind, traffic, tags, sinceMs };
 }
 
 /**
- * Adds what only the summaries know, such as the verdicts of load balancers.
+ * Says whether a member gets traffic, if its state suggests the opposite.
+ *
+ * @param {string} kind
+ * @param {boolean} getsTraffic
+ */
+function trafficNote(kind, getsTraffic) {
+  const shouldServe = ["alive", "warning", "recovered"].includes(kind);
+  if (getsTraffic === shouldServe) return "";
+  return getsTraffic ? "still gets traffic" : "gets no traffic";
+}
+
+/** The states that only the summaries know, by the state that a member's own record shows. */
+const REFINEMENTS = new Map([
+  ["critical", ["damped"]],
+  ["drained", ["deploy-failed"]],
+  ["warning", ["critical", "damped", "down", "flapping"]],
+  ["alive", [
+    "critical",
+    "damped",
+    "down",
+    "flapping",
+    "no-port",
+    "warning",
+    "recovered",
+    "weight-0",
+    "standby",
+  ]],
+]);
+
+/**
+ * Adds what only the summaries know, such as the verdicts of load balancers, so that a member's row
+ * agrees with its role. The summaries are polled, and may be older than the member's record.
  *
  * @param {ReadonlyMap<string, Member>} members
  * @param {import("./state.js").Report | undefined} report
@@ -45,43 +72,15 @@ export function withRemarks(members, report) {
     const { name, state, gets_traffic: getsTraffic } = remark;
     const member = members.get(name);
     if (member === undefined) continue;
-    if (member.kind !== "alive" && member.kind !== "warning") {
-      // A list may keep a server that the balancer has taken out.
-      if (!getsTraffic) result.set(name, { ...member, traffic: "" });
-    } else if (state === "down") {
-      const traffic = "the balancer's check fails";
-      result.set(name, { ...member, kind: state, traffic });
-    } else if (state === "flapping" || state === "critical") {
-      result.set(name, { ...member, kind: state });
-    }
+    const fits = state === member.kind ||
+      REFINEMENTS.get(member.kind)?.includes(state);
+    if (!fits) continue;
+    const traffic = state === "down"
+      ? "the balancer's check fails"
+      : trafficNote(state, getsTraffic);
+    result.set(name, { ...member, kind: state, traffic });
   }
   return result;
-}
-
-/**
- * What the header says. It is `ok` only if the page knows that all is well.
- *
- * @param {Pick<import("./state.js").State, "report" | "failure" | "checks" | "members">} state
- * @returns {{ level: import("./state.js").Level | "unknown", text: string, more: number }}
- * `more` counts the further problems
- */
-export function verdictOf({ report, failure, checks, members }) {
-  if (report === undefined || failure !== undefined) {
-    return { level: "unknown", text: "The state is unknown", more: 0 };
-  }
-  const { level, text, doubt, roles, plugins } = report;
-  const alarms = [...roles, ...plugins].filter((each) =>
-    each.level === "warn" || each.level === "fail"
-  );
-  if (level === "warn" || level === "fail") {
-    return { level, text, more: alarms.length - Number(doubt === undefined) };
-  }
-  const missing = checks.find(({ ok }) => !ok);
-  if (missing) return { level: "warn", text: missing.text, more: 0 };
-  if (level === "note") return { level, text, more: 0 };
-  const present = [...members.values()].filter((m) => m.status !== "left");
-  const count = countText(present.length, "member");
-  return { level, text: `All is well: ${count}`, more: 0 };
 }
 
 /**

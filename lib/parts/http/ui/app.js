@@ -17,14 +17,14 @@ import {
   heldOf,
   memberOf,
   summaryOf,
-  verdictOf,
   withRemarks,
 } from "./answers.js";
-import { countText, visible } from "./format.js";
+import { visible } from "./format.js";
 import { html } from "./html.js";
 import { ClusterMap } from "./map.js";
 import { LEVEL_MARKS, Mark } from "./marks.js";
 import { Members } from "./members.js";
+import { Problems } from "./problems.js";
 import { Roles } from "./roles.js";
 import { SendDialog } from "./send.js";
 import { INITIAL } from "./state.js";
@@ -38,6 +38,7 @@ import {
 } from "./stream.js";
 import { Story } from "./story.js";
 import { chartEnd, Timeline, withEntries } from "./timeline.js";
+import { problemsOf, verdictOf } from "./verdict.js";
 
 /** @typedef {import("./state.js").State} State */
 
@@ -99,9 +100,8 @@ class App extends Component {
     if (hash !== hashOf(before)) {
       history.replaceState(null, "", hash || location.pathname);
     }
-    const { level, more } = verdictOf(this.state);
-    const isAlarm = level === "warn" || level === "fail";
-    const mark = level === "unknown" ? "… " : isAlarm ? `(${more + 1}) ` : "";
+    const { level, count } = verdictOf(this.state);
+    const mark = level === "unknown" ? "… " : count > 0 ? `(${count}) ` : "";
     document.title = `${mark}${visible(this.state.self) || "serf"} · serf`;
   }
 
@@ -164,7 +164,9 @@ class App extends Component {
     if (this.#isAskingForReport) return;
     this.#isAskingForReport = true;
     const signal = AbortSignal.timeout(REPORT_TIMEOUT_MS);
-    const report = await ask("v1/roles", { signal })
+    // Examining costs a query while a member is critical, and a hidden page only counts.
+    const path = document.hidden ? "v1/roles" : "v1/roles/examined";
+    const report = await ask(path, { signal })
       .then((answer) => answer.json()).catch(() => undefined);
     this.#isAskingForReport = false;
     if (JSON.stringify(report) === JSON.stringify(this.state.report)) return;
@@ -226,7 +228,7 @@ class App extends Component {
   render() {
     const state = { ...this.state, members: this.#members() };
     const { report, role } = state;
-    const { failure, held, self, tab, isSending, nowMs } = state;
+    const { failure, self, tab, isSending, nowMs } = state;
     const { members, coordinates, selected, checks, facts } = state;
     const { entries, eventsError } = state;
     const change = this.#change;
@@ -254,9 +256,6 @@ class App extends Component {
           >Send…</button>
         </header>
         ${failure !== undefined && html`<${Lost} ...${failure} />`}
-        ${held !== undefined && html`
-          <p class="notice held" role="status">${heldText(held)}</p>
-        `}
         <nav aria-label="Panels">
           ${TABS.map(([name, title]) =>
             html`
@@ -269,6 +268,7 @@ class App extends Component {
           )}
         </nav>
         <main>
+          <${Problems} problems=${problemsOf(state)} change=${change} />
           <${Roles} ...${{ report, role, change }} />
           <${Members} state=${state} ages=${this.#ages} change=${change} />
           <div class="side">
@@ -288,12 +288,11 @@ class App extends Component {
 }
 
 /** @param {ReturnType<typeof verdictOf>} props */
-function Verdict({ level, text, more }) {
+function Verdict({ level, text }) {
   return html`
     <p role="status" class=${`summary ${level}`} title=${text}>
       <${Mark} kind=${LEVEL_MARKS[level]} />
       <span>${text}</span>
-      ${more > 0 && html`<i>+ ${countText(more, "more problem")}</i>`}
     </p>
   `;
 }
@@ -305,13 +304,6 @@ function Verdict({ level, text, more }) {
 async function read(path) {
   // An unhealthy agent answers with 503 and a normal report.
   return (await ask(path, {}, 503)).json();
-}
-
-/** @param {import("./state.js").Held} held */
-function heldText({ isCold, text }) {
-  return isCold
-    ? `Programs get no members yet: ${text}.`
-    : `The list for load balancers and DNS ${text}.`;
 }
 
 /**

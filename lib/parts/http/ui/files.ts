@@ -11,6 +11,7 @@ import ages from "./ages.js" with { type: "text" };
 import answers from "./answers.js" with { type: "text" };
 import arrows from "./arrows.js" with { type: "text" };
 import app from "./app.js" with { type: "text" };
+import checks from "./checks.js" with { type: "text" };
 import format from "./format.js" with { type: "text" };
 import html from "./html.js" with { type: "text" };
 import htm from "htm" with { type: "text" };
@@ -21,6 +22,7 @@ import panels from "./panels.css" with { type: "text" };
 import page from "./index.html" with { type: "text" };
 import layout from "./layout.js" with { type: "text" };
 import preact from "preact" with { type: "text" };
+import problems from "./problems.js" with { type: "text" };
 import roles from "./roles.js" with { type: "text" };
 import rolesStyle from "./roles.css" with { type: "text" };
 import send from "./send.js" with { type: "text" };
@@ -30,7 +32,9 @@ import story from "./story.js" with { type: "text" };
 import stream from "./stream.js" with { type: "text" };
 import style from "./style.css" with { type: "text" };
 import timeline from "./timeline.js" with { type: "text" };
+import verdict from "./verdict.js" with { type: "text" };
 import where from "./where.js" with { type: "text" };
+import whyStyle from "./why.css" with { type: "text" };
 import why from "./why.js" with { type: "text" };
 
 const SCRIPTS = {
@@ -41,6 +45,7 @@ const SCRIPTS = {
   "answers.js": answers,
   "app.js": app,
   "arrows.js": arrows,
+  "checks.js": checks,
   "format.js": format,
   "htm.js": htm,
   "html.js": html,
@@ -49,6 +54,7 @@ const SCRIPTS = {
   "members.js": members,
   "layout.js": layout,
   "preact.js": preact,
+  "problems.js": problems,
   "roles.js": roles,
   "send.js": send,
   "state.js": state,
@@ -56,6 +62,7 @@ const SCRIPTS = {
   "story.js": story,
   "stream.js": stream,
   "timeline.js": timeline,
+  "verdict.js": verdict,
   "where.js": where,
   "why.js": why,
 };
@@ -67,6 +74,7 @@ export const FILES: ReadonlyMap<string, string> = new Map([
   ["panels.css", panels],
   ["actions.css", actionsStyle],
   ["roles.css", rolesStyle],
+  ["why.css", whyStyle],
   ...Object.entries(SCRIPTS).map(([name, text]): [string, string] => [
     name,
     text.replaceAll(/ from "(htm|preact)";/g, ' from "./$1.js";'),

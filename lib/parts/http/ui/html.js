@@ -37,6 +37,17 @@ function visibleChild(child) {
 }
 
 /**
+ * Shows the parts of an agent's sentence that are in backticks as code.
+ *
+ * @param {string} text
+ */
+export function prose(text) {
+  return text.split(/`([^`]+)`/).map((part, index) =>
+    index % 2 === 0 ? visible(part) : html`<code>${part}</code>`
+  );
+}
+
+/**
  * Makes a component that renders again only when one of its properties has changed. The root
  * renders every second.
  *

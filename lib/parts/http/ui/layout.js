@@ -187,3 +187,13 @@ function mainDirections(points) {
 function dot(a, b) {
   return a.reduce((sum, x, i) => sum + x * (b[i] ?? 0), 0);
 }
+
+/**
+ * Whether a member's coordinate still means something. That of a dead member stands still while the
+ * others move, so its distance would keep changing.
+ *
+ * @param {import("./state.js").Member | undefined} member
+ */
+export function hasDistance(member) {
+  return member?.status === "alive" && member.kind !== "unreachable";
+}

@@ -4,7 +4,7 @@ import { moveFocus, tabIndexOf } from "./arrows.js";
 import { rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Shape } from "./marks.js";
-import { layoutAround, rttMsOf } from "./layout.js";
+import { hasDistance, layoutAround, rttMsOf } from "./layout.js";
 
 /**
  * @typedef {import("./layout.js").Coordinate} Coordinate
@@ -28,7 +28,8 @@ const MEMBERS_MAX = 300;
 
 export const ClusterMap = pure((/** @type {MapProps} */ props) => {
   const { coordinates, members, self, selected, change } = props;
-  const middle = selected !== undefined && coordinates.has(selected)
+  const middle = selected !== undefined && coordinates.has(selected) &&
+      hasDistance(members.get(selected))
     ? selected
     : self;
   const isKnown = coordinates.has(middle) && coordinates.size > 1;
@@ -62,7 +63,7 @@ const UNKNOWN = "The map appears when this agent has measured other members.";
 function Drawing({ coordinates, members, middle, change }) {
   const centre = /** @type {Coordinate} */ (coordinates.get(middle));
   const nearest = [...coordinates]
-    .filter(([name]) => (members.get(name)?.status ?? "left") !== "left")
+    .filter(([name]) => hasDistance(members.get(name)))
     .sort(([, a], [, b]) => rttMsOf(centre, a) - rttMsOf(centre, b))
     .slice(0, MEMBERS_MAX);
   const known = new Map(nearest).set(middle, centre);
@@ -73,9 +74,9 @@ function Drawing({ coordinates, members, middle, change }) {
   const circleLabels = circles.map((ms) =>
     circleLabel(radiusOf(ms) * RADIUS, taken)
   );
-  // The member in the centre, and members that are not alive, get their labels first.
+  // The member in the centre, and members with a problem, get their labels first.
   const isQuiet = (/** @type {Position} */ { name }) =>
-    name !== middle && members.get(name)?.status === "alive";
+    name !== middle && members.get(name)?.kind === "alive";
   const labels = labelsOf(
     [...positions].sort((a, b) => Number(isQuiet(a)) - Number(isQuiet(b))),
     taken,

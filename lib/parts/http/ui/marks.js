@@ -1,6 +1,7 @@
 /** The icons for statuses and events. They differ in shape, not only in colour. */
 
 import { html } from "./html.js";
+import { placeOf, severityOf } from "./states.js";
 
 const HALF = html`
   <circle r="3.75" class="hollow" />
@@ -9,25 +10,26 @@ const HALF = html`
 
 const TRIANGLE = html`<path d="M0-4.5l4.5 8.5h-9z" />`;
 
+/** The shape of a member's state, unless `SHAPES` has one for it. */
+const SEVERITY_SHAPES = {
+  broken: TRIANGLE,
+  notice: html`<path d="M0-4l4 7.5h-8z" class="hollow" />`,
+  idle: HALF,
+  healthy: html`<circle r="4.5" />`,
+};
+
 /**
  * Shapes in a square of 12 units around the origin.
  *
  * @type {Readonly<Record<string, unknown>>}
  */
 const SHAPES = {
-  alive: html`<circle r="4.5" />`,
-  leaving: HALF,
-  drained: HALF,
   unreachable: html`
     <circle r="3.75" class="hollow" />
     <path d="M-4 4l8-8" class="line" />
   `,
-  critical: TRIANGLE,
-  down: TRIANGLE,
-  flapping: TRIANGLE,
   warn: TRIANGLE,
   note: HALF,
-  warning: html`<path d="M0-4l4 7.5h-8z" class="hollow" />`,
   left: html`<circle r="3.75" class="hollow" />`,
   failed: html`<path d="M-4-4l8 8M4-4l-8 8" class="line" />`,
   joined: html`<circle r="4.5" />`,
@@ -55,7 +57,9 @@ export const LEVEL_MARKS = {
  * @param {{ kind: string }} props
  */
 export function Shape({ kind }) {
-  return html`<g class=${`shape ${kind}`}>${SHAPES[kind]}</g>`;
+  const severity = placeOf(kind) < 0 ? undefined : severityOf(kind);
+  const shape = SHAPES[kind] ?? (severity && SEVERITY_SHAPES[severity]);
+  return html`<g class=${`shape ${kind} ${severity ?? ""}`}>${shape}</g>`;
 }
 
 /**

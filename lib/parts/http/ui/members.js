@@ -4,8 +4,8 @@ import { moveFocus, tabIndexOf } from "./arrows.js";
 import { ageText, countText, rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
-import { rttMsOf } from "./layout.js";
-import { byStateAndName, STATES } from "./states.js";
+import { hasDistance, rttMsOf } from "./layout.js";
+import { byStateAndName, severityOf, STATES } from "./states.js";
 import { Why } from "./why.js";
 
 /**
@@ -97,9 +97,10 @@ export function Members({ state, ages, change }) {
 function Table({ state, ages, visible, change }) {
   const { nowMs, selected, self, coordinates } = state;
   const own = coordinates.get(self);
-  /** @param {string} name */
-  const distance = (name) => {
-    const other = coordinates.get(name);
+  /** @param {Member} member */
+  const distance = (member) => {
+    const { name } = member;
+    const other = hasDistance(member) ? coordinates.get(name) : undefined;
     return own === undefined || other === undefined || name === self
       ? ""
       : rttText(rttMsOf(own, other));
@@ -125,7 +126,7 @@ function Table({ state, ages, visible, change }) {
             member,
             sinceMs,
             age: sinceMs === undefined ? "" : ageText(nowMs - sinceMs),
-            distance: distance(name),
+            distance: distance(member),
             isSelf: name === self,
             isSelected: name === selected,
             change,
@@ -134,7 +135,7 @@ function Table({ state, ages, visible, change }) {
           return html`
             <${Row} key=${name} ...${props} />
             ${name === selected && html`
-              <${Why} key="why" name=${name} status=${status} />
+              <${Why} key=${`why ${name}`} ...${{ name, status, member }} />
             `}
           `;
         })}
@@ -197,14 +198,24 @@ const Row = pure((/** @type {RowProps} */ props) => {
   const address = addr.includes(":") ? `[${addr}]:${port}` : `${addr}:${port}`;
   const since = props.sinceMs &&
     `since ${new Date(props.sinceMs).toLocaleString()}`;
-  const select = () => change({ selected: isSelected ? undefined : name });
+  /** @param {MouseEvent} event also comes from Enter or Space on the name, with `detail` 0 */
+  const select = (event) => {
+    const row = /** @type {Node} */ (event.currentTarget);
+    const selection = getSelection();
+    const isSelectingText = event.detail > 0 && selection?.type === "Range" &&
+      selection.containsNode(row, true);
+    // The second click of a double click selects a word, and undoes the first.
+    if (isSelectingText && event.detail !== 2) return;
+    change({ selected: isSelected ? undefined : name });
+  };
+  const classes = `member ${kind} ${severityOf(kind)}`;
   return html`
-    <tr class=${isSelected ? `${kind} selected` : kind}>
+    <tr class=${isSelected ? `${classes} selected` : classes} onClick=${select}>
       <th scope="row">
         <button
           type="button" tabindex=${tabIndexOf(index)}
-          aria-pressed=${isSelected ? "true" : "false"}
-          title="Explain its state, and centre the map on it" onClick=${select}
+          aria-expanded=${isSelected ? "true" : "false"}
+          title="Show its checks, and explain its state"
         ><bdi>${name}</bdi></button>
         ${isSelf && html`<span class="self">this agent</span>`}
       </th>

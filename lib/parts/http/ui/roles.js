@@ -1,7 +1,12 @@
-/** The roles with their health. The agent makes the summaries; see `lib/views/summary.ts`. */
+/**
+ * The cards of the roles without a problem; `problems.js` shows the others. The agent makes the
+ * summaries; see `lib/views/summary.ts`.
+ */
 
 import { html, pure } from "./html.js";
 import { LEVEL_MARKS, Mark } from "./marks.js";
+import { severityOf } from "./states.js";
+import { isAlarm } from "./verdict.js";
 
 /**
  * @typedef {import("./state.js").Role} Role
@@ -17,7 +22,7 @@ const SEGMENTS_MAX = 24;
 
 export const Roles = pure((/** @type {Props} */ props) => {
   const { report, role: chosen, change } = props;
-  const { roles = [], plugins = [] } = report ?? {};
+  const roles = report?.roles.filter((role) => !isAlarm(role)) ?? [];
   return html`
     <section id="roles" aria-label="Roles">
       ${roles.map((summary) => {
@@ -42,35 +47,18 @@ export const Roles = pure((/** @type {Props} */ props) => {
           </button>
         `;
       })}
-      ${plugins.filter(({ level }) => level !== "ok").map((plugin) =>
-        html`
-          <p key=${plugin.name} class=${`plugin ${plugin.level}`}>
-            <${Mark} kind=${LEVEL_MARKS[plugin.level]} />
-            <b>Plug-in <bdi>${plugin.name}</bdi> of this agent:</b>${" "}
-            ${plugin.text}
-          </p>
-        `
-      )}
     </section>
   `;
 });
-
-const BROKEN = [
-  "failed",
-  "unreachable",
-  "critical",
-  "deploy-failed",
-  "down",
-  "flapping",
-];
 
 /**
  * The shares of healthy, broken and idle servers. The text beside it says the same.
  *
  * @param {{ summary: Role }} props
  */
-function Bar({ summary: { servers, healthy, members } }) {
-  const broken = members.filter(({ state }) => BROKEN.includes(state)).length;
+export function Bar({ summary: { servers, healthy, members } }) {
+  const broken =
+    members.filter(({ state }) => severityOf(state) === "broken").length;
   const counts = { healthy, broken, idle: servers - healthy - broken };
   let x = 0;
   const segments = Object.entries(counts).flatMap(([kind, count]) => {

@@ -44,7 +44,7 @@
  * @property {string} text the worst problem
  * @property {string} [doubt] why the agent may not see the whole cluster
  * @property {readonly Role[]} roles
- * @property {readonly { name: string, level: Level, text: string }[]} plugins
+ * @property {readonly { name: string, level: Level, text: string, caused_by_role?: string }[]} plugins
  *
  * @typedef {object} State
  * @property {Report | undefined} report absent until it arrives, and while the agent gives none

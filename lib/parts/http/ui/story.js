@@ -237,10 +237,10 @@ function changeOf(known, tags) {
   }
   if (isDraining(after) && !isDraining(before)) {
     const reason = after.get("drain.reason");
-    const text = reason ? `drains: ${reason}` : "drains";
+    const text = reason ? `is drained: ${reason}` : "is drained";
     parts.push({ kind: "drained", text });
   } else if (isDraining(before) && !isDraining(after)) {
-    parts.push({ kind: "ok", text: "no longer drains" });
+    parts.push({ kind: "ok", text: "is no longer drained" });
   }
   if (known !== undefined && others.length > 0) {
     parts.push({ kind: "updated", text: `changed tags: ${others.join(", ")}` });

@@ -1,9 +1,10 @@
-/** The row below a selected member, which explains its state as `serf why` does. */
+/** The row below a selected member, which explains its state as `serf why` does, and has its checks. */
 
 import { Component } from "preact";
 import { Actions } from "./actions.js";
+import { Checks } from "./checks.js";
 import { ageText, listText } from "./format.js";
-import { html } from "./html.js";
+import { html, prose } from "./html.js";
 import { ask, failureOf } from "./stream.js";
 
 /** The most lines of the member's history that are shown. */
@@ -13,6 +14,7 @@ const LINES_MAX = 8;
  * @typedef {object} Props
  * @property {string} name of the member
  * @property {string} status the explanation is fetched again when this changes
+ * @property {import("./state.js").Member} member
  *
  * @typedef {object} Line
  * @property {number} ago_ms
@@ -26,6 +28,15 @@ const LINES_MAX = 8;
  * @property {readonly string[]} witnesses
  * @property {readonly Line[]} lines
  */
+
+/** @type {Answer} */
+const WAITING = {
+  text: "Asking the members…",
+  advice: "",
+  traffic: "",
+  witnesses: [],
+  lines: [],
+};
 
 /** @param {{ verdict: string, advice: string }} further another cause that holds, too */
 function alsoText({ verdict, advice }) {
@@ -64,26 +75,27 @@ export class Why extends Component {
       };
     } catch (error) {
       const { text } = failureOf(error);
-      answer = { text, advice: "", traffic: "", witnesses: [], lines: [] };
+      answer = { ...WAITING, text };
     }
     if (this.props.name === name) this.setState({ answer });
   }
 
   render() {
-    const { answer } = this.state;
-    if (answer === undefined) {
-      return html`
-        <tr class="why">
-          <td colspan="5">Asking the members…</td>
-        </tr>
-      `;
-    }
-    const { text, advice, traffic, witnesses, lines } = answer;
+    const { name, status, member } = this.props;
+    const { text, advice, traffic, witnesses, lines } = this.state.answer ??
+      WAITING;
+    const checkTags = Object.entries(member.tags)
+      .filter(([key]) => /^check(\.|$)/.test(key));
     return html`
       <tr class="why">
         <td colspan="5">
-          <p role="status"><b>${text}</b> ${advice} ${traffic}</p>
-          <${Actions} name=${this.props.name} status=${this.props.status} />
+          <p role="status"><b>${prose(text)}</b></p>
+          <p>${prose(`${advice} ${traffic}`)}</p>
+          <${Actions} name=${name} status=${status} />
+          ${member.status === "alive" && html`
+            <${Checks} name=${name} version=${`${status} ${checkTags}`} />
+          `}
+          ${lines.length > 0 && html`<h3>History</h3>`}
           <ol>
             ${lines.map((line) =>
               html`<li key=${line.text}>
@@ -92,7 +104,8 @@ export class Why extends Component {
               </li>`
             )}
           </ol>
-          ${witnesses.length > 0 && html`<p>Seen by ${listText(witnesses)}</p>`}
+          ${witnesses.length > 0 &&
+            html`<p class="note">Seen by ${listText(witnesses)}</p>`}
         </td>
       </tr>
     `;

@@ -1,0 +1,126 @@
+/**
+ * Turns the agent's report into the list of problems and the header. Each problem is in the list
+ * once: what a broken role does to plug-ins is a detail of that role.
+ */
+
+import { countText, listText } from "./format.js";
+
+/**
+ * @typedef {import("./state.js").State} State
+ * @typedef {import("./state.js").Report["plugins"]} Plugins
+ *
+ * @typedef {object} Problem
+ * @property {string} key stays the same while the problem lasts
+ * @property {"warn" | "fail"} level
+ * @property {string} subject
+ * @property {string} text
+ * @property {readonly string[]} details shown on demand
+ * @property {import("./state.js").Role} [role] if the subject is a role
+ */
+
+/**
+ * @template {{ level: string }} Finding
+ * @param {Finding} finding
+ * @returns {finding is Finding & { level: "warn" | "fail" }}
+ */
+export function isAlarm(finding) {
+  return finding.level === "warn" || finding.level === "fail";
+}
+
+/**
+ * Lists the problems, the gravest first. A doubt about the agent's view comes before all others,
+ * because it may be their cause.
+ *
+ * @param {Pick<State, "report" | "checks" | "held">} state
+ * @returns {Problem[]}
+ */
+export function problemsOf({ report, checks, held }) {
+  if (report === undefined) return [];
+  const { doubt, roles, plugins } = report;
+  /** @type {Problem[]} */
+  const problems = [
+    ...roles.filter(isAlarm).map((role) => ({
+      key: `role ${role.role}`,
+      level: role.level,
+      subject: role.role || "(no role)",
+      text: role.text,
+      details: pluginProblems(
+        plugins.filter((each) => each.caused_by_role === role.role),
+      ).map(({ subject, text }) => `${subject}: ${text}`),
+      role,
+    })),
+    ...pluginProblems(
+      plugins.filter((each) => each.caused_by_role === undefined),
+    ),
+  ].sort((a, b) => Number(b.level === "fail") - Number(a.level === "fail"));
+  const failing = checks.filter(({ ok }) => !ok).map(({ text }) => text);
+  if (doubt !== undefined) {
+    const text = doubt.replace(/^This agent /, "");
+    return [agentProblem(text, held ? [heldText(held)] : []), ...problems];
+  }
+  const [first, ...more] = failing;
+  return first === undefined
+    ? problems
+    : [...problems, agentProblem(first, more)];
+}
+
+/**
+ * What the header says. It is `ok` only if the page knows that all is well.
+ *
+ * @param {Pick<State, "report" | "failure" | "checks" | "held" | "members">} state
+ * @returns {{ level: import("./state.js").Level | "unknown", text: string, count: number }}
+ * `count` is the number of problems
+ */
+export function verdictOf(state) {
+  const { report, failure, members } = state;
+  if (report === undefined || failure !== undefined) {
+    return { level: "unknown", text: "The state is unknown", count: 0 };
+  }
+  const problems = problemsOf(state);
+  const count = problems.length;
+  if (count > 0) {
+    const isFail = problems.some(({ level }) => level === "fail");
+    const text = countText(count, "problem");
+    return { level: isFail ? "fail" : "warn", text, count };
+  }
+  const present = [...members.values()].filter((m) => m.status !== "left");
+  const start = report.level === "ok" ? "All is well" : "No problems";
+  const text = `${start}: ${countText(present.length, "member")}`;
+  return { level: report.level, text, count };
+}
+
+/**
+ * Plug-ins that say the same share one problem.
+ *
+ * @param {Plugins} plugins
+ * @returns {Problem[]}
+ */
+function pluginProblems(plugins) {
+  const alarms = plugins.filter(isAlarm);
+  return alarms.flatMap((plugin) => {
+    const { name, level, text } = plugin;
+    const same = alarms.filter((each) =>
+      each.text === text && each.level === level
+    );
+    if (same[0] !== plugin) return [];
+    const names = listText(same.map((each) => each.name));
+    const subject = `${same.length > 1 ? "Plug-ins" : "Plug-in"} ${names}`;
+    return [{ key: `plug-in ${name}`, level, subject, text, details: [] }];
+  });
+}
+
+/**
+ * @param {string} text
+ * @param {readonly string[]} details
+ * @returns {Problem}
+ */
+function agentProblem(text, details) {
+  return { key: "agent", level: "warn", subject: "This agent", text, details };
+}
+
+/** @param {import("./state.js").Held} held */
+function heldText({ isCold, text }) {
+  return isCold
+    ? `Programs get no members yet: ${text}.`
+    : `The list for load balancers and DNS ${text}.`;
+}
