@@ -7,6 +7,7 @@
  * that need a program that is still missing are skipped.
  */
 
+import { existsSync } from "node:fs";
 import {
   CONDA_FOLDER,
   debianOf,
@@ -43,8 +44,10 @@ async function installFromConda(names: readonly string[]): Promise<void> {
   if (names.length === 0) return;
   if (!await succeeds(["micromamba", "--version"], "null")) return;
   console.log(`Installing ${names.join(" ")} into ${CONDA_FOLDER}`);
+  // `create` would remove the programs that are already there.
+  const verb = existsSync(`${CONDA_FOLDER}/conda-meta`) ? "install" : "create";
   await succeeds([
-    ...["micromamba", "create", "--quiet", "--yes", `--prefix=${CONDA_FOLDER}`],
+    ...["micromamba", verb, "--quiet", "--yes", `--prefix=${CONDA_FOLDER}`],
     ...["--override-channels", "--channel=conda-forge", ...names],
   ]);
 }
