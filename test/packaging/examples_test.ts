@@ -152,6 +152,10 @@ Deno.test({
 
     const secret = `${SIDECAR.volumeMounts[0].mountPath}/secret.json`;
     engine.addFile(secret, JSON.stringify({ encrypt_key: KEY }));
+    // Only then does the Service's name have the addresses of the pods.
+    const { clusterIP, selector } = SEEDS.spec;
+    const { labels } = DEPLOYMENT.spec.template.metadata;
+    assert.deepEqual([clusterIP, selector], ["None", labels]);
     const seeds = SEEDS.metadata.name;
     const podA = new Pod(engine, engine.addHost("pod-a", seeds));
     const podB = new Pod(engine, engine.addHost("pod-b", seeds));
