@@ -1,6 +1,6 @@
 /**
  * Gives a command access to its process: the two output streams, the
- * environment, Ctrl-C, and Deno's permissions.
+ * environment, the keyboard, Ctrl-C, and Deno's permissions.
  *
  * Output is written synchronously, so nothing is lost if the process exits
  * right afterwards. If the reader has gone away (`serf members | head -1`), the
@@ -12,6 +12,7 @@ import { utf8Text } from "../lib/kit/bytes.ts";
 import { cutText } from "../lib/kit/short_text.ts";
 import { visibleLine, visibleText } from "../lib/kit/visible.ts";
 import { isDebuggerClosing } from "../lib/platform/debugger_guard.ts";
+import type { Keyboard } from "./keyboard.ts";
 import type { OutputQueue } from "./output_queue.ts";
 
 /** The permissions that a process can drop. It always needs the network. */
@@ -125,6 +126,11 @@ export abstract class Terminal implements Environment {
     listener: () => void,
     options?: { readonly includesTermination?: boolean },
   ): () => void;
+  /**
+   * Returns the keyboard, or `undefined` if standard input is not a terminal.
+   * Call it before `keepOnly`.
+   */
+  abstract keyboard(): Promise<Keyboard | undefined>;
   /** Permanently drops all permissions except these and the network. */
   abstract keepOnly(permissions: readonly Permission[]): void;
   /**
@@ -236,6 +242,12 @@ export class ProcessTerminal extends Terminal {
     return () => {
       for (const signal of signals) Deno.removeSignalListener(signal, listener);
     };
+  }
+
+  async keyboard(): Promise<Keyboard | undefined> {
+    if (!Deno.stdin.isTerminal()) return undefined;
+    const { ProcessKeyboard } = await import("./keyboard.ts");
+    return new ProcessKeyboard((text) => this.control(text));
   }
 
   keepOnly(permissions: readonly Permission[]): void {

@@ -60,9 +60,13 @@ export const command: Command = agentCommand({
   },
 });
 
+/** @param options.allCommand how the reader gets `-all` */
 export function whyText(
   report: WhyReport,
-  { all }: { readonly all: boolean },
+  { all, allCommand = "-all" }: {
+    readonly all: boolean;
+    readonly allCommand?: string;
+  },
 ): string {
   const { certain, verdict, advice, witnesses, timeline, work } = report;
   const { also = [], examined } = report;
@@ -74,7 +78,7 @@ export function whyText(
     ...(examined ? [oneLine(examined)] : []),
   ];
   if (!certain && !all) {
-    lines.push("With -all, the other members are asked too.");
+    lines.push(`With ${allCommand}, the other members are asked too.`);
   }
   const shown = timeline.slice(-LINES_SHOWN);
   if (shown.length > 0) {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { linesOf, Screen } from "../../cmd/top.ts";
+import { linesOf } from "../../cmd/top/report.ts";
+import { Screen } from "../../cmd/top/screen.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
@@ -25,41 +26,43 @@ Deno.test("serf top prints one picture in a pipe, in both formats", async () => 
 Deno.test("Screen writes only the lines that have changed", () => {
   const terminal = new FakeTerminal();
   const screen = new Screen(terminal);
-  screen.show(["one", "two", "three"]);
+  screen.show({ lines: ["one", "two", "three"] });
   terminal.stdout = "";
-  screen.show(["one", "TWO"]);
+  screen.show({ lines: ["one", "two"], highlighted: 1 });
   assert.equal(
     terminal.stdout,
-    "\x1b[2;1HTWO\x1b[K\x1b[3;1H\x1b[K\x1b[3;1H",
+    "\x1b[2;1H\x1b[7mtwo\x1b[m\x1b[K\x1b[3;1H\x1b[K\x1b[3;1H",
   );
 });
 
 Deno.test("Screen draws everything again when the terminal has another size", () => {
   const terminal = new FakeTerminal();
   const screen = new Screen(terminal);
-  screen.show(["one", "two"]);
+  screen.show({ lines: ["one", "two"] });
   terminal.stdout = "";
-  terminal.fits = { columns: 3, rows: 24 };
-  screen.show(["one", "two"]);
+  terminal.fits = { columns: 40, rows: 24 };
+  screen.show({ lines: ["one", "two"] });
   assert.equal(
     terminal.stdout,
-    "\x1b[H\x1b[2J\x1b[1;1Hon\x1b[K\x1b[2;1Htw\x1b[K\x1b[3;1H",
+    "\x1b[H\x1b[2J\x1b[1;1Hone\x1b[K\x1b[2;1Htwo\x1b[K\x1b[3;1H",
   );
 });
 
-Deno.test("serf top follows the cluster in a terminal until an interrupt, as far as it fits", async () => {
-  const memberList = Array.from({ length: 40 }, (_, i) => member(`n${i}`));
-  const terminal = new FakeTerminal();
-  terminal.isTerminal = true;
-  terminal.fits = { columns: 80, rows: 12 };
-  const agent = new FakeTarget({ memberList });
-  const ended = serf(["top"], { agent, terminal });
-  await until("a picture", () => terminal.stdout.includes("more"));
-  terminal.interrupt();
-  assert.equal((await ended).code, 0);
-  assert.ok(terminal.stdout.includes("\x1b[11;1H... and 36 more"));
-  assert.equal(terminal.stdout.match(/alive {4}/g)?.length, 4);
-});
+for (const [flags, count] of [[[], 35], [["-rows=3"], 3]] as const) {
+  Deno.test(`serf top without a keyboard shows ${count} members until an interrupt`, async () => {
+    const memberList = Array.from({ length: 50 }, (_, i) => member(`n${i}`));
+    const terminal = new FakeTerminal();
+    terminal.isTerminal = true;
+    terminal.fits = { columns: 80, rows: 42 };
+    const agent = new FakeTarget({ memberList });
+    const ended = serf(["top", ...flags], { agent, terminal });
+    await until("a picture", () => terminal.stdout.includes(" of 50"));
+    terminal.interrupt();
+    assert.equal((await ended).code, 0);
+    assert.match(terminal.stdout, RegExp(`Ctrl-C quit +1-${count} of 50`));
+    assert.equal(terminal.stdout.match(/alive {4}/g)?.length, count);
+  });
+}
 
 Deno.test("linesOf() lists what needs attention, and counts the rest", () => {
   const member = (name: string, status: string) => ({

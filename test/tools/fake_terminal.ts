@@ -1,5 +1,6 @@
 /** A terminal for tests that keeps the output. */
 
+import type { Keyboard } from "../../cmd/keyboard.ts";
 import {
   type Permission,
   Terminal,
@@ -72,6 +73,10 @@ export class FakeTerminal extends Terminal {
   onInterrupt(listener: () => void): () => void {
     this.#interrupt = listener;
     return () => this.#interrupt = undefined;
+  }
+
+  keyboard(): Promise<Keyboard | undefined> {
+    return Promise.resolve(undefined);
   }
 
   keepOnly(permissions: readonly Permission[]): void {

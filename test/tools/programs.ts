@@ -281,6 +281,11 @@ const PROGRAMS = {
     use: "commands at a terminal",
     isInstalled: false,
   },
+  tmux: {
+    debian: "tmux",
+    use: "keys and job control at a terminal",
+    isInstalled: true,
+  },
   prlimit: {
     debian: "util-linux",
     use: "an agent without free descriptors",
