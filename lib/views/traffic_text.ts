@@ -60,7 +60,7 @@ export interface DescribedTraffic
   readonly kept?: string | undefined;
   /** When the flapping member returns, such as `14:02 UTC`; absent if that is unknown. */
   readonly until?: string | undefined;
-  /** Since when it has been draining; absent if the agent does not remember. */
+  /** Since when it has been drained; absent if the agent does not remember. */
   readonly drainsSince?: string | undefined;
   /** The reason that the operator gave for the drain. */
   readonly drainReason?: string | undefined;
@@ -122,8 +122,8 @@ export function explainTraffic({ check, traffic }: {
   if (traffic?.obstacle === "drain") {
     const { drainsSince, drainReason } = traffic;
     const text = drainsSince === undefined
-      ? "it is draining"
-      : `it has been draining since ${drainsSince}`;
+      ? "it is drained"
+      : `it has been drained since ${drainsSince}`;
     const why = drainReason === undefined
       ? ""
       : ` (${oneLine(shortText(drainReason, DRAIN_REASON_BYTES_MAX))})`;

@@ -107,7 +107,7 @@ const INCIDENTS: Readonly<
   flaps: ["A service or member flaps", {
     detail: "failed 3 times within 10 min",
   }],
-  drained: ["A member drains", { detail: "it has been draining since 08:46" }],
+  drained: ["A member drains", { detail: "it has been drained since 08:46" }],
   balancerDown: ["The balancer does not reach it", {
     detail: "HAProxy has web3 DOWN: connection timed out (plug-in web at web1)",
   }],

@@ -110,7 +110,7 @@ Deno.test("serf why says that a failed deploy has left a member drained", () => 
 Deno.test("serf why tells drains, flapping and warnings apart", () => {
   assert.equal(
     verdictOf({ ...IDLE, obstacle: "drain", drainsSince: "08:40 UTC" }, WEB),
-    "drained: x gets no traffic: it has been draining since 08:40 UTC",
+    "drained: x gets no traffic: it has been drained since 08:40 UTC",
   );
   const flaps = { ...IDLE, obstacle: "flapping", flapping: FLAPPING } as const;
   assert.equal(

@@ -219,7 +219,7 @@ Deno.test("a member of a cache pool keeps its traffic in spite of a drain", () =
     balancers: [{ ...UP, text, isPool: true }],
   });
   assert.equal(cause, "held");
-  assert.equal(verdict, "x still gets traffic, although it is draining");
+  assert.equal(verdict, "x still gets traffic, although it is drained");
   assert.match(advice, /^A cache pool ignores drains/);
   assert.deepEqual(work, {
     gets_work: true,

@@ -41,7 +41,7 @@ Deno.test("readyChecks() say what is missing", () => {
     failedOf(readyChecks({ ...READY, ...changes }));
   assert.deepEqual(missing({}), []);
   assert.deepEqual(missing({ status: "leaving" }), ["member: Is leaving"]);
-  assert.deepEqual(missing({ isDraining: true }), ["member: Is draining"]);
+  assert.deepEqual(missing({ isDraining: true }), ["member: Is drained"]);
   assert.deepEqual(missing({ held: heldBy("cold") }), ["seed: is cold"]);
   assert.deepEqual(missing({ held: heldBy("alone") }), [
     "connected: Hears no other member",
@@ -85,6 +85,6 @@ Deno.test("/readyz says what is missing", async () => {
   const { checks } = await answer.json();
   assert.deepEqual(
     checks.filter((check: { ok: boolean }) => !check.ok),
-    [{ name: "member", ok: false, text: "Is draining" }],
+    [{ name: "member", ok: false, text: "Is drained" }],
   );
 });

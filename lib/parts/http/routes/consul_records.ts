@@ -129,7 +129,7 @@ function nodeChecksOf(member: ViewMember): readonly Check[] {
   const reason = status === "leaving"
     ? "The member is leaving the cluster"
     : service.isDraining
-    ? "The member is draining"
+    ? "The member is drained"
     : undefined;
   return [
     {

@@ -157,7 +157,7 @@ export function readyChecks(
         `Is ${status === "none" ? "no member yet" : status}`,
       )
       : isDraining
-      ? check("member", false, "Is draining")
+      ? check("member", false, "Is drained")
       : check("member", true, "Is in the cluster"),
     held?.by === "alone"
       ? check("connected", false, "Hears no other member")
