@@ -1,5 +1,6 @@
 /**
- * Makes what the npm package has besides its `package.json`: `npm pack` calls it.
+ * Makes what the npm package has besides its `package.json`: `npm pack` runs this file.
+ * `deno task release` gets the whole archive from `npmArchive`.
  *
  *     dist/npm/lib       the library for Node, Bun and Deno
  *     dist/npm/program   what the command starts (`packaging/npm/serf`, `packaging/npm/windows.cjs`)
@@ -14,29 +15,73 @@ import { CACHED_AGENT_FLAG, ENGINE_FLAGS } from "./engine.ts";
 import { writeLibrary } from "./library.ts";
 import { denoFlags } from "./permissions.ts";
 import { startScript } from "./start_script.ts";
+import { gzip, tar, type TarFile } from "./tar.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
-const INTO = join(ROOT, "dist/npm");
+/** Where the package has the files that are built. */
+const BUILT = "dist/npm";
+/** npm packs these whether or not `files` names them. */
+const ALWAYS_PACKED = ["package.json", "LICENSE", "README.md"];
+const manifest = JSON.parse(
+  Deno.readTextFileSync(join(ROOT, "package.json")),
+) as {
+  readonly files: readonly string[];
+  readonly bin: { readonly serf: string };
+};
 
-Deno.mkdirSync(INTO, { recursive: true });
-Deno.removeSync(INTO, { recursive: true });
-const { exports } = JSON.parse(
-  Deno.readTextFileSync(join(ROOT, "deno.json")),
-) as { readonly exports: Readonly<Record<string, string>> };
-const entries = Object.values(exports).map((path) => path.replace("./", ""));
-writeLibrary(ROOT, entries, INTO);
-const program = join(INTO, "program");
-await bundle({ into: program, commit: await commitOf(ROOT) });
-for (const part of ["own", "run"]) {
-  const text = startScript(`@${part.toUpperCase()}@\n`);
-  Deno.writeTextFileSync(join(program, `${part}.sh`), text);
+/**
+ * Returns an archive with the files of `npm pack`. It needs no npm, leaves the checkout
+ * unchanged, and gives the same bytes every time.
+ */
+export async function npmArchive(): Promise<Uint8Array<ArrayBuffer>> {
+  const folder = Deno.makeTempDirSync({ prefix: "serf_npm_" });
+  try {
+    await build(join(folder, BUILT));
+    const files = [...ALWAYS_PACKED, ...manifest.files]
+      .flatMap((path) => filesAt(path === BUILT ? folder : ROOT, path))
+      .sort((a, b) => a.name < b.name ? -1 : 1);
+    return await gzip(tar(files));
+  } finally {
+    Deno.removeSync(folder, { recursive: true });
+  }
 }
-Deno.writeTextFileSync(
-  join(program, "start.json"),
-  JSON.stringify({
-    flags: denoFlags(),
-    engine: ENGINE_FLAGS,
-    agentEngine: `${ENGINE_FLAGS},${CACHED_AGENT_FLAG}`,
-    variables: STEERING_VARIABLES,
-  }),
-);
+
+function filesAt(root: string, path: string): TarFile[] {
+  if (Deno.statSync(join(root, path)).isDirectory) {
+    return [...Deno.readDirSync(join(root, path))]
+      .filter(({ name }) => name !== "node_modules")
+      .flatMap(({ name }) => filesAt(root, `${path}/${name}`));
+  }
+  return [{
+    name: `package/${path}`,
+    bytes: Deno.readFileSync(join(root, path)),
+    isExecutable: path === manifest.bin.serf,
+  }];
+}
+
+async function build(into: string): Promise<void> {
+  Deno.mkdirSync(into, { recursive: true });
+  Deno.removeSync(into, { recursive: true });
+  const { exports } = JSON.parse(
+    Deno.readTextFileSync(join(ROOT, "deno.json")),
+  ) as { readonly exports: Readonly<Record<string, string>> };
+  const entries = Object.values(exports).map((path) => path.replace("./", ""));
+  writeLibrary(ROOT, entries, into);
+  const program = join(into, "program");
+  await bundle({ into: program, commit: await commitOf(ROOT) });
+  for (const part of ["own", "run"]) {
+    const text = startScript(`@${part.toUpperCase()}@\n`);
+    Deno.writeTextFileSync(join(program, `${part}.sh`), text);
+  }
+  Deno.writeTextFileSync(
+    join(program, "start.json"),
+    JSON.stringify({
+      flags: denoFlags(),
+      engine: ENGINE_FLAGS,
+      agentEngine: `${ENGINE_FLAGS},${CACHED_AGENT_FLAG}`,
+      variables: STEERING_VARIABLES,
+    }),
+  );
+}
+
+if (import.meta.main) await build(join(ROOT, BUILT));

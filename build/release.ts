@@ -3,13 +3,15 @@
  *
  *     deno task release                     build all, pack all: dist/release/
  *     deno task release -target=linux-x64   only for one system
+ *     deno task release -target=npm         only the npm archive
  *     deno task release -executables=DIR    pack what was built elsewhere
  *
- * Packs an archive for each system that has an executable, and packages for Linux
- * (`linux_packages.ts`), lists what is in them (`contents.ts`), and writes SHA256SUMS. If an
- * executable or a tool for packages is missing, the release is packed without it, the
- * reason is printed, for a tool also at the start, and the exit code is 1. With `-target`,
- * a missing tool is no failure: people who build for one system need one kind of package.
+ * Packs an archive for each system that has an executable, packages for Linux
+ * (`linux_packages.ts`) and the npm archive (`npm.ts`), lists what is in them (`contents.ts`),
+ * and writes SHA256SUMS. If an executable or a tool for packages is missing, the release is
+ * packed without it, the reason is printed, for a tool also at the start, and the exit code is
+ * 1. With `-target`, a missing tool is no failure: people who build for one system need one
+ * kind of package.
  *
  * A release has executables of `deno compile`. Self-extracting files count as missing, unless
  * `-self-extracting` asks for them, and all other files always do.
@@ -32,8 +34,10 @@ import { taskFlags } from "./task_flags.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
 const SUMS = "SHA256SUMS";
+/** The name that `npm pack` gives the archive. */
+const NPM_ARCHIVE = `serf-serf-${VERSION}.tgz`;
 /** Matches the files of an earlier release. */
-const OURS = /^serf[_-].*\.(tar\.gz|zip|deb|rpm|cdx\.json)$/;
+const OURS = /^serf[_-].*\.(tar\.gz|tgz|zip|deb|rpm|cdx\.json)$/;
 
 const flags = taskFlags(
   "release",
@@ -41,7 +45,8 @@ const flags = taskFlags(
   {
     "executables": textFlag(`executables=DIRECTORY
       Packs the executables in this directory, named
-      serf-OS-ARCH, instead of building them.`),
+      serf-OS-ARCH, instead of building them. The same for an
+      npm archive of this version, if there is one.`),
     "output": textFlag(
       `output=dist/release
       Directory for the archives.`,
@@ -54,13 +59,16 @@ const flags = taskFlags(
       Fails unless this is the tag for the version.`),
     "target": textFlag(`target=OS-ARCH
       Only for this system: linux, macos or windows, and
-      x64 or arm64, such as linux-x64.`),
+      x64 or arm64, such as linux-x64. npm for only the
+      npm archive.`),
   },
 );
 const { executables, output, tag, "self-extracting": wantsSelfExtracting } =
   flags;
 const isForAll = flags.target === "";
-const targets = isForAll ? Object.keys(TARGETS).sort() : [flags.target];
+const wantsNpm = isForAll || flags.target === "npm";
+const targets = Object.keys(TARGETS).sort()
+  .filter((target) => isForAll || target === flags.target);
 
 /** @param reasons why executables are missing, by target */
 async function pack(
@@ -100,6 +108,7 @@ async function pack(
       }
     }
   }
+  if (wantsNpm) sums.push(await put(await npmArchiveFrom(folder)));
   const written = new Set(sums.map(nameIn));
   const earlier = [...Deno.readDirSync(output)].map(({ name }) => name)
     .filter((name) => OURS.test(name) && !written.has(name));
@@ -115,6 +124,17 @@ async function pack(
   if (missing.length === 0) return;
   console.error(`Not in this release: ${missing.join(", ")}`);
   Deno.exitCode = 1;
+}
+
+/** Takes the npm archive from the folder of executables, or else builds it. */
+async function npmArchiveFrom(folder: string): Promise<Archive> {
+  const path = join(folder, NPM_ARCHIVE);
+  if (exists(path)) {
+    return { name: NPM_ARCHIVE, bytes: Deno.readFileSync(path) };
+  }
+  // Loaded only here, because it loads the TypeScript compiler.
+  const { npmArchive } = await import("./npm.ts");
+  return { name: NPM_ARCHIVE, bytes: await npmArchive() };
 }
 
 /** The lines of the sums that an earlier release has left. */
@@ -141,8 +161,8 @@ if (tag !== "" && tag !== `v${VERSION}`) {
   console.error(`The tag ${tag} is not that of version ${VERSION}`);
   Deno.exit(1);
 }
-if (!isForAll && !Object.hasOwn(TARGETS, flags.target)) {
-  const known = Object.keys(TARGETS).sort().join(", ");
+if (targets.length === 0 && !wantsNpm) {
+  const known = [...Object.keys(TARGETS).sort(), "npm"].join(", ");
   console.error(`Unknown target "${flags.target}". The targets are ${known}`);
   Deno.exit(1);
 }

@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import config from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
@@ -11,12 +12,7 @@ import { testCluster } from "../tools/e2e/harness.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { until } from "../tools/until.ts";
-import {
-  copyPackages,
-  HAS_RUN_TIMES,
-  pathOf,
-  RUN_TIMES,
-} from "../platform/run_times.ts";
+import { HAS_RUN_TIMES, pathOf, RUN_TIMES } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
@@ -110,27 +106,27 @@ Deno.test({
   },
 });
 
-/** Installs the package as npm does, in an empty project. */
+/** Builds the archive of a release, and installs it with npm in an empty project. */
 async function install(project: string): Promise<string> {
-  const { success, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "build/npm.ts"],
-    cwd: ROOT,
-  }).output();
-  assert.ok(success, new TextDecoder().decode(stderr));
-  copyPackages(project);
-  const place = join(project, "node_modules", manifest.name);
-  for (const path of ["package.json", ...manifest.files]) {
-    Deno.mkdirSync(dirname(join(place, path)), { recursive: true });
-    const copy = ["-r", join(ROOT, path), join(place, path)];
-    await new Deno.Command("cp", { args: copy }).output();
-  }
-  Deno.symlinkSync(
-    join(place, manifest.bin.serf),
-    join(project, "serf"),
-  );
+  const released = await run([
+    ...[Deno.execPath(), "run", "-A", "build/release.ts"],
+    ...["-target=npm", `-output=${project}`],
+  ]);
+  assert.equal(released.code, 0, released.stderr);
+  const name = `serf-serf-${manifest.version}.tgz`;
+  const sum = createHash("sha256")
+    .update(Deno.readFileSync(join(project, name))).digest("hex");
+  const sums = Deno.readTextFileSync(join(project, "SHA256SUMS"));
+  assert.ok(sums.includes(`${sum}  ${name}\n`), sums);
+
   Deno.copyFileSync(USER, join(project, "user.mjs"));
   Deno.writeTextFileSync(join(project, "package.json"), '{"type":"module"}');
-  return join(project, "serf");
+  const installed = await run(
+    ["npm", "install", "--no-audit", "--no-fund", `./${name}`],
+    { cwd: project },
+  );
+  assert.equal(installed.code, 0, installed.stderr);
+  return join(project, "node_modules/.bin/serf");
 }
 
 testCluster(
@@ -153,10 +149,13 @@ testCluster(
       });
       const [gossip, rpc, http] = [freeAddress(), freeAddress(), freeAddress()];
       await using agent = new SerfProcess([
-        ...["agent", "-node=ours", `-bind=${gossip.text}`],
+        ...["agent", `-bind=${gossip.text}`],
         ...[`-rpc-addr=${rpc.text}`, `-http-addr=${http.text}`],
         `-join=${theirs.gossip.text}`,
-      ], { program: [serf], env });
+      ], {
+        program: [serf],
+        env: { ...env, SERF_LOCAL_CONFIG: '{"node_name": "ours"}' },
+      });
       const ask = async (...args: string[]) => {
         const { stdout } = await new Deno.Command(serf, {
           args: [...args, `-rpc-addr=${rpc.text}`],

@@ -9,6 +9,7 @@ import { anchorsOf, filesBelow } from "./tools.ts";
 
 const LINUX = `serf_${VERSION}_linux_x64`;
 const WINDOWS = `serf_${VERSION}_windows_x64`;
+const NPM = `serf-serf-${VERSION}.tgz`;
 const ALL = [
   ...["serf-linux-arm64", "serf-linux-x64"],
   ...["serf-macos-arm64", "serf-macos-x64"],
@@ -46,10 +47,14 @@ function release(...args: readonly string[]): Promise<Outcome> {
 /** How the data begins that `deno compile` puts into an executable. */
 const EMBEDDED = 'd3n0l4nd12345678{"argv":';
 
-/** A directory with executables of those names. */
+/**
+ * A directory with executables of those names, and a stand-in for the npm archive, which is
+ * slow to build. `npm_test.ts` builds the real one.
+ */
 function executables(folder: string, names: readonly string[]): string {
   const path = `${folder}/executables`;
   Deno.mkdirSync(path);
+  Deno.writeTextFileSync(`${path}/${NPM}`, "npm");
   for (const name of names) {
     Deno.writeTextFileSync(
       `${path}/${name}`,
@@ -73,6 +78,7 @@ Deno.test("release packs all systems reproducibly, with checksums", async () => 
     Deno.mkdirSync(output);
     if (HAS_TOOLS) {
       Deno.writeTextFileSync(`${output}/serf_0.0.1_linux_x64.tar.gz`, "old");
+      Deno.writeTextFileSync(`${output}/serf-serf-0.0.1.tgz`, "old");
     }
     const { code, stderr } = await run(
       [
@@ -88,9 +94,11 @@ Deno.test("release packs all systems reproducibly, with checksums", async () => 
     const expected = names.filter((name) => name !== "SHA256SUMS")
       .map((name) => `${sha256(`${output}/${name}`)}  ${name}\n`);
     assert.equal(sums.at(-1), expected.join(""));
-    for (const name of PACKAGES) assert.ok(names.includes(name), name);
-    // The list of what is in them besides.
-    assert.equal(expected.length, ALL.length + PACKAGES.length + 1);
+    for (const name of [...PACKAGES, NPM]) {
+      assert.ok(names.includes(name), name);
+    }
+    // The npm archive and the list of what is in them besides.
+    assert.equal(expected.length, ALL.length + PACKAGES.length + 2);
   }
   assert.equal(sums[0], sums[1]);
 });
@@ -247,8 +255,8 @@ Deno.test("release fails, names missing tools first, and missing files at the en
       `serf-${VERSION}-1.x86_64.rpm (rpmbuild is not installed)\n`,
   );
   const sums = Deno.readTextFileSync(`${folder.path}/out/SHA256SUMS`);
-  // One archive less, and the list of what is in them.
-  assert.equal(sums.trim().split("\n").length, ALL.length);
+  // One archive less, the npm archive, and the list of what is in them.
+  assert.equal(sums.trim().split("\n").length, ALL.length + 1);
 });
 
 Deno.test("release refuses other files, and then keeps earlier packages", async () => {
@@ -257,6 +265,7 @@ Deno.test("release refuses other files, and then keeps earlier packages", async 
   using folder = tempFolder({
     ...Object.fromEntries(earlier.map((name) => [name, "old"])),
     "SHA256SUMS": sums.join(""),
+    [NPM]: "npm",
     "serf-linux-x64": "",
     "serf-linux-arm64": "#!/bin/sh\nexec deno run main.ts\n",
   });

@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
+import { VERSION } from "../../../lib/kit/version.ts";
 import { lacks } from "../../tools/programs.ts";
 import { ROOT, run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
@@ -111,6 +112,8 @@ async function packRelease(folder: string): Promise<void> {
   const name = `serf-${Deno.build.os}-${Deno.build.arch}`
     .replace("x86_64", "x64").replace("aarch64", "arm64");
   Deno.symlinkSync(resolve(ROOT, program), `${executables.path}/${name}`);
+  // No page installs the npm archive, which is slow to build.
+  Deno.writeTextFileSync(executables.at(`serf-serf-${VERSION}.tgz`), "");
   const { stderr } = await run([
     ...[Deno.execPath(), "run", "--quiet", "-A", "build/release.ts"],
     ...[`-executables=${executables.path}`, `-output=${folder}`],
