@@ -153,11 +153,13 @@ export const command: Command = {
       env: (name) => terminal.env(name),
     });
     if (flags === undefined) return 1;
+    // This comes first, so that no child process inherits the variable.
+    const localConfig = takeLocalConfig((name) => terminal.env(name));
     followLocalTime();
     const console = new AgentConsole(terminal);
     const sources = {
       ...sourcesOf(args, flags),
-      localConfig: takeLocalConfig((name) => terminal.env(name)),
+      localConfig,
       world: {
         hostname: () => Deno.hostname(),
         say: (message: string) => console.say(message),
@@ -192,7 +194,7 @@ export const command: Command = {
         terminal.keepOnly(
           agentNeeds(settings, {
             hasConfigFiles: sources.paths.length > 0 ||
-              sources.localConfig !== undefined,
+              localConfig !== undefined,
             isInit,
           }),
         ),
