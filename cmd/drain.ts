@@ -1,8 +1,7 @@
 /** `serf drain`: tells load balancers to send a member no new traffic. */
 
 import { checkDrainReason } from "../lib/kit/drain_tags.ts";
-import { oneLine } from "../lib/kit/visible.ts";
-import { drain, DRAIN_MS_MAX } from "../lib/parts/rollout/operator/drain.ts";
+import { drain, DRAIN_MS_MAX, outcomeText } from "../lib/parts/drain_order.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
 
@@ -45,15 +44,8 @@ export const command: Command = agentCommand({
       for (const warning of outcome.warnings) {
         call.terminal.err(`Warning: ${warning}.\n`);
       }
-      const result = !undo
-        ? "gets no new traffic from load balancers"
-        : outcome.isHeldByRollout
-        ? "is being deployed, and gets traffic again when that has succeeded"
-        : outcome.isUnhealthy
-        ? "is no longer drained"
-        : "gets traffic again";
       return call.print({
-        text: `${oneLine(outcome.node)} ${result}\n`,
+        text: `${outcomeText(outcome, !undo)}\n`,
         json: {
           node: outcome.node,
           draining: !undo || outcome.isHeldByRollout,

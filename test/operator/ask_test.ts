@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { QueryReplies } from "../../lib/api/query_replies.ts";
 import type { QueryOptions } from "../../lib/api/requests.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
-import { ask } from "../../lib/operator/ask.ts";
+import { ask } from "../../lib/parts/ask.ts";
 
 const QUESTION = {
   name: "question",

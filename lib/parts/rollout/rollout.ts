@@ -74,6 +74,7 @@ import { leftLately } from "../../serf/query/meant_members.ts";
 import { DRAIN, DRAIN_NOTE } from "../questions.ts";
 import {
   DRAIN_DONE,
+  DRAIN_NOT_ALLOWED,
   type DrainableTags,
   drainChanges,
   drainReportOf,
@@ -366,7 +367,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       }
     } else {
       this.#agent.log("WARN", `agent: Refused ${from}, which asks to ${what}`);
-      answer = "its agent does not allow it; see allow_drain";
+      answer = DRAIN_NOT_ALLOWED;
     }
     this.#agent.answer(query, utf8Bytes(answer));
   }

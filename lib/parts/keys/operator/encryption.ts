@@ -16,7 +16,7 @@ import { SETTLE_MS } from "../rotation.ts";
 import type { StepAnswer } from "../steps.ts";
 import { STEP } from "../../questions.ts";
 import { LEFT_LATELY_MS } from "../../../serf/limits.ts";
-import { ask } from "../../../operator/ask.ts";
+import { ask } from "../../ask.ts";
 import { KeyOperator, type KeySurvey } from "./keys.ts";
 
 /** How many times a step is tried before the command gives up. */

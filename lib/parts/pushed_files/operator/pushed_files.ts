@@ -21,7 +21,7 @@ import { pushEventName } from "../file_reference.ts";
 import { FILES_TAG, type PushedStatus } from "../pushed_status.ts";
 import { PUSHED } from "../../questions.ts";
 import type { RolloutPlan } from "../../rollout/messages.ts";
-import { ask } from "../../../operator/ask.ts";
+import { ask } from "../../ask.ts";
 import { unlistedMembers } from "../../../operator/members.ts";
 import { pollUntilClear } from "../../../operator/polling.ts";
 

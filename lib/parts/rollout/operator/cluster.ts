@@ -7,7 +7,7 @@ import { monotonicMs, pause } from "../../../net/clock.ts";
 import { ROLLOUT } from "../../questions.ts";
 import type { RolloutAnswer, RolloutRequest } from "../messages.ts";
 import type { ViewMember } from "../../../views/member.ts";
-import { type Answers, ask, type AskOptions } from "../../../operator/ask.ts";
+import { type Answers, ask, type AskOptions } from "../../ask.ts";
 import { listMembers, unlistedMembers } from "../../../operator/members.ts";
 
 /**

@@ -11,9 +11,28 @@
  * question, and only send an ack.
  */
 
-import type { RpcClient } from "../api/rpc_client.ts";
 import { groupsOf, NAMES_BYTES } from "../kit/name_groups.ts";
-import type { Question } from "../parts/questions.ts";
+import type { QueryReply } from "../serf/output.ts";
+import type { Question } from "./questions.ts";
+
+/** The options of `RpcClient.query` that questions use. */
+export interface QuestionOptions {
+  readonly payload: Uint8Array;
+  readonly timeoutMs: number;
+  readonly acks?: boolean;
+  readonly isReliable?: true;
+  readonly relayFactor?: number;
+  readonly tags?: Readonly<Record<string, string>>;
+  readonly nodes?: readonly string[];
+}
+
+/** Sends queries: an `RpcClient`, or the HTTP port for one of its clients. */
+export interface QuerySender {
+  query(
+    name: string,
+    options: QuestionOptions,
+  ): Promise<AsyncIterable<QueryReply>>;
+}
 
 export interface AskOptions {
   /** Names of the members that must answer. The wait ends as soon as all of them have. */
@@ -38,7 +57,7 @@ export interface Answers<Answer> {
  * @param asked the content of the question, which `question` encodes
  */
 export async function ask<Asked, Answer>(
-  client: Pick<RpcClient, "query">,
+  client: QuerySender,
   question: Question<Asked, Answer>,
   asked: Asked,
   { of, toAll, rounds = 1, timeoutMs = 0 }: AskOptions,

@@ -1,27 +1,51 @@
 /**
- * The client side of `serf drain`, which takes a member out of the load balancers or puts it back.
- * `lib/parts/rollout/drain.ts` describes the queries.
+ * Takes a member out of the load balancers, or puts it back. `serf drain` and the dashboard share
+ * this code, and so its warnings. `lib/parts/rollout/drain.ts` describes the queries.
  */
 
-import type { RpcClient } from "../../../api/rpc_client.ts";
-import { DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
-import { oneLine } from "../../../kit/visible.ts";
-import { DRAIN, DRAIN_NOTE } from "../../questions.ts";
+import type { RpcStats } from "../control/protocol.ts";
+import type { TagChanges } from "../control/requests.ts";
+import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
+import { oneLine } from "../kit/visible.ts";
+import {
+  type ListedMember,
+  roleOfMember,
+  type ViewMember,
+  viewMemberOf,
+} from "../views/member.ts";
+import { ask, type QuerySender } from "./ask.ts";
+import { DRAIN, DRAIN_NOTE } from "./questions.ts";
 import {
   DRAIN_DONE,
+  DRAIN_NOT_ALLOWED,
   drainChanges,
   type DrainReport,
   drainReportOf,
-} from "../drain.ts";
-import { neededServer } from "../servers.ts";
-import { roleOfMember, type ViewMember } from "../../../views/member.ts";
-import { ask } from "../../../operator/ask.ts";
-import { listMembers } from "../../../operator/members.ts";
+} from "./rollout/drain.ts";
+import { neededServer } from "./rollout/servers.ts";
 
 /** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;
 /** Timeout for its report, in each of two rounds, ms. Earlier releases send no report. */
 const REPORT_MS_MAX = 2_000;
+
+/** The requests to an agent that a drain needs. An `RpcClient` has them. */
+export interface DrainClient extends QuerySender {
+  stats(): Promise<RpcStats>;
+  members(): Promise<readonly ListedMember[]>;
+  changeTags(changes: TagChanges): Promise<void>;
+}
+
+/** Another member has not confirmed a change of its drain. */
+export class DrainError extends Error {
+  /** @param kind `unsupported` if it acknowledged the query without answering, as HashiCorp's do */
+  constructor(
+    readonly kind: "notAllowed" | "unsupported" | "silent" | "failed",
+    message: string,
+  ) {
+    super(message);
+  }
+}
 
 export interface DrainOrder {
   /** The member to drain. The default is the member of the agent that the client talks to. */
@@ -44,10 +68,10 @@ export interface DrainOutcome {
 /**
  * Drains a member, or ends its drain. Draining the last server of a role only causes a warning.
  *
- * @throws {Error} if the member refuses or does not answer
+ * @throws {DrainError} if another member refuses or does not answer
  */
 export async function drain(
-  client: RpcClient,
+  client: DrainClient,
   order: DrainOrder,
 ): Promise<DrainOutcome> {
   const { isDraining, reason } = order;
@@ -69,18 +93,47 @@ export async function drain(
   }
   if (role !== undefined) warnings.unshift(lastServerWarning(node, role));
   const isUnhealthy = critical.length > 0;
-  if (isUnhealthy) {
-    warnings.push(
-      oneLine(`${node} has a critical health check: ${critical.join(", ")}`),
-    );
-  }
+  if (isUnhealthy) warnings.push(criticalWarning(node, critical));
   const isHeldByRollout = !isDraining && report?.rollout !== undefined;
   return { node, isHeldByRollout, isUnhealthy, warnings };
 }
 
+/** Returns the warnings of `drain` that are known before anything has changed. */
+export async function warningsBefore(
+  client: DrainClient,
+  node: string,
+  isDraining: boolean,
+): Promise<string[]> {
+  if (isDraining) {
+    const role = await roleThatNeeds(client, node);
+    return role === undefined ? [] : [lastServerWarning(node, role, "before")];
+  }
+  const critical = await criticalChecks(client, node);
+  return critical.length === 0 ? [] : [criticalWarning(node, critical)];
+}
+
+/** Describes the outcome of a drain, or of its end, in one line without a period. */
+export function outcomeText(
+  { node, isHeldByRollout, isUnhealthy }: DrainOutcome,
+  isDraining: boolean,
+): string {
+  const result = isDraining
+    ? "gets no new traffic from load balancers"
+    : isHeldByRollout
+    ? "is being deployed, and gets traffic again when that has succeeded"
+    : isUnhealthy
+    ? "is no longer drained"
+    : "gets traffic again";
+  return `${oneLine(node)} ${result}`;
+}
+
+async function listMembers(client: DrainClient): Promise<ViewMember[]> {
+  return (await client.members()).map((member) => viewMemberOf(member));
+}
+
 /** Returns `undefined` if the client's agent knows no such member. */
 async function findMember(
-  client: RpcClient,
+  client: DrainClient,
   node: string,
 ): Promise<ViewMember | undefined> {
   return (await listMembers(client)).find(({ name }) => name === node);
@@ -88,7 +141,7 @@ async function findMember(
 
 /** Returns the names of a member's critical checks, including those of single services. */
 async function criticalChecks(
-  client: RpcClient,
+  client: DrainClient,
   node: string,
 ): Promise<string[]> {
   const member = await findMember(client, node);
@@ -96,9 +149,13 @@ async function criticalChecks(
     .flatMap(({ state, checks }) => state === "critical" ? checks : []);
 }
 
+function criticalWarning(node: string, checks: readonly string[]): string {
+  return oneLine(`${node} has a critical health check: ${checks.join(", ")}`);
+}
+
 /** Returns a member's role if the member is the last server of that role that gets traffic. */
 export async function roleThatNeeds(
-  client: RpcClient,
+  client: DrainClient,
   node: string,
 ): Promise<string | undefined> {
   const members = await listMembers(client);
@@ -109,16 +166,24 @@ export async function roleThatNeeds(
   return neededServer(peers, new Set([node])) === node ? role : undefined;
 }
 
-export function lastServerWarning(node: string, role: string): string {
+/** @param when whether the operator reads the warning before or after the drain */
+export function lastServerWarning(
+  node: string,
+  role: string,
+  when: "before" | "after" = "after",
+): string {
+  const [is, gets, use, are] = when === "before"
+    ? ["is", "gets", "will use", "be"]
+    : ["was", "got", "now use", "are"];
   return oneLine(
-    `${node} was the last server of role ${role} that got traffic. Lists ` +
-      "now use servers that are not healthy, or are empty",
+    `${node} ${is} the last server of role ${role} that ${gets} traffic. ` +
+      `Lists ${use} servers that are not healthy, or ${are} empty`,
   );
 }
 
 /** Returns `undefined` if the agent is not drained, or if its release has no such report. */
 export async function ownDrainReport(
-  client: RpcClient,
+  client: DrainClient,
 ): Promise<DrainReport | undefined> {
   const section = (await client.stats()).get("drain");
   return section && drainReportOf(section);
@@ -151,7 +216,7 @@ export function drainWarnings(
  *   themselves
  */
 async function drainOwn(
-  client: RpcClient,
+  client: DrainClient,
   { isDraining, reason }: DrainOrder,
   hasReason = false,
 ): Promise<DrainReport | undefined> {
@@ -163,7 +228,7 @@ async function drainOwn(
 
 /** Asks another member to change its drain, and then sends the reason and asks for its report. */
 async function drainOther(
-  client: RpcClient,
+  client: DrainClient,
   node: string,
   { isDraining, reason }: DrainOrder,
 ): Promise<DrainReport | undefined> {
@@ -172,15 +237,18 @@ async function drainOther(
   const { acks, answers } = await ask(client, DRAIN, isDraining, options);
   const answer = answers.get(node);
   if (answer === undefined) {
-    throw new Error(
-      acks.has(node)
-        ? `${node}: its agent does not know this request`
-        : await findMember(client, node) === undefined
-        ? `There is no member ${node}`
-        : `${node} did not answer`,
-    );
+    if (acks.has(node)) {
+      const message = `${node}: its agent does not know this request`;
+      throw new DrainError("unsupported", message);
+    }
+    throw await findMember(client, node) === undefined
+      ? new DrainError("failed", `There is no member ${node}`)
+      : new DrainError("silent", `${node} did not answer`);
   }
-  if (answer !== DRAIN_DONE) throw new Error(oneLine(`${node}: ${answer}`));
+  if (answer !== DRAIN_DONE) {
+    const kind = answer === DRAIN_NOT_ALLOWED ? "notAllowed" : "failed";
+    throw new DrainError(kind, oneLine(`${node}: ${answer}`));
+  }
   try {
     const briefly = { of, rounds: 2, timeoutMs: REPORT_MS_MAX };
     return (await ask(client, DRAIN_NOTE, reason, briefly)).answers.get(node);
