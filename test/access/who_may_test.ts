@@ -60,6 +60,10 @@ POST   /v1/drain                         | {}                              | tag
 POST   /v1/join                          | {"addresses": ["10.0.0.1"]}     | join
 POST   /v1/leave                         |                                 | leave
 POST   /v1/members/{name}/force-leave    |                                 | force-leave
+GET    /v1/members/{name}/actions        |                                 | read
+POST   /v1/members/{name}/actions        | {"action": "forget"}            | force-leave
+POST   /v1/members/{name}/actions        | {"action": "drain"}             |
+POST   /v1/members/{name}/actions        | {"action": "undo"}              |
 GET    /v1/keys                          |                                 | keys
 POST   /v1/keys                          | {"action": "use", "key": "a2V5"} | keys
 GET    /v1/checks                        |                                 | read

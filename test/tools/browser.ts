@@ -47,6 +47,9 @@ interface Page
   setViewportSize(
     size: { readonly width: number; readonly height: number },
   ): Promise<void>;
+  setExtraHTTPHeaders(headers: Readonly<Record<string, string>>): Promise<void>;
+  waitForResponse(url: string): Promise<{ status(): number }>;
+  frames(): readonly Pick<Page, "title">[];
   url(): string;
   title(): Promise<string>;
   evaluate(script: string): Promise<unknown>;

@@ -5,6 +5,7 @@ import { App } from "./app.ts";
 import type { HttpTarget } from "./endpoint.ts";
 import { json } from "./message.ts";
 import { openApiOf } from "./openapi.ts";
+import { addActions } from "./routes/actions.ts";
 import { addAgent } from "./routes/agent.ts";
 import { addConsul } from "./routes/consul.ts";
 import { addCoordinates } from "./routes/coordinates.ts";
@@ -37,6 +38,7 @@ export function makeApi(
 ): App {
   const app = new App(agent, admission, hosts);
   addMembers(app);
+  addActions(app);
   addEvents(app);
   addQueries(app);
   addRoles(app);

@@ -21,7 +21,11 @@ import { StateError } from "../../serf/core.ts";
 import { decodeText } from "../../wire/text.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import type { Answers } from "../../control/port/answers.ts";
-import type { AnyRequest, ArgsOf } from "../../control/request.ts";
+import {
+  type AnyRequest,
+  type ArgsOf,
+  scopesOf,
+} from "../../control/request.ts";
 import type { Admission } from "./admission.ts";
 import { refuseForeignPages } from "./browser_guard.ts";
 import type {
@@ -102,8 +106,9 @@ export class App {
         pattern: patternOf(path),
         spec,
         querySchema: object(spec.query ?? {}).json,
-        scope: forwards?.scope ?? spec.scope,
-        argsOf,
+        scope: typeof forwards?.scope === "function"
+          ? (call) => scopesOf(forwards, argsOf(call))
+          : forwards?.scope ?? spec.scope,
         changeOf: (call) =>
           forwards ? forwards.change?.(argsOf(call)) : spec.change?.(call),
         handle: (call) =>
@@ -162,7 +167,7 @@ export class App {
       return { status: 204, headers, body: "" };
     }
     const endpoint = this.#find(request.method, path);
-    const { spec, querySchema, scope = [], argsOf } = endpoint;
+    const { spec, querySchema, scope = [] } = endpoint;
     const search = request.target.slice(path.length);
     const parameters = search === ""
       ? NO_PARAMETERS
@@ -195,7 +200,7 @@ export class App {
       reserveStream: (end) =>
         this.admission.reserveStream(request.peer, caller, end),
     };
-    const scopes = typeof scope === "function" ? scope(argsOf(call)) : scope;
+    const scopes = typeof scope === "function" ? scope(call) : scope;
     this.#requireRights(caller, scopes, request);
     const answer = await this.#carryOut(endpoint, call);
     // A change has happened by now. A refusal would tell the client that it may try again.

@@ -107,7 +107,7 @@ export interface EndpointSpec<
   /** The right as OpenAPI shows it, if it depends on the arguments, such as `event:NAME`. */
   readonly needs?: string;
   /** The right that a caller needs. Without this and `forwards`, anyone may call the endpoint. */
-  readonly scope?: Scope;
+  readonly scope?: Scope | ((call: Call<P, Q, B>) => readonly Scope[]);
   /**
    * The query parameters. A record takes all parameters that start with its name and a dot:
    * `tag.role=web` becomes `tag: { role: "web" }`.
@@ -151,8 +151,8 @@ export interface Endpoint {
   readonly spec: EndpointSpec<string, any, any, any>;
   /** The schema of all query parameters together. */
   readonly querySchema: JsonSchema;
-  readonly scope: AnyRequest["scope"];
-  argsOf(call: AnyCall): unknown;
+  /** A function if the rights depend on the request. */
+  readonly scope: Scope | ((call: AnyCall) => readonly Scope[]) | undefined;
   changeOf(call: AnyCall): string | undefined;
   handle(call: AnyCall): Handled;
 }

@@ -53,7 +53,12 @@ export function userToken() {
  */
 export function keepToken(event) {
   const { value } = /** @type {HTMLInputElement} */ (event.target);
-  sessionStorage.setItem(TOKEN_KEY, value);
+  storeToken(value);
+}
+
+/** @param {string} token */
+export function storeToken(token) {
+  sessionStorage.setItem(TOKEN_KEY, token);
 }
 
 /**

@@ -89,9 +89,9 @@ export class Why extends Component {
     return html`
       <tr class="why">
         <td colspan="5">
+          <${Actions} name=${name} status=${status} />
           <p role="status"><b>${prose(text)}</b></p>
           <p>${prose(`${advice} ${traffic}`)}</p>
-          <${Actions} name=${name} status=${status} />
           ${member.status === "alive" && html`
             <${Checks} name=${name} version=${`${status} ${checkTags}`} />
           `}

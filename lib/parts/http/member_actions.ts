@@ -1,0 +1,303 @@
+/**
+ * Carries out an operator's action on a member, and reports its effect. A request can time out
+ * although it has worked, and a drained member can still get traffic. So the outcome comes from the
+ * state of the member afterwards. The endpoint has already checked the caller's rights.
+ */
+
+import * as requests from "../../control/requests.ts";
+import { monotonicMs, pause } from "../../net/clock.ts";
+import type { Member } from "../../serf/member/member.ts";
+import type { QueryReply } from "../../serf/output.ts";
+import { isDraining as hasDrainTag } from "../../views/member.ts";
+import type { QuestionOptions } from "../ask.ts";
+import {
+  drain,
+  type DrainClient,
+  DrainError,
+  type DrainOrder,
+  type DrainOutcome,
+  outcomeText,
+  warningsBefore,
+} from "../drain_order.ts";
+import type { WhyReport } from "../why/report.ts";
+import { why } from "../why/requests.ts";
+import type { AnyCall, HttpTarget } from "./endpoint.ts";
+import { Problem } from "./problem.ts";
+
+export type Action = "drain" | "undo" | "forget";
+
+/** All texts are single lines without a final period. */
+export interface Offer {
+  readonly action: Action;
+  readonly warnings: readonly string[];
+}
+
+export interface Outcome {
+  readonly text: string;
+  readonly warnings: readonly string[];
+}
+
+/** Another way to reach the goal: an instruction, and the command or setting that it is about. */
+interface Remedy {
+  readonly text: string;
+  readonly code: string;
+}
+
+type Requester = Pick<AnyCall, "ask">;
+type NamedOrder = DrainOrder & { readonly node: string };
+
+/** How long the new tags of a member that has confirmed a drain may take to arrive, ms. */
+const GOSSIP_MS_MAX = 5_000;
+const POLL_INTERVAL_MS = 50;
+
+/**
+ * Returns the actions that fit the state of a member.
+ *
+ * @throws {Problem} 404 if the agent does not know the member
+ */
+export async function offersFor(
+  agent: HttpTarget,
+  call: Requester,
+  name: string,
+): Promise<readonly Offer[]> {
+  const member = requireMember(agent, name);
+  if (isGone(member)) {
+    const { work } = await call.ask(why, { node: name, all: false });
+    const warning = `${name} still gets traffic. Forgetting it takes it out ` +
+      "of the lists that keep it, even if it is their last server";
+    return [{ action: "forget", warnings: work?.gets_work ? [warning] : [] }];
+  }
+  if (member.status !== "alive") return [];
+  const isDrained = hasDrainTag(member.tags);
+  const client = drainClient(agent, call);
+  return [{
+    action: isDrained ? "undo" : "drain",
+    warnings: await warningsBefore(client, name, !isDrained),
+  }];
+}
+
+/**
+ * Forgets a member that has failed or left, as `serf force-leave -prune` does.
+ *
+ * @throws {Problem} 404 if the member is unknown, and 409 if it is back
+ */
+export async function forget(
+  agent: HttpTarget,
+  call: Requester,
+  name: string,
+): Promise<Outcome> {
+  const member = requireMember(agent, name);
+  if (!isGone(member)) {
+    const detail = `${name} is ${member.status} now, so it was not forgotten`;
+    throw new Problem(409, detail);
+  }
+  const failure = await call.ask(requests.forceLeave, {
+    node: name,
+    prune: true,
+  }).then(() => undefined, (error: Error) => error);
+  const after = findMember(agent, name);
+  if (after !== undefined) {
+    throw failure ??
+      new Problem(409, `${name} is still a member, and is ${after.status}`);
+  }
+  const warnings = failure === undefined
+    ? []
+    : [`other members may still list it: ${failure.message}`];
+  return { text: `${name} is forgotten`, warnings };
+}
+
+/**
+ * Drains a member or ends its drain, as `serf drain` does.
+ *
+ * @throws {Problem} 404 if the member is unknown, 409 if it is not alive, and 502 with `remedies` if
+ *   it refuses or does not answer
+ */
+export async function changeDrain(
+  agent: HttpTarget,
+  call: Requester,
+  order: NamedOrder,
+): Promise<Outcome> {
+  const { node, isDraining } = order;
+  const { status } = requireMember(agent, node);
+  if (status !== "alive") {
+    throw new Problem(409, `${node} is not alive: its status is ${status}`);
+  }
+  const hasEffect = () => {
+    const member = findMember(agent, node);
+    return member !== undefined && hasDrainTag(member.tags) === isDraining;
+  };
+  const hadEffect = hasEffect();
+  const client = drainClient(agent, call);
+  const state = isDraining ? "drained" : "no longer drained";
+  const expected = await warningsBefore(client, node, isDraining);
+  let outcome: DrainOutcome;
+  try {
+    outcome = await drain(client, order);
+  } catch (error) {
+    if (hadEffect || !hasEffect()) {
+      throw error instanceof DrainError ? problemOf(error, order) : error;
+    }
+    const doubt = `the change was not confirmed: ${(error as Error).message}`;
+    return { text: `${node} is ${state}`, warnings: [...expected, doubt] };
+  }
+  const { warnings } = outcome;
+  const text = outcomeText(outcome, isDraining);
+  if (outcome.isHeldByRollout) return { text, warnings };
+  if (!await becomesTrue(hasEffect)) {
+    const doubt = `${agent.name} does not see the change yet, so load ` +
+      "balancers may not see it either";
+    return {
+      text: `${node} says that it is ${state}`,
+      warnings: [...warnings, doubt],
+    };
+  }
+  const surprise = await unexpectedTraffic(call, order);
+  return surprise === undefined ? { text, warnings } : {
+    text: `${node} is ${state}, but ${surprise.text}`,
+    warnings: [...surprise.warnings, ...warnings],
+  };
+}
+
+/**
+ * Asks all members whether the traffic follows the drain. A cache pool ignores drains, and a plug-in
+ * may be unable to update its load balancer.
+ *
+ * @returns what happens instead, and why; `undefined` if the traffic follows
+ */
+async function unexpectedTraffic(
+  call: Requester,
+  { node, isDraining }: NamedOrder,
+): Promise<Outcome | undefined> {
+  let report: WhyReport;
+  try {
+    report = await call.ask(why, { node, all: true });
+  } catch (error) {
+    const warnings = [(error as Error).message];
+    return { text: "its traffic could not be checked", warnings };
+  }
+  const { work, also = [] } = report;
+  if (work?.gets_work === isDraining) {
+    return {
+      text: isDraining ? "still gets traffic" : "gets no traffic",
+      warnings: [work.text || report.verdict],
+    };
+  }
+  const behind = [report, ...also].find(({ cause }) => cause === "notInStep");
+  return behind && {
+    text: isDraining ? "may still get traffic" : "may get no traffic",
+    warnings: [behind.verdict],
+  };
+}
+
+/** Explains why a member has not changed its drain, and what the operator can do instead. */
+function problemOf(
+  error: DrainError,
+  { node, isDraining }: NamedOrder,
+): Problem {
+  const problem = (detail: string, ...remedies: Remedy[]) =>
+    new Problem(502, detail, { more: { remedies }, cause: error });
+  const command = {
+    text: `Run this on ${node}`,
+    code: isDraining ? "serf drain" : "serf drain -undo",
+  };
+  switch (error.kind) {
+    case "notAllowed":
+      return problem(
+        `${node} does not allow other members to change its drain`,
+        command,
+        {
+          text: `Or add this to the configuration of ${node}, run ` +
+            `"serf reload" there, and try again`,
+          code: '"allow_drain": true',
+        },
+      );
+    case "unsupported":
+      return problem(
+        `${node} got the request, but did not answer it. HashiCorp's agents ` +
+          "do not know this request",
+        {
+          ...command,
+          code: `serf tags ${isDraining ? "-set drain=yes" : "-delete drain"}`,
+        },
+      );
+    case "silent":
+      return problem(
+        `${error.message}, so its drain has probably not changed`,
+        command,
+      );
+    case "failed":
+      return problem(error.message);
+  }
+}
+
+function findMember(agent: HttpTarget, name: string): Member | undefined {
+  return agent.members().find((member) => member.name === name);
+}
+
+function requireMember(agent: HttpTarget, name: string): Member {
+  const member = findMember(agent, name);
+  if (member !== undefined) return member;
+  throw new Problem(404, `There is no member ${name}`);
+}
+
+function isGone({ status }: Member): boolean {
+  return status === "failed" || status === "left";
+}
+
+/** Waits for the condition, at most `GOSSIP_MS_MAX`. */
+async function becomesTrue(condition: () => boolean): Promise<boolean> {
+  const deadlineMs = monotonicMs() + GOSSIP_MS_MAX;
+  while (!condition() && monotonicMs() < deadlineMs) {
+    await pause(POLL_INTERVAL_MS);
+  }
+  return condition();
+}
+
+/** Sends the requests of a drain to this agent, as the command does over RPC. */
+function drainClient(agent: HttpTarget, call: Requester): DrainClient {
+  return {
+    stats: () => call.ask(requests.stats, undefined),
+    members: () => Promise.resolve(agent.members()),
+    changeTags: (changes) => call.ask(requests.tags, changes),
+    query: (name, options) => Promise.resolve(repliesTo(call, name, options)),
+  };
+}
+
+/** Sends a query, and yields its replies. Leaving the loop gives the query up. */
+async function* repliesTo(
+  call: Requester,
+  name: string,
+  options: QuestionOptions,
+): AsyncGenerator<QueryReply> {
+  const waiting: (QueryReply | "done")[] = [];
+  let wake = () => {};
+  let giveUp = () => {};
+  const add = (reply: QueryReply | "done") => {
+    waiting.push(reply);
+    wake();
+  };
+  await call.ask(requests.query, {
+    name,
+    payload: options.payload,
+    timeoutMs: options.timeoutMs,
+    filterNodes: options.nodes ?? [],
+    filterTags: new Map(Object.entries(options.tags ?? {})),
+    requestAck: options.acks ?? false,
+    relayFactor: options.relayFactor ?? 0,
+    ...(options.isReliable && { isReliable: true }),
+  }, {
+    openQuery(start) {
+      giveUp = start({ onReply: add, onDone: () => add("done") });
+    },
+  });
+  try {
+    while (true) {
+      const reply = waiting.shift();
+      if (reply === "done") return;
+      if (reply !== undefined) yield reply;
+      else await new Promise<void>((resolve) => wake = resolve);
+    }
+  } finally {
+    giveUp();
+  }
+}

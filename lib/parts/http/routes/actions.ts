@@ -1,0 +1,117 @@
+/**
+ * `/v1/members/NAME/actions`: drains a member, ends its drain, or forgets it. The dashboard shows
+ * these answers as they are. `lib/parts/http/member_actions.ts` does the work.
+ */
+
+import type { Caller, Scope } from "../../../access/rights.ts";
+import { checkDrainReason } from "../../../kit/drain_tags.ts";
+import {
+  flag,
+  list,
+  object,
+  oneOf,
+  optional,
+  text,
+} from "../../../kit/schema.ts";
+import { DRAIN_TAG } from "../../../views/member.ts";
+import { type App, perform } from "../app.ts";
+import type { Action } from "../member_actions.ts";
+import { json } from "../message.ts";
+import { Problem } from "../problem.ts";
+
+const PATH = "/v1/members/{name}/actions";
+
+const ACTION = oneOf(
+  ["drain", "undo", "forget"],
+  "Drain the member, end its drain, or forget a member that has failed or left",
+);
+const WARNINGS = list(text("A sentence"), "What the operator should know");
+
+const OFFERS = object({
+  actions: list(
+    object({
+      action: ACTION,
+      missing_rights: list(text("A scope"), "The rights that the caller lacks"),
+      warnings: WARNINGS,
+    }),
+    "The actions that fit the state of the member",
+  ),
+  local_only: flag(
+    "Whether the caller lacks rights because the agent has no tokens, and lets only its own machine make changes",
+  ),
+});
+
+const OUTCOME = object({
+  text: text("The effect in a sentence"),
+  warnings: WARNINGS,
+});
+
+/** The commands that do the same, by which the audit log names the actions. */
+const COMMANDS: Readonly<Record<Action, string>> = {
+  drain: "drain",
+  undo: "drain -undo",
+  forget: "force-leave -prune",
+};
+
+export function addActions(app: App): void {
+  const { agent } = app;
+  const load = () => import("../member_actions.ts");
+
+  /** Returns the rights that the command for an action needs. */
+  const scopesFor = (action: Action, name: string): readonly Scope[] =>
+    action === "forget" ? ["force-leave"] : [
+      "read",
+      name === agent.name ? `tags:${DRAIN_TAG}` : "query:serf-drain",
+    ];
+
+  /** Whether the caller has no token, and would need none on the agent's own machine. */
+  const isLocalOnly = async ({ name, rights }: Caller): Promise<boolean> => {
+    if (name !== "-" || rights.allows("force-leave")) return false;
+    const local = await agent.access.identify(undefined, "127.0.0.1:0");
+    return "rights" in local && local.rights.allows("force-leave");
+  };
+
+  app.add("GET", PATH, {
+    about: "List the actions that fit the state of a member",
+    scope: "read",
+    answer: OFFERS,
+  }, async (call) => {
+    const { caller, path: { name } } = call;
+    const offers = await (await load()).offersFor(agent, call, name);
+    return json({
+      actions: offers.map(({ action, warnings }) => ({
+        action,
+        missing_rights: scopesFor(action, name)
+          .filter((scope) => !caller.rights.allows(scope)),
+        warnings,
+      })),
+      local_only: await isLocalOnly(caller),
+    });
+  });
+
+  app.add("POST", PATH, {
+    about: "Drain a member, end its drain, or forget it, and report the effect",
+    body: object({
+      action: ACTION,
+      reason: optional(text("Why it is drained, in a short line")),
+    }),
+    scope: ({ body, path }) => scopesFor(body.action, path.name),
+    needs:
+      "force-leave to forget; otherwise read, and query:serf-drain or for this agent tags:drain",
+    change: ({ body, path }) => `${COMMANDS[body.action]} ${path.name}`,
+    answer: OUTCOME,
+  }, async (call) => {
+    const { body: { action, reason = "" }, path: { name } } = call;
+    if (action !== "drain" && reason !== "") {
+      throw new Problem(400, "Only the action drain takes a reason");
+    }
+    await perform(() => checkDrainReason(reason));
+    const { changeDrain, forget } = await load();
+    const order = { node: name, isDraining: action === "drain", reason };
+    return json(
+      action === "forget"
+        ? await forget(agent, call, name)
+        : await changeDrain(agent, call, order),
+    );
+  });
+}

@@ -1,0 +1,321 @@
+/** Chromium drains and forgets members in the dashboard. Each step checks the effect at the agents. */
+
+import assert from "node:assert/strict";
+import { lacksPackages } from "../tools/fetched.ts";
+import { openBrowser, PLAYWRIGHT } from "../tools/browser.ts";
+import { type Agent, runCli, testCluster } from "../tools/e2e/harness.ts";
+
+/** A machine may be busy; a page waits for what it should show. */
+const DEADLINE_MS = 60_000;
+const MARKUP = "<img src=x onerror=alert(1)>";
+/** A name that needs escaping in a page and in a path. */
+const WEB = "<i>web/1?";
+const TOKENS = {
+  anonymous: [],
+  local: ["tags:drain"],
+  drainer: ["query:serf-drain"],
+  cleaner: ["force-leave"],
+} as const;
+
+testCluster("the dashboard acts on members", async (cluster, step) => {
+  const tokensFile = cluster.writeFile("tokens", "");
+  await Deno.remove(tokensFile);
+  const tokens = new Map<string, string>();
+  for (const [name, scopes] of Object.entries(TOKENS)) {
+    const { code, stdout } = await runCli("ours", [
+      ...["token", "create", name, `-tokens-file=${tokensFile}`],
+      ...["read", "stream", ...scopes].map((scope) => `-allow=${scope}`),
+    ]);
+    assert.equal(code, 0, stdout);
+    tokens.set(name, stdout.trim());
+  }
+  const configFlag = (name: string, config: object) =>
+    `-config-file=${cluster.writeFile(name, JSON.stringify(config))}`;
+  // Only the membership of the pool matters here, so no twemproxy runs.
+  const pool = {
+    use: "twemproxy",
+    pool: "cache",
+    where: { role: "cache" },
+    file: cluster.writeFile(
+      "pool.yml",
+      `cache:\n  listen: ${cluster.takeAddress().text}\n`,
+    ),
+    stats_port: cluster.takeAddress().port,
+    nutcracker: ["true"],
+    restart: ["true"],
+  };
+  const brokenList = {
+    use: "servers-file",
+    where: { role: "db" },
+    file: cluster.writeFile("servers.json", ""),
+    reload: ["false"],
+  };
+  const [guarded, open] = [cluster.takeAddress(), cluster.takeAddress()];
+  const options = { kind: "ours", profile: "local" } as const;
+  // `cache` has tokens and is in its own pool. `db` has the default settings.
+  const cache = await cluster.start({
+    ...options,
+    name: "cache",
+    tags: { role: "cache", port: "11211" },
+    extraArgs: [
+      `-http-addr=${guarded.text}`,
+      `-tokens-file=${tokensFile}`,
+      configFlag("cache.json", { plugins: [pool, brokenList] }),
+    ],
+  });
+  const join = [cache.gossip.text];
+  let web = await cluster.start({
+    ...options,
+    name: WEB,
+    tags: { role: "web" },
+    extraArgs: [configFlag("web.json", { allow_drain: true })],
+    join,
+  });
+  const db = await cluster.start({
+    ...options,
+    name: "db",
+    tags: { role: "db", port: "5432" },
+    extraArgs: [`-http-addr=${open.text}`],
+    join,
+  });
+  const old = await cluster.start({
+    ...options,
+    kind: "hashicorp",
+    name: "old",
+    join,
+  });
+
+  await using browser = await openBrowser();
+  const page = await (await browser.newContext()).newPage();
+  page.setDefaultTimeout(DEADLINE_MS);
+  const troubles: string[] = [];
+  page.on("pageerror", ({ message }) => troubles.push(message));
+  page.on("dialog", (dialog) => {
+    troubles.push("markup was run");
+    dialog.dismiss();
+  });
+  const panel = page.locator(".actions");
+  const dialog = page.getByRole("dialog");
+  const button = (name: string) => panel.getByRole("button", { name });
+  const press = (name: string) =>
+    dialog.getByRole("button", { name, exact: true }).click();
+  const select = (name: string) =>
+    page.locator("#members").getByRole("button", { name, exact: true }).click();
+  /** Opens the panel of a member in a fresh page, without a token. */
+  const visit = async (name: string, address = guarded) => {
+    if (page.url() !== "about:blank") {
+      await page.evaluate("sessionStorage.clear()");
+    }
+    await page.goto(`http://${address.text}/ui/`);
+    await select(name);
+  };
+  const useToken = async (token: string) => {
+    await panel.getByLabel("Token").fill(tokens.get(token) ?? token);
+    await button("Use token").click();
+  };
+  const lacksRight = async (label: string, right: string) => {
+    await panel.getByText(`Needs the right ${right}.`).waitFor();
+    assert.equal(await panel.locator("> button").innerText(), label);
+    assert.equal(await panel.locator("> button:disabled").count(), 1);
+  };
+  const tagOf = async (agent: Agent, tag = "drain") =>
+    (await agent.members()).get(agent.name)?.Tags[tag];
+  const audited = (token: string, change: string, result: string) =>
+    cluster.eventually(
+      `the audit line of ${change}`,
+      () =>
+        cache.output.split("\n").some((line) =>
+          line.includes(`=${token} `) &&
+          line.includes(`change="${change}" result=${result}`)
+        ),
+    );
+
+  await step("a drain needs its right, and no other gives it", async () => {
+    await visit(WEB);
+    await lacksRight("Drain…", "query:serf-drain");
+    await useToken("wrong");
+    await panel.getByText("The token is not known here").waitFor();
+    await useToken("local");
+    await panel.getByRole("alert").waitFor({ state: "detached" });
+    await lacksRight("Drain…", "query:serf-drain");
+    const path = `/v1/members/${encodeURIComponent(WEB)}/actions`;
+    const answer = await fetch(`http://${guarded.text}${path}`, {
+      method: "POST",
+      headers: {
+        authorization: `Bearer ${tokens.get("local")}`,
+        "content-type": "application/json",
+      },
+      body: '{"action": "drain"}',
+    });
+    assert.match((await answer.json()).detail, /not allow query:serf-drain/);
+    assert.equal(await tagOf(web), undefined);
+  });
+  await step("it warns first, and Escape changes nothing", async () => {
+    await useToken("drainer");
+    await button("Drain…").click();
+    await dialog.getByText(`${WEB} is the last server of role web`).waitFor();
+    await page.keyboard.press("Escape");
+    await dialog.waitFor({ state: "detached" });
+    assert.equal(await tagOf(web), undefined);
+  });
+  await step("the keyboard drains a member, with a reason", async () => {
+    await page.keyboard.press("Enter");
+    await dialog.getByLabel("Reason").fill("x".repeat(101));
+    await page.keyboard.press("Enter");
+    await dialog.getByText("may have at most 100 bytes").waitFor();
+    assert.equal(await tagOf(web), undefined);
+    await dialog.getByLabel("Reason").fill(MARKUP);
+    await page.keyboard.press("Enter");
+    await dialog.getByText(`${WEB} gets no new traffic`).waitFor();
+    assert.equal(await tagOf(web), "yes");
+    assert.equal(await tagOf(web, "drain.reason"), MARKUP);
+    await audited("drainer", `drain ${WEB}`, "ok");
+    const shown = await dialog.innerText();
+    assert.match(shown, /was the last server of role web/);
+    // The command has the same warning about a restart.
+    const { stderr } = await db.command("ours", "drain", [WEB]);
+    assert.match(stderr, /^Warning: the drain ends with the agent/);
+    assert.ok(shown.includes(stderr.trim()), shown);
+    await page.keyboard.press("Enter");
+    await dialog.waitFor({ state: "detached" });
+    await panel.locator("button:focus").getByText("Undo drain…").waitFor();
+  });
+  await step("undoing needs the right too, and works on a phone", async () => {
+    await page.setViewportSize({ width: 360, height: 640 });
+    await visit(WEB);
+    await lacksRight("Undo drain…", "query:serf-drain");
+    await useToken("drainer");
+    await button("Undo drain…").click();
+    await press("Undo drain");
+    await dialog.getByText(`${WEB} gets traffic again`).waitFor();
+    assert.equal(await tagOf(web), undefined);
+    assert.equal(await tagOf(web, "drain.reason"), undefined);
+    await audited("drainer", `drain -undo ${WEB}`, "ok");
+    await press("Close");
+    await page.setViewportSize({ width: 1280, height: 720 });
+  });
+  await step("a member that refuses says what to do instead", async () => {
+    for (
+      const [agent, ...texts] of [
+        [db, "Run this on db: serf drain", '"allow_drain": true'],
+        [old, "HashiCorp's", "Run this on old: serf tags -set drain=yes"],
+      ] as const
+    ) {
+      await select(agent.name);
+      await button("Drain…").click();
+      await press("Drain");
+      for (const text of texts) await dialog.getByText(text).waitFor();
+      assert.equal(await tagOf(agent), undefined);
+      await audited("drainer", `drain ${agent.name}`, `"${agent.name} `);
+      await press("Close");
+    }
+  });
+  await step("the agent drains itself, but its pool keeps it", async () => {
+    await select("cache");
+    await lacksRight("Drain…", "tags:drain");
+    await useToken("local");
+    await button("Drain…").click();
+    await press("Drain");
+    await dialog.getByText("cache is drained, but still gets traffic")
+      .waitFor();
+    await dialog.getByText("The cache pool keeps it").waitFor();
+    assert.equal(await tagOf(cache), "yes");
+    await audited("local", "drain cache", "ok");
+  });
+  await step("a member that dies meanwhile is not drained", async () => {
+    await visit(WEB);
+    await useToken("drainer");
+    await button("Drain…").click();
+    await dialog.waitFor();
+    web.signal("SIGSTOP");
+    await press("Drain");
+    // A slow browser comes after the failure detection.
+    await dialog.getByText(/did not answer|is not alive/).waitFor();
+    await web.process.kill();
+    await press("Close");
+  });
+  await step("a member that is back is not forgotten", async () => {
+    await lacksRight("Forget…", "force-leave");
+    await useToken("cleaner");
+    await button("Forget…").click();
+    await dialog.getByText(`${WEB} still gets traffic`).waitFor();
+    web = await cluster.restart(web);
+    await cluster.eventually(
+      "its return",
+      async () => (await cache.members()).get(WEB)?.Status === "alive",
+    );
+    await press("Forget");
+    await dialog.getByText(`${WEB} is alive now, so it was not forgotten`)
+      .waitFor();
+    assert.doesNotMatch(cache.output, /Force leaving/);
+    await press("Close");
+  });
+  await step("a failed member is forgotten everywhere", async () => {
+    await web.process.kill();
+    await button("Forget…").click();
+    await press("Forget");
+    await dialog.getByText(`${WEB} is forgotten`).waitFor();
+    for (const agent of [cache, db]) {
+      await cluster.eventually(
+        `${agent.name} forgets it`,
+        async () => !(await agent.members()).has(WEB),
+      );
+    }
+    await audited("cleaner", `force-leave -prune ${WEB}`, "ok");
+  });
+  await step("without tokens, other machines may not act", async () => {
+    await page.setExtraHTTPHeaders({ "x-forwarded-for": "192.0.2.1" });
+    await visit("db", open);
+    await lacksRight("Drain…", "tags:drain");
+    await panel.getByText("only a browser on its own machine").waitFor();
+    assert.equal(await panel.getByLabel("Token").count(), 0);
+    await page.setExtraHTTPHeaders({});
+  });
+  await step("another site cannot act, even without tokens", async () => {
+    const target = `http://${open.text}/v1/members/db/actions`;
+    // The form's body is valid JSON.
+    const html = `
+      <iframe src="http://${open.text}/ui/"></iframe> <iframe name="result"></iframe>
+      <form method="post" enctype="text/plain" target="result" action="${target}">
+        <input name='{"action": "drain", "reason": "' value='"}'> <button>Send</button>
+      </form>`;
+    await using site = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen() {} },
+      () => new Response(html, { headers: { "content-type": "text/html" } }),
+    );
+    // The first is another origin of the same site, and the second is another site.
+    for (const host of ["127.0.0.1", "localhost"]) {
+      await page.goto(`http://${host}:${site.addr.port}/`);
+      const titles = await Promise.all(page.frames().map((f) => f.title()));
+      assert.ok(!titles.some((title) => /serf/.test(title)), `${titles}`);
+      const sent = page.waitForResponse(target);
+      await page.getByRole("button").click();
+      assert.equal((await sent).status(), 403);
+      await page.evaluate(`Promise.allSettled(["cors", "no-cors"].map((mode) =>
+        fetch("${target}", {
+          mode, method: "POST", body: '{"action": "drain"}',
+          headers: { "content-type": "application/json" },
+        })))`);
+    }
+    assert.equal(await tagOf(db), undefined);
+    assert.doesNotMatch(db.output, /change="drain/);
+  });
+  await step("it reports a load balancer that misses the drain", async () => {
+    await visit("db", open);
+    await button("Drain…").click();
+    await press("Drain");
+    await dialog.getByText("db is drained, but may still get traffic")
+      .waitFor();
+    await dialog.getByText("plug-in servers-file at cache").waitFor();
+    assert.equal(await tagOf(db), "yes");
+    await press("Close");
+  });
+  await step("it does not claim an outcome without an answer", async () => {
+    await button("Undo drain…").click();
+    await dialog.waitFor();
+    await db.process.kill();
+    await press("Undo drain");
+    await dialog.getByText("It is unknown whether the action").waitFor();
+  });
+  assert.deepEqual(troubles, []);
+}, { needs: ["chromium", "serf"], ignore: await lacksPackages(PLAYWRIGHT) });
