@@ -127,7 +127,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await why.getByText("Asking").waitFor({ state: "detached" });
       const text = await why.innerText();
       await choose();
-      return /^\s*n3 is healthy; it was restarted/.test(text) &&
+      return /^n3 is healthy; it was restarted/m.test(text) &&
           text.includes("Seen by n1, n2 and n3") || text;
     });
   });
