@@ -7,6 +7,7 @@
  */
 
 import { openLibc } from "../lib/platform/libc.ts";
+import { reportError } from "../lib/platform/mod.ts";
 
 export interface Keyboard {
   readonly isHeld: boolean;
@@ -76,7 +77,7 @@ export class ProcessKeyboard implements Keyboard {
     for (const each of this.#handlers) Deno.addSignalListener(...each);
     Deno.stdin.setRaw(true);
     this.control(ENTER);
-    if (!this.#isReading) void this.#read(listener);
+    if (!this.#isReading) this.#read(listener).catch(reportError);
     listener.onScreenLost();
   }
 
