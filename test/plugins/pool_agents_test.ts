@@ -146,7 +146,7 @@ async function keepsWrites(kind: CacheKind): Promise<void> {
   assert.doesNotMatch(await asked("plugin", "status"), /gets? traffic/);
   assert.match(
     await asked("why", "c2"),
-    /c2 still gets traffic, although it .*draining/,
+    /c2 still gets traffic, although it .*drained/,
   );
 
   // Each agent restarts in turn, and a proxy's agent does so while a cache's agent is away.
