@@ -163,7 +163,13 @@ export async function roleThatNeeds(
   const role = member === undefined ? "" : roleOfMember(member);
   if (role === "") return undefined;
   const peers = members.filter((each) => roleOfMember(each) === role);
-  return neededServer(peers, new Set([node])) === node ? role : undefined;
+  // While no server is healthy, the live servers with critical checks get the traffic.
+  const live = peers.filter(({ status, service }) =>
+    status === "alive" && !service.isDraining && service.weight !== 0
+  );
+  const isLast = live.length === 1 && live[0] === member ||
+    neededServer(peers, new Set([node])) === node;
+  return isLast ? role : undefined;
 }
 
 /** @param when whether the operator reads the warning before or after the drain */
@@ -172,12 +178,12 @@ export function lastServerWarning(
   role: string,
   when: "before" | "after" = "after",
 ): string {
-  const [is, gets, use, are] = when === "before"
-    ? ["is", "gets", "will use", "be"]
-    : ["was", "got", "now use", "are"];
   return oneLine(
-    `${node} ${is} the last server of role ${role} that ${gets} traffic. ` +
-      `Lists ${use} servers that are not healthy, or ${are} empty`,
+    when === "before"
+      ? `${node} is the last server of role ${role} that gets traffic. ` +
+        "Without it, requests will fail or go to unhealthy servers"
+      : `${node} was the last server of role ${role} that got traffic. ` +
+        "Lists now use servers that are not healthy, or are empty",
   );
 }
 

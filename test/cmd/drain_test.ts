@@ -40,6 +40,17 @@ Deno.test("serf drain of the last server of a role is done, with a warning", asy
   }
 });
 
+Deno.test("serf drain warns of the last server even if its check is critical", async () => {
+  const tags = new Map([["role", "web"], ["check", "critical:web"]]);
+  await using a = await TestAgent.start("a", { tags });
+  await using b = await TestAgent.start("b", { tags });
+  await b.agent.join([a.gossipAddress], false);
+  assert.doesNotMatch((await serf(["drain"], { agent: b })).stderr, /last/);
+  await until("the tag", () => drainTag(a, "b") === "yes");
+  assert.match((await serf(["drain"], { agent: a })).stderr, /a was the last/);
+  assert.doesNotMatch((await serf(["drain"], { agent: a })).stderr, /last/);
+});
+
 Deno.test("serf drain -undo promises no traffic while a check is critical", async () => {
   const tags = new Map([["check", "critical:web"]]);
   await using a = await TestAgent.start("a", { tags });
