@@ -127,10 +127,10 @@ export function explainTraffic({ check, traffic }: {
     const why = drainReason === undefined
       ? ""
       : ` (${oneLine(shortText(drainReason, DRAIN_REASON_BYTES_MAX))})`;
-    if (failedRolloutIn(drainReason) === undefined) {
-      return verdict("drained", text + why);
-    }
     const also = check?.isCritical ? `; ${checkText(check)}` : "";
+    if (failedRolloutIn(drainReason) === undefined) {
+      return verdict("drained", text + why + also);
+    }
     const detail = `a failed deploy has left it drained${why}${also}`;
     return { ...verdict("drained", detail), advice: FAILED_DEPLOY_ADVICE };
   }

@@ -109,8 +109,12 @@ Deno.test("serf why says that a failed deploy has left a member drained", () => 
 
 Deno.test("serf why tells drains, flapping and warnings apart", () => {
   assert.equal(
-    verdictOf({ ...IDLE, obstacle: "drain", drainsSince: "08:40 UTC" }, WEB),
+    verdictOf({ ...IDLE, obstacle: "drain", drainsSince: "08:40 UTC" }),
     "drained: x gets no traffic: it has been drained since 08:40 UTC",
+  );
+  assert.match(
+    verdictOf({ ...IDLE, obstacle: "drain" }, WEB),
+    /it is drained; its check web has failed/,
   );
   const flaps = { ...IDLE, obstacle: "flapping", flapping: FLAPPING } as const;
   assert.equal(

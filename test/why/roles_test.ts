@@ -80,3 +80,24 @@ Deno.test("a plug-in's problem is its role's only if it has no error of its own"
     ["balancer", "keeps"],
   );
 });
+
+Deno.test("a fully drained role is a problem only if a load balancer is left without servers", () => {
+  const cluster = new FakeCluster();
+  cluster.set("alive", "w1 w2", { role: "web", port: "80", drain: "yes" });
+  const { published } = cluster.open();
+  assert.equal(rolesReport(published, []).roles[0]?.level, "note");
+  const { roles, plugins } = rolesReport(published, [{
+    name: "haproxy",
+    use: "haproxy",
+    members: 2,
+    held: null,
+    last_change: null,
+    in_step: true,
+    error: null,
+    traffic: listSummary(published, "", new Set()),
+  }]);
+  assert.deepEqual([roles[0]?.level, plugins[0]?.caused_by_role], [
+    "warn",
+    "web",
+  ]);
+});

@@ -115,7 +115,7 @@ function causes(
       broken.some((name) => text.includes(quoteText(name)));
   }
   const { roles = [] } = status.traffic ?? status.pool ?? {};
-  return broken.length > 0 && roles.includes(role.role);
+  return (broken.length > 0 || role.healthy === 0) && roles.includes(role.role);
 }
 
 /**
@@ -135,6 +135,8 @@ function withBalancers(
       each.traffic?.level === "fail" ||
       each.servers?.up === 0 && each.servers.down.length > 0
     );
+  const isEmpty = healthy === 0 &&
+    balancers.some(({ traffic }) => traffic?.serving === 0);
   const behind = balancers.filter(({ error }) => error !== null)
     .map(({ name }) => `but plug-in ${name} is not in step`);
   return {
@@ -142,6 +144,7 @@ function withBalancers(
     level: worstLevel([
       level,
       isMissed ? "fail" : "ok",
+      isEmpty ? "warn" : "ok",
       behind.length > 0 ? "note" : "ok",
     ]),
     details: [...details, ...behind],
