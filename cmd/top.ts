@@ -58,7 +58,7 @@ export const command: Command = agentCommand({
       if (isLive) {
         await showLive(terminal, keyboard, {
           rowsMax: call.given.includes("rows") ? rows : Infinity,
-          poll: () => poller.poll(),
+          poll: () => poller.poll().catch(explainDisconnect),
           explain: async (name) =>
             hasRoles
               ? whyText(await client.why(name), {
@@ -89,3 +89,10 @@ export const command: Command = agentCommand({
     );
   },
 });
+
+function explainDisconnect(error: Error): never {
+  if (error.message !== "client closed") throw error;
+  throw new Error("the agent has stopped, or closed the connection", {
+    cause: error,
+  });
+}

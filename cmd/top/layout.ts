@@ -111,14 +111,24 @@ function headOf({ cluster, page }: Model, display: Display): string[] {
     ...first,
     activity,
     ...status,
-    ...findingLines(findings, linesMax),
+    ...findingLines(findings, linesMax, display),
     "",
   ];
 }
 
-function findingLines(all: readonly Finding[], linesMax: number): string[] {
+function findingLines(
+  all: readonly Finding[],
+  linesMax: number,
+  display: Display,
+): string[] {
   const findings = all.filter(({ isConsequence }) => !isConsequence);
-  if (findings.length <= linesMax) return findings.map(findingText);
+  if (findings.length <= linesMax) {
+    const lines = findings.map(findingText);
+    const wrapped = lines.flatMap((line) =>
+      wrap(plainText(line), widthIn(display))
+    );
+    return wrapped.length <= linesMax ? wrapped : lines;
+  }
   const hidden = findings.slice(linesMax - 1);
   const isAllWell = hidden.every(({ level }) => level === "ok");
   return [

@@ -179,6 +179,14 @@ Deno.test("many long problems leave half of the screen to the members, and p sho
   assert.match(lines(press(model, `p${END}`)).at(-2) ?? "", / end29$/);
 });
 
+Deno.test("a long problem is wrapped if there is room for it", () => {
+  const roles = [role("web", "warn", `${"word ".repeat(20)}end`)];
+  const model = initialModel(
+    cluster(webServers(3), { level: "warn", text: "", roles, plugins: [] }),
+  );
+  assert.match(lines(model)[4] ?? "", /^ +(word )+end$/);
+});
+
 Deno.test("the keys reach every member, and stop at both ends", () => {
   let model = initialModel(cluster(webServers(100)));
   const steps = [

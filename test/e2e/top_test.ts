@@ -156,7 +156,10 @@ test("serf top restores the terminal however it ends", async (session) => {
     [() => Deno.kill(session.pid, "SIGINT"), /^code 0$/m],
     [() => Deno.kill(session.pid, "SIGTERM"), /^code 143$/m],
     [() => Deno.kill(session.pid, "SIGHUP"), /^code 129$/m],
-    [() => session.server.shutdown(), /^Error asking agent: .*\ncode 1$/m],
+    [
+      () => session.server.shutdown(),
+      /^Error asking agent: .*stopped.*\ncode 1$/m,
+    ],
   ];
   for (const [end, shown] of endings) {
     await session.start();
