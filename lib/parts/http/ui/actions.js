@@ -50,7 +50,8 @@ const WORDS = {
   undo: {
     label: "Undo drain",
     question: "Undo the drain of",
-    effect: "Load balancers and DNS send it traffic again if it is healthy.",
+    effect:
+      "Load balancers and DNS send it traffic again if it is healthy, or if too few other servers are.",
   },
   forget: {
     label: "Forget",

@@ -158,12 +158,13 @@ function Toggles({ members, hidden, change }) {
   };
   return html`
     <div class="toggles" role="group" aria-label="Shown statuses">
-      ${STATES.map(({ word: kind }) => {
+      ${STATES.map(({ word: kind, meaning }) => {
         const count = members.filter((member) => member.kind === kind).length;
         return (count > 0 || hidden.has(kind)) && html`
           <button
             key=${kind} type="button"
             aria-pressed=${hidden.has(kind) ? "false" : "true"}
+            title=${`${kind}: ${meaning}. Click to hide or show these members`}
             onClick=${() => toggle(kind)}
           ><${Mark} kind=${kind} />${kind} <b>${count}</b></button>
         `;

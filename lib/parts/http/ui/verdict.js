@@ -84,8 +84,9 @@ export function verdictOf(state) {
     return { level: isFail ? "fail" : "warn", text, count };
   }
   const present = [...members.values()].filter((m) => m.status !== "left");
-  const start = report.level === "ok" ? "All is well" : "No problems";
-  const text = `${start}: ${countText(present.length, "member")}`;
+  const text = report.level === "ok"
+    ? `All is well: ${countText(present.length, "member")}`
+    : "No faults, but see the notes";
   return { level: report.level, text, count };
 }
 
