@@ -33,6 +33,7 @@ services:
         {
           "encrypt_key": "${SERF_KEY:?put the output of serf keygen into .env}",
           "retry_join": ["lb", "web"],
+          "leave_on_terminate": true,
           "tags": { "role": "lb" },
           "plugins": [{
             "use": "haproxy",
@@ -61,6 +62,7 @@ services:
         {
           "encrypt_key": "${SERF_KEY:?put the output of serf keygen into .env}",
           "retry_join": ["lb", "web"],
+          "leave_on_terminate": true,
           "tags": { "role": "web", "port": "8080" },
           "checks": [{
             "name": "web",

@@ -7,8 +7,8 @@
 
 serf agent -config-dir=/etc/serf &
 agent=$!
-# Hides the cluster's key from the program, and restores SIGINT and SIGQUIT, which a shell
-# ignores in background jobs.
+# Keeps the cluster's key out of the program's environment, and restores SIGINT and SIGQUIT,
+# which a shell ignores in background jobs.
 env --default-signal -u SERF_LOCAL_CONFIG "$@" &
 program=$!
 

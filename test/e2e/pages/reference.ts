@@ -331,6 +331,7 @@ END
     notes: {
       "docker ": { skipped: "needs Docker and the images of a registry" },
       'echo "{\\"encrypt_key': { skipped: "needs Kubernetes" },
+      "key=$(docker": { skipped: "needs Docker" },
       "kubectl ": { skipped: "needs Kubernetes" },
     },
   },
