@@ -1,6 +1,18 @@
 import type { Mistake } from "./mistake.ts";
 
 export const AGENT_MISTAKES: readonly Mistake[] = [{
+  effect: "the SRV target for a missing service is resolved as a host",
+  file: "lib/agent/providers/dns.ts",
+  right: `target !== "."`,
+  wrong: `target !== ""`,
+  tests: ["test/agent/providers/dns_test.ts"],
+}, {
+  effect: "a rollout continues at a member whose drain has timed out",
+  file: "lib/parts/rollout/ledger.ts",
+  right: "this.lease = undefined;",
+  wrong: "",
+  tests: ["test/rollout/ledger_test.ts"],
+}, {
   effect: "an agent that has lost its name ends as if that had been wanted",
   file: "lib/agent/signals.ts",
   right: `(reason) => reason === "shutdown" ? 0 : 1)`,

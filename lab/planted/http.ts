@@ -2,6 +2,13 @@ import type { Mistake } from "./mistake.ts";
 
 export const HTTP_MISTAKES: readonly Mistake[] = [
   {
+    effect: "a role that is down raises only the alert for a degraded role",
+    file: "lib/parts/http/routes/metrics.ts",
+    right: "fail: 2",
+    wrong: "fail: 1",
+    tests: ["test/http/routes/metrics_test.ts"],
+  },
+  {
     effect: "a web page of somebody else can use the port",
     file: "lib/parts/http/browser_guard.ts",
     right: "if (from === host?.toLowerCase()) return;",

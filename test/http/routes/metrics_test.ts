@@ -7,7 +7,8 @@ import { RPC_METRICS } from "../../../lib/net/metrics.ts";
 import { SERF_METRICS } from "../../../lib/serf/metrics.ts";
 import { SWIM_METRICS } from "../../../lib/swim/metrics.ts";
 import { lacks } from "../../tools/programs.ts";
-import { FakeTarget } from "../../tools/fake_agent.ts";
+import { FakeTarget, viewMember } from "../../tools/fake_agent.ts";
+import { FakeViews } from "../../tools/fake_views.ts";
 import { run } from "../../tools/run.ts";
 import { servePort } from "../../tools/http_port.ts";
 
@@ -90,4 +91,23 @@ Deno.test("/metrics has the metrics of the agent", async () => {
   const text = await answer.text();
   assert.match(text, /^serf_agent_http_request_total 1$/m);
   assert.match(text, /^serf_build_info\{version="[^"]+"\} 1$/m);
+});
+
+Deno.test("the severity of a role is 2 if it is down, 1 if it is degraded, and otherwise 0", async () => {
+  const check = "critical:http";
+  const views = new FakeViews([
+    viewMember("a", { role: "down", check }),
+    viewMember("b", { role: "degraded", check }),
+    viewMember("c", { role: "degraded" }),
+    viewMember("d", { role: "drained", drain: "yes" }),
+    viewMember("e", { role: "healthy" }),
+  ]);
+  await using port = await servePort(new FakeTarget({ views }));
+  const text = await (await fetch(`${port.url}/metrics`)).text();
+  assert.deepEqual(seriesOf(text, "serf_role_severity"), [
+    'serf_role_severity{role="down"} 2',
+    'serf_role_severity{role="degraded"} 1',
+    'serf_role_severity{role="drained"} 0',
+    'serf_role_severity{role="healthy"} 0',
+  ]);
 });

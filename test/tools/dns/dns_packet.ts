@@ -48,6 +48,16 @@ export function question(
   }));
 }
 
+/** Encodes the response to a query. */
+export function response(
+  { id, questions }: OraclePacket,
+  answers: readonly OracleRecord[],
+): Uint8Array {
+  return Uint8Array.from(
+    dnsPacket.encode({ type: "response", id, questions, answers }),
+  );
+}
+
 export function read(bytes: Uint8Array): OraclePacket {
   return dnsPacket.decode(Buffer.from(bytes));
 }
