@@ -62,6 +62,14 @@ END`,
       "npx -y deno@2.9.6 task demo": { stays: /n5 sees n1, n2, n3, n4, n5/ },
       "npx -y deno@2.9.6 task compile": { skipped: BUILT },
       "npx -y deno@2.9.6 task test": { skipped: "this is one of the tests" },
+      "serf agent -node=web1": {
+        fill: { "serf agent -node=web1 -bind=10.0.0.2": "machine web1 2" },
+      },
+      "serf agent -node=web2": {
+        fill: { "serf agent -node=web2 -bind=10.0.0.3": "machine web2 3" },
+      },
+      // The sandbox has its own process namespace.
+      "serf why web2": { first: "pkill -KILL -f 'agent -node=web[2]'" },
     },
   },
   "docs/reference/access.md": {
