@@ -1,21 +1,21 @@
 /**
- * Sends a query that agents answer themselves (`lib/parts/questions.ts`), and collects the answers
- * of certain members.
+ * Sends a query that agents answer themselves (`lib/parts/questions.ts`), and collects the
+ * responses of the target members.
  *
  *     names ──▶ a query to each group ──▶ answers
  *                 ▲                          │
- *                 └────── silent ones ◀──────┘
+ *                 └────── no response ◀──────┘
  *
  * The filter of a query has space for only a few names, so the names are split into groups. One
- * query to all members may then be cheaper. HashiCorp's agents and earlier releases do not know the
- * question, and only send an ack.
+ * query to all members may then be cheaper. HashiCorp's agents and earlier releases do not know
+ * these queries, and only send an ack.
  */
 
 import { groupsOf, NAMES_BYTES } from "../kit/name_groups.ts";
 import type { QueryReply } from "../serf/output.ts";
 import type { Question } from "./questions.ts";
 
-/** The options of `RpcClient.query` that questions use. */
+/** The options of `RpcClient.query` that `queryMembers` uses. */
 export interface QuestionOptions {
   readonly payload: Uint8Array;
   readonly timeoutMs: number;
@@ -26,7 +26,7 @@ export interface QuestionOptions {
   readonly nodes?: readonly string[];
 }
 
-/** Sends queries: an `RpcClient`, or the HTTP port for one of its clients. */
+/** Sends queries: an `RpcClient`, or the HTTP port on behalf of a client. */
 export interface QuerySender {
   query(
     name: string,
@@ -39,7 +39,7 @@ export interface AskOptions {
   readonly of: readonly string[];
   /** Sends one query to all members instead: always, or if the names need several groups. */
   readonly toAll?: "always" | "ifMany";
-  /** How many times a silent member is asked, because packets get lost. The default is 1. */
+  /** The maximum number of attempts per member, to tolerate packet loss. The default is 1. */
   readonly rounds?: number;
   /** The timeout of each round, ms. The default is the agent's timeout for queries. */
   readonly timeoutMs?: number;
@@ -52,9 +52,9 @@ export interface Answers<Answer> {
 }
 
 /**
- * Asks the members in `of`. A member that stays silent is missing from the result.
+ * Queries the members in `of`. A member that does not respond is missing from the result.
  *
- * @param asked the content of the question, which `question` encodes
+ * @param request the content of the query, which `definition` encodes
  */
 export async function ask<Asked, Answer>(
   client: QuerySender,

@@ -1,23 +1,29 @@
-/** The sections of `serf info` about members that the agent expects, but does not list. */
+/**
+ * The `serf info` sections for members that the agent expects, but that are not in its member list.
+ */
 
 import type { SerfView } from "../serf/engine.ts";
 import { unmetMembers } from "../serf/query/meant_members.ts";
 
-/** The most names that the section of `serf info` lists. */
+/** The maximum number of names that the section of `serf info` lists. */
 const MISSING_MAX = 256;
 
-/** The section of `serf info` with the members of the snapshot that are not listed. */
+/** The `serf info` section for members that are in the snapshot, but not in the member list. */
 export const MISSING_SECTION = "missing";
-/** The section with the servers that only the views know, each with its status. */
+/**
+ * The section that lists the status of servers which the views remember but the member list lacks.
+ */
 export const REMEMBERED_SECTION = "remembered";
-/** The section that an agent has while `MET_NOBODY` is true. */
+/**
+ * The section that is present while the agent has seeds, but has not reached another member yet.
+ */
 export const ALONE_SECTION = "alone";
 export const MET_NOBODY =
   "This node has seeds, but has not met another member yet";
 
 /**
- * Builds that section: the members that the agent knew before it restarted, and does not list yet,
- * because it is still trying to rejoin.
+ * Builds `MISSING_SECTION`: the members that the agent knew before it restarted, and does not list
+ * yet, because it is still trying to rejoin.
  */
 export function missingSection(
   engine: Pick<SerfView, "awaySince" | "member">,

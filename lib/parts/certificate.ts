@@ -139,7 +139,7 @@ export async function certificateWarnings(
         : [];
     });
   } catch {
-    // The readers of the part report a file that cannot be read.
+    // The part's validators report a file that cannot be read.
     return [];
   }
 }

@@ -1,8 +1,9 @@
 /**
- * All that an agent offers to its parts, and the services of parts.
+ * The interface that an agent provides to its parts, and the services that parts provide.
  *
- * No part imports this file. Each declares the few members that it needs, so that a test can
- * fake them, and `lib/agent/config/parts.ts` has the compiler compare the two.
+ * No part imports this file. Each part declares only the properties that it needs, so that a test
+ * can fake them, and `lib/agent/config/parts.ts` has the compiler check these declarations against
+ * this file.
  */
 
 import type { AgentAccess } from "../access/access.ts";
@@ -53,7 +54,7 @@ export interface PartServices {
   readonly checks: ServiceHealth;
 }
 
-/** The services in a running agent. That of a part which is not open is `undefined`. */
+/** The services in a running agent. A service is `undefined` while its part is not open. */
 export type OpenServices = {
   readonly [Name in keyof PartServices]:
     | PartServices[Name]
@@ -63,7 +64,7 @@ export type OpenServices = {
 /**
  * The agent, as its parts see it.
  *
- * The node starts after the stage `events`. A part that opens earlier must not use `node`, `tags`,
+ * The node starts after the `events` stage. A part that opens earlier must not use `node`, `tags`,
  * `answers` or anything about members within `open`.
  */
 export interface AgentContext extends PartAgent, RpcTarget {
@@ -75,7 +76,7 @@ export interface AgentContext extends PartAgent, RpcTarget {
   /** The locks on the files that the agent writes. */
   readonly locks: FileLocks;
   readonly process: AgentProcess;
-  /** A function for each request of clients, whether the agent or a part answers it. */
+  /** A handler for each client request, whether the agent or a part implements it. */
   readonly answers: Answers & PartAnswers;
   /** The latest lines of the log at this level. */
   recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
@@ -106,14 +107,14 @@ export interface AgentContext extends PartAgent, RpcTarget {
    * @throws {Error} if the answer is too late or too long, or the query is already answered
    */
   respond(query: QueryEvent, payload: Uint8Array): void;
-  /** Whether a client at one of the agent's ports may answer the query. */
+  /** Whether a client on one of the agent's ports may answer the query. */
   hasResponder(query: QueryEvent): boolean;
 
   // The services of other parts.
 
   readonly services: OpenServices;
 
-  // The agent passes each event to these three, so it has names for them.
+  // Shortcuts to the three services that receive every event.
 
   readonly journal: Journal;
   readonly handlers: EventHandlers;

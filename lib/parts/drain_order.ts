@@ -98,7 +98,10 @@ export async function drain(
   return { node, isHeldByRollout, isUnhealthy, warnings };
 }
 
-/** Returns the warnings of `drain` that are known before anything has changed. */
+/**
+ * Returns the warnings that `drain` would give, as far as they are known before anything has
+ * changed.
+ */
 export async function warningsBefore(
   client: DrainClient,
   node: string,
@@ -259,7 +262,8 @@ async function drainOther(
     const briefly = { of, rounds: 2, timeoutMs: REPORT_MS_MAX };
     return (await ask(client, DRAIN_NOTE, reason, briefly)).answers.get(node);
   } catch {
-    // The drain has succeeded. An agent of an earlier release may refuse this query to a token.
+    // The drain has succeeded. An agent of an earlier release may refuse this query because of the
+    // token's scopes.
     return undefined;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * All parts of an agent. `part.ts` describes their life cycle. The other tables of this file
- * follow from `PARTS`. `lib/README.md` lists the pages and tests that a new part needs.
+ * All parts of an agent. `part.ts` describes their life cycle. The other tables of this file are
+ * derived from `PARTS`. `lib/README.md` lists the documentation and tests that a new part needs.
  */
 
 import type { AnswersTo } from "../control/port/answers.ts";
@@ -22,7 +22,7 @@ import { tlsControl } from "./tls_control/part.ts";
 import { tokens } from "./tokens/part.ts";
 import { why } from "./why/part.ts";
 
-/** The parts by the names of their folders, in the order in which they open. */
+/** The parts by the names of their directories, in the order in which they open. */
 export const PARTS = {
   syslog,
   telemetry,
@@ -58,7 +58,7 @@ type AllOf<Union> =
   (Union extends unknown ? (each: Union) => void : never) extends
     (all: infer All) => void ? All : never;
 
-/** Joins one table of each part into a single table. */
+/** Merges the tables that all parts declare under `field` into a single table. */
 function joined<
   Field extends "outerKeys" | "requests" | "settings",
 >(field: Field): AllOf<FieldOf<Field>> {
@@ -69,10 +69,10 @@ function joined<
 /** The settings that parts declare. */
 export const PART_ROWS = joined("settings");
 export const PART_OUTER_KEYS = joined("outerKeys");
-/** The requests of clients that parts answer. */
+/** The client requests that parts handle. */
 export const PART_REQUESTS = joined("requests");
 
-/** The settings that parts parse, with the types that they have then. */
+/** The settings that parts parse, with their types after parsing. */
 export type ParsedSettings = AllOf<Awaited<ReturnType<FieldOf<"parse">>>>;
 
 /** A function for each of `PART_REQUESTS`. */

@@ -1,31 +1,30 @@
 /**
- * The life cycle of a part. A part is one job of an agent, such as its DNS port or its event
- * handlers. It is a folder in `lib/parts` with an entry in `list.ts`.
+ * The life cycle of a part. A part is one feature of an agent, such as its DNS port or its event
+ * handlers. It is a directory in `lib/parts` with an entry in `list.ts`.
  *
- * If commands work with a part on the whole cluster, that code is in the part's folder `operator/`.
- * It runs in the command, and no agent loads it.
+ * The client side of a part, which CLI commands use for cluster-wide operations, is in the part's
+ * directory `operator/`. It runs in the command, and no agent loads it.
  *
  * Every part goes through the same steps, which `lib/agent/open_parts.ts` drives:
  *
- * 1. Declare. The folder's `part.ts` exports a `Part`: its settings, requests and queries, and
+ * 1. Declare. The directory's `part.ts` exports a `Part`: its settings, requests and queries, and
  *    when it opens. Every agent loads this file, so the file imports little.
  * 2. Load. `Part.load` imports the rest of the code, which exports a `LoadedPart` named `part`.
  *    An agent loads only the parts that it uses.
- * 3. Check. `LoadedPart.readers` find the mistakes in the settings, and change nothing.
+ * 3. Validate. `LoadedPart.validators` check the settings, without side effects.
  *    `serf agent -check` ends after this step.
- * 4. Open. At the part's `Stage` of the start, `LoadedPart.open` gets a context (`context.ts`)
- *    and the settings, and returns an `OpenPart`. If it throws, the agent does not start.
+ * 4. Open. At the part's `StartupStage`, `LoadedPart.open` gets a context (`context.ts`) and the
+ *    settings, and returns an `OpenPart`. If it throws, the agent does not start.
  * 5. Start. When the agent has joined its cluster, it calls `OpenPart.start`, if there is one.
  * 6. Reload, any number of times. `OpenPart.reload` reads the new settings and returns a function
  *    that applies them. The agent calls these functions only if no part has thrown, so a reload
- *    with a mistake changes nothing. Each setting says how it is applied (`appliedBy`). If one
- *    marked `reopening` has changed, the agent instead checks the part, closes it and opens it
- *    again. For one marked `restart`, the part gets the old value.
- * 7. Close. The agent calls `OpenPart.close` once. It also does so if a later step of the start
- *    fails.
+ *    with a validation error changes nothing. Each setting says how it is applied (`appliedBy`). If
+ *    a setting marked `reopening` has changed, the agent instead validates the part, closes it and
+ *    opens it again. For a setting marked `restart`, the part gets the old value.
+ * 7. Close. The agent calls `OpenPart.close` once. It also does so if a later startup step fails.
  *
  * A part declares the types of the settings and of the context that it needs, and imports no code
- * of the agent. The compiler checks that the agent offers both.
+ * of the agent. The compiler checks that the agent provides both.
  */
 
 import type { HostPort } from "../kit/address.ts";
@@ -46,8 +45,8 @@ import type { Keyring } from "../wire/keyring.ts";
 import type { HandlerEntry } from "./handlers/spec.ts";
 
 /**
- * The moments of a start at which parts open, in this order. The parts of one stage open in the
- * order of `list.ts`.
+ * The startup stages at which parts open, in this order. The parts of one stage open in the order
+ * of `list.ts`.
  */
 export type Stage =
   /** The log and the metrics exist, and nothing else. These parts close last. */
@@ -56,108 +55,114 @@ export type Stage =
   | "access"
   /** The agent holds its gossip port and the locks on its files, so it may write them. */
   | "files"
-  /** All other files are open, so a record of this start will be true. */
+  /** All other files are open, so the journal does not record a start that then fails on a file. */
   | "journal"
   /** The agent exists, but its node does not gossip yet. */
   | "agent"
   /** The node starts next, and reports events at once. These parts stop before the node. */
   | "events"
-  /** The node gossips and the control port is open. */
+  /** The node gossips and the RPC port is open. */
   | "ports";
 
-/** Requests of clients, by the names of the functions that answer them. */
+/** Client requests, keyed by the name of their handler function. */
 type Requests = Readonly<Record<string, AnyRequest>>;
 
 /** Maps each kind of setting to the type of its value. */
 export interface KindValues extends PlainValues {
-  /** Texts or objects; sources are appended. */
+  /** Strings or objects. The lists from all configuration sources are concatenated. */
   readonly handlers: readonly HandlerEntry[];
 }
 
 /**
- * What every agent knows of a part without loading it (step 1).
+ * The declaration of a part, which is available without loading the part's code (step 1).
  *
- * @typeParam Settings what its functions get: the settings as files and flags give them
- * @typeParam Parsed the same after `parse`
+ * @typeParam Settings the raw settings from files and flags
+ * @typeParam Parsed the settings after `parse`
  */
 export interface Part<Settings = never, Parsed = never> {
   readonly stage: Stage;
   /**
    * - `always`: in every agent.
    * - `ifSet`: only if `mainSetting` is set, which must be marked `reopening` or `restart`.
-   * - `onDemand`: for the first of its requests or queries. If `mainSetting` is set, it opens
-   *   after the ports without waiting for one. It then stays open until the agent ends.
+   * - `onDemand`: when its first request or query arrives. If `mainSetting` is set, it opens after
+   *   the ports without waiting for a request. It then stays open until the agent stops.
    */
   readonly opens: "always" | "ifSet" | "onDemand";
   /**
-   * The name of the setting that turns the part on. The readers run only if it is set, and an
-   * error of `open` is blamed on it, unless the error names another setting.
+   * The name of the setting that turns the part on. The validators run only if it is set, and an
+   * error from `open` is attributed to it, unless the error names another setting.
    */
   readonly mainSetting?: string;
   readonly settings?: Readonly<Record<string, SettingRow<KindValues>>>;
   /**
-   * The name of the setting that its settings follow in the table of `serf agent -check`. By
-   * default they follow the settings of the log.
+   * The setting after which `serf agent -check` lists this part's settings. By default they follow
+   * the log settings.
    */
   readonly listedAfter?: string;
-  /** The keys that hold an object of settings in files, each with an example. */
+  /** The configuration file keys that hold a nested object of settings, each with an example. */
   readonly outerKeys?: Readonly<Record<string, string>>;
   /**
-   * Reports each invalid item of its lists, when the files are merged.
+   * Reports each invalid item in the part's list settings, when the configuration files are merged.
    *
-   * @returns these settings without those items
+   * @returns the list settings without the invalid items
    */
   readonly dropInvalid?: (
     settings: Settings,
     report: (mistake: SettingError) => void,
   ) => object;
-  /** Checks the rules between its settings when the files are merged, even if the part is off. */
+  /**
+   * Checks the constraints between the part's settings when the configuration files are merged,
+   * even if the part is disabled.
+   */
   readonly checkRules?: (settings: Settings, machine: Machine) => BrokenRules;
   /**
    * Parses settings before a start or a reload. The part gets the returned values in their place.
    *
-   * @throws {ConfigError} for the first mistake
+   * @throws {ConfigError} for the first validation error
    */
   readonly parse?: (settings: Settings) => object | Promise<object>;
-  /** Functions like `LoadedPart.warnings` that need no `mainSetting`, by the topic of each. */
+  /** Like `LoadedPart.warnings`, but these run even without `mainSetting`. Keyed by topic. */
   readonly likelyProblems?: {
     readonly [Topic in WarningTopic]?: (
       settings: Settings,
     ) => readonly string[] | Promise<readonly string[]>;
   };
-  /** The files that the items of its lists write. The agent keeps them apart from its own. */
+  /**
+   * The files that the items in its list settings write. The agent checks that they do not collide
+   * with its own files.
+   */
   readonly writtenFiles?: (settings: Parsed) => readonly WrittenFile[];
-  /** Whether it finds other members while it is on, so that the agent needs no valid seed. */
+  /** Whether the part discovers members when enabled, so that the agent needs no valid seed. */
   readonly findsMembers?: boolean;
-  /** The queries of other members that it answers. */
+  /** The queries from other members that the part handles. */
   readonly queries?: readonly AgentQueryName[];
-  /** The requests of clients that it answers. */
+  /** The client requests that the part handles. */
   readonly requests?: Requests;
-  /** The error for one of its requests while it is off. Only a part that opens `ifSet` needs it. */
+  /** The error message for a request while the part is disabled. Only `ifSet` parts need it. */
   readonly refusal?: (request: string) => string;
-  /** Loads what it adds to the HTTP port: a `PartEndpoints` of `http/api.ts`. */
+  /** Loads the part's HTTP endpoints; see `PartEndpoints` in `http/api.ts`. */
   endpoints?(): Promise<object>;
-  /** Whether its readers run while the configuration is read, before any part opens. */
+  /** Whether its validators run while the configuration is read, before any part opens. */
   readonly isReadFirst?: boolean;
   load(): Promise<{ readonly part: object }>;
 }
 
-/** What `Part.checkRules` may ask about the machine. */
+/** Information about the machine, for `Part.checkRules`. */
 export interface Machine {
   hasInterface(name: string): boolean;
 }
 
 export interface BrokenRules {
-  /** These keep the agent from starting. */
+  /** Validation errors, which prevent the agent from starting. */
   readonly mistakes?: readonly SettingError[];
-  /** These are printed before the start. Each is a sentence without its period. */
+  /** Printed before the agent starts. Each is a sentence without its period. */
   readonly warnings?: readonly string[];
 }
 
 /** Warnings are sorted by topic, in this order. */
 export type WarningTopic = "values" | "scripts" | "files" | "addresses";
 
-/** A file that an item of a list writes. */
+/** A file that is written by an item in a list setting, such as a plug-in. */
 export interface WrittenFile {
   readonly path: string;
   /** The item, for messages: "the plug-in web". */
@@ -168,14 +173,14 @@ export interface WrittenFile {
   /**
    * Whether the item may write a file that the agent only reads.
    *
-   * @param reader the setting that names that file; `undefined` for a configuration file
+   * @param setting the setting that names that file; `undefined` for a configuration file
    */
   mayProvide(reader: string | undefined): boolean;
 }
 
 /** The code of a part (steps 2 to 4). */
 export interface LoadedPart<Settings, Context = PartAgent, Service = unknown> {
-  /** The beginning of the message if an agent cannot start because of this part. */
+  /** The prefix of the error message if this part prevents the agent from starting. */
   readonly failure?: string;
   /**
    * For each setting, a function that throws if a start would fail because of that setting.
@@ -187,12 +192,12 @@ export interface LoadedPart<Settings, Context = PartAgent, Service = unknown> {
   /**
    * Describes the port that the part opens, for the security summary.
    *
-   * @param tokens says in words which tokens clients need; empty if they need none
+   * @param tokens describes which tokens clients need; empty if they need none
    */
   port?(settings: Settings, tokens: string): Promise<OpenPort>;
-  /** The same for a port for other members, which listens on the address of gossip. */
+  /** Like `port`, for a port that serves other members and listens on the gossip address. */
   memberPort?(settings: Settings, gossip: GossipPort): OpenPort;
-  /** Finds problems that do not stop a start. Each is a sentence without its period. */
+  /** Finds problems that do not prevent startup. Each is a sentence without its period. */
   warnings?(settings: Settings): Promise<readonly string[]>;
   /**
    * Opens the part. This is a property because the compiler checks the parameters of methods
@@ -220,22 +225,22 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
   ): ApplyReload<Settings> | Promise<ApplyReload<Settings>>;
   close(): void | Promise<void>;
 
-  /** What the agent and other parts may use of it; see `PartServices` in `context.ts`. */
+  /** Its interface for the agent and other parts; see `PartServices` in `context.ts`. */
   readonly service?: Service;
   /** Its row in the table that the agent prints when it is up. */
   readonly startUpRow?: StartUpRow;
   /**
-   * What it adds to this agent's answer when another member runs `serf why` or `serf doctor`.
+   * Returns notes for this agent's response when another member runs `serf why` or `serf doctor`.
    *
    * @param subject the member in question; empty for this agent itself
    */
   whyNotes?(subject: string): readonly unknown[];
   /** A function for each of its `requests`. */
   readonly answers?: AnswersTo<Requests>;
-  /** Prepares to answer all of its `queries` that wait, such as by reading files. Never throws. */
+  /** Returns a responder for the pending `queries`. It may read files first. Never throws. */
   answerer?(): Answerer | Promise<Answerer>;
   /**
-   * Adds to one of its `queries`, which this agent sends, the proof that receivers ask for.
+   * Adds the proof that receivers require to the payload of one of the part's outgoing `queries`.
    *
    * @param ltime the Lamport time of the query
    */
@@ -245,25 +250,25 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
 /**
  * Applies the settings that a reload has read. It neither waits nor throws.
  *
- * @returns the settings whose files have a new content, for the report of the reload
+ * @returns the settings whose files have changed, for the reload report
  */
 export type ApplyReload<Settings = unknown> = () => readonly (keyof Settings)[];
 
 /**
  * The `reload` of a part whose settings all need a restart, or reopen it. A part with a setting
- * marked `reload` does not open with it.
+ * marked `reload` fails to open if it uses this function.
  */
 export function nothingToReload(): ApplyReload {
   return () => [];
 }
 
-/** What the agent offers to the parts that open before it exists. */
+/** The context of the parts that open before the agent exists. */
 export interface ProcessContext {
   readonly log: AgentLog;
   readonly metrics: Metrics;
 }
 
-/** What the agent offers at the stage `files`. */
+/** The context at the `files` stage. */
 export interface FilesContext extends ProcessContext {
   /** The address for gossip, as configured. Its port may be 0. */
   readonly bind: HostPort;
@@ -271,7 +276,7 @@ export interface FilesContext extends ProcessContext {
   readonly keyring: Keyring | undefined;
 }
 
-/** The little that a port needs of its agent. `AgentContext` has all that is on offer. */
+/** The subset of `AgentContext` that a part needs in order to serve a port. */
 export interface PortAgent {
   /** The name of the agent's own member. */
   readonly name: string;
@@ -279,19 +284,19 @@ export interface PortAgent {
   readonly metrics: Metrics;
   readonly views: ViewSource;
   log(level: LogLevel, text: string): void;
-  /** Sets an entry of the section `agent` of `serf info`. Without a value, deletes the entry. */
+  /** Sets an entry of the `agent` section of `serf info`. Without a value, deletes the entry. */
   describe(name: string, value?: string): void;
 }
 
-/** What a part needs of its agent in order to talk to other members. */
+/** The subset of `AgentContext` that a part needs in order to communicate with other members. */
 export interface PartAgent extends PortAgent {
   /** The node that gossips. */
   readonly node: NodeDriver;
-  /** The tags of the agent's own member. A change resolves when another member knows it. */
+  /** The tags of the agent's own member. A change resolves when another member has received it. */
   readonly tags: {
-    /** @throws {Error} with the text for the user */
+    /** @throws {Error} with a message for the user */
     change(changes: TagChanges): Promise<void>;
-    /** Replaces the tags that parts publish, beside those of the user. */
+    /** Replaces the tags that parts publish, in addition to the user's tags. */
     publish(choice: TagChoice): Promise<void>;
   };
   /** Answers a query of another member. If that is impossible, it logs the reason. */
@@ -303,7 +308,7 @@ type Tags = ReadonlyMap<string, string>;
 /**
  * Chooses the tags that a part publishes. The space for tags is small and shared with the user.
  *
- * @param fits says whether a candidate fits beside the other tags
+ * @param fits tests whether candidate tags fit together with the other tags
  */
 export type TagChoice = (fits: (tags: Tags) => boolean) => Tags;
 
@@ -313,12 +318,12 @@ export type Answerer = (query: QueryEvent) => void | Promise<void>;
 /** The result of `ServiceHealth.verify` if it was stopped, or if the checks were closed. */
 export const VERIFICATION_ABORTED = "aborted before its checks had passed";
 
-/** What a rollout learns from the health checks of its member. */
+/** The member's health checks, as a rollout uses them. */
 export interface ServiceHealth {
   /** The names of the checks whose last result was critical. */
   failing(): readonly string[];
   /**
-   * Runs the checks again and again until they pass, or the services have had enough time to start.
+   * Runs the checks repeatedly until they pass, or the services have had enough time to start.
    *
    * @returns why the member is unhealthy; `undefined` if it is healthy
    */

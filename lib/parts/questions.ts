@@ -1,11 +1,10 @@
 /**
- * The queries that agents answer by themselves, without the user's handlers. Each `Question` has
- * the name of such a query, and the encoding of its payload and its answers:
+ * The queries that agents answer by themselves, without the user's handlers. Each `QueryDefinition`
+ * has the name of a query, and the encoding of its payload and its answers:
  *
- *     const { answers } = await ask(client, STEP, { stage: "plain" }, { of: names });
+ *     const { answers } = await queryMembers(client, STEP, { stage: "plain" }, { of: names });
  *
- * `lib/serf/query/member_queries.ts` says what each query costs a member, and what it changes
- * there.
+ * `lib/serf/query/member_queries.ts` lists the cost and the side effects of each query.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -34,14 +33,14 @@ export interface Question<Asked, Answer> {
   /** The name of the query. */
   readonly name: string;
   encode(asked: Asked): Uint8Array;
-  /** Returns `undefined` for a payload that is not an answer to this question. */
+  /** Returns `undefined` for a payload that is not a valid response to this query. */
   decode(payload: Uint8Array): Answer | undefined;
   /**
    * Whether to request acks. A member that acks but never answers lacks the feature, as HashiCorp's
    * agents do.
    */
   readonly acks?: boolean;
-  /** Whether it is sent as a query for results, which survives loss, and is never run late. */
+  /** Whether to use the query results protocol, which tolerates packet loss and never runs late. */
   readonly isReliable?: boolean;
   /** How many other members relay a copy of each answer; none by default. */
   readonly relays?: number;
@@ -54,7 +53,7 @@ export interface Question<Asked, Answer> {
   readonly bytesMax?: number;
 }
 
-/** A question whose name is one that agents reserve. */
+/** The definition of a query whose name is reserved by agents. */
 export interface AgentQuestion<Asked, Answer> extends Question<Asked, Answer> {
   readonly name: AgentQueryName;
 }
@@ -77,9 +76,9 @@ export const DRAIN: AgentQuestion<boolean, string> = {
 };
 
 /**
- * Follows `DRAIN`: gives the reason, if it is not empty, and asks how the drain stands. It is a
- * question of its own, because earlier releases take any other payload than "yes" for the end
- * of the drain.
+ * Follows `DRAIN`: sends the reason, if it is not empty, and requests the drain status. It is a
+ * separate query, because earlier releases treat any `DRAIN` payload other than "yes" as the end of
+ * the drain.
  */
 export const DRAIN_NOTE: AgentQuestion<string, DrainReport> = {
   name: "serf-drain-note",
@@ -88,7 +87,7 @@ export const DRAIN_NOTE: AgentQuestion<string, DrainReport> = {
   isReliable: true,
 };
 
-/** Asks how far a member has come in turning encryption on, or tells it to take the next step. */
+/** Requests a member's encryption stage, or moves the member to the next stage. */
 export const STEP: AgentQuestion<Step, StepAnswer> = {
   name: "serf-encrypt",
   encode: encodeStep,

@@ -17,7 +17,7 @@ const HOLD_MS_MAX = 300_000;
 
 export class Alarm {
   #isOn = false;
-  /** The number of consecutive observations that contradict the present state. */
+  /** The number of consecutive observations that contradict the current state. */
   #contraryCount = 0;
   /** The number of alarms that followed each other within `FLAP_WINDOW_MS`. */
   #recentAlarms = 0;
@@ -34,7 +34,8 @@ export class Alarm {
   }
 
   /**
-   * Takes an observation. `fall` bad ones in a row raise the alarm, and `rise` good ones clear it.
+   * Records an observation. `fall` bad ones in a row raise the alarm, and `rise` good ones clear
+   * it.
    */
   observe(
     isBad: boolean,
@@ -57,7 +58,7 @@ export class Alarm {
     this.#isHoldSkipped = false;
   }
 
-  /** Skips the hold of the present or the last alarm. The next alarm has its full hold. */
+  /** Skips the hold of the current or the last alarm. The next alarm has its full hold. */
   skipHold(): void {
     this.#isHoldSkipped = true;
   }

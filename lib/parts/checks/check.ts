@@ -8,7 +8,7 @@
  * creation. The state "starting" only tells users that a failure is expected: it is published as
  * critical.
  *
- * The first result counts at once, so a member that starts beside a dead service is taken out
+ * The first result counts at once, so a member that starts while its service is down is excluded
  * before it gets traffic. Later, only several consecutive results change the state.
  *
  * The state is derived from two alarms (`alarm.ts`): "at least a warning" and "critical". A
@@ -28,7 +28,7 @@ import { type CheckState, type Level, LEVELS } from "./report.ts";
 
 export interface CheckResult {
   readonly level: Level;
-  /** A printable text of limited length, for the user. */
+  /** Printable output of limited length, for the user. */
   readonly output: string;
 }
 
@@ -57,7 +57,7 @@ export class Check {
   /** The level that is published until the first result: the replaced check's, or else passing. */
   readonly #initialLevel: Level;
   #dueMs: number;
-  /** When the present run began; absent if none is in progress. */
+  /** When the current run began; absent if none is in progress. */
   #runStartMs: number | undefined;
   /** Whether any result was better than critical, which ends the start period. */
   #hasPassed = false;
@@ -109,7 +109,7 @@ export class Check {
     return this.isRunning ? Infinity : this.#dueMs;
   }
 
-  /** Notes that a run has begun. */
+  /** Records that a run has begun. */
   begin(nowMs: number): void {
     this.#runStartMs = nowMs;
   }
@@ -150,7 +150,7 @@ export class Check {
     this.#dueMs = Infinity;
   }
 
-  /** Lets the cluster see the recovery from the present or the last failure without a hold. */
+  /** Lets the cluster see the recovery from the current or the last failure without a hold. */
   skipHold(): void {
     this.#warning.skipHold();
     this.#critical.skipHold();

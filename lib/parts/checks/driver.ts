@@ -110,7 +110,7 @@ export class CheckDriver implements ServiceHealth {
     ]);
     const failure = await verifyChecks(this.#engine.checks, async (check) => {
       const { spec } = check;
-      // A run that is under way may be about the old release.
+      // A run that is in progress may still be testing the old release.
       await this.#runs.get(spec)?.end;
       const result = await runCheck(spec, stopSignal);
       const hasRecovered = result.level !== "critical" &&
@@ -130,7 +130,7 @@ export class CheckDriver implements ServiceHealth {
   }
 
   /**
-   * Takes an application's report for its TTL check.
+   * Handles an application's report for its TTL check.
    *
    * @throws {RangeError} if the state or the check is unknown, or if it is not a TTL check
    */

@@ -85,14 +85,14 @@ export class CheckEngine implements Engine<CheckOutput> {
     this.#outputs.push({ kind: "run", spec: check.spec });
   }
 
-  /** Takes the result of a run. It is ignored if the check has been removed or changed since. */
+  /** Handles the result of a run. It is ignored if the check has been removed or changed since. */
   handleResult(spec: CheckSpec, result: CheckResult, nowMs: number): void {
     const check = this.#checks.find((each) => each.spec === spec);
     if (check !== undefined) this.#observe(check, result, nowMs);
   }
 
   /**
-   * Takes an application's report for its TTL check.
+   * Handles an application's report for its TTL check.
    *
    * @throws {RangeError} if there is no such check, or if the agent runs it
    */
@@ -107,8 +107,8 @@ export class CheckEngine implements Engine<CheckOutput> {
   }
 
   /**
-   * Takes a successful deploy. It may have fixed a flapping check, so each check counts as passing
-   * as soon as it passes. If the check fails again, it is damped as before.
+   * Handles a successful deploy. It may have fixed a flapping check, so each check counts as
+   * passing as soon as it passes. If the check fails again, it is damped as before.
    */
   handleDeploy(nowMs: number): void {
     for (const check of this.#checks) check.skipHold();

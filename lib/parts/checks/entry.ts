@@ -2,7 +2,7 @@
  * Reads an entry of the list `checks` in a configuration file.
  *
  *     {"name": "web", "http": "http://127.0.0.1:8080/health", "interval": "5s", "fall": 3}
- *                      └── the kind, and what it looks at ──┘
+ *                      └── the kind, and its target ────────┘
  */
 
 import { formatEndpoint, splitHostPort } from "../../kit/address.ts";
@@ -27,7 +27,7 @@ import { MORE_CHECKS } from "../../views/member.ts";
 /** An entry as it was read from a configuration file, not yet validated. */
 export type RawCheck = ReadonlyMap<string, JsonRead>;
 
-/** The most checks of one agent. */
+/** The maximum number of checks of one agent. */
 export const CHECKS_MAX = 64;
 /** Names are restricted because they appear in tags and commands. */
 const NAME = /^[\w.-]{1,32}$/;
@@ -133,7 +133,7 @@ export interface CheckSpec {
 /**
  * Reads all entries, and returns the valid ones.
  *
- * @param onMistake called for each invalid entry
+ * @param onError called for each invalid entry
  */
 export function readChecks(
   entries: readonly RawCheck[],
@@ -155,7 +155,7 @@ export function readChecks(
  * Validates one entry.
  *
  * @param others the checks that precede it in the configuration
- * @throws {SyntaxError} for the first mistake, with the name of the check
+ * @throws {SyntaxError} for the first validation error, with the name of the check
  */
 export function readCheck(
   raw: RawCheck,
@@ -331,7 +331,7 @@ function hostPort(text: string): { host: string; port: number } {
     const { host, port } = splitHostPort(text);
     if (host !== "" && port > 0) return { host, port };
   } catch {
-    // The message below says what is right.
+    // Fall through to the error below, which shows the expected format.
   }
   throw new SyntaxError(
     '"tcp" must be HOST:PORT, such as "127.0.0.1:5432" or "[::1]:5432"',
@@ -339,8 +339,8 @@ function hostPort(text: string): { host: string; port: number } {
 }
 
 /**
- * Describes a target for any reader. It omits the headers and the query of a URL, which may be
- * secret.
+ * Describes a target in a form that is safe to show to any client. It omits the headers and the
+ * query of a URL, which may be secret.
  */
 export function targetText(target: CheckTarget): string {
   switch (target.kind) {

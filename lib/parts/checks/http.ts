@@ -13,7 +13,9 @@ import { VERSION } from "../../kit/version.ts";
 import type { HttpAnswer } from "../../net/http_options.ts";
 import { httpGet } from "../../net/http_request.ts";
 
-/** The most bytes of a body that are read. The option `text` must match within them. */
+/**
+ * The maximum number of bytes of a body that are read. The `text` option must match within them.
+ */
 const ANSWER_BYTES_MAX = 65_536;
 /** This status means that the server is overloaded. As in Consul, it is a warning. */
 const TOO_MANY_REQUESTS = 429;

@@ -1,11 +1,11 @@
 /**
  * Connects health checks to the agent, as one of its parts (`lib/parts/part.ts`). It parses the
- * setting `checks`, starts a `CheckDriver`, and passes requests, queries and reloads on to that
+ * `checks` setting, starts a `CheckDriver`, and passes requests, queries and reloads on to that
  * driver.
  *
  * The checks test this member's own services. Their results reach the cluster like this:
  *
- *     results ──▶ state of each check ──▶ the tag `check` ──▶ other members, and their views
+ *     results ──▶ state of each check ──▶ the `check` tag ──▶ other members, and their views
  *                                                                   │
  *     the output of a check ◀────────── a query ◀── `serf why` asks for the details
  */
@@ -64,9 +64,9 @@ export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
 };
 
 /**
- * Parses the setting `checks`.
+ * Parses the `checks` setting.
  *
- * @throws {AggregateError} with a `ConfigError` for each mistake
+ * @throws {AggregateError} with a `ConfigError` for each validation error
  */
 function checksOf({ checks }: ChecksSettings): readonly CheckSpec[] {
   const mistakes: ConfigError[] = [];

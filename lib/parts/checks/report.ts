@@ -1,4 +1,4 @@
-/** The report of a check, as the control port and the HTTP API return it. */
+/** The report of a check, as the RPC port and the HTTP API return it. */
 
 import {
   object,

@@ -1,11 +1,11 @@
-/** The control requests that read checks, run them, and report results for them. */
+/** The RPC requests that read checks, run them, and report results for them. */
 
 import { slice, str, struct } from "../../wire/record.ts";
 import { json, only } from "../../control/records.ts";
 import { request } from "../../control/request.ts";
 import type { CheckReport } from "./report.ts";
 
-/** Reporting a result changes the tag `check`, so it needs the same right as setting that tag. */
+/** Reporting a result changes the `check` tag, so it needs the same scope as setting that tag. */
 const CHECK_SCOPE = "tags:check";
 
 const checkReports = only("Checks", slice(json<CheckReport>()));

@@ -1,8 +1,8 @@
 /**
  * Runs one HTTP, TCP or program check, within its timeout.
  *
- * Measured: an HTTP check takes about 2 ms of processor time, and a program check 4.5 ms. A shell
- * loop with `curl` takes 8 ms.
+ * Measured: an HTTP check takes about 2 ms of CPU time, and a program check 4.5 ms. A shell loop
+ * with `curl` takes 8 ms.
  */
 
 import type { CheckResult } from "./check.ts";
@@ -20,7 +20,7 @@ import { runScript } from "../handlers/invoke.ts";
 import { connectTcp } from "../../platform/mod.ts";
 import { checkHttp } from "./http.ts";
 
-/** The most characters of output that are kept. */
+/** The maximum number of characters of output that are kept. */
 const OUTPUT_CHARS_MAX = 4_096;
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Encodes failing checks as tags of the member: `check=critical:web+db`, and `check.admin=...` for
- * the service that the member announces with the tag `port.admin`. `healthOf` in
+ * the service that the member announces with the `port.admin` tag. `healthOf` in
  * `lib/views/member.ts` decodes them.
  *
  * The tags have only the names of checks, not their output, because each change of a tag is
@@ -17,7 +17,7 @@ type Tags = ReadonlyMap<string, string>;
  * that is not enough, whole tags are dropped: warnings before critical ones, and within a level,
  * the tag of a single service before the tag of the whole member.
  *
- * @param fits whether these tags fit into the member's metadata beside its other tags
+ * @param fits whether these tags fit into the member's metadata together with its other tags
  */
 export function tagsOf(
   failures: readonly FailingChecks[],

@@ -30,7 +30,7 @@ export class ThrottledState<State extends string> {
   }
 
   /**
-   * Compares the present state with the reported one.
+   * Compares the current state with the reported one.
    *
    * @returns whether the caller must report the state now
    */

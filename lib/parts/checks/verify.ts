@@ -4,7 +4,7 @@
  * The state of a check cannot tell that: its last result may be about the old release, and it
  * changes only after several results. So each check is run anew until it passes, or until the
  * service has had enough time to start. These runs do not count as failures of the check, which
- * would make a service that starts slowly look like one that flaps.
+ * would make a service that starts slowly look like a flapping service.
  */
 
 import { monotonicMs, pause } from "../../net/clock.ts";
@@ -17,7 +17,7 @@ const START_MS = 20_000;
 const RETRY_MS = 1_000;
 
 /**
- * Waits until each check has passed once, or one has used up its time. A warning counts as passed.
+ * Waits until each check has passed once, or one check has timed out. A warning counts as passed.
  * Before a drain ends, it also waits until no check counts as critical, within the same time.
  *
  * @param run runs a check once
@@ -45,7 +45,8 @@ export async function verifyChecks(
       const text = `its check ${name} fails${line && `: ${line}`}`;
       return { check, text, isOver };
     }
-    // A drain that ended before the check has risen would show a broken server for a moment.
+    // If the drain ended before the check had `rise` successes, the server would briefly appear
+    // unhealthy.
     if (awaitsReports && !isReported && check.state === "critical" && !isOver) {
       return { check, text: `its check ${name} has only just passed`, isOver };
     }

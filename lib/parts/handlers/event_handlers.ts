@@ -1,21 +1,21 @@
 /**
  * Runs the handler scripts of an agent's events.
  *
- *                  ┌─▶ shared lane ─▶ handler 1, handler 2, ... of one event,
- *                  │                  then of the next
- *     event ──────▶┼─▶ own lane of handler 3 ─▶ 1 event at a time
- *                  └─▶ own lane of handler 4 ─▶ up to 8 events at a time
+ *                  ┌─▶ shared queue ─▶ handler 1, handler 2, ... of one event,
+ *                  │                   then of the next
+ *     event ──────▶┼─▶ own queue of handler 3 ─▶ 1 event at a time
+ *                  └─▶ own queue of handler 4 ─▶ up to 8 events at a time
  *
- * A lane is a queue of events with its own workers. Handlers without options share one lane, so a
- * script that hangs delays the others there. A handler with any option has its own lane. Lanes do
- * not wait for each other; `lane.ts` says how many events may wait, and which are lost. A handler
- * with the option `resume` reads its events from the journal instead (`resumed_handlers.ts`).
+ * Each handler queue has its own workers. Handlers without options share one queue, so a script
+ * that hangs delays the others there. A handler with any option has its own queue. Queues do not
+ * wait for each other; `lane.ts` says how many events may wait, and which are lost. A handler with
+ * the `resume` option reads its events from the journal instead (`resumed_handlers.ts`).
  *
- * If the sender of a query asked for results, it also gets failures, and standard error separately
- * (`pending_result.ts`). A handler that has waited for its turn then begins only if the sender
- * confirms that it still waits for the result.
+ * If the originator of a query requested results, it also gets failures, and standard error
+ * separately (`pending_result.ts`). A handler that has waited in a queue then starts only if the
+ * originator confirms that it still waits for the result.
  *
- * `handle` never waits and never fails, so scripts cannot delay gossip or the control port.
+ * `handle` never waits and never fails, so scripts cannot delay gossip or the RPC port.
  *
  * Source: serf, `cmd/serf/command/agent/event_handler.go` (HandleEvent) and
  * `invoke.go`.
@@ -59,7 +59,7 @@ const TERMINAL_CONTROLS =
   /\x1b(\[[\x30-\x3f]*[\x20-\x2f]*[\x40-\x7e]|[^[])|[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]/g;
 /** How long `finishSoon` waits for the handlers after a leave, ms. */
 const FINISH_MS_MAX = 3_000;
-/** The most characters of a script's output that an error message quotes. */
+/** The maximum number of characters of a script's output that an error message quotes. */
 const LINE_MAX = 200;
 
 export const HANDLER_METRICS = new MetricSet({
@@ -76,7 +76,7 @@ export const HANDLER_METRICS = new MetricSet({
 export interface EventHandlersOptions {
   readonly handlers: readonly EventHandler[];
   log(level: LogLevel, text: string): void;
-  /** Returns the present name and tags of this member. */
+  /** Returns the current name and tags of this member. */
   self(): SelfFacts;
   /**
    * Sends the response to a query.
@@ -84,11 +84,11 @@ export interface EventHandlersOptions {
    * @throws {Error} if it cannot be sent, for example because it is too large or too late
    */
   respond(query: QueryEvent, payload: Uint8Array): void;
-  /** Reports the progress or the outcome of a query whose sender asked for results. */
+  /** Reports the progress or the outcome of a query whose originator requested results. */
   report?(query: QueryEvent, progress: Progress): void;
-  /** Asks the sender of such a query whether a handler may still begin. The default is yes. */
+  /** Asks the query's originator whether a handler may still start. The default is yes. */
   mayBegin?(query: QueryEvent): Promise<boolean>;
-  /** Whether a program at one of the agent's ports may answer the query. */
+  /** Whether a client on one of the agent's ports may answer the query. */
   hasResponder?(query: QueryEvent): boolean;
   readonly metrics: Metrics;
   /**
@@ -102,7 +102,7 @@ export interface EventHandlersOptions {
     event: ScriptEvent,
     isLogged: boolean,
   ): Promise<Uint8Array | undefined>;
-  /** What handlers with the option `resume` need. Without it, they run in ordinary lanes. */
+  /** What handlers with the `resume` option need. Without it, they run in ordinary queues. */
   readonly resuming?: Pick<ResumingOptions, "journal" | "folder">;
   /** Replaces the execution of scripts in tests. */
   readonly run?: typeof runScript;
@@ -121,7 +121,7 @@ export interface HandlerResult {
 /** One run of a script. */
 interface Run extends HandlerResult {
   readonly end: ProgramEnd;
-  /** Whether a process that it started still held its output open, so that its end may be lost. */
+  /** Whether a background process kept the output open, so that the output may be incomplete. */
   readonly isHeld: boolean;
 }
 
@@ -134,7 +134,7 @@ interface RunOptions {
   onStart?(printed: Printed): void;
 }
 
-/** A script that has run for a while in a lane, which takes no other event meanwhile. */
+/** A long-running script that blocks its handler queue. */
 export interface BlockedLane {
   readonly script: string;
   /** The event that it runs for, as in a filter: `query:slow`. */
@@ -148,9 +148,9 @@ export interface BlockedLane {
 interface Lane {
   handlers: readonly EventHandler[];
   readonly queue: HandlerLane<SerfEvent>;
-  /** The scripts that run, oldest first. */
+  /** The running scripts, oldest first. */
   readonly running: Set<{ script: string; event: string; sinceMs: number }>;
-  /** The event of the script that has begun last. */
+  /** The event of the most recently started script. */
   busyWith: string;
 }
 
@@ -165,11 +165,11 @@ export class EventHandlers {
   /** The results that are being collected, by their query. */
   readonly #pending = new WeakMap<SerfEvent, PendingResult>();
   readonly #shared = this.#newLane([], "the event handlers");
-  /** The lanes of handlers with options, one for each handler. */
+  /** The queues of handlers with options, one for each handler. */
   #own: readonly Lane[] = [];
   readonly #resumed: ResumedHandlers | undefined;
   #handlers: readonly EventHandler[] = [];
-  /** The event that `handle` is handing to the lanes. */
+  /** The event that `handle` is handing to the queues. */
   #arriving: SerfEvent | undefined;
   #haveFinished: Promise<unknown> | undefined;
 
@@ -201,7 +201,7 @@ export class EventHandlers {
     this.#arriving = undefined;
   }
 
-  /** For each lane that is fully occupied, the script that has run there for the longest time. */
+  /** Returns the longest-running script of each queue whose workers are all busy. */
   blockedLanes(): BlockedLane[] {
     return [this.#shared, ...this.#own].flatMap(({ queue, running }) => {
       const [oldest] = running;
@@ -218,7 +218,7 @@ export class EventHandlers {
 
   /**
    * Runs the matching handlers one after another until one fails, and waits for them. They run
-   * outside of all lanes, so that a long run, such as a deploy, does not delay other events.
+   * outside of all queues, so that a long run, such as a deploy, does not delay other events.
    *
    * @param killSignal kills the script that is running
    * @returns the output of the last script, and its failure if it failed
@@ -242,8 +242,8 @@ export class EventHandlers {
   /**
    * Replaces the handlers from the next event on. Running scripts continue.
    *
-   * Events that wait in the shared lane go to the new handlers, as in the original. A handler
-   * that has not changed keeps its own lane.
+   * Events that wait in the shared queue go to the new handlers, as in HashiCorp's Serf. A handler
+   * that has not changed keeps its own queue.
    */
   replace(handlers: readonly EventHandler[]): void {
     this.#handlers = handlers;
@@ -306,12 +306,12 @@ export class EventHandlers {
     await haveEnded;
   }
 
-  // --- Inside ---------------------------------------------------------------
+  // --- Internals ------------------------------------------------------------
 
   /**
    * Starts to collect the result of a query, or reports at once that it has no handler.
    *
-   * @param lanes those that get the query
+   * @param lanes the handler queues that receive the query
    */
   #beginResult(query: QueryEvent, lanes: readonly Lane[]): void {
     const { report, hasResponder } = this.#options;
@@ -329,9 +329,9 @@ export class EventHandlers {
   }
 
   /**
-   * Creates a lane with the options of its first handler.
+   * Creates a queue with the options of its first handler.
    *
-   * @param label names the lane in log lines
+   * @param label names the queue in log lines
    */
   #newLane(handlers: readonly EventHandler[], label: string): Lane {
     const { concurrency = 1, onFull = "wait" } = handlers[0]?.own ?? {};
@@ -363,8 +363,8 @@ export class EventHandlers {
   async #invokeAll(lane: Lane, event: SerfEvent): Promise<void> {
     const pending = this.#pending.get(event);
     for (const handler of lane.handlers) {
-      // As in the original, a script runs once for each of its filters that matches. A query for
-      // results promises at most one run.
+      // As in HashiCorp's Serf, a script runs once for each of its filters that matches. A query
+      // that requests results guarantees at most one run.
       const matches = handler.filters
         .filter((filter) => isEventWanted([filter], event)).length;
       const runs = pending === undefined ? matches : Math.min(matches, 1);
@@ -385,7 +385,7 @@ export class EventHandlers {
     }
   }
 
-  /** Runs one script in a lane, and gives a query its answer. */
+  /** Runs one script in a queue, and gives a query its answer. */
   async #invoke(
     lane: Lane,
     handler: EventHandler,

@@ -5,8 +5,8 @@
  *                  │
  *                  └─ full: see below
  *
- * `push` never waits, so that no script can stall gossip or the control port. A lane that falls
- * behind must therefore lose events at some point:
+ * `push` never waits, so that no script can stall gossip or the RPC port. A queue that falls behind
+ * must therefore lose events at some point:
  *
  * | rule          | capacity | when it is full                  |
  * | ------------- | -------- | -------------------------------- |
@@ -14,7 +14,7 @@
  * | `drop`        | 64       | the new event is lost            |
  * | `drop-oldest` | 64       | the oldest waiting event is lost |
  *
- * Losses are logged, at most one line a second for each lane.
+ * Losses are logged, at most one line a second for each queue.
  */
 
 import { errorDetails } from "../../kit/error_details.ts";
@@ -31,9 +31,9 @@ const WARNING_INTERVAL_MS = 1_000;
 export interface LaneOptions<T> {
   readonly concurrency: number;
   readonly onFull: OnFull;
-  /** Names the lane in log lines, such as "the event handlers". */
+  /** Names the queue in log lines, such as "the event handlers". */
   readonly label: string;
-  /** Handles one event. A rejection is logged, and the lane goes on. */
+  /** Handles one event. A rejection is logged, and the queue goes on. */
   run(event: T): Promise<void>;
   warn(text: string): void;
   /** Called for each event that is lost because the queue is full. */

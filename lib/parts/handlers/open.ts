@@ -8,7 +8,7 @@ import { EventHandlers, type EventHandlersOptions } from "./event_handlers.ts";
 import type { ParsedHandlers } from "./part.ts";
 
 interface Settings extends ParsedHandlers {
-  /** The folder in which handlers that resume keep their positions; empty if there is none. */
+  /** The directory in which handlers that resume keep their positions; empty if there is none. */
   readonly eventLog: string;
 }
 

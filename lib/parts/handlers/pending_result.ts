@@ -1,7 +1,7 @@
 /**
  * Combines the runs of all handlers of one query into one result, for `serf query -results`.
  *
- * The handlers run in their lanes, as for any query. The result is reported when the last lane is
+ * The handlers run in their queues, as for any query. The result is reported when the last queue is
  * done with the query, or is taken when the query ends. It has the outputs of all runs in the order
  * in which they ended, and the state of the first failed run, if any.
  */
@@ -12,21 +12,21 @@ import type { Handling, Outcome } from "../../serf/engine.ts";
 /** What a script has printed so far. */
 export type Printed = () => Pick<Outcome, "output" | "stderr">;
 
-/** A lane that has the query. */
+/** A handler queue that has received the query. */
 export interface ResultLane {
-  /** Names the event that keeps others waiting, or did so last. */
+  /** The name of the event that blocks the queue, or blocked it last. */
   readonly busyWith: string;
 }
 
 export class PendingResult implements Handling {
   readonly #report: (outcome: Outcome) => void;
   readonly #runs: Outcome[] = [];
-  /** The lanes that are not done with the query, each with its running script, if any. */
+  /** The queues that are not done with the query, each with its running script, if any. */
   readonly #lanes = new Map<ResultLane, Printed | undefined>();
   #hasBegun = false;
   #isOver = false;
 
-  /** @param lanes those that have the query, at least one */
+  /** @param lanes the handler queues that received the query, at least one */
   constructor(
     lanes: readonly ResultLane[],
     report: (outcome: Outcome) => void,
@@ -35,7 +35,7 @@ export class PendingResult implements Handling {
     this.#report = report;
   }
 
-  /** Whether the asker has the result, so that no handler may begin. */
+  /** Whether the result has been reported to the originator, so that no handler may start. */
   get isOver(): boolean {
     return this.#isOver;
   }
@@ -45,19 +45,19 @@ export class PendingResult implements Handling {
     this.#lanes.set(lane, printed);
   }
 
-  /** Notes that a script has ended, or will not run. */
+  /** Records that a script has ended, or will not run. */
   add(lane: ResultLane, run: Outcome): void {
     this.#lanes.set(lane, undefined);
     this.#runs.push(run);
   }
 
-  /** Notes that the handlers of a lane may no longer begin. */
+  /** Records that the handlers of a queue may no longer begin. */
   drop(lane: ResultLane): void {
     const error = `dropped after it waited behind ${lane.busyWith}`;
     this.add(lane, { state: "not-started", error });
   }
 
-  /** Notes that a lane has run its handlers, or has dropped the query. */
+  /** Records that a queue has run its handlers, or has dropped the query. */
   endLane(lane: ResultLane): void {
     this.#lanes.delete(lane);
     if (this.#lanes.size === 0 && !this.#isOver) this.#report(this.#end());
@@ -79,7 +79,7 @@ export class PendingResult implements Handling {
     // A reload may have removed the handlers while the query waited.
     const decisive = runs.find(({ state }) => state !== "ok") ?? runs[0] ??
       { state: "no-handler" };
-    // Scripts take `not-started` for the promise that nothing has run.
+    // Scripts rely on `not-started` to mean that no handler has run.
     const isPartial = decisive.state === "not-started" && this.#hasBegun;
     return {
       ...decisive,

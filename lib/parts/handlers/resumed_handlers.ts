@@ -1,15 +1,15 @@
 /**
- * Runs the handlers with the option `resume`, which continue after a restart of the agent.
+ * Runs the handlers with the `resume` option, which continue after a restart of the agent.
  *
- *     journal ──▶ events after the bookmark of handler a ──▶ its script      DIR/handler-a
- *         └─────▶ events after the bookmark of handler b ──▶ its script      DIR/handler-b
+ *     journal ──▶ events after the cursor of handler a ────▶ its script      DIR/handler-a
+ *         └─────▶ events after the cursor of handler b ────▶ its script      DIR/handler-b
  *
  * The journal, the event log on disk, is their queue. No event waits in memory, and a slow script
  * can fall behind as far as the journal reaches back. Each script gets one event at a time.
  *
- * A handler's bookmark is saved before its script starts and after it ends. If the agent ends in
+ * A handler's cursor is saved before its script starts and after it ends. If the agent stops in
  * between, the event is delivered again after the restart, but at most `TRIES_MAX` times in all:
- * the script itself may be what ends the agent, for instance by a reboot.
+ * the script itself may be what stops the agent, for instance by a reboot.
  */
 
 import { pathIn } from "../../net/disk/paths.ts";
@@ -28,19 +28,19 @@ import type { ScriptEvent } from "./input.ts";
 import type { EventHandler } from "./spec.ts";
 
 const TRIES_MAX = 3;
-/** Events older than this are skipped, ms. A stale order to deploy or to restart may do harm. */
+/** Events older than this are skipped, ms. A stale request to deploy or to restart may do harm. */
 const AGE_MAX_MS = 24 * 3_600_000;
 /** How long one read of the journal waits for new records, ms. */
 const WAIT_MS = 60_000;
 /** The number of records in one read. It is large, because each read may scan a whole segment. */
 const PAGE_SIZE = 512;
-/** How often the bookmark is saved while no event matches the handler, ms. */
+/** How often the cursor is saved while no event matches the handler, ms. */
 const IDLE_SAVE_INTERVAL_MS = 60_000;
 
 const FILE_PREFIX = "handler-";
-/** Matches the name of a bookmark, but not of a temporary file that is about to be renamed. */
+/** Matches the name of a cursor file, but not of a temporary file that is about to be renamed. */
 const BOOKMARK_FILE = /^handler-[\w-]+$/;
-/** Matches the content of a bookmark: the cursor, the number of tries, and padding. */
+/** Matches the content of a cursor file: the cursor, the number of tries, and padding. */
 const BOOKMARK_TEXT = /^([0-9a-f]{8}-\d{1,15}) (\d) *\n$/;
 const BOOKMARK_LENGTH = 32;
 
@@ -64,7 +64,7 @@ export class ResumedHandlers {
   #handlers: ReadonlyMap<string, EventHandler> = new Map();
   /** The loop of each handler that is reading the journal, by the handler's name. */
   readonly #running = new Map<string, Promise<void>>();
-  /** The bookmarks of these loops, once they have been read. */
+  /** The cursors of these loops, once they have been read. */
   readonly #bookmarks = new Map<string, Bookmark>();
   #onProgress: () => void = () => {};
   #isStopped = false;
@@ -74,7 +74,7 @@ export class ResumedHandlers {
   }
 
   /**
-   * Replaces the handlers. A handler whose name stays continues at its bookmark. The bookmark of a
+   * Replaces the handlers. A handler whose name stays continues at its cursor. The cursor file of a
    * removed name is deleted, so that old events are not replayed if the name is used again.
    */
   replace(handlers: readonly EventHandler[]): void {
@@ -114,13 +114,13 @@ export class ResumedHandlers {
     await Promise.all(this.#running.values());
   }
 
-  /** The present handler of this name; `undefined` if it was removed or the agent is stopping. */
+  /** The current handler of this name; `undefined` if it was removed or the agent is stopping. */
   #handlerOf(name: string): EventHandler | undefined {
     const isEnding = this.#isStopped || this.#options.journal.isClosed;
     return isEnding ? undefined : this.#handlers.get(name);
   }
 
-  /** The loop of one handler: reads the journal from its bookmark on, and runs its script. */
+  /** The loop of one handler: reads the journal from its cursor on, and runs its script. */
   async #follow(name: string): Promise<void> {
     const { journal, folder } = this.#options;
     let savedMs = -Infinity;
@@ -241,14 +241,14 @@ export class ResumedHandlers {
         .filter(({ name }) => BOOKMARK_FILE.test(name))
         .map(({ name }) => name.slice(FILE_PREFIX.length));
     } catch {
-      // If the folder is gone, the journal logs that.
+      // If the directory is gone, the journal logs that.
       return [];
     }
   }
 
   /**
-   * Deletes an unused bookmark. It is synchronous, so that a new handler of this name cannot find
-   * it.
+   * Deletes an unused cursor file. It is synchronous, so that a new handler of this name cannot
+   * find it.
    */
   #forgetUnused(name: string): void {
     if (this.#handlers.has(name) || this.#running.has(name)) return;
@@ -261,7 +261,7 @@ export class ResumedHandlers {
 }
 
 /**
- * A small file that records how far a handler has come in the journal.
+ * A small file that records a handler's position in the journal.
  *
  * It is written twice for each event, so it is overwritten in place, which costs about a hundredth
  * of starting a script. It always has the same length and takes one write, so a crash of the agent
@@ -282,11 +282,11 @@ class Bookmark {
   }
 
   /**
-   * Reads a bookmark, or creates one. If a new one cannot be written, `save` reports that later.
+   * Reads a cursor file, or creates one. If a new one cannot be written, `save` reports that later.
    *
-   * @param begin the cursor of a new bookmark
-   * @throws {Error} if an existing bookmark cannot be read. We do not guess: a later position would
-   * lose events, and an earlier one would repeat them
+   * @param begin the initial cursor for a new file
+   * @throws {Error} if an existing file cannot be read. We do not guess: a later position would
+   *   lose events, and an earlier one would repeat them
    */
   static async open(path: string, begin: string): Promise<Bookmark> {
     let text: string;
@@ -327,7 +327,7 @@ class Bookmark {
 
   async save(): Promise<void> {
     const options = { write: true, create: true, mode: MODE };
-    // The file is opened for each save, because somebody may have deleted it.
+    // The file is opened for each save, because it may have been deleted.
     using file = await Deno.open(this.#path, options);
     await writeAll(file, this.#bytes);
   }

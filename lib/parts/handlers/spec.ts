@@ -4,11 +4,10 @@
  *     [FILTER=]SCRIPT          flags, and strings in configuration files
  *     { "filter": ..., "script": ..., "timeout": ..., ... }      only in files
  *
- * A text is split at its first `=`, so a command that contains one needs a
- * filter: `*=X=1 cmd`. The object is our addition. Any field besides `filter`
- * and `script` gives the handler its own lane (see `event_handlers.ts`). The
- * text form has no options, because everything after the first `=` is the
- * script.
+ * A string is split at its first `=`, so a command that contains one needs a filter: `*=X=1 cmd`.
+ * The object form is our extension. Any field besides `filter` and `script` gives the handler its
+ * own queue (see `event_handlers.ts`). The text form has no options, because everything after the
+ * first `=` is the script.
  *
  * Source: serf, `cmd/serf/command/agent/event_handler.go` (ParseEventScript) and `command.go`
  * (readConfig) for the text form and its error message.
@@ -23,11 +22,11 @@ import {
   parseEventFilters,
 } from "../../control/event_filter.ts";
 
-/** The rules for losing events when too many wait; see `handlers/lane.ts`. */
+/** The overflow policies of a handler queue; see `handlers/lane.ts`. */
 const ON_FULL = ["wait", "drop", "drop-oldest"] as const;
 export type OnFull = typeof ON_FULL[number];
 
-/** The most scripts of one handler that may run at the same time. */
+/** The maximum number of scripts of one handler that may run at the same time. */
 const CONCURRENCY_MAX = 64;
 /** The name in `resume` is restricted because it becomes part of a file name. */
 const RESUME_NAME = /^[\w-]{1,64}$/;
@@ -63,12 +62,12 @@ export const HANDLER_FIELDS: ReadonlyMap<string, "string" | "int"> = new Map([
 
 export type HandlerEntry = string | HandlerObject;
 
-/** The options of a handler that has its own lane. */
+/** The options of a handler that has its own queue. */
 export interface OwnLane {
   readonly timeoutMs?: number;
   readonly concurrency: number;
   readonly onFull: OnFull;
-  /** The name of its bookmark; absent unless its events come from the event log. */
+  /** The name of its cursor file; absent unless its events come from the event log. */
   readonly resume?: string;
 }
 
@@ -76,7 +75,7 @@ export interface EventHandler {
   /** There is at least one filter. The script runs once for each filter that matches. */
   readonly filters: readonly EventFilter[];
   readonly script: string;
-  /** Absent if the handler runs in the shared lane. */
+  /** Absent if the handler runs in the shared queue. */
   readonly own?: OwnLane;
 }
 

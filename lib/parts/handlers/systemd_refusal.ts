@@ -13,11 +13,14 @@ import { utf8Text } from "../../kit/bytes.ts";
  */
 const REFUSAL =
   /(?:^|\n)(Failed to (?:(?:start|stop|[a-z-]*restart|reload) [\w@:.\\-]+: (?:Access denied|Interactive authentication required)|connect to (?:bus|system scope bus via local transport): [A-Za-z ]+))(?: as the requested operation .*|\.)?\n(?:See system logs .*\n)?$/;
-/** Enough for these two lines with a usual name of a unit. */
+/** How much of the output's end is searched: enough for both lines with a typical unit name. */
 const END_BYTES = 512;
 const PAGE = "/usr/share/doc/serf/docs/guides/deploys.md";
 
-/** Returns the refusal and the page that helps, or `undefined` if the output ends otherwise. */
+/**
+ * Returns the refusal and the path of the relevant guide, or `undefined` if the output ends
+ * otherwise.
+ */
 export function systemdRefusal(output: Uint8Array): string | undefined {
   const [, refusal] = REFUSAL.exec(utf8Text(output.subarray(-END_BYTES))) ?? [];
   return refusal && `${refusal}. See ${PAGE}`;

@@ -1,13 +1,13 @@
 /**
- * Admission control of the HTTP port: it limits connections, streams and buffered answers.
+ * Admission control of the HTTP port: it limits connections, streams and buffered responses.
  *
  * - A client that sends or reads nothing for too long loses its connection.
  * - When all slots are taken, a new connection may evict one that is waiting for its client. The
- *   victim is the oldest of the source with the most such connections. A connection that is waiting
- *   for the agent, or has a stream, is never evicted.
+ *   victim is the oldest waiting connection of the source that has the most of them. A connection
+ *   that is waiting for the agent, or has a stream, is never evicted.
  * - A stream beyond the limit is refused. One source gets at most half of the streams, unless it is
  *   this machine, where a proxy may run.
- * - If the answers being sent take too much memory, the connections with the oldest answers are
+ * - If the responses being sent take too much memory, the connections with the oldest responses are
  *   closed.
  */
 
@@ -22,7 +22,7 @@ import { Problem } from "./problem.ts";
 
 /** The interval between two scans for connections that have passed their deadlines, ms. */
 const SWEEP_INTERVAL_MS = 1_000;
-/** How long a closing port waits for the last answers to be sent, ms. */
+/** How long a closing port waits for the last responses to be sent, ms. */
 const CLOSE_LIMIT_MS = 1_000;
 /** How long a refused client should wait before it asks for a stream again, s. */
 const RETRY_AFTER = "10";
@@ -36,7 +36,7 @@ export interface Client {
   readonly deadlineMs: number;
   /** Moves the deadline later. */
   extendDeadline(ms: number): void;
-  /** Closes the connection after the current answer. */
+  /** Closes the connection after the current response. */
   end(): void;
   /** Closes the connection immediately. */
   drop(): void;
@@ -47,9 +47,9 @@ export class Admission {
   readonly #fit: Fit;
   /** The open streams and long polls. The key is a function that ends one, the value its source. */
   readonly #streams = new Map<(reason: string) => void, string>();
-  /** The answer that each connection is sending, the oldest first. */
+  /** The response that each connection is sending, the oldest first. */
   readonly #answers = new Map<Client, Pieces>();
-  /** For each buffer, how many pieces of these answers refer to it. */
+  /** For each buffer, how many segments of these responses refer to it. */
   readonly #uses = new Map<ArrayBufferLike, number>();
   #answerBytes = 0;
   readonly #sweeper: ReturnType<typeof setInterval>;
@@ -68,7 +68,7 @@ export class Admission {
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
   }
 
-  /** The memory of all answers that are being sent. A shared buffer counts once. */
+  /** The memory of all responses that are being sent. A shared buffer counts once. */
   get answerBytes(): number {
     return this.#answerBytes;
   }
@@ -99,10 +99,10 @@ export class Admission {
   }
 
   /**
-   * Accounts for the answer that a connection is sending. If answers then take too much memory, it
-   * drops the connections with the oldest ones. Streams are not counted.
+   * Accounts for the response that a connection is sending. If responses then take too much memory,
+   * it drops the connections with the oldest ones. Streams are not counted.
    *
-   * @param pieces the bytes of the answer; empty when it has been sent
+   * @param pieces the bytes of the response; empty when it has been sent
    */
   setAnswer(connection: Client, pieces: Pieces): void {
     this.#count(this.#answers.get(connection) ?? [], -1);
@@ -150,7 +150,7 @@ export class Admission {
     }
   }
 
-  /** See `Call.enter`. */
+  /** See `Call.reserveStream`. */
   reserveStream(
     { source }: HttpPeer,
     { isLocal }: Caller,
@@ -184,7 +184,9 @@ export class Admission {
     };
   }
 
-  /** Ends all streams and long polls, and closes each connection after its answer or after 1 s. */
+  /**
+   * Ends all streams and long polls, and closes each connection after its response or after 1 s.
+   */
   async close(): Promise<void> {
     clearInterval(this.#sweeper);
     for (const end of [...this.#streams.keys()]) end("This port closes");

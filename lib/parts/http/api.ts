@@ -21,7 +21,7 @@ import { addQueries } from "./routes/queries.ts";
 import { addRoles } from "./routes/roles.ts";
 import { addWhy } from "./routes/why.ts";
 
-/** What the `endpoints` of another part loads. */
+/** The module that `Part.endpoints` loads. */
 interface PartEndpoints {
   readonly addEndpoints: (app: App) => void;
 }

@@ -1,12 +1,12 @@
 /**
  * The router of the HTTP port. It finds the endpoint of a request, checks the caller and the input,
- * and turns errors into answers.
+ * and turns errors into responses.
  *
- *     request ─▶ host, origin ─▶ endpoint ─▶ caller ─▶ parameters, body ─▶ rights
+ *     request ─▶ host, origin ─▶ endpoint ─▶ caller ─▶ parameters, body ─▶ scopes
  *                                                                            │
- *                          answer ◀── audit log ◀── endpoint's function ◀───┘
+ *                        response ◀── audit log ◀── endpoint's function ◀───┘
  *
- * We have our own router because thirty paths need little routing. Most of this file checks rights
+ * We have our own router because thirty paths need little routing. Most of this file checks scopes
  * and input, which a library such as hono would leave to us.
  */
 
@@ -56,7 +56,7 @@ import {
   suggestion,
 } from "../../kit/schema.ts";
 
-/** The default headers of every answer. An endpoint can override them. */
+/** The default headers of every response. An endpoint can override them. */
 const HEADERS = {
   "Cache-Control": "no-store",
   "Cross-Origin-Resource-Policy": "same-origin",
@@ -82,8 +82,8 @@ export class App {
    * Adds an endpoint.
    *
    * @param paths a path, or several aliases. Parameters stand in braces: `/v1/members/{name}`
-   * @param handle makes the answer. Its second argument sends the request in `spec.forwards` to the
-   *   agent. The default only does that, and answers 204.
+   * @param handle makes the response. Its second argument sends the request in `spec.forwards` to
+   *   the agent. The default only does that, and answers 204.
    */
   add<
     const P extends string,
@@ -161,7 +161,7 @@ export class App {
     refuseForeignPages(request, this.hosts);
     const path = pathOf(request);
     if (request.method === "OPTIONS") {
-      // Some health checks use OPTIONS by default. The answer has no CORS headers, so it allows
+      // Some health checks use OPTIONS by default. The response has no CORS headers, so it allows
       // nothing to other sites.
       const headers = { Allow: allowText(this.#methodsAt(path)) };
       return { status: 204, headers, body: "" };
@@ -175,7 +175,8 @@ export class App {
     const hasToken = querySchema.properties?.token !== undefined;
     const parameter = hasToken ? parameters.get("token") : undefined;
     const caller = await this.#identify(request, tokenOf(request, parameter));
-    // Check rights before the body if possible, so that strangers cannot make us read one.
+    // Check scopes before the body if possible, so that unauthenticated clients cannot make us read
+    // one.
     if (typeof scope !== "function") {
       this.#requireRights(caller, scope, request);
     }
@@ -203,7 +204,7 @@ export class App {
     const scopes = typeof scope === "function" ? scope(call) : scope;
     this.#requireRights(caller, scopes, request);
     const answer = await this.#carryOut(endpoint, call);
-    // A change has happened by now. A refusal would tell the client that it may try again.
+    // The change has been applied by now. A refusal would wrongly suggest that it had not.
     if (endpoint.method !== "GET") return answer;
     const { body } = answer;
     try {
@@ -282,7 +283,7 @@ export class App {
   }
 
   /**
-   * Checks that the caller has all of these rights.
+   * Checks that the caller has all of these scopes.
    *
    * @throws {Problem} 403 if its token lacks one, and 401 if it has no token
    */
@@ -326,7 +327,7 @@ export async function perform<T>(run: () => T | Promise<T>): Promise<T> {
 }
 
 /**
- * Runs a request that the agent refuses only if the named thing does not exist.
+ * Runs a request that the agent refuses only if the named resource does not exist.
  *
  * @throws {Problem} 404 for any error
  */
@@ -364,7 +365,7 @@ const NO_CREDENTIALS = /^Basic +Og==$/i;
 
 /**
  * Returns the token of a request. Consul's clients send it in `X-Consul-Token`, and old ones in the
- * parameter `token`. Those take precedence, because `Authorization` may be meant for a proxy.
+ * `token` parameter. Those take precedence, because `Authorization` may be meant for a proxy.
  *
  * @throws {Problem} 401 if `Authorization` is the only credential, and is not a bearer token
  */
@@ -386,7 +387,7 @@ function pathOf({ target }: HttpRequest): string {
   return target.replace(/\?.*/s, "");
 }
 
-/** Wraps a stream so that it ends when the caller loses the rights to read it. */
+/** Wraps a stream so that it ends when the caller loses permission to read it. */
 function endedWithRights(
   stream: ByteStream,
   access: AccessControl,
@@ -405,7 +406,7 @@ function endedWithRights(
   };
 }
 
-/** Formats the header `Allow`. Source: RFC 9110, section 10.2.1. */
+/** Formats the `Allow` header. Source: RFC 9110, section 10.2.1. */
 function allowText(methods: readonly Method[]): string {
   const all = methods.flatMap((method) =>
     method === "GET" ? [method, "HEAD"] : method
@@ -466,7 +467,7 @@ function readQuery(
   return values;
 }
 
-/** Parses a number or boolean. An invalid text is returned as it is, and fails the validation. */
+/** Parses a number or boolean. An invalid string is returned as it is, and fails the validation. */
 function converted(text: string, schema: JsonSchema | undefined): unknown {
   switch (schema?.type) {
     case "integer":

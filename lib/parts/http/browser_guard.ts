@@ -1,10 +1,10 @@
 /**
  * Protects the port from web pages of other sites, which a browser near the agent may load.
  *
- * - A site can point its own name at our address, and then read our answers as its own (DNS
- *   rebinding). So `Host` must be ours: any IP address, `localhost`, the machine's name, the name
- *   in the address of the port, or a name in `http.allow_hosts`.
- * - A page can send requests without reading the answers (cross-site request forgery). Browsers
+ * - A site can point its own name at our address, and then read our responses as its own (DNS
+ *   rebinding). So `Host` must name this agent: any IP address, `localhost`, the machine's name,
+ *   the name in the address of the port, or a name in `http.allow_hosts`.
+ * - A page can send requests without reading the responses (cross-site request forgery). Browsers
  *   then send `Origin`, which must be our own.
  * - For an image or a `no-cors` GET, browsers send `Sec-Fetch-Site` instead of `Origin`. They send
  *   it only to HTTPS and loopback addresses.
@@ -61,7 +61,7 @@ export function refuseForeignPages(
 const DASHBOARD = /^\/(ui\/?)?(\?|$)/;
 
 /**
- * Judges a request without `Origin`. Other sites may navigate to the dashboard, and a user may
+ * Classifies a request without `Origin`. Other sites may navigate to the dashboard, and a user may
  * follow a link to any path. Every other cross-site request is foreign.
  */
 function isSentByForeignPage({ headers, target }: HttpRequest): boolean {

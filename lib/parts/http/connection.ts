@@ -1,21 +1,21 @@
 /**
- * One connection of the HTTP port: it reads requests, and writes their answers in order.
+ * One connection of the HTTP port: it reads requests, and writes their responses in order.
  *
  *     waiting ──first byte──▶ receiving ──whole head──▶ answering ──▶ waiting
  *        │                        │                        │
  *     idle timeout        request timeout     stall timeout, client gone ──▶ closed
  *
- * Every phase has a timeout, except while an endpoint is making its answer or waiting for the next
- * record of a stream. `Admission` scans for overdue connections once a second, which costs less
- * than a timer for each request.
+ * Every phase has a timeout, except while an endpoint is making its response or waiting for the
+ * next record of a stream. `Admission` scans for overdue connections once a second, which costs
+ * less than a timer for each request.
  *
  * We implement HTTP/1.1 ourselves. `node:http` takes 4 MB more memory and opens 100 ms later.
  * `Deno.serve` limits neither the time for headers, nor their size, nor the connections, so
- * strangers could use up the file descriptors that the agent needs for gossip.
+ * unauthenticated clients could use up the file descriptors that the agent needs for gossip.
  *
  * Measured with 64 clients, an agent answers `/healthz` 17,700 times a second, and `/v1/members`
  * with 30 members 9,000 times. That is 0.44 and 0.32 of what a bare `node:http` server does with
- * fixed answers of the same lengths.
+ * fixed responses of the same lengths.
  *
  * Source: RFC 9112.
  */
@@ -59,7 +59,9 @@ export interface HttpConnectionOptions {
 const CONTINUE = utf8Bytes("HTTP/1.1 100 Continue\r\n\r\n");
 const LINE_END = utf8Bytes("\r\n");
 const LAST_CHUNK = utf8Bytes("0\r\n\r\n");
-/** Pieces up to this total size are copied into one write, bytes. Larger answers are not copied. */
+/**
+ * Segments up to this total size are copied into one write, bytes. Larger responses are not copied.
+ */
 const JOINED_BYTES_MAX = 32_768;
 /** After we have closed our side, a client may be silent for this long before we drop it, ms. */
 const LINGER_MS = 2_000;
@@ -71,7 +73,7 @@ export class HttpConnection implements Client {
   #isWatching = false;
   #isEnding = false;
   #isClosed = false;
-  /** The listeners to call if the client disconnects during the current answer. */
+  /** The listeners to call if the client disconnects during the current response. */
   #onGone: (() => void)[] = [];
 
   constructor(
@@ -148,7 +150,7 @@ export class HttpConnection implements Client {
   }
 
   /**
-   * Passes a request to the router, and sends the answer. Returns whether to keep the connection.
+   * Passes a request to the router, and sends the response. Returns whether to keep the connection.
    */
   async #answer(head: RequestHead): Promise<boolean> {
     let hasBody = head.bodyLength !== 0;
@@ -192,7 +194,7 @@ export class HttpConnection implements Client {
     return body;
   }
 
-  /** Writes an answer. Returns whether to keep the connection. */
+  /** Writes a response. Returns whether to keep the connection. */
   async #send(answer: HttpAnswer, request: AnsweredRequest): Promise<boolean> {
     const { body, status = 200 } = answer;
     if (isByteStream(body)) {
@@ -265,14 +267,14 @@ export class HttpConnection implements Client {
     this.#deadlineMs = Infinity;
   }
 
-  /** Keeps reading during an answer, to notice when the client disconnects. */
+  /** Keeps reading during a response, to notice when the client disconnects. */
   async #watchForDisconnect(): Promise<void> {
     if (this.#isWatching) return;
     this.#isWatching = true;
     const { headBytesMax } = this.options.admission.limits;
     while (this.#isAnswering && this.#input.waitingBytes <= headBytesMax) {
       if (await this.#input.fill()) continue;
-      // After the answer, the listeners would belong to a later request.
+      // After the response, the listeners would belong to a later request.
       if (this.#isAnswering) this.#announceGone();
       break;
     }
@@ -293,7 +295,7 @@ export class HttpConnection implements Client {
 
   /**
    * Closes our side, and discards input until the client closes its side, at most for `requestMs`.
-   * Closing with unread bytes would reset the connection, and might destroy the last answer.
+   * Closing with unread bytes would reset the connection, and might destroy the last response.
    */
   async #linger(): Promise<void> {
     const endMs = monotonicMs() + this.options.admission.limits.requestMs;
@@ -306,7 +308,7 @@ export class HttpConnection implements Client {
   }
 }
 
-/** The properties of a request that decide the framing of its answer. */
+/** The properties of a request that decide the framing of its response. */
 type AnsweredRequest =
   & Pick<RequestHead, "isKeepAlive" | "isHttp11">
   & Partial<Pick<RequestHead, "method">>;
@@ -331,7 +333,7 @@ function headOf(
 let dateSecond = 0;
 let dateText = "";
 
-/** Returns the value of the header `Date`. It is formatted only once per second. */
+/** Returns the value of the `Date` header. It is formatted only once per second. */
 function httpDate(): string {
   const second = Math.floor(Date.now() / 1_000);
   if (second !== dateSecond) {
@@ -349,7 +351,7 @@ function lengthOf(pieces: Pieces): number {
   return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** Joins short pieces, so that TCP cannot delay a part of a small answer between two writes. */
+/** Joins short segments, so that TCP cannot delay part of a small response between two writes. */
 function joined(pieces: Pieces): Pieces {
   return lengthOf(pieces) > JOINED_BYTES_MAX ? pieces : [concatBytes(pieces)];
 }

@@ -64,7 +64,7 @@ export interface Call<P extends string, Q extends Fields, B> {
    */
   reserveStream(end: (reason: string) => void): () => void;
   /**
-   * Makes the agent carry out a request of its control port, with the rights of the caller.
+   * Makes the agent execute an RPC request, with the scopes of the caller.
    *
    * @param more the callbacks that a request needs from its connection, such as for query replies
    * @throws {Problem} with the statuses of `perform` in `app.ts`
@@ -98,15 +98,15 @@ export interface EndpointSpec<
 > {
   /** The summary in OpenAPI: an imperative without a period. */
   readonly about: string;
-  /** The control request that the endpoint forwards. It then also decides `scope` and `change`. */
+  /** The RPC request that the endpoint forwards. It then also decides `scope` and `change`. */
   readonly forwards?: R;
   /** Returns the arguments of that request, if it has any. */
   args?(call: Call<P, Q, B>): ArgsOf<R>;
   /** Whether that request sends a query. Every error then says in `sent` whether it was sent. */
   readonly sendsQuery?: boolean;
-  /** The right as OpenAPI shows it, if it depends on the arguments, such as `event:NAME`. */
+  /** The scope as OpenAPI shows it, if it depends on the arguments, such as `event:NAME`. */
   readonly needs?: string;
-  /** The right that a caller needs. Without this and `forwards`, anyone may call the endpoint. */
+  /** The scope that a caller needs. Without this and `forwards`, anyone may call the endpoint. */
   readonly scope?: Scope | ((call: Call<P, Q, B>) => readonly Scope[]);
   /**
    * The query parameters. A record takes all parameters that start with its name and a dot:
@@ -118,7 +118,7 @@ export interface EndpointSpec<
    * counts, as in Consul. Otherwise both are errors.
    */
   readonly isQueryLenient?: boolean;
-  /** The request headers that affect the answer, each with its description. */
+  /** The request headers that affect the response, each with its description. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Schema<B>;
   /**
@@ -126,11 +126,11 @@ export interface EndpointSpec<
    * it only for methods that an HTML form cannot send.
    */
   readonly isLenient?: boolean;
-  /** The schema of a JSON answer. */
+  /** The schema of a JSON response. */
   readonly answer?: Schema<unknown>;
-  /** A status other than 200 whose answer has the same schema. */
+  /** A status other than 200 whose response has the same schema. */
   readonly alsoStatus?: number;
-  /** The content types of an answer that has no schema. */
+  /** The content types of a response that has no schema. */
   readonly types?: readonly string[];
   /** Names the change for the audit log, such as `event deploy`; `undefined` if there is none. */
   change?(call: Call<P, Q, B>): string | undefined;
@@ -151,11 +151,11 @@ export interface Endpoint {
   readonly spec: EndpointSpec<string, any, any, any>;
   /** The schema of all query parameters together. */
   readonly querySchema: JsonSchema;
-  /** A function if the rights depend on the request. */
+  /** A function if the scopes depend on the request. */
   readonly scope: Scope | ((call: AnyCall) => readonly Scope[]) | undefined;
   changeOf(call: AnyCall): string | undefined;
   handle(call: AnyCall): Handled;
 }
 
-/** The answer of an endpoint. No value means 204 No Content. */
+/** The response of an endpoint. No value means 204 No Content. */
 export type Handled = HttpAnswer | Promise<HttpAnswer | void>;

@@ -12,7 +12,7 @@ export interface RequestHead {
   /** The path and query as sent, or `*` in `OPTIONS *`. */
   readonly target: string;
   readonly headers: ReadonlyMap<string, string>;
-  /** Whether the client speaks HTTP/1.1, and so understands chunked answers. */
+  /** Whether the client speaks HTTP/1.1, and so understands chunked responses. */
   readonly isHttp11: boolean;
   /** The length of the body in bytes, or `undefined` if it is chunked. */
   readonly bodyLength: number | undefined;

@@ -68,7 +68,7 @@ export const part: LoadedPart<Settings, HttpTarget> = {
   open: openHttpPort,
 };
 
-/** @throws {Error} the system's, if it cannot listen, or for a wrong name */
+/** @throws {Error} a system error if it cannot listen, or an error for an invalid host name */
 export async function openHttpPort(
   agent: HttpTarget,
   settings: Settings,
@@ -115,7 +115,7 @@ export async function openHttpPort(
         return replace?.() ?? [];
       };
     },
-    /** Closes the port, and the connections after their answers. */
+    /** Closes the port, and the connections after their responses. */
     async close() {
       agent.describe("http_addr");
       isClosed = true;

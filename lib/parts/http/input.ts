@@ -11,7 +11,7 @@ const FIRST_BYTES = 1_024;
 /** The longest size line of a chunk, or trailer line, bytes. */
 const LINE_BYTES_MAX = 256;
 const CHUNK_SIZE = /^([\da-f]{1,8})[ \t]*(;.*)?$/i;
-/** The most trailer lines after the last chunk. */
+/** The maximum number of trailer lines after the last chunk. */
 const TRAILERS_MAX = 16;
 
 /** The client ended the connection in the middle of a request. */

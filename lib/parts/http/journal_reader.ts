@@ -14,7 +14,7 @@ import { HTTP_METRICS } from "./metrics.ts";
 import type { HttpTarget } from "./endpoint.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
 
-/** The most records that are read and sent in one batch. */
+/** The maximum number of records that are read and sent in one batch. */
 const TAKEN_MAX = 128;
 /** Matches the fields with which the JSON of every journal record starts. */
 const HEAD = /^\{"id":"([^"]*)",("at":"[^"]*"),"type":"([^"]*)"/;

@@ -5,21 +5,21 @@ export const HTTP_LIMITS = {
   headBytesMax: 16_384,
   /** The longest body, bytes. The largest useful body is a join with many addresses. */
   bodyBytesMax: 65_536,
-  /** The most streams and long polls at a time. */
+  /** The maximum number of streams and long polls at a time. */
   streamsMax: 256,
-  /** The most connections at a time. */
+  /** The maximum number of connections at a time. */
   connectionsMax: 1_024,
-  /** The most connections from one source address; see `kit/source.ts`. */
+  /** The maximum number of connections from one source address; see `kit/source.ts`. */
   connectionsPerSourceMax: 768,
   /** How long a request may take to arrive, from the connect or from its first byte, ms. */
   requestMs: 10_000,
   /** How long a connection may be idle between two requests, ms. */
   idleMs: 60_000,
-  /** How long a client may read nothing of its answer, ms. A slow reader stays connected. */
+  /** How long a client may read nothing of its response, ms. A slow reader stays connected. */
   stalledMs: 30_000,
   /**
-   * The most bytes in all answers that are being sent, not counting streams. Without it, a few
-   * hundred clients that read one byte at a time would fill the memory.
+   * The maximum number of bytes in all responses that are being sent, not counting streams. Without
+   * it, a few hundred clients that read one byte at a time would fill the memory.
    */
   sendingBytesMax: 67_108_864,
 };
@@ -30,7 +30,7 @@ export type HttpLimits = Readonly<typeof HTTP_LIMITS>;
 const SPARE_CONNECTIONS = 256;
 const SPARE_PER_SOURCE = 128;
 
-/** Returns the limits for the setting `http.max_streams`. Those on connections grow with it. */
+/** Returns the limits for the `http.max_streams` setting. Those on connections grow with it. */
 export function limitsFor(streamsMax: number): HttpLimits {
   const { connectionsMax, connectionsPerSourceMax } = HTTP_LIMITS;
   return {

@@ -1,7 +1,7 @@
 /**
  * Carries out an operator's action on a member, and reports its effect. A request can time out
  * although it has worked, and a drained member can still get traffic. So the outcome comes from the
- * state of the member afterwards. The endpoint has already checked the caller's rights.
+ * state of the member afterwards. The endpoint has already checked the caller's permissions.
  */
 
 import * as requests from "../../control/requests.ts";
@@ -26,7 +26,7 @@ import { Problem } from "./problem.ts";
 
 export type Action = "drain" | "undo" | "forget";
 
-/** All texts are single lines without a final period. */
+/** All strings are single lines without a final period. */
 export interface Offer {
   readonly action: Action;
   readonly warnings: readonly string[];
@@ -159,10 +159,10 @@ export async function changeDrain(
 }
 
 /**
- * Asks all members whether the traffic follows the drain. A cache pool ignores drains, and a plug-in
- * may be unable to update its load balancer.
+ * Asks all members whether the drain change has taken effect on traffic. A cache pool ignores
+ * drains, and a plug-in may be unable to update its load balancer.
  *
- * @returns what happens instead, and why; `undefined` if the traffic follows
+ * @returns what happens instead, and why; `undefined` if it has taken effect
  */
 async function unexpectedTraffic(
   call: Requester,
@@ -263,7 +263,7 @@ function drainClient(agent: HttpTarget, call: Requester): DrainClient {
   };
 }
 
-/** Sends a query, and yields its replies. Leaving the loop gives the query up. */
+/** Sends a query, and yields its replies. Leaving the loop cancels the query. */
 async function* repliesTo(
   call: Requester,
   name: string,

@@ -3,7 +3,7 @@
  * `delete` record for each change.
  *
  * The members come from a view: a filtered list that is stabilised, which means that it keeps
- * flapping members out, and is held (shows failed members as they were) if it keeps them. A
+ * flapping members out, and is held while it retains failed members in their previous state. A
  * `held` record reports a change of the hold. Each version of a view is a `Published`, and its
  * `index` is the version's id.
  */

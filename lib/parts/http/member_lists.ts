@@ -2,12 +2,12 @@
  * Encodes lists of members as JSON, once for all readers and incrementally.
  *
  *     members   n01 n02 n03 n04 n05 n06 n07 n08 n09 n10 n11 n12
- *     pieces   [n01 n02 n03 n04|n05 n06|n07 n08 n09 n10 n11|n12]
+ *     chunks   [n01 n02 n03 n04|n05 n06|n07 n08 n09 n10 n11|n12]
  *
- * Few members change between one list and the next. So a list is cut into pieces, and only pieces
- * with a changed member are encoded again. All answers share the bytes of the other pieces, even
- * slow readers of older lists. The hash of a member's name decides whether a piece starts with it
- * (content-defined chunking), so a join or leave changes no other piece.
+ * Few members change between one list and the next. So a list is cut into chunks, and only chunks
+ * with a changed member are encoded again. All responses share the bytes of the other chunks, even
+ * slow readers of older lists. The hash of a member's name decides whether a chunk starts with it
+ * (content-defined chunking), so a join or leave changes no other chunk.
  */
 
 import { yieldToSockets } from "../../net/turns.ts";
@@ -16,7 +16,7 @@ import type { ViewMember } from "../../views/member.ts";
 import { WeakMemo } from "./weak_memo.ts";
 import type { Pieces } from "./message.ts";
 
-/** The average and the largest number of members in a piece. */
+/** The average and the largest number of members in a chunk. */
 const PIECE_MEMBERS = 64;
 const PIECE_MEMBERS_MAX = 256;
 
@@ -39,13 +39,13 @@ export class MemberLists<Key = void> {
     Promise<Pieces>,
     Key
   >();
-  /** The cached pieces, by their first members. */
+  /** The cached chunks, by their first members. */
   readonly #pieces = new WeakMap<ViewMember, Piece>();
 
   /** @param textOf returns the records of a member, separated by commas; empty for none */
   constructor(readonly textOf: (member: ViewMember, key: Key) => string) {}
 
-  /** Returns a JSON array with the records of the members. Other work can run between pieces. */
+  /** Returns a JSON array with the records of the members. Other work can run between chunks. */
   encode(members: readonly ViewMember[], key: Key): Promise<Pieces> {
     return this.#lists.of(members, () => this.#encode(members, key), key);
   }
@@ -82,7 +82,7 @@ export class MemberLists<Key = void> {
   }
 }
 
-/** Returns the index after the last member of the piece that starts at `from`. */
+/** Returns the index after the last member of the chunk that starts at `from`. */
 function endOfPiece(members: readonly ViewMember[], from: number): number {
   const last = Math.min(members.length, from + PIECE_MEMBERS_MAX);
   const hashAt = (index: number) => hashOfText(members[index]?.name ?? "");

@@ -1,6 +1,6 @@
 /**
- * Requests and answers as endpoints see them. We do not use the web's `Request` and `Response`: our
- * answers can be written with one system call, and our streams need no queue.
+ * Requests and responses as endpoints see them. We do not use the web's `Request` and `Response`:
+ * our responses can be written with one system call, and our streams need no queue.
  */
 
 /** Where a request comes from. */
@@ -20,20 +20,20 @@ export interface HttpRequest {
   readonly headers: ReadonlyMap<string, string>;
   readonly peer: HttpPeer;
   /**
-   * Reads the body. Call it at most once, and before the answer starts.
+   * Reads the body. Call it at most once, and before the response starts.
    *
    * @throws {Problem} if the body is too long or malformed
    * @throws {Error} if the client disconnects meanwhile
    */
   body(): Promise<Uint8Array>;
-  /** Calls the listener once if the client disconnects before its answer ends. */
+  /** Calls the listener once if the client disconnects before its response ends. */
   onGone(listener: () => void): void;
 }
 
-/** A body in consecutive pieces. Many answers may share a piece, so it must never be changed. */
+/** A body in consecutive segments. Many responses may share a segment, so never modify it. */
 export type Pieces = readonly Uint8Array[];
 
-/** The body of an answer whose length is not known in advance. */
+/** The body of a response whose length is not known in advance. */
 export interface ByteStream {
   /**
    * Waits for the next bytes, and returns `undefined` at the end. It is called only after the
@@ -56,7 +56,7 @@ export function isByteStream(body: HttpAnswer["body"]): body is ByteStream {
   return typeof body === "object" && "read" in body;
 }
 
-/** Returns an answer with a JSON body. */
+/** Returns a response with a JSON body. */
 export function json(
   value: unknown,
   more: Omit<HttpAnswer, "body"> = {},

@@ -36,7 +36,7 @@ export const STATUS_TEXTS: Readonly<Record<number, string>> = {
   505: "HTTP Version Not Supported",
 };
 
-/** An error that an endpoint throws, and that the client gets as its answer. */
+/** An error that an endpoint throws, and that the client gets as its response. */
 export class Problem extends Error {
   override name = "Problem";
 

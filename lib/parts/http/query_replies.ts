@@ -7,7 +7,10 @@ import { payloadJson } from "../journal/journal.ts";
 import type { QueryReply } from "../../serf/output.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
 
-/** The most replies that are buffered for a slow reader. Further replies are counted as lost. */
+/**
+ * The maximum number of replies that are buffered for a slow reader. Further replies are counted as
+ * lost.
+ */
 const WAITING_MAX = 4_096;
 
 /** Receives the replies to a query, and offers them as records. */

@@ -60,7 +60,7 @@ export async function openView(
 ): Promise<LiveView> {
   try {
     const conditions = conditionsIn(query);
-    // A misspelled status or an empty name would exclude nobody. After `=`, an empty value has
+    // A misspelled status or an empty name would exclude no member. After `=`, an empty value has
     // always meant all members.
     const exclusions = conditions
       .filter(({ key, isNegated }) => isNegated && tagOf(key) === undefined);

@@ -57,7 +57,7 @@ export const RESUMABLE = {
 const QUIET_INTERVAL_MS = 7_500;
 
 /**
- * Returns an answer that streams the records of a source.
+ * Returns a response that streams the records of a source.
  *
  * @param onEnd called once, when the stream has ended or is refused
  * @throws {Problem} 503 if too many streams are open
@@ -174,7 +174,9 @@ class RecordStream implements ByteStream {
 let lastText = "";
 let lastBytes = new Uint8Array();
 
-/** Encodes a text, and caches the last one: readers that wake together mostly get the same text. */
+/**
+ * Encodes a string, and caches the last one: readers that wake together mostly get the same text.
+ */
 function sharedBytes(text: string): Uint8Array {
   if (text !== lastText) {
     lastText = text;

@@ -17,7 +17,7 @@ export function readDuration(text: string, name: string): number {
     const ms = parseDuration(text);
     if (ms >= 0) return ms;
   } catch {
-    // An invalid text gets the same error as a negative duration.
+    // An invalid string gets the same error as a negative duration.
   }
   throw new Problem(400, `${name} must be a duration such as 30s, not ${text}`);
 }
@@ -30,7 +30,7 @@ export function readDuration(text: string, name: string): number {
 const MEMBERS_PER_MS = 5;
 
 /**
- * Waits until the answer has changed, the time is up, the client has gone, or the port closes.
+ * Waits until the response has changed, the time is up, the client has gone, or the port closes.
  *
  * @throws {Problem} 503 if too many requests are waiting
  */
@@ -38,7 +38,7 @@ export async function waitForChange(
   { request, reserveStream }: LastingCall,
   options: {
     readonly limitMs: number;
-    /** How many members the answer lists. */
+    /** How many members the response lists. */
     readonly members: number;
     /** Whether the client's copy is already outdated. */
     readonly hasChanged: boolean;
@@ -65,6 +65,6 @@ export async function waitForChange(
   clearTimeout(timer);
   unsubscribe();
   release();
-  // One change can end many waits, so let other work run between their answers.
+  // One change can end many waits, so let other work run between their responses.
   await takeTurn(request.peer.source);
 }

@@ -20,8 +20,8 @@
  * or its readers. A crash of the machine can lose about the last second of
  * records, which readers may have seen; `runs.ts` explains how they continue.
  *
- * Measured with records about up to 10,000 members, writing or reading keeps the agent from its
- * sockets for at most 23 ms at a time.
+ * Measured with records about up to 10,000 members, writing or reading blocks the event loop for at
+ * most 23 ms at a time.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -52,9 +52,7 @@ const SEGMENT_BYTES = 4_194_304;
  * deleted at a time.
  */
 const SEGMENTS_MIN = 16;
-/**
- * The most records that may wait for the disk. Further records are not stored.
- */
+/** The maximum number of records that may wait for the disk. Further records are not stored. */
 const WAITING_MAX = 8_192;
 /**
  * The time from a write until it is flushed. A crash of the machine loses the
@@ -83,10 +81,10 @@ const TORN_RECORD = /^\d/;
 const EMPTY_SEGMENT = /^(?:format .*\n)*(?:[f\d][^\n]*|\0*)$/;
 
 /**
- * Checks the folder of the event log before a start, and changes nothing. A full disk does not
+ * Checks the directory of the event log before a start, and changes nothing. A full disk does not
  * prevent the start, because the agent tries again with each event.
  *
- * @throws {Error} if the folder cannot be used
+ * @throws {Error} if the directory cannot be used
  */
 export async function checkEventLog(folder: string): Promise<void> {
   await ignoreDiskFailure(() =>
@@ -123,13 +121,13 @@ export class JournalDisk {
   readonly #finished: number[] = [];
   #compacting: Promise<void> | undefined;
   #isFull = false;
-  /** The present disk error, kept so that it is logged only once. */
+  /** The current disk error, kept so that it is logged only once. */
   #errorText: string | undefined;
   #written = 0;
   #onWritten: () => void = () => {};
 
   /**
-   * Opens a journal, or begins a new one. Creates the folder if it is missing.
+   * Opens a journal, or begins a new one. Creates the directory if it is missing.
    *
    * @throws {NewerFileError} for the journal of a newer release
    * @throws {Error} the system's error, unless the disk is full

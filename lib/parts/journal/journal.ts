@@ -38,16 +38,14 @@ import { eventMemberJson, timeText } from "../../views/member_json.ts";
 import type { JournalDisk } from "./disk.ts";
 import type { StoredRecord } from "./runs.ts";
 
-/** The most records that are kept in memory. */
+/** The maximum number of records that are kept in memory. */
 export const RECENT_MAX = 1_024;
 /**
  * The limit on the estimated length of all records in memory. The newest record
  * is kept however long it is.
  */
 export const RECENT_LENGTH_MAX = 1_048_576;
-/**
- * The estimated length of a record without its texts, and of each member in it.
- */
+/** The estimated length of a record without its strings, and of each member in it. */
 const OVERHEAD_LENGTH = 100;
 /**
  * How many members are converted to JSON without a pause. This takes about a
@@ -63,9 +61,8 @@ const PAGE_MAX = 1_024;
 export const PAGE_LENGTH = 262_144;
 const WAIT_MAX_MS = 60_000;
 /**
- * The limit on wake-ups of all readers together. More would take over a quarter
- * of a processor. With a thousand readers, each gets its records in batches
- * every 100 ms.
+ * The limit on wake-ups of all readers together. More would take over a quarter of a CPU core. With
+ * a thousand readers, each gets its records in batches every 100 ms.
  */
 const WAKES_PER_SECOND = 10_000;
 /** With fewer readers than this, every record wakes them immediately. */
@@ -112,8 +109,8 @@ class RecentRecord implements JournalRecord {
   }
 
   /**
-   * Builds the JSON of an event with very many members in steps, so that the
-   * agent can serve its sockets in between.
+   * Builds the JSON of an event with very many members in steps, so that it does not block the
+   * event loop.
    */
   async prepare(): Promise<void> {
     const { id, atMs, event } = this;
@@ -363,8 +360,8 @@ export class Journal {
   }
 
   /**
-   * Answers the request `read-events`: returns a page of records, after waiting
-   * up to `waitMs` for the first.
+   * Answers the `read-events` request: returns a page of records, after waiting up to `waitMs` for
+   * the first.
    *
    * @throws {RangeError} as `startNumberOf` does
    */

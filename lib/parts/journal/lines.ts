@@ -94,8 +94,7 @@ export function highestNumberIn(lines: readonly string[]): number | undefined {
   for (const line of lines) {
     const record = recordOf(line);
     if (record === undefined) continue;
-    // Even the newest segment can be packed, if somebody has deleted the
-    // segments after it.
+    // Even the newest segment can be packed, if the later segments were deleted.
     const last = record.number + Math.max(1, packedCountOf(line)) - 1;
     highest = Math.max(highest ?? last, last);
   }
@@ -103,8 +102,8 @@ export function highestNumberIn(lines: readonly string[]): number | undefined {
 }
 
 /**
- * Finds the first record that follows a newline in a text, and the index at
- * which its line begins.
+ * Finds the first record that follows a newline in a string, and the index at which its line
+ * begins.
  */
 export function nextHeadIn(
   text: string,

@@ -55,7 +55,7 @@ function answersOf(journal: Journal): Pick<Answers, "readEvents"> {
 /**
  * Opens the journal, and records that the agent has started.
  *
- * @throws {Error} if the folder of the event log cannot be used
+ * @throws {Error} if the directory of the event log cannot be used
  */
 export async function openJournal(
   { eventLog: folder, eventLogMib }: EventLogSettings,

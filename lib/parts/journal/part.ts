@@ -1,4 +1,4 @@
-/** Keeps what the agent has seen on disk. */
+/** The journal: records the events that the agent has seen, on disk if `event_log` is set. */
 
 import { readEvents } from "../../control/requests.ts";
 import type { ValuesOf } from "../../kit/setting.ts";

@@ -10,10 +10,9 @@
  * uses their numbers again. So a reader with the cursor `1a2b3c4d-7` has all
  * records of that run, and continues with the first record of the next run.
  *
- * The file `runs` is read and written at each start, before anything else in
- * the folder changes. So its format number also covers the cursor files of
- * handlers (`resumed_handlers.ts`), which have none. If the file is lost or
- * damaged, the list is rebuilt from the ids of the records.
+ * The file `runs` is read and written at each start, before anything else in the directory changes.
+ * So its format number also covers the cursor files of handlers (`resumed_handlers.ts`), which have
+ * none. If the file is lost or damaged, the list is rebuilt from the ids of the records.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -27,7 +26,7 @@ import {
 import { newRunId } from "../../net/entropy.ts";
 import { ignoreDiskFailure } from "../../net/system_error.ts";
 
-/** The most runs that are remembered. Cursors of older runs are refused. */
+/** The maximum number of runs that are remembered. Cursors of older runs are refused. */
 const RUNS_MAX = 1_024;
 /**
  * Only the owner may read the files, because names and payloads may be secret.
@@ -136,7 +135,7 @@ export class Runs {
   /**
    * Writes the file again if it was deleted, or could not be written before.
    *
-   * @returns whether it was deleted, perhaps with the whole folder
+   * @returns whether it was deleted, perhaps with the whole directory
    * @throws {Error} if the file cannot be read or written
    */
   async restore(): Promise<boolean> {

@@ -103,7 +103,8 @@ export class Encryption implements OpenPart {
 
   /**
    * Adds our proof to the payload of a step that this agent is about to send. The key comes from
-   * the last reading, which is fresh because the command first asks all members for their stage.
+   * the last read of the configuration, which is fresh because the command first asks all members
+   * for their stage.
    */
   prove(payload: Uint8Array, ltime: bigint): Uint8Array {
     const step = decodeStep(payload);

@@ -41,7 +41,7 @@ export interface Progress {
 }
 
 /**
- * Summarises how far a cluster has got.
+ * Summarises the progress of a cluster.
  *
  * @param stages the stage of each member by name; there must be at least one
  */

@@ -1,6 +1,6 @@
 /**
  * Turns encryption on while the cluster runs, when `serf keys -encrypt` asks for it. `operator/`
- * has the side of that command, and the rotation of keys. The keyring itself is in
+ * has the client side of that command, and key rotation. The keyring itself is in
  * `lib/access/keyring.ts`, because an agent needs it before any part opens.
  */
 

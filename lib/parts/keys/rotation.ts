@@ -10,10 +10,10 @@
  * - The new key is used only when all live members have it. An old key is removed only when all
  *   live members encrypt with the new one. Their keyring files must agree, or a restart would lock
  *   a member out. A live member that does not answer blocks all steps.
- * - The old keys stay installed while a member is away, so that it can return with them
- *   (`lib/swim/transport/other_keys.ts`). The steps then start again for that member. A member is away if it
- *   has failed or has left recently, because a service leaves at every restart. `keepOldMs` limits
- *   the wait.
+ * - The old keys stay installed while a member is temporarily absent, so that it can return with
+ *   them (`lib/swim/transport/other_keys.ts`). The steps then start again for that member. A member
+ *   is absent if it has failed or has left recently, because a service leaves at every restart.
+ *   `keepOldMs` limits the wait.
  *
  * At the end the members have only the new key. Keys that the record does not name are removed,
  * too, because the other side of a partition may have made its own key.
@@ -56,8 +56,8 @@ export interface ClusterKeys {
 }
 
 /**
- * The next step, and the members that need it. `ask` repeats the question to members whose keys are
- * unknown. `settle` waits for `SETTLE_MS`, and `keep` waits for members that are away.
+ * The next step, and the members that need it. `ask` repeats the query to members whose keys are
+ * unknown. `settle` waits for `SETTLE_MS`, and `keep` waits for members that are absent.
  */
 export type RotationStep =
   | { readonly kind: "ask"; readonly members: readonly string[] }
@@ -115,7 +115,7 @@ export function nextStep(
   return { kind: "done" };
 }
 
-/** Returns the wait for members that are away, or `undefined` if the old keys may be removed. */
+/** Returns the wait for members that are absent, or `undefined` if the old keys may be removed. */
 export function keepStep(
   { startedMs, keepOldMs, keepLeftMs = LEFT_LATELY_MS }: RotationRecord,
   { failed, left = new Map() }: Pick<ClusterKeys, "failed" | "left">,

@@ -23,7 +23,7 @@ import type { PartialFile } from "./store.ts";
 const CONNECT_MS_MAX = 3_000;
 /** The longest wait for an invited member, ms. The largest file takes 45 minutes at 6 KiB/s. */
 const TAKE_MS_MAX = 3_600_000;
-/** How often within its time limit an invitation looks whether the file is being sent. */
+/** How many times per timeout period an invitation polls whether the file is being sent. */
 const LOOKS = 30;
 
 /**
@@ -58,8 +58,8 @@ export async function askForFile(
 }
 
 /**
- * Invites a member to fetch a file from us, and waits until it has done so. Behind a slow link that
- * takes long, so only the time in which we do not send the file is limited.
+ * Invites a member to fetch a file from us, and waits until it has done so. That can take long on a
+ * slow link, so `quietMs` limits only the time in which we are not sending the file.
  *
  * @returns whether the member now has the file
  */

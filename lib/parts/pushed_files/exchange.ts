@@ -8,8 +8,8 @@
  *
  * Two other members have the file before the event is sent, so it survives a crash of the sender.
  *
- * Only handler scripts get the file. Programs that follow events at the control port or over HTTP
- * get the reference (`file_reference.ts`), as HashiCorp's agents do.
+ * Only handler scripts get the file. Programs that follow events at the RPC port or over HTTP get
+ * the reference (`file_reference.ts`), as HashiCorp's agents do.
  */
 
 import {
@@ -63,14 +63,14 @@ import { handlerInput, type ScriptEvent } from "../handlers/input.ts";
 import { AgentStartError } from "../../net/start_error.ts";
 import { Uploads } from "./uploads.ts";
 
-/** The beginning of the message if the file port cannot be opened. */
+/** The prefix of the error message if the file port cannot be opened. */
 export const LISTENING = "Error starting listener for bodies: ";
 
 /** The longest backoff while we poll whether a push was accepted, ms. All waits add up to 5 s. */
 const TAKEN_PAUSE_MS_MAX = 2_560;
 /** A client reads a config in chunks of this size, bytes. */
 const CONTENT_CHUNK_BYTES = 524_288;
-/** After this many members have failed to take a copy, the event is sent with fewer copies. */
+/** After this many members have failed to fetch a copy, the event is sent with fewer copies. */
 const REFUSALS_MAX = 4;
 
 type ConfigPart = ArgsOf<typeof keepConfig>;
@@ -106,9 +106,9 @@ export class FileExchange implements AsyncDisposable {
   #host: FileHost | undefined;
 
   /**
-   * Opens the folder and the port, and loads the table of configs.
+   * Opens the directory and the port, and loads the table of configs.
    *
-   * @throws {Error} if the folder or the port cannot be used
+   * @throws {Error} if the directory or the port cannot be used
    */
   static async open(options: FileExchangeOptions): Promise<FileExchange> {
     const { settings, metrics } = options;
@@ -334,7 +334,7 @@ export class FileExchange implements AsyncDisposable {
    * Receives one chunk of a config and stores it, but sends no event. A staged push uses this, so
    * that some members can try the config first.
    *
-   * @returns the file reference as text after the last chunk, and an empty text before
+   * @returns the file reference as text after the last chunk, and an empty string before
    */
   async keep(chunk: ConfigPart): Promise<string> {
     const { name, sha256, size } = chunk;
@@ -403,8 +403,8 @@ export class FileExchange implements AsyncDisposable {
   }
 
   /**
-   * Checks that the agent has found its cluster, the name of a config, and that storing it evicts
-   * no other config without permission.
+   * Checks that the agent has found its cluster, that the config name is valid, and that storing
+   * the config evicts no other config without permission.
    *
    * @param theirs the configs that other members have
    * @throws {Error} with a message for the user if the config must not be pushed

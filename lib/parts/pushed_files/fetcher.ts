@@ -1,5 +1,6 @@
 /**
- * Fetches files from the members that have them.
+ * Fetches files from the members that have them (holders). A search is the whole attempt to fetch
+ * one file, including retries at other members.
  *
  *     wanted ──▶ ask a member ──complete──▶ digest correct? ──yes──▶ stored
  *                  ▲      │                   │ no: start again, avoid the senders
@@ -53,7 +54,7 @@ export interface FileTools {
 
 export interface FetchResult {
   readonly isStored: boolean;
-  /** The error of the disk, if the file could not be written. */
+  /** The disk error, if the file could not be written. */
   readonly problem?: string;
 }
 
@@ -126,7 +127,7 @@ export class FileFetcher {
     );
     let endMs = monotonicMs() + limitMs;
     using partial = await store.continue(sha256, size);
-    /** Bytes that come again after a wrong digest are no progress. */
+    /** Bytes that are downloaded again after a digest mismatch do not count as progress. */
     let farthest = partial.offset;
     const senders = new Set<string>();
     const avoided = new Set<string>();

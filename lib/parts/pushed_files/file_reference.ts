@@ -1,12 +1,12 @@
 /**
  * A file reference is the small payload of a user event whose real payload, a file, is too large
- * for gossip. Its JSON begins with the field `claim`:
+ * for gossip. Its JSON begins with the `claim` field:
  *
  *     {"claim":1,"sha256":"9f86…0a08","size":10485760,"from":["web-1","web-4"]}
  *
  * Each member fetches the file from a member that has it, and then gives the file to its event
  * handlers. HashiCorp's agents forward the event like any other. Their handlers get the reference
- * itself, so it is a text that people and scripts can read.
+ * itself, so it is text that people and scripts can read.
  *
  * Holders are given by name, not by address. So a forged reference cannot make members connect to a
  * host outside the cluster.

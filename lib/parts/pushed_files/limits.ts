@@ -10,25 +10,31 @@ export const FILE_BYTES_MAX = 16 * 1_048_576;
 export const KEPT_BYTES_MAX = 64 * 1_048_576;
 /**
  * The total size of all configs, bytes. Other files never evict a config, and the largest file
- * still fits beside them. Earlier versions get the space that the newest versions leave.
+ * still fits alongside them. Earlier versions get the space that the newest versions leave.
  */
 export const PUSHED_BYTES_MAX = 48 * 1_048_576;
-/** The most configs. A push beyond this needs `-displace`, and evicts the oldest config. */
+/**
+ * The maximum number of configs. A push beyond this needs `-displace`, and evicts the oldest
+ * config.
+ */
 export const PUSHED_FILES_MAX = 64;
 /** Versions of each config that are remembered, the newest one included. */
 export const PUSHED_VERSIONS_MAX = 5;
-/** The most downloads at a time. Further searches wait. */
+/** The maximum number of downloads at a time. Further searches wait. */
 export const FETCHES_MAX = 4;
-/** The most searches at a time, including those that wait. Further searches fail at once. */
+/**
+ * The maximum number of searches at a time, including those that wait. Further searches fail at
+ * once.
+ */
 export const FETCHES_WAITING_MAX = 64;
 /**
- * The most searches that other members have invited. Without encryption anybody can invite us, and
- * that must not keep us from fetching the files of events.
+ * The maximum number of searches started by invitations from other members. Without encryption
+ * anybody can invite us, and that must not keep us from fetching the files of events.
  */
 export const INVITATIONS_MAX = 8;
-/** The most files that a member sends at a time. */
+/** The maximum number of files that a member sends at a time. */
 export const SENDS_MAX = 8;
-/** The most connections to the file port, in total and from one source address. */
+/** The maximum number of connections to the file port, in total and from one source address. */
 export const PEERS_MAX = 256;
 export const PEERS_PER_SOURCE_MAX = 64;
 
@@ -42,5 +48,5 @@ export const BYTES_PER_SOURCE: BudgetRate = {
   perSecond: FILE_BYTES_MAX,
   burst: 2 * KEPT_BYTES_MAX,
 };
-/** The most sources whose budgets are tracked. */
+/** The maximum number of sources whose budgets are tracked. */
 export const SOURCES_MAX = 1_024;

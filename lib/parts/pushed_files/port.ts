@@ -55,7 +55,7 @@ export class FilePort {
   });
   /** The open connections, each with its source address. */
   readonly #connections = new Map<FrameConn, string>();
-  /** The connections on which a file is under way, each with its digest. */
+  /** The connections on which a file is being sent, each with its digest. */
   readonly #sending = new Map<FrameConn, string>();
   /** Scales a limit on connections down if the process may open only a few files. */
   readonly #fitToFileLimit = CONNECTIONS.claim("files", PEERS_MAX);
@@ -111,7 +111,7 @@ export class FilePort {
     this.#accept();
   }
 
-  /** Whether this file is under way to a member. */
+  /** Whether this file is being sent to a member. */
   isSending(sha256: string): boolean {
     return [...this.#sending.values()].includes(sha256);
   }

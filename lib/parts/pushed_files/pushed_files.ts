@@ -11,7 +11,7 @@
  * it brings the versions that a member missed while it was down or cut off.
  *
  * In a staged push, a member tries a version before it is pushed to all members
- * (`lib/parts/rollout/rollout.ts`). Its plug-ins use this trial version, but the version is in no
+ * (`lib/parts/rollout/rollout.ts`). Its plug-ins use this staged version, but the version is in no
  * table. So a member that restarts returns to the version that the others have.
  */
 
@@ -45,7 +45,7 @@ import type { PushedStatus } from "./pushed_status.ts";
 const COMPARE_EVERY_MS = 30_000;
 /** The shorter interval until the first member has answered, ms. */
 const FIRST_COMPARE_EVERY_MS = 1_000;
-/** The interval at which a trial polls the plug-ins for their outcome, ms. */
+/** The interval at which `stage` polls the plug-ins for their outcome, ms. */
 const OUTCOME_EVERY_MS = 100;
 
 /**
@@ -76,27 +76,27 @@ export interface PushedFileKeeperOptions {
 
 export class PushedFileKeeper implements PushedFiles {
   readonly #options: PushedFileKeeperOptions;
-  /** The newest version of each config that we have heard of, even if it is still being fetched. */
+  /** The newest version of each config that we know of, even if it is still being fetched. */
   readonly #known = new PushedTable();
   /** The newest version of each config whose file is stored here. */
   readonly #stored = new PushedTable();
-  /** The trial versions that the plug-ins of this member use now, by the name of the config. */
+  /** The staged versions that the plug-ins of this member use now, by the name of the config. */
   readonly #trials = new Map<string, PushedVersion>();
   /**
-   * The most recent trial version. Its file is kept after the trial, so that `-resume` can push it
-   * if the first command was killed. A cluster tries only one version at a time.
+   * The most recent staged version. Its file is kept after a rollback, so that `-resume` can push
+   * it if the first command was killed. A cluster stages only one version at a time.
    */
   #lastTrial: PushedVersion | undefined;
   #trialHolders: readonly string[] = [];
   readonly #subscribers = new Subscribers();
   /** For each evicted config that a plug-in used, the name of the config that displaced it. */
   readonly #displacedBy = new Map<string, string>();
-  /** For each config whose newest version could not be written, the error of the disk. */
+  /** For each config whose newest version could not be written, the disk error. */
   readonly #fetchErrors = new Map<string, string>();
   readonly #closing = new AbortController();
   /** Resolves when the last write of the table has succeeded or failed. Writes run in order. */
   #saved: Promise<void> = Promise.resolve();
-  /** Whether the table on disk is older than ours. */
+  /** Whether the table on disk is older than the table in memory. */
   #isSavePending = false;
 
   constructor(options: PushedFileKeeperOptions) {
@@ -131,7 +131,7 @@ export class PushedFileKeeper implements PushedFiles {
     await this.#saved;
   }
 
-  /** Whether a file belongs to a config or a trial, so that the store must not evict it. */
+  /** Whether a file belongs to a pushed or staged config, so that the store must not evict it. */
   needsFile(sha256: string): boolean {
     return this.#stored.hasFile(sha256) || this.#known.hasFile(sha256) ||
       this.#lastTrial?.sha256 === sha256 ||
@@ -144,7 +144,7 @@ export class PushedFileKeeper implements PushedFiles {
     return newest === undefined ? [] : pushesOf(newest);
   }
 
-  /** Finds a version that clients may read: a remembered version, or the most recent trial. */
+  /** Finds a version that clients may read: a remembered version, or the last staged one. */
   readableVersion(name: string, sha256: string): Push | undefined {
     const trial = this.#lastTrial?.name === name ? [this.#lastTrial] : [];
     return [...this.versionsOf(name), ...trial]
@@ -173,7 +173,8 @@ export class PushedFileKeeper implements PushedFiles {
    * Refuses a push that would make the members evict another config.
    *
    * @param mayDisplace the configs that the operator allows to be evicted
-   * @param theirs the versions that other members have; our table is incomplete just after a join
+   * @param peerVersions the versions that other members have; our table is incomplete just after a
+   *   join
    * @throws {Error} with a message for the user
    */
   checkCapacity(
@@ -248,29 +249,31 @@ export class PushedFileKeeper implements PushedFiles {
     this.#save();
     const trial = this.#trials.get(name);
     this.#trials.delete(name);
-    // After a trial of this version, the plug-ins would reload their programs for nothing.
+    // If this version was already staged, the plug-ins would reload their programs needlessly.
     if (trial?.sha256 !== sha256) this.#subscribers.wake(name);
     return "here";
   }
 
-  /** Notes the version of a staged push, so that `-resume` can read it even if no wave comes here. */
+  /**
+   * Records the version of a staged push, so that `-resume` can read it even if no wave includes
+   * this member.
+   */
   expectTrial(version: PushedVersion, holders: readonly string[]): void {
     this.#lastTrial = version;
     this.#trialHolders = holders;
   }
 
-  /** Returns the members that are known to have a file, if it is that of the most recent trial. */
+  /** Returns the known holders of a file, if it belongs to the most recent staged version. */
   holdersOf(sha256: string): readonly string[] {
     return this.#lastTrial?.sha256 === sha256 ? this.#trialHolders : [];
   }
 
   /**
-   * Makes the plug-ins use a version that is not pushed yet, and waits for their outcome. The trial
-   * lasts until the next push or `endTrial`.
+   * Makes the plug-ins use a version that is not pushed yet, and waits for their outcome. The
+   * version stays staged until the next push or `unstage`.
    *
    * @param stopSignal ends the wait for the plug-ins
-   * @returns why the trial failed; `undefined` if all plug-ins use the version, or if there are
-   *   none
+   * @returns why staging failed; `undefined` if all plug-ins use the version, or if there are none
    */
   async tryOut(
     version: PushedVersion,
@@ -300,9 +303,9 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   /**
-   * Ends a trial, so that the plug-ins return to the version that all members have.
+   * Rolls back a staged version, so that the plug-ins return to the version that all members have.
    *
-   * @returns false if the trial was already over, for example because the version was pushed
+   * @returns false if the version is no longer staged, for example because it was pushed
    */
   endTrial(version: PushedVersion): boolean {
     const { name, sha256 } = version;

@@ -1,8 +1,8 @@
 /**
  * The answer of a member when `serf config status` asks it about a config.
  *
- * The question is a query whose payload is the name of the config. The query is filtered by the tag
- * `bodies`, so HashiCorp's agents and their handlers do not see it.
+ * The request is a query whose payload is the name of the config. The query is filtered by the
+ * `bodies` tag, so HashiCorp's agents and their handlers do not see it.
  */
 
 import { isPushTime, isSha256 } from "./file_reference.ts";
@@ -13,7 +13,7 @@ import { cutText } from "../../kit/short_text.ts";
 /** The tag of members that exchange files. Its value is the number of their file port. */
 export const FILES_TAG = "bodies";
 
-/** The start of the only error of a push that comes after its event was sent. */
+/** The prefix of the only push error that can occur after the push event was sent. */
 export const NOT_TAKEN = "No other member takes it";
 
 /** The longest answer, bytes. A query response may have 1 KiB including its header. */
@@ -35,14 +35,14 @@ export interface PushedStatus {
   /** The digest of the version that the member has, if it has one. */
   readonly sha256?: string;
   readonly pushedMs?: number;
-  /** Why a plug-in refused the version. In the state `fetching`, why the last try failed. */
+  /** Why a plug-in refused the version. In the `fetching` state, why the last try failed. */
   readonly problem?: string;
   /**
-   * Whether the version is on trial, and not yet pushed to all members. Releases that cannot try a
+   * Whether the version is staged, and not yet pushed to all members. Releases that cannot stage a
    * version leave this out.
    */
   readonly isTrial?: boolean;
-  /** In the state `kept`, whether a plug-in will use the version. Earlier releases leave it out. */
+  /** In the `kept` state, whether a plug-in will use the version. Earlier releases leave it out. */
   readonly hasPlugin?: boolean;
   /** Whether the member has a plug-in for the config. Releases up to 0.2.2 leave it out. */
   readonly isWanted?: boolean;

@@ -24,17 +24,20 @@ export const FIRST_REPLICAS = 2;
 const ASKERS_PER_HOLDER = 4;
 /** The period in which a member sends one file about log2(N) times, s. */
 const COPIES_PERIOD_S = 10;
-/** The most files that have a budget. Beyond this, the least recently requested is forgotten. */
+/**
+ * The maximum number of files that have a budget. Beyond this, the least recently requested is
+ * forgotten.
+ */
 const COUNTED_MAX = 256;
 /** The backoff between two requests, ms. It grows by a quarter with each request. */
 const BACKOFF_MIN_MS = 50;
 const BACKOFF_MAX_MS = 2_000;
 const BACKOFF_GROWTH = 1.25;
 
-/** A member gives up a file of which nothing has arrived for this time, ms. */
+/** A member abandons a download after receiving no data for this long, ms. */
 export const SEARCH_MS_MAX = 600_000;
 
-/** The shorter limit for an invited search, ms. The inviting member applies it to what it sends. */
+/** The shorter limit for an invited search, ms. The inviting member uses the same idle timeout. */
 export const INVITED_MS_MAX = 30_000;
 
 export interface Search {

@@ -1,9 +1,9 @@
 /**
- * Stores a member's files in one folder, named by their SHA-256 digests.
+ * Stores a member's files in one directory, named by their SHA-256 digests.
  *
  *     3a7b…e1         a whole file, named by its digest
  *     3a7b…e1.part    what has arrived of a file; a later connection continues it
- *     3a7b…e1.new     what a client of the control port has sent so far
+ *     3a7b…e1.new     what an RPC client has sent so far
  *     configs.json    the newest version of each config
  *
  * A file gets its final name only after its digest is verified. Only the agent's user can read the
@@ -41,10 +41,10 @@ export class FileStore {
   }
 
   /**
-   * Opens the folder, and creates it if necessary.
+   * Opens the directory, and creates it if necessary.
    *
    * @param isPinned whether a file must never be evicted
-   * @throws {Error} with the reason if the folder cannot be used
+   * @throws {Error} with the reason if the directory cannot be used
    */
   static async open(
     folder: string,

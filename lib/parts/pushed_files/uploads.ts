@@ -15,7 +15,7 @@ export type UploadChunk = Pick<
   "sha256" | "size" | "offset" | "payload"
 >;
 
-/** The most unfinished uploads. Beyond this, the oldest is deleted. */
+/** The maximum number of unfinished uploads. Beyond this, the oldest is deleted. */
 const UNFINISHED_MAX = 4;
 
 export class Uploads {

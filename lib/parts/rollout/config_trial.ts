@@ -27,7 +27,8 @@ export interface Trial {
 }
 
 /**
- * Reads the trial from a plan. Returns `undefined` for an ordinary rollout, which runs handlers.
+ * Reads the staged config from a plan. Returns `undefined` for an ordinary rollout, which runs
+ * handlers.
  */
 export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
   const config = pushedNameOf(name);
@@ -40,8 +41,8 @@ export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
 }
 
 /**
- * Lets the plug-ins try a version, and returns their outcome like the result of a handler. A
- * successful trial goes on in the background until the command ends.
+ * Lets the plug-ins try a version, and returns their outcome like the result of a handler. After a
+ * success, the staged config stays in use until the command ends.
  *
  * @param stopSignal ends the wait for the plug-ins
  * @param verify runs the health checks when a plug-in uses the version, and returns their failure

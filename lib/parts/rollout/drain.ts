@@ -2,7 +2,7 @@
  * How one member asks another one to drain itself (`serf drain NODE`).
  *
  * The command sends a query to that member alone. If `allow_drain` is set, the member's agent sets
- * or deletes its own tag `drain` (`rollout.ts`). The setting is off by default, because any program
+ * or deletes its own `drain` tag (`rollout.ts`). The setting is off by default, because any program
  * that may send queries could drain the member. A second query delivers the reason for the drain,
  * and asks whether the drain will survive a restart.
  */
@@ -29,7 +29,7 @@ export const DRAIN_NOT_ALLOWED = "its agent does not allow it; see allow_drain";
 
 /** What a rollout needs from the tags of its agent; see `lib/agent/tags/own_tags.ts`. */
 export interface DrainableTags {
-  /** The section `drain` of `serf info`, which `drainReportOf` reads. */
+  /** The `drain` section of `serf info`, which `drainReportOf` reads. */
   readonly drainReport: ReadonlyMap<string, string>;
   stepRollout(step: DrainStep, name: string): Promise<void>;
 }
@@ -63,7 +63,7 @@ export function drainChanges(isDraining: boolean, reason = ""): TagChanges {
 /**
  * Reads the state of a drain from an agent's statistics.
  *
- * @param section the section `drain` of `serf info`; see `lib/agent/tags/own_drain.ts`
+ * @param section the `drain` section of `serf info`; see `lib/agent/tags/own_drain.ts`
  */
 export function drainReportOf(
   section: ReadonlyMap<string, string>,

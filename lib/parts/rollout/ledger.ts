@@ -2,7 +2,8 @@
  * The state machine of one member in rollouts. It takes a request, and returns the answer and the
  * task to perform. It does no I/O; `rollout.ts` performs the tasks.
  *
- * There is no coordinator. Every member keeps the plan and its own state:
+ * There is no central store. The coordinator is the `serf rollout` process ("the command"), and
+ * every member keeps the plan and its own state:
  *
  *     waiting ──run──▶ running ──▶ ok
  *        ▲                └──────▶ failed, unknown ──begin, retries──▶ waiting
@@ -11,7 +12,7 @@
  *
  *     waiting ──drain──▶ draining ──run──▶ draining, released ──▶ running
  *        ▲                  │
- *        └──end, silence────┘
+ *        └──end, timeout────┘
  *
  * A member that is `ok` repeats its checks whenever the command asks, and has `failed` if they fail.
  *
@@ -21,17 +22,17 @@
  * that, the member gets traffic again and can be deployed later. The same happens to a released
  * member whose handlers have not started, if the command stops or is interrupted.
  *
- * The ledger is not saved. A member that first hears of a rollout when it is resumed may have been
- * deployed before a restart. So its state is `unknown`, and it does not run.
+ * This state is not persisted. A member that first learns of a rollout when it is resumed may have
+ * been deployed before a restart. So its state is `unknown`, and it does not run.
  *
  * An abort can end all rollouts of a name at any time. A member that was only drained returns to
  * `waiting`. A member whose handlers are killed has `failed`.
  *
- * The command that runs the rollout holds a lease at every member, and renews it. While the lease
+ * The command that runs the rollout holds a lease on every member, and renews it. While the lease
  * is valid, members refuse all other commands. If the command is killed, its lease expires, and a
- * command at any node can resume the rollout.
+ * command on any node can resume the rollout.
  *
- * HashiCorp's agents keep no such state, so our members store it for them as notes.
+ * HashiCorp's agents keep no such state, so our members store it for them (`notes`).
  */
 
 import { formatDuration } from "../../kit/duration.ts";
@@ -58,17 +59,17 @@ const DRAIN_TIMEOUT_MS = 2 * LEASE_MS;
  * balancer that has seen neither change would confirm the old drain as the new one.
  */
 const DRAIN_GAP_MS = 5_000;
-/** The most rollouts that a member remembers. Beyond this, the oldest is forgotten. */
+/** The maximum number of rollouts that a member remembers. Beyond this, the oldest is forgotten. */
 export const RECORDS_MAX = 16;
-/** The most notes in one rollout. Notes about further members are ignored. */
+/** The maximum number of notes in one rollout. Notes about further members are ignored. */
 export const NOTES_MAX = 4_096;
 /** The longest text in an answer, such as the output of a handler, characters. */
 export const TEXT_MAX = 200;
 
-/** The refusal for a command whose rollout somebody has aborted. */
+/** The refusal that a command gets after its rollout was aborted. */
 export const ABORTED_TEXT = "this rollout was aborted";
 
-/** What the ledger needs to know about its agent. */
+/** What the state machine needs to know about its agent. */
 interface Abilities {
   /** Returns why this member cannot be deployed, if it cannot. A reload may change the answer. */
   inability(plan: RolloutPlan): string | undefined;
@@ -76,7 +77,9 @@ interface Abilities {
   bringsConfig(plan: RolloutPlan): boolean;
 }
 
-/** One rollout, as the code that performs its tasks sees it. Only the ledger sees the lease. */
+/**
+ * One rollout, as the code that performs its tasks sees it. Only the state machine sees the lease.
+ */
 export interface MemberRollout {
   readonly id: string;
   readonly plan: RolloutPlan;
@@ -98,15 +101,15 @@ export interface MemberRollout {
   waitForCheck(text: string): void;
   /** Records that the checks have passed: all of them, or those that passed before. */
   passedChecks(which: "all" | "some"): void;
-  /** Records the result of the task `recheck`: why the checks fail, if they do. */
+  /** Records the result of the `recheck` task: why the checks fail, if they do. */
   rechecked(failure: string | undefined): void;
   /** Records the result of the handlers and checks, and how long they took. */
   ended(isOk: boolean, text: string, ms: number, printed?: PrintedText): void;
-  /** Records that the trial of a config is undone, so that a resume must repeat it. */
+  /** Records that a staged config was rolled back, so that a resume must apply it again. */
   wentBack(): void;
 }
 
-/** The ledger's own record of a rollout. */
+/** The state machine's own record of a rollout. */
 class RolloutRecord implements MemberRollout {
   /** The states of the members with HashiCorp's agent, by name. */
   readonly notes = new Map<string, MemberState>();
@@ -114,12 +117,12 @@ class RolloutRecord implements MemberRollout {
   lease: { readonly by: string; readonly untilMs: number } | undefined;
   /** The id of the command that last aborted the rollout. */
   abortedBy: string | undefined;
-  /** In the state `draining`, whether `run` has arrived. The member then goes on by itself. */
+  /** In the `draining` state, whether `run` has arrived. The member then goes on by itself. */
   isReleased = false;
   waitsFor: string | undefined;
   /** Which checks the member has passed after its deploy. Undefined if it has run none. */
   verified: RolloutAnswer["verified"];
-  /** Whether the member has tried a config successfully, and has gone back since. */
+  /** Whether the member applied a staged config successfully, and has since rolled it back. */
   isUndone = false;
   /** The id of the latest request to repeat the checks. */
   recheckId: string | undefined;
@@ -303,7 +306,7 @@ export class RolloutLedger {
 
   /**
    * Returns a refusal if a request names one rollout, but has the id of another. Tokens grant
-   * rights by name, so its sender may have no right to that id.
+   * scopes by rollout name, so the sender may have no permission for that id.
    */
   #wrongNameText(request: RolloutRequest): string | undefined {
     const name = rolloutNameOf(request);

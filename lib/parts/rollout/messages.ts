@@ -88,7 +88,7 @@ const SENDER = {
   by: text("Identifies the command"),
 };
 
-/** The fields of each request, by the value of its field `do`. */
+/** The fields of each request, by the value of its `do` field. */
 const REQUESTS = {
   /** Asks for the newest rollout, with the given name if there is one. It changes nothing. */
   look: {},
@@ -105,7 +105,8 @@ const REQUESTS = {
   drain: SENDER,
   /**
    * Runs the handlers, at most once. If the plan has a drain, `drain` must come first. With
-   * `recheck`, it only repeats the checks of a member that says `verified`, once for each value.
+   * `recheck`, it only repeats the checks of a member that reports `verified`, once for each value
+   * of `recheck`.
    */
   run: {
     ...SENDER,
@@ -126,7 +127,7 @@ const REQUESTS = {
   note: { ...SENDER, notes: NOTES },
   /** Asks for those notes, and for the member's own state, drain and health. */
   recall: { id: SENDER.id, nodes: NODES },
-  /** Asks what the handlers have printed. Send it only to a member that says `hasOutput`. */
+  /** Asks what the handlers have printed. Send it only to a member that reports `hasOutput`. */
   output: { id: SENDER.id },
   /**
    * Ends all rollouts of the name at once, whichever command runs them. Handlers are killed, and
@@ -155,7 +156,7 @@ export type RolloutRequest = {
 const ANY_REQUEST = openObject({
   do: oneOf(Object.keys(REQUESTS) as (keyof Requests)[], "What to do"),
   /**
-   * Tokens grant rights by this name, so members refuse a request whose name is not that of its
+   * Tokens grant scopes by this name, so members refuse a request whose name is not that of its
    * rollout. `begin` has the name in its plan.
    */
   name: optional(text("Of the query whose handlers the rollout runs")),
@@ -209,7 +210,7 @@ const ANSWER = openObject({
 
 export type RolloutAnswer = ValueOf<typeof ANSWER>;
 
-/** The longest answer with a text, bytes. With its header, a response must fit into 1 KiB. */
+/** The longest answer with `text`, bytes. With its header, a response must fit into 1 KiB. */
 const ANSWER_BYTES_MAX = 800;
 
 export function encodeMessage(

@@ -25,7 +25,7 @@
  *
  *     run ──▶ fetch the file ──▶ plug-ins use it ──▶ checks ──▶ ok or failed
  *                                   │
- *        pushed to all: it stays ◀──┴──▶ the command ends: go back
+ *        pushed to all: it stays ◀──┴──▶ the command ends: roll back
  *
  * A command that stops or is killed has pushed nothing, so all members return to the previous
  * version.
@@ -91,7 +91,7 @@ import {
   lastLineOf,
 } from "../handlers/event_handlers.ts";
 
-/** The most that is kept of each output of a failed deploy, bytes of JSON. */
+/** The size limit for each stored output of a failed deploy, bytes of JSON. */
 const OUTPUT_JSON_BYTES_MAX = 16_384;
 /** The space in an answer for the names of members that a load balancer has marked down, bytes. */
 const DOWN_BYTES_MAX = 400;
@@ -227,7 +227,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     this.#agent.answer(query, encodeAnswer({ ...answer, ...present }));
   }
 
-  /** Lets `-resume` at this member find the file of a staged push, even if no wave comes here. */
+  /** Lets `-resume` on this member find the file of a staged push, even if no wave includes it. */
   #expectTrial(plan: RolloutPlan): void {
     const trial = trialIn(plan);
     if (trial === undefined) return;
@@ -290,7 +290,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /**
-   * Answers the request `check`: whether the programs that our plug-ins configure, such as load
+   * Answers the `check` request: whether the programs that our plug-ins configure, such as load
    * balancers, already know that `nodes` are drained, or no longer drained. `asks` names an
    * optional field that the command wants in the answer.
    */
@@ -476,7 +476,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return isForced || this.#isDrainedByOperator && plan.canary !== name;
   }
 
-  /** Returns the test that follows the trial of a config: the checks that pass now must pass again. */
+  /** Returns the verification for a staged config: the checks that pass now must pass again. */
   #checksAfterTrial(
     rollout: MemberRollout,
     order: RunOrder,
@@ -522,7 +522,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     } catch (error) {
       result = { output: utf8Bytes(""), failure: (error as Error).message };
     }
-    // The drain is still there after the trial of a config, or if the deploy could not begin.
+    // The drain is still active after a staged config, or if the deploy could not begin.
     if (drainReportOf(this.#agent.tags.drainReport).rollout !== undefined) {
       this.#undrain(rollout, `Rollout ${id} is over`);
     }
@@ -551,7 +551,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 }
 
-/** The end of an output as text, which takes at most so many bytes in JSON. */
+/** Returns the end of an output as a string that takes at most `bytesMax` bytes in JSON. */
 function tailOf(
   output: Uint8Array,
   bytesMax: number,

@@ -1,9 +1,9 @@
 /**
- * Finds the last server of a list of members, so that rollouts and `serf drain` can spare it. A
+ * Finds the last server of a list of members, so that rollouts and `serf drain` can protect it. A
  * server is a member that is healthy and gets traffic.
  *
- * `lib/views/traffic.ts` decides which members get traffic. This file only applies that rule
- * to a list in which some members are assumed to be drained, or not drained.
+ * `lib/views/traffic.ts` decides which members get traffic. This file only applies that traffic
+ * policy to a list in which some members are assumed to be drained, or not drained.
  */
 
 import type { ViewMember } from "../../views/member.ts";

@@ -15,7 +15,7 @@ interface VerifiedMember {
   isDrainedByOperator(): boolean;
 }
 
-/** One run of the handlers, or one trial of a config. */
+/** One run of the handlers, or one application of a staged config. */
 export interface Attempt {
   readonly rollout: MemberRollout;
   /** The checks that were already failing, so that they say nothing about the release. */
@@ -35,8 +35,9 @@ export class DeployVerifier {
   constructor(private readonly member: VerifiedMember) {}
 
   /**
-   * Notes which checks fail before the handlers run. If the previous attempt has failed, the checks
-   * that it broke must pass again. Otherwise a bad release would succeed at its second attempt.
+   * Records which checks fail before the handlers run. If the previous attempt has failed, the
+   * checks that it broke must pass again. Otherwise a bad release would succeed at its second
+   * attempt.
    */
   begin(rollout: MemberRollout): Attempt {
     this.#stopRecheck.abort();

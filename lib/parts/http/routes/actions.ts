@@ -1,6 +1,6 @@
 /**
  * `/v1/members/NAME/actions`: drains a member, ends its drain, or forgets it. The dashboard shows
- * these answers as they are. `lib/parts/http/member_actions.ts` does the work.
+ * these responses as they are. `lib/parts/http/member_actions.ts` does the work.
  */
 
 import type { Caller, Scope } from "../../../access/rights.ts";
@@ -46,7 +46,7 @@ const OUTCOME = object({
   warnings: WARNINGS,
 });
 
-/** The commands that do the same, by which the audit log names the actions. */
+/** The equivalent CLI commands, which name the actions in the audit log. */
 const COMMANDS: Readonly<Record<Action, string>> = {
   drain: "drain",
   undo: "drain -undo",
@@ -57,7 +57,7 @@ export function addActions(app: App): void {
   const { agent } = app;
   const load = () => import("../member_actions.ts");
 
-  /** Returns the rights that the command for an action needs. */
+  /** Returns the scopes that the command for an action needs. */
   const scopesFor = (action: Action, name: string): readonly Scope[] =>
     action === "forget" ? ["force-leave"] : [
       "read",

@@ -56,8 +56,9 @@ function ownTags(stats: RpcStats): HttpAnswer {
 }
 
 /**
- * Returns the header that says why a restart may change the drain, if that is so. A body would
- * change the status 204, which scripts compare. The caller needs no right to read.
+ * Returns the header that warns that a restart may change the drain, if there is such a warning. A
+ * body would change the status 204, which scripts compare. The caller does not need the `read`
+ * scope.
  */
 async function drainHeaders(
   { agent }: App,
@@ -67,7 +68,7 @@ async function drainHeaders(
   const stats = await agent.answers.stats(undefined, asker);
   const warning = stats.get("drain")?.get("warning");
   if (warning === undefined) return {};
-  // It may name a file, and a header has only printable ASCII.
+  // The warning may contain a file name, but a header allows only printable ASCII.
   return { "Serf-Warning": warning.replace(/[^ -~]/gu, "?") };
 }
 

@@ -24,10 +24,10 @@ export const DATACENTER = "dc1";
 const DEFAULT = "default";
 /** The value of `near` by which a client means the agent that it is asking. */
 export const ASKED_AGENT = "_agent";
-/** Serf has no leader. Clients only test that the answer is not empty, so a constant will do. */
+/** Serf has no leader. Clients only test that the response is not empty, so a constant will do. */
 const LEADER = "127.0.0.1:8300";
 
-/** Consul's consistency modes have no effect: every answer comes from this agent's own view. */
+/** Consul's consistency modes have no effect: every response comes from this agent's own view. */
 const NO_EFFECT = optional(text("Accepted for Consul's clients; no effect"));
 const QUERY = {
   index: optional(text("Wait until the answer has a newer X-Consul-Index")),
@@ -95,7 +95,7 @@ export type ConsulQuery = FieldValues<typeof HEALTH_QUERY>;
 
 /**
  * The paths that support blocking queries, each with its summary and its parameters.
- * `consul_answers.ts` makes their answers.
+ * `consul_answers.ts` makes their responses.
  */
 const FOLLOWED = {
   "/catalog/datacenters": ["List the only datacenter", QUERY],
@@ -132,7 +132,8 @@ export function addConsul(app: App): void {
   });
 
   let view: Promise<LiveView> | undefined;
-  // It needs no token, as in Consul, because health probes send none. It tells less than `/readyz`.
+  // It needs no token, as in Consul, because health probes send none. It reveals less than
+  // `/readyz`.
   app.add("GET", consulPaths("/status/leader"), {
     about:
       "Name a leader once this agent has found the cluster, as Consul does",
@@ -146,7 +147,7 @@ export function addConsul(app: App): void {
     return json(published.held?.by === "cold" ? "" : LEADER);
   });
 
-  // Load the answers on demand: their UUIDs need the Node layer, which costs 5 MB and 30 ms.
+  // Load this module on demand: its UUIDs need the Node layer, which costs 5 MB and 30 ms.
   const load = async () =>
     new (await import("./consul_answers.ts")).ConsulAnswers(app.agent);
   let answers: ReturnType<typeof load> | undefined;

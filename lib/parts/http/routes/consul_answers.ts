@@ -32,9 +32,9 @@ import {
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /**
- * The longest wait of a client whose index is higher than ours, ms. Such an index comes from
+ * The longest wait of a client whose index is higher than our index, ms. Such an index comes from
  * another agent behind a load balancer, or from before our clock was set back. The client may have
- * missed a change, so it must get an answer soon.
+ * missed a change, so it must get a response soon.
  */
 const UNKNOWN_INDEX_WAIT_MAX_MS = 10_000;
 
@@ -43,12 +43,12 @@ interface ConsulCall extends LastingCall, Pick<AnyCall, "ask"> {
   readonly query: ConsulQuery;
 }
 
-/** An answer that is not encoded yet, with the index of its last change. */
+/** A response that is not encoded yet, with the index of its last change. */
 interface Result {
   readonly index: number;
-  /** How many members it lists, for the rate limit. Absent if the answer is short. */
+  /** How many members it lists, for the rate limit. Absent if the response is short. */
   readonly members?: number;
-  /** Encodes the answer. This is lazy, because a waiting request needs only the index. */
+  /** Encodes the response. This is lazy, because a waiting request needs only the index. */
   body(): string | Promise<Pieces>;
 }
 
@@ -90,7 +90,9 @@ export class ConsulAnswers {
     this.#view = target.views.open({});
   }
 
-  /** Answers a request. With `index`, it first waits until the answer changes or the time is up. */
+  /**
+   * Answers a request. With `index`, it first waits until the response changes or the time is up.
+   */
   async answer(path: ConsulPath, call: ConsulCall): Promise<HttpAnswer> {
     const { wait = "", pretty } = call.query;
     const known = readIndex(call.query.index);
@@ -243,7 +245,7 @@ function headersOf(index: number): Readonly<Record<string, string>> {
   };
 }
 
-/** Parses the parameter `index`. It returns 0 for a client that does not want to wait. */
+/** Parses the `index` parameter. It returns 0 for a client that does not want to wait. */
 function readIndex(index = "0"): number {
   if (/^\d{0,20}$/.test(index)) return Number(index);
   throw new Problem(400, "index must be the X-Consul-Index of an answer");

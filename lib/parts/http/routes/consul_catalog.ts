@@ -11,10 +11,10 @@
  *     left              not in the catalog
  *
  * Consul's clients know neither backups nor servers that keep their traffic although they are not
- * healthy, and most ignore weights. They send requests to every
- * instance whose checks pass. So we express the decision of `lib/views/traffic.ts` as health: a
- * live member that gets no traffic has a critical check. The kept servers of a service pass all
- * checks in the lists of that service. The lists of nodes show their real health.
+ * healthy, and most ignore weights. They send requests to every instance whose checks pass. So we
+ * express the traffic policy (`lib/views/traffic.ts`) as health: a live member that gets no traffic
+ * has a critical check. The retained servers of a service pass all checks in the lists of that
+ * service. The lists of nodes show their real health.
  *
  * Each service has its own index, so a blocking query returns only when its service has changed.
  * The index of the list of services changes with each registration, but not with a member's health.
@@ -44,7 +44,7 @@ export interface Indexed {
 }
 
 interface Entry {
-  /** This stays the same object until something changes that answers show. */
+  /** This stays the same object until something changes that responses show. */
   readonly member: CatalogMember;
   /** The member when its registration last changed. A change of health alone keeps this object. */
   readonly registered: ViewMember;
@@ -80,7 +80,7 @@ export class ConsulCatalog {
     return this.#nodes;
   }
 
-  /** Takes the newest list of a view. Only the parts that have changed get a new index. */
+  /** Applies the newest list of a view. Only the parts that have changed get a new index. */
   update(published: readonly ViewMember[]): void {
     if (published === this.#published) return;
     this.#published = published;
@@ -207,7 +207,9 @@ function entryOf(
     : { member, registered: known.registered, index };
 }
 
-/** Returns a text that changes with everything that answers show of a member, except its health. */
+/**
+ * Returns a string that changes with everything that responses show of a member, except its health.
+ */
 function registrationOf(member: ViewMember): string {
   const { name, ip, port, service } = member;
   return JSON.stringify([name, ip, port, service.address, ...tagsOf(member)]);

@@ -1,7 +1,7 @@
 /**
- * Fetches the output of failing checks, for the field `Output` in Consul's answers.
+ * Fetches the output of failing checks, for the `Output` field in Consul's responses.
  *
- * Only a member itself has this output, so we ask it once for each change of its state. An answer
+ * Only a member itself has this output, so we ask it once for each change of its state. A response
  * waits briefly for the replies, and leaves out those that come later.
  */
 
@@ -27,7 +27,7 @@ type Ask = (
 ) => Promise<ReadonlyMap<string, readonly FailedCheck[]>>;
 
 export class CheckOutputs {
-  /** For each member that was asked, a promise that resolves when the question has ended. */
+  /** For each member that was asked, a promise that resolves when the query has ended. */
   readonly #asked = new WeakMap<ViewMember, Promise<void>>();
   readonly #explained = new WeakMap<ViewMember, ExplainedMember>();
   /** The members with failing checks in each list, cached because many clients read one list. */
@@ -71,7 +71,7 @@ export class CheckOutputs {
         }
       },
       () => {
-        // The answer is still valid without the outputs.
+        // The response is still valid without the outputs.
       },
     );
     for (const member of members) this.#asked.set(member, asking);

@@ -1,5 +1,5 @@
 /**
- * Converts members into the JSON records of Consul's answers.
+ * Converts members into the JSON records of Consul's responses.
  *
  * Source: Consul's HTTP API, "Catalog" and "Health".
  */
@@ -28,7 +28,7 @@ export function nodeOf(member: ViewMember, index: number): Json {
   };
 }
 
-/** Returns the field `Service` of an entry of `/v1/health/service`. */
+/** Returns the `Service` field of an entry of `/v1/health/service`. */
 function serviceOf(member: ViewMember, index: number): Json {
   const { service } = member;
   const name = roleOfMember(member);
@@ -66,7 +66,7 @@ export function catalogServiceOf(viewed: ViewMember, index: number): Json {
   };
 }
 
-/** Returns the answer of `/v1/catalog/node`, which is `null` for an unknown node. */
+/** Returns the response of `/v1/catalog/node`, which is `null` for an unknown node. */
 export function nodeWithServicesOf(
   member: ViewMember | undefined,
   index: number,
@@ -156,7 +156,7 @@ function nodeChecksOf(member: ViewMember): readonly Check[] {
 /**
  * Returns the member's own checks that do not pass. Members do not announce passing checks.
  *
- * @param name the NAME of the tag `port.NAME` whose checks are wanted. An empty name selects the
+ * @param name the NAME of the `port.NAME` tag whose checks are wanted. An empty name selects the
  *   member's general checks, which belong to its service, or to the node if it has no role.
  */
 function ownChecksOf(
@@ -183,7 +183,7 @@ function ownChecksOf(
 }
 
 /**
- * Returns the field `Output` of a check.
+ * Returns the `Output` field of a check.
  *
  * @param check undefined if the member has not reported its output
  */

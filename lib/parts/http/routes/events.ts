@@ -103,7 +103,7 @@ export function addEvents(app: App): void {
     args: ({ body }) => ({
       name: body.name,
       coalesce: body.coalesce ?? true,
-      // A getter, so that an invalid payload is reported only after the rights are checked.
+      // A getter, so that an invalid payload is reported only after the scopes are checked.
       get payload() {
         return payloadOf(body);
       },

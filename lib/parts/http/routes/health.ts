@@ -5,7 +5,7 @@
  * - Ready (readiness): the agent knows the cluster and takes part in it. A restart would not help
  *   here, so a supervisor must not restart the agent because `/readyz` fails.
  *
- * Many probers cannot send a token. So these endpoints need none, and their answers name no
+ * Many probers cannot send a token. So these endpoints need none, and their responses name no
  * members.
  */
 
@@ -31,7 +31,10 @@ import { monotonicMs, pause } from "../../../net/clock.ts";
 const DELAY_MAX_MS = 1_000;
 /** Requests within this time share one measurement of the delay, ms. */
 const DELAY_AGE_MAX_MS = 50;
-/** The most names in `/readyz?plugins=`. It limits the answer to a client without a token. */
+/**
+ * The maximum number of names in `/readyz?plugins=`. It limits the response to a client without a
+ * token.
+ */
 const PLUGINS_MAX = 64;
 
 const CHECK = object({
@@ -132,8 +135,8 @@ interface Readiness {
   readonly status: MemberStatus;
   readonly isDraining: boolean;
   /**
-   * Why the view of all members is held, if it is. The agent is not ready if
-   * it has not found the cluster yet, or hears no other member. A `shrink` hold does not count.
+   * Why the view of all members is held, if it is. The agent is not ready if it has not found the
+   * cluster yet, or reaches no other member. A `shrink` hold does not count.
    */
   readonly held: Held | undefined;
   /** How many other members count as alive. */
@@ -175,8 +178,8 @@ export function readyChecks(
 }
 
 /**
- * Checks that a plug-in is in step: the program that it configures, such as HAProxy, serves the
- * present members. The check also fails if that program has servers and all of them are down. If a
+ * Checks that a plug-in is in sync: the program that it configures, such as HAProxy, serves the
+ * current members. The check also fails if that program has servers and all of them are down. If a
  * single server that is down failed the check, all load balancers would become unready together.
  * The text gives no reason, because that could name members and files; `/v1/plugins` has it.
  */

@@ -63,7 +63,7 @@ export function addKeys(app: App): void {
 /**
  * Runs a key request, and answers with its report.
  *
- * @throws {Problem} with the report, if the request did not succeed at every member
+ * @throws {Problem} with the report, if the request did not succeed on every member
  */
 async function answerWith(
   change: () => Promise<RpcKeyReport>,

@@ -137,7 +137,7 @@ export function addMembers(app: App): void {
   });
 }
 
-/** Returns the function that makes the answers of `/v1/members`, with a cache for all clients. */
+/** Returns the function that makes the responses of `/v1/members`, with a cache for all clients. */
 function listAnswers(
   target: HttpTarget,
 ): (published: Published) => Promise<HttpAnswer> {
@@ -187,7 +187,7 @@ function hasTag({ headers }: HttpRequest, index: string): boolean {
 /**
  * Returns how long the client wants to wait, or `undefined` if it does not say.
  *
- * Source of the header `Prefer: wait=SECONDS`: RFC 7240.
+ * Source of the `Prefer: wait=SECONDS` header: RFC 7240.
  */
 function waitMsOf(
   wait: string | undefined,

@@ -172,7 +172,7 @@ export function addQueries(app: App): void {
     try {
       await ask(requests.queryResults, { ...query, wantsAway: true }, {
         openQuery(start) {
-          // The rights are checked and audited, although nobody is asked.
+          // The scopes are checked and the request is audited, even if no member is targeted.
           if (isForNobody) return end();
           giveUp = start({ onReply: (reply) => list.add(reply), onDone: end });
         },
@@ -262,8 +262,8 @@ interface ResolvedQuery {
 /**
  * Builds the query of a body, and converts its `where` to filters.
  *
- * @param wantsResults whether an empty list of `nodes` means nobody, and not everybody
- * @throws {Problem} 400 if a condition is malformed, or would reach more members than was meant
+ * @param wantsResults whether an empty list of `nodes` means no members instead of all members
+ * @throws {Problem} 400 if a condition is malformed, or would reach more members than intended
  */
 async function resolve(
   body: ValueOf<typeof QUERY>,
@@ -299,7 +299,7 @@ async function resolve(
   };
 }
 
-/** Checks the targets of a query, and collects all that its sender should know. */
+/** Checks the targets of a query, and collects the warnings for the caller. */
 function review(
   targets: QueryTargets,
   known: Known,

@@ -18,7 +18,7 @@ import {
 /** The rate limits, per source and in total. Each request makes the agent contact other members. */
 const SOURCE_RATE = { perSecond: 2, burst: 20 };
 const TOTAL_RATE = { perSecond: 10, burst: 100 };
-/** The most client addresses that have their own rate limit. */
+/** The maximum number of client addresses that have their own rate limit. */
 const SOURCES_MAX = 256;
 
 const REPORT = object({

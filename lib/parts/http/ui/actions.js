@@ -1,6 +1,6 @@
 /**
- * The actions in a member's panel, and the dialog that asks before one is carried out. The agent
- * decides which actions fit, and writes all warnings and outcomes; see `routes/actions.ts`.
+ * The actions in a member's panel, and the dialog that confirms an action. The agent decides which
+ * actions are available, and writes all warnings and outcomes; see `routes/actions.ts`.
  */
 
 import { Component } from "preact";
@@ -33,7 +33,7 @@ import { ask, failureOf, retry, storeToken, userToken } from "./stream.js";
 
 /** The window's event that opens the dialog. Its `detail` is a `Choice`. */
 const CHOSEN = "serf-action-chosen";
-/** The window's event after an action, which may have changed the offers. */
+/** The window's event after an action, which may have changed the available actions. */
 const FINISHED = "serf-action-finished";
 
 const OFFERS_TIMEOUT_MS = 10_000;
@@ -89,7 +89,7 @@ export class Actions extends Component {
     if (this.props.name !== name || this.props.status !== status) this.#load();
   }
 
-  /** Fetches and shows the offers. Returns them, or `undefined` after an error. */
+  /** Fetches and shows the available actions. Returns them, or `undefined` after an error. */
   #load = async () => {
     const request = ++this.#requests;
     try {
@@ -169,7 +169,8 @@ export class Actions extends Component {
 }
 
 /**
- * Asks, acts, and shows the outcome. It is not part of the panel, which may disappear meanwhile.
+ * Asks for confirmation, performs the action, and shows the outcome. It is not part of the panel,
+ * which may disappear meanwhile.
  *
  * @typedef {object} Progress
  * @property {Choice | undefined} choice absent while the dialog is closed
@@ -320,7 +321,7 @@ async function carryOut({ name, offer: { action } }, reason) {
       "The agent does not answer. It is unknown whether the action was carried out",
   };
   try {
-    // The status 502 has remedies, unless it comes from a proxy.
+    // A 502 response includes remedies, unless it comes from a proxy.
     const answer = await ask(pathOf(name), {
       method: "POST",
       headers: { "content-type": "application/json" },

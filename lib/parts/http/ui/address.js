@@ -1,5 +1,5 @@
 /**
- * Keeps what the user has chosen in the page's address, so that a link shows the same:
+ * Keeps the user's selection in the URL fragment, so that a link restores it:
  *
  *     /ui/#role=web&filter=eu&member=web2&hide=left
  */

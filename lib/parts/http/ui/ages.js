@@ -2,15 +2,15 @@
  * Finds out since when a member has been in the state that its row shows.
  *
  * The agent reports only since when a member has had its status, and a member that is critical,
- * drained or unreachable is still `alive`. So the page takes these moments from the events, and
- * from the changes that it sees itself. If neither has the moment, the row has no age.
+ * drained or unreachable is still `alive`. So the page takes these times from the events, and from
+ * the changes that it sees itself. If neither has the time, the row has no age.
  */
 
 /** @typedef {import("./state.js").Member} Member */
 
 export class Ages {
   /**
-   * For each member, the state by its tags, and when the events show that it began.
+   * For each member, the state derived from its tags, and when it began according to the events.
    *
    * @type {Map<string, { kind: string, ms: number | undefined }>}
    */
@@ -23,7 +23,7 @@ export class Ages {
   #reachabilityMs = new Map();
 
   /**
-   * Takes the events in their order.
+   * Handles an event. Events must be passed in order.
    *
    * @param {import("./stream.js").Message} message
    */
@@ -46,7 +46,7 @@ export class Ages {
   }
 
   /**
-   * Takes a change of the list of members.
+   * Handles a change in the member list.
    *
    * @param {Member | undefined} before
    * @param {Member} after
@@ -79,7 +79,7 @@ export class Ages {
 }
 
 /**
- * The same order as `memberOf` in `answers.js`.
+ * Derives the state from the tags, with the same precedence as `memberOf` in `answers.js`.
  *
  * @param {Readonly<Record<string, string>>} tags
  */

@@ -1,4 +1,4 @@
-/** Converts the answers of the HTTP port into the page's state; see `state.js`. */
+/** Converts the responses of the HTTP port into the page's state; see `state.js`. */
 
 import { isInternalQuery } from "./story.js";
 
@@ -40,7 +40,7 @@ function trafficNote(kind, getsTraffic) {
   return getsTraffic ? "still gets traffic" : "gets no traffic";
 }
 
-/** The states that only the summaries know, by the state that a member's own record shows. */
+/** Maps the state in a member's own record to the more specific states in the role summaries. */
 const REFINEMENTS = new Map([
   ["critical", ["damped"]],
   ["drained", ["deploy-failed"]],
@@ -59,8 +59,9 @@ const REFINEMENTS = new Map([
 ]);
 
 /**
- * Adds what only the summaries know, such as the verdicts of load balancers, so that a member's row
- * agrees with its role. The summaries are polled, and may be older than the member's record.
+ * Adds details from the role summaries, such as the check results of load balancers, so that a
+ * member's row agrees with its role. The summaries are polled, and may be older than the member's
+ * record.
  *
  * @param {ReadonlyMap<string, Member>} members
  * @param {import("./state.js").Report | undefined} report
@@ -96,7 +97,7 @@ export function heldOf(held) {
 
 /**
  * @param {import("./stream.js").Message} message
- * @param {import("./story.js").Story} story has got the earlier messages
+ * @param {import("./story.js").Story} story has received the earlier messages
  * @returns {Entry[]} oldest first
  */
 export function entriesOf({ event, id = "", data }, story) {
@@ -125,7 +126,7 @@ export function payloadText({ payload, payload_base64: base64 }) {
 }
 
 /**
- * @param {any} agent the answer of `/v1/agent`
+ * @param {any} agent the response of `/v1/agent`
  * @returns {(readonly [string, string])[]}
  */
 export function factsOf({ version, stats: { serf = {} } }) {

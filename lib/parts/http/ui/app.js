@@ -44,7 +44,7 @@ import { problemsOf, verdictOf } from "./verdict.js";
 
 const POLL_INTERVAL_MS = 10_000;
 const REPORT_INTERVAL_MS = 2_000;
-/** An agent that takes longer no longer counts as well. */
+/** If the report takes longer, the page shows the state as unknown. */
 const REPORT_TIMEOUT_MS = 10_000;
 /** All events that an agent keeps in memory. Most of them may be internal queries. */
 const RECENT_EVENTS = 1_024;
@@ -164,14 +164,14 @@ class App extends Component {
     if (this.#isAskingForReport) return;
     this.#isAskingForReport = true;
     const signal = AbortSignal.timeout(REPORT_TIMEOUT_MS);
-    // Examining costs a query while a member is critical, and a hidden page only counts.
+    // `examined` costs a query while a member is critical, and a hidden page only counts problems.
     const path = document.hidden ? "v1/roles" : "v1/roles/examined";
     const report = await ask(path, { signal })
       .then((answer) => answer.json()).catch(() => undefined);
     this.#isAskingForReport = false;
     if (JSON.stringify(report) === JSON.stringify(this.state.report)) return;
     this.setState({ report });
-    // The agent's own checks usually change with it.
+    // The agent's own checks usually change together with the report.
     if (report !== undefined) this.#poll();
   }
 
@@ -213,7 +213,7 @@ class App extends Component {
   /** @type {Pick<State, "members" | "report"> & { result: State["members"] } | undefined} */
   #remarked;
 
-  /** The members with the remarks of the summaries; the same object while neither changes. */
+  /** The members with details from the role summaries. Cached until either input changes. */
   #members() {
     const { members, report } = this.state;
     const last = this.#remarked;

@@ -22,7 +22,7 @@ import { ask, failureOf } from "./stream.js";
  * @typedef {{ checks: readonly Check[], note: string }} Answer
  */
 
-/** The states of a check, the worst first, each with its mark. */
+/** The states of a check, the worst first, each with its icon. */
 const MARKS = new Map([
   ["critical", "critical"],
   ["damped", "damped"],

@@ -113,7 +113,7 @@ function circlesOf(rtts, radiusOf) {
 }
 
 /**
- * Turns overlapping members apart. Their distances from the centre do not change.
+ * Separates overlapping members by rotating them. Their distances from the centre do not change.
  *
  * @param {{ angle: number, radius: number }[]} placed
  */
@@ -189,7 +189,7 @@ function dot(a, b) {
 }
 
 /**
- * Whether a member's coordinate still means something. That of a dead member stands still while the
+ * Whether a member's coordinate is still meaningful. A dead member's coordinate is frozen while the
  * others move, so its distance would keep changing.
  *
  * @param {import("./state.js").Member | undefined} member

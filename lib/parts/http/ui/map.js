@@ -17,7 +17,7 @@ const HEIGHT = 312;
 /** The distance of the farthest member from the centre, in SVG units. */
 const RADIUS = 145;
 const CHARACTER_WIDTH = 6.2;
-/** The most members on the map. The nearest ones are shown. */
+/** The maximum number of members on the map. The nearest ones are shown. */
 const MEMBERS_MAX = 300;
 
 /**

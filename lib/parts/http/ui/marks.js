@@ -42,7 +42,7 @@ const SHAPES = {
   missing: html`<path d="M-4-4l8 8M4-4l-8 8" class="line" />`,
 };
 
-/** The mark for each level of a summary. */
+/** The icon for each level of a summary. */
 export const LEVEL_MARKS = {
   ok: "alive",
   note: "note",

@@ -13,7 +13,7 @@ import { Why } from "./why.js";
  * @typedef {import("./state.js").State} State
  */
 
-/** The most rows shown. Longer lists are slow to draw, and nobody reads them. */
+/** The maximum number of rows shown. Longer lists are slow to draw, and too long to read. */
 const ROWS_MAX = 500;
 
 /**

@@ -12,7 +12,7 @@ import { Bar } from "./roles.js";
  * @typedef {(changes: Partial<State>) => void} Change
  */
 
-/** The most lines before "more", so that the members stay on the first screen. */
+/** The maximum number of lines before "more", so that the members stay on the first screen. */
 const LINES_MAX = 5;
 
 /** @extends {Component<{ problems: readonly Problem[], change: Change }, { showsAll: boolean }>} */

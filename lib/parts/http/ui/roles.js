@@ -17,7 +17,7 @@ import { isAlarm } from "./verdict.js";
  * }} Props
  */
 
-/** The most servers of a role that have their own segment in its bar. */
+/** The maximum number of servers of a role that have their own segment in its bar. */
 const SEGMENTS_MAX = 24;
 
 export const Roles = pure((/** @type {Props} */ props) => {

@@ -32,7 +32,7 @@ import { conditionOf, whereOf } from "./where.js";
  * @property {readonly Answer[]} answers
  */
 
-/** How long after the last keystroke the dialog asks who would get the query, ms. */
+/** How long after the last keystroke the dialog asks which members would get the query, ms. */
 const TYPING_MS = 150;
 
 const NO_RESULT = { result: "", hasFailed: false, answers: [] };
@@ -64,7 +64,7 @@ export class SendDialog extends Component {
       : role !== undefined
       ? conditionOf("role", role)
       : "";
-    // The results of a query that still runs belong to its conditions.
+    // While a query is running, keep its conditions, so that they match the results.
     if (!this.state.isSending) {
       this.setState(NO_RESULT);
       this.#setWhere(where);
@@ -191,7 +191,7 @@ export class SendDialog extends Component {
 }
 
 /**
- * Asks the agent who would get the query.
+ * Asks the agent which members would get the query.
  *
  * @param {string} where
  */

@@ -14,7 +14,7 @@
  * @typedef {object} Entry an event in the timeline
  * @property {string} id
  * @property {number} ms wall clock
- * @property {string} kind which mark it has
+ * @property {string} kind selects its icon
  * @property {readonly string[]} names members, or the name of the event
  * @property {string} text what happened, or the payload
  * @property {boolean} [isInternal] whether it is a query that agents answer themselves
@@ -39,7 +39,7 @@
  * @property {readonly string[]} details
  * @property {readonly { name: string, state: string, gets_traffic: boolean }[]} members
  *
- * @typedef {object} Report the answer of `/v1/roles`
+ * @typedef {object} Report the response of `/v1/roles`
  * @property {Level} level
  * @property {string} text the worst problem
  * @property {string} [doubt] why the agent may not see the whole cluster

@@ -1,6 +1,7 @@
 /**
- * The states of a member, for the dashboard, `serf top` and the other commands. A state's word is
- * also its value in the agent's JSON, so people see and search for the same word everywhere.
+ * The states of a member, for the dashboard, `serf top` and the other commands. A state's name
+ * (`word`) is also its value in the agent's JSON, so people see and search for the same word
+ * everywhere.
  *
  * | Severity  | The member                                           |
  * | --------- | ---------------------------------------------------- |
@@ -62,7 +63,7 @@ function row(word, severity, meaning) {
 }
 
 /**
- * The place of a state in the order. An unknown state, from a newer agent, comes first.
+ * The position of a state in the sort order. An unknown state, from a newer agent, comes first.
  *
  * @param {string} state
  * @returns {number}

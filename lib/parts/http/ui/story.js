@@ -1,13 +1,13 @@
 /**
- * Tells the records of the journal in words, for the dashboard and for `serf timeline`.
+ * Formats journal records as sentences, for the dashboard and for `serf timeline`.
  *
  *     member-update, with all tags     ──▶ web2 fails its check http
  *     query serf-rollout, "begin"      ──▶ rollout deploy v42 begins at 3 members, from lb
  *     query serf-rollout, "hold"       ──▶ web1 succeeded in rollout deploy v42 after 2.1 s
  *     query serf-rollout, "run"        ──▶ nothing
  *
- * A record has the new tags of a member, and not the change. So a `Story` must get the records in
- * their order. Any member can send any query, so a payload may have any form.
+ * A record has the new tags of a member, and not the change. So a `TimelineFormatter` must get the
+ * records in their order. Any member can send any query, so a payload may have any form.
  *
  * `lib/parts/rollout/messages.ts` defines the requests of rollouts, and `lib/parts/checks/tags.ts`
  * the tags of checks. This file imports nothing, because a browser runs it too.
@@ -15,7 +15,7 @@
 
 /**
  * @typedef {object} Line
- * @property {string} kind which mark it has in the dashboard
+ * @property {string} kind selects its icon in the dashboard
  * @property {readonly string[]} names the members or the rollout that the sentence begins with
  * @property {string} text the remainder of the sentence
  *
@@ -25,20 +25,20 @@
 /** The queries that agents answer themselves; see `lib/serf/query/member_queries.ts`. */
 const INTERNAL_QUERY =
   /^(_serf_.*|serf-(checks|config|drain|drain-note|encrypt|rollout))$/;
-/** For each member event but an update, its mark and its text. */
+/** The icon and the text for each member event, except `member-update`. */
 const MEMBER_EVENTS = new Map([
   ["member-join", { kind: "joined", text: "joined" }],
   ["member-leave", { kind: "left", text: "left" }],
   ["member-failed", { kind: "failed", text: "failed" }],
   ["member-reap", { kind: "left", text: "forgotten" }],
 ]);
-/** For each final state of a member in a rollout, its mark and its text. */
+/** For each final state of a member in a rollout, its icon and its text. */
 const RESULTS = new Map([
   ["ok", { kind: "ok", text: "succeeded in" }],
   ["failed", { kind: "failed", text: "failed in" }],
   ["unknown", { kind: "warning", text: "has no known result in" }],
 ]);
-/** The marks of tag changes, from the most to the least important. */
+/** The icons of tag changes, from the most to the least important. */
 const CHANGE_KINDS = ["critical", "warning", "drained", "ok", "updated"];
 const CHECK_TAG = /^check(?:\.(.*))?$/s;
 const DRAIN_TAG = /^drain(\.|$)/;
@@ -58,7 +58,7 @@ export class Story {
    */
   #tags = new Map();
   /**
-   * The titles of rollouts by id, and the requests that were told: commands repeat requests.
+   * The titles of rollouts by id, and the requests already shown, because commands repeat requests.
    *
    * @type {Map<string, string>}
    */
@@ -70,7 +70,7 @@ export class Story {
   }
 
   /**
-   * Tells a member event or an internal query. A repetition has no lines.
+   * Formats a member event or an internal query. A repeated request yields no lines.
    *
    * @param {string} type
    * @param {any} record its fields
@@ -80,7 +80,7 @@ export class Story {
     if (type === "query" && isInternalQuery(record.name)) {
       return this.#tellQuery(record);
     }
-    // A command asks silent members again to begin, and the audit log has each attempt.
+    // A command repeats `begin` for unresponsive members, and the audit log has each attempt.
     if (type === "change" && / change="rollout /.test(record.text)) {
       return this.#remember(record.text, "") ? undefined : [];
     }
@@ -171,7 +171,7 @@ export class Story {
 
 // --- Rollouts -----------------------------------------------------------------
 
-/** @param {any} request the request `begin` */
+/** @param {any} request the `begin` request */
 function beginningOf({ plan: { total, canary }, isResumed, retries }) {
   if (isResumed) return retries ? "is retried" : "is resumed";
   const members = total === 1 ? "1 member" : `${total} members`;
@@ -194,7 +194,7 @@ function resultLines({ node, state, ms, text: reason }, title) {
 }
 
 /**
- * @param {any} request the request `end`. Commands of earlier releases send no outcome
+ * @param {any} request the `end` request. Commands of earlier releases send no outcome
  * @returns {Omit<Line, "names">}
  */
 function endOf({ isCancelled, outcome }) {
@@ -213,7 +213,7 @@ function endOf({ isCancelled, outcome }) {
 // --- Tags ---------------------------------------------------------------------
 
 /**
- * Says what new tags mean.
+ * Describes a tag change.
  *
  * @param {Tags | undefined} known the previous tags; `undefined` if the records do not go back so far
  * @param {Tags} tags
@@ -245,7 +245,7 @@ function changeOf(known, tags) {
   if (known !== undefined && others.length > 0) {
     parts.push({ kind: "updated", text: `changed tags: ${others.join(", ")}` });
   } else if (known === undefined || parts.length === 0) {
-    // Without the previous tags, the other parts are the present state, and may not be the change.
+    // Without the previous tags, the other parts are the current state, and may not be the change.
     parts.unshift({ kind: "updated", text: "changed tags" });
   }
   const kind = CHANGE_KINDS.find((each) => parts.some((p) => p.kind === each));

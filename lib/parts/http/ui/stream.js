@@ -64,7 +64,7 @@ export function storeToken(token) {
 /**
  * @param {string} path
  * @param {RequestInit & { headers?: Record<string, string> }} options
- * @param {number} [otherStatus] an error status whose answer is returned instead of thrown
+ * @param {number} [otherStatus] an error status whose response is returned instead of thrown
  * @throws {RefusedError}
  */
 export async function ask(path, { headers, ...options } = {}, otherStatus) {

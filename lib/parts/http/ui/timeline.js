@@ -9,7 +9,7 @@ import { Mark } from "./marks.js";
  * @typedef {import("./state.js").State} State
  */
 
-/** The most entries. Older entries are dropped. */
+/** The maximum number of entries. Older entries are dropped. */
 const ENTRIES_MAX = 300;
 const CHART_MINUTES = 10;
 const BUCKET_MS = 10_000;
@@ -40,9 +40,8 @@ export function withEntries(entries, added) {
 }
 
 /**
- * @typedef {Pick<State, "entries" | "eventsError" | "showsInternal">
- *   & { end: number, onToggle(): void }} Props
- * `end` is that of the chart
+ * @typedef {Pick<State, "entries" | "eventsError" | "showsInternal"> & { end: number, onToggle():
+ *   void }} Props `end` is the end of the chart
  */
 
 export const Timeline = pure((/** @type {Props} */ props) => {

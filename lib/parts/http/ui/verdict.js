@@ -1,6 +1,6 @@
 /**
  * Turns the agent's report into the list of problems and the header. Each problem is in the list
- * once: what a broken role does to plug-ins is a detail of that role.
+ * once: the effect of a broken role on plug-ins is a detail of that role.
  */
 
 import { countText, listText } from "./format.js";
@@ -28,8 +28,8 @@ export function isAlarm(finding) {
 }
 
 /**
- * Lists the problems, the gravest first. A doubt about the agent's view comes before all others,
- * because it may be their cause.
+ * Lists the problems, the most severe first. A warning that the agent may not see the whole cluster
+ * comes before all others, because it may be their cause.
  *
  * @param {Pick<State, "report" | "checks" | "held">} state
  * @returns {Problem[]}
@@ -65,7 +65,7 @@ export function problemsOf({ report, checks, held }) {
 }
 
 /**
- * What the header says. It is `ok` only if the page knows that all is well.
+ * Returns the overall status for the header. It is `ok` only if the page knows that all is well.
  *
  * @param {Pick<State, "report" | "failure" | "checks" | "held" | "members">} state
  * @returns {{ level: import("./state.js").Level | "unknown", text: string, count: number }}
@@ -91,7 +91,7 @@ export function verdictOf(state) {
 }
 
 /**
- * Plug-ins that say the same share one problem.
+ * Plug-ins with the same message and level share one problem.
  *
  * @param {Plugins} plugins
  * @returns {Problem[]}

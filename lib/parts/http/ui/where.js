@@ -4,11 +4,11 @@
  */
 
 /**
- * Converts the conditions into the field `where` of a query.
+ * Converts the conditions into the `where` field of a query.
  *
  * @param {string} text conditions with spaces between them; empty for all members
  * @returns {Record<string, string>} its keys also serve as parameters of `/v1/queries/targets`
- * @throws {SyntaxError} with a text for the user
+ * @throws {SyntaxError} with a message for the user
  */
 export function whereOf(text) {
   /** @type {Map<string, string>} */

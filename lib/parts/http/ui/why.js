@@ -7,7 +7,7 @@ import { ageText, listText } from "./format.js";
 import { html, prose } from "./html.js";
 import { ask, failureOf } from "./stream.js";
 
-/** The most lines of the member's history that are shown. */
+/** The maximum number of lines of the member's history that are shown. */
 const LINES_MAX = 8;
 
 /**
@@ -38,7 +38,7 @@ const WAITING = {
   lines: [],
 };
 
-/** @param {{ verdict: string, advice: string }} further another cause that holds, too */
+/** @param {{ verdict: string, advice: string }} further another cause that also applies */
 function alsoText({ verdict, advice }) {
   return `Also: ${verdict}. ${advice}`;
 }

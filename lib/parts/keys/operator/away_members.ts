@@ -1,9 +1,9 @@
 /**
  * Finds the members that a key rotation cannot reach, and that may come back.
  *
- * The member list of our own agent is not enough. It lacks members that went away before the agent
- * started, and it shows neither when a member left nor whether it was forced to. So all members
- * report which members they miss (`AwayMembers`), and one report is enough.
+ * The member list of our own agent is not enough. It lacks members that failed or left before the
+ * agent started, and it shows neither when a member left nor whether it was forced to. So all
+ * members report which members are absent (`AwayMembers`), and one report is enough.
  */
 
 import type { AwayMembers } from "../../../serf/query/key_record.ts";
@@ -17,7 +17,7 @@ export interface Absences {
 }
 
 /**
- * Merges the reports of the members with our own list. A member that we see alive is not away.
+ * Merges the reports of the members with our own list. A member that we see alive is not absent.
  *
  * @param members the member list of our own agent
  * @param reported the current reports; HashiCorp's agents and earlier releases send none

@@ -5,7 +5,7 @@
  *                                └──a member cannot follow yet: stop here
  *
  * Each step follows from the members' current answers, so the command can be repeated at any time
- * and at any of our agents. HashiCorp's agents cannot take a key while they run. Until they are
+ * and on any of our agents. HashiCorp's agents cannot take a key while they run. Until they are
  * restarted with it, our members talk to them in plaintext.
  */
 
@@ -22,7 +22,7 @@ import { KeyOperator, type KeySurvey } from "./keys.ts";
 /** How many times a step is tried before the command gives up. */
 const ATTEMPTS_MAX = 8;
 const RETRY_MS = 1_000;
-/** How many times a silent member is asked within one try, because answers get lost. */
+/** The maximum number of queries to a member within one attempt, to tolerate packet loss. */
 const ROUNDS = 3;
 /** HashiCorp's agents have no stages: with a key, they encrypt and refuse plaintext. */
 const HASHICORP_HABITS = { isEncrypting: true, acceptsPlaintext: false };
@@ -101,7 +101,7 @@ export function obstacles(
 
 /**
  * Returns the lowest stage that a member still has to reach. Only the last stage can be blocked: it
- * would cut off members that are away or must be restarted by hand.
+ * would cut off members that are absent or must be restarted by hand.
  *
  * @returns `undefined` if all members that can take steps refuse plaintext
  */

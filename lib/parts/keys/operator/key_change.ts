@@ -11,7 +11,7 @@ import type { KeyOperator, KeySurvey } from "./keys.ts";
 /** The size of a generated key, for AES-256. */
 const NEW_KEY_BYTES = 32;
 
-/** How long the old keys stay installed for members that are away. */
+/** How long the old keys stay installed for members that are absent. */
 export type KeyWaits = Pick<RotationRecord, "keepOldMs" | "keepLeftMs">;
 
 export type KeyTask =

@@ -60,13 +60,13 @@ export interface RotationEnd {
 /** How many times a step is tried without progress before we give up. */
 const ATTEMPTS_MAX = 8;
 const RETRY_MS = 1_000;
-/** The most times that one survey repeats a question while a member is silent. */
+/** The maximum number of attempts for each query of a survey while a member does not respond. */
 const QUESTIONS_MAX = 5;
 /** The interval between surveys while the rotation waits, ms. */
 const POLL_INTERVAL_MS = 5_000;
 /** The reason that is shown for a member that has given none. */
 export const NO_ANSWER = "no answer";
-/** The start of the error of a member that has a key only in memory. */
+/** The prefix of the error from a member that could not persist its keys. */
 const NOT_SAVED = "Failed to write keyring file";
 
 export class KeyOperator {
@@ -76,7 +76,7 @@ export class KeyOperator {
   #errors: ReadonlyMap<string, string> | undefined;
   /** Names of the members that have ever reported the contents of their keyring files. */
   readonly #fileReporters = new Set<string>();
-  /** Names of the members that have ever reported their habits. */
+  /** Names of the members that have ever reported their key capabilities. */
   readonly #habitReporters = new Set<string>();
   /** When members left, as the previous survey found it. */
   #left: Absences["left"] | undefined;
@@ -113,7 +113,8 @@ export class KeyOperator {
       for (const [name, text] of messages) errors.set(name, text);
     }, (name) => reported.has(name) || errors.has(name));
     const habits = new Map<string, KeyHabits>();
-    // HashiCorp's agents never report habits, so we wait only for members that have before.
+    // HashiCorp's agents never report key capabilities, so wait only for members that have reported
+    // them before.
     const members = await this.#askAll(async () => {
       for (const [name, habit] of await this.#ask()) habits.set(name, habit);
     }, (name) => habits.has(name) || !this.#habitReporters.has(name));
@@ -169,7 +170,7 @@ export class KeyOperator {
   }
 
   /**
-   * Repeats a question until all live members have answered, at most `QUESTIONS_MAX` times. Each
+   * Repeats a query until all live members have answered, at most `QUERY_ATTEMPTS_MAX` times. Each
    * answer is a single packet, so a large cluster always loses some.
    *
    * @returns the current member list
@@ -222,7 +223,7 @@ export class KeyOperator {
     );
   }
 
-  /** Asks the members for their habits, and sends them a record if one is given. */
+  /** Asks the members for their key capabilities, and sends them a record if one is given. */
   async #ask(record = ""): Promise<ReadonlyMap<string, KeyHabits>> {
     const habits = new Map<string, KeyHabits>();
     for (const [name, text] of await this.client.keyHabits(record)) {
@@ -270,7 +271,7 @@ export class KeyOperator {
         await this.clock.pause(RETRY_MS);
         continue;
       }
-      // Asking again is routine, so the step `ask` is not reported.
+      // Asking again is routine, so the `ask` step is not reported.
       if (step.kind !== "ask" && step.kind !== shown) {
         shown = step.kind;
         onStep(step, keys);

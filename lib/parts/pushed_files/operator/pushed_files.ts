@@ -81,7 +81,9 @@ export async function versionsAt(
 export interface TrialMembers {
   /** The members whose release can try a version before it is pushed to all. */
   readonly able: ReadonlySet<string>;
-  /** Those of them that have a plug-in for the config. The waves consist of these. */
+  /**
+   * The members in `able` that have a plug-in for the config. Only these members form the waves.
+   */
   readonly users: ReadonlySet<string>;
 }
 
@@ -90,7 +92,7 @@ export async function trialMembers(
   name: string,
 ): Promise<TrialMembers> {
   const nodes = fileReceivers(await client.members({ status: "alive" }));
-  // Ask three times, because a member whose answer is lost would get the file without a trial.
+  // Ask three times, because a member whose answer is lost would get the file unstaged.
   const able = [...await versionsAt(client, name, nodes, 3)]
     .filter(([, { isTrial }]) => isTrial !== undefined);
   const users = able.filter(([, status]) => mayUse(status));
@@ -137,7 +139,7 @@ export async function planWaves(
 }
 
 /**
- * Waits until members have ended a trial, and use the previous version again.
+ * Waits until members have rolled back a staged config, and use the previous version again.
  *
  * @returns the members that have not confirmed this within `limitMs`
  */
@@ -188,7 +190,7 @@ export function isFine({ state, isNewest }: NodeStatus): boolean {
 export interface PushedUse {
   readonly nodes: readonly NodeStatus[];
   readonly away: readonly string[];
-  /** The digest of a version that somebody else has pushed after ours, if any. */
+  /** The digest of a version that another client has pushed after our push, if any. */
   readonly successor: string | undefined;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Finds the members that a rollout cannot reach, but that are expected back. These are failed
- * members, and members that have left recently, because an agent leaves when it restarts.
+ * Finds the temporarily absent members, which a rollout cannot reach but which are expected back.
+ * These are failed members, and members that have left recently, because an agent leaves when it
+ * restarts.
  */
 
 import type { ViewMember } from "../../../views/member.ts";
@@ -27,7 +28,7 @@ export async function takeCensus(
 }
 
 /**
- * Finds the members that match the tags of a rollout, but are not in it. They are away, or have
+ * Finds the members that match the tags of a rollout, but are not in it. They are absent, or have
  * joined since it began.
  *
  * @returns their statuses, sorted by name
@@ -42,8 +43,8 @@ export function missedMembers(
 }
 
 /**
- * Finds the members outside a rollout that are away. Only a live agent can report whether it has
- * plug-ins, so each of them may run a load balancer that does not hear of drains.
+ * Finds the members outside a rollout that are absent. Only a live agent can report whether it has
+ * plug-ins, so each of them may run a load balancer that is not notified of drains.
  *
  * @returns their statuses, sorted by name
  */

@@ -2,9 +2,9 @@
  * Finds out whether all load balancers have seen that members are drained, or get traffic again.
  *
  * Each agent checks its own plug-ins (`lib/parts/rollout/rollout.ts`). The first query goes to all
- * members, and finds the agents with plug-ins. Further queries go only to agents that are late, or
- * that have plug-ins and were not yet asked about all names. HashiCorp's agents have no plug-ins,
- * and only send an ack.
+ * members, and finds the agents with plug-ins. Further queries go only to agents whose plug-ins are
+ * not in sync yet, or that have plug-ins and were not yet asked about all names. HashiCorp's agents
+ * have no plug-ins, and only send an ack.
  */
 
 import { groupsOf } from "../../../kit/name_groups.ts";
@@ -14,12 +14,13 @@ import type { RolloutCluster } from "./cluster.ts";
 /** The space for names in the payload of one query, bytes. */
 const NAMES_BYTES = 400;
 /**
- * A member counts as HashiCorp's after this many acks without an answer. The number is higher than
- * for other requests, because we must not overlook a load balancer whose answers got lost.
+ * A member is assumed to run HashiCorp's agent after this many acks without an answer. The number
+ * is higher than for other requests, because we must not overlook a load balancer whose answers got
+ * lost.
  */
 const ACKS_MAX = 5;
 
-/** A member that is the last server in the list of a plug-in at an agent. */
+/** A member that is the last server in a plug-in's server list on some agent. */
 export interface NeededServer {
   readonly node: string;
   readonly plugin: string;
@@ -36,7 +37,7 @@ export class Balancers {
   /** For each agent, the members that its load balancers had marked down at its last answer. */
   readonly #down = new Map<string, readonly string[]>();
 
-  /** @param isAwaited whether to wait for an agent with such plug-ins while it is away */
+  /** @param isAwaited whether to wait for an agent with server lists while it is absent */
   constructor(
     private readonly cluster: RolloutCluster,
     private readonly isAwaited: (agent: string) => boolean,
@@ -137,9 +138,9 @@ export class Balancers {
   }
 
   /**
-   * Updates `down` with one query, and does not insist on answers.
+   * Updates `down` with one query, and does not retry agents that do not respond.
    *
-   * @param candidates agents that may have plug-ins, besides those that are known to have them
+   * @param candidates agents that may have plug-ins, besides the agents that are known to have them
    */
   async refreshDown(candidates: readonly string[] = []): Promise<void> {
     const alive = new Set(await this.cluster.alive());

@@ -33,7 +33,7 @@ export class ClientCluster {
     pause;
 
   /**
-   * @param name the name of the rollout, by which the agent checks our rights; empty for any
+   * @param name the name of the rollout, by which the agent checks our scopes; empty for any
    * @param able the only live members that tags may select; all members by default
    */
   constructor(
@@ -42,7 +42,7 @@ export class ClientCluster {
     private readonly able?: ReadonlySet<string>,
   ) {}
 
-  /** Returns the names of the live members. With `tags`, only those that match are returned. */
+  /** Returns the names of the live members. With `tags`, only matching members are returned. */
   async alive(
     tags?: Readonly<Record<string, string>>,
   ): Promise<readonly string[]> {
@@ -50,7 +50,7 @@ export class ClientCluster {
       .filter(({ status }) => status === "alive").map(({ name }) => name);
   }
 
-  /** Returns the members in any status. With `tags`, only those that match are returned. */
+  /** Returns the members in any status. With `tags`, only matching members are returned. */
   async members(
     tags?: Readonly<Record<string, string>>,
   ): Promise<readonly ViewMember[]> {
@@ -65,8 +65,8 @@ export class ClientCluster {
   }
 
   /**
-   * Filters members that have left, and keeps those that did so recently and were not forced to. If
-   * our agent cannot report this, as in earlier releases, it keeps all of them.
+   * Given members that have left, returns the members that left recently and were not force-left.
+   * If our agent cannot report this, as in earlier releases, it returns all of them.
    */
   async leftLately(names: readonly string[]): Promise<readonly string[]> {
     const unknown = names.filter((name) => !this.#longGone.has(name));

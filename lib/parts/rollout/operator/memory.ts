@@ -12,7 +12,7 @@ import type {
 import type { RolloutCluster } from "./cluster.ts";
 import { type MemberReport, type Rollout, RolloutError } from "./state.ts";
 
-/** A member that sends only acks in this many rounds counts as one with HashiCorp's agent. */
+/** A member that sends only acks in this many rounds is assumed to run HashiCorp's agent. */
 const ROUNDS = 3;
 /** How long we keep asking a required member that does not even send an ack, ms. */
 const REACH_MS = 30_000;
@@ -80,7 +80,7 @@ export async function currentMembers(
   return [...new Set([...await cluster.alive(plan.where), ...reached])].sort();
 }
 
-/** Reads how far a rollout has got, for `-status`. */
+/** Reads the progress of a rollout, for `-status`. */
 export async function readRollout(
   cluster: RolloutCluster,
   found: FoundRollout,
@@ -158,7 +158,10 @@ export async function askEverybody(
 /** The space for names in a message that also has their states, bytes. */
 const NOTED_NAMES_BYTES = 480;
 
-/** Splits members into groups of at most ten, whose states fit into one message. */
+/**
+ * Splits members into groups whose states fit into one message. A group has at most ten members,
+ * and at most `NOTED_NAMES_BYTES` of names.
+ */
 export function* groupsOfTen(
   nodes: readonly string[],
 ): Generator<readonly string[]> {
@@ -168,7 +171,7 @@ export function* groupsOfTen(
 }
 
 /**
- * Reads the states that our members have noted for members with HashiCorp's agent.
+ * Reads the states that our members have stored for members with HashiCorp's agent.
  *
  * @param nodes the members whose states are wanted
  * @param recorders the members that remember rollouts
@@ -196,7 +199,7 @@ export async function recallStates(
   return known;
 }
 
-/** Converts a note into a report. A handler noted as `running` may have finished unseen. */
+/** Converts a note into a report. A handler noted as `running` may have finished since. */
 export function notedReport(state: MemberState): MemberReport {
   return state === "running"
     ? { state: "unknown", text: "its answer was not seen" }
@@ -204,7 +207,7 @@ export function notedReport(state: MemberState): MemberReport {
 }
 
 /**
- * Ends the rollouts with a name at all members, whichever command runs them.
+ * Ends the rollouts with a name on all members, whichever command runs them.
  *
  * @returns the states of the members that took part. Agents of earlier releases cannot abort, so
  *   they may still be `draining` or `running`.
@@ -229,7 +232,7 @@ export async function abortRollouts(
       reports.set(node, { state, text });
     }
   }
-  // All members remember a rollout, so drop those that its tags do not select.
+  // All members remember a rollout, so drop the members that its tags do not select.
   const waiting = [...answers.values()].find(({ id, state }) =>
     id !== "" && state === "waiting"
   );

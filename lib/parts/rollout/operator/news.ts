@@ -1,10 +1,10 @@
 /**
- * Passes the results of a rollout on to all members, for their timelines. Only the command gets the
- * members' answers, but every member sees its requests `hold` and `end`. So the results travel in
- * optional fields of these requests, which agents of earlier releases ignore.
+ * Publishes the progress of a rollout to all members, for their timelines. Only the command gets
+ * the members' answers, but every member sees its requests `hold` and `end`. So the results travel
+ * in optional fields of these requests, which agents of earlier releases ignore.
  *
- * Every member logs these requests, and clients with only the right `stream` can read them. So they
- * never contain the output of a handler, which may have a password.
+ * Every member logs these requests, and clients with only the `stream` scope can read them. So they
+ * never contain the output of a handler, which may contain a password.
  *
  * A rollout does not depend on these fields, and a result that gets lost is not sent again.
  */
@@ -23,7 +23,7 @@ export class RolloutNews {
   /** The results that have not been sent, in groups that each fit into a request. */
   #groups: MemberResult[][] = [];
 
-  /** Notes the new state of a member, if it is final. */
+  /** Records the new state of a member, if it is final. */
   add(node: string, report: MemberReport): void {
     if (!hasEnded(report)) return;
     const { state, text, ms = 0 } = report;
@@ -37,7 +37,7 @@ export class RolloutNews {
     } else this.#groups.push([told]);
   }
 
-  /** Hands over and forgets the results so far, one group for each request. */
+  /** Returns and clears the pending results, one group for each request. */
   drain(): MemberResult[][] {
     return this.#groups.splice(0);
   }

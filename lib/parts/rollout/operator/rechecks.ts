@@ -6,8 +6,8 @@
  * - the live server that was deployed first, because a slow failure shows there first.
  *
  * Asking all deployed members would take quadratic work, and in a large cluster an unrelated
- * failure at any of them would stop a good release. Only a member's own answer counts against it,
- * so a member that is silent, gone or restarted does not fail here.
+ * failure at any of them would stop a good release. A member fails only if it reports a failure
+ * itself, so a member that is unresponsive, gone or restarted does not fail here.
  */
 
 import { formatDuration } from "../../../kit/duration.ts";
@@ -54,7 +54,7 @@ export class Rechecks {
     return [...this.#deployed].some((node) => this.#canRepeat(node));
   }
 
-  /** Notes the members of a wave that has ended. */
+  /** Records the members of a wave that has ended. */
   add(wave: readonly string[]): void {
     for (const node of wave) {
       this.#deployed.add(node);
@@ -117,7 +117,7 @@ export class Rechecks {
         .map((member) => [member.name, member]),
     );
     const live = candidates.filter((node) => alive.has(node));
-    // Members that were drained or unhealthy are deployed first, but show little of a release.
+    // Members that were drained or unhealthy are deployed first, but say little about a release.
     const servers = live.filter((node) => !alive.get(node)?.service.isDraining);
     const oldest =
       servers.find((node) =>

@@ -37,7 +37,7 @@ export class LastServerError extends RolloutError {
   override name = "LastServerError";
 }
 
-/** Somebody has ended the rollout on purpose, with `-abort`. */
+/** The rollout was ended on purpose, with `-abort`. */
 export class AbortedError extends RolloutError {}
 
 /** Converts a member's refusal of a request that needs the lease. */

@@ -1,7 +1,8 @@
 /**
- * The main loop of `serf rollout`. It begins or resumes a rollout, and runs one wave after another.
+ * The rollout coordinator: the main loop of `serf rollout`. It begins or resumes a rollout, and
+ * runs one wave after another.
  *
- *     begin at all members ──refused──▶ end
+ *     begin on all members ──refused──▶ end
  *        │
  *        ▼
  *     next wave ──▶ run ... run ──all have ended──▶ settle ──▶ recheck ──▶ next wave, or done
@@ -19,7 +20,7 @@
  * harm.
  *
  * A member with HashiCorp's agent gets an ordinary query, and only once, because nothing would stop
- * it from running twice. Our members store a note about it before and after that query. At the
+ * it from running twice. Our members store its state (a note) before and after that query. At the
  * start they also note which members have HashiCorp's agent. So a resumed rollout does not mistake
  * one of our members for HashiCorp's when its answers get lost.
  */
@@ -123,7 +124,7 @@ export class Steering {
     return this.#rollout;
   }
 
-  /** The members whose handlers were still running when their time was up. */
+  /** The members whose handlers were still running at the timeout. */
   get late(): readonly string[] {
     return this.#late;
   }
@@ -133,7 +134,7 @@ export class Steering {
     return this.#needsForce;
   }
 
-  /** Whether somebody has ended the rollout with `-abort`. */
+  /** Whether the rollout was ended with `-abort`. */
   get wasAborted(): boolean {
     return this.#wasAborted;
   }
@@ -143,12 +144,12 @@ export class Steering {
     return this.#hasSent;
   }
 
-  /** The statuses of members that match the tags, but were away. */
+  /** The statuses of members that match the tags, but were absent. */
   get missed(): ReadonlyMap<string, string> {
     return this.#missed;
   }
 
-  /** The statuses of members that were away during a drain, and may have load balancers. */
+  /** The statuses of members that were absent during a drain, and may have load balancers. */
   get unconfirmed(): ReadonlyMap<string, string> {
     return this.#traffic?.unconfirmed ?? new Map();
   }
@@ -198,7 +199,7 @@ export class Steering {
     this.#ended.abort();
     if (this.#id === "") return;
     const groups = this.#news.drain();
-    // The last results travel with the end, so that no timeline has them after it.
+    // Send the last results with `end`, so that no timeline shows them after the end.
     const news = {
       results: groups.pop() ?? [],
       outcome: outcomeOf(this.#rollout, this.#error),
@@ -276,7 +277,7 @@ export class Steering {
     return { id, plan, members: this.#members, gone, begunMs };
   }
 
-  /** Finds the plan and the live members of a rollout. It changes nothing at the members. */
+  /** Finds the plan and the live members of a rollout. It changes nothing on the members. */
   async #select(
     task: Task,
   ): Promise<
@@ -297,8 +298,8 @@ export class Steering {
 
   /**
    * Determines the state of each selected member from its answer and from the notes. One of our
-   * members may have been deployed like HashiCorp's because its answers got lost. So a note also
-   * counts for a member that says that it is still waiting.
+   * members may have been deployed like a member with HashiCorp's agent, because its answers got
+   * lost. So a note also applies to a member that reports that it is still waiting.
    */
   async #readStates(
     selected: readonly string[],
@@ -324,13 +325,14 @@ export class Steering {
         node,
         isKnown ? notedReport(noted) : answers.get(node) ??
           (isResumed && (noted ?? "unknown") === "unknown"
-            // HashiCorp's members have a note, so this is one of ours, and may have run.
+            // Members with HashiCorp's agent have a note, so this member runs our agent, and may
+            // have been deployed.
             ? { state: "unknown", text: "it does not answer" }
             : { state: "waiting" }),
       );
     }
-    // A new rollout notes the silent members as HashiCorp's. A resumed rollout withdraws that note
-    // from members that answer now.
+    // A new rollout notes that the members which did not respond run HashiCorp's agent. A resumed
+    // rollout withdraws that note from members that answer now.
     const isNoted = await this.#note(
       selected.filter((node) =>
         isResumed
@@ -530,7 +532,8 @@ export class Steering {
   }
 
   /**
-   * Stores a state for HashiCorp's members at our members. Returns whether each note was stored.
+   * Stores the state of members with HashiCorp's agent on our members. Returns whether each note
+   * was stored.
    */
   async #note(nodes: readonly string[], state: MemberState): Promise<boolean> {
     let isTaken = true;
@@ -574,7 +577,7 @@ export class Steering {
     this.#news.add(node, report);
   }
 
-  /** Sends results to all members. A failure costs only lines in their timelines. */
+  /** Sends results to all members. A failure only loses entries in their timelines. */
   async #announce(
     groups: readonly MemberResult[][] = this.#news.drain(),
   ): Promise<void> {

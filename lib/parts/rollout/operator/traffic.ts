@@ -69,7 +69,7 @@ export class RolloutTraffic {
     return this.#missedAtFirst;
   }
 
-  /** The statuses of members that were away during a drain, and may have load balancers. */
+  /** The statuses of members that were absent during a drain, and may have load balancers. */
   get unconfirmed(): ReadonlyMap<string, string> {
     return this.#unconfirmed;
   }
@@ -79,8 +79,8 @@ export class RolloutTraffic {
   }
 
   /**
-   * Warns of members that are away, and discovers the load balancers before the first wave. Only a
-   * rollout that drains makes sure that it has found all of them.
+   * Warns of members that are absent, and discovers the load balancers before the first wave. Only
+   * a rollout that drains makes sure that it has found all of them.
    *
    * @param ours the members that are known to run our agent
    */
@@ -219,7 +219,7 @@ export class RolloutTraffic {
    * Finds deployed members whose checks stay critical, by their tags. This is for members that
    * cannot repeat their checks, because their agents have restarted or are of an earlier release.
    *
-   * @returns the reason for each such member, by name
+   * @returns the reason for each unhealthy member, by name
    */
   async unhealthy(
     nodes: readonly string[],
@@ -243,9 +243,10 @@ export class RolloutTraffic {
   }
 
   /**
-   * Chooses a wave, and shrinks it while it would take the last server of a plug-in's list.
+   * Chooses a wave, and shrinks it while it would include the last server in a plug-in's server
+   * list.
    *
-   * @param lists receives each server that was spared for this reason, with the name of the list
+   * @param lists receives each server that was deferred for this reason, with the name of the list
    */
   async #choose(
     roles: Roles,

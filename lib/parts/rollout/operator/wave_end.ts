@@ -56,7 +56,7 @@ export class WaveEnd {
     );
   }
 
-  /** Notes the members of a wave that this command has deployed. */
+  /** Records the members of a wave that this command has deployed. */
   addDeployed(wave: readonly string[]): void {
     this.#rechecks.add(wave);
   }

@@ -19,13 +19,13 @@ export interface Census {
 }
 
 export interface WaveRules {
-  /** The most members in the wave. */
+  /** The maximum number of members in the wave. */
   readonly size: number;
   /** Whether a wave may leave a role without a server. */
   readonly mayTakeLast: boolean;
-  /** Servers that must wait in any case, because the list of a plug-in needs them. */
+  /** Servers that must wait in any case, because a plug-in's server list needs them. */
   readonly kept?: ReadonlySet<string>;
-  /** Members that a load balancer has marked down. They go first, and are no servers. */
+  /** Members that a load balancer has marked down. They go first, and do not count as servers. */
   readonly down?: ReadonlySet<string>;
 }
 
@@ -38,7 +38,7 @@ export interface Wave {
   readonly last: readonly string[];
 }
 
-/** The members of a census, grouped by role. */
+/** The members of a `MemberSnapshot`, grouped by role. */
 export class Roles {
   readonly #census: Census;
   readonly #alive: ReadonlySet<string>;
@@ -61,7 +61,7 @@ export class Roles {
     }
   }
 
-  /** Returns a member's role, or an empty text if it has none. */
+  /** Returns a member's role, or an empty string if it has none. */
   roleOf(node: string): string {
     const [peer] = this.#peersOf(node);
     return peer === undefined ? "" : roleOfMember(peer);
@@ -81,7 +81,7 @@ export class Roles {
   ): Wave {
     /** For each role, the servers that this wave has not taken yet. */
     const remaining = new Map<readonly ViewMember[], Set<string>>();
-    // A load balancer that has a whole role down may itself be cut off, so it is not believed.
+    // If a load balancer marks a whole role down, it may itself be partitioned, so ignore it.
     const usable = (peers: readonly ViewMember[]) => {
       const up = peers.filter(({ name }) => !down?.has(name));
       return serversOf(up).length > 0 ? up : peers;
@@ -104,7 +104,7 @@ export class Roles {
     const nodes = new Set<string>();
     const deferred: string[] = [];
     const last: string[] = [];
-    // Members that are away come last, because they may be back by then.
+    // Members that are absent come last, because they may be back by then.
     for (const node of [...idle, ...busy, ...away]) {
       if (nodes.size === size) break;
       const peers = this.#peersOf(node);
