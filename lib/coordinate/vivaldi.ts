@@ -137,7 +137,7 @@ export class Vivaldi {
    *
    * @param remote the peer's coordinate; its numbers may be negative
    * @param rttNs round trip time, ns, 0 to 10 s
-   * @throws {CoordinateError} with Serf's texts; nothing has changed
+   * @throws {CoordinateError} with Serf's error messages; nothing has changed
    */
   update(peer: string, remote: Coordinate, rttNs: number): Coordinate {
     if (!isCompatible(this.#origin, remote)) {

@@ -3,7 +3,7 @@
  *
  * The engine adds facts; adding one sends nothing. The buffer keeps the newest `capacity` facts. A
  * fact that repeats one of the last few only increases that fact's count, so a member that misses
- * every ping, or a stranger that floods us, takes only a few slots.
+ * every ping, or an unknown peer that floods us, takes only a few slots.
  *
  * Each field has its own array. With 2,048 facts these take about 90 kB, and they are only
  * allocated for the first fact. Adding a fact takes about 0.1 µs, so facts are always on.
@@ -83,7 +83,7 @@ export class FactRing {
     others[i] = boundedName(other);
   }
 
-  /** Like `add`, but rate-limited, for facts that a stranger can cause. */
+  /** Like `add`, but rate-limited, for facts that an unknown peer can cause. */
   addForgeable(
     kind: FactKind,
     nowMs: number,

@@ -38,7 +38,7 @@ export const FactKind = {
   accused: 11,
   /** The member refuted a suspicion. If the member is this node, `other` is the accuser. */
   refuted: 12,
-  /** The member was called dead by `other`. */
+  /** The member was declared dead by `other`. */
   failed: 13,
   /** The member announced that it leaves. */
   left: 14,

@@ -1,13 +1,14 @@
 /**
- * A testimony is what one node (the witness) has observed about a member. It is the answer to the
- * internal query `_serf_why`.
+ * The observations of one node (the observer) about a member. They are the response to the internal
+ * query `_serf_why`, and their type is `Testimony`.
  *
- * It consists of the facts about that member, and a summary of the facts about all others: which
- * other members were lost, and how often answers failed in general. So the asker can distinguish an
- * unhealthy member from an unhealthy network. Times are sent as ages, because clocks differ.
+ * They consist of the facts about that member, and a summary of the facts about all others: which
+ * other members failed or missed a probe, and how often responses were missing in general. So the
+ * query's originator can distinguish an unhealthy member from an unhealthy network. Times are sent
+ * as ages, because clocks differ.
  *
- * Encoded as JSON, it must fit into one query response, which is 1,024 bytes by default. The oldest
- * facts are left out until it fits; the tallies are never shortened.
+ * Encoded as JSON, they must fit into one query response, which is 1,024 bytes by default. The
+ * oldest facts are left out until the rest fits; the tallies are never shortened.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -39,19 +40,21 @@ export interface Tally {
   readonly members: number;
 }
 
-/** What a node saw of one member in the last minutes. */
+/** The observations that one node (the observer) has made about a member in the last minutes. */
 export interface Testimony {
   readonly state: SeenState;
-  /** How many live members the witness knows, and how many in all. Both include the witness. */
+  /** How many live members the observer knows, and how many in all. Both include the observer. */
   readonly live: number;
   readonly known: number;
   /** The facts about the member in question, newest first. */
   readonly facts: readonly TimedFact[];
   /** The counts of the facts about all other members. */
   readonly tallies: readonly Tally[];
-  /** Other members that failed or did not answer a probe of the witness, the latest first. */
+  /** Other members that failed or did not answer a probe from the observer, the latest first. */
   readonly lost: readonly string[];
-  /** The facts about the asker, newest first. Only the member in question itself sends them. */
+  /**
+   * The facts about the query's originator, newest first. Only the member in question sends them.
+   */
   readonly back: readonly TimedFact[];
 }
 
@@ -61,7 +64,7 @@ export const WINDOW_MS = 10 * 60_000;
  * Only facts younger than this are tallied, ms, so that tallies describe the network as it is now.
  */
 const TALLIED_MS = 60_000;
-/** Most entries in `facts`, `lost` and `back` of one testimony. */
+/** Maximum number of entries in `facts`, `lost` and `back`. */
 const FACTS_MAX = 64;
 const LOST_MAX = 12;
 const BACK_MAX = 16;
@@ -69,10 +72,10 @@ const BACK_MAX = 16;
 const KEPT_SHARE = 0.8;
 
 /**
- * Builds this node's testimony about a member from its recorded facts.
+ * Collects this node's observations about a member from its recorded facts.
  *
  * @param member its name, and the addresses (`ip:port` or `ip`) that belong to no other member
- * @param asker the name of the asking node if the member in question is this node, else empty
+ * @param originator the name of the querying node if the query is about this node, else empty
  */
 export function testify(
   recorded: FactRing | undefined,
@@ -131,10 +134,10 @@ function timed(fact: Fact, nowMs: number): TimedFact {
 }
 
 /**
- * Encodes a testimony, without its oldest facts if it is too long otherwise.
+ * Encodes observations, and drops the oldest facts until the result fits.
  *
  * @param fits whether an answer of these bytes can be sent
- * @returns `undefined` if not even the shortest one fits
+ * @returns `undefined` if not even the shortest encoding fits
  */
 export function encodeTestimony(
   testimony: Testimony,
@@ -155,7 +158,7 @@ function newest<T>(items: readonly T[]): readonly T[] {
   return items.slice(0, Math.floor(items.length * KEPT_SHARE));
 }
 
-/** Encodes a testimony as a JSON array, whose first element is the version of the format. */
+/** Encodes observations as a JSON array, whose first element is the version of the format. */
 function encode(testimony: Testimony): Uint8Array {
   const { state, live, known, facts, tallies, lost, back } = testimony;
   return utf8Bytes(JSON.stringify([
@@ -179,7 +182,7 @@ function encodeFact(fact: TimedFact): (number | string)[] {
 /**
  * Decodes the answer of another member, which is not trusted.
  *
- * @returns `undefined` if it is not a valid testimony; facts of unknown kinds are left out
+ * @returns `undefined` if the encoding is invalid; facts of unknown kinds are left out
  */
 export function decodeTestimony(bytes: Uint8Array): Testimony | undefined {
   let value: unknown;

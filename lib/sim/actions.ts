@@ -10,7 +10,7 @@ import type { Bridge } from "./network.ts";
 
 /**
  * The kind of a foreign cluster (`strangers.ts`): it has no cluster name, has one, or has one
- * and also a member with the name of one of ours.
+ * and also a member with the same name as a member of our cluster (`namesake`).
  */
 export type StrangerKind = "unnamed" | "named" | "namesake";
 
@@ -31,8 +31,9 @@ export type Action =
   /**
    * Starts a node that is down again, under the same name and address. It
    * remembers its keys and its disk. `wipes` empties the disk first; with
-   * `alone` the node joins no other node by itself; with `ifSought` only if the others look for
-   * it, because it never left and still has its first address.
+   * `alone` the node joins no other node by itself. With `alone: "ifSought"` it skips the join only
+   * if the others will try to reconnect to it, because it never left and still has its first
+   * address.
    */
   | {
     readonly kind: "restart";
@@ -93,7 +94,7 @@ export type Action =
     readonly kind: "refuse";
     readonly link?: { readonly from: number; readonly to: number };
   }
-  /** Makes the firewall of a node reject all that comes in, or accept it again. */
+  /** Makes the firewall of a node reject all inbound traffic, or accept it again. */
   | { readonly kind: "firewall"; readonly node: number; readonly isOn: boolean }
   /** Ends all open streams, or keeps them silent for ever. */
   | { readonly kind: "reset"; readonly isSilent: boolean }

@@ -281,9 +281,9 @@ export class Cluster {
   /**
    * Starts a node that is down again, with its keys and its disk.
    *
-   * @param via whom it joins: by default all others, or node 0 if it ever left.
-   * Members do not look for those that left, so two such nodes that found only
-   * each other would stay separate.
+   * @param via the nodes that it joins: by default all others, or node 0 if it ever left. Members
+   * do not reconnect to nodes that left, so two such nodes that found only each other would stay
+   * separate.
    * @param options.fault what the restart counts as; by default `restart` or
    * `restartWithState`
    */
@@ -366,7 +366,7 @@ export class Cluster {
     this.#agents.leave(node);
   }
 
-  /** Calls the engine of a node that is up, then performs what it asks for. */
+  /** Calls the engine of a node that is up, then performs its outputs. */
   call<T>(node: SimNode, use: (engine: SimEngine, nowMs: number) => T): T {
     return this.#driver.call(node, use);
   }
@@ -474,7 +474,7 @@ export class Cluster {
           engine.userEvent(action.name, EMPTY_BYTES, options, nowMs);
         });
       case "setTags":
-        // A node that is moving takes no tags.
+        // A node cannot change its tags while it moves to another address.
         if (this.node(action.node).engine?.state === "leaving") return;
         return this.#request(action.node, (engine, nowMs) => {
           const tags = new Map(action.tags);

@@ -78,7 +78,7 @@ export interface ClusterObserver {
   onStrangerEvent?(node: SimNode, event: SerfEvent): void;
   onLog?(node: SimNode, level: LogLevel, text: string): void;
   onDone?(node: SimNode, result: OperationResult): void;
-  /** An ack or an answer reached the node that asked. */
+  /** An ack or a response has reached the originator of a query. */
   onReply?(node: SimNode, operation: OperationId, reply: QueryReply): void;
   /** A node has handled an input, and its outputs have been performed. */
   onSettled?(node: SimNode): void;

@@ -96,13 +96,13 @@ export class SimDriver {
     }
   }
 
-  /** Hands a resumed node what arrived during its pause. */
+  /** Delivers the inputs that arrived while a node was paused. */
   resume(node: SimNode): void {
     for (const input of node.takeInbox()) this.#take(input, node);
     this.#settle(node);
   }
 
-  /** Calls the engine of a node that is up, then performs what it asks for. */
+  /** Calls the engine of a node that is up, then performs its outputs. */
   call<T>(node: SimNode, use: (engine: SimEngine, nowMs: number) => T): T {
     const engine = defined(node.engine, `engine of ${node.name}`);
     const result = use(engine, node.clockMs(this.nowMs));
@@ -206,7 +206,7 @@ export class SimDriver {
 
   // --- Outputs --------------------------------------------------------------
 
-  /** Performs what the engine asked for and sets the node's timer. */
+  /** Performs the engine's outputs and sets the node's timer. */
   #settle(node: SimNode): void {
     const { engine } = node;
     if (engine === undefined) return;

@@ -26,7 +26,7 @@ export const FAULT_CLASSES = [
   "oneWay",
   /** A firewall or a proxy refuses connections, while packets pass. */
   "refusal",
-  /** The firewall of a node rejects all that comes in. Idle connections stay open. */
+  /** The firewall of a node rejects all inbound traffic. Idle connections stay open. */
   "firewall",
   /** A firewall ends the open connections, or silently drops all their packets. */
   "reset",
@@ -52,7 +52,7 @@ export const FAULT_CLASSES = [
   "addressReuse",
   /** A node starts during a partition, and sends an event before it has joined. */
   "joinDuringCut",
-  /** A member is alone for minutes before another one comes. */
+  /** A member is alone for minutes before another node joins. */
   "longAlone",
   // Actions of operators.
   /** A seed is withdrawn while it is dialed, and another cluster gets its address. */

@@ -17,7 +17,7 @@ const FINAL_B = 0x27d4_eb2f;
 const number64 = new Float64Array(1);
 const words = new Uint32Array(number64.buffer);
 
-/** Tells whether two runs did the same. */
+/** A running hash, which shows whether two runs behaved identically. */
 export class Fingerprint {
   #a = 0x811c_9dc5 | 0;
   #b = 0x1656_67b1 | 0;

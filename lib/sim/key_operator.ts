@@ -1,10 +1,10 @@
 /**
  * A simulated operator who rotates the key of a cluster while faults happen.
  *
- * The rules are those of `serf keys -rotate` (`lib/parts/keys/rotation.ts`). This operator sees
- * the keyrings without asking, and repeats a request until all nodes that run have carried it
- * out. It writes the keyring files of those that are down, and so need not wait for them. A
- * rotation that stops at any point leaves a working cluster.
+ * The rules are those of `serf keys -rotate` (`lib/parts/keys/rotation.ts`). This operator reads
+ * the keyrings directly, and repeats a request until all running nodes have applied it. It writes
+ * the keyring files of nodes that are down, and so need not wait for them. A rotation that stops at
+ * any point leaves a working cluster.
  */
 
 import { nextStep, type RotationStep } from "../parts/keys/rotation.ts";

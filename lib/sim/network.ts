@@ -1,5 +1,5 @@
 /**
- * Decides what the simulated network does to each packet and each piece of a
+ * Decides what the simulated network does to each packet and each chunk of a
  * stream: how long it takes, whether it arrives, and whether it arrives twice.
  *
  * It decides and counts, but carries nothing: `driver.ts` carries packets and
@@ -27,7 +27,7 @@ export interface LinkProfile {
   /** Chance of a late packet, and its largest extra delay, ms. */
   readonly tailChance: number;
   readonly tailMs: number;
-  /** Chance that a packet is lost. Lost pieces of streams are sent again. */
+  /** Chance that a packet is lost. Lost chunks of streams are sent again. */
   readonly loss: number;
   readonly duplication: number;
   /** Chance that a packet is held back behind later ones, and for how long at most, ms. */
@@ -35,11 +35,11 @@ export interface LinkProfile {
   readonly reorderMs: number;
   /** Chance that a stream breaks within its first bytes. */
   readonly streamBreak: number;
-  /** Streams arrive in pieces of 1 to this many bytes; 0 for whole writes. */
+  /** Streams arrive in chunks of 1 to this many bytes; 0 for whole writes. */
   readonly chunkBytesMax: number;
 }
 
-/** The shortest latency between two nodes, ms. It is asked for each packet, so it may vary. */
+/** The shortest latency between two nodes, ms. It is called for each packet, so it may vary. */
 export type PathMs = (from: number, to: number) => number;
 
 /** A good local network without faults. */
@@ -78,11 +78,11 @@ export interface Fate {
   secondDelayMs: number;
 }
 
-/** First wait before TCP sends a lost piece again, ms. Source: RFC 6298, as in Linux. */
+/** First wait before TCP sends a lost chunk again, ms. Source: RFC 6298, as in Linux. */
 const RETRANSMIT_MS = 200;
 /** The same for a SYN and its answer, when no round trip has been measured yet. */
 const HANDSHAKE_RETRANSMIT_MS = 1_000;
-/** A piece that is lost this often in a row ends the stream. */
+/** A chunk that is lost this often in a row ends the stream. */
 const RETRANSMITS_MAX = 8;
 /** A stream that breaks does so within this many bytes. */
 const BREAK_BYTES_MAX = 1_200;
@@ -103,7 +103,7 @@ export class Network {
   readonly #blocked = new Set<string>();
   /** The same for directions in which new streams are refused, or `all`. */
   readonly #refused = new Set<string>();
-  /** Nodes whose firewall rejects all that comes in. */
+  /** Nodes whose firewall rejects all inbound traffic. */
   readonly #firewalled = new Set<number>();
   /** Nodes whose machines have no address. */
   readonly #offline = new Set<number>();
@@ -187,7 +187,7 @@ export class Network {
     this.#refused.clear();
   }
 
-  /** Switches a firewall on or off that rejects all packets to a node, also those of streams. */
+  /** Enables or disables a firewall that rejects all packets to a node, including TCP packets. */
   setFirewall(node: number, isOn: boolean): void {
     if (isOn && this.#mask.has("firewall")) this.#firewalled.add(node);
     else this.#firewalled.delete(node);
@@ -200,7 +200,7 @@ export class Network {
     return true;
   }
 
-  /** Makes the link of a node lose packets, or no longer if the loss is `undefined`. */
+  /** Adds packet loss to a node's link, or removes it if `loss` is `undefined`. */
   impair(node: number, loss: Impairment | undefined): void {
     if (!this.#mask.has("loss") || loss === undefined) {
       this.#impaired.delete(node);
@@ -296,7 +296,7 @@ export class Network {
   }
 
   /**
-   * How long one piece of a stream takes, ms. A lost piece is sent again, each
+   * How long one chunk of a stream takes, ms. A lost chunk is sent again, each
    * time after a longer wait.
    *
    * @returns `undefined` if it never arrives
@@ -318,7 +318,7 @@ export class Network {
     const random = this.#streamRandoms[from] as Random;
     const jitter = random.fraction();
     const tail = random.fraction();
-    // One draw decides about all attempts: below loss² the piece is lost twice.
+    // One draw decides about all attempts: below loss² the chunk is lost twice.
     const lossDraw = random.fraction();
     if (this.#meetsCut(from, to)) return undefined;
     let delayMs = this.#latencyMs(from, to, jitter, tail);
@@ -360,7 +360,7 @@ export class Network {
     return breaks ? bytes : Number.POSITIVE_INFINITY;
   }
 
-  /** Size of the next piece of a stream when `length` bytes are left, at least 1. */
+  /** Size of the next chunk of a stream when `length` bytes are left, at least 1. */
   chunkBytes(from: number, length: number): number {
     const { chunkBytesMax } = this.profile;
     const random = this.#streamRandoms[from] as Random;

@@ -77,7 +77,7 @@ export class StreamEnd {
   isConnected = false;
   /** When the engine learned that, or began to dial, ms. */
   startedMs = 0;
-  /** Latest scheduled arrival, ms. No later piece may arrive earlier. */
+  /** Latest scheduled arrival, ms. No later chunk may arrive earlier. */
   latestMs = 0;
 
   constructor(readonly node: SimNode, readonly connection: Connection) {}
@@ -107,7 +107,7 @@ export class SimNode {
   keyring: Keyring | undefined;
   /** Number of starts so far. It distinguishes this life from earlier ones. */
   life = 0;
-  /** Set if it belongs to another cluster, see `strangers.ts`. */
+  /** Set if this is a foreign node, which belongs to another cluster; see `strangers.ts`. */
   stranger: StrangerKind | undefined;
   isPaused = false;
   /** Whether its machine runs, and so refuses connections while the node is down. */

@@ -1,8 +1,8 @@
 /**
  * The part of `SerfEngine` that the simulator uses.
  *
- * Tests can replace the engine: tests of the network use one of a few lines, tests of the
- * checkers use engines with a planted mistake.
+ * Tests can replace the engine: network tests use a minimal fake, and tests of the checkers use
+ * engines with a deliberate bug.
  */
 
 import type { SerfConfig } from "../serf/config.ts";
@@ -60,7 +60,7 @@ export type EngineFactory = (
   seeds: EngineSeeds,
 ) => SimEngine;
 
-/** The members of an engine, without those that only its snapshot knows. */
+/** The members of an engine, except members known only from its snapshot. */
 export function metMembers(engine: SimEngine): readonly Member[] {
   const members = engine.members();
   if (engine.metMember === undefined) return members;

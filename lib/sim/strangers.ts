@@ -1,10 +1,10 @@
 /**
- * Strangers are foreign clusters on the same network, which take over addresses that our
+ * Simulates foreign clusters on the same network, which take over addresses that our
  * cluster has given up. They test that the two clusters do not merge by accident.
  *
  * Each consists of two nodes that know each other from the start, and has sent an event. They
- * are not among the nodes of the cluster, and nobody asks for a join between the two clusters.
- * They do not probe, so they never lose each other. `check/stranger_checker.ts` has the rule.
+ * are not in `Cluster.nodes`, and no join between the two clusters is ever requested. They do not
+ * probe, so they never declare each other failed. `check/stranger_checker.ts` has the rule.
  */
 
 import { EMPTY_BYTES } from "../kit/bytes.ts";
@@ -15,7 +15,7 @@ import type { FaultCounts } from "./faults.ts";
 import type { SimNode } from "./node.ts";
 import type { SimEngine } from "./sim_engine.ts";
 
-/** What strangers need of the cluster beside them. */
+/** The part of the simulated cluster that this file uses. */
 interface Cluster {
   readonly nodes: readonly SimNode[];
   readonly faults: FaultCounts;
@@ -29,14 +29,14 @@ interface Cluster {
   ): SimNode[];
 }
 
-/** Every stranger has this tag, and its event has this name. */
+/** Every foreign node has this tag, and its event has this name. */
 export const STRANGER = "stranger";
 
 const SEED_OPTIONS = { intervalMs: 2_000, ignoreOld: true };
 /** How long a seed is listed, ms. The first dial to it is then under way. */
 const LISTED_MS = 1_000;
 
-/** Changes the configuration of a node of the cluster into that of a stranger. */
+/** Derives a foreign node's configuration from the configuration of a regular node. */
 export function strangerConfig(
   config: SerfConfig,
   kind: StrangerKind,
@@ -51,7 +51,7 @@ export function strangerConfig(
 
 /**
  * Gives a node a seed at which no machine answers, and withdraws it during the first dial. A
- * stranger then starts at that address.
+ * foreign node then starts at that address.
  */
 export function withdrawSeed(cluster: Cluster, node: SimNode): void {
   if (!node.isServing) return;
@@ -66,7 +66,7 @@ export function withdrawSeed(cluster: Cluster, node: SimNode): void {
   });
 }
 
-/** Makes a node the seed of all that know it at its present address. */
+/** Makes a node the seed of all nodes that know it at its current address. */
 export function makeSeed(cluster: Cluster, seed: SimNode): void {
   for (const node of cluster.nodes) {
     const known = node.engine?.swim.member(seed.name);
@@ -78,12 +78,12 @@ export function makeSeed(cluster: Cluster, seed: SimNode): void {
 }
 
 /**
- * Gives the address of a node that is down to a stranger. Two cases are exceptions:
+ * Gives the address of a node that is down to a foreign node. Two cases are exceptions:
  *
  * - If neither cluster has a name, the address is reused only if all members know that the node
  *   has left. At the address of a failed member such clusters merge, as those of HashiCorp do.
- * - A namesake answers the pings of an unnamed cluster, which would never notice the failure. So
- *   the stranger gets another node name there.
+ * - A foreign node with the same node name answers the pings of an unnamed cluster, which would
+ *   never notice the failure. So the foreign node gets another name in that case.
  */
 export function reuseAddress(
   cluster: Cluster,

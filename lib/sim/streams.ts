@@ -8,7 +8,7 @@
  *       handleStreamData <-- data -------   write
  *       handleStreamClosed <-- closed ---   close, or a crash
  *
- * The kernel of a paused node still answers the dial. When a piece meets a cut
+ * The kernel of a paused node still answers the dial. When a chunk meets a cut
  * link, the whole stream becomes silent: neither end is told, and the engines
  * must give up by themselves. Within the times that matter here, TCP sees a
  * partition the same way. A stream that breaks is closed at both ends after
@@ -118,7 +118,7 @@ export class Streams {
     }
   }
 
-  /** A firewall ends the streams of a node at both ends, or forgets them. */
+  /** Simulates a firewall that resets a node's streams at both ends, or silently drops them. */
   reset(node: SimNode, isSilent: boolean): void {
     for (const { connection } of node.connections) {
       const { dialer, acceptor } = connection;
@@ -242,7 +242,7 @@ export class Streams {
     });
   }
 
-  /** Sends one piece to an end, which cannot overtake an earlier one. */
+  /** Sends one chunk to an end of a stream. It cannot overtake an earlier chunk. */
   #send(to: StreamEnd, arrival: Arrival, { isHandshake = false } = {}): void {
     const { connection, node, other } = to;
     if (connection.isSilent) return;

@@ -1,8 +1,8 @@
 /**
- * Attaches our additions to plain SWIM. This is the only file that knows both sides: the protocol
- * calls the hooks (`protocol/hooks.ts`), and each hook here calls the additions that need it.
+ * Attaches our extensions to plain SWIM. This is the only file that depends on both: the protocol
+ * calls the hooks (`protocol/hooks.ts`), and each hook here calls the extensions that need it.
  *
- * `docs/internals/gossip.md` explains each addition, and shows what gets worse without it.
+ * `docs/internals/gossip.md` explains each extension, and shows what gets worse without it.
  */
 
 import type {
@@ -49,9 +49,9 @@ import { SilenceEvidence } from "./silence/silence_evidence.ts";
 import type { Streams } from "./transport/streams.ts";
 
 /**
- * The names by which the simulator switches additions off (`EngineSeeds.without`). The evidence of
- * crashes and of silence have settings instead. `eventLinks` belongs to the layer above.
- * `all` stands for every addition in this file, and leaves the protocol with `PLAIN_SWIM`.
+ * The names by which the simulator disables extensions (`EngineSeeds.without`). Crash detection and
+ * unreachability detection have settings instead. `eventLinks` belongs to the Serf layer. `all`
+ * stands for every extension in this file, and leaves the protocol with `PLAIN_SWIM`.
  */
 export type Addition =
   | "all"
@@ -68,14 +68,14 @@ export type Addition =
   | "eventLinks"
   | PushPullReason;
 
-/** All that the protocol and the additions ask of the layer above. */
+/** Everything that the protocol and the extensions need from the layer above (Serf). */
 export interface EngineHost
   extends SwimHost, EagerPushHost, ClusterNameHost, RestartsHost {
   /** Whether a member announces that it forwards new broadcasts at once, see `hash_ring.ts`. */
   echoes(node: NodeDescriptor): boolean;
 }
 
-/** The mechanisms of the protocol that additions call. */
+/** The mechanisms of the protocol that extensions call. */
 export interface Protocol {
   readonly core: SwimCore;
   readonly claims: Claims;

@@ -170,7 +170,7 @@ export interface SwimConfig {
   readonly packetBytesMax: number;
   /**
    * How long a member must be dead before its name is free for another address, ms. A member
-   * that was wrongly called dead refutes sooner. With 0, the name is free once the dead member
+   * that was wrongly declared dead refutes sooner. With 0, the name is free once the dead member
    * is forgotten.
    *
    * @default {1000}
@@ -193,7 +193,7 @@ export interface SwimConfig {
   readonly crashEvidence: boolean;
   /**
    * Whether a suspect whose machine answers none of our pings and dials counts as unreachable, so
-   * that views give it no traffic. This does not make it fail sooner. Needs `crashEvidence`.
+   * that views give it no traffic. It is not declared failed any sooner. Needs `crashEvidence`.
    *
    * @default {true}
    */
@@ -205,20 +205,20 @@ export interface SwimConfig {
    */
   readonly logLevel: LogLevel;
   /**
-   * Most members in the table, ourselves included. New names beyond it are refused and
+   * Maximum number of members in the table, ourselves included. New names beyond it are refused and
    * counted, so a hostile peer cannot make the table grow forever.
    *
    * @default {65_536}
    */
   readonly membersMax: number;
   /**
-   * Most inbound streams that have not sent a byte yet.
+   * Maximum number of inbound streams that have not sent a byte yet.
    *
    * @default {512}
    */
   readonly silentStreamsMax?: number;
   /**
-   * Most inbound streams with an incomplete message.
+   * Maximum number of inbound streams with an incomplete message.
    *
    * @default {128}
    */
@@ -356,8 +356,8 @@ export const PROTOCOL_MIN = 1;
 /** Newest memberlist protocol that we speak. */
 export const PROTOCOL_MAX = 5;
 /**
- * Longest name of a member, UTF-16 units. It must fit into a packet next to the tags, and a
- * stranger could fill our tables with long names.
+ * Longest name of a member, UTF-16 units. It must fit into a packet next to the tags, and an
+ * unknown peer could otherwise fill our tables with long names.
  */
 export const NAME_LENGTH_MAX = 512;
 /** Largest meta that a node may announce, bytes. */

@@ -1,6 +1,6 @@
 /**
  * The SWIM engine: membership and failure detection for one node. This file only routes inputs and
- * requests. The rules of plain SWIM are in `protocol/`, and `additions.ts` attaches all others.
+ * requests. The rules of plain SWIM are in `protocol/`, and `additions.ts` attaches the extensions.
  * `docs/internals/gossip.md` says in which order to read them.
  *
  * It follows the contract of `lib/kit/engine.ts`, except that its methods take no time argument:
@@ -66,7 +66,7 @@ const ADDRESS_HELPERS = 3;
 /** @param error why an announcement was not gossiped as often as it should be */
 type SpreadListener = (error: string | undefined) => void;
 
-/** A node that gets no message for this many probe intervals hears nobody. */
+/** A node that receives no message for this many probe intervals is considered isolated. */
 const QUIET_PROBES = 3;
 
 export class SwimEngine implements Engine<SwimOutput>, SwimView {
@@ -329,7 +329,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#core.chores.isBusy;
   }
 
-  /** Calls the function when the chores that were started so far have finished. */
+  /** Calls the function when the incremental tasks started so far have finished. */
   afterChores(callback: () => void): void {
     this.#core.chores.follow(callback);
   }
@@ -350,7 +350,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#additions.eagerPush?.wake();
   }
 
-  /** From now on, marks members whose machines are silent; see `silence_evidence.ts`. */
+  /** Starts unreachability detection for suspects; see `silence_evidence.ts`. */
   watchReachability(): void {
     this.#additions.silence.watch();
   }
@@ -379,7 +379,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#core.members.liveCount;
   }
 
-  /** Whether a broadcast could reach anybody: a live member, or one that has just failed. */
+  /** Whether there is a member to gossip to, either live or recently failed. */
   get hasGossipTargets(): boolean {
     return this.#gossiper.hasTargets;
   }

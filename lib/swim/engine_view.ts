@@ -1,4 +1,4 @@
-/** The part of the SWIM engine that only reads, for code outside of the engines. */
+/** The read-only interface of the SWIM engine, for code outside of the engines. */
 
 import type { EncryptionRules } from "../wire/codec_config.ts";
 import type { Keyring } from "../wire/keyring.ts";
@@ -14,7 +14,10 @@ export interface SwimView {
   readonly healthScore: number;
   /** Whether the member that we have pinged last has answered us directly. */
   readonly isAnswered: boolean;
-  /** Whether members are suspect, and no member has sent a packet for some probe intervals. */
+  /**
+   * Whether this node seems isolated: there are suspects, and no member has sent us a packet for
+   * several probe intervals.
+   */
   hearsNobody(nowMs: number): boolean;
   /** Our keys; `undefined` if there never were any. */
   readonly keyring: Keyring | undefined;
@@ -25,19 +28,22 @@ export interface SwimView {
   readonly queueDepth: number;
   /** Whether a stream is a watch connection between neighbours, see `watch_connections.ts`. */
   isLine(id: StreamId): boolean;
-  /** Whether the machine of a live member is silent; false unless reachability is watched. */
+  /**
+   * Whether the machine of a live member responds to neither pings nor dials. Always false unless
+   * unreachability detection was started.
+   */
   isUnreachable(name: string): boolean;
   /** @deprecated Always false. A member is reachable again as soon as its suspicion ends. */
   isOnProbation(name: string): boolean;
-  /** The names of all such members, in no particular order. */
+  /** The names of all unreachable members, in no particular order. */
   unreachableNames(): string[];
-  /** Names of the members whose inquiry has neither a timer nor a dial; that is a bug. */
+  /** Names of the members whose crash check has neither a timer nor a dial, which is a bug. */
   stalledInquiries(): string[];
   /** Number of members that are suspect. */
   readonly suspectCount: number;
   member(name: string): SwimMember | undefined;
   /** All members in no particular order; dead and left ones stay for a while. */
   members(): readonly SwimMember[];
-  /** Whether an incremental task, such as the merge of a large push/pull, has yet to end. */
+  /** Whether an incremental task, such as the merge of a large push/pull, is unfinished. */
   readonly hasChores: boolean;
 }

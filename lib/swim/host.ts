@@ -32,7 +32,7 @@ export interface SwimHost {
   /** Payload of an ack to a direct ping; empty for none. */
   ackPayload(): Uint8Array;
 
-  /** Whether a member that SWIM holds as dead is known to have left. */
+  /** Whether a member that SWIM lists as dead is known to have left. */
   hasLeft(name: string): boolean;
 
   /** Returns why a node may not become a member, or `undefined` if it may. */

@@ -1,10 +1,10 @@
 /**
  * Limits on what peers can make us send, in addition to those of the protocol.
  *
- * The source of a packet can be forged, and many packets name the address to answer. So a
- * stranger could use a node to flood a third party. The numbers are far above what members ask
- * of each other. Budgets *per destination* protect a single victim. Those *over all* hold when
- * an attacker names a new destination in every packet.
+ * The source of a packet can be forged, and many packets name the address to reply to. So an
+ * unknown peer could use a node to flood a third party. The limits are far above normal traffic
+ * between members. The *per-destination* budgets protect a single victim. The *overall* budgets
+ * apply when an attacker names a new destination in every packet.
  *
  * Source: our own.
  */
@@ -20,8 +20,8 @@ export interface ReplyRates {
 /** See `SWIM_LIMITS` for the numbers and `replies.ts` for how they are used. */
 export interface SwimLimits {
   /**
-   * Whether to believe the source address in a ping only if the member named with it has
-   * announced it. With `false`, every named address is believed, strangers get the same answers
+   * Whether to trust the source address in a ping only if the member named in the ping has
+   * announced it. With `false`, every stated address is trusted, unknown peers get the same replies
    * as members, and stale accusations are answered from any address.
    */
   readonly believesMembersOnly: boolean;
@@ -31,22 +31,22 @@ export interface SwimLimits {
    * Acks, nacks and relayed pings that carry gossip and our coordinate. Further ones are sent bare.
    */
   readonly fullReplies: ReplyRates;
-  /** Relayed pings, by the address that asks. Beyond this they are not sent. */
+  /** Relayed pings, by the requester's address. Beyond this they are not sent. */
   readonly relayedPings: ReplyRates;
-  /** Relayed pings to addresses that do not belong to a member, over all. */
+  /** Relayed pings to addresses that do not belong to a member, in total. */
   readonly strangerPings: BudgetRate;
   /** Direct answers to members that pass on outdated accusations. */
   readonly staleClaims: ReplyRates;
-  /** Inquiries into a possible crash that an accusation or a closed watch connection has caused. */
+  /** Crash checks that an accusation or a closed watch connection has caused. */
   readonly verifications: ReplyRates;
-  /** Acks and answers to queries, by the member that asked. */
+  /** Acks and answers to queries, by the query's originator. */
   readonly queryReplies: ReplyRates;
   /**
-   * Answers to internal queries, by the member that asked. Further queries are dropped. Read-only
+   * Answers to internal queries, by the query's originator. Further queries are dropped. Read-only
    * queries, key changes and rollouts each have a separate budget of this size.
    */
   readonly internalReplies: ReplyRates;
-  /** Copies of query replies that we send through relays, by the member that asked. */
+  /** Copies of query replies that we send through relays, by the query's originator. */
   readonly queryCopies: ReplyRates;
   /** Copies that we relay for other members, by the member that they are for. */
   readonly forwards: ReplyRates;
@@ -132,7 +132,7 @@ export const SWIM_LIMITS: SwimLimits = {
     perDestination: { perSecond: 32, burst: 32 },
     overAll: { perSecond: 64, burst: 64 },
   },
-  // A node with a duplicate name counts as a stranger too, and starts a vote about the
+  // A node with a duplicate name counts as an unknown peer too, and starts a vote about the
   // name now and then.
   strangerInternalReplies: {
     perDestination: { perSecond: 1, burst: 4 },
@@ -147,7 +147,7 @@ export const SWIM_LIMITS: SwimLimits = {
 };
 
 /**
- * Limits the checks for a silent machine (`silence_evidence.ts`), by the suspect. Anyone can forge a
+ * Limits the unreachability checks (`silence_evidence.ts`), per suspect. Anyone can forge a
  * suspicion, and a check costs the suspect at most 15 pings and 14 dials. The burst covers a fifth
  * of a cluster of a thousand members.
  */

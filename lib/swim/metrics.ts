@@ -110,7 +110,7 @@ export const SWIM_METRICS = new MetricSet({
   nodesDead: nodesIn("dead"),
   nodesLeft: nodesIn("left"),
 
-  // --- Ours -----------------------------------------------------------------
+  // --- Our own metrics ------------------------------------------------------
 
   packetsReceived: counter(
     "memberlist.packets.received",

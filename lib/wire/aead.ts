@@ -72,7 +72,7 @@ export function seal(message: Uint8Array, options: SealOptions): Uint8Array {
  * Decrypts sealed bytes with the first key that authenticates them.
  *
  * @param onKey called with that key
- * @throws {WireError} with memberlist's texts
+ * @throws {WireError} with memberlist's error messages
  */
 export function open(
   sealed: Uint8Array,

@@ -14,7 +14,7 @@ import { MessageType } from "./messages.ts";
 import { WireError } from "./wire_error.ts";
 
 /**
- * Most parts that we send. The format allows 255, but memberlist 0.2 computes the
+ * Maximum number of parts that we send. The format allows 255, but memberlist 0.2 computes the
  * size of the length list in 8 bits and misreads 128 parts or more.
  */
 export const COMPOUND_PARTS_MAX = 127;

@@ -43,7 +43,7 @@ function compressMessage(buffer: Uint8Array): Uint8Array {
 /**
  * Decompresses a compress message, type byte included, to at most `lengthMax` bytes.
  *
- * @throws {WireError} with memberlist's texts
+ * @throws {WireError} with memberlist's error messages
  */
 export function* decompress(
   message: Uint8Array,

@@ -78,7 +78,7 @@ export class Keyring {
   /**
    * Decrypts with the first key that authenticates the bytes.
    *
-   * @throws {WireError} with memberlist's texts
+   * @throws {WireError} with memberlist's error messages
    */
   open(sealed: Uint8Array, associated: Uint8Array): Uint8Array {
     return open(sealed, this.#keys, associated, this.#noteOpened);

@@ -46,7 +46,7 @@ function nextStamp(): number {
   return ++stamp;
 }
 
-/** Longest input that is encoded without a pause, and so into a shared buffer, bytes. */
+/** Longest input that is encoded without yielding, and so into a shared buffer, bytes. */
 const SHORT_BYTES = 2_048;
 const scratch = new Uint8Array(encodedLengthMax(SHORT_BYTES));
 
@@ -79,8 +79,8 @@ class CodeWriter {
 }
 
 /**
- * Compresses `input`, which may be empty. Pauses when the table is cleared, so that
- * others may use it meanwhile.
+ * Compresses `input`, which may be empty. Yields when the table is cleared, so that
+ * other tasks may use the shared table meanwhile.
  *
  * @param lengthMax longest output, bytes
  * @returns `undefined` if the output would be longer
@@ -214,7 +214,7 @@ const entryStarts = new Uint32Array(CODE_LIMIT + 1);
 const entryLengths = new Uint16Array(CODE_LIMIT + 1);
 
 /**
- * Decompresses `input`; bytes after the end code are ignored. Pauses like `lzwEncode`.
+ * Decompresses `input`; bytes after the end code are ignored. Yields like `lzwEncode`.
  *
  * @param lengthMax longest output, bytes
  * @throws {WireError} with the texts of Go and memberlist

@@ -8,7 +8,7 @@ import { WireError } from "./wire_error.ts";
 type MessageSpec<M> = readonly [
   typeByte: number,
   struct: Type<M>,
-  /** In errors. */
+  /** The name of the message in error messages. */
   name: string,
 ];
 

@@ -88,7 +88,7 @@ const INDIRECT_PING = message("indirectPing", {
   nack: ["Nack", bool],
   ...SOURCE,
 }, {
-  /** Asks for an ack if the receiver holds a watch connection to `node`, and for no ping. */
+  /** Instead of a ping, requests an ack if the receiver has a watch connection to `node`. */
   watched: ["Watched", bool],
 });
 export type IndirectPing = Of<typeof INDIRECT_PING>;

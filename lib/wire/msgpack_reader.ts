@@ -78,7 +78,7 @@ export function kindAt(bytes: Uint8Array, offset: number): ValueKind {
   return KINDS[head - 0xc0] as ValueKind;
 }
 
-/** Number of bytes of a text or bin, items of an array, or pairs of a map. */
+/** Number of bytes of a string or bin, items of an array, or pairs of a map. */
 export function sizeAt(bytes: Uint8Array, offset: number): number {
   const head = bytes[offset] as number;
   if (head < 0xa0) return head & 0x0f;
@@ -86,7 +86,7 @@ export function sizeAt(bytes: Uint8Array, offset: number): number {
   return uintAt(bytes, offset + 1, LENGTH_BYTES[head - 0xc0] as number);
 }
 
-/** Offset of the bytes of a text or bin, or of the first item of a container. */
+/** Offset of the bytes of a string or bin, or of the first item of a container. */
 export function contentAt(bytes: Uint8Array, offset: number): number {
   const head = bytes[offset] as number;
   return head < 0xc0
@@ -120,7 +120,7 @@ export function endAt(bytes: Uint8Array, offset: number): number {
   return end;
 }
 
-/** The bytes of a text or bin, as a view. */
+/** The bytes of a string or bin, as a view. */
 export function rawAt(bytes: Uint8Array, offset: number): Uint8Array {
   const start = contentAt(bytes, offset);
   return bytes.subarray(start, start + sizeAt(bytes, offset));

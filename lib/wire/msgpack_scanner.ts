@@ -21,7 +21,7 @@ const DEPTH_MAX = 1_024;
 export interface ScanLimits {
   /** Longest value, bytes; a longer announced length is refused immediately. */
   readonly bytesMax: number;
-  /** Most values, counting each key, item and container. */
+  /** Maximum number of values, counting each key, item and container. */
   readonly valuesMax: number;
 }
 

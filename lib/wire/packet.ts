@@ -40,13 +40,13 @@ export type { CodecConfig } from "./codec_config.ts";
 
 /** Largest decompressed packet, bytes; no datagram is larger. */
 export const PACKET_BYTES_MAX = 65_536;
-/** Most nested compressions; real packets have one. */
+/** Maximum number of nested compressions; real packets have one. */
 const COMPRESS_LEVELS_MAX = 2;
-/** Most nested compounds; real packets have one. */
+/** Maximum number of nested compounds; real packets have one. */
 const COMPOUND_LEVELS_MAX = 4;
-/** Most bytes that all compressed messages of a packet may decompress to. */
+/** Maximum number of bytes that all compressed messages of a packet may decompress to. */
 const DECOMPRESSED_BYTES_MAX = 2 * PACKET_BYTES_MAX;
-/** Most messages and errors of a packet; real packets have at most 255. */
+/** Maximum number of messages and errors of a packet; real packets have at most 255. */
 const PARTS_MAX = 1_024;
 
 const CRC_HEADER_BYTES = 5;

@@ -1,17 +1,17 @@
 /**
  * The messages of a query for results, which is an ordinary query with `QueryFlag.results`.
  *
- *     asker ──query, by gossip──▶ member       HashiCorp's agents ack and answer as usual
- *           ◀──request───────────              whether handlers may begin; 0.2.1 sends an ack
- *           ──confirmation─────▶
- *           ◀──report 0──────────              how it has ended, and the first piece of output
- *           ──reminder─────────▶               if something is missing
- *           ◀──reports───────────              further pieces, or whether it still runs
+ *     originator ──query, by gossip────────▶ member   HashiCorp's agents ack and answer as usual
+ *                ◀──lease request───────────          may handlers begin? 0.2.1 sends an ack
+ *                ──lease response──────────▶
+ *                ◀──report 0────────────────          the outcome, and the first chunk of output
+ *                ──retransmission request──▶          if something is missing
+ *                ◀──reports─────────────────          further chunks, or whether it still runs
  *
- * A report is the payload of a response with `ResponseFlag.report`. A reminder is the payload of
- * a query that goes directly to one member. Its filter matches nobody, so agents that don't know
- * reminders drop it without a log line. A confirmation and its request are responses with flags of
- * their own, so that members can relay them.
+ * A report is the payload of a response with `ResponseFlag.report`. A retransmission request is the
+ * payload of a query that goes directly to one member. Its filter matches no member, so agents that
+ * do not support it drop it without a log line. Lease requests and lease responses are query
+ * responses with their own flags, so that members can relay them.
  *
  * Source: our own; see `docs/internals/protocol/differences.md`.
  */
@@ -37,15 +37,15 @@ import {
 
 /** How long handlers may run unless the query has a timeout, ms. */
 export const RESULTS_TIMEOUT_MS = 60_000;
-/** Most bytes of standard output in a result. Of a longer one, the end is kept. */
+/** Maximum bytes of standard output in a result. If the output is longer, its end is kept. */
 export const RESULT_OUTPUT_BYTES_MAX = 65_536;
 /** The same for standard error. */
 export const RESULT_STDERR_BYTES_MAX = 8_192;
 /** Bytes of output in one report. With the longest head and a long name, it fits into a packet. */
 export const PIECE_BYTES = 768;
-/** Most pieces that one reminder may ask for. */
+/** Maximum number of chunks in one retransmission request. */
 export const PIECES_AT_ONCE_MAX = 16;
-/** Set in the `id` of a confirmation and its request, so that no agent takes them for answers. */
+/** Set in the `id` of lease messages, so that no agent mistakes them for ordinary responses. */
 export const CONFIRMATION_ID_BIT = 0x8000_0000;
 
 export const RESULT_STATES: readonly ResultState[] = [
@@ -60,14 +60,14 @@ export const RESULT_STATES: readonly ResultState[] = [
 ];
 
 /**
- * What a query has done at a member.
+ * The outcome of a query on one member.
  *
  * - `ok`: its handlers have succeeded, with or without output
  * - `failed`: a handler has failed, or could not be started
  * - `no-handler`: it has no handler for this query, so nothing ran
  * - `timeout`: a handler was killed after its own timeout, or still ran when the query ended
- * - `no-answer`: it has not confirmed the query, or has failed or left before its result
- * - `unknown`: it has the query, but does not say what became of it
+ * - `no-answer`: it has not acknowledged the query, or has failed or left before its result
+ * - `unknown`: it has the query, but does not report an outcome
  * - `not-started`: its handlers still waited for their turn when the query ended, and never begin
  * - `incomplete`: its handlers have succeeded, but a part of their output has not arrived
  */
@@ -103,7 +103,7 @@ const OUTCOME_OPTIONS = {
   ms: ["Ms", u32],
 } as const;
 
-/** A result without its output. The pieces hold standard output, then standard error. */
+/** A result without its output. The chunks hold standard output, then standard error. */
 const HEAD = struct({
   ...OUTCOME_FIELDS,
   outputBytes: ["Out", u32],
@@ -111,7 +111,7 @@ const HEAD = struct({
 }, OUTCOME_OPTIONS);
 export type ResultHead = Of<typeof HEAD>;
 
-/** One piece of a result. Piece 0 comes with the head; without a head, it means "no result yet". */
+/** One chunk of a result. Chunk 0 comes with the head; without a head, it means "no result yet". */
 const REPORT = struct({
   index: ["Index", u16],
   piece: ["Piece", bytesOrNil],
@@ -119,12 +119,12 @@ const REPORT = struct({
 export type Report = Of<typeof REPORT>;
 
 const REMINDER = struct({
-  /** `ltime` and `id` identify the query that the reminder is about. */
+  /** `ltime` and `id` identify the query that the request is about. */
   ltime: ["LTime", u64],
   id: ["ID", u32],
-  /** The indexes of the pieces that are wanted. */
+  /** The indexes of the requested chunks. */
   pieces: ["Pieces", slice(u16)],
-  /** The whole query if the member has not confirmed it; empty otherwise. */
+  /** The whole query if the member has not acknowledged it; empty otherwise. */
   query: ["Query", bytesOrNil],
   /** How long ago the query began, ms. */
   ageMs: ["Age", u32],
@@ -134,7 +134,10 @@ const REMINDER = struct({
 });
 export type Reminder = Of<typeof REMINDER>;
 
-/** A confirmation repeats the fields of its request. It has a lease unless the query is over. */
+/**
+ * A lease request or response. The response repeats the fields of the request, and grants a lease
+ * unless the query is over.
+ */
 const CONFIRMATION = struct({
   nonce: ["Nonce", u32],
   /** When the request was sent, ms on the clock of the member. */
@@ -155,18 +158,21 @@ const CONFIRMATION = struct({
 });
 export type Confirmation = Of<typeof CONFIRMATION>;
 
-/** The result of one member, as the engine hands it out and the control port sends it. */
+/** The result of one member, as the engine emits it and the RPC port sends it. */
 const RESULT = struct({
   ...OUTCOME_FIELDS,
   output: ["Output", bytesOrNil],
   stderr: ["Stderr", bytesOrNil],
 }, {
   ...OUTCOME_OPTIONS,
-  /** When the asker saw the member fail, ms since 1970. */
+  /** When the originator saw the member fail, ms since 1970. */
   failedSinceMs: ["FailedSince", f64],
   /** Whether the query was sent to no member at all. */
   isUnsent: ["Unsent", bool],
-  /** Marks a note instead of a result: the member was not asked, because it has just left. */
+  /**
+   * Marks a note instead of a result: the member was not queried, because it has just left and
+   * counts as temporarily absent.
+   */
   isAway: ["Away", bool],
 });
 export type WholeResult = Of<typeof RESULT>;
@@ -189,7 +195,7 @@ export function encodeReport(report: Report): Uint8Array {
   return encodeStruct(VERSION, REPORT, report);
 }
 
-/** @throws {WireError} if the bytes are no report */
+/** @throws {WireError} if the bytes are not a valid report */
 export function decodeReport(bytes: Uint8Array): Report {
   return decodeStruct(REPORT, bytes, "Failed to decode report of a result");
 }
@@ -198,7 +204,7 @@ export function encodeReminder(reminder: Reminder): Uint8Array {
   return encodeStruct(VERSION, REMINDER, reminder);
 }
 
-/** @throws {WireError} if the bytes are no reminder */
+/** @throws {WireError} if the bytes are not a valid retransmission request */
 export function decodeReminder(bytes: Uint8Array): Reminder {
   return decodeStruct(REMINDER, bytes, "Failed to decode reminder of a query");
 }
@@ -207,7 +213,7 @@ export function encodeConfirmation(confirmation: Confirmation): Uint8Array {
   return encodeStruct(VERSION, CONFIRMATION, confirmation);
 }
 
-/** @throws {WireError} if the bytes are neither a confirmation nor a request for one */
+/** @throws {WireError} if the bytes are not a valid lease request or response */
 export function decodeConfirmation(bytes: Uint8Array): Confirmation {
   const context = "Failed to decode confirmation of a query";
   return decodeStruct(CONFIRMATION, bytes, context);
@@ -217,7 +223,7 @@ export function encodeResult(result: WholeResult): Uint8Array {
   return encodeStruct(VERSION, RESULT, result);
 }
 
-/** @throws {WireError} if the bytes are no result */
+/** @throws {WireError} if the bytes are not a valid result */
 export function decodeResult(bytes: Uint8Array): WholeResult {
   return decodeStruct(RESULT, bytes, "Failed to decode result");
 }

@@ -11,7 +11,7 @@
  *
  * Reading is as tolerant as HashiCorp's decoders: a missing field or nil is the zero
  * value of its type, unknown fields are ignored, and integers may have any width.
- * Gossip and RPC differ in how they write texts and byte strings; that is the
+ * Gossip and RPC differ in how they write strings and byte strings; that is the
  * writer's choice, `MsgpackWriter` or `RpcWriter`.
  *
  * A scan first finds the end of a value and enforces the limits, so the readers can
@@ -63,7 +63,7 @@ export type Of<T> = T extends Type<infer Value> ? Value : never;
 /**
  * Reads the value that begins at `offset`; the bytes after it are ignored.
  *
- * @throws {WireError} with go-msgpack's texts
+ * @throws {WireError} with go-msgpack's error messages
  */
 export function decode<T>(
   type: Type<T>,
@@ -207,8 +207,8 @@ export const str: Type<string> = {
 };
 
 /**
- * Text in which U+FFFD replaces what is not UTF-8. For what a user reads: one odd tag
- * must not make a list of members fail.
+ * A string in which U+FFFD replaces invalid UTF-8. It is used for fields shown to users, so that
+ * one malformed tag does not fail a whole member list.
  */
 export const lossyStr: Type<string> = {
   write: str.write,
@@ -218,8 +218,8 @@ export const lossyStr: Type<string> = {
 };
 
 /**
- * A name, which HashiCorp's agents accept in any encoding. One that is not UTF-8 does not fail
- * the message around it: `isUtf8` tells it apart, and it is written as it came.
+ * A name, which HashiCorp's agents accept in any encoding. A name that is not UTF-8 does not fail
+ * its message: `isUtf8` detects it, and it is written back unchanged.
  */
 export const anyName: Type<string> = {
   write: (writer, value) =>
@@ -293,7 +293,7 @@ export function map<T>(
   };
 }
 
-/** Reads a map in pieces; the other arguments are those of `Type.read`. */
+/** Reads a map incrementally; the other arguments are those of `Type.read`. */
 export function* readMap<T>(
   key: Type<string>,
   value: Type<T>,

@@ -12,7 +12,7 @@ const KEY_BYTES: readonly number[] = [16, 24, 32];
 /**
  * Checks the length of a key.
  *
- * @throws {RangeError} with memberlist's texts
+ * @throws {RangeError} with memberlist's error messages
  */
 export function checkKeySize(key: Uint8Array, isPrimary = false): void {
   if (isPrimary && key.length === 0) {

@@ -78,9 +78,9 @@ export const QueryFlag = {
   noBroadcast: 2,
   /** Our own: members report how their handlers have ended; see `query_results.ts`. */
   results: 0x100,
-  /** Our own: the payload is a reminder of such a query. */
+  /** Our own: the payload is a retransmission request for a query with `results`. */
   reminder: 0x200,
-  /** Our own: the sender confirms the query on request, and no handler may begin without that. */
+  /** Our own: the originator grants leases on request, and no handler may begin without a lease. */
   confirmed: 0x400,
 } as const;
 
@@ -90,9 +90,9 @@ export const ResponseFlag = {
   ack: 1,
   /** Our own: the payload is a report. In an ack: reports will follow. */
   report: 0x100,
-  /** Our own: a member asks whether a query still runs; see `query_results.ts`. */
+  /** Our own: a lease request, which asks whether a query still runs; see `query_results.ts`. */
   confirmationRequest: 0x200,
-  /** Our own: the sender of the query answers that. */
+  /** Our own: the originator's response to a lease request. */
   confirmation: 0x400,
 } as const;
 
@@ -265,7 +265,7 @@ export type EventGroup = Of<typeof EVENT_GROUP>;
 const PUSH_PULL_FIELDS = {
   /** The sender's member clock. */
   ltime: ["LTime", u64],
-  /** Status time of every member it knows, including left and failed ones. */
+  /** Status Lamport time of every member it knows, including left and failed ones. */
   statusLTimes: ["StatusLTimes", map(anyName, u64)],
   leftMembers: ["LeftMembers", slice(anyName)],
   /** The sender's event clock. */
@@ -275,7 +275,7 @@ const PUSH_PULL_FIELDS = {
   queryLTime: ["QueryLTime", u64],
 } as const;
 const PUSH_PULL = struct(PUSH_PULL_FIELDS);
-/** For a decoder that reads the largest field in pieces. */
+/** For a decoder that reads the largest field incrementally. */
 const ENCODED_PUSH_PULL = struct({
   ...PUSH_PULL_FIELDS,
   statusLTimes: ["StatusLTimes", encoded],
@@ -410,7 +410,7 @@ function decodeResponse<T>(
   throw new WireError("badType", `Invalid ${name} type: [${shown}${rest}]`);
 }
 
-/** Most bytes of an invalid payload that an error message shows. */
+/** Maximum number of bytes of an invalid payload that an error message shows. */
 const SHOWN_BYTES_MAX = 1_024;
 
 /** A network coordinate on the wire; see `Coordinate`. */
@@ -448,7 +448,7 @@ export function decodePingPayload(payload: Uint8Array): CoordinateRecord {
 const EVENT_DIGEST = struct({
   /** The first Lamport time that the hash covers. */
   from: ["From", u64],
-  /** How many times it covers. */
+  /** How many Lamport times it covers. */
   count: ["Count", u16],
   hash: ["Hash", u32],
 });

@@ -4,9 +4,10 @@
  * Since protocol 3, meta is the byte ff and a map from text to text. In protocol 2,
  * which has only the tag `role`, meta is its value. The first byte tells them apart.
  *
- * After the map, our agents append marks that announce what they support: that they *echo*, which
- * means that they forward each new broadcast at once to their neighbours on the hash ring
- * (`lib/swim/ring/hash_ring.ts`), and that they send the cluster mark. Serf ignores what follows the map.
+ * After the map, our agents append marks that announce two capabilities: *ring forwarding*, which
+ * sends each new broadcast at once to the neighbours on the hash ring
+ * (`lib/swim/ring/hash_ring.ts`), and the cluster mark. HashiCorp's Serf ignores what follows the
+ * map.
  *
  * Source: serf `serf.go` (`encodeTags`, `decodeTags`) and `query.go`.
  */
@@ -26,7 +27,7 @@ const TAGS_MAGIC = 0xff;
 /** First protocol version with tags other than `role`. */
 const TAGS_PROTOCOL = 3;
 const ROLE = "role";
-/** Last byte of the meta of a node that echoes. It occurs neither in UTF-8 nor in msgpack. */
+/** Last byte of the meta with ring forwarding. It occurs neither in UTF-8 nor in msgpack. */
 const ECHO_MARK = 0xc1;
 /** Follows the map, before that byte, if the node marks its packets (`cluster_mark.ts`). */
 const MARKS_PACKETS = [0xc1, 0x6e] as const;
@@ -102,7 +103,7 @@ function readTags(meta: Uint8Array, tags: Map<string, string>): void {
   throw msgpackError(`${unreadable} is not valid UTF-8`);
 }
 
-/** Appends the mark of a node that echoes, if the meta has room for it. */
+/** Appends the mark that announces ring forwarding, if the meta has room for it. */
 export function markEcho(meta: Uint8Array, bytesMax: number): Uint8Array {
   const hasRoom = meta[0] === TAGS_MAGIC && meta.length < bytesMax;
   return hasRoom ? Uint8Array.of(...meta, ECHO_MARK) : meta;
@@ -113,7 +114,10 @@ export function echoes(meta: Uint8Array): boolean {
   return meta[0] === TAGS_MAGIC && meta.at(-1) === ECHO_MARK;
 }
 
-/** Says that the node marks its packets, if the meta has room. Call it before `markEcho`. */
+/**
+ * Announces that the node marks its packets, if the meta has room. Call it before
+ * `announceRingForwarding`.
+ */
 export function announceMarks(meta: Uint8Array, bytesMax: number): Uint8Array {
   const hasRoom = meta[0] === TAGS_MAGIC &&
     meta.length + MARKS_PACKETS.length < bytesMax;

@@ -100,7 +100,7 @@ export function isStreamType(type: number): boolean {
     type === MessageType.error || type === MessageType.released;
 }
 
-/** Finds the end of a body that arrives in pieces. */
+/** Finds the end of a body that arrives in chunks. */
 export class BodyScanner {
   readonly #scanner = new MsgpackScanner(STRUCT_LIMITS);
   /** The structs left to scan. The first one, the header, tells how many node states follow. */

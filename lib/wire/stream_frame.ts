@@ -56,7 +56,7 @@ export type StreamRole = "accepting" | "dialing";
 
 /** Type byte and length of a sealed frame. */
 const FRAME_HEADER_BYTES = 5;
-/** Most overhead of a compress message around its buffer. */
+/** Maximum overhead of a compress message around its buffer. */
 const COMPRESS_SLACK_BYTES = 1_024;
 const LABEL_FAILURE = "failed to receive and remove the stream label header";
 
@@ -142,8 +142,8 @@ export class StreamReader {
    *
    * Byte fields of the message may be views into `bytes`; copy them to keep them.
    *
-   * @returns `undefined` while the message is incomplete; then a chore that decodes it, and throws
-   * a `WireError` if it is invalid
+   * @returns `undefined` while the message is incomplete; then an incremental task that decodes it,
+   * and throws a `WireError` if it is invalid
    * @throws {WireError} if the stream is refused; don't call `add` again
    */
   add(bytes: Uint8Array): Chore<StreamMessage> | undefined {
@@ -395,7 +395,7 @@ function failureOf(type: number | undefined): string {
 
 /**
  * The bytes that have arrived and are still needed. They are copied only if a message
- * arrives in several pieces, and the buffer grows with the bytes that have arrived.
+ * arrives in several chunks, and the buffer grows with the bytes that have arrived.
  */
 class HeldBytes {
   bytes: Uint8Array = EMPTY_BYTES;

@@ -1,7 +1,7 @@
 /**
  * Decodes UTF-8, with a cache for the short names that messages repeat.
  *
- * Messages contain the same few hundred names over and over. So short ASCII texts are
+ * Messages contain the same few hundred names over and over. So short ASCII strings are
  * first looked up in a small table: this is faster than decoding, and all messages
  * share one string per name. The table has a fixed size; a collision overwrites.
  */
@@ -62,8 +62,8 @@ const ESCAPE_BASE = 0xdc00;
 const ESCAPED = /^[^\u0080-\udc7f\udd00-\uffff]*$/;
 
 /**
- * Keeps bytes that are not UTF-8 in a text. It differs from every decoded text, and is printed
- * with U+FFFD for each byte that is not ASCII.
+ * Stores bytes that are not valid UTF-8 in a string. The result differs from every decoded string,
+ * and is printed with U+FFFD for each byte that is not ASCII.
  */
 export function escapeBytes(bytes: Uint8Array): string {
   let text = "";
@@ -78,7 +78,7 @@ export function unescapeBytes(text: string): Uint8Array {
   return Uint8Array.from(text, (char) => char.charCodeAt(0) & 0xff);
 }
 
-/** False for a text from `escapeBytes`. */
+/** False for a string from `escapeBytes`. */
 export function isUtf8(text: string): boolean {
   return text.isWellFormed() || !ESCAPED.test(text);
 }

@@ -1,8 +1,8 @@
 /**
  * Checks whether all nodes agree once the faults have ended.
  *
- * It asks the engines themselves about every pair of nodes, which is slow;
- * `views.ts` tells cheaply when it is worth while.
+ * It queries the engines about every pair of nodes, which is slow. `views.ts` provides a cheap test
+ * of whether this full check is worth running.
  */
 
 import {
@@ -105,10 +105,9 @@ function* outdatedMembers(
 }
 
 /**
- * Whether a status is right for a live node. One that left and came back may be listed as
- * leaving for good: a push/pull with a member that missed its return brings the old leave back,
- * and the node never hears of it. Serf's protocol does not gossip a leave that arrives this
- * way.
+ * Whether a status is correct for a live node. A node that left and came back may be listed as
+ * leaving permanently: a push/pull with a member that missed its return brings the old leave back,
+ * and the node never learns of it. Serf's protocol does not gossip a leave that arrives this way.
  */
 function isAlive(status: MemberStatus, subject: SimNode): boolean {
   return status === "alive" || (status === "leaving" && subject.hasLeft);

@@ -48,7 +48,7 @@ export function spreadMs(config: SerfConfig, nodes: number): number {
   return rounds * gossipIntervalMs;
 }
 
-/** From a crash until every member lists the crashed one as failed, ms. */
+/** From a crash until every member lists the crashed node as failed, ms. */
 export function detectionMs(config: SerfConfig, nodes: number): number {
   const { probeIntervalMs, awarenessMaxMultiplier } = config.swim.profile;
   const intervals = Math.min(2 * nodes - 1, UNPROBED_INTERVALS_MAX);
@@ -57,9 +57,8 @@ export function detectionMs(config: SerfConfig, nodes: number): number {
 }
 
 /**
- * From the end of all faults until no node holds a wrong belief about a live
- * member, ms. The member learns in a push/pull or a reconnect that it is called
- * dead, and refutes.
+ * Time from the end of all faults until no node lists a wrong status for a live member, ms. The
+ * member learns in a push/pull or a reconnect that it was declared dead, and refutes.
  */
 export function repairMs(config: SerfConfig, nodes: number): number {
   const { pushPullIntervalMs: intervalMs } = config.swim.profile;
@@ -68,7 +67,7 @@ export function repairMs(config: SerfConfig, nodes: number): number {
     suspicionMaxMs(config, nodes) + spreadMs(config, nodes);
 }
 
-/** From the end of all faults until every belief is true, ms. */
+/** Time from the end of all faults until every node lists every member correctly, ms. */
 export function convergenceMs(config: SerfConfig, nodes: number): number {
   return detectionMs(config, nodes) + repairMs(config, nodes);
 }

@@ -1,23 +1,23 @@
 /**
- * Checks the rules that hold at every moment, whatever the faults.
+ * Checks the invariants that must hold at every moment, whatever the faults.
  *
  * 1. A node's record of a member never goes back: not to an older incarnation,
  *    and within one incarnation only from alive to suspect to dead or left,
  *    which are final. (A record ends when the member is forgotten, or when
  *    another address takes the name of a dead or left member.)
  * 2. Only the owner of a name raises its incarnation.
- * 3. A serving node never calls itself dead.
- * 4. A live, reachable node is not called dead for longer than `repairMs`.
+ * 3. A serving node never lists itself as dead.
+ * 4. A live, reachable node is not listed as dead for longer than `repairMs`.
  * 5. Member events are in a possible order: no member joins twice, or fails
  *    before it joined.
  * 6. A user event is delivered at most once per process of a node, and also across restarts
  *    that keep the snapshot.
  * 7. Lamport clocks never decrease.
  * 8. Queues stay under their limits, and streams end within their time limit, except for the
- *    watch connections between neighbours. Each inquiry into a crash waits for a timer or a
+ *    watch connections between neighbours. Each crash check waits for a timer or a
  *    dial.
  * 9. The user events of one sender are delivered in the order in which they were sent.
- * 10. A node that starts with an empty disk delivers no user event from before.
+ * 10. A node that starts with an empty disk delivers no user event from before its start.
  * 11. No node lists a member of another cluster, or gets its events (`stranger_checker.ts`).
  * 12. A node never moves to an address at which no member reaches it.
  *
@@ -50,7 +50,7 @@ import type { Report, Violation } from "./violation.ts";
 
 /** The statistics count three queues as one: our leaves, other leaves, other intents. */
 const INTENT_QUEUES = 3;
-/** Violations kept per rule. One mistake can break a rule many times. */
+/** Violations kept per rule. One bug can break a rule many times. */
 const VIOLATIONS_KEPT = 3;
 /** Largest cluster that is checked after every input by default. */
 const SMALL_CLUSTER = 16;
@@ -62,11 +62,11 @@ const INPUTS_PER_CHECK = 101;
 const INPUTS_PER_STATISTICS = 7;
 const CALLED_DEAD_EVERY_MS = 1_000;
 
-/** The largest share of each limit that a run used, above 1 if it broke the promise. */
+/** The largest share of each limit that a run used, above 1 if it exceeded the limit. */
 export interface UsedLimits {
   /** Time until all nodes agree after the faults. */
   readonly agreement: number;
-  /** Time for which a live, reachable node is called dead. */
+  /** Time for which a live, reachable node is listed as dead. */
   readonly calledDead: number;
   /** Length of a queue of intents or user events. */
   readonly queues: number;
@@ -93,8 +93,8 @@ export class Checkers implements ClusterObserver {
   /**
    * @param cluster with all its nodes; it must not grow afterwards
    * @param everyInputUpTo largest cluster that is checked after every input
-   * @param isForeign whether a node handles user events by the rules of another program;
-   * 6, 9 and 10 do not apply to those
+   * @param isForeign whether a node handles user events by the rules of another implementation;
+   * rules 6, 9 and 10 do not apply to such a node
    */
   constructor(
     cluster: Cluster,
@@ -192,7 +192,7 @@ export class Checkers implements ClusterObserver {
     const { engine } = node;
     if (engine === undefined) return;
     this.#tables.noteOwn(node, engine.swim);
-    // A node that has lost its name has ended all timers.
+    // A node that has lost a name conflict has shut down and cancelled all timers.
     const stalled = engine.state === "shutdown"
       ? []
       : engine.swim.stalledInquiries?.();
@@ -220,7 +220,7 @@ export class Checkers implements ClusterObserver {
   }
 }
 
-/** What a node held about a member at the last check. */
+/** A node's record of a member, as of the last check. */
 interface Held {
   /** The engine's own record. A new object means that the member was forgotten meanwhile. */
   readonly record: SwimMember;

@@ -1,7 +1,7 @@
 /**
  * Checks the rules about events, 4 to 6, 9 and 10 in the list in `checkers.ts`.
  *
- * They apply to the events of engines. `handler_checker.ts` looks behind the coalescing.
+ * They apply to the events of engines. `handler_checker.ts` checks them after coalescing.
  */
 
 import { hexText } from "../../kit/bytes.ts";
@@ -104,13 +104,13 @@ export class EventChecker {
   }
 }
 
-/** Rule 4: a live, reachable node is not called dead for long. */
+/** Rule 4: a live, reachable node is not listed as dead for long. */
 export class CalledDeadChecker {
   #longest = 0;
   readonly #cluster: Cluster;
   readonly #limitMs: number;
   readonly #report: Report;
-  /** Whom each node calls dead, and since when, ms. */
+  /** For each node, the members that it lists as dead, and since when, ms. */
   readonly #dead = new Map<SimNode, Map<SimNode, number>>();
   /** When a node or its links last changed, ms. */
   readonly #disturbedMs = new Map<SimNode, number>();
@@ -238,19 +238,23 @@ export class OrderChecker {
   }
 }
 
-/** Gossip may bring an event for so long after it was sent, ms. */
+/** How long after it was sent an event may still arrive by gossip, ms. */
 const UNDER_WAY_MS = 10_000;
 
 /**
- * Rule 10: a node that starts with an empty disk delivers no event from before. HashiCorp's agents
- * gossip an event however late they get it, so it counts as still spreading while one of them
- * receives it for the first time. Our agents have no such excuse, not even after a pause.
+ * Rule 10: a node that starts with an empty disk delivers no event from before its start.
+ * HashiCorp's agents gossip an event however late they get it, so it counts as still spreading
+ * while one of them receives it for the first time. This exception does not apply to our agents,
+ * even after a pause.
  */
 export class PastChecker {
   readonly #report: Report;
-  /** By event name: when it was sent, or last reached an older foreign node for the first time. */
+  /**
+   * By event name: when it was sent, or when it last reached a node of another implementation that
+   * was already running and did not have it yet.
+   */
   readonly #heardMs = new Map<string, number>();
-  /** By observer; absent for those that had a snapshot. */
+  /** Start times by observer; absent for nodes that started with a snapshot. */
   readonly #startedMs = new Map<number, number>();
 
   constructor(report: Report) {
@@ -267,7 +271,7 @@ export class PastChecker {
     else this.#startedMs.delete(index);
   }
 
-  /** A node whose clock jumps while no time passes must believe that it has started earlier. */
+  /** Records a clock jump, after which the node considers its start to be that much longer ago. */
   jumps({ index }: Pick<SimNode, "index">, byMs: number): void {
     const startedMs = this.#startedMs.get(index);
     if (startedMs !== undefined) this.#startedMs.set(index, startedMs - byMs);

@@ -1,8 +1,8 @@
 /**
- * Checks the member events that handlers and streams get, behind the coalescing of an agent.
+ * Checks the member events that handlers and streams get, after an agent has coalesced them.
  *
  * Simulated engines do not coalesce, so that the other checkers see each change. Here their events
- * pass through the same `EventPipeline` as in an agent. Two rules hold for what comes out:
+ * pass through the same `EventPipeline` as in an agent. Two rules hold for its output:
  *
  * - It is a possible history: the order of rule 5 in `checkers.ts`, and a member keeps its address
  *   from its join to its leave or failure.

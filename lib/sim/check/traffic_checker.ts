@@ -3,7 +3,8 @@
  * its load balancers, and checks that no healthy member loses its traffic by such a mark.
  *
  * A member is healthy while its process exists, paused and slow ones included, and at most one
- * other running member is cut off from it. Lost, late and repeated packets are no excuse.
+ * other running member is cut off from it. Packet loss, delay and duplication do not make it
+ * unhealthy.
  *
  * 1. *healthy keeps traffic*: a node only marks a member that was not healthy, or was cut off from
  *    this node, a moment ago.
@@ -17,7 +18,10 @@ import type { Cluster, ClusterObserver, Lifecycle } from "../cluster.ts";
 import type { SimNode } from "../node.ts";
 import type { Report } from "./violation.ts";
 
-/** How long a check may rest on what has ended, ms. The tail of a noisy network takes 5 s. */
+/**
+ * How long after a fault has ended it may still cause a mark, ms. A noisy network delays packets by
+ * up to 5 s.
+ */
 const OUTDATED_MS = 7_000;
 
 export class TrafficChecker implements ClusterObserver {

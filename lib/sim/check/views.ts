@@ -1,5 +1,6 @@
 /**
- * Compares what nodes believe about each other with the truth.
+ * Compares each node's *belief* about every member (the status implied by the last member event)
+ * with the member's actual state.
  *
  * It follows the member events of all nodes, as an application would, and keeps a count of
  * wrong beliefs. So the question whether a thousand nodes agree is answered by one counter, not
@@ -31,7 +32,7 @@ const BELIEF_AFTER: Readonly<Partial<Record<MemberEventType, Belief>>> = {
 /** The truth about a node. `any`: it is paused or has never run, so any belief is fine. */
 type Truth = "alive" | "gone" | "any";
 
-/** A live, reachable node that was called failed. */
+/** A live, reachable node that was declared failed. */
 export interface FalseFailure {
   readonly atMs: number;
   readonly observer: SimNode;
@@ -71,7 +72,7 @@ export class Views implements ClusterObserver {
     return this.#wrong;
   }
 
-  /** How often a live, reachable node was called failed. */
+  /** How often a live, reachable node was declared failed. */
   get falseFailureCount(): number {
     return this.#falseFailureCount;
   }

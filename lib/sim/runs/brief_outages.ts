@@ -1,11 +1,11 @@
 /**
- * Runs outages that are shorter than the suspicion timeout: no member may be called failed
+ * Runs outages that are shorter than the suspicion timeout: no member may be declared failed
  * because of them.
  *
  *     calm ── a firewall rejects ── calm ── one node is cut off ── calm ── another one ...
  *
  * They follow the plan of a run, when all nodes agree again. During the plan, faults overlap,
- * and a live member may rightly be called failed, so no rule could detect a premature failure
+ * and a live member may rightly be declared failed, so no rule could detect a premature failure
  * there.
  */
 

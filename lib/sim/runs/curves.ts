@@ -84,15 +84,15 @@ export interface CurveReport {
   readonly busyEvent: Curve;
   readonly failure: Curve;
   readonly crashed: number;
-  /** When another node first called each crashed one failed, ms, ascending. */
+  /** When each crashed node was first declared failed by another node, ms, ascending. */
   readonly firstDetectionsMs: readonly number[];
   readonly falseFailures: number;
   readonly hash: string;
 }
 
 /**
- * In larger clusters, all but so many nodes know each other from the start (`formed.ts`): to
- * form a cluster takes time and memory that grow with its square.
+ * In larger clusters, all but `NEWCOMERS` nodes know each other from the start (`formed.ts`),
+ * because forming a cluster takes time and memory quadratic in its size.
  */
 const FORMED_ABOVE = 2_000;
 const NEWCOMERS = 100;
@@ -101,7 +101,7 @@ const START_EVERY_MS = 50;
 const QUIET_MS = 40_000;
 /** Time between two updates, ms. By then gossip has ended. */
 const PAUSE_MS = 10_000;
-/** Share of a healthy cluster that crashes at the end, and the most nodes. */
+/** Share of a healthy cluster that crashes at the end, and the maximum number of crashes. */
 const CRASHED_SHARE = 0.02;
 const CRASHED_MAX = 20;
 
@@ -110,7 +110,7 @@ const PARTS = { quiet: 0.66, join: 0.82, event: 0.87, crash: 0.91 } as const;
 const FORMING_STEPS = 50;
 const FORMING_POWER = 2.5;
 /**
- * Share of the forming whose cost is the same for each node. It only affects the progress
+ * Share of cluster formation whose cost is the same for each node. It only affects the progress
  * shown.
  */
 const FORMING_EVEN = 0.1;
@@ -140,7 +140,7 @@ export function measureCurves(options: CurveOptions): CurveReport {
   for (let step = 1; step <= FORMING_STEPS; step++) {
     const done = step / FORMING_STEPS;
     cluster.runUntil(overMs * done);
-    // Each node costs more than the one before, because it has more to hear of.
+    // Each node costs more than the one before, because it has more members to learn.
     const share = FORMING_EVEN * done +
       (1 - FORMING_EVEN) * done ** FORMING_POWER;
     onPart("the cluster forms", PARTS.quiet * share);
@@ -299,7 +299,7 @@ function rateSince(
 
 /**
  * An estimate of the time and memory that `measureCurves` needs, so that a run that cannot fit
- * is refused early. The constants were measured with 500 to 5,000 nodes on one processor of a
+ * is refused early. The constants were measured with 500 to 5,000 nodes on one CPU of a
  * busy machine. Packet loss adds time.
  */
 export interface CurveNeeds {

@@ -1,5 +1,5 @@
 /**
- * Draws random plans of faults, and random circumstances for them, from a seed.
+ * Generates random fault plans and random cluster configurations from a seed.
  *
  * Every fault is drawn, whether or not its class is switched on; the classes
  * that are off are removed afterwards. So a failing seed can be reduced by
@@ -50,7 +50,7 @@ const SLOW_MAX_MS = 4_000;
 const LEAVE_MS = 8_000;
 /** How long a proxy refuses all connections while it starts again, ms. */
 const PROXY_MS = 2_000;
-/** Time between two nodes of a rolling restart, ms, and the most nodes. */
+/** Time between two nodes of a rolling restart, ms, and the maximum number of nodes restarted. */
 const ROLL_EVERY_MS = 6_000;
 const ROLLED_MAX = 8;
 /** Factor for the wait before a name is reused: sometimes the death is known by then. */
@@ -117,7 +117,10 @@ export function drawFaultPlan(options: FaultPlanOptions): Plan {
   return steps.sort((a, b) => a.atMs - b.atMs);
 }
 
-/** A proxy on all machines refuses for a moment, then a firewall on one link for longer. */
+/**
+ * A proxy on all machines briefly refuses connections. Later, a firewall refuses them on one link
+ * for longer.
+ */
 function addRefusals(
   { seed, nodes, fromMs, toMs }: FaultPlanOptions,
   add: Add,
@@ -147,7 +150,7 @@ function addFirewall(
   add(startMs + lastingMs, { kind: "firewall", node, isOn: false });
 }
 
-/** A firewall ends all open streams twice, and later forgets those of that time. */
+/** A firewall resets all open streams twice. The third time, it silently drops their packets. */
 function addResets(
   { seed, fromMs, toMs }: FaultPlanOptions,
   add: Add,
@@ -162,7 +165,7 @@ function addResets(
 
 /**
  * Adds faults that involve foreign clusters. A seed is withdrawn at the start. In half of the
- * runs, a member becomes everybody's seed, stops, and returns at another address. Foreign
+ * runs, a member becomes the seed of all nodes, stops, and returns at another address. Foreign
  * clusters take over the abandoned addresses.
  */
 function addStrangers(
@@ -339,7 +342,7 @@ function addFault(
       break;
     }
     case "userEvent":
-      // Two in a row, because their order counts.
+      // Two in a row, because their order matters.
       for (const name of [`open-${i}`, `shut-${i}`]) {
         add(startMs, { kind: "userEvent", node: other, name });
       }
@@ -390,10 +393,10 @@ export function drawNoise(
 
 /** AES-128, the fastest. */
 const KEY_BYTES = 16;
-/** In some runs, the name of a member that is dead for so long is free, ms. */
+/** In some runs, a member's name can be reused after it has been dead for this long, ms. */
 const RECLAIM_MS = 1_000;
 
-/** Draws random circumstances: snapshots, keys and settings. */
+/** Draws a random cluster configuration: snapshots, keys and settings. */
 export function drawCircumstances(
   seed: number,
 ): Pick<ClusterOptions, "snapshots" | "keys"> & {

@@ -21,7 +21,7 @@ const SPREAD_MS = 15_000;
 /** How long a member is alone before it sends, and after it, ms. */
 const ALONE_MS = 60_000;
 const QUERY_TIMEOUT_MS = 1_000;
-/** In a larger cluster, nobody is left alone: all those leaves would take too long. */
+/** Larger clusters skip the `longAlone` scenario, because all the leaves would take too long. */
 const ALONE_NODES_MAX = 32;
 
 /**
@@ -89,7 +89,7 @@ function joinDuringCut(
 }
 
 /**
- * All members but one leave. That one sends an event and a query. Much later a node with an
+ * All members but one leave. The last member sends an event and a query. Much later a node with an
  * empty disk joins through its seeds, and must deliver neither. Rule 10 of `checkers.ts` checks
  * the event.
  */

@@ -48,7 +48,7 @@ export interface SimulationOptions extends ClusterOptions {
    * @default {false}
    */
   readonly hasReaders?: boolean;
-  /** Nodes that handle user events by the rules of another program. */
+  /** Nodes that handle user events by the rules of another implementation. */
   readonly isForeign?: (node: SimNode) => boolean;
   /** Called with the cluster before it runs, for observers. */
   readonly onCluster?: (cluster: Cluster) => void;
@@ -65,9 +65,9 @@ export interface SimulationReport {
   readonly violations: readonly Violation[];
   /** From the end of the plan to agreement, ms; `undefined` if not demanded or reached. */
   readonly agreedAfterMs: number | undefined;
-  /** How near the run came to the limits of what is promised. */
+  /** How close the run came to each guaranteed limit. */
   readonly used: UsedLimits;
-  /** How often a live, reachable node was called failed. */
+  /** How often a live, reachable node was declared failed. */
   readonly falseFailures: number;
   readonly faults: Readonly<FaultCounts>;
   /** Packets sent by all nodes together. */
@@ -122,7 +122,7 @@ export function simulate(options: SimulationOptions): SimulationReport {
   if (options.endsWithOutages && agreedAfterMs !== undefined) {
     runBriefOutages(cluster, { seed, report });
   }
-  // Nodes of another program have their own rules for events.
+  // Nodes of another implementation have their own rules for events.
   if (options.endsWithLateJoins && agreedAfterMs !== undefined && !isForeign) {
     const { mask = ALL_FAULTS } = options;
     runLateJoins(cluster, { seed, mask }, report);

@@ -10,7 +10,7 @@
  *     no mark         accepted while we know a member that does not mark its packets
  *
  * HashiCorp's agents, our earlier releases and nodes without a cluster name do not mark their
- * packets. Such a node joins by a push/pull, and the other members hear of it in marked packets.
+ * packets. Such a node joins by a push/pull, and the other members learn of it in marked packets.
  * Until then, they answer its pings, but ignore its claims about other members.
  *
  * A node without a name has the opposite rule: it accepts marked packets only while it knows a
@@ -87,7 +87,7 @@ export class ClusterGuard {
     return true;
   }
 
-  /** Whether we believe a message of a packet that `refusesPacket` has let pass. */
+  /** Whether to process a message from a packet that has passed `refusesPacket`. */
   accepts(message: Message, isMarked: boolean): boolean {
     const core = this.#core;
     if (isMarked === this.#isNamed) return true;

@@ -1,26 +1,28 @@
 /**
- * Detects a crashed process from evidence, long before a suspicion would time out.
+ * Crash detection: recognizes a crashed process by its closed and refused TCP connections, long
+ * before a suspicion would time out.
  *
  * When a process dies and its machine keeps running, the machine closes the connections of the
  * process and refuses new ones. A paused process, a dead machine and a cut cable do neither. So
- * silence is never evidence of a death; it only takes traffic away (`silence_evidence.ts`).
+ * a lack of responses never proves a crash; it only stops traffic (`silence_evidence.ts`).
  *
- * A firewall refuses connections too, and it refuses every member alike, so more witnesses prove
+ * A firewall refuses connections too, and it refuses every member alike, so more observers prove
  * nothing. The independent evidence is the idle watch connection between neighbours
  * (`watch_connections.ts`): a firewall that rejects packets leaves it open, and a crash closes it.
  *
  *     our watch connection to the member has closed, a dial is refused,
  *         |              or another member suspects a member near us
  *         v
- *      inquiry --a sign of life--------------------> end: the member is alive
+ *   crash check --a sign of life-------------------> end: the member is alive
  *      | ^   | --a watch connection is still open--> end: the suspicion decides
- *      | |   | --more dials silent than refused----> end: the suspicion decides
+ *      | |   | --most dials get no response--------> end: the suspicion decides
  *      | +---+ ping, wait, dial; refused again
  *      |
  *      +--second refusal--> we accuse the member
  *      +--sixth refusal, and enough others accuse it too--> dead
  *
- * These rules prevent false deaths:
+ * "The suspicion decides" means that the ordinary SWIM suspicion timeout applies. These rules
+ * prevent a live member from being declared dead:
  *
  * - A refusal counts only if the ping before it had time to be answered.
  * - Only a node whose watch connection has closed begins a suspicion or declares a death. Before it
@@ -67,8 +69,8 @@ const CONFIRMATIONS_MAX = 2;
  */
 const UNCONFIRMED_MS = 2_500;
 /**
- * Longest inquiry, in probe timeouts, but at least twice `UNCONFIRMED_MS`. Without enough accusers
- * by then, the suspicion decides.
+ * Maximum duration of a crash check, in probe timeouts, but at least twice `UNCONFIRMED_MS`.
+ * Without enough accusers by then, the ordinary suspicion timeout applies.
  */
 const INQUIRY_TIMEOUTS_MAX = 10;
 /** The wait between two dials is at least this share of the time since the first refusal. */
@@ -81,18 +83,19 @@ const VERIFIERS_PER_SIDE = 3;
 const PORT_CLOSE_MS = 20;
 /**
  * A dying process may close its connections well before its port, so a dial can connect and get no
- * ack. After a watch connection has closed, an inquiry tolerates this many such dials.
+ * ack. After a watch connection has closed, a crash check tolerates this many such dials.
  */
 const SILENCES_AFTER_CLOSE = 2;
-/** Most inquiries at a time. Further members are left to the ordinary suspicion. */
+/** Maximum number of concurrent crash checks. Further members are left to ordinary suspicion. */
 const INQUIRIES_MAX = 256;
-/** Most members that have their own budget for inquiries. */
+/** Maximum number of members that have their own budget for crash checks. */
 const SUSPECTS_MAX = 64;
-/** Most members of which we remember our evidence; beyond this, the oldest is dropped. */
+/** Maximum number of crashes that we remember having detected; the oldest is dropped first. */
 const CRASHED_MAX = 1_024;
 
 /**
- * What began an inquiry: a refused dial, another member's accusation, or a closed watch connection.
+ * What started a crash check: a refused dial, another member's accusation, or a closed watch
+ * connection.
  */
 type Trigger = "refusal" | "accusation" | "watchClosed";
 
@@ -104,14 +107,14 @@ export interface WatchStatus {
   watchersOf(member: Member): Descriptor[];
 }
 
-/** The evidence that one inquiry has collected about a member that may have crashed. */
+/** The evidence that one crash check has collected about a member that may have crashed. */
 interface Case {
   readonly inquiry: Inquiry;
   readonly name: string;
-  /** The member's incarnation when the inquiry began. A newer one is a sign of life. */
+  /** The member's incarnation when the check began. A newer one is a sign of life. */
   readonly incarnation: number;
   readonly trigger: Trigger;
-  /** Whether our last watch connection to the member has closed, before or during the inquiry. */
+  /** Whether our last watch connection to the member has closed, before or during the check. */
   hasLostWatch: boolean;
   hasAccused: boolean;
   refusals: number;
@@ -135,11 +138,11 @@ export interface CrashEvidenceParts {
 export class CrashEvidence {
   readonly #core: SwimCore;
   readonly #parts: CrashEvidenceParts;
-  /** The running inquiries, by the member's name. */
+  /** The running crash checks, by the member's name. */
   readonly #cases = new Map<string, Case>();
   /** By name, the incarnation for which we have our own evidence of a crash. */
   readonly #crashed = new Map<string, number>();
-  /** Limits the inquiries that forged accusations and watch connections can cause. */
+  /** Limits the crash checks that forged accusations and watch connections can cause. */
   readonly #budget: RateBudget;
 
   constructor(core: SwimCore, parts: CrashEvidenceParts) {
@@ -160,7 +163,7 @@ export class CrashEvidence {
     return this.#crashed.get(name) === incarnation;
   }
 
-  /** Names the members whose inquiry has neither a timer nor a dial. The simulator expects none. */
+  /** Returns the members whose check has neither a timer nor a dial. The simulator expects none. */
   stalled(): string[] {
     if (this.#cases.size === 0) return [];
     return [...this.#cases.values()].filter(({ inquiry }) => inquiry.isStalled)
@@ -169,7 +172,10 @@ export class CrashEvidence {
 
   // --- Inputs ---------------------------------------------------------------
 
-  /** The member has shown that it lives. Even a firewall that rejects all may let its pings out. */
+  /**
+   * Ends the crash check of a member that has shown a sign of life. A firewall that rejects all
+   * inbound traffic may still let the member's pings out.
+   */
   answered(name: string): void {
     this.#cases.get(name)?.inquiry.end("answered");
   }
@@ -186,7 +192,7 @@ export class CrashEvidence {
     if (found !== undefined) this.#dial(found);
   }
 
-  /** Begins an inquiry because a watch connection to the member has closed. */
+  /** Begins a crash check because a watch connection to the member has closed. */
   watchClosed(name: string): void {
     const core = this.#core;
     const member = core.members.get(name);
@@ -206,7 +212,7 @@ export class CrashEvidence {
   /**
    * Handles the outcome of any dial to a member, including those of probes and push/pulls.
    *
-   * @param dialer the case whose inquiry made the dial, if any
+   * @param dialer the state of the crash check that made the dial, if any
    */
   dialEnded(
     member: Member | undefined,
@@ -243,10 +249,10 @@ export class CrashEvidence {
   }
 
   /**
-   * Counts a dial that was neither answered nor refused, and ends the inquiry if there are too
+   * Counts a dial that was neither answered nor refused, and ends the check if there are too
    * many.
    *
-   * @returns whether the inquiry has ended
+   * @returns whether the check has ended
    */
   #countSilence(found: Case): boolean {
     const { hasLostWatch, refusals } = found;
@@ -256,7 +262,7 @@ export class CrashEvidence {
     return true;
   }
 
-  /** Begins an inquiry, unless it is not allowed or an open watch connection makes it needless. */
+  /** Starts a crash check, unless it is not allowed or a watch connection is still open. */
   #open(known: Member, trigger: Trigger): Case | undefined {
     const core = this.#core;
     const isWanted = this.isOn && known.isLive && !core.isSelf(known.name);
@@ -298,7 +304,7 @@ export class CrashEvidence {
     const core = this.#core;
     const { nowMs } = core;
     const overdueMs = this.#parts.roundTrips.waitMs(member.name);
-    // Concurrent dials count as one refusal. The inquiry's own dial may also be too early, if
+    // Concurrent dials count as one refusal. The check's own dial may also be too early, if
     // `overdueMs` has grown since the last one; the timer then repeats it.
     const countsFromMs = found.latestMs + overdueMs;
     if (nowMs < countsFromMs) {
@@ -336,7 +342,7 @@ export class CrashEvidence {
     return this.#parts.watches.isOpenTo(member);
   }
 
-  /** Asks the other watchers. If one has an open connection, its ack ends the inquiry. */
+  /** Asks the other watchers. If one has an open connection, its ack ends the check. */
   #askWatchers(member: Member, { seqNo }: Inquiry): void {
     const core = this.#core;
     for (const { name, address } of this.#parts.watches.watchersOf(member)) {
@@ -362,7 +368,7 @@ export class CrashEvidence {
     this.#parts.claims.accuse(this.#core.claim("suspect", found));
   }
 
-  /** The members that verify a suspicion of this one. */
+  /** The members that verify a suspicion of the given member. */
   #verifiersOf(member: Member): Descriptor[] {
     const { members } = this.#core;
     const isAlive = ({ name }: Descriptor) =>
@@ -415,7 +421,7 @@ export class CrashEvidence {
     this.#parts.claims.dead(core.claim("dead", found));
   }
 
-  /** Forgets a case, and counts its outcome if it was the verification of an accusation. */
+  /** Removes a finished check, and counts its outcome if it verified an accusation. */
   #ended({ name, trigger, refusals }: Case, how: InquiryEnd): void {
     const { metrics } = this.#core;
     this.#cases.delete(name);

@@ -1,7 +1,7 @@
 /**
- * One inquiry: we ask a member's process (with pings) and its machine (with dials) whether they are
- * still there. This file sends, waits and ends. The rules that turn refused dials into a death are
- * in `crash_evidence.ts`.
+ * One crash check: tests a member's process with pings, and its machine with TCP dials. This file
+ * handles the messages and timers. The rules that decide when refused dials prove a crash are in
+ * `crash_evidence.ts`.
  */
 
 import { assert } from "../../kit/assert.ts";
@@ -13,20 +13,20 @@ import type { DialListener } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
 
 /**
- * How an inquiry has ended.
+ * How a crash check has ended.
  *
  * - `confirmed`: the process has crashed.
  * - `answered`: the member has shown a sign of life.
- * - `unclear`: the inquiry has found nothing, so the ordinary suspicion decides.
+ * - `unclear`: the check was inconclusive, so the ordinary suspicion timeout applies.
  */
 export type InquiryEnd = "confirmed" | "answered" | "unclear";
 
 export interface InquiryListener {
   /** The timer has fired, and the member has shown no sign of life. */
   onDue(): void;
-  /** A dial of this inquiry has ended, perhaps after the inquiry. */
+  /** A dial of this check has ended, perhaps after the check. */
   readonly onDial: DialListener;
-  /** The member has answered over a stream, perhaps after this inquiry and during another. */
+  /** The member has answered over a stream, perhaps after this check and during another. */
   onAnswer(): void;
   /** Called once. */
   onEnd(how: InquiryEnd): void;
@@ -36,9 +36,9 @@ export class Inquiry {
   readonly name: string;
   /** The member's incarnation at the start. A newer one is a sign of life. */
   readonly incarnation: number;
-  /** The same for all pings of this inquiry, and for the requests to other members. */
+  /** The same for all pings of this check, and for the requests to other members. */
   readonly seqNo: number;
-  /** Fires when the last ping is overdue. An inquiry always waits for this timer or a dial. */
+  /** Fires when the last ping is overdue. A check always waits for this timer or a dial. */
   readonly timer: Timer;
   /** The member's address at the start. Our findings say nothing about another address. */
   readonly #address: string;
@@ -65,12 +65,12 @@ export class Inquiry {
     this.timer = core.deadlines.add(Infinity, () => this.#due());
   }
 
-  /** Whether the inquiry has neither a timer nor a dial, so that it would never end. */
+  /** Whether the check has neither a timer nor a dial, so that it would never end. */
   get isStalled(): boolean {
     return !this.timer.isClosed && !this.timer.isSet && this.#dials === 0;
   }
 
-  /** A ping whose ack ends this inquiry. */
+  /** A ping whose ack ends this check. */
   get ping(): Ping {
     return this.#core.pingTo(this.name, this.seqNo);
   }
@@ -97,7 +97,7 @@ export class Inquiry {
     });
   }
 
-  /** Does nothing if the inquiry is over. */
+  /** Does nothing if the check is over. */
   end(how: InquiryEnd): void {
     if (this.timer.isClosed) return;
     this.#core.acks.forget(this.seqNo);

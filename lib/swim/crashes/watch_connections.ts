@@ -2,17 +2,17 @@
  * Watch connections: idle TCP streams between neighbours, whose end reveals a crash at once.
  *
  * When a process ends, its machine closes its connections. So each member opens a watch connection
- * to the next two members on the hash ring that echo, and both ends watch it. About four members
- * then learn of a crash within milliseconds, while the next probe of the dead member may be a
- * second away.
+ * to the next two members on the hash ring that support ring forwarding, and both ends watch it.
+ * About four members then learn of a crash within milliseconds, while the next probe of the dead
+ * member may be a second away.
  *
- *     new neighbour ──▶ dialing ──ack with `Held`──▶ open ──closed without a goodbye──▶ inquiry
+ *     new neighbour ──▶ dialing ──ack with `Held`──▶ open ──closed without a goodbye──▶ crash check
  *                        ▲   │                        │                                   │
  *                        │   └──any other end──┐      └──goodbye──┐                       │
  *                        └─────────────────────┴───── backoff ◀───┴───────────────────────┘
  *
- * - A closed connection alone is no evidence. It only begins an inquiry (`crash_evidence.ts`).
- *   These inquiries have a budget, because anyone can open and close a connection in a member's
+ * - A closed connection alone is no evidence. It only starts a crash check (`crash_evidence.ts`).
+ *   These checks have a budget, because anyone can open and close a connection in a member's
  *   name.
  * - An open connection shows that refused dials come from a firewall. So we send nothing on it
  *   while it is open: a firewall that rejects packets would answer with a reset.
@@ -21,10 +21,10 @@
  *   it does after a restart.
  * - A member that closes a connection on purpose, because the hash ring has changed or it shuts
  *   down, first sends a goodbye (the message `released`). If it is still our neighbour a moment
- *   later, we begin the inquiry then.
- * - Both ends measure their round trip when the connection opens, so that an inquiry knows how long
- *   to wait.
- * - A firewall that closes idle connections causes an inquiry and a new dial each time, but the
+ *   later, we start the crash check then.
+ * - Both ends measure their round trip when the connection opens, so that a crash check knows how
+ *   long to wait.
+ * - A firewall that closes idle connections causes a crash check and a new dial each time, but the
  *   backoff between the dials grows.
  *
  * Source: our own.
@@ -44,16 +44,17 @@ import type { Streams } from "../transport/streams.ts";
 /** How many watch connections each member opens. */
 const OUTBOUND_WATCHES = 2;
 /**
- * Most watch connections that we accept. Two are usual, more while members disagree about the ring.
+ * Maximum number of inbound watch connections. A node usually has two, and more while members
+ * disagree about the hash ring.
  */
 export const INBOUND_WATCHES_MAX = 16;
 /** Wait between a change of the hash ring and our dials, ms, so that the neighbours know it, too. */
 const RECONCILE_DELAY_MS = 50;
-/** Least time from an update that has dialed to the next update, ms, to batch changes. */
+/** Minimum time between a `#reconcile` that has dialed and the next, ms, to batch changes. */
 const RECONCILE_GAP_MS = 1_000;
 /**
- * Time from a goodbye to the inquiry, as a share of the probe interval. The member would wait about
- * as long for its next probe.
+ * Time from a goodbye to the crash check, as a share of the probe interval. The member would wait
+ * about as long for its next probe.
  */
 const GOODBYE_WAIT_SHARE = 0.75;
 /** The first backoff before a new dial, ms. It doubles each time, up to `BACKOFF_MS_MAX`. */
@@ -86,7 +87,7 @@ export class WatchConnections implements WatchStatus {
   /** The connections that we open, and those that others have opened, by the member's name. */
   readonly #outbound = new Map<string, OutboundWatch>();
   readonly #inbound = new Map<string, Watch>();
-  /** Names of the members that have just said goodbye, and whose inquiry may begin in a moment. */
+  /** Names of the members that have just sent a goodbye, and whose crash check may start soon. */
   readonly #saidGoodbye = new Set<string>();
   /** The value of `HashRing.changes` for which we last scheduled `#reconcile`. */
   #ringChanges = 0;

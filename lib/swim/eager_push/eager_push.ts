@@ -45,7 +45,7 @@ import {
   type RingSides,
 } from "../ring/hash_ring.ts";
 
-/** Most members that get our own fresh broadcasts directly. */
+/** Maximum number of members that get our own fresh broadcasts directly. */
 const OWN_TARGETS_MAX = 32;
 /** Shortest time between two eager pushes, ms, so that a burst of broadcasts shares a packet. */
 const EAGER_PAUSE_MS = 3;

@@ -2,9 +2,10 @@
  * Tracks which neighbours have a message that we gossip, so that we can stop sending it early.
  *
  * Our two neighbours on the hash ring forward each new broadcast to us, as we do to them
- * (`eager_push.ts`). A copy from a neighbour therefore serves as its ack. A message is finished when we
- * have sent it once and both neighbours have acked it. Every other member has neighbours of its own
- * that do the same for it. Legacy peers send no such copies, so they always get the message twice.
+ * (`eager_push.ts`). A copy from a neighbour therefore serves as its ack. A message is finished
+ * when we have sent it once and both neighbours have acked it. Every other member has neighbours of
+ * its own that do the same for it. Legacy peers send no such copies, so they always get the message
+ * twice.
  */
 
 import type { DeliveryTracker } from "../protocol/broadcast_queue.ts";

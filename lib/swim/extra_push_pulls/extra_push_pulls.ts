@@ -1,5 +1,5 @@
 /**
- * Push/pulls beyond the periodic ones, for which we would otherwise wait up to a minute.
+ * Starts extra push/pulls when needed, because the next periodic one may be up to a minute away.
  *
  * | Reason         | What has happened                                                          |
  * | -------------- | -------------------------------------------------------------------------- |
@@ -11,12 +11,12 @@
  * | `gap`          | A user event that should have arrived is missing                           |
  * | `query`        | A query has come before any state, which would tell whether it is old      |
  *
- * All reasons share one timer and one budget. Each reason has at most one wish waiting, and the
- * wishes take turns, so a peer that forges one reason cannot starve the others.
+ * All reasons share one timer and one budget. Each reason has at most one pending request, and the
+ * requests are served in turn, so a peer that forges one reason cannot starve the others.
  *
  * **An introduction.** a0 has joined b0. If b is the larger group, most of a0's gossip about b goes
- * to members of b. They know it already and do not forward it, so a1 may never hear it. So a0 starts
- * push/pulls with some of its own group, and those members do the same.
+ * to members of b. They know it already and do not forward it, so a1 may never receive it. So a0
+ * starts push/pulls with some of its own group, and those members do the same.
  *
  *        a1 ─ a0 ──join──▶ b0 ─ b1, b2, b3, b4
  *         ▲────┘ push/pull: a1 learns the members of b
@@ -36,9 +36,9 @@ import type { Member } from "../protocol/member.ts";
 import type { PushPullStreams } from "../protocol/push_pull_streams.ts";
 import type { NamedAddress } from "../transport/replies.ts";
 
-/** Least time between two wishes, ms, because finding a partner may scan the whole table. */
+/** Minimum time between two requests, ms, because finding a partner may scan the whole table. */
 const TURN_MS = 50;
-/** Most members to which we introduce another group. They introduce it to the remaining ones. */
+/** Maximum number of members to which we introduce another group. They inform the rest. */
 const INTRODUCED_MAX = 3;
 /** How often, and for how long, we start push/pulls after our address has changed, ms. */
 const MOVED_INTERVAL_MS = 5_000;
@@ -56,7 +56,7 @@ export type PushPullReason =
 interface Wish {
   /** The earliest instant for the push/pull, ms. */
   readonly fromMs: number;
-  /** Called when it is the wish's turn. Returns `undefined` if no push/pull is needed any more. */
+  /** Called when the request is served. Returns `undefined` if no push/pull is needed any more. */
   findPartner(): NamedAddress | undefined;
 }
 
@@ -66,7 +66,7 @@ export class ExtraPushPulls {
   readonly #isOn: (reason: PushPullReason) => boolean;
   readonly #budget = new Budget(EXTRA_PUSH_PULLS);
   readonly #timer: Timer;
-  /** The waiting wishes, in the order of their turns. */
+  /** The pending requests, in the order in which they are served. */
   readonly #wishes = new Map<PushPullReason, Wish>();
   /** The earliest instant of the next turn, ms. */
   #nextTurnMs = Number.NEGATIVE_INFINITY;
@@ -176,7 +176,7 @@ export class ExtraPushPulls {
 
   // --- The timer and the budget -------------------------------------------------
 
-  /** Adds a wish. It replaces a waiting wish for the same reason, and takes over its turn. */
+  /** Queues a request. It replaces a pending request for the same reason, in the same position. */
   #want(
     reason: PushPullReason,
     findPartner: Wish["findPartner"],

@@ -1,13 +1,13 @@
 /**
- * Notices that our own process has stood still, by a timer that is long overdue.
+ * Detects that our own process was paused, from a timer that is long overdue.
  *
- * The system goes on receiving for a paused process. What we read right after a pause may
+ * The kernel keeps receiving for a paused process. Data that we read right after a pause may
  * therefore be as old as the pause, although it seems to have just arrived.
  */
 
 /** A timer that is overdue by this much shows a pause, ms. */
 const PAUSE_MS = 1_000;
-/** How long after a pause we may still be reading what has waited in our sockets, ms. */
+/** How long after a pause we may still be reading the backlog in our socket buffers, ms. */
 const BACKLOG_MS = 1_000;
 
 export class OwnPauses {

@@ -12,9 +12,9 @@ import { putNewest } from "../../kit/newest.ts";
 import type { Ack } from "../../wire/messages.ts";
 
 /**
- * Most handlers at a time. This covers 1,024 relayed pings, 256 trials with two numbers each, 256
- * inquiries into crashes, 512 checks for silence with two numbers each, our own probes, and 17 s of
- * a leave that waits for acks.
+ * Maximum number of handlers. This covers 1,024 relayed pings, 256 connectivity tests with two
+ * sequence numbers each, 256 crash checks, 512 unreachability checks with two sequence numbers
+ * each, our own probes, and 17 s of a leave that waits for acks.
  */
 const AWAITED_MAX = 3_328;
 

@@ -2,9 +2,9 @@
  * The queue of messages to gossip. Each message is sent a limited number of times.
  *
  * A packet takes the least-sent messages first. Among equals it takes the longest, which is the
- * hardest to fit, and then the newest by Lamport time or arrival. A message is *fresh* until its first transmission, and our
- * own fresh messages go before those that we forward. A named broadcast replaces the queued
- * broadcast of the same name.
+ * hardest to fit, and then the newest by Lamport time or arrival. A message is *fresh* until its
+ * first transmission, and our own fresh messages go before those that we forward. A named broadcast
+ * replaces the queued broadcast of the same name.
  *
  * Within a packet, messages with a Lamport time are sorted newest first. HashiCorp's agents handle
  * a packet from its end, so they get the messages in the original order.
@@ -123,7 +123,7 @@ export interface BroadcastQueueOptions {
   readonly retransmitMult: number;
   /** Transmissions beyond `retransmitLimit`. */
   readonly extraTransmits?: number;
-  /** Most broadcasts kept, at least 1. */
+  /** Maximum number of broadcasts kept, at least 1. */
   readonly depthMax: number;
   /** Longest message that fits any packet, bytes. A longer one is finished at once. */
   readonly messageBytesMax?: number;

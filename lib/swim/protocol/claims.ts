@@ -112,9 +112,9 @@ export class Claims {
    * Refutes a claim about this node by announcing a higher incarnation. Having to refute suggests
    * that we are slow, so it raises our health score (Lifeguard).
    *
-   * A claim with the highest possible incarnation is forged, unless ours is close to it, and we do
-   * not follow it. HashiCorp's agents that believed it keep us dead until they forget us, whatever
-   * we say. All other members still know our real incarnation.
+   * A claim with the highest possible incarnation is forged, unless our incarnation is close to it,
+   * and we do not adopt it. HashiCorp's agents that accepted it list us as dead until they forget
+   * us, whatever we send. All other members still know our real incarnation.
    */
   #refute(claim: Claim): void {
     const core = this.#core;

@@ -59,7 +59,7 @@ export interface EngineSeeds {
   /** Returns 12 bytes for one encryption; they must never repeat under one key. */
   nextNonce(): Uint8Array;
   /**
-   * Additions that are switched off, so that the simulator can measure what each is good for.
+   * Extensions that are disabled, so that the simulator can measure the benefit of each.
    *
    * @internal
    */
@@ -113,7 +113,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** Whether our alive messages have an IPv4 address in 16 bytes; see `address_form.ts`. */
   mapsIpv4: boolean;
 
-  /** Set once, by the engine that attaches additions. */
+  /** Set once, by the engine that attaches extensions. */
   hooks: Hooks = PLAIN_SWIM;
 
   readonly #backlog = new Backlog();

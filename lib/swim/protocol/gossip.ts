@@ -93,7 +93,7 @@ export class Gossiper {
       reachesLegacyPeers,
     });
     if (parts.length === 0) return;
-    // The engine's clock stands still meanwhile; only the count is meaningful.
+    // The engine's clock does not advance during a round; only the count is meaningful.
     core.metrics.gossip.record(0);
     // All members understand checksums, except very old releases.
     const crc = targets.every((target) => core.wantsCrc(target));

@@ -1,8 +1,9 @@
 /**
- * Every point at which an addition can observe the protocol or change a decision of it.
+ * Every point at which an extension can observe the protocol or change one of its decisions.
  *
- * With `PLAIN_SWIM`, the files of this folder are SWIM with Lifeguard as memberlist runs it, but
- * for the few details at the end of `docs/internals/gossip.md`. `additions.ts` implements the same interface, and is the only file that connects the two sides.
+ * With `PLAIN_SWIM`, the files in this directory implement SWIM with Lifeguard as memberlist does,
+ * except for the few details at the end of `docs/internals/gossip.md`. `additions.ts` implements
+ * the same interface, and is the only file that connects the protocol with the extensions.
  */
 
 import type {
@@ -76,12 +77,12 @@ export interface Hooks {
   onOwnSuspicion(member: Member): void;
   /** A suspicion has ended. The table has the member's new state. */
   onSuspicionEnd(member: Member): void;
-  /** Whether an addition takes over a dead message that another member has gossiped. */
+  /** Whether an extension takes over a dead message that another member has gossiped. */
   postponesDeath(member: Member, claim: Dead): boolean;
 
   // --- Gossip -----------------------------------------------------------------
 
-  /** Whether an addition sends each broadcast first, so that pings and acks only repeat it. */
+  /** Whether an extension sends each broadcast first, so that pings and acks only repeat it. */
   readonly sendsFreshBroadcasts: boolean;
   /** Returns the targets of a gossip round, or `undefined` for random members. */
   roundTargets(): GossipTargets | undefined;
@@ -111,7 +112,7 @@ export interface Hooks {
   onStateMerged(remote: PushPull, learned: number): void;
 }
 
-/** The hooks of a node without any addition. */
+/** The hooks of a node without any extension. */
 export const PLAIN_SWIM: Hooks = {
   onLiveChange: () => {},
   onForgotten: () => {},

@@ -12,7 +12,7 @@
 import type { NodeState } from "../../wire/messages.ts";
 import type { JoinOutcome } from "../output.ts";
 
-/** Most addresses that a join tries at the same time. */
+/** Maximum number of addresses that a join tries at the same time. */
 const TRIED_AT_ONCE = 16;
 /** How long the other push/pulls of a join wait for the lead, ms. */
 export const LEAD_MS = 1_000;

@@ -17,7 +17,7 @@ const LATE_MS = 30;
 const LATE_MEANS = 4;
 /** Weight of a new round trip in the mean. */
 const MEAN_GAIN = 1 / 8;
-/** Most members that we remember as overdue; beyond this, the oldest is dropped. */
+/** Maximum number of members that we remember as overdue; beyond this, the oldest is dropped. */
 const OVERDUE_MAX = 1_024;
 
 const DIAL_FACTS = {

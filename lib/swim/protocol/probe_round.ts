@@ -43,7 +43,10 @@ export class ProbeRound {
   #isAnswered = false;
   #isStreamAnswered = false;
   #expectedNacks = 0;
-  /** Absent before the first nack: most rounds have none, and late acks keep them for a while. */
+  /**
+   * Allocated on the first nack, because most rounds get none, and finished rounds stay in memory
+   * for a while to handle late acks.
+   */
   #nackedBy: Set<string> | undefined;
 
   constructor(readonly target: Member, readonly sentMs: number) {

@@ -104,7 +104,8 @@ export class PushPullRules {
   // --- What we receive -----------------------------------------------------
 
   /**
-   * Merges the state of a peer into ours. This is a chore, which may pause after each member.
+   * Merges the state of a peer into ours. This is an incremental task, which may yield after each
+   * member.
    *
    * @param reply given if we started the push/pull: the address that we dialed, and whether the peer
    * was a join's only target

@@ -1,8 +1,8 @@
 /**
- * Handles indirect pings: we ping a target on behalf of a member (the asker) whose own ping got no
+ * Handles indirect pings: we ping a target on behalf of a member (the caller) whose own ping got no
  * ack, and relay the result.
  *
- *     indirect ping ──▶ our ping ──ack──▶ ack to the asker
+ *     indirect ping ──▶ our ping ──ack──▶ ack to the caller
  *                          └──overdue──▶ nack, and still an ack if one comes soon
  *
  * Source: SWIM (Das et al. 2002), section 3.1; memberlist `net.go` (handleIndirectPing).
@@ -17,7 +17,7 @@ import type { ReplyAddress } from "../transport/replies.ts";
 
 /**
  * Share of the probe timeout after which we send a nack. memberlist waits for the whole timeout.
- * Its nack then arrives after the asker's round has ended, so each real failure makes the asker
+ * Its nack then arrives after the caller's round has ended, so each real failure makes the caller
  * consider itself unhealthy. Source: Lifeguard (arXiv 1707.00788), section IV-A.
  */
 const NACK_SHARE = 0.8;
@@ -31,7 +31,7 @@ interface Relay {
   readonly seqNo: number;
   /** Whether we still have to send a nack. */
   owesNack: boolean;
-  /** When an ack becomes useless to the asker. */
+  /** When an ack becomes useless to the caller. */
   readonly endMs: number;
   readonly timer: Timer;
 }

@@ -95,7 +95,7 @@ export class Suspicion {
     return this.#accusers.size - (this.#accusers.has(name) ? 1 : 0);
   }
 
-  /** The instant at which we call the member dead unless it has refuted. */
+  /** The instant at which we declare the member dead unless it has refuted. */
   deadlineMs(nowMs: number): number {
     if (this.expected < 1) return this.startedMs + this.minMs;
     if (this.#confirmations === 0) return this.startedMs + this.maxMs;

@@ -1,17 +1,19 @@
 /**
- * Keeps the form of an IPv4 address, 4 or 16 bytes, from hiding a member after a restart.
+ * Prevents a restarted member from being ignored because it encodes its IPv4 address in another
+ * form (4 or 16 bytes) than before.
  *
- * HashiCorp's agents compare addresses as bytes. They keep the form in which they first heard of a
- * member until it leaves or they forget it, and ignore all that it announces in the other form.
- * Our agents accept both forms, and pass on the newest one.
+ * HashiCorp's agents compare addresses as bytes. They keep the form in which they first learned of
+ * a member until it leaves or they forget it, and ignore everything that it announces in the other
+ * form. Our agents accept both forms, and pass on the newest one.
  *
  * A node starts with the form that HashiCorp's agent would use in its place (`mapsIpv4` in the
  * settings). Its previous process may have used the other one, so:
  *
  * - **We take the form in which one of HashiCorp's agents lists us**, in its reply to a push/pull.
  *   If our first peer is not such an agent, but knows our previous process, we ask one at once.
- * - **We prompt a member that joins in another form than we know.** If it runs HashiCorp's agent,
- *   it takes our record for a namesake, and would never overtake the incarnation of that record.
+ * - **We send a refutation request to a member that joins with a different form than we have
+ *   stored.** If it runs HashiCorp's agent, it mistakes our record for another node with the same
+ *   name, and would never raise its incarnation above that record's.
  *
  * Source: memberlist `state.go` (aliveNode), `net_transport.go` (FinalAdvertiseAddr).
  */
@@ -26,10 +28,13 @@ import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
 import { isNewer, type Member } from "../protocol/member.ts";
 
-/** Before our first push/pull; while we wait for the agent that we ask after it; from then on. */
+/**
+ * `starting`: before our first push/pull. `asking`: waiting for a follow-up push/pull with one of
+ * HashiCorp's agents. `running`: afterwards.
+ */
 type Phase = "starting" | "asking" | "running";
 
-/** What this file needs of other additions and of the layer above. */
+/** The dependencies on other extensions and on the layer above. */
 export interface AddressFormParts {
   /** Whether a member runs our agent, and not HashiCorp's. */
   isOurs(node: NodeDescriptor): boolean;
@@ -52,7 +57,7 @@ export class AddressForm {
   }
 
   /**
-   * Call this before a merge, so that the members that we learn there hear the right form first.
+   * Call this before a merge, so that newly learned members receive the correct form first.
    *
    * @param dialed `ip:port` of the peer, if we started the push/pull
    */
@@ -87,7 +92,8 @@ export class AddressForm {
       return phase === "starting" && isHeld;
     }
     this.#phase = "running";
-    // A late record of our death is soon forgotten, while others already know our present form.
+    // Once running, ignore a peer that lists us as dead. It will soon drop that record, and other
+    // members already know our current form.
     if (differs && (listed.state !== "dead" || phase !== "running")) {
       this.#adopt(listed.node);
     }

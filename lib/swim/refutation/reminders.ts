@@ -1,8 +1,9 @@
 /**
- * The member that begins a suspicion repeats it to the suspect, once per probe timeout.
+ * The member that starts a suspicion resends the suspect message to the suspect, once per probe
+ * timeout.
  *
  * Gossip is not enough. If the accuser is cut off, it uses up its transmissions while no member
- * hears them, so the suspect never refutes. The timeout of a suspicion counts from its start, so
+ * receives them, so the suspect never refutes. The timeout of a suspicion counts from its start, so
  * confirmations from a later, short outage would make that old suspicion expire at once.
  */
 

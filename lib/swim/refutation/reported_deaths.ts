@@ -1,7 +1,7 @@
 /**
- * Gives a member that another member calls dead a moment to refute, by suspecting it first.
+ * Treats a gossiped dead message as a suspicion first, so that the member has a moment to refute.
  *
- * A member that was slow or cut off may have declared healthy members dead. When it is heard again,
+ * A member that was slow or cut off may have declared healthy members dead. When it recovers,
  * its dead messages would arrive everywhere just before the refutations. A real death is delayed
  * only where no suspicion has preceded it.
  */
@@ -12,7 +12,7 @@ import type { SwimCore } from "../protocol/core.ts";
 import { isNewer, type Member } from "../protocol/member.ts";
 import type { Suspicion } from "../protocol/suspicion.ts";
 
-/** How long we must have suspected a member before we believe its death, in probe timeouts. */
+/** How long we must have suspected a member before we accept its death, in probe timeouts. */
 const REFUTATION_SHARE = 0.5;
 
 export class ReportedDeaths {

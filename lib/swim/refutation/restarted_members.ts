@@ -3,15 +3,15 @@
  *
  * A restarted process begins again with a low incarnation. Members that saw its previous process
  * die or leave consider its alive message outdated, and ignore it. A member that notices this
- * *prompts* a refutation: it sends the restarted member a suspect message with the last known
+ * sends the restarted member a *refutation request*, which is a suspect message with the last known
  * incarnation. The restarted member refutes with a higher incarnation, which all members accept:
  *
  *     alive(1) ──▶ we know that it left with incarnation 1 ──▶ suspect(1) to the member itself
  *     alive(2) from the member ──▶ it is back
  *
- * A prompt is one packet, and a budget limits their rate. Dead members are also prompted
- * regularly. Such a member may be running again without knowing any peer, as happens when all seeds
- * restart together. The prompt makes it start a push/pull with us.
+ * A refutation request is one packet, and a budget limits their rate. Dead members also get one
+ * regularly, because they may be running again without knowing any peer, as happens when all seeds
+ * restart together. The request makes the member start a push/pull with us.
  */
 
 import { formatEndpoint, formatIp } from "../../kit/address.ts";
@@ -21,9 +21,9 @@ import type { Alive, NodeDescriptor, NodeState } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
 import { isNewer, type Member } from "../protocol/member.ts";
 
-/** Limits prompts. If one is skipped, a later push/pull causes another. */
+/** Limits refutation requests. If one is skipped, a later push/pull causes another. */
 const PROMPTS = { perSecond: 32, burst: 64 };
-/** Most forgotten members whose incarnation we keep. Beyond this, the oldest is dropped. */
+/** Maximum number of forgotten members whose incarnation we keep; the oldest is dropped first. */
 const FORGOTTEN_MAX = 8_192;
 /**
  * Alive messages that arrive this soon after a departure were still in flight, ms. No process
@@ -57,8 +57,9 @@ export class RestartedMembers {
   }
 
   /**
-   * Sometimes prompts a random dead member. Call this once per probe interval. The probability is
-   * chosen so that the whole cluster prompts each dead member about once per interval.
+   * Sometimes sends a refutation request to a random dead member. Call this once per probe
+   * interval. The probability is chosen so that each dead member gets about one request per
+   * interval from the whole cluster.
    */
   promptDeadMember(): void {
     const { members, random } = this.#core;
@@ -80,7 +81,7 @@ export class RestartedMembers {
 
   /**
    * Handles one member of a peer's state, after the merge. We check these cases only in a
-   * push/pull: if gossip did it too, every member would send a prompt.
+   * push/pull: if gossip did it too, every member would send a refutation request.
    */
   merged(
     { node, state, incarnation }: NodeState,
@@ -105,7 +106,8 @@ export class RestartedMembers {
 
   /**
    * Returns whether an alive message must be ignored because an operator has pruned the member and
-   * the message is no newer than that. If so, prompts the member, in case it really is running.
+   * the message is no newer than that. If so, sends a refutation request, in case the member really
+   * is running.
    */
   isPruned({ node, incarnation }: Alive): boolean {
     const known = this.#forgotten.get(node.name) ?? 0;

@@ -5,11 +5,11 @@
  * The hash separates members with consecutive names, which often share a rack or a machine. Gossip,
  * probes, watch connections and the verification of suspicions all use the ring.
  *
- * A member *echoes* if it forwards each new broadcast to its neighbours at once, and announces that
- * in its meta. Members that do not, such as HashiCorp's agents, are on the ring too, but are never
- * neighbours. A member's *neighbours* are the nearest echoing members in each direction. The
- * members between it and its neighbours are its *legacy peers*, to which it must send broadcasts
- * itself.
+ * A *forwarder* is a member that does ring forwarding: it sends each new broadcast to its
+ * neighbours at once, and announces this capability in its meta. Other members, such as HashiCorp's
+ * agents, are on the ring too, but are never neighbours. A member's *neighbours* are the nearest
+ * forwarders in each direction. The members between it and its neighbours are its *legacy peers*,
+ * to which it must send broadcasts itself.
  *
  *     n1 ── h4 ── h2 ── n3 ── n7 ── h5 ── n1     n3 has the neighbours n1 and n7.
  *           \______/                             h4 and h2 are legacy peers of n1 and of n3.
@@ -33,7 +33,7 @@ interface Neighbourhood {
   readonly member: Descriptor;
   /** False for our own node after it has left. */
   readonly isOnRing: boolean;
-  /** The neighbours; `undefined` when there is no other member that echoes. */
+  /** The neighbours; `undefined` when there is no other forwarder. */
   readonly successor: Descriptor | undefined;
   readonly predecessor: Descriptor | undefined;
   /** How many legacy peers lie before the successor, and how many after the predecessor. */
@@ -43,7 +43,7 @@ interface Neighbourhood {
 export class HashRing {
   readonly #all = new SortedCircle();
   /**
-   * The members that echo. This is the same object as `#all` until a member that does not is added.
+   * The forwarders. This is the same object as `#all` until a non-forwarder is added.
    */
   #echoing = this.#all;
   /**
@@ -97,7 +97,7 @@ export class HashRing {
 
   /** Follows a change of the member table; see `Hooks.onLiveChange`. */
   update(before: Descriptor | undefined, after: Descriptor | undefined): void {
-    // The meta says whether a member echoes, which decides whose neighbour it is.
+    // The meta says whether a member is a forwarder, which decides whose neighbour it is.
     if (before && after && this.#echoes(before) === this.#echoes(after)) {
       this.#cached = undefined;
       this.#all.replace(before, after);
@@ -108,13 +108,13 @@ export class HashRing {
     if (after !== undefined) this.add(after);
   }
 
-  /** Returns the next member, whether or not it echoes; `undefined` if there is no other member. */
+  /** Returns the next member, forwarder or not; `undefined` if there is no other member. */
   successor(member: Descriptor): Descriptor | undefined {
     return this.#all.adjacent(member, 1);
   }
 
   /**
-   * Returns up to `count` echoing members that follow a member, the nearest first.
+   * Returns up to `count` forwarders that follow a member, the nearest first.
    *
    * @param direction -1 for the members before it
    */
@@ -196,7 +196,7 @@ export class HashRing {
     predecessor: Descriptor | undefined,
   ): [number, number] {
     if (successor === undefined) {
-      // No other member echoes, so all others are legacy peers, half of them on each side.
+      // There is no other forwarder, so all others are legacy peers, half of them on each side.
       const half = (this.size - Number(this.#all.has(member))) / 2;
       return [Math.ceil(half), Math.floor(half)];
     }
@@ -208,7 +208,7 @@ export class HashRing {
 
   /**
    * Returns on which sides of `member` the member at `address` is its neighbour: 0 if it is no
-   * neighbour, and both sides if only these two members echo.
+   * neighbour, and both sides if only these two members are forwarders.
    */
   sidesOf(address: string, member: Descriptor): RingSides {
     const { successor, predecessor } = this.#neighbourhoodOf(member);
@@ -216,7 +216,9 @@ export class HashRing {
       (predecessor?.address === address ? PREDECESSOR : 0);
   }
 
-  /** Returns up to `perSide` members on each side of a member, echoing or not, that pass a filter. */
+  /**
+   * Returns up to `perSide` members on each side of a member, forwarder or not, that pass a filter.
+   */
   nearest(
     member: Descriptor,
     perSide: number,

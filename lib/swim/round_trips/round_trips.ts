@@ -8,7 +8,7 @@
  * far away lengthens only its own wait. No wait assumes that a member is near:
  *
  * - A member that we have not measured gets the probe timeout of the profile.
- * - An ack that comes after its timeout still teaches the round trip.
+ * - An ack that comes after its timeout still counts as a measurement.
  * - The lower limit is a share of the probe timeout.
  *
  * Source of the deviation: RFC 6298, section 2.
@@ -71,13 +71,13 @@ export class RoundTrips {
     core.sendAlone(address, core.pingTo(name, seqNo));
   }
 
-  /** Call this when a member has failed or left. It may come back at another place. */
+  /** Call this when a member has failed or left. It may come back at another network location. */
   forget(name: string): void {
     this.#latestMs.delete(name);
     this.#lateAtMs.delete(name);
   }
 
-  /** Whether the member has lately answered a probe only after its end, as in a spike of delay. */
+  /** Whether the member recently acked a probe after the probe had ended, as in a latency spike. */
   wasLate(name: string): boolean {
     const { config, nowMs } = this.#core;
     const agoMs = nowMs - (this.#lateAtMs.get(name) ?? -Infinity);

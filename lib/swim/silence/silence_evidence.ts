@@ -1,5 +1,6 @@
 /**
- * Notices that a machine is silent, so that it gets no traffic long before its member fails.
+ * Unreachability detection: stops traffic to a machine that no longer responds at all, long before
+ * its member is declared failed.
  *
  * There is one rule. A suspect whose machine answers none of our own pings and dials, while other
  * members answer us, is *unreachable* until that suspicion ends:
@@ -10,13 +11,15 @@
  *
  * The machine of a paused or overloaded process still accepts connections, and that of a crashed
  * process refuses them. Only a machine that is gone or cut off answers nothing. A frozen virtual
- * machine looks the same and comes back, so the mark only takes traffic away. It shortens no
- * suspicion, and it is not gossiped. Only *readers* check, which are the agents that have views.
+ * machine looks the same but comes back, so marking a member unreachable only stops its traffic.
+ * The mark does not shorten the suspicion, and is not gossiped. Only *subscribers*, the agents that
+ * have views, run these checks.
  *
- * If every reader of a large cluster dialed a paused process, its listen queue would fill, and it
- * would look silent. So the accuser says in its suspect message whether its own dial was answered.
+ * If every subscriber of a large cluster dialed a paused process, its listen queue would fill, and
+ * it would look unreachable. So the accuser says in its suspect message whether its own dial was
+ * answered.
  *
- * Source: our own. Falcon (Leners et al. 2011) also asks the layers below a process.
+ * Source: our own. Falcon (Leners et al. 2011) also probes the layers below a process.
  */
 
 import { FactKind } from "../../facts/kinds.ts";
@@ -35,14 +38,17 @@ import type { Streams } from "../transport/streams.ts";
  * The steps of a check, each with a ping. We count steps and not time, so that our own delays do
  * not look like silence.
  *
- * Each step but the first also opens a new connection, because the system repeats a lost SYN only
+ * Each step but the first also opens a new connection, because the kernel resends a lost SYN only
  * after a second. Only these dials show that a paused process is there. With 25 % loss, all of them
- * fail in one check of 100,000. Fewer are not enough, because every reader runs its own check.
+ * fail in one check of 100,000. Fewer are not enough, because every subscriber runs its own check.
  */
 const STEPS = 15;
 /** This many steps take as long as we would wait for one answer. */
 const STEPS_PER_WAIT = 10;
-/** How many other members each step pings until one answers, to see whether we hear anybody. */
+/**
+ * How many other members (the *controls*) each step pings until one responds. A response shows that
+ * this node is not cut off itself.
+ */
 const CONTROLS = 3;
 /**
  * HashiCorp's agents and our earlier releases do not say whether their dial was answered. Up to
@@ -80,7 +86,7 @@ export class SilenceEvidence {
   readonly #measuring: Timer;
   #isReader = false;
 
-  /** @param hasJustPaused whether our own process stood still a moment ago */
+  /** @param hasJustPaused whether our own process was paused a moment ago */
   constructor(
     core: SwimCore,
     claims: Claims,
@@ -107,7 +113,7 @@ export class SilenceEvidence {
     return this.#marks;
   }
 
-  /** Makes this agent a reader. */
+  /** Makes this agent a subscriber, which checks whether suspects are reachable. */
   watch(): void {
     if (this.#isReader) return;
     this.#isReader = true;
@@ -152,7 +158,7 @@ export class SilenceEvidence {
   /** Handles a suspect message about a member that is now suspect. */
   accused(member: Member, claim: Suspect): void {
     const suspicion = member.suspicion as Suspicion;
-    // The protocol gossips only the first accusers, and these may be agents that say nothing.
+    // The protocol gossips only the first accusers, and their messages may lack `isSilent`.
     if (claim.isSilent && !this.#passedOn.has(suspicion)) {
       this.#passedOn.add(suspicion);
       this.#claims.gossip(claim);
@@ -160,14 +166,14 @@ export class SilenceEvidence {
     if (claim.isSilent ?? this.#isSmall) this.#check(member);
   }
 
-  /** Ends the mark of a member, if it has one. */
+  /** Clears a member's unreachable mark, if it has one. */
   unmark({ name, isLive }: Member): void {
     if (!this.#marks.delete(name) || !isLive) return;
     this.#core.log("INFO", `${name} no longer counts as unreachable`);
     this.#core.emit({ kind: "reachability", name });
   }
 
-  /** Ends all marks if the setting was turned off. Call it after each input. */
+  /** Clears all unreachable marks if the setting was turned off. Call it after each input. */
   wake(): void {
     if (this.#marks.size === 0 || this.#isOn) return;
     const { members } = this.#core;
@@ -180,7 +186,8 @@ export class SilenceEvidence {
     const { name, address, suspicion } = member;
     if (!this.#isReader || !this.#isOn) return;
     if (suspicion === undefined || this.#checked.has(suspicion)) return;
-    // No short check can tell such a delay from silence, so the suspicion decides.
+    // A short check cannot distinguish a member with very late acks from an unreachable member, so
+    // leave it to the suspicion timeout.
     if (this.#roundTrips.wasLate(name)) return;
     const controls = this.#randomControls();
     if (controls.length === 0) return;
@@ -189,7 +196,7 @@ export class SilenceEvidence {
       return;
     }
     this.#checked.add(suspicion);
-    // The check must be long enough for an answer of the suspect, and for that of one control.
+    // The check must be long enough for the suspect and for one control to respond.
     const waitMs = Math.max(
       this.#roundTrips.waitMs(name),
       Math.min(...controls.map(({ name }) => this.#roundTrips.waitMs(name))),
@@ -207,7 +214,7 @@ export class SilenceEvidence {
     this.#step(check, 0);
   }
 
-  /** Each step asks other members, because the previous ones may have gone silent too. */
+  /** Each step picks new controls, because the previous ones may be unreachable too. */
   #randomControls(): Member[] {
     const { members } = this.#core;
     return members.pick(CONTROLS, ({ state }) => state === "alive");
@@ -215,8 +222,8 @@ export class SilenceEvidence {
 
   #step(check: Check, index: number): void {
     const { deadlines, nowMs } = this.#core;
-    // Our last dial gets as long as the control took. Otherwise a slow reader would hear the answer
-    // to its first control ping, but to none of its dials.
+    // Give our last dial as much time as the control needed. Otherwise a slow node would receive
+    // the ack for its first control ping, but no response to any of its dials.
     const isOver = index >= STEPS + (check.controlStep ?? 0);
     if (isOver || check.isAnswered || check.suspicion.isOver) {
       this.#end(check);
@@ -255,7 +262,7 @@ export class SilenceEvidence {
     core.acks.forget(check.controlSeqNo);
     if (check.isAnswered || suspicion.isOver || !this.#isOn) return;
     if (check.controlStep === undefined || this.#hasJustPaused()) {
-      // We may be the one who is cut off or slow. The next suspect message begins another check.
+      // This node may itself be cut off or slow. The next suspect message begins another check.
       this.#checked.delete(suspicion);
       return;
     }

@@ -9,16 +9,16 @@
  *     opened ──▶ silent ──first byte──▶ speaking ──▶ complete
  *
  * Three steps choose the stream to close. A stream belongs to the class "members" if its IP address
- * is in the member table, and to "strangers" otherwise. Each step spares honest peers as far as it
+ * is in the member table, and to "unknown" otherwise. Each step spares honest peers as far as it
  * can recognize them:
  *
- *     members │ strangers    the larger of the two classes
+ *     members │ unknown      the larger of the two classes
  *        └─ by source        its source with the most streams
  *             └─ by progress the stream of that source with the least progress
  *
  * - Each class is guaranteed half of a table, and may use all of it if the other does not. So a
- *   flood from strangers cannot lock out members, even dead ones, and a flood from the address of
- *   a member cannot lock out new nodes.
+ *   flood from unknown peers cannot lock out members, even dead ones, and a flood from the address
+ *   of a member cannot lock out new nodes.
  * - A source (an address or an IPv6 network) with few streams keeps them while another has more.
  *   There is no fixed share, so hundreds of nodes behind one address may use the whole table.
  * - Progress is the time when the stream was opened, plus the time that its bytes take at
@@ -29,14 +29,18 @@ import { ipOfEndpoint, sourceOfIp } from "../../kit/source.ts";
 import type { SwimConfig } from "../config.ts";
 import type { StreamId } from "../output.ts";
 
-/** Most streams with an incomplete message; memberlist has the same (`maxPushPullRequests`). */
+/**
+ * Maximum number of streams with an incomplete message; memberlist has the same
+ * (`maxPushPullRequests`).
+ */
 export const INBOUND_STREAMS_MAX = 128;
 /**
- * Most streams that have sent nothing yet. If an attacker at the same address opens 4,000 streams a
- * second, about what one process can do, an honest peer still has 0.1 s for its first byte.
+ * Maximum number of streams that have sent nothing yet. If an attacker at the same address opens
+ * 4,000 streams a second, about what one process can do, an honest peer still has 0.1 s for its
+ * first byte.
  */
 export const SILENT_STREAMS_MAX = 512;
-/** Most bytes of all unfinished inbound streams together. */
+/** Maximum number of bytes of all unfinished inbound streams together. */
 export const INBOUND_BYTES_MAX = 128 * 1024 * 1024;
 /**
  * Longest wait for the first byte, ms. A peer that joins several addresses may wait a second

@@ -28,7 +28,8 @@ interface SearchStreams {
 }
 
 /**
- * Most keys that one search tries. Each costs a connection, and a keyring rarely has three keys.
+ * Maximum number of keys that one search tries. Each costs a connection, and a keyring rarely has
+ * three keys.
  */
 const KEYS_TRIED_MAX = 8;
 

@@ -12,7 +12,8 @@
  * The peer gets every packet in both keys, because two members that have both keys could otherwise
  * keep each other on the old one. This ends when the peer sends a packet with the primary key, or
  * when the old key is removed. HashiCorp's agents do not do this, so such a member can only return
- * through one of ours. If we also lack the peer's primary key, `key_search.ts` finds a shared one.
+ * through one of our agents. If we also lack the peer's primary key, `key_search.ts` finds a shared
+ * one.
  *
  * While a running cluster turns on encryption, we send both encrypted and plaintext packets
  * (`speaksBoth`). Plaintext then counts as another key, represented by `PLAINTEXT`. We
@@ -23,8 +24,8 @@ import { putNewest } from "../../kit/newest.ts";
 import { type CodecConfig, PLAINTEXT } from "../../wire/codec_config.ts";
 
 /**
- * Most peers that we remember. A further peer replaces the oldest, which is then sent only the
- * primary key until its next packet arrives.
+ * Maximum number of peers that we remember. A further peer replaces the oldest, which is then sent
+ * only the primary key until its next packet arrives.
  */
 const PEERS_MAX = 1_024;
 

@@ -7,13 +7,13 @@
  * (`limits.ts`).
  *
  * An ack is always sent, because others suspect a node that does not answer, and a flood of forged
- * pings must not cause that. But beyond the budget, the ack is no longer than the ping. A stranger,
- * which is an address that the named member has not announced, never gets piggybacked gossip,
+ * pings must not cause that. But beyond the budget, the ack is no longer than the ping. An unknown
+ * peer, which is an address that the named member has not announced, never gets piggybacked gossip,
  * because it could use up the transmissions that are meant for members:
  *
  *     to the member that sent the ping     ack, our coordinate, gossip
  *     to the member that the ping names    ack, our coordinate
- *     to a stranger                        ack, our coordinate
+ *     to an unknown peer                   ack, our coordinate
  *     beyond the budget of any of them     ack
  */
 
@@ -27,7 +27,8 @@ import type { Membership } from "../protocol/membership.ts";
 import type { SwimMetrics } from "../metrics.ts";
 
 /**
- * Most destinations that each `RateBudget` tracks separately. The total budget still limits others.
+ * Maximum number of destinations that each `RateBudget` tracks separately. The total budget still
+ * limits others.
  */
 const DESTINATIONS_MAX = 32;
 
@@ -172,7 +173,7 @@ export class Replies {
     const isAllowed = this.#admit("staleClaim") &&
       this.#staleClaims.take(from, this.#node.nowMs) &&
       (!this.#limits.believesMembersOnly || this.#isMemberAddress(from));
-    // This is not logged, because the sender only repeats what it has heard.
+    // This is not logged, because the sender only repeats what it has received.
     if (!isAllowed) this.#node.metrics.repliesRefused.add();
     return isAllowed;
   }

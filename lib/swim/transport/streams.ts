@@ -55,7 +55,8 @@ import type {
 } from "./stream.ts";
 
 /**
- * Messages up to this size, such as pings, are decoded at once. Longer ones are decoded in a chore.
+ * Messages up to this size, such as pings, are decoded at once. Longer ones are decoded in an
+ * incremental task.
  */
 const SHORT_BYTES = 8_192;
 
@@ -68,7 +69,7 @@ export interface StreamsHost {
    * @returns whether we keep it open
    */
   onKeepOpen(stream: Stream, ping: Ping): boolean;
-  /** Whether we believe a message whose sender has not named its cluster. */
+  /** Whether to accept a message whose sender has not named its cluster. */
   acceptsUnmarked(message: UserMessage): boolean;
   /** Called when a peer starts a push/pull. It must answer and end the stream. */
   onState(stream: Stream, state: PushPull, from: string): void;
@@ -433,7 +434,7 @@ export class Streams {
     this.#writeBytes(stream, atOnce(this.#seal(stream, body)));
   }
 
-  /** Encodes and writes a push/pull state. This is a chore, because the state may be large. */
+  /** Encodes and writes a push/pull state as an incremental task, because it may be large. */
   *writeState(stream: Stream, state: PushPull): Chore {
     const { members, metrics } = this.#core;
     const latest = (record: NodeState) =>

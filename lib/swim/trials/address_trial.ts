@@ -51,7 +51,7 @@ export class AddressTrial {
   #tries = 0;
 
   /**
-   * Starts the trial. It ends when a helper reaches the preferred address, or after three probe
+   * Starts the test. It ends when a helper reaches the preferred address, or after three probe
    * timeouts.
    *
    * @param addrs the candidates, 4 or 16 bytes each, with the preferred address first

@@ -1,5 +1,5 @@
 /**
- * A trial is a connectivity test of one member, for `serf why` and `serf doctor`. It finds out
+ * A connectivity test of one member, for `serf why` and `serf doctor`. It finds out
  * whether short packets, full-size packets and streams reach the member.
  *
  *     start --ping, long ping, ping over a stream--> waiting --all answered--> result
@@ -7,7 +7,7 @@
  *                 +-- what failed, up to eight times --+  +-- time is over --> result
  *
  * The long ping fills a packet. Some networks drop such packets while short ones pass, and then
- * gossip does not arrive although every probe is answered. A trial only reports its result; it
+ * gossip does not arrive although every probe is answered. A test only reports its result; it
  * never causes or ends a suspicion.
  *
  * One ack does not show that a link is good. So each ack of a short ping triggers another ping,
@@ -23,9 +23,9 @@ import type { TrialResult } from "../output.ts";
 import type { DialOutcome } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
 
-/** The time of a trial is divided into this many tries. Each repeats the unanswered pings. */
+/** The duration of a test is divided into this many tries. Each repeats the unanswered pings. */
 const TRIES = 8;
-/** Time for a trial, as a multiple of the probe timeout. */
+/** Duration of a test, as a multiple of the probe timeout. */
 const TIMEOUTS = 3;
 /**
  * How many short pings we send if all are answered within the first try, and how many otherwise.
@@ -40,14 +40,14 @@ const SAMPLING_TRIES = 5;
  * announced address, which would hide a wrong announced address.
  */
 const EAGER_TRIES = 3;
-/** How many connections must be closed without an ack before we report that we are turned away. */
+/** How many connections must be closed without an ack before we report `isTurnedAway`. */
 const CLOSINGS = 3;
 /** Space that the long ping leaves for the IPv4 and UDP headers, bytes. */
 const HEADER_BYTES = 28;
-/** Most trials at a time. Further ones end at once, without a result. */
+/** Maximum number of concurrent tests. Further tests end at once, without a result. */
 const TRIALS_MAX = 256;
 
-/** @param result missing if there were too many trials */
+/** @param result missing if there were too many concurrent tests */
 export type TrialListener = (result?: TrialResult) => void;
 
 interface Trial {
@@ -66,7 +66,7 @@ interface Trial {
   shortMs: number | undefined;
   longMs: number | undefined;
   stream: TrialResult["stream"] | undefined;
-  /** Fires at the next try. It is closed when the trial has ended. */
+  /** Fires at the next try. It is closed when the test has ended. */
   readonly timer: Timer;
 }
 
@@ -81,7 +81,7 @@ export class Trials {
   }
 
   /**
-   * Starts a trial.
+   * Starts a connectivity test.
    *
    * @param node need not be in the member table, which forgets dead members sooner than Serf does
    */
@@ -121,7 +121,7 @@ export class Trials {
     return TIMEOUTS * this.#core.config.profile.probeTimeoutMs;
   }
 
-  /** Repeats the pings and the dial that got no answer, or ends the trial after the last try. */
+  /** Repeats the pings and the dial that got no answer, or ends the test after the last try. */
   #try(trial: Trial): void {
     const core = this.#core;
     if (trial.tries++ === TRIES) {
@@ -213,7 +213,7 @@ export class Trials {
 
   #finishIfComplete(trial: Trial): void {
     const { shortMs, longMs, stream } = trial;
-    // A stream may still report after the trial has ended.
+    // A stream may still report after the test has ended.
     if (trial.timer.isClosed) return;
     const isStreamOver = stream === "answered" || stream === "refused";
     const isCounted = shortMs !== undefined && trial.answered === trial.sent;

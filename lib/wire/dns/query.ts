@@ -13,7 +13,7 @@ export const OPCODE = { QUERY: 0, NOTIFY: 4 } as const;
 
 export const HEADER_BYTES = 12;
 const NAME_BYTES_MAX = 255;
-/** Most records of a question. There are two at most: SOA, and OPT or TSIG. */
+/** Maximum number of records in a query. Real queries have up to two: SOA, and OPT or TSIG. */
 const RECORDS_MAX = 8;
 /** Bit of the first flags that marks an answer. */
 const ANSWER_FLAG = 0x80;
@@ -25,7 +25,7 @@ export interface DnsQuery {
   readonly opcode: number;
   /** The bits of the header that an answer repeats: RD and CD. */
   readonly repeatedFlags: number;
-  /** In lower case. A dot inside of a label, and any such oddity, matches no name. */
+  /** In lower case. A name with a dot inside a label, or a similar anomaly, matches nothing. */
   readonly name: string;
   readonly type: number;
   readonly class: number;

@@ -1,7 +1,7 @@
 /**
  * DNS records, and the numbers of their types.
  *
- * This folder is a DNS codec of our own, although the program also ships `dns-packet` for
+ * This directory is a DNS codec of our own, although the program also ships `dns-packet` for
  * multicast DNS. The DNS port needs what that package lacks: its encoder neither compresses
  * names nor stops at a size limit, and both decide how many members fit into a UDP answer. Our
  * reader also reads only the fields that an answer needs, which bounds the work that a query
@@ -54,7 +54,7 @@ export type DnsRecord =
     }
     | {
       readonly type: typeof TYPE.TXT;
-      /** Split into pieces of 255 bytes on the wire. */
+      /** Split into chunks of 255 bytes on the wire. */
       readonly text: string;
     }
     | {

@@ -31,7 +31,7 @@ export interface DnsResponse {
   readonly isAuthoritative: boolean;
   /** Whether it must be asked again over TCP. */
   readonly isTruncated: boolean;
-  /** Addresses and texts, whatever names they belong to. */
+  /** The addresses and TXT strings of all answer records, regardless of their names. */
   readonly values: readonly string[];
   /** The serial number of the zone, if the answer is an SOA record. */
   readonly serial: number | undefined;

@@ -14,8 +14,8 @@ import { CLASS_IN, type DnsRecord, TYPE } from "./record.ts";
 /** Longest packet over TCP. */
 export const PACKET_BYTES_MAX = 65_535;
 /**
- * Longest packet that we send over networks, and that we announce to take. Larger
- * ones get lost where fragments do (DNS Flag Day 2020).
+ * Maximum size of a UDP packet that we send over a network, and the size that we advertise. Larger
+ * packets are lost on paths that drop IP fragments (DNS Flag Day 2020).
  */
 export const UDP_BYTES_MAX = 1_232;
 /** Pointers have 14 bits. */
@@ -36,7 +36,7 @@ export const SECTION = {
 
 export class PacketWriter {
   readonly #bytesMax: number;
-  /** In a writer from `forPieces`, the offset of the first record; otherwise 0. */
+  /** In a writer from `forChunks`, the offset of the first record; otherwise 0. */
   #firstPiece = 0;
   /** The offset of each name and suffix written so far, for compression pointers. */
   readonly #nameOffsets = new Map<string, number>();
@@ -54,7 +54,7 @@ export class PacketWriter {
   }
 
   /**
-   * Creates a writer for *pieces*: encoded records whose compression pointers refer only to the
+   * Creates a writer for *chunks*: encoded records whose compression pointers refer only to the
    * question. They can be copied into any answer to that question, at any offset.
    *
    * @param records of one name
@@ -66,12 +66,12 @@ export class PacketWriter {
     return writer;
   }
 
-  /** The length of all records of a writer for pieces, bytes. */
+  /** The length of all records of a writer from `forChunks`, bytes. */
   get piecesLength(): number {
     return this.length - this.#firstPiece;
   }
 
-  /** The encoded records of a writer for pieces, to be passed to `copy`. */
+  /** The encoded records of a writer from `forChunks`, to be passed to `copy`. */
   get pieces(): Uint8Array {
     return this.#bytes.slice(this.#firstPiece, this.length);
   }
@@ -112,7 +112,7 @@ export class PacketWriter {
     this.#counts[section]++;
   }
 
-  /** Copies answers that a writer for pieces has written. */
+  /** Copies answers that a writer from `forChunks` has written. */
   copy(records: Uint8Array, count: number): void {
     this.#raw(records);
     this.#counts[SECTION.ANSWER] += count;
