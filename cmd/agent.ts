@@ -304,7 +304,7 @@ function isEssentialFlag(given: string): boolean {
 }
 
 /**
- * Parses the value of a duration flag into milliseconds. An empty text is 0.
+ * Parses the value of a duration flag into milliseconds. An empty string is 0.
  *
  * @throws {ConfigError} if the text is not a duration
  */

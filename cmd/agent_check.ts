@@ -2,8 +2,8 @@
  * `serf agent -check`: reports whether an agent could start, and with which
  * settings.
  *
- * The format `json` prints a configuration file if the settings are valid, and
- * writes messages to standard error. The format `report` prints one JSON
+ * The `json` format prints a configuration file if the settings are valid, and
+ * writes messages to standard error. The `report` format prints one JSON
  * document with all findings.
  */
 

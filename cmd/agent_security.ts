@@ -1,6 +1,6 @@
 /**
  * The section "Security" of `serf agent -check`, which summarizes who can do what to an agent.
- * Scripts read its fields. The ports of parts appear in it by themselves.
+ * Scripts read its fields. The ports of parts appear in it automatically.
  */
 
 import { readKeyringFile } from "../lib/access/keyring_file.ts";

@@ -2,7 +2,7 @@
  * Defines the interface of a subcommand, and the shared code of commands that
  * talk to an agent: flag handling, the connection, and output.
  *
- * A command is a file in this folder that exports `command`, or a function that
+ * A command is a file in this directory that exports `command`, or a function that
  * builds it from the table of all commands. A command prints only through the
  * `Terminal` that it is given, so that tests can read the output.
  */
@@ -135,8 +135,8 @@ export interface AgentCommand<Table extends FlagTable> extends HelpText {
    */
   readonly takesFlagsAnywhere?: boolean;
   /**
-   * For a command whose second argument is a payload: the flags that select its
-   * targets. They are an error in that place, where other flags are the payload.
+   * For a command whose second argument is a payload: the flags that select its targets. In the
+   * payload's position these flags are an error, whereas any other flag is treated as the payload.
    */
   readonly refusesLate?: readonly string[];
   /**

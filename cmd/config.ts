@@ -1,5 +1,5 @@
 /**
- * `serf config`: distributes a file to all members, shows who has which
+ * `serf config`: distributes a file to all members, shows which member has which
  * version, and rolls back.
  */
 

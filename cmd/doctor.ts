@@ -5,9 +5,7 @@ import type { DoctorReport, Level } from "../lib/parts/why/check.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
 
-/**
- * The longest time that the agent needs to list the keys and ask other members.
- */
+/** The longest time that the agent needs to list the keys and query other members. */
 const EXAMINATION_MS_MAX = 5_000;
 
 /** The exit code for the worst level among the checks. */

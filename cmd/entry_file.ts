@@ -142,8 +142,7 @@ export async function writeEntry(
  * Creates and validates the file. Only the current user and the agent can read
  * it, since it may contain passwords.
  *
- * @param configPaths the agent's configuration files and directories, as far as
- *   we know them
+ * @param configPaths the agent's configuration files and directories, if known
  * @param agent the account of the agent; the default is the first of
  *   `SERVICE_USERS` that exists
  */

@@ -17,7 +17,7 @@ export interface Flag<T> {
   readonly kind: "boolean" | "value" | "list";
   readonly default: T;
   /**
-   * The help text, which is wrapped anew. The first line shows how
+   * The help text, which is rewrapped for display. The first line shows how
    * the flag is written, without the dash, and the others describe it. If the
    * first line is empty or the text has only one line, the name and the default
    * value are shown.
@@ -56,12 +56,12 @@ export interface ParsedFlags<Table extends FlagTable> {
 }
 
 /**
- * Which words after the first positional argument are flags. None is after `--`.
+ * Which words after the first positional argument are flags. Words after `--` never are.
  *
  * - `none`: as in Go.
- * - `known`: those that name a flag of the table.
+ * - `known`: words that name a flag of the table.
  * - `after-payload`: the same, except for the second positional argument.
- * - `all`: all that begin with a dash, so an unknown flag is an error.
+ * - `all`: all words that begin with a dash, so an unknown flag is an error.
  */
 export type LateFlags = "none" | "known" | "after-payload" | "all";
 
@@ -302,7 +302,7 @@ function readBoolean(text: string): boolean {
 
 /**
  * Go's integer literals: decimal, `0x`, `0o`, `0b`, or a leading 0 for octal. `_` may
- * stand between digits and, except in decimal, after the prefix.
+ * appear between digits and, except in decimal, after the prefix.
  */
 const INTEGER =
   /^[+-]?(0[xX](_?[0-9a-fA-F])+|0[oO](_?[0-7])+|0[bB](_?[01])+|0(_?[0-7])*|[1-9](_?[0-9])*)$/;

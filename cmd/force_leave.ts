@@ -1,4 +1,4 @@
-/** `serf force-leave`: declares that a failed member is gone for good. */
+/** `serf force-leave`: declares that a failed member is permanently gone. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { nearest } from "../lib/kit/nearest.ts";
@@ -136,7 +136,8 @@ async function hintAtMember(
   const shown = oneLine(name);
   const found = members.find((member) => member.name === name);
   if (found === undefined) {
-    // Queries count such a member, or lists keep it, until it is forced to leave.
+    // An unlisted member may still count as a query target, or remain in server lists, until it is
+    // forced to leave.
     const { rememberedMembers } = await import("../lib/operator/members.ts");
     const unlisted = await rememberedMembers(client).catch(() => undefined);
     if (unlisted?.includes(name)) return;

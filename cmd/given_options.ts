@@ -16,11 +16,11 @@ import { parsePairs } from "./flags.ts";
 import { pastedQuote } from "./pasted.ts";
 
 /**
- * Converts the `KEY=VALUE` texts into the typed values of a configuration file.
+ * Converts the `KEY=VALUE` strings into the typed values of a configuration file.
  *
  * @param owner the kind of plug-in or check, for messages
  * @throws {SyntaxError} if an option is unknown or its value is invalid
- * @throws {FlagError} if a text has no `=`
+ * @throws {FlagError} if a string has no `=`
  */
 export function givenOptions(
   texts: readonly string[],
@@ -49,7 +49,7 @@ export function givenOptions(
 }
 
 /**
- * Converts a text to the type of its option. A list may be a JSON array or
+ * Converts a string to the type of its option. A list may be a JSON array or
  * shell words.
  */
 function valueOf(key: string, { type }: OptionSpec, text: string): JsonRead {

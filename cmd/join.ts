@@ -2,7 +2,7 @@
  * `serf join`: merges the agent's cluster with others.
  *
  * The command resolves address providers such as `file:` and `exec:` itself,
- * and sends the agent plain addresses. So a client with the right to join
+ * and sends the agent plain addresses. So a client with permission to join
  * cannot make the agent read files or run programs, and providers also work
  * with HashiCorp's agents.
  */

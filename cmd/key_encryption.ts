@@ -108,7 +108,7 @@ function preview(call: KeysCall, survey: StageSurvey): number {
 /**
  * Reports that encryption cannot proceed.
  *
- * @param why the obstacle at each member, by name
+ * @param why the obstacle on each member, by name
  */
 function stop(
   call: KeysCall,

@@ -40,7 +40,7 @@ const KEY_BYTES: readonly number[] = [16, 24, 32];
  */
 const ROUNDS = 12;
 /**
- * The start of the answer from a member without encryption, in both
+ * The start of the response from a member without encryption, in both
  * implementations.
  */
 const NO_KEYS = "Keyring is empty";

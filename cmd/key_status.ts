@@ -22,7 +22,7 @@ const HOW_TO_BEGIN =
 const HOW_TO_CONTINUE = "`serf keys -encrypt` takes it";
 
 /**
- * Asks all members and prints their key status.
+ * Queries all members and prints their key status.
  *
  * @returns the exit code, which is 0 if all members have the same keys and are
  *   at the same stage
@@ -50,7 +50,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     const byStage = progressOf(
       new Map(members.map(({ name, stage }) => [name, stage])),
     );
-    // A member that `-encrypt` has brought to the stage `sending` still sends
+    // A member that `-encrypt` has brought to the `sending` stage still sends
     // plaintext to members without the key, so it is not cut off. A member that
     // was configured to this stage does not; we recognise it because it lists
     // its keys.

@@ -50,7 +50,7 @@ const JOB_CONTROL = {
 export class ProcessKeyboard implements Keyboard {
   /** Without the C library, the process counts as the foreground job and Ctrl-Z does nothing. */
   readonly #libc = openJobControl();
-  /** The signal handlers; there are some exactly while the keyboard is held. */
+  /** The signal handlers; non-empty if and only if the keyboard is held. */
   #handlers: (readonly [Deno.Signal, () => void])[] = [];
   #isReading = false;
 

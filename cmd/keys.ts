@@ -171,7 +171,7 @@ async function takeStep(call: KeysCall, action: KeyAction): Promise<number> {
         responses,
         errors,
         messages,
-        // Only the action `list` counts keys.
+        // Only the `list` action counts keys.
         keys: keyCounts ?? null,
       },
     }, error && `${failure}: ${error}`);

@@ -1,11 +1,11 @@
 /**
  * Handles "late" flags: flags after the first positional argument, which
- * HashiCorp's Serf takes for arguments.
+ * HashiCorp's Serf treats as arguments.
  *
- * A late flag that cannot be a payload is obeyed, with a warning. In the place
- * of a payload it is the payload, with a warning from `advice.ts`. But
- * `serf query restart -tag=role=web` would restart every member. So flags that
- * select the targets are refused there, unless `--` precedes them.
+ * A late flag that cannot be a payload is applied, with a warning. In the payload's position, a
+ * flag is treated as the payload, with a warning from `advice.ts`. But
+ * `serf query restart -tag=role=web` would restart every member. So flags that select the targets
+ * are refused there, unless `--` precedes them.
  */
 
 import { FlagError, type FlagTable, type ParsedFlags } from "./flags.ts";
@@ -25,7 +25,7 @@ export const AGENT_FLAG_NAMES: readonly string[] = ["rpc-addr", "rpc-auth"];
  */
 const AFTER_NAME = /^(=|\s*$|\s+\S+$)/;
 
-/** Returns the warning, without its period, for late flags that are obeyed. */
+/** Returns the warning, without its period, for late flags that are applied. */
 export function lateFlagAdvice(names: readonly string[]): string[] {
   return [...new Set(names)].map((name) =>
     `Warning: -${name} follows an argument. It is obeyed, but HashiCorp's ` +

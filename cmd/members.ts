@@ -79,7 +79,7 @@ export const command: Command = agentCommand({
         if (members.length === 0 && terminal.isTerminal) {
           terminal.err("No member matches.\n");
         }
-        // After HashiCorp's flags, the list lacks members that the advice would need.
+        // `-name`, `-status` and `-tag` filter out members that the advice would need.
         if (!values.watch && conditionsOf(filter).length === 0) {
           await adviseOnSelection(conditions, all, terminal);
         }

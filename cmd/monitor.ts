@@ -53,7 +53,7 @@ export const command: Command = agentCommand({
         const events = await client.stream("*", (event) => {
           terminal.out(isJson ? eventLine(event) : eventText(event));
         }).catch((error: Error) => {
-          // The log needs the right `admin`, so name that right and not just
+          // The log needs the `admin` scope, so name that scope and not just
           // `stream`.
           const message = error.message.replace(/'stream'$/, "'admin'");
           throw new Error(message, { cause: error });
@@ -110,7 +110,7 @@ export function eventLine(event: RecordValue): string {
   return jsonLine({ event: jsonOf(event) });
 }
 
-/** JSON on one line. Line breaks in texts are escaped, so only the layout is removed. */
+/** JSON on one line. Line breaks in strings are escaped, so only the layout is removed. */
 function jsonLine(value: JsonValue): string {
   return `${renderJson(value).replace(/\n */g, "")}\n`;
 }

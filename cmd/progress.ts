@@ -71,7 +71,7 @@ export async function countDown<Result>(
 }
 
 /**
- * Estimates the default timeout of a query with the profile `lan`. It grows
+ * Estimates the default timeout of a query with the `lan` profile. It grows
  * with the logarithm of the cluster size; see
  * `lib/serf/query/running_query.ts`.
  */

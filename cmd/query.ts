@@ -1,4 +1,4 @@
-/** `serf query`: asks the members a question and shows their answers. */
+/** `serf query`: sends a query to the members and shows their responses. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { utf8Text } from "../lib/kit/bytes.ts";
@@ -161,7 +161,7 @@ export const command: Command = agentCommand({
   },
 });
 
-/** Whether names and statuses leave no member. An ordinary query would not report that. */
+/** Whether the name and status filters match no member. An ordinary query would not report that. */
 async function selectsNobody(
   { nodes, statuses }: QueryFilters,
   client: RpcClient,
@@ -176,7 +176,7 @@ async function selectsNobody(
 
 const LINE_END = 0x0a;
 
-/** Shows acks and answers as they arrive, with totals, or as one document at the end. */
+/** Shows acks and responses as they arrive, with totals, or as one document at the end. */
 export class Answers {
   readonly #acks: string[] = [];
   readonly #answers = new Map<string, string>();
@@ -195,7 +195,7 @@ export class Answers {
     return this.#acks.length === 0 && this.#count === 0;
   }
 
-  /** Prints a text, unless the format is JSON. */
+  /** Prints a string, unless the format is JSON. */
   printText(text: string): void {
     if (!this.isJson) this.terminal.out(text);
   }

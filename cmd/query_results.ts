@@ -1,4 +1,4 @@
-/** `serf query -results`: one result for each member that is asked, and an exit code. */
+/** `serf query -results`: one result for each target member, and an exit code. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import {
@@ -26,17 +26,17 @@ const TIME_WIDTH_MIN = 5;
 /** The widths in rows that are printed one by one. They fit `not-started` and `59.999s`. */
 const STATE_WIDTH = 11;
 const LIVE_TIME_WIDTH = 7;
-/** How long an interrupted command waits for what the handlers have printed so far, ms. */
+/** How long an interrupted command waits for the final collection of handler output, ms. */
 const WRAP_UP_MS = 3_000;
 const DAY_MS = 86_400_000;
 
 /**
  * Sends the query and prints the results. Ctrl-C and SIGTERM end the query as its deadline would.
- * A second one prints the results received so far.
+ * A second signal prints the results received so far.
  *
- * @param layout `rows` shows each result as it arrives, if a person reads the output. `groups` shows
- * equal results once, and `json` is not text.
- * @param onNobody called if no member was asked
+ * @param layout `rows` shows each result as it arrives, if a person reads the output. `groups`
+ *   shows equal results once, and `json` prints one JSON document.
+ * @param onNoMatch called if the query has no target members
  */
 export async function askForResults(
   call: Pick<AgentCall, "conclude" | "countDown" | "errorFields" | "terminal">,
@@ -101,7 +101,10 @@ class LiveRows {
 
   constructor(private readonly terminal: Pick<Terminal, "out">) {}
 
-  /** @param waiting the members without a result. The agent names all before the first result */
+  /**
+   * @param waiting the members without a result. The agent lists all target members before the
+   *   first result
+   */
   print(result: MemberResult, waiting: ReadonlySet<string>): void {
     this.#printed.add(result.node);
     this.terminal.out(`${this.#row(result, waiting)}\n`);
@@ -176,7 +179,7 @@ export function renderGroups(
 ): string {
   const groups = Map.groupBy(results, (result) => {
     const { node, ms: _ms, ...rest } = resultJson(result);
-    // The missing parts may differ.
+    // Truncated outputs are never grouped, because their missing parts may differ.
     return JSON.stringify([rest, rest.truncated && node]);
   });
   const isOk = ([first]: MemberResult[]) => Number(first?.state === "ok");

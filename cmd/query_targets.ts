@@ -22,7 +22,7 @@ interface TargetFlags {
 /**
  * Checks the flags.
  *
- * @throws {FlagError} if a filter is malformed, or would reach more members than was meant
+ * @throws {FlagError} if a filter is malformed, or would reach more members than intended
  */
 export async function readTargets(
   { where, tag, node, results }: TargetFlags,
@@ -49,9 +49,9 @@ export async function readTargets(
 }
 
 /**
- * Completes the filters, and may ask the agent for its members.
+ * Resolves the targets into query filters, and fetches the agent's member list if necessary.
  *
- * @throws {RangeError} if a `!=` is written wrongly
+ * @throws {RangeError} if a `!=` condition is mistyped and so excludes no member
  */
 export function filtersOf(
   targets: QueryTargets,
@@ -62,7 +62,7 @@ export function filtersOf(
   return resolveTargets(targets, () => client.members(), warn);
 }
 
-/** Prints why `-where` selects no member, if that is so. */
+/** If `-where` selects no member, prints the reason. */
 export async function printWhyNobody(
   { where }: QueryTargets,
   client: RpcClient,

@@ -96,7 +96,7 @@ export function timesText(queryMs: number, lastAckMs: number): string {
 }
 
 /**
- * Renders the verdict. As in HashiCorp's Serf, the test succeeds if the number
+ * Renders the test result. As in HashiCorp's Serf, the test succeeds if the number
  * of acks equals the number of live members, regardless of who sent them.
  *
  * @param found the sorted names of the live members and of the members that

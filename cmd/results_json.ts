@@ -1,5 +1,5 @@
 /**
- * The list `results` in the JSON of `serf rollout` and `serf config push`. It has the fields and
+ * The `results` list in the JSON of `serf rollout` and `serf config push`. It has the fields and
  * states of `serf query -results`, so that one filter in a script reads all three.
  */
 

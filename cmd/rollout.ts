@@ -257,7 +257,7 @@ async function deploy(
     call,
     cluster,
     task,
-    // The waves of a staged push only try the file, so the real push still has
+    // The waves of a staged push only stage the file, so the real push still has
     // to follow.
     async (plan) => {
       if (pushedNameOf(plan.name) === undefined) return;
@@ -325,7 +325,7 @@ async function abort(
 /**
  * Prints the state of the last rollout.
  *
- * @throws {RolloutError} if no member remembers a rollout
+ * @throws {RolloutError} if no member has a record of a rollout
  */
 async function showStatus(
   call: Call,
@@ -333,7 +333,7 @@ async function showStatus(
   name: string,
 ): Promise<number> {
   const found = await findRollout(new ClientCluster(client, name), name);
-  // A token may allow the status, but not the question about a pushed file.
+  // A token may allow reading the status, but not the query about a pushed file.
   const users = await usersOfPush(client, found.plan.name).catch(() =>
     undefined
   );

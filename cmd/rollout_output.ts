@@ -212,7 +212,7 @@ export function membersText(members: Members): string {
 
 /**
  * Returns the commands that continue a stopped rollout, or an empty string if
- * nothing is left to do or somebody has aborted it.
+ * nothing is left to do or the rollout was aborted.
  */
 export function adviceText(
   rollout: Rollout,

@@ -1,4 +1,4 @@
-/** The flag `-where` of `serf rollout`, and the members that it names. */
+/** The `-where` flag of `serf rollout`, and the members that it names. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { compilerFor, knownOf } from "../lib/control/where.ts";
@@ -51,10 +51,10 @@ export async function readPlanWhere(
 }
 
 /**
- * Compares the conditions of a new rollout with the members, and prints any doubts.
+ * Compares the conditions of a new rollout with the members, and prints any warnings.
  *
  * @throws {FlagError} if a list of names has a member that does not exist
- * @throws {RangeError} if a `!=` is written wrongly
+ * @throws {RangeError} if a `!=` condition is mistyped and so excludes no member
  */
 export async function checkPlanWhere(
   where: Where,
@@ -78,7 +78,7 @@ export async function checkPlanWhere(
 
 /**
  * Finds the members that the plan lists by name, but that the rollout has not reached. A member
- * that the other conditions exclude, such as `status=alive`, is not meant.
+ * that the other conditions exclude, such as `status=alive`, is not a target.
  *
  * @returns their statuses; `unknown` for a member that the agent has forgotten
  */
@@ -103,7 +103,9 @@ export async function missedNames(
   return missed;
 }
 
-/** Returns the names that the conditions list, without those that another one on names excludes. */
+/**
+ * Returns the names that the conditions list, except names that another `name` condition excludes.
+ */
 async function namesOf(
   conditions: readonly Condition[],
   client: RpcClient,

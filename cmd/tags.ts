@@ -65,7 +65,7 @@ export const command: Command = agentCommand({
         call.terminal.err(`${warning}.\n`);
       }
       if (drain !== undefined) {
-        // A token that may change tags may lack the right to read.
+        // A token that may change tags may lack the `read` scope.
         const report = await drain.ownDrainReport(client).catch(() =>
           undefined
         );
@@ -93,14 +93,14 @@ export const command: Command = agentCommand({
 });
 
 /**
- * Whether the agent says that it will forget a change of these tags. Earlier releases and
- * HashiCorp's agent do not say it.
+ * Whether the agent reports that a restart would undo a change to these tags. Earlier releases and
+ * HashiCorp's agent do not report this.
  */
 async function areLostAtRestart(
   client: RpcClient,
   keys: readonly string[],
 ): Promise<boolean> {
-  // A token that may change tags may lack the right to read.
+  // A token that may change tags may lack the `read` scope.
   const stats = await client.stats().catch(() => undefined);
   return keys.some((key) => stats?.get("unsaved_tags")?.has(key));
 }

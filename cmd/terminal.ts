@@ -46,7 +46,7 @@ export interface TerminalSize {
   readonly rows: number;
 }
 
-/** How much of the latest notes is held back, in characters. Older text is dropped. */
+/** The maximum length of buffered standard error output, in characters. Older text is dropped. */
 const HELD_LENGTH_MAX = 65_536;
 
 /**
@@ -55,7 +55,7 @@ const HELD_LENGTH_MAX = 65_536;
  * Names, tags and responses come from other members, so control characters are
  * escaped, except when standard output is a pipe or a file. Line feeds are
  * kept, because commands need them for their layout; a command must escape them
- * in foreign text itself (`oneLine`).
+ * in untrusted text itself (`oneLine`).
  */
 export abstract class Terminal implements Environment {
   /** Whether standard output is a terminal, where a person reads it. */
@@ -81,14 +81,14 @@ export abstract class Terminal implements Environment {
   }
 
   /**
-   * Says that the result is JSON. A program that reads both outputs as one
-   * could not parse it together with notes, so `err` then holds them back.
+   * Declares that the result is JSON. A program that reads both streams as one could not parse JSON
+   * mixed with warnings, so in that case `err` buffers its output.
    */
   expectJson(): void {
     this.#isJson = true;
   }
 
-  /** Prints the notes that were held back. Call it if the command has failed. */
+  /** Prints the buffered standard error output. Call it if the command has failed. */
   releaseNotes(): void {
     this.#isJson = false;
     if (this.#heldNotes !== "") this.err(this.#heldNotes);
@@ -201,7 +201,8 @@ export class ProcessTerminal extends Terminal {
 
   protected hasOneOutput(): boolean {
     if (this.isTerminal) return false;
-    // Deno has no call for this. The module is loaded only if there is a note.
+    // Deno has no call for this. The module is loaded only if something is written to standard
+    // error.
     const { fstatSync } = process.getBuiltinModule("node:fs");
     try {
       const [out, err] = [fstatSync(1), fstatSync(2)];

@@ -73,9 +73,10 @@ export interface TimelineRecord {
 }
 
 /**
- * The lines for a record. An internal query that tells nothing has none.
+ * Returns the lines for a record. By default, an internal query with nothing to report has no
+ * lines.
  *
- * @param story has got the earlier records
+ * @param formatter must already have received the earlier records
  */
 export function timelineLines(
   record: TimelineRecord,

@@ -180,7 +180,7 @@ async function entriesOf(
 }
 
 /**
- * Returns the flag `-expires`. Its value is the token's lifetime in
+ * Returns the `-expires` flag. Its value is the token's lifetime in
  * milliseconds, or 0 if it never expires.
  */
 function expiryFlag(): Flag<number> {

@@ -82,7 +82,7 @@ export const command: Command = agentCommand({
       hasRoles = await knowsRoles(client);
       return hasRoles ? await show(client, true) : 0;
     });
-    // An agent closes the connection after a request that it does not know.
+    // An agent closes the connection after a request that it does not support.
     return hasRoles ? code : await call.withClient(
       ERROR_PREFIX,
       (client) => show(client, false),

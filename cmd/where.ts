@@ -1,5 +1,5 @@
 /**
- * The flag `-where`, which selects members in the same way in `members`, `query`, `rollout` and
+ * The `-where` flag, which selects members in the same way in `members`, `query`, `rollout` and
  * `plugin`. `lib/kit/conditions.ts` has the syntax, and `lib/kit/selection.ts` the meaning.
  * The larger modules are loaded only if the flag is given, so that commands start quickly.
  */

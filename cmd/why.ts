@@ -60,7 +60,7 @@ export const command: Command = agentCommand({
   },
 });
 
-/** @param options.allCommand how the reader gets `-all` */
+/** @param options.allCommand the flag or command to suggest for querying all members */
 export function whyText(
   report: WhyReport,
   { all, allCommand = "-all" }: {

@@ -2,12 +2,12 @@
  * Pushes a file to all members and waits until they use it.
  *
  *     staged:  store ──▶ wave ──▶ wave ──all use it──▶ push ──▶ wait for the others
- *                          └──one refuses──▶ all roll back, nothing is pushed
+ *                          └──one rejects──▶ all roll back, nothing is pushed
  *     plain:                                           push ──▶ wait for all
  *
- * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`. They
- * consist of the members that use the file. The others get it with the final
- * push, and so do members of older releases, which cannot try a version.
+ * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`. The waves consist of the
+ * members that use the file. The others get it with the final push, and so do members of older
+ * releases, which cannot test a staged config.
  */
 
 import {
@@ -57,7 +57,7 @@ export interface PushEnd {
   /** The text that remains to be printed after the line "Config pushed". */
   readonly text: string;
   readonly json: Readonly<Record<string, JsonValue>>;
-  /** The result of each member that takes configs; empty if we did not wait. */
+  /** The result of each member that accepts configs; empty if we did not wait. */
   readonly results: readonly ResultJson[];
   /** Why the push is not a success. The text already says so. */
   readonly error?: string;
@@ -206,7 +206,7 @@ async function pushToAll(
 // --- Waves --------------------------------------------------------------------------
 
 /**
- * Has the members try the file wave by wave. If a wave fails, waits until they
+ * Stages the file on the members wave by wave. If a wave fails, waits until they
  * have rolled back.
  *
  * @param push pushes the file to all members; it is called after the last wave

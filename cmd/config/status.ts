@@ -145,7 +145,7 @@ export function nodesJson(nodes: readonly NodeStatus[]): JsonValue {
   });
 }
 
-/** Converts the members that take configs to the results of a push. */
+/** Converts the statuses of the members that accept configs into push results. */
 export function pushResults(nodes: readonly NodeStatus[]): ResultJson[] {
   const receivers = nodes.filter(({ state }) => state !== "unable");
   return sortedResults(receivers.map((each) => {

@@ -95,9 +95,9 @@ export async function install(call: PluginCall, use: string): Promise<number> {
 }
 
 /**
- * Says how root comes to run these lines of its list; nothing if it does
- * already. A line with `any-content` amounts to root, so it is left out: the
- * status names a narrower step if the agent cannot write the file.
+ * Returns instructions for allowing these commands to run as root, or nothing if they are already
+ * allowed. An `any-content` line is equivalent to root access, so it is omitted: the plug-in's
+ * status suggests a narrower permission if the agent cannot write the file.
  */
 async function rootAdvice(allLines: readonly string[]): Promise<string[]> {
   const lines = allLines.filter((line) => !line.startsWith(ANY_CONTENT));

@@ -59,7 +59,7 @@ async function show(
   await adviseOnSelection(conditionsOf(checked.where), members, call.terminal);
   const text = await previewOf(checked, members);
   if (!text.isWellFormed() && call.values.format === "text") {
-    // The file contains other people's lines that are not UTF-8. Print their
+    // The file contains lines that Serf did not write and that are not UTF-8. Print their
     // original bytes.
     call.terminal.outBytes(foreignBytes(text));
     return 0;

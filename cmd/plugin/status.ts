@@ -1,6 +1,6 @@
 /**
  * `serf plugin status` and `release`: show the state of an agent's plug-ins,
- * and release a held list.
+ * and release a held server list.
  */
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -82,7 +82,7 @@ function rowText(row: RpcPlugin): string {
       ...lines.map((line, i) => `  ${(i > 0 ? "" : label).padEnd(9)}${line}\n`),
     );
   if (row.traffic) {
-    // After an error, the program may do something else.
+    // After an error, the other program may not be routing traffic as intended.
     const label = error === null ? "traffic" : "wanted";
     addField(label, [oneLine(summaryText(row.traffic))]);
   }
@@ -122,7 +122,7 @@ function downText({ servers }: RpcPlugin): string {
 }
 
 /**
- * Asks the agent for the state of its plug-ins.
+ * Requests the state of the agent's plug-ins.
  *
  * @throws {Error} if the request fails, or if the agent is HashiCorp's and has
  *   no plug-ins

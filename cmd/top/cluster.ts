@@ -13,9 +13,9 @@ import { type Poll, stateOf } from "./poller.ts";
 import { activityText, VERDICTS } from "./report.ts";
 
 export interface Row {
-  /** The name as the agent knows it. Show it with `plainText`. */
+  /** The unescaped name, as the agent reports it. Show it with `plainText`. */
   readonly name: string;
-  /** A word of the table in `states.js`. */
+  /** A state name from the table in `states.js`. */
   readonly state: string;
   readonly address: string;
   /** Empty if it is unknown, or if the member does not answer. */
@@ -27,7 +27,7 @@ export interface Row {
 export interface Finding {
   readonly level: SummaryLevel;
   readonly text: string;
-  /** Whether it only follows from the problem of a role. The overview leaves it out. */
+  /** Whether it is only a consequence of a role's problem. The overview leaves it out. */
   readonly isConsequence?: boolean;
 }
 
@@ -35,9 +35,9 @@ export interface Cluster {
   /** The agent's name, and the number of members in each state. */
   readonly counts: string;
   readonly activity: string;
-  /** Whether all is well; absent if the agent does not summarize roles. */
+  /** The overall health in one phrase; absent if the agent does not summarize roles. */
   readonly verdict: string | undefined;
-  /** The gravest first. Healthy roles come last. */
+  /** Sorted by descending severity. Healthy roles come last. */
   readonly findings: readonly Finding[];
   /** Sorted by state and name. */
   readonly rows: readonly Row[];
@@ -79,7 +79,10 @@ export function plainText(text: string): string {
   return visibleLine(text).replaceAll("\t", "\\t");
 }
 
-/** For members that no summary names: it lists 100 of a role, and HashiCorp's agents have none. */
+/**
+ * Derives the state of a member that no role summary lists. A summary lists at most 100 members per
+ * role, and HashiCorp's agents provide no summaries.
+ */
 function stateByTags(tags: ReadonlyMap<string, string>): string {
   if (isDraining(tags)) return "drained";
   return /^(critical|warning):/.exec(tags.get("check") ?? "")?.[1] ?? "alive";
@@ -100,7 +103,8 @@ function findingsOf({ doubt, roles, plugins }: RolesReport): Finding[] {
       return { level, text: `${noun} ${names}: ${text}`, isConsequence };
     }),
   ].sort((a, b) => LEVELS.indexOf(b.level) - LEVELS.indexOf(a.level));
-  // A doubt comes first, because it may be the cause of all else.
+  // A warning that the agent may not see the whole cluster comes first, because it may explain all
+  // other findings.
   return doubt === undefined
     ? findings
     : [{ level: "warn", text: doubt }, ...findings];

@@ -28,10 +28,10 @@ import { fit, pad, widthOf, wrap } from "./width.ts";
 
 /** Everything besides the model that decides what the screen shows. */
 export interface Display extends TerminalSize {
-  /** The most members to show at a time. */
+  /** The maximum number of members to show at a time. */
   readonly rowsMax: number;
   readonly hasKeys: boolean;
-  /** For how long the agent has not answered. */
+  /** The time since the agent's last response. */
   readonly silentMs: number;
 }
 
@@ -71,7 +71,7 @@ export function pictureOf(unscrolled: Model, display: Display): Picture {
   if (viewport.length === 0) body.push("  No member matches.");
   const position = end > top ? `${top + 1}-${end} of ${viewport.length}` : "";
   const above = [...head, ...body];
-  // In a very low window, the first lines give way.
+  // If the window has too few rows, the first lines are dropped.
   const excess = Math.max(0, above.length + 1 - heightOf(display));
   const gap = Math.max(0, heightOf(display) - above.length - 1);
   const lines = [
@@ -91,7 +91,10 @@ function widthIn({ columns }: Display): number {
   return columns - 1;
 }
 
-/** Without keys the picture stays on the screen at the end, so the last row is left for the prompt. */
+/**
+ * Without keyboard input, the picture stays on the screen after exit, so the last row is left for
+ * the prompt.
+ */
 function heightOf({ rows, hasKeys }: Display): number {
   return hasKeys ? rows : rows - 1;
 }

@@ -1,4 +1,4 @@
-/** Runs the live screen: feeds polls, keys and answers into the model, and draws it. */
+/** Runs the live screen: feeds polls, key presses and responses into the model, and draws it. */
 
 import { monotonicMs, pause } from "../../lib/net/clock.ts";
 import type { Keyboard, KeyboardListener } from "../keyboard.ts";
@@ -19,11 +19,11 @@ import type { Poll } from "./poller.ts";
 import { Screen } from "./screen.ts";
 
 const POLL_PAUSE_MS = 2_000;
-/** How often the screen looks for a new size of the window, and for `fg`. */
+/** How often the screen checks for a window resize, and for a return to the foreground (`fg`). */
 const TICK_MS = 200;
 
 export interface LiveOptions {
-  /** The most members to show at a time. */
+  /** The maximum number of members to show at a time. */
   readonly rowsMax: number;
   poll(): Promise<Poll>;
   /** Returns the text of `serf why`. */

@@ -3,7 +3,7 @@
 import type { Cluster, Row } from "./cluster.ts";
 import { isCharacter, type Key } from "./keys.ts";
 
-/** A text that replaces the list of members. */
+/** A page of text that replaces the list of members. */
 export type Page =
   | { readonly kind: "problems"; readonly top: number }
   | {
@@ -21,7 +21,7 @@ export interface Model {
   readonly isTyping: boolean;
   /**
    * The name of the selected member. Until the user moves, it is absent and the first row is
-   * selected, so that an unattended screen always shows the gravest states.
+   * selected, so that an unattended screen always shows the most severe states.
    */
   readonly selected: string | undefined;
   /** The index of the first row in the window. */
@@ -76,7 +76,9 @@ export function selectedIndex(model: Model): number {
   return Math.max(0, index);
 }
 
-/** Takes a new poll. If the selected member is no longer listed, the row in its place is selected. */
+/**
+ * Applies a new poll. If the selected member is no longer listed, the row in its place is selected.
+ */
 export function withCluster(model: Model, cluster: Cluster): Model {
   const next = { ...model, cluster };
   const rows = listedRows(next);
@@ -88,7 +90,7 @@ export function withCluster(model: Model, cluster: Cluster): Model {
   return { ...next, selected: heir?.name };
 }
 
-/** Takes the answer of `why`, unless the user has left that member's page. */
+/** Applies the `why` response, unless the user has left that member's page. */
 export function withExplanation(
   model: Model,
   name: string,
@@ -184,7 +186,7 @@ function moved(model: Model, step: number): Model {
   return { ...model, selected: rows[index]?.name };
 }
 
-/** The minimum wins if the limits cross. */
+/** The minimum wins if it exceeds the maximum. */
 function clamp(value: number, min: number, max: number): number {
   return Math.max(min, Math.min(value, max));
 }

@@ -1,4 +1,4 @@
-/** Asks an agent for what `serf top` shows. */
+/** Polls an agent for the data that `serf top` shows. */
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { RpcMember } from "../../lib/control/protocol.ts";
@@ -19,7 +19,7 @@ import type { RolesReport } from "../../lib/parts/why/roles.ts";
  */
 const ASKED_MAX = 50;
 
-/** Whether the agent summarizes roles. HashiCorp's and those before 0.2.2 do not. */
+/** Whether the agent summarizes roles. HashiCorp's agents and our releases before 0.2.2 do not. */
 export async function knowsRoles(client: RpcClient): Promise<boolean> {
   try {
     await client.call(roles);
@@ -45,7 +45,7 @@ export type Frame = {
     readonly name: string;
     readonly address: string;
     readonly status: string;
-    /** What the summary of its role says about a live member, such as `critical`. */
+    /** The state of a live member according to its role's summary, such as `critical`. */
     readonly state?: string;
     readonly rtt_ms: number | null;
   }[];

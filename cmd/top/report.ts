@@ -6,7 +6,7 @@ import { LEVELS, roleText } from "../../lib/views/summary.ts";
 import { cellText } from "../format.ts";
 import { type Frame, stateOf } from "./poller.ts";
 
-/** The most lines for roles and plug-ins. */
+/** The maximum number of lines for roles and plug-ins. */
 const HEALTH_ROWS_MAX = 8;
 export const VERDICTS = {
   ok: "All is well",
@@ -16,7 +16,10 @@ export const VERDICTS = {
 } as const;
 const STATUSES: readonly string[] = ["failed", "leaving", "alive", "left"];
 
-/** The verdict, and a line for each role and for each plug-in with a problem; the worst first. */
+/**
+ * The overall health, and a line for each role and for each plug-in with a problem; the worst
+ * first.
+ */
 function healthLines(health: RolesReport | undefined): string[] {
   if (health === undefined) return [];
   const { level, doubt, roles, plugins } = health;

@@ -4,7 +4,7 @@ import type { Terminal } from "../terminal.ts";
 import { CLEAR } from "../watch.ts";
 
 export interface Picture {
-  /** They fit the window, and have no control characters. */
+  /** The lines fit the window, and have no control characters. */
   readonly lines: readonly string[];
   /** The index of the line that is shown in reverse video. */
   readonly highlighted?: number;

@@ -16,14 +16,14 @@ export function widthOf(text: string): number {
   return width;
 }
 
-/** Cuts a text that is too wide, and marks the cut with dots. */
+/** Truncates a string that is too wide, and marks the cut with dots. */
 export function fit(text: string, columns: number): string {
   if (widthOf(text) <= columns) return text;
   const mark = columns > CUT_MARK.length ? CUT_MARK : "";
   return startOf(text, columns - mark.length) + mark;
 }
 
-/** Cuts or pads a text to exactly this width. */
+/** Truncates or pads a string to exactly this width. */
 export function pad(text: string, columns: number): string {
   const cut = fit(text, columns);
   return cut + " ".repeat(Math.max(0, columns - widthOf(cut)));

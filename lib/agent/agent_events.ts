@@ -1,5 +1,5 @@
 /**
- * Dispatches each event of the node to those who wait for it.
+ * Dispatches each event of the node to its consumers.
  *
  *     node ──▶ a query that a part answers ──▶ queue ──▶ the part
  *       │                                        └──full, or past the deadline──▶ dropped
@@ -7,7 +7,7 @@
  *       └──▶ journal ──▶ clients that follow events
  *
  * The engine answers some queries of other members by itself (`lib/serf/query/member_queries.ts`).
- * Those that a part answers wait in one queue for each name. The part prepares once for all queries
+ * Queries that a part answers wait in one queue per name. The part prepares once for all queries
  * in the queue, so a flood of queries does not become a flood of disk reads.
  */
 
@@ -23,10 +23,10 @@ import type { AnswererSource, OpenParts } from "./open_parts.ts";
 import { SharedAddresses } from "./shared_addresses.ts";
 import { reportError } from "../platform/mod.ts";
 
-/** The most queries of one name that may wait. Further ones are dropped. */
+/** The maximum number of queries of one name that may wait. Further ones are dropped. */
 export const WAITING_MAX = 64;
 
-/** What `AgentEvents` needs of its agent. */
+/** The dependencies of `AgentEvents`, which the agent provides. */
 interface EventReceivers
   extends Pick<AgentContext, "exchange" | "journal" | "log" | "metrics"> {
   readonly handlers: Pick<AgentContext["handlers"], "handle">;
@@ -65,7 +65,7 @@ export class AgentEvents {
     return () => this.#responders.delete(mayAnswer);
   }
 
-  /** Whether a program at one of our ports may answer the query. */
+  /** Whether a client connected to this agent may answer the query. */
   hasResponder(query: QueryEvent): boolean {
     return [...this.#responders].some((mayAnswer) => mayAnswer(query));
   }

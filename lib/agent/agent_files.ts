@@ -1,7 +1,7 @@
 /**
- * Opens the files and folders that an agent works with, before it starts gossiping.
+ * Opens the files and directories that an agent works with, before it starts gossiping.
  *
- *     read tags, keys and tokens ──▶ take the ports ──▶ take the locks ──▶ open the other files
+ *     read tags, keys and tokens ──▶ bind the ports ──▶ take the locks ──▶ open the other files
  *
  * Only the last step changes a file. So a start that fails because of its settings, or because
  * an agent is already running, leaves the files as they are.
@@ -39,7 +39,7 @@ export interface AgentFiles {
   readonly metrics: Metrics;
   readonly keyring: Keyring | undefined;
   readonly snapshot: SnapshotStore | undefined;
-  /** `undefined` unless the agent takes payloads that are too large for gossip. */
+  /** `undefined` unless the agent accepts payloads that are too large for gossip. */
   readonly exchange: AgentContext["exchange"];
 }
 
@@ -68,14 +68,14 @@ export async function openFiles(
   const sockets = await takePorts(settings, locks, cleanup);
   await locks.takeAll();
   await parts.open("files", context, settings, cleanup);
-  // The node starts from the snapshot, and with the tag that announces the port of the exchange.
+  // The node starts from the snapshot, and with the tag that announces the file exchange port.
   const exchange = parts.services.pushedFiles;
   const snapshot = parts.services.snapshot;
   const fixed = fixedTags(settings, exchange);
   const keyRecord = keyringFile === ""
     ? undefined
     : await readKeyRecord(keyringFile, warn);
-  // If another agent owns the tags file, our drain is stored neither in it nor beside it.
+  // If another agent owns the tags file, our drain is stored neither in it nor next to it.
   const ownsTags = settings.tagsFile !== "" &&
     await locks.claim(settings.tagsFile) === undefined;
   const tagsFile = ownsTags ? settings.tagsFile : "";

@@ -16,7 +16,7 @@ import { engineConfig } from "./config/engine_config.ts";
 import { interfaceChoices } from "./config/interface_address.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
-/** What the node needs of its agent. */
+/** The dependencies of the node, which the agent provides. */
 interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {
   readonly log: AgentLog;
   readonly descriptors: OwnDescriptors | undefined;

@@ -1,4 +1,4 @@
-/** What an agent needs from the process in which it runs. `process.ts` provides it. */
+/** The interface from an agent to the process in which it runs. See `running_process.ts`. */
 
 import type { Rights } from "../access/rights.ts";
 import {
@@ -13,28 +13,28 @@ import type { OwnDescriptors } from "./own_descriptors.ts";
 export interface AgentProcess {
   /** The open files and sockets of the process; `undefined` where the system does not list them. */
   readonly descriptors: OwnDescriptors | undefined;
-  /** The files and folders that the settings come from. */
+  /** The files and directories that the settings come from. */
   readonly configPaths: readonly string[];
-  /** The warnings about the settings in force, as of the last start or reload. */
+  /** The warnings about the settings in effect, as of the last start or reload. */
   readonly warnings: readonly string[];
-  /** The metrics of the last minute. Names that these rights may not see are masked. */
+  /** The metrics of the last minute. Names that the caller has no permission to see are masked. */
   recentMetrics(rights?: Rights): RpcMetricsReport;
   /** The state of each seed; `undefined` until the agent begins to join. */
   reportSeeds(): Promise<RpcSeedsReport | undefined>;
   /**
    * Reads the settings again, and applies them.
    *
-   * @throws {Error} if they have a mistake, or the agent is still joining
+   * @throws {Error} if they are invalid, or the agent is still joining
    */
   reload(): Promise<RpcReloadReport>;
   /**
    * Reads the settings again, and changes nothing.
    *
    * @returns `undefined` while the agent is still joining
-   * @throws {Error} if they have a mistake
+   * @throws {Error} if they are invalid
    */
   readSettings(): Promise<AgentSettings | undefined>;
-  /** Notes that the encryption keys which `readSettings` has found last are in force now. */
+  /** Records that the encryption keys from the last `readSettings` call are now in effect. */
   adoptKeys(): void;
   /** Asks the C library to return unused memory to the system. */
   freeMemory(): void;

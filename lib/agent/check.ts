@@ -1,9 +1,9 @@
 /**
  * Checks a configuration without starting an agent, for `serf agent -check`.
  *
- * It finds every mistake that would make a start fail, in the order of a start. If a file has one
- * wrong key, its other keys still count. A file that is not JSON might contain any setting, so in
- * that case only the mistakes that no file could correct are reported.
+ * It finds every error that would make a start fail, in the order of a start. If a file has one
+ * invalid key, its other keys are still checked. A file that is not JSON might contain any setting,
+ * so in that case only the errors that no file could correct are reported.
  *
  * `cmd/agent_check.ts` prints the result.
  *
@@ -55,7 +55,7 @@ import {
 } from "../net/start_error.ts";
 import { allWarnings } from "./warnings.ts";
 
-/** The most mistakes that are listed. A file that is no configuration may have thousands. */
+/** The maximum number of errors listed. A file that is not a configuration may have thousands. */
 const PROBLEMS_MAX = 40;
 
 export interface CheckReport {
@@ -138,9 +138,9 @@ export async function checkConfiguration(
 }
 
 /**
- * Whether a mistake remains, whatever the unreadable file contains. That is so if another source
- * gives the wrong value. A mistake in the settings of a part that is off is not certain, because
- * the unreadable file may turn the part on.
+ * Whether an error remains, whatever the unreadable file contains. This is the case if the invalid
+ * value comes from another source. An error in the settings of a disabled part is not certain,
+ * because the unreadable file may enable the part.
  */
 function isCertain(
   { setting: name }: ConfigError,
@@ -194,8 +194,8 @@ export async function outsideProblems(
 }
 
 /**
- * Reads the seeds that are files, as a start does. Other providers are not asked, because they may
- * not be running yet.
+ * Reads the seeds that are files, as a start does. Other providers are not queried, because they
+ * may not be running yet.
  *
  * @throws {AgentStartError} if no seed of `start_join` yields an address
  */
@@ -238,7 +238,7 @@ function keyOf({ encryptKey }: MergedSettings): Uint8Array | undefined {
   }
 }
 
-/** Warns of missing folders that a service manager usually creates just before the start. */
+/** Warns of missing directories that a service manager usually creates just before the start. */
 async function missingFolders(merged: MergedSettings): Promise<string[]> {
   const files = [
     ...SETTINGS.filter(({ lock }) => lock?.kind === "file"),

@@ -104,7 +104,7 @@ export class AgentConsole {
   ): void {
     const at = new Date();
     const show = () => {
-      // Control characters are escaped even in a file, because somebody will print it later.
+      // Control characters are escaped even in a file, because it may be printed later.
       if (!this.#isJson) this.write(visibleText(text));
       else if (message !== undefined) {
         this.write(jsonLogLine(at, level, message.trim(), fields));

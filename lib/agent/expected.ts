@@ -5,8 +5,8 @@
  *        ▲                                          │
  *        └───────────all are back───────────────────┘
  *
- * A cluster that has split, or never met, consists of islands that all look healthy
- * from inside. Only the expected size tells them from small clusters.
+ * A cluster that has split, or never fully formed, consists of partitions that all look healthy
+ * from inside. Only the expected size distinguishes them from small clusters.
  */
 
 import { gauge, MetricSet } from "../kit/metrics.ts";

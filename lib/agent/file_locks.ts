@@ -1,6 +1,6 @@
 /**
- * Makes an agent the only writer of the files and folders that it keeps. The row of each such
- * setting has a `lock`.
+ * Makes an agent the only writer of the files and directories that it maintains. The definition of
+ * each setting that names such a path has a `lock`.
  *
  *     exclusive, such as the snapshot or the event log   a second agent does not start
  *     shared, such as the tags file or the keyring file  a second agent only reads the file
@@ -44,8 +44,9 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   readonly #paths: readonly LockedPath[];
   readonly #warn: (text: string) => void;
   /**
-   * The locks that we hold. The key of an exclusive lock is its path at the start. That of a shared
-   * file is the setting's text, because its lock moves with it, as when its folder is renamed.
+   * The locks that we hold. The key of an exclusive lock is its path at the start. The key of a
+   * shared file's lock is the setting's value, because the lock moves with the file, as when its
+   * directory is renamed.
    */
   readonly #held = new Map<string, Lock>();
   /** Why a lock is missing, by its path. The same reason is logged only once. */
@@ -66,7 +67,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 
   /**
-   * Locks all paths that the settings name, and creates those that are folders.
+   * Locks all paths that the settings name, and creates those that are directories.
    *
    * @throws {AgentStartError} if another agent holds an exclusive path
    */
@@ -75,7 +76,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     for (const target of targets) {
       const { setting, path, lockPath, isFolder } = target;
       if (isFolder) {
-        // If this fails, the part that opens the folder reports the reason.
+        // If this fails, the part that opens the directory reports the reason.
         await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE })
           .catch(() => {});
       }
@@ -157,14 +158,14 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     return result;
   }
 
-  /** Takes missing locks again, until all are released. */
+  /** Periodically reacquires lost locks, until this object is disposed. */
   async #renew(targets: readonly ExclusivePath[]): Promise<void> {
     while (await pause(RENEW_EVERY_MS, this.#released.signal)) {
       for (const target of targets) {
         const { path, lockPath, isFolder } = target;
         if (await this.#held.get(lockPath)?.isAt(lockPath)) continue;
         if (isFolder) {
-          // The folder may still exist. If it cannot be created, the failed lock is reported.
+          // The directory may still exist. If it cannot be created, the failed lock is reported.
           await Deno.mkdir(path, { mode: FOLDER_MODE }).catch(() => {});
         }
         this.#report(target, await this.#take(lockPath, lockPath, 0));
@@ -186,7 +187,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     this.#problems.set(lockPath, problem);
   }
 
-  /** The files and folders of this agent that only one agent can use. */
+  /** The files and directories of this agent that only one agent can use. */
   #exclusivePaths(): Promise<readonly ExclusivePath[]> {
     const exclusive = this.#paths.filter(({ lock }) => lock.kind !== "shared");
     return Promise.all(exclusive.map(async ({ setting, path, lock }) => {
@@ -205,7 +206,7 @@ interface LockedPath {
   readonly lock: PathLock;
 }
 
-/** The files and folders that these settings name, and that have a lock. */
+/** The files and directories that these settings name, and that have a lock. */
 function lockedPathsOf(settings: PlainSettings): LockedPath[] {
   const values: Partial<Record<SettingName, unknown>> = settings;
   return SETTINGS.flatMap(({ name, lock }) => {
@@ -226,7 +227,8 @@ interface ExclusivePath {
 
 /**
  * Looks for a process that locks the snapshot file itself instead of a lock file, as agents up to
- * version 0.2.0 and nodes of the library do. It waits a moment for such a process to end.
+ * version 0.2.0 and nodes embedded through the library do. It waits a moment for such a process to
+ * end.
  */
 async function legacyHolderOf(snapshot: string): Promise<string | undefined> {
   const endMs = monotonicMs() + RELEASE_WAIT_MS;

@@ -8,8 +8,8 @@ import type { RpcForcedLeaves } from "../control/protocol.ts";
 const BATCH_SIZE = 128;
 
 /**
- * Forces each of the members to leave that has been gone for at least `goneMs`. A dry run changes
- * nothing.
+ * Forces each of the given members to leave if it has been gone for at least `goneMs`. A dry run
+ * changes nothing.
  *
  * @returns the outcome for each name: `unknown`, `not gone for so long`, `forgotten` after a prune,
  * or else the member's status afterwards. The text of an error follows in parentheses

@@ -1,9 +1,9 @@
 /**
- * The duties of process 1, which an agent has in a container without an init.
+ * Performs the duties of PID 1 when the agent runs in a container without an init process.
  *
  * Background jobs of handler scripts become children of process 1. It must fetch
  * their exit status, or their entries fill the process table. When it ends, the
- * system kills all other processes, so the agent first asks them to end.
+ * system kills all other processes, so the agent first sends them SIGTERM.
  *
  * The runtime waits for the scripts that it has started, and a status can be
  * fetched only once. So we look for dead children without fetching their status,
@@ -69,7 +69,7 @@ export class InitProcess {
     this.#reap();
   }
 
-  /** Asks all other processes to end, and waits for them. */
+  /** Sends SIGTERM to all other processes, and waits for them to exit. */
   async endOthers(): Promise<void> {
     try {
       Deno.kill(-1, "SIGTERM");

@@ -13,8 +13,9 @@
  * (`serf/member/finder.ts`). A reload gives it the new seeds, but starts no new join, because a
  * wrong seed must not end an agent that is already a member.
  *
- * A seed may be a provider of addresses, such as a DNS name or a file. While no provider has named
- * an address, no attempt is counted, so an agent does not give up before its name server starts.
+ * A seed may be a provider of addresses, such as a DNS name or a file. While no provider has
+ * returned an address, no attempt is counted, so an agent does not give up before its name server
+ * starts.
  *
  * Source: serf `command.go` (startupJoin, retryJoin), which also has these log lines.
  */
@@ -39,9 +40,12 @@ import {
 import type { AgentConsole } from "./console.ts";
 import { watchExpected } from "./expected.ts";
 
-/** The most addresses from providers that one attempt uses. A provider may name hundreds. */
+/**
+ * The maximum number of addresses from providers that one attempt uses. A provider may return
+ * hundreds.
+ */
 const PROVIDED_MAX = 16;
-/** The pause between checks while no provider has named an address, ms. */
+/** The pause between checks while no provider has returned an address, ms. */
 const PROVIDER_PAUSE_MS = 1_000;
 
 /** A reload restarts the search only if one of these settings has changed. */
@@ -130,7 +134,7 @@ export class Joining {
   /**
    * Joins the seeds of `-join`, and prints the outcome.
    *
-   * @returns false if there are such seeds and none has answered
+   * @returns false if `-join` has seeds and none of them has responded
    */
   async atStart(console: AgentConsole): Promise<boolean> {
     const { startJoin, replayOnJoin } = this.#settings;

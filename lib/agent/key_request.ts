@@ -1,4 +1,4 @@
-/** Converts a client's request about keys into the form that the driver takes. */
+/** Converts a client's key request into the form that the driver takes. */
 
 import { decodeBase64 } from "../kit/base64.ts";
 import { KeyError } from "../net/key_error.ts";

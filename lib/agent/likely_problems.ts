@@ -20,7 +20,7 @@ const CHANGED_FILES = { keyringFile: "serf keys", tagsFile: "serf tags" };
 /** A wildcard address. A socket can listen on it, but no member can connect to it. */
 const EVERYWHERE = /^(0\.0\.0\.0|\[?::\]?)(:\d*)?$/;
 
-/** Texts that template engines and secret managers leave behind when a substitution fails. */
+/** Strings that template engines and secret managers leave behind when a substitution fails. */
 const PLACEHOLDER =
   /^(<no value>|<nil>|\$\{.*\}|\$\(.*\)|\$[A-Z_]+|\{\{.*\}\}|<%.*%>|ENC\[.*\])$/s;
 
@@ -136,8 +136,8 @@ function seedWarnings(settings: MergedSettings): string[] {
 }
 
 /**
- * Says why a file could not be replaced or created; `undefined` if it could. A missing folder does
- * not count if it may be created later.
+ * Says why a file could not be replaced or created; `undefined` if it could. A missing directory
+ * does not count if it may be created later.
  */
 async function writeProblem(
   path: string,

@@ -1,5 +1,5 @@
 /**
- * Takes the parts of one agent through their life cycle, which `lib/parts/part.ts` describes.
+ * Manages the life cycle of one agent's parts, which `lib/parts/part.ts` describes.
  *
  * A reload closes and reopens each part that has a changed setting marked `reopening`:
  *
@@ -41,21 +41,21 @@ import {
 /** Calls `OpenPart.answerer`, after opening the part if necessary. */
 export type AnswererSource = () => Answerer | Promise<Answerer>;
 
-/** Applies prepared settings, and returns the settings whose files have a new content. */
+/** Applies prepared settings, and returns the settings whose files have changed. */
 export type ApplySettings = () => readonly SettingName[];
 
 /** Pause before a reload tries again to open a part, ms. */
 const REOPEN_PAUSE_MS = 5;
 /**
- * How often a reload tries. A port that was just closed may not be free yet, because a child
- * process that is being started has a copy of each socket for a moment.
+ * The maximum number of attempts to reopen a part. A port that was just closed may not be free yet,
+ * because a child process that is being started has a copy of each socket for a moment.
  */
 const REOPEN_TRIES_MAX = 40;
 
-/** The state of one part, from its stage on. */
+/** The state of one part. It is created when startup reaches the part's stage. */
 interface Slot {
   readonly name: PartName;
-  /** What `open` gets, also when a reload or a request opens the part. */
+  /** The context passed to `open`, also when a reload or a request opens the part. */
   readonly context: unknown;
   /** `undefined` while the part is off, or has not been needed yet. */
   part: OpenPart<PlainSettings> | undefined;
@@ -65,12 +65,15 @@ interface Slot {
   opening?: Promise<OpenPart<PlainSettings>> | undefined;
   /** Whether the part opens on demand, and was not open when the last reload was prepared. */
   hasMissedReload?: boolean;
-  /** Whether the part is closed for good, because the agent ends. */
+  /** Whether the part is permanently closed, because the agent is shutting down. */
   isClosed: boolean;
 }
 
 export class OpenParts {
-  /** The service of each part. A part that always opens must not be asked before its stage. */
+  /**
+   * The service of each part. The service of an always-open part must not be accessed before its
+   * stage.
+   */
   readonly services: OpenServices = Object.defineProperties(
     {} as OpenServices,
     Object.fromEntries(
@@ -110,7 +113,7 @@ export class OpenParts {
   }
 
   /**
-   * Opens the parts on demand whose main setting is set, without waiting for a request.
+   * Opens the on-demand parts whose main setting is set, without waiting for a request.
    *
    * @throws {SettingError} for the first part that cannot be opened
    */
@@ -120,7 +123,7 @@ export class OpenParts {
     }
   }
 
-  /** Tells the parts that the agent has joined its cluster. */
+  /** Notifies the parts that the agent has joined its cluster. */
   async start(): Promise<void> {
     for (const { part } of this.#slots.values()) await part?.start?.();
   }
@@ -134,21 +137,21 @@ export class OpenParts {
 
   // --- Using the parts ------------------------------------------------------
 
-  /** The rows that parts add to the table which the agent prints when it is up. */
+  /** The rows that parts add to the agent's start-up table. */
   get startUpRows(): readonly StartUpRow[] {
     return [...this.#slots.values()].flatMap(({ part }) =>
       part?.startUpRow ?? []
     );
   }
 
-  /** What the parts add to this agent's answer to `serf why`; see `OpenPart.whyNotes`. */
+  /** The notes that parts add to this agent's `serf why` response; see `OpenPart.whyNotes`. */
   whyNotes(subject: string): readonly unknown[] {
     return [...this.#slots.values()].flatMap(({ part }) =>
       part?.whyNotes?.(subject) ?? []
     );
   }
 
-  /** Finds who answers a query of another member; `undefined` if no part does. */
+  /** Finds the responder for another member's query; `undefined` if no part handles it. */
   answererFor(query: string): AnswererSource | undefined {
     const slot = this.#slotOfQuery(query);
     if (slot === undefined) return undefined;
@@ -166,7 +169,7 @@ export class OpenParts {
     return this.#slotOfQuery(query)?.part?.prove?.(payload, ltime) ?? payload;
   }
 
-  /** A function for each request that a part answers. It opens a part on demand if necessary. */
+  /** A handler for each request that a part serves. It opens a part on demand if necessary. */
   get answers(): PartAnswers {
     return Object.fromEntries(PART_NAMES.flatMap((name) => {
       const { requests = {} } = declarationOf(name);
@@ -217,17 +220,17 @@ export class OpenParts {
   // --- Reloading ------------------------------------------------------------
 
   /**
-   * Has each open part read the new settings, and changes nothing. Parts that the reload may open
-   * are checked as for a start.
+   * Passes the new settings to each open part for validation, without applying them. Parts that the
+   * reload may open are checked as for a start.
    *
-   * @throws {Error} for the first mistake
+   * @throws {Error} for the first error
    */
   async prepareReload(next: PartSettings): Promise<ApplySettings> {
     const applies: ApplySettings[] = [];
     for (const slot of this.#slots.values()) {
       const { name } = slot;
       const isReopened = needsReopening(slot, next);
-      // A port that stays open is not checked: its readers would find its address taken.
+      // A port that stays open is not checked: its validators would find its address in use.
       if ((isReopened || isOnDemand(name)) && isOn(name, next)) {
         const part = await loadPart(name);
         for await (const mistake of mistakesIn(part, next)) throw mistake;
@@ -248,8 +251,8 @@ export class OpenParts {
    * Closes the parts that have a changed setting marked `reopening`.
    *
    * @param losesTokens whether the reload removes the last token. A port could then be open to
-   * everybody at its old address, so it stays closed if the new settings fail
-   * @returns a function that opens them with the new settings, and returns what has failed
+   * unauthenticated clients at its old address, so it stays closed if the new settings fail
+   * @returns a function that opens them with the new settings, and returns the error messages
    */
   closeChanged(
     next: PlainSettings,
@@ -275,7 +278,9 @@ export class OpenParts {
       });
   }
 
-  /** The values in force of all settings marked `reopening`. A failed reopening keeps old values. */
+  /**
+   * The values in effect of all settings marked `reopening`. A failed reopening keeps old values.
+   */
   get settings(): Partial<MergedSettings> {
     return Object.fromEntries(
       this.#slots.values().flatMap(({ name, settings }) =>
@@ -330,7 +335,7 @@ async function closeSlot(slot: Slot): Promise<void> {
  * Opens a part with the new settings, or else with the old ones.
  *
  * @param losesTokens see `OpenParts.closeChanged`
- * @returns what has failed; `undefined` if the new settings are in force
+ * @returns an error message; `undefined` if the new settings are in effect
  */
 async function reopen(
   slot: Slot,
@@ -349,10 +354,11 @@ async function reopen(
 }
 
 /**
- * Finishes a reload for a part on demand that was not open when the reload was prepared. If a
- * request has opened it since, it gets the new settings. Otherwise it opens if they turn it on.
+ * Finishes a reload for an on-demand part that was not open when the reload was prepared. If a
+ * request has opened it since, it gets the new settings. Otherwise it opens if the new settings
+ * enable it.
  *
- * @returns what has failed; `undefined` if nothing has
+ * @returns an error message; `undefined` on success
  */
 async function catchUp(
   slot: Slot,

@@ -2,16 +2,16 @@
  * Recognizes the process of an agent. `serf reload` checks this before it sends SIGHUP, because
  * that signal would end most other programs. These command lines count:
  *
- *     /usr/local/bin/serf agent -config-dir=/etc/serf    HashiCorp's, and ours on Linux
- *     /.../serf run FLAGS... /.../start.js agent ...     ours where `ps` shows all of it
- *     deno run -A main.ts agent ...                      the source
+ *     /usr/local/bin/serf agent -config-dir=/etc/serf    upstream, and our agent on Linux
+ *     /.../serf run FLAGS... /.../start.js agent ...     our agent, if `ps` shows all arguments
+ *     deno run -A main.ts agent ...                      our agent, run from source
  */
 
 import { fileNameOf } from "../net/disk/paths.ts";
 import { askSystemTool } from "../platform/children.ts";
 import { readSystemFile } from "../platform/mod.ts";
 
-/** The usual names of an agent's process. A compiled file that was renamed has its own. */
+/** The usual names of an agent's process. A renamed executable has a different name. */
 const PROGRAM = /^(?:serf|deno)/;
 /** Linux cuts the name of a process to this length. */
 const NAME_LENGTH_MAX = 15;
@@ -20,7 +20,7 @@ const SCRIPT = /(?:^|\/)(?:main\.ts|start\.js)$/;
 /**
  * Checks that a process is an agent.
  *
- * @returns why it is not, as a text for the user; `undefined` if it is an agent
+ * @returns why it is not, as a message for the user; `undefined` if it is an agent
  */
 export function whyNotAnAgent(pid: number): string | undefined {
   if (Deno.build.os === "windows") return "Windows has no such signal";

@@ -1,5 +1,5 @@
 /**
- * Asks the kernel about this process's file descriptors: how many are open, and how many packets
+ * Queries the kernel about this process's file descriptors: how many are open, and how many packets
  * the gossip socket has dropped.
  *
  * Deno has no function for either, and refuses to read /proc without all permissions. So we call
@@ -143,7 +143,8 @@ export class OwnDescriptors {
   }
 
   /**
-   * Reads a socket option as 32-bit numbers; `undefined` if `fd` is no socket, or lacks the option.
+   * Reads a socket option as 32-bit numbers; `undefined` if `fd` is not a socket, or lacks the
+   * option.
    */
   #option(fd: number, name: number, length: number): Uint32Array | undefined {
     const value = new Uint32Array(length);

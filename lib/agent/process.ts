@@ -1,7 +1,7 @@
 /**
  * Runs the process of an agent, from its settings to its exit code.
  *
- *     settings ──▶ log, metrics, signals ──▶ agent ──▶ control port ──▶ other ports ──▶ join
+ *     settings ──▶ log, metrics, signals ──▶ agent ──▶ RPC port ──────▶ other ports ──▶ join
  *                                                                                        │
  *     exit code ◀── everything is closed in reverse order ◀── a signal or a leave ◀──────┘
  *
@@ -71,12 +71,12 @@ export interface ProcessOptions {
 /** How long the process waits before it tries again to get its name, ms. */
 const NAME_RETRY_MS = 30_000;
 
-/** How an agent has ended: with an exit code, or to be followed by an agent of this name. */
+/** How an agent has ended: with an exit code, or with a restart under this node name. */
 type Outcome = number | { readonly nodeName: string; readonly pauseMs: number };
 
 /**
- * What belongs to the process rather than to one agent. Each is opened only once, because the first
- * agent drops the permissions that opening needs.
+ * Resources that belong to the process rather than to one agent. Each is opened only once, because
+ * the first agent drops the permissions that opening needs.
  */
 interface ProcessResources {
   init?: InitProcess | undefined;
@@ -89,7 +89,7 @@ interface ProcessResources {
   ignoredReloads?: Disposable;
 }
 
-/** Runs agents until one ends for good, and returns the exit code. */
+/** Runs agents until one ends without a restart, and returns the exit code. */
 export async function runProcess(options: ProcessOptions): Promise<number> {
   const { sources, console } = options;
   const openFilesMax = raiseOpenFilesLimit() ?? Infinity;
@@ -225,7 +225,7 @@ async function run(
   process.beginJoining(joining);
   if (!await joining.atStart(console)) {
     await agent.shutdown();
-    // The vote about the name can be over before all seeds have answered.
+    // The name conflict vote can finish before all seeds have responded.
     return await agent.down === "nameLost" ? afterNameLoss(settings) : 1;
   }
   const reloader = new Reloader(merged, {
@@ -264,7 +264,7 @@ async function run(
       try {
         await process.reload();
       } catch (error) {
-        // The reloader has already printed a mistake in the settings.
+        // The reloader has already printed the validation error.
         if (error instanceof ConfigError) return;
         log.log("ERR", `agent: Failed to reload: ${errorDetails(error)}`);
       }

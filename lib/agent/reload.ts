@@ -2,16 +2,16 @@
  * Reads the settings again while the agent runs.
  *
  * Each setting says whether a reload applies it (`SettingRow.appliedBy`). The reload names the
- * changed settings that need a restart. If one of those decides who can use the agent, the reload
- * counts as failed, since the operator may have meant to withdraw access. If the settings have a
- * mistake or cannot be read in time, nothing changes.
+ * changed settings that need a restart. If one of these settings controls access to the agent, the
+ * reload counts as failed, since the operator may have meant to withdraw access. If the settings
+ * are invalid or cannot be read in time, nothing changes.
  *
  * Only one reload runs at a time. A reload that is requested meanwhile waits, and then reads the
  * files. Further requests share that waiting reload, since it will see their changes too.
  *
  * Source: serf `command.go` (handleReload). HashiCorp's agent reloads only the log level, the tags,
  * the event handlers and the effect of signals, and has no report. If the log level is invalid or
- * the tags are too long, it applies the remainder of the file; ours does not.
+ * the tags are too long, it applies the remainder of the file; this agent does not.
  */
 
 import { formatDuration } from "../kit/duration.ts";
@@ -40,7 +40,7 @@ export interface ReloadTarget {
   /**
    * Checks the new settings, and changes nothing.
    *
-   * @throws {Error} for the first mistake
+   * @throws {Error} for the first error
    */
   prepareReload(next: MergedSettings): ApplySettings | Promise<ApplySettings>;
   /**
@@ -76,7 +76,7 @@ export class Reloader {
    */
   #isReading = false;
 
-  /** @param settings those that the agent was started with */
+  /** @param settings the settings that the agent was started with */
   constructor(
     settings: MergedSettings,
     target: ReloadTarget,
@@ -89,13 +89,13 @@ export class Reloader {
     this.#pause = wait;
   }
 
-  /** The settings in force. Those that need a restart still have their old values. */
+  /** The settings in effect. Settings that need a restart still have their old values. */
   get current(): MergedSettings {
     return this.#current;
   }
 
   /**
-   * Notes that the keys of these settings are in force, because `serf keys -encrypt` has applied
+   * Records that the keys of these settings are in effect, because `serf keys -encrypt` has applied
    * them. Later reloads then do not ask for a restart.
    */
   adoptKeys({ keyringFile, encryptKey }: MergedSettings): void {
@@ -105,7 +105,7 @@ export class Reloader {
   /**
    * Reloads, after any reload that is running.
    *
-   * @throws {ConfigError} if the settings have a mistake; nothing has changed then
+   * @throws {ConfigError} if the settings are invalid; nothing has changed then
    */
   reload(read: ReadSettings): Promise<RpcReloadReport> {
     if (this.#waiting !== undefined) return this.#waiting;
@@ -182,7 +182,7 @@ export class Reloader {
     };
   }
 
-  /** Returns the given settings, except that those which need a restart keep their values. */
+  /** Returns the given settings, except that settings which need a restart keep their values. */
   #applicableNow(given: MergedSettings): MergedSettings {
     const kept = SETTINGS.filter(needsRestart)
       .map(({ name }) => [name, this.#current[name]]);
@@ -192,7 +192,7 @@ export class Reloader {
   /**
    * Applies the prepared settings, and reopens the parts that need it.
    *
-   * @returns the settings that have changed, or whose files have a new content
+   * @returns the settings that have changed, or whose files have new content
    */
   async #apply(
     next: MergedSettings,

@@ -1,4 +1,4 @@
-/** What a reload changes in the agent itself. `open_parts.ts` reloads its parts. */
+/** Applies a reload to the agent itself. `open_parts.ts` reloads its parts. */
 
 import type { Agent } from "./agent.ts";
 import { engineProblems, liveSettings } from "./config/engine_config.ts";
@@ -9,7 +9,7 @@ import { refuseOtherTags } from "./tags/tags_file.ts";
  * Checks new settings for the engine, the tags and the views, and changes nothing.
  *
  * @returns a function that applies the settings, except the tags
- * @throws {Error} for the first mistake
+ * @throws {Error} for the first error
  */
 export function prepareReload(agent: Agent, next: MergedSettings): () => void {
   const { name, node, views } = agent;

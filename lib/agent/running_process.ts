@@ -29,7 +29,7 @@ const BASIC_PORTS = 2;
 interface RunningProcessOptions {
   readonly sources: SettingsSources;
   readonly log: AgentLog;
-  /** Has the recent metrics, for the request `metrics`. */
+  /** Provides the recent metrics, for the `metrics` request. */
   readonly telemetry: PartServices["telemetry"];
   /** `undefined` unless systemd wants notifications. */
   readonly service: ServiceNotifier | undefined;
@@ -49,7 +49,7 @@ export class RunningProcess implements AgentProcess {
   #joining: Joining | undefined;
   /** Set when the agent has joined. */
   #reloader: Reloader | undefined;
-  /** The settings that `readSettings` has found last. */
+  /** The merged settings from the last `readSettings` call. */
   #lastRead: MergedSettings | undefined;
 
   constructor(options: RunningProcessOptions) {
@@ -59,7 +59,7 @@ export class RunningProcess implements AgentProcess {
     this.#warnings = options.warnings;
   }
 
-  /** From now on, `reportSeeds` has an answer. */
+  /** From now on, `reportSeeds` returns a report. */
   beginJoining(joining: Joining): void {
     this.#joining = joining;
   }

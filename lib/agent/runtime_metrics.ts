@@ -2,7 +2,7 @@
  * Measures the process: its memory, its waiting asynchronous loops (our equivalent of goroutines),
  * the delay of its event loop, and the UDP packets that the system has dropped.
  *
- * This has no timer of its own, because each timer costs an idle agent a tenth of its processor
+ * This has no timer of its own, because each timer costs an idle agent a tenth of its CPU
  * time. It measures when the node's timer fires, which happens about every second.
  *
  * The names are those of Go's runtime where there is an equivalent. There is
@@ -99,7 +99,7 @@ export class RuntimeWatch {
 }
 
 /**
- * The section `runtime` of `serf info`, with the keys of Go's runtime.
+ * The `runtime` section of `serf info`, with the keys of Go's runtime.
  *
  * @param loopCount our waiting loops, as `goroutines`. They all share one thread; hence
  * `max_procs` is 1

@@ -144,7 +144,7 @@ async function gossipPortOf(merged: MergedSettings): Promise<GossipPort> {
   return { bind, at, reach, hasKey: hasGuard(merged, "keys") };
 }
 
-/** Names the source whose value of a setting is in force; `undefined` for a default. */
+/** Names the source whose value of a setting is in effect; `undefined` for a default. */
 export function originOf(
   setting: SettingName,
   layers: readonly SettingsLayer[],

@@ -41,11 +41,12 @@ const PATH_BYTES_MAX = 108;
 const BEATS_PER_LIMIT = 4;
 /** The node counts as stuck if its timer is overdue by this fraction of `WatchdogSec`. */
 const OVERDUE_FRACTION = 1 / 2;
-/** How often a state is sent while systemd is busy, and the pause between the attempts, ms. */
+/** How many times a state is sent while systemd is busy, and the pause between the attempts, ms. */
 const ATTEMPTS = 20;
 const RETRY_MS = 100;
 /**
- * The most states that wait for systemd. Beyond that, the two states of an old reload are dropped.
+ * The maximum number of states that wait for systemd. Beyond that, the two states of an old reload
+ * are dropped.
  */
 const WAITING_MAX = 8;
 
@@ -69,7 +70,7 @@ export class ServiceNotifier implements Disposable {
   readonly #address: Uint8Array<ArrayBuffer>;
   /** See `watchdogLimitMs`. */
   readonly #limitMs: number | undefined;
-  /** States that systemd has yet to take, the next one first. */
+  /** States not yet delivered to systemd, oldest first. */
   readonly #waiting: string[] = [];
   #beats: ReturnType<typeof setInterval> | undefined;
   #overdueMs: () => number = () => 0;
@@ -111,7 +112,7 @@ export class ServiceNotifier implements Disposable {
   /**
    * Reports that an agent is up, and starts the heartbeat.
    *
-   * @param overdueMs for how long the next work of the node has been overdue
+   * @param overdueMs returns how long the node's timer has been overdue
    */
   ready(overdueMs: () => number): void {
     this.#overdueMs = overdueMs;

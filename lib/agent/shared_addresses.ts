@@ -1,7 +1,7 @@
 /**
  * Finds members that advertise the same address. At most one of them can be
  * reached there, so they alternate between failed and alive. This is the most
- * frequent mistake behind a NAT or in containers, and nothing else in the log
+ * frequent misconfiguration behind a NAT or in containers, and nothing else in the log
  * points to it.
  *
  * A node that was restarted under a new name looks the same until its old name
@@ -14,7 +14,7 @@ import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
 import type { Member } from "../serf/member/member.ts";
 
 /**
- * The most addresses that are reported while an agent runs. Without encryption
+ * The maximum number of addresses that are reported while an agent runs. Without encryption
  * anyone can cause these log lines, and this many are enough to notice the
  * problem.
  */

@@ -8,7 +8,7 @@
  *      │ │ │ └──SIGTERM──▶ exit 1
  *      │ │ ├──went down by itself, after a leave by command──▶ exit 0
  *      │ │ │                     └──because it has lost its name──▶ exit 1
- *      │ │ └──gave up (nobody to join)──▶ exit 1
+ *      │ │ └──gave up (no member to join)──▶ exit 1
  *      └─SIGHUP──▶ reload
  *
  * Settings can make SIGTERM leave the cluster too, or SIGINT end the agent
@@ -174,8 +174,8 @@ export interface EndOptions {
   /** Prints one message. */
   say(message: string): void;
   /**
-   * Whether the agent leaves the cluster on this signal. It is asked late, since a reload may
-   * change it.
+   * Whether the agent leaves the cluster on this signal. It is evaluated late, since a reload may
+   * change the result.
    */
   leavesOn(signal: "interrupt" | "terminated"): boolean;
   /** Reads the settings again. */
@@ -219,8 +219,8 @@ export async function awaitEnd(
     }
     await reloads.settle(RELOAD_GRACE_MS);
     if (options.leavesOn(signal)) break;
-    // The node stops before anything else is closed. Whoever ends this process may be announcing
-    // its leave, and a running node would refute that.
+    // The node stops before anything else is closed. The sender of the signal may be announcing
+    // this member's leave, and a running node would refute that.
     agent.shutdown().catch(reportError);
     return 1;
   }
@@ -286,7 +286,8 @@ async function leaveGracefully(
       code = 0;
       agent.handlers.finishSoon().then(end).catch(reportError);
     }).catch((error) => {
-      // The agent stays up until the time limit, because members may still hear of the leave.
+      // The agent stays up until the time limit, because members may still receive the leave
+      // intent.
       if (!isOver) say(`Error: ${(error as Error).message}`);
     });
   });

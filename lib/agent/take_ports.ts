@@ -1,5 +1,5 @@
 /**
- * Secures an agent's ports before the agent writes its files.
+ * Binds or tests an agent's ports before the agent writes its files.
  *
  * The gossip sockets are bound at once. The ports for clients can open only when the agent is
  * running, so they are tested here. Otherwise a start could fail after it has recorded a run in the
@@ -72,7 +72,7 @@ async function bindNode(
 }
 
 /**
- * Tests the control port and the ports of the parts.
+ * Tests the RPC port and the ports of the parts.
  *
  * @throws {SettingError} the error that opening the first unusable port would throw
  */

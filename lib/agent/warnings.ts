@@ -2,7 +2,7 @@
  * Collects all warnings about a configuration with which an agent can start.
  *
  * The agent logs them at each start and reload, and `serf agent -check`, `serf reload` and `serf
- * doctor` show them. A new check of something that a release has accepted must not refuse the
+ * doctor` show them. A new check of something that an earlier release accepted must not prevent the
  * start, so it belongs in one of the sources below.
  */
 

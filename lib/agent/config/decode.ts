@@ -2,7 +2,7 @@
  * Decodes a configuration file into a layer of settings.
  *
  * A file is one JSON object. Keys are case-insensitive, types are strict, and
- * `null` counts as absent. `decode_report.ts` words the problems.
+ * `null` counts as absent. `decode_report.ts` formats the errors.
  *
  * Whether the values make sense together is checked in `config/settings.ts`.
  *
@@ -144,7 +144,7 @@ class Decoder {
       const unknown: string[] = [];
       for (const [name, value] of inner ?? []) {
         const key = `${writtenKey}.${name}`;
-        /** A key such as `http.max_streams` beside the object `http`. */
+        /** A key such as `http.max_streams` alongside the `http` object. */
         const twin = findKey(root, key.toLowerCase());
         if (!FILE_SETTINGS.has(key.toLowerCase())) unknown.push(name);
         else if (twin === undefined) root.set(key, value);
@@ -280,7 +280,7 @@ class Decoder {
 
   /**
    * Parses a duration into milliseconds. Returns `undefined` for an invalid or
-   * empty text.
+   * empty string.
    */
   #duration(key: string, text: string): number | undefined {
     try {

@@ -1,5 +1,5 @@
 /**
- * Collects the problems of a configuration file that `decode.ts` reads, and words them.
+ * Collects and formats the errors that `decode.ts` finds in a configuration file.
  *
  * An error message begins like HashiCorp's, with a sorted list of all problems in the file. Below
  * it, in the same order, we add the line number and a hint for each:
@@ -60,7 +60,7 @@ export class DecodeReport {
   readonly #badDurations = new Map<string, Problem>();
   /** The path of the key that is being decoded, as the file spells it. */
   #writtenKey = "";
-  /** The hint that says what the current key takes. */
+  /** The hint that says which values the current key accepts. */
   #rule = "";
 
   constructor(document: JsonDocument, path: string) {
@@ -150,7 +150,7 @@ export class DecodeReport {
   }
 
   /**
-   * Records an error, with a hint on what the current key takes.
+   * Records an error, with a hint on which values the current key accepts.
    *
    * @param name the path of the invalid value, such as `tags[role]`
    */

@@ -62,7 +62,7 @@ export function effectiveText(
   });
 }
 
-/** The settings as a configuration file, without those that are empty. */
+/** The settings as a configuration file, without empty settings. */
 export function effectiveFile(
   merged: MergedSettings,
 ): Record<string, ConfigValue | ConfigObject> {

@@ -29,8 +29,8 @@ export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
     for (const { name, kind, key = "" } of SETTINGS) {
       if (!isSetIn(layer, name)) continue;
       const value = layer[name];
-      // An empty text restores the default. So does 0 for HashiCorp's settings;
-      // for ours, 0 is a value.
+      // An empty string restores the default. So does 0 for HashiCorp's settings;
+      // for the settings that we added, 0 is an ordinary value.
       const isDefault = value === "" || value === 0 && ORIGINAL_KEYS.has(key);
       merged[name] = isDefault
         ? DEFAULT_SETTINGS[name]
@@ -42,7 +42,7 @@ export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
 
 /**
  * Whether a layer sets this setting. Empty lists and maps, and most empty
- * texts, do not count.
+ * strings, do not count.
  */
 function isSetIn(layer: SettingsLayer, name: SettingName): boolean {
   const value = layer[name];
@@ -149,9 +149,9 @@ const BIND_HINTS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * Returns the message of an error, plus a line that names the file and line, or
- * the flag, at fault and what it takes. Flags for lists and tags get no such
- * line, because `takes` describes their JSON form.
+ * Returns the message of an error, plus a line that names its source (a file and line, or a flag)
+ * and the valid values. Flags for lists and tags get no such line, because `takes` describes their
+ * JSON form.
  */
 export function explainError(
   { message, setting: name, item, remedy }: SettingError,

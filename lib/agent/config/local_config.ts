@@ -14,7 +14,7 @@ export function isFileOrigin(origin: string | undefined): origin is string {
 
 /**
  * Returns the text of the variable, and removes it from the environment of this
- * process. It may hold a key or a token, which no child process must inherit.
+ * process. It may hold a key or a token, which child processes must not inherit.
  *
  * @returns `undefined` if the variable is not set, empty or blank
  */

@@ -23,8 +23,8 @@ import {
 } from "./table.ts";
 
 /**
- * Further guards, besides the settings with a `guard` and the lists of jobs.
- * Like those lists, they count only in text that was clearly meant to be read.
+ * Further guards, besides the settings with a `guard` and the lists of handlers, plug-ins and
+ * checks. Like those lists, they count only in text that was clearly meant to be read.
  */
 const OTHER_GUARDS: readonly SettingName[] = ["label", "clusterName"];
 /** Matches a bind address that listens on all interfaces. */

@@ -1,6 +1,6 @@
 /**
- * The keys of HashiCorp's agent. The list is HashiCorp's, so it also has keys that parts declare
- * here, and a new setting never belongs in it.
+ * The configuration keys of HashiCorp's agent. The list mirrors upstream, so it includes keys that
+ * our parts declare. Never add a new setting to it.
  *
  * Source: serf `config.go` (Config).
  */

@@ -1,5 +1,5 @@
 /**
- * Loads, checks and opens single parts; `lib/parts/part.ts` describes their life cycle.
+ * Loads, checks and opens individual parts; `lib/parts/part.ts` describes their life cycle.
  *
  * The start, `serf agent -check`, the security summary and the reload all loop over the list of
  * parts with these functions.
@@ -33,7 +33,7 @@ export type PartSettings = PlainSettings & ParsedSettings;
 /** The code of any part. The types of its context and its service are not known here. */
 export type AnyPart = LoadedPart<PlainSettings, unknown>;
 
-/** What the code of a part may ask for, and the service that it must provide. */
+/** The settings and context that a part may require, and the service that it must provide. */
 type Contract<Name extends PartName> = LoadedPart<
   "parse" extends keyof (typeof PARTS)[Name] ? PartSettings : PlainSettings,
   StageContexts[(typeof PARTS)[Name]["stage"]],
@@ -52,23 +52,23 @@ const CHECKED_PARTS: {
   };
 } = PARTS;
 
-/** What a part declares about itself. */
+/** Returns the declaration of a part. */
 export function declarationOf(name: PartName): Declaration {
   return CHECKED_PARTS[name];
 }
 
-/** What all parts declare, in the order in which they open. */
+/** The declarations of all parts, in the order in which they open. */
 export const DECLARATIONS: readonly Declaration[] = PART_NAMES.map(
   declarationOf,
 );
 
-/** Whether the main setting of a part is set. It is false for a part that has none. */
+/** Whether a part's main setting is set. Returns false for a part without a main setting. */
 export function isOn(name: PartName, settings: PlainSettings): boolean {
   const value = mainValueOf(name, settings);
   return Array.isArray(value) ? value.length > 0 : Boolean(value);
 }
 
-/** Whether a setting belongs to a part that has a main setting, and that one is not set. */
+/** Whether a setting belongs to a part that is disabled because its main setting is not set. */
 export function isOfPartThatIsOff(
   setting: SettingName,
   settings: PlainSettings,
@@ -86,7 +86,7 @@ function mainValueOf(name: PartName, settings: PlainSettings): unknown {
 }
 
 /**
- * Loads the parts that are on, in the order in which they open.
+ * Loads the enabled parts, in the order in which they open.
  *
  * @param options.areReadFirst if given, only the parts whose `isReadFirst` has this value
  */
@@ -102,7 +102,7 @@ export async function partsOf(
   return await Promise.all(names.map(loadPart));
 }
 
-/** Has the parts report the invalid items of their lists, and returns the settings without them. */
+/** Reports the invalid items in the parts' list settings, and returns the settings without them. */
 export function withoutInvalidItems(
   settings: MergedSettings,
   report: (mistake: SettingError) => void,
@@ -115,9 +115,9 @@ export function withoutInvalidItems(
 }
 
 /**
- * Has the parts parse their settings.
+ * Calls each part to parse its settings.
  *
- * @throws {ConfigError} for the first mistake
+ * @throws {ConfigError} for the first error
  */
 export async function parseForParts(
   settings: MergedSettings,
@@ -135,7 +135,7 @@ export async function loadPart(name: PartName): Promise<AnyPart> {
 }
 
 /**
- * Yields the mistakes in the settings of a part that would make a start fail. A start reports the
+ * Yields the errors in the settings of a part that would make a start fail. A start reports the
  * first, and `serf agent -check` reports all.
  */
 export async function* mistakesIn(
@@ -159,9 +159,9 @@ export async function* mistakesIn(
 /**
  * Loads a part and opens it.
  *
- * @param context the one for the stage of the part
- * @throws {SettingError} the first mistake that its readers find, so that a start says the same as
- * `serf agent -check`; if they find none, the reason why it did not open
+ * @param context the context for the part's stage
+ * @throws {SettingError} the first error that its validators find, so that a start reports the same
+ *   error as `serf agent -check`; otherwise the reason why the part failed to open
  */
 export async function openPart(
   name: PartName,

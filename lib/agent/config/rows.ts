@@ -1,7 +1,7 @@
 /**
- * Declares the agent's own settings, one row each, in the order in which `serf agent -check` lists
- * them. The engine's rows are in `lib/serf/config.ts` and `lib/swim/config.ts`, and those of a part
- * are in its `part.ts`.
+ * Defines the agent's own settings, in the order in which `serf agent -check` lists them. The
+ * engine's settings are defined in `lib/serf/config.ts` and `lib/swim/config.ts`, and a part's
+ * settings in its `part.ts`.
  *
  * Source: serf `config.go` (Config, DefaultConfig), and `docs/agent/options`.
  */
@@ -20,7 +20,7 @@ const ADDRESSES = 'a list of addresses, such as ["10.0.0.1:7946"]';
 const INTERFACE = 'the name of a network interface, such as "eth0"';
 
 /**
- * The engine's rows, destructured so that each can take its own position in the
+ * The engine's definitions, destructured so that each can take its own position in the
  * table.
  */
 const {

@@ -8,7 +8,7 @@
  *                                       DriverConfig ◀──engineConfig─────┘
  *
  * There are two steps, as in HashiCorp's agent. Merging combines the layers,
- * checks rules between settings and prints warnings. Resolving parses texts
+ * checks rules between settings and prints warnings. Resolving parses strings
  * into values, and consults DNS and the machine's network interfaces. Both
  * steps report errors in the same order as HashiCorp's agent, and by default
  * stop at the first.
@@ -62,7 +62,7 @@ const PORT_ALONE = /^(\[\])?:[^:]*$/;
 /** The minimum for the retry interval and for the broadcast timeout. */
 const WAIT_MS_MIN = 1_000;
 
-/** The access to the machine that validation needs. Tests replace it. */
+/** The host functions that validation needs. Tests replace it. */
 export interface ConfigWorld {
   hostname(): string;
   readonly lookup?: Lookup;
@@ -78,9 +78,7 @@ export interface GivenSources {
   readonly paths: readonly string[];
   /** The text of `SERF_LOCAL_CONFIG`. It ranks above the files and below the flags. */
   readonly localConfig?: string | undefined;
-  /**
-   * The layer of the valid flags. `flagMistakes` has the errors of the others.
-   */
+  /** The layer of the valid flags. `flagErrors` has the errors for invalid flags. */
   readonly flags: SettingsLayer;
   readonly flagMistakes: readonly ConfigError[];
   readonly world: ConfigWorld;
@@ -335,7 +333,7 @@ export async function resolveSettings(
 /**
  * Parses the values of `-tag`.
  *
- * @throws {ConfigError} if a text is not `KEY=VALUE`
+ * @throws {ConfigError} if a value is not `KEY=VALUE`
  */
 export function parseTags(texts: readonly string[]): Map<string, string> {
   return new Map(texts.map((text) => {

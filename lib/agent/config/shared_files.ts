@@ -4,7 +4,7 @@
  * configuration directory.
  *
  * Two settings may name the same file if the agent only reads it, such as a
- * certificate with its key. A part may allow its items to write files that
+ * certificate with its key. A part may allow its list items, such as plug-ins, to write files that
  * the agent only reads (`WrittenFile.mayProvide`).
  */
 
@@ -21,9 +21,9 @@ import { type SettingName, SETTINGS, type SettingsLayer } from "./table.ts";
 interface UsedPath {
   /** The path with all links resolved. */
   readonly path: string;
-  /** The resolved folders in which it appears as a `*.json` file or link. */
+  /** The resolved directories in which it appears as a `*.json` file or link. */
   readonly jsonIn: readonly string[];
-  /** Its user, for messages: "'keyring_file'". */
+  /** The setting or item that uses the path, for messages: "'keyring_file'". */
   readonly owner: string;
   /** The setting that only reads it; absent for a configuration file. */
   readonly reader?: SettingName;

@@ -3,7 +3,7 @@
  *
  * Types, defaults, file keys, flags, help, `serf agent -check`, error hints and
  * the table in `docs/reference/configuration.md` are all derived from it. To add a
- * setting, add a row to `rows.ts` or to a part (`lib/parts`), and the code that
+ * setting, add a definition to `rows.ts` or to a part (`lib/parts`), and the code that
  * uses it.
  */
 
@@ -16,7 +16,7 @@ export type SettingKind = keyof KindValues;
 
 /**
  * For each kind of setting: its default value and the description of valid
- * values. A row can override both.
+ * values. A definition can override both.
  */
 const KINDS: {
   readonly [Kind in SettingKind]: readonly [
@@ -49,7 +49,7 @@ export type MergedSettings = ValuesOf<Rows, KindValues>;
 
 /**
  * The settings from one source. An absent setting keeps the value of earlier
- * layers. So do an empty list, most empty texts, and a `protocolVersion` that
+ * layers. So do an empty list, most empty strings, and a `protocolVersion` that
  * is not positive.
  */
 export type SettingsLayer = Partial<MergedSettings> & {
@@ -91,7 +91,7 @@ export type Setting = Row & {
 /** The default of `Part.listedAfter`. */
 const PARTS_LISTED_AFTER: SettingName = "logJson";
 
-/** Lists these rows, each followed by the rows of the parts that are listed after it. */
+/** Lists these definitions, each followed by those of the parts whose `listedAfter` names it. */
 function withRowsOfParts(rows: Readonly<Record<string, Row>>): [string, Row][] {
   const parts = Object.values<Part>(PARTS);
   const listed: [string, Row][] = [];

@@ -35,7 +35,7 @@ const FILES_MAX = 100;
 /** Matches backup copies, samples and files left by package managers. */
 const BACKUP_COPY =
   /~$|\.(bak|backup|old|orig|save|disabled|off|example|sample|template|dist|rpm\w+|dpkg-\w+|ucf-\w+)$/i;
-/** A file that somebody has renamed so that it is not read, such as `web.json.removed`. */
+/** Matches a file that was renamed to disable it, such as `web.json.removed`. */
 const DISABLED = /\.json[._-]/i;
 /**
  * Matches the names of state files. A tags file may have keys that look like
@@ -118,8 +118,8 @@ export interface FolderNames {
 }
 
 /**
- * Returns the settings in a JSON text. The result is empty if the text also has
- * foreign keys, and `undefined` if it is not JSON.
+ * Returns the settings in JSON text. The result is empty if the text also has
+ * unknown keys, and `undefined` if it is not JSON.
  */
 function settingsInJson(text: string): WrittenSettings | undefined {
   try {

@@ -1,17 +1,17 @@
 /**
- * Reads the addresses that a file, a command or a web server gives, in four forms:
+ * Reads the addresses that a file, a command or a web server returns, in four forms:
  *
- *     10.0.0.1                a line each; empty lines and comments are skipped
+ *     10.0.0.1                one per line; empty lines and comments are skipped
  *     web2.example.com:7946   # like this one
  *
  *     ["10.0.0.1", "web2.example.com:7946"]
  *
- *     [{"targets": ["10.0.0.1:7946"], "labels": {}}]       as Prometheus discovers
+ *     [{"targets": ["10.0.0.1:7946"], "labels": {}}]       Prometheus service discovery
  *
- *     {"members": [{"addr": "10.0.0.1:7946"}]}             of `serf members -format=json`
+ *     {"members": [{"addr": "10.0.0.1:7946"}]}             from `serf members -format=json`
  *
- * An answer is accepted whole or not at all: an error page must not replace good addresses, even if
- * one of its lines looks like a host name.
+ * A response is accepted whole or not at all: an error page must not replace good addresses, even
+ * if one of its lines looks like a host name.
  */
 
 import { isMap, type JsonRead, readJson } from "../../kit/json_reader.ts";
@@ -20,16 +20,16 @@ import { TextMistake } from "../../kit/saved_text.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { addressMistake, addressWarning } from "../../net/seed_address.ts";
 
-/** The most addresses that are taken from one answer. Further ones are ignored. */
+/** The maximum number of addresses that are taken from one response. Further ones are ignored. */
 export const ADDRESSES_MAX = 1_000;
-/** The most characters of an answer that an error message quotes. */
+/** The maximum number of characters of a response that an error message quotes. */
 const QUOTED_MAX = 80;
 
-/** Receives a warning about a probable mistake, phrased as the end of a sentence. */
+/** Receives a warning about a probable error, phrased as the end of a sentence. */
 export type Warn = (text: string) => void;
 
 /**
- * Parses an answer in any of the four forms.
+ * Parses a response in any of the four forms.
  *
  * @throws {SyntaxError} unless the text has addresses and nothing else
  */

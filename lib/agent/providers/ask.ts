@@ -1,6 +1,6 @@
 /**
- * Resolves a seed that names a provider, such as `srv:NAME` or `file:PATH`, into addresses. It asks
- * once; `net/seed_book.ts` handles retries and remembers the last answer.
+ * Resolves a seed that names a provider, such as `srv:NAME` or `file:PATH`, into addresses. It
+ * makes one attempt; `net/seed_book.ts` handles retries and caches the last result.
  */
 
 import { TextMistake } from "../../kit/saved_text.ts";
@@ -9,7 +9,7 @@ import { type AskOptions, parseProvider, type ProviderSpec } from "./spec.ts";
 const ANSWER_MS_MAX = 10_000;
 
 /**
- * Asks a provider, and waits at most 10 s.
+ * Queries a provider, and waits at most 10 s.
  *
  * @param seed a seed in which `schemeOf` recognizes a provider
  * @returns at least one address, in the form in which users write them

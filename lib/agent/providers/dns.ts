@@ -1,8 +1,9 @@
 /**
  * Seeds from DNS: SRV records, or all addresses of a name.
  *
- * Unlike a plain host name, these seeds can name the name server to ask, such as the DNS port of
- * another agent. Without a server, `dns:` uses the system's resolver, which also reads /etc/hosts.
+ * Unlike a plain host name, these seeds can specify the name server to query, such as the DNS port
+ * of another agent. Without a server, `dns:` uses the system's resolver, which also reads
+ * /etc/hosts.
  */
 
 import { formatEndpoint, type HostPort, parseIp } from "../../kit/address.ts";
@@ -11,8 +12,8 @@ import { ADDRESSES_MAX } from "./address_list.ts";
 import type { AskOptions, ProviderSpec } from "./spec.ts";
 
 /**
- * The most SRV targets that are resolved. Each takes two queries, and a large cluster may list
- * thousands. An agent needs only a few, and learns of the other members from them.
+ * The maximum number of SRV targets that are resolved. Each takes two queries, and a large cluster
+ * may list thousands. An agent needs only a few, and learns of the other members from them.
  */
 const TARGETS_MAX = 64;
 

@@ -25,12 +25,14 @@ import type { AskOptions, ProviderSpec } from "./spec.ts";
 const PORT_NAME = "serf";
 /** The number of EndpointSlices in one page. A slice has up to 100 endpoints by default. */
 const SLICES_PER_PAGE = 5;
-/** The most pages that are read. It is enough even if each slice has a single address. */
+/**
+ * The maximum number of pages that are read. It is enough even if each slice has a single address.
+ */
 const PAGES_MAX = ADDRESSES_MAX / SLICES_PER_PAGE;
-/** The most characters of the API server's error message that we quote. */
+/** The maximum number of characters of the API server's error message that we quote. */
 const REASON_LENGTH_MAX = 500;
 
-/** The folder with the pod's `token`, `ca.crt` and `namespace`. Only tests use another one. */
+/** The directory with the pod's `token`, `ca.crt` and `namespace`. Only tests use another one. */
 const POD_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 /** The environment variables that give every pod the address of the API server. */
 export const POD_VARIABLES = [
@@ -115,7 +117,8 @@ export async function askKubernetes(
 }
 
 /**
- * Extracts the message from the API's error response. It names the account and the missing right.
+ * Extracts the message from the API's error response. It names the account and the missing
+ * permission.
  */
 function reasonIn(body: string): string {
   const { message } = JSON.parse(body);

@@ -1,4 +1,4 @@
-/** Seeds from a list of addresses: a file, the output of a command, or a page of a web server. */
+/** Seeds from a list of addresses: a file, the output of a command, or an HTTP response. */
 
 import { concatBytes } from "../../kit/bytes.ts";
 import { savedText } from "../../kit/saved_text.ts";
@@ -9,7 +9,7 @@ import { httpGet } from "../../net/http_request.ts";
 import { parseAddressList } from "./address_list.ts";
 import type { AskOptions } from "./spec.ts";
 
-/** The largest answer of a provider, bytes. */
+/** The maximum size of a provider's response, bytes. */
 export const ANSWER_BYTES_MAX = 8_388_608;
 
 /** Resolves `file:PATH`. The path may be a named pipe. */
@@ -24,7 +24,7 @@ export async function askFile(
 /**
  * Resolves `exec:COMMAND`: runs it in a shell, and parses its output if it exits with 0.
  *
- * It has its own process group, which is killed when the time is over.
+ * It has its own process group, which is killed on timeout.
  */
 export async function askCommand(
   { command }: { readonly command: string },
@@ -94,16 +94,16 @@ export async function fetchText(
   try {
     reason = reasonIn?.(savedText(body)) ?? "";
   } catch {
-    // The status is all that we know.
+    // The body has no usable reason, so report only the status.
   }
   throw new Error(`HTTP status ${status}${reason && `: ${reason}`}`);
 }
 
 /**
- * Reads a stream whose end may never come.
+ * Reads a stream that may never end.
  *
  * @throws {RangeError} if it is longer than `ANSWER_BYTES_MAX`
- * @throws {TextMistake} if it is no text
+ * @throws {TextMistake} if it is not text
  */
 async function limitedText(
   stream: ReadableStream<Uint8Array> | null,

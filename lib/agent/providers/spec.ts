@@ -10,7 +10,7 @@
  *     k8s:[NAMESPACE/]label=SELECTOR       the pods behind services with these labels
  *
  * SERVER is the IP address of a name server, with or without a port. Without it, the
- * system's name servers are asked.
+ * system's name servers are queried.
  */
 
 import { formatIp, type HostPort, parseIp } from "../../kit/address.ts";
@@ -43,9 +43,9 @@ export type ProviderSpec =
 export interface AskOptions {
   /** The gossip port for addresses that the provider gives without one. */
   readonly defaultPort: number;
-  /** Aborted when nobody needs the answer any more. */
+  /** Aborted when the result is no longer needed. */
   readonly signal: AbortSignal;
-  /** Receives a warning about a probable mistake, phrased as the end of a sentence. */
+  /** Receives a warning about a probable error, phrased as the end of a sentence. */
   readonly warn?: ((text: string) => void) | undefined;
 }
 
@@ -53,7 +53,7 @@ const DNS_PORT = 53;
 const PORT_MAX = 65_535;
 
 /**
- * Reads a seed that `schemeOf` takes for a provider.
+ * Parses a seed that `schemeOf` recognizes as a provider.
  *
  * @throws {SyntaxError} with the reason, for the person who wrote the seed
  */
@@ -104,9 +104,7 @@ function splitServer(text: string): { name: string; server?: HostPort } {
   return { name, server: { host: formatIp(ip), port: readPort(port) } };
 }
 
-/**
- * Validates a DNS name. DNS allows any bytes, but an unusual character is surely a typing mistake.
- */
+/** Validates a DNS name. DNS allows any bytes, but an unusual character is surely a typo. */
 function readName(text: string): string {
   if (/^[\w-]+(\.[\w-]+)*\.?$/.test(text)) return text;
   throw new SyntaxError(`'${text}' is no name in DNS`);

@@ -5,9 +5,9 @@
  *
  *     {"operator":{"reason":"new disk"},"rollout":"deploy","node":"web1","format":1,"serf":"0.2.1"}
  *
- * The drain belongs to the member named in `node`, so a machine made from an image
- * of a drained one ignores it. A file of release 0.2.1 has no name, and gets that
- * of the first agent that opens it.
+ * The drain belongs to the member named in `node`, so a machine made from an image of a drained one
+ * ignores it. A file of release 0.2.1 has no name, and gets the name of the first agent that opens
+ * it.
  *
  * An empty file means no drain, because a file that is itself a mount point
  * cannot be removed. An unreadable file is renamed. It still shows that there
@@ -45,7 +45,7 @@ export interface StoredDrain {
   readonly operator?: { readonly reason: string };
   /** The name of a rollout whose handlers have begun here, and have not succeeded. */
   readonly rollout?: string;
-  /** Set if the tags file has a drain. That file cannot say whose it is. */
+  /** Set if the tags file has a drain. That file does not record which member it belongs to. */
   readonly in_tags_file?: boolean;
 }
 
@@ -73,11 +73,11 @@ export class DrainFile {
   #foreign: (StoredDrain & { readonly node: string }) | undefined;
   /**
    * The text that the file has (`undefined` if unknown), and the text that it
-   * should have. An empty text means no drain.
+   * should have. An empty string means no drain.
    */
   #written: string | undefined = "";
   #wanted = "";
-  /** Whether the file must be set aside before it is written. */
+  /** Whether the unreadable file must be renamed before a new file is written. */
   #isUnreadable = false;
   /** Why the last write has failed. */
   #failure: string | undefined;
@@ -97,7 +97,7 @@ export class DrainFile {
   /**
    * Opens the drain file and reads it. Never throws.
    *
-   * @param neighbour the snapshot or tags file, next to which the drain file is
+   * @param basePath the snapshot or tags file, next to which the drain file is
    *   stored
    * @param node the name of this member
    */
@@ -135,13 +135,10 @@ export class DrainFile {
     return this.#path;
   }
 
-  /**
-   * A phrase that says why a restart may not restore the current state, if that
-   * is so.
-   */
+  /** Why a restart may not restore the current state; `undefined` if it will. */
   get warning(): string | undefined {
     const isDrained = this.#wanted !== "";
-    // The tags file has the drain itself.
+    // The drain itself is stored in the tags file.
     if (this.#wanted === encodeDrain({ in_tags_file: true }, this.#node)) {
       return undefined;
     }
@@ -196,8 +193,8 @@ export class DrainFile {
   ): Promise<void> {
     if (node !== undefined && node !== this.#node) {
       this.#foreign = { ...drain, node };
-      // The other member's drain stays for the case that its name comes back. A
-      // drain in the tags file cannot stay, so its note must go too.
+      // Keep the other member's drain in case an agent starts under that name again. A drain in the
+      // tags file is removed, so its `in_tags_file` marker must be removed too.
       if (drain.in_tags_file) this.#written = undefined;
       return;
     }
@@ -246,7 +243,7 @@ export class DrainFile {
       const aside = await setAside(this.#path);
       this.#log.log("WARN", `agent: ${this.#path} was renamed to ${aside}`);
     } catch (error) {
-      // Somebody may have moved it away.
+      // The file may already have been moved.
       if (!isSystemError(error, "ENOENT")) throw error;
     }
     this.#isUnreadable = false;
@@ -257,7 +254,7 @@ export class DrainFile {
  * Returns the path of the drain file if an agent would start drained. Changes
  * nothing.
  *
- * @param neighbour as for `DrainFile.open`
+ * @param basePath as for `DrainFile.open`
  */
 export async function findStoredDrain(
   neighbour: string,

@@ -73,7 +73,8 @@ export class OwnDrain {
     >,
     log: Pick<AgentLog, "log">,
   ): Promise<OwnDrain> {
-    // HashiCorp's settings name no folder for state, so the file lies beside one that they do name.
+    // HashiCorp's settings name no directory for state, so the file is stored next to the snapshot
+    // or the tags file.
     const neighbour = snapshotPath || tagsFile;
     if (neighbour === "") return new OwnDrain();
     const { DrainFile } = await import("./drain_file.ts");
@@ -104,7 +105,7 @@ export class OwnDrain {
    * the previous run, and without a drain that another member has left in the tags file.
    *
    * @param tagsFile the path of the tags file, or empty. A restored drain is
-   *   moved into it, for the case that it was configured only after the drain
+   *   moved into it, in case the file was configured only after the drain
    * @param fits whether tags are within the size limit; if not, the reason is
    *   omitted
    */
@@ -130,13 +131,15 @@ export class OwnDrain {
     return tags;
   }
 
-  /** Removes another member's drain from the tags file, or notes that its drain is ours. */
+  /**
+   * Removes another member's drain from the tags file, or records this member as the drain's owner.
+   */
   async #claimTagsFile(configured: Tags, tagsFile: string): Promise<Tags> {
     const tags = new Map(configured);
     if (this.#file?.foreign?.in_tags_file && isDraining(tags)) {
       tags.delete(DRAIN_TAG);
       tags.delete(DRAIN_REASON_TAG);
-      // If that fails, the drain file keeps its note for the next start.
+      // If that fails, the drain file keeps its `in_tags_file` marker for the next start.
       if (!await writeTagsFile(tagsFile, tags).then(() => true, () => false)) {
         return tags;
       }
@@ -181,7 +184,7 @@ export class OwnDrain {
   }
 
   /**
-   * Returns the section `drain` of `serf info`, which `serf drain` reads. It is
+   * Returns the `drain` section of `serf info`, which `serf drain` reads. It is
    * empty if the member is not drained and there is no warning.
    */
   report(ofUser: Tags): ReadonlyMap<string, string> {
@@ -203,8 +206,8 @@ export class OwnDrain {
 }
 
 /**
- * Checks that a stored drain has room beside the other tags. Without its tag
- * the member would get traffic. Changes nothing.
+ * Checks that the tag of a stored drain fits within the size limit, together with the other tags.
+ * Without the drain tag the member would get traffic. Changes nothing.
  *
  * @param others the user's and the fixed tags
  * @throws {AgentStartError} if only the drain exceeds the limit

@@ -121,9 +121,9 @@ export class OwnTags {
   }
 
   /**
-   * Deletes some of our tags, then sets some. Writes them to the tags file, if there is one,
-   * and waits until a peer knows them. The end of a drain also deletes its reason, and ends the
-   * drain after a failed rollout.
+   * Applies the deletions, then the additions and updates. Writes the tags to the tags file, if
+   * there is one, and waits until a peer has received them. Ending a drain also deletes its reason,
+   * and ends the drain left by a failed rollout.
    *
    * @throws {Error} with the text for the user. Nothing has changed then,
    * unless the tags were announced and no peer confirmed them in time.
@@ -209,7 +209,10 @@ export class OwnTags {
     await change;
   }
 
-  /** The changes that a restart would undo: "set" or "deleted" for each tag. A drain is stored. */
+  /**
+   * The changes that a restart would undo: "set" or "deleted" for each tag. A drain is persisted,
+   * so it is not listed.
+   */
   get unsavedChanges(): ReadonlyMap<string, string> {
     if (this.#tagsFile !== "") return new Map();
     return new Map(

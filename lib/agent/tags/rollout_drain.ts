@@ -1,6 +1,6 @@
 /**
  * The state machine of the drain that rollouts put on a member. It is separate
- * from an operator's drain, and the member is drained while either is in force.
+ * from an operator's drain, and the member is drained while either is in effect.
  *
  *     none ──drain──▶ current ──deploy──▶ current, begun ──succeed──▶ none
  *       ▲                │                      └──fail, or the agent ends──▶ failed

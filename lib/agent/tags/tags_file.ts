@@ -1,7 +1,7 @@
 /**
  * Reads and writes the tags file, which keeps the tags between runs.
  *
- * It is a JSON object of texts. The first change creates it, readable only by its
+ * It is a JSON object of strings. The first change creates it, readable only by its
  * owner. An existing file keeps its permissions.
  *
  * Source: serf `agent.go` (loadTagsFile, writeTagsFile).
