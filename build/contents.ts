@@ -1,5 +1,5 @@
 /**
- * What is in an executable: the program, the Deno that runs it, and packages from npm.
+ * Lists the components of an executable: the program, the Deno runtime, and npm packages.
  *
  * `billOfMaterials` lists them in the JSON format of CycloneDX 1.6. It contains no time and
  * no random number, so that the same sources give the same bytes. Hand-written because the

@@ -1,7 +1,7 @@
 /**
- * The documents that follow from the code: `deno task docs` writes them.
+ * Generates documentation from the code: `deno task docs`.
  *
- * These are the tables of settings, of rights and of queries between members, and the keys that
+ * These are the tables of settings, of scopes and of queries between members, and the keys that
  * need a restart, which a test keeps up to date. The manual pages and completions in `dist/` are
  * not committed.
  */
@@ -116,7 +116,7 @@ const RIGHTS = [
 ] as const;
 
 /**
- * Returns the rights that a request to the control port needs, or none for an
+ * Returns the scopes that a request to the RPC port needs, or none for an
  * unknown name.
  */
 function scopesFor(command: string): readonly Scope[] {
@@ -125,7 +125,7 @@ function scopesFor(command: string): readonly Scope[] {
   return scopesOf(request, request.args && decodeBody(request.args));
 }
 
-/** For docs/reference/access.md, from the requests to the control port. */
+/** For docs/reference/access.md, from the requests to the RPC port. */
 export function rightsTable(): string {
   const commands = [...COMMANDS.keys()].sort().flatMap((command) =>
     scopesFor(command)

@@ -1,7 +1,7 @@
 /**
  * Reads what `deno compile` has put into an executable.
  *
- * The data is a series of pieces, each after its length in 8 bytes, little-endian:
+ * The data is a series of sections, each prefixed with its length in 8 bytes, little-endian:
  *
  *     "d3n0l4nd"  metadata as JSON  npm packages  (tables of remote modules)
  *                 list of files as JSON  contents of the files  "d3n0l4nd"

@@ -37,7 +37,7 @@ export const ENGINE_FLAGS = `--v8-flags=${
  *
  * All functions are compiled in advance, and Deno stores the result. Otherwise each start compiles
  * the 800 functions that it calls, and the first join many more: a start takes a fifth more
- * processor time, the first join two thirds more, and the first event twice as much. An agent has
+ * CPU time, the first join two thirds more, and the first event twice as much. An agent has
  * about 5 MB more resident memory, of which 2 MB are private (`run.sh`), and up to 7 MB more among
  * 10,000 members.
  */

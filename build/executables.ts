@@ -1,9 +1,10 @@
 /**
  * Builds executables. The product is the file of `deno compile` (`native.ts`), which needs a
- * download of Deno's small run-time. A self-extracting file (`self_extracting.ts`) carries the same
+ * download of Deno's small runtime. A self-extracting file (`self_extracting.ts`) carries the same
  * bundle and flags with a complete Deno: the running one, or for other systems one from npm.
  *
- * A file for this system takes the place of an older one only after its trial (`trial.ts`).
+ * An executable for this system replaces the previous build only after it passes the quick smoke
+ * test (`trial.ts`).
  */
 
 import { rmSync } from "node:fs";

@@ -5,7 +5,7 @@
  *     deno task compile --all                dist/serf-OS-ARCH for all systems
  *     deno task compile --compiled           fails if that file cannot be built, or does not work
  *     deno task compile --self-extracting    without a download; see `executables.ts`
- *     deno task compile --no-trial           does not try the file; see `trial.ts`
+ *     deno task compile --no-trial           skips the smoke test; see `trial.ts`
  *     deno task compile --unpacked           also dist/unpacked/serf; see `unpacked.ts`
  */
 

@@ -1,5 +1,5 @@
 /**
- * Builds executables with `deno compile`, which downloads a run-time once for each target,
+ * Builds executables with `deno compile`, which downloads a runtime once for each target,
  * unless DENORT_BIN names one.
  *
  * The cache for compiled code is off: executables keep it under a predictable name in the
@@ -25,7 +25,7 @@ export const TARGETS: Readonly<Record<string, string>> = {
   "windows-x64": "x86_64-pc-windows-msvc",
 };
 
-/** The run-time could not be downloaded. */
+/** The runtime could not be downloaded. */
 export class DownloadError extends Error {
   override name = "DownloadError";
 
@@ -47,7 +47,7 @@ export async function compile({ program, output, target, runtime }: {
   readonly output: string;
   /** A value of `TARGETS`; for this machine unless given. */
   readonly target?: string | undefined;
-  /** A file that takes the place of the run-time. */
+  /** A file that takes the place of the runtime. */
   readonly runtime?: string;
 }): Promise<void> {
   try {

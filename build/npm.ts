@@ -1,6 +1,6 @@
 /**
- * Makes what the npm package has besides its `package.json`: `npm pack` runs this file.
- * `deno task release` gets the whole archive from `npmArchive`.
+ * Generates the contents of the npm package, other than its `package.json`: `npm pack` runs this
+ * file. `deno task release` gets the whole archive from `npmArchive`.
  *
  *     dist/npm/lib       the library for Node, Bun and Deno
  *     dist/npm/program   what the command starts (`packaging/npm/serf`, `packaging/npm/windows.cjs`)

@@ -1,13 +1,13 @@
 /**
  * The permissions of an executable, as flags of `deno compile` and `deno run`.
  *
- * They are fixed at build time, and Deno cannot narrow them later to the paths and
- * addresses of a command line. So they cover an agent that uses every feature. Once it
- * runs, an agent gives up for good what it does not need (`cmd/permissions.ts`).
+ * They are fixed at build time, and Deno cannot narrow them later to the paths and addresses of a
+ * command line. So they cover an agent that uses every feature. Once it runs, an agent permanently
+ * drops the permissions that it does not need (`cmd/permissions.ts`).
  *
- * Code from other places is never allowed. The only native library is the C library, for
- * the few calls that Deno does not offer. Without `--allow-all` Deno also refuses /proc,
- * /dev and /sys, even if flags name them.
+ * Remote code is never allowed. The only native library is the C library, for the few calls that
+ * Deno does not offer. Without `--allow-all` Deno also refuses /proc, /dev and /sys, even if flags
+ * name them.
  */
 
 import { LIBC_PATHS } from "../lib/platform/libc.ts";
@@ -36,7 +36,7 @@ const READ_VARIABLES = [
 /**
  * System information that the program does not need. An allow list (host name,
  * network interfaces, user, umask) is not possible, because Deno has no name
- * for the umask, which a control port on a Unix socket needs.
+ * for the umask, which a RPC port on a Unix socket needs.
  */
 const DENIED_SYSTEM_QUESTIONS = [
   ...["cpus", "getPriority", "getegid", "homedir", "loadavg"],
@@ -47,7 +47,7 @@ const DENIED_SYSTEM_QUESTIONS = [
 /**
  * All flags of Deno for the program.
  *
- * @param code the folder of the program, if it reads its own files as it runs. Its right to
+ * @param code the directory of the program, if it reads its own files as it runs. Its right to
  * do so is a second one, which stays when `ProcessTerminal.keepOnly` gives up the first.
  * Not on Windows, which has no single root for all files; see `ALL_FILES` in `bundle.ts`
  */
@@ -85,7 +85,7 @@ export function denoFlags(code?: string): readonly string[] {
     // is opened before the agent listens to any peer.
     `--allow-ffi=${LIBC_PATHS.join()}`,
     "--deny-import",
-    // Configuration files, keyring, tags, snapshot, a control port that is a Unix socket.
+    // Configuration files, keyring, tags, snapshot, a RPC port that is a Unix socket.
     code === undefined ? "--allow-read" : `--allow-read=/,${code}`,
   ];
 }

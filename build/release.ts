@@ -126,7 +126,7 @@ async function pack(
   Deno.exitCode = 1;
 }
 
-/** Takes the npm archive from the folder of executables, or else builds it. */
+/** Takes the npm archive from the directory of executables, or else builds it. */
 async function npmArchiveFrom(folder: string): Promise<Archive> {
   const path = join(folder, NPM_ARCHIVE);
   if (exists(path)) {

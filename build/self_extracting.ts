@@ -1,7 +1,7 @@
 /**
- * Builds an executable without a download from Deno's makers: a script, followed by an
- * archive with a complete Deno and the bundled program, which it unpacks. The heads of the
- * scripts, `head.sh` and `head.cmd`, explain how the files behave.
+ * Builds an executable without downloading the `deno compile` runtime: a script, followed by an
+ * archive with a complete Deno and the bundled program, which it unpacks. The script headers,
+ * `head.sh` and `head.cmd`, explain how the files behave.
  */
 
 import { dirname, join } from "node:path";
@@ -14,7 +14,7 @@ import { zip } from "./zip.ts";
 
 const HEAD = new URL("head.sh", import.meta.url);
 const WINDOWS_HEAD = new URL("head.cmd", import.meta.url);
-/** Name of the run-time in the archive, which `ps` shows. */
+/** Name of the runtime in the archive, which `ps` shows. */
 const RUNTIME_NAME = "serf";
 const HASH_DIGITS = 16;
 

@@ -1,4 +1,4 @@
-/** Flags of the tasks in this folder, read and explained like those of serf. */
+/** Parses the flags of the build tasks, with the same syntax and help format as serf. */
 
 import { renderHelp } from "../cmd/help_text.ts";
 import {

@@ -1,6 +1,6 @@
 /**
- * Tries a new executable in a few seconds: two agents of it form an encrypted cluster on
- * loopback, and their handlers answer a query. `journey/main.ts` is the thorough form.
+ * Quick smoke test of a new executable, which takes a few seconds: two agents form an encrypted
+ * cluster on loopback, and their handlers respond to a query. `journey/main.ts` is the full test.
  */
 
 import assert from "node:assert/strict";

@@ -1,10 +1,10 @@
 /**
- * Makes the output of `deno compile` runnable where Deno's small run-time cannot be downloaded,
+ * Makes the output of `deno compile` runnable where Deno's small runtime cannot be downloaded,
  * for tests and measurements.
  *
- * The compiler gets the running Deno in the place of that run-time. The result would not run
+ * The compiler gets the running Deno in the place of that runtime. The result would not run
  * our program, so it is taken apart, and a script starts its files with its permissions and
- * flags. Only the run-time is not the one that users get:
+ * flags. Only the runtime is not the one that users get:
  *
  *     FOLDER/serf        the script
  *     FOLDER/program/    the embedded files
@@ -54,7 +54,7 @@ export async function buildUnpacked(
     at("runtime", "serf"),
     "run",
     "--quiet",
-    // The small run-time looks for no project, and loads only what is embedded.
+    // The small runtime looks for no project, and loads only what is embedded.
     ...["--no-config", "--no-lock", "--no-remote", "--no-npm"],
     `--preload=${preload}`,
     // It needs no permission to load these files.

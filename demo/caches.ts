@@ -69,7 +69,7 @@ export class Caches implements AsyncDisposable {
   readonly #stage: Stage;
   readonly #protocol: Protocol;
 
-  /** @param listen a path in the folder of the stage unless given */
+  /** @param listen a path in the directory of the stage unless given */
   constructor(stage: Stage, kind: CacheKind, listen?: string) {
     this.#stage = stage;
     this.#protocol = PROTOCOLS[kind];

@@ -10,7 +10,7 @@
 import { dirname } from "node:path";
 import { RpcClient } from "../lib/api/rpc_client.ts";
 
-/** The project's folder. */
+/** The project's directory. */
 export const ROOT: string = dirname(import.meta.dirname ?? "");
 /** Where `deno task compile` puts the executable. */
 const EXECUTABLE = Deno.build.os === "windows"

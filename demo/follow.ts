@@ -1,5 +1,6 @@
 /**
- * Shows a program that follows a cluster: a member joins, one leaves, one is killed.
+ * Shared plug-in demo: a third-party program tracks a cluster while one member joins, one leaves
+ * and one is killed.
  *
  * Four agents run on this machine, n1 with the plug-in. The demonstration says what to
  * wait for after each event, and the time is printed.

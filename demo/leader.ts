@@ -5,9 +5,9 @@
  *     deno run -A demo/leader.ts NAME BIND [JOIN ...]    a member that shows the leader
  *     deno run -A demo/simulate_leader.ts                tests the rule in the simulator
  *
- * `Leadership` receives events and knows the leader. It has no sockets or timers,
- * so the real node below and the simulator run the same code. In a cut network each
- * side has a leader, so this suits only work that may be done twice.
+ * `Leadership` receives events and knows the leader. It has no sockets or timers, so the real node
+ * below and the simulator run the same code. In a network partition each side has a leader, so this
+ * suits only work that may be done twice.
  */
 
 import { visibleLine } from "../lib/kit/visible.ts";

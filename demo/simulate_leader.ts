@@ -1,7 +1,7 @@
 /**
- * Tests the rule of `leader.ts` in the simulator: in twenty clusters of five on a bad
- * network, the leader crashes and returns, and the network is cut and heals. If members
- * do not agree in time, the exit code is 1 and the error names the seed.
+ * Tests the rule of `leader.ts` in the simulator: in twenty clusters of five on a bad network, the
+ * leader crashes and returns, and the network is partitioned and heals. If members do not agree in
+ * time, the exit code is 1 and the error names the seed.
  *
  *     deno run -A demo/simulate_leader.ts
  *

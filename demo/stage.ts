@@ -1,14 +1,13 @@
 /**
- * A sandbox for third-party programs in demos and tests: a temporary folder,
- * free ports on 127.0.0.1, and processes that end with it. It needs no special
- * rights.
+ * A sandbox for third-party programs in demos and tests: a temporary directory, free ports on
+ * 127.0.0.1, and processes that end with it. It needs no special privileges.
  */
 
 import { dirname } from "node:path";
 import { PortSource } from "../test/tools/e2e/ports.ts";
 import { packagesOf, type ProgramName } from "../test/tools/programs.ts";
 
-/** Debian installs servers in folders that are only on root's PATH. */
+/** Debian installs servers in directories that are only on root's PATH. */
 const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];
 /** How long a program may take to end after SIGTERM, ms. */
 const STOP_LIMIT_MS = 5_000;
@@ -30,7 +29,7 @@ export function pathOf(program: ProgramName): string {
     try {
       if (Deno.statSync(path).isFile) return path;
     } catch {
-      // The program is not in this folder.
+      // The program is not in this directory.
     }
   }
   throw new MissingProgram(
@@ -61,7 +60,7 @@ function signal(child: Deno.ChildProcess, name: Deno.Signal): void {
 }
 
 export class Stage implements AsyncDisposable {
-  /** The path of the folder, with links resolved. */
+  /** The path of the directory, with links resolved. */
   readonly folder: string = Deno.realPathSync(
     Deno.makeTempDirSync({ prefix: "serf_stage_" }),
   );
@@ -69,7 +68,7 @@ export class Stage implements AsyncDisposable {
   readonly #running = new Set<Deno.ChildProcess>();
 
   constructor() {
-    // Servers that give up root's rights must still find their files.
+    // Servers that drop root privileges must still find their files.
     Deno.chmodSync(this.folder, 0o755);
   }
 
@@ -79,7 +78,7 @@ export class Stage implements AsyncDisposable {
   }
 
   /**
-   * Writes a file, and the folders above it.
+   * Writes a file, and the directories above it.
    *
    * @returns its path
    */
@@ -97,7 +96,7 @@ export class Stage implements AsyncDisposable {
   }
 
   /**
-   * Starts a program. Its output goes to `NAME.log` in the folder.
+   * Starts a program. Its output goes to `NAME.log` in the directory.
    *
    * @throws {MissingProgram}
    */

@@ -165,7 +165,7 @@ class Demo implements AsyncDisposable {
 
 type DemoOptions = FlagValues<typeof FLAGS>;
 
-/** @throws {FlagError} for a mistake; its message is empty for `--help` */
+/** @throws {FlagError} for an invalid flag; its message is empty for `--help` */
 function readOptions(args: readonly string[]): DemoOptions {
   const { values, positionals: [word] } = parseFlags(FLAGS, args);
   if (word !== undefined) {

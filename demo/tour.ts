@@ -1,5 +1,5 @@
 /**
- * What the agents of the demo offer, and the commands that try it.
+ * The features of the demo agents, and example commands that use them.
  *
  * Each agent has a role, answers the query `load`, and handles the event `deploy` by writing
  * its payload to a file. The demo reports these files, so the user sees the event arrive.
@@ -19,7 +19,7 @@ const ROLES = ["web", "web", "web", "db", "cache"];
 const PAYLOAD_SHOWN_MAX = 24;
 const IS_WINDOWS = Deno.build.os === "windows";
 
-/** The roles and handlers of the agents, with the folder into which the handlers write. */
+/** The roles and handlers of the agents, with the directory into which the handlers write. */
 export class Services implements Disposable {
   readonly #folder = Deno.makeTempDirSync({ prefix: "serf-demo-" });
   readonly #names: readonly string[];
@@ -74,9 +74,9 @@ export class Services implements Disposable {
 }
 
 export interface Surroundings {
-  /** How the user types `serf` in the project's folder. */
+  /** How the user types `serf` in the project's directory. */
   readonly serf: string;
-  /** That folder, unless the user is in it. */
+  /** That directory, unless the user is in it. */
   readonly folder: string | undefined;
   /** The value of SERF_RPC_ADDR, which would send the commands to another agent. */
   readonly addressVariable: string | undefined;
@@ -101,7 +101,7 @@ export function renderTour(
 /** Never names plain `serf`, which may be missing, or be HashiCorp's. */
 export function surroundings(): Surroundings {
   const isBuilt = serfCommand().length === 1;
-  // `deno task` changes the folder, and keeps the user's in this variable.
+  // `deno task` changes the directory, and keeps the user's in this variable.
   const userFolder = Deno.env.get("INIT_CWD") ?? Deno.cwd();
   return {
     serf: isBuilt ? join("dist", "serf") : `${typedDeno()} task -q start`,

@@ -1,4 +1,7 @@
-/** Reads the arguments of a task. A task with a wrong argument must not run nothing and pass. */
+/**
+ * Parses task arguments. An invalid argument must fail the task, which could otherwise pass without
+ * running anything.
+ */
 
 /**
  * Calls `read` with the arguments of this process. For `--help` it prints the usage and exits

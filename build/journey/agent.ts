@@ -1,6 +1,6 @@
 /**
- * An agent of the journey (`main.ts`) or of the trial of a build, with its folder,
- * settings and processes.
+ * An agent in the full smoke test (`main.ts`) or the quick smoke test of a build, with its
+ * directory, settings and processes.
  */
 
 import assert from "node:assert/strict";
@@ -63,7 +63,7 @@ export class Agent implements AsyncDisposable {
   readonly #processes: Process[] = [];
 
   /**
-   * @param parent the folder in which it gets its own
+   * @param parent the directory in which it gets its own
    * @param env variables for the agent and its commands
    */
   constructor(
@@ -173,7 +173,7 @@ export class Agent implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const process of this.#processes) await process.kill();
     if (this.#processes.some(({ hasSurvivor }) => hasSurvivor)) {
-      // The journey has failed already, and this is the only way left to end the agent.
+      // The smoke test has failed already, and this is the only way left to end the agent.
       await this.ask("leave").then(() =>
         eventually(() => assert.rejects(this.ask("members")), () => false)
       ).catch(console.error);

@@ -1,9 +1,9 @@
 /**
- * Checks that an executable works on this machine: `deno task journey PROGRAM`.
+ * Smoke test that checks that an executable works on this machine: `deno task journey PROGRAM`.
  *
- * Two agents do what depends on the system: files, locks, scripts, sockets and processes. The
- * steps are the same on Linux, macOS and Windows, and need only 127.0.0.1. PROGRAM may include
- * arguments, which precede those of serf.
+ * Two agents exercise the platform-dependent features: files, locks, scripts, sockets and
+ * processes. The steps are the same on Linux, macOS and Windows, and need only 127.0.0.1. PROGRAM
+ * may include arguments, which precede those of serf.
  *
  * It prints each step. At the first that fails, it prints the reason and the logs of the agents,
  * and exits with 1.

@@ -1,4 +1,4 @@
-/** Runs the executable that the journey tries, as a command or as an agent. */
+/** Runs the executable under test, as a command or as an agent. */
 
 /** Enough for a first start that unpacks the file and waits for a virus scanner, ms. */
 export const TIMEOUT_MS = 90_000;

@@ -1,4 +1,4 @@
-/** BIND answers with the members of a cluster. See README.md. */
+/** Demo: BIND serves DNS records for the cluster members. See README.md. */
 
 import { askDns } from "../ask_dns.ts";
 import { demonstrate, type Sight } from "../follow.ts";

@@ -1,4 +1,4 @@
-/** dnsmasq answers with the members of a cluster. See README.md. */
+/** Demo: dnsmasq serves DNS records for the cluster members. See README.md. */
 
 import { askDns } from "../ask_dns.ts";
 import { demonstrate, type Sight } from "../follow.ts";

@@ -14,7 +14,7 @@ export interface Dnsmasq {
 }
 
 /**
- * @param setting `addn-hosts` for one that reads the folder only when it gets SIGHUP
+ * @param setting `addn-hosts` for one that reads the directory only when it gets SIGHUP
  */
 export function startDnsmasq(
   stage: Stage,

@@ -1,8 +1,8 @@
 /**
- * Looks names up as all programs do, in a hosts file that is not the one of this machine.
+ * Resolves names with the system resolver, using a separate hosts file.
  *
- * For the time of a question, the file is mounted over /etc/hosts, in a namespace that no
- * other process sees. Linux allows this to ordinary users, unless it was switched off.
+ * During a lookup, the file is mounted over /etc/hosts, in a namespace that no other process sees.
+ * Linux allows this to ordinary users, unless it was switched off.
  */
 
 import { pathOf } from "../stage.ts";

@@ -1,4 +1,4 @@
-/** All programs of a machine find the members of a cluster. See README.md. */
+/** Demo: programs resolve cluster members through the hosts file. See README.md. */
 
 import { demonstrate, type Sight } from "../follow.ts";
 import { MissingProgram } from "../stage.ts";

@@ -1,7 +1,7 @@
 /**
- * Nagios in a folder of its own. Its alarms go to a file instead of a mailbox.
+ * Nagios in a directory of its own. Its alarms go to a file instead of a mailbox.
  *
- * `objects.cfg` is what a user of the plug-in writes: whom to tell, and a template for
+ * `objects.cfg` is what a user of the plug-in writes: the contacts to notify, and a template for
  * the hosts and for each kind of service.
  */
 

@@ -67,7 +67,7 @@ interface Nginx {
   readonly command: readonly string[];
 }
 
-/** nginx as an ordinary user, in a folder of its own. */
+/** nginx as an ordinary user, in a directory of its own. */
 function startNginx(stage: Stage): Nginx {
   const port = stage.takePort();
   const folder = stage.makeFolder("nginx");

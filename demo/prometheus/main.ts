@@ -1,4 +1,4 @@
-/** Prometheus watches the members of a cluster. See README.md. */
+/** Prometheus scrapes the members of a cluster. See README.md. */
 
 import { demonstrate, type Sight } from "../follow.ts";
 import { Prometheus } from "./server.ts";

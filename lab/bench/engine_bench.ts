@@ -1,5 +1,5 @@
 /**
- * How much can one process handle?
+ * Benchmarks the throughput of the engine in one process.
  *
  * - Packets: the rate of one engine, including the wire layers but not the
  *   sockets. A node of a busy cluster receives tens of packets a second.

@@ -1,4 +1,7 @@
-/** A storm of losses, crashes and events, with or without facts. */
+/**
+ * A workload of packet loss, crashes and events, with or without recording facts for
+ * `serf why`.
+ */
 
 import { Cluster } from "../../lib/sim/cluster.ts";
 import { startPlan } from "../../lib/sim/runs/simulate.ts";

@@ -1,12 +1,12 @@
 /**
- * What benchmarks of whole programs share: memory and processor time from /proc (Linux only),
- * times of commands that take turns, and tables.
+ * Shared code for whole-program benchmarks: memory and CPU time from /proc (Linux only),
+ * interleaved timing of commands, and tables.
  */
 
 import { tableText } from "../../build/markdown.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
-/** Processor time in /proc is counted in hundredths of a second. */
+/** CPU time in /proc is counted in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
 
 /**

@@ -1,4 +1,4 @@
-/** The machine that a measurement ran on, and what else it did meanwhile. Linux only. */
+/** Describes the benchmark machine and its background load. Linux only. */
 
 /** Such as `2 cores (AMD EPYC 7B13), Linux 6.1.0`, without the name of a distribution's kernel. */
 export function machine(): string {

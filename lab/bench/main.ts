@@ -1,4 +1,6 @@
-/** The command `deno task bench`: runs the files `*_bench.ts` of this folder with `deno bench`. */
+/**
+ * The command `deno task bench`: runs the files `*_bench.ts` of this directory with `deno bench`.
+ */
 
 import { parseArgs } from "node:util";
 import { ROOT } from "../../test/tools/run.ts";

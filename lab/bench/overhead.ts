@@ -1,21 +1,22 @@
 /**
- * How much of the cost of our program belongs to the run-time, and how much to our code?
+ * How much of the cost of our program belongs to the runtime, and how much to our code?
  *
  *     deno task compile && deno task bench:overhead [--events] [--quick] [EXECUTABLE]
  *
  * Measures `dist/serf` in turn with an empty program in the same packaging, which is the least
- * that any program on this run-time needs. `--events` also measures the memory that many events
+ * that any program on this runtime needs. `--events` also measures the memory that many events
  * leave behind, which takes two minutes. `--quick` only shows that the benchmark works; its figures
  * mean little. Linux only.
  *
  * A production agent has a key, an HTTP port, a DNS port and a health check.
  *
- * The figures are facts, not limits, because our code cannot remove most of these costs:
+ * The figures are reported but not enforced as limits, because our code cannot remove most of these
+ * costs:
  *
- * - Even an empty program needs more processor time than the whole start of HashiCorp's agent.
+ * - Even an empty program needs more CPU time than the whole start of HashiCorp's agent.
  *   Of the 71 ms of an agent's start on an AMD EPYC, the head of the self-extracting file took 6,
  *   the run-time 24, loading our compiled code 22, and running it 19.
- * - Resident memory is mostly pages of the run-time's file.
+ * - Resident memory is mostly pages of the runtime's file.
  * - After many events, an agent holds the newest events, code that V8 has compiled for speed,
  *   and gaps in the pages of V8's heap.
  */
@@ -114,7 +115,7 @@ async function start(
   return { process, ms, cpuMs: cpuMsOf(process.pid) };
 }
 
-/** Processor time of all threads; finer than what `cpuSecondsOf` reads. */
+/** CPU time of all threads; finer than what `cpuSecondsOf` reads. */
 function cpuMsOf(pid: number): number {
   let ns = 0;
   for (const { name } of Deno.readDirSync(`/proc/${pid}/task`)) {

@@ -1,11 +1,11 @@
 /**
- * What plug-ins cost in a large and restless cluster.
+ * Measures the cost of plug-ins in a large cluster with high churn.
  *
  *     deno task bench:plugins
  *
  * An agent's views and its host of plug-ins run with 1,000 made-up members, of which 50
  * change each second: first their tags, then they leave and return. Each kind writes a
- * real file. Processor time and memory are those of the process, beyond the same process
+ * real file. CPU time and memory are those of the process, beyond the same process
  * without a plug-in. Linux only.
  */
 

@@ -1,11 +1,11 @@
 /**
- * The command `deno task faults:compare`: plays the same situations with real agents of ours
- * and of HashiCorp's, and prints a table of their mistakes in Markdown. It fails if ours is
- * worse in any cell, or breaks a promise that the situation names.
+ * The command `deno task faults:compare`: runs the same situations with our agents and with
+ * HashiCorp's, and prints a table of the anomalies (incorrect behaviour) in Markdown. It fails if
+ * ours is worse in any cell, or violates a guarantee that the situation names.
  *
- * `compare/ledger.ts` says what is counted, `compare/verdict.ts` how chance is dealt with, and
- * `compare/site.ts` has the vocabulary for a new situation. Each mistake is also described on
- * standard error. The logs are kept if the comparison fails. SERF_UNDER_TEST names another
+ * `compare/ledger.ts` says what is counted, `compare/verdict.ts` how random variation is handled,
+ * and `compare/site.ts` has the building blocks for a new situation. Each anomaly is also described
+ * on standard error. The logs are kept if the comparison fails. SERF_UNDER_TEST names another
  * program than this build.
  *
  * Needs Linux, root, HashiCorp's `serf`, `ip`, `nft`, `socat` and `unshare`.
@@ -87,7 +87,7 @@ function report(row: Row): void {
 }
 
 /**
- * Plays with a new folder for the logs, which is kept if `play` answers no or `logs` is given.
+ * Runs with a new directory for the logs, which is kept if `play` answers no or `logs` is given.
  *
  * @returns the exit code
  */
@@ -98,7 +98,7 @@ async function withLogs(
   const missing = whatIsMissing();
   if (missing !== undefined) throw new Error(`No comparison here: ${missing}`);
   using _executable = await prepare();
-  // Always a new folder: the snapshots and runs of an earlier comparison would be counted.
+  // Always a new directory: the snapshots and runs of an earlier comparison would be counted.
   const dir = logs === undefined ? undefined : resolve(logs);
   if (dir !== undefined) Deno.mkdirSync(dir, { recursive: true });
   const folder = Deno.makeTempDirSync({

@@ -23,7 +23,7 @@ export const VICTIM = "victim";
 const LOOPBACK = Uint8Array.of(127, 0, 0, 1);
 const MESSAGES = 1_000;
 /**
- * Most that a packet may hold when it is decompressed, bytes; and some room.
+ * Maximum decompressed size of a packet, bytes, with a safety margin.
  */
 const CONTENT_BYTES_MAX = 65_000;
 /** Overhead of a compound for each part, bytes. */

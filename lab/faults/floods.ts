@@ -2,10 +2,9 @@
  * Floods our agent and HashiCorp's in turn, and prints the figures side by
  * side: `deno task floods [--seconds N] [--rounds N] [--only WORD]`.
  *
- * Each flood is repeated ROUNDS times (default 1) for SECONDS (default 5) each,
- * on loopback. `--only` selects the floods whose name contains the word. Needs
- * HashiCorp's `serf`. Exits with 1 if our agent breaks a promise (see
- * `broken`).
+ * Each flood is repeated ROUNDS times (default 1) for SECONDS (default 5) each, on loopback.
+ * `--only` selects the floods whose name contains the word. Needs HashiCorp's `serf`. Exits with 1
+ * if our agent violates a guarantee (see `violatedGuarantees`).
  */
 
 import { parseArgs } from "node:util";
@@ -31,7 +30,7 @@ import {
   withWord,
 } from "../arguments.ts";
 
-/** Until the victim is itself again; one of the original may need its time. */
+/** Until the victim has recovered; HashiCorp's agent may take a while. */
 const RECOVERY_MS = 120_000;
 
 interface Row {

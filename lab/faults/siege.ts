@@ -432,7 +432,7 @@ const PROBES_IN_TIME_MIN = 0.95;
 /** The most that a flood may add to the resident memory of an agent, MB. */
 const MORE_MEMORY_MB_MAX = 300;
 
-/** The promises that were not kept. */
+/** Returns the guarantees that were violated. */
 export function broken(figures: Figures): string[] {
   const { probes, probesInTime, failures, failedJoins, joins } = figures;
   const said: string[] = [];
@@ -447,7 +447,7 @@ export function broken(figures: Figures): string[] {
   return said;
 }
 
-/** Figures of several rounds as one. */
+/** Merges the figures of several rounds. */
 export function together(rounds: readonly Figures[]): Figures {
   const whole = nothingSeen();
   for (const round of rounds) {

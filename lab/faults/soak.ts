@@ -1,19 +1,17 @@
 /**
- * Checks whether a long-running agent needs more and more memory or processor time.
+ * Checks whether a long-running agent needs more and more memory or CPU time.
  *
  *     deno task soak [--agents=20] [--minutes=120]
  *
- * It starts the given number of agents on loopback, encrypted and with
- * snapshots; one in ten is HashiCorp's. Half of them run all the time and are
- * measured. They are ours and have everything on that people use: the HTTP port
- * with clients, checks, a plug-in, an event handler and the event log
- * (`soak_features.ts`). They also have HTTPS checks that pass, hang and are
- * refused, and plug-ins that hang (`soak_troubles.ts`). The others are killed,
- * told to leave, or ended by a signal, and started again, one every two seconds.
- * Meanwhile there are two user events and one query a second, and every 15
- * seconds a check changes between passing and failing.
+ * It starts the given number of agents on loopback, encrypted and with snapshots; one in ten is
+ * HashiCorp's. Half of them run all the time and are measured. They are ours and have all commonly
+ * used features enabled: the HTTP port with clients, checks, a plug-in, an event handler and the
+ * event log (`soak_features.ts`). They also have HTTPS checks that pass, hang and are refused, and
+ * plug-ins that hang (`soak_troubles.ts`). The others are killed, told to leave, or ended by a
+ * signal, and started again, one every two seconds. Meanwhile there are two user events and one
+ * query a second, and every 15 seconds a check changes between passing and failing.
  *
- * The measurements are resident memory, open descriptors and processor time from
+ * The measurements are resident memory, open descriptors and CPU time from
  * /proc (Linux only), without the scripts that an agent runs; the number of
  * processes that it has started and that still exist; and the depth of
  * the three Serf queues by RPC. Timers and tables cannot be seen from outside,
@@ -54,7 +52,7 @@ const SAMPLES_PER_ROW = 10;
 /** No agent takes longer over a request, nor for an end and a start. */
 const WORK_DEADLINE_MS = 60_000;
 const CONVERGED_DEADLINE_MS = 120_000;
-/** Linux counts processor time for programs in these steps. */
+/** Linux counts CPU time for programs in these steps. */
 const TICK_MS = 10;
 
 /** The measured values, and how much each mean may rise in the second half. */
@@ -82,7 +80,7 @@ interface Steady {
   readonly features: Features;
   /** The last counts of its descriptors. */
   readonly descriptors: number[];
-  /** Processor time that it had used at the last sample, and when that was. */
+  /** CPU time that it had used at the last sample, and when that was. */
   used: { readonly cpuMs: number; readonly atMs: number };
 }
 
@@ -357,7 +355,7 @@ function memoryMb(pid: number): number {
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1]) / 1_024;
 }
 
-/** Processor time of the agent alone, without its scripts. */
+/** CPU time of the agent alone, without its scripts. */
 function usedBy({ process }: Agent): Steady["used"] {
   const stat = Deno.readTextFileSync(`/proc/${process.pid}/stat`);
   // Behind the name, which may have blanks. Source: proc_pid_stat(5).

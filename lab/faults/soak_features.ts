@@ -1,9 +1,9 @@
 /**
- * What people switch on at an agent, for the soak test: the HTTP port with three
- * clients, checks, a plug-in, an event handler and the event log.
+ * The agent features enabled in the soak test: the HTTP port with three clients, checks, a plug-in,
+ * an event handler and the event log.
  *
- * Each of them has work to do all the time. In the end, `faults` makes one more
- * thing happen and looks whether each has noticed.
+ * Each feature is under constant load. At the end, `faults` triggers one more change and checks
+ * that each feature has noticed it.
  */
 
 import { dirname } from "node:path";

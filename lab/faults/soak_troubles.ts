@@ -1,9 +1,9 @@
 /**
- * Work for the soak test that goes wrong again and again: HTTPS checks of servers that hang
- * or are refused, beside some that pass, and plug-ins that hang in a child process.
+ * A soak test workload that fails repeatedly: HTTPS checks of servers that hang or are refused,
+ * alongside some that pass, and plug-ins that hang in a child process.
  *
- * An agent that forgets a socket or a process on one of these paths has more of them after
- * each run. The servers are in the process of the soak test.
+ * An agent that leaks a socket or a process on one of these paths has more of them after each run.
+ * The servers are in the process of the soak test.
  */
 
 import { closeQuietly } from "../../lib/net/conn.ts";

@@ -1,9 +1,9 @@
 /**
- * One fault, put on a cluster of real agents, and what it costs the cluster.
+ * Injects one fault into a cluster of real agents and measures its impact.
  *
- * The fault lasts a fixed time. Meanwhile the members take turns to send user
- * events. Then the cluster is watched for twice as long: a late suspicion may
- * still fail a member, and an exchange of states may still bring an event.
+ * The fault lasts a fixed time. Meanwhile the members take turns to send user events. Then the
+ * cluster is watched for twice as long: a late suspicion may still fail a member, and a push/pull
+ * may still bring an event.
  */
 
 import { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -15,7 +15,7 @@ import { pause } from "../../test/tools/until.ts";
 const EVENT_EVERY_MS = 500;
 const LOOK_EVERY_MS = 250;
 
-/** What happens to a cluster of six. */
+/** A fault to inject into a six-member cluster. */
 export interface Ordeal {
   readonly name: string;
   /** Begins it. Disposing of the result ends it. */
@@ -78,7 +78,7 @@ export interface Outcome {
   readonly healedMs: number | undefined;
 }
 
-/** Puts a cluster that is whole through a fault of that length. */
+/** Injects a fault into a healthy cluster for the given duration. */
 export async function endure(
   lan: Lan,
   { begin, kills = false }: Ordeal,

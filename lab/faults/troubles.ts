@@ -1,13 +1,14 @@
 /**
- * Does any tool say that all is well during a trouble, or raise an alarm without one?
+ * Checks that the monitoring tools report each injected fault and raise no false alarms.
  *
  *     deno task faults:troubles [--shots=FOLDER] [NAME...]
  *
- * Each situation gets a new site (`test/tools/e2e/web_site.ts`): three web servers behind HAProxy, a
- * database without port and checks, and Prometheus. All tools ask the balancer's agent. After a
- * trouble, it waits for the first alert; a calm situation is watched from its beginning to its end.
- * It prints a table, and exits with 1 if a cell is wrong. The check `work` of `doctor` is shown but not
- * judged, because it is about the load of this machine. `--shots` keeps pictures of the dashboard.
+ * Each situation gets a new site (`test/tools/e2e/web_site.ts`): three web servers behind HAProxy,
+ * a database without port and checks, and Prometheus. All tools ask the balancer's agent. After a
+ * fault, it waits for the first alert; a fault-free situation is watched from its beginning to its
+ * end. It prints a table, and exits with 1 if a cell is wrong. The `work` check of `doctor` is
+ * shown but not judged, because it is about the load of this machine. `--shots` keeps screenshots
+ * of the dashboard.
  *
  * It runs `dist/serf` or `SERF_UNDER_TEST` in a network namespace of its own. Needs Linux, root,
  * `haproxy`, `prometheus`, `chromium`, `ip`, `nft` and `unshare`.

@@ -1,6 +1,5 @@
 /**
- * A decoder with a planted mistake, to show that the fuzzer finds such
- * mistakes.
+ * A decoder with a deliberate bug, to show that the fuzzer finds such bugs.
  *
  * It trusts an announced length, which a decoder must not do. Values beyond the
  * end are undefined, and calling a method on one throws a `TypeError`.

@@ -1,4 +1,4 @@
-/** Packets that strangers send to the DNS port. */
+/** Fuzz targets for packets from unauthenticated clients on the DNS port. */
 
 import assert from "node:assert/strict";
 import {

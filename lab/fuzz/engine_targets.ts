@@ -8,7 +8,7 @@
  *
  * - *plain*: without encryption, so anybody may send anything.
  * - *insider*: the same with the key of the cluster.
- * - *stranger*: the same without the key. No member, clock or queue may change.
+ * - *stranger* (an unknown peer): the same without the key. No member, clock or queue may change.
  *   The only outputs are log lines and, on a stream, the answer that it is
  *   refused.
  */

@@ -1,6 +1,5 @@
 /**
- * Runs a target on mutated inputs and reports the first one that breaks its
- * promise.
+ * Runs a target on mutated inputs and reports the first one that violates the target's contract.
  *
  * A run depends only on the name of the target and the seed, so a finding can
  * be repeated.

@@ -1,4 +1,4 @@
-/** Heads of requests that strangers send to the HTTP port. */
+/** Fuzz targets for request heads from unauthenticated clients on the HTTP port. */
 
 import assert from "node:assert/strict";
 import { refuseForeignPages } from "../../lib/parts/http/browser_guard.ts";

@@ -1,6 +1,5 @@
 /**
- * All fuzz targets. A room with its own decoders adds a file of targets and a
- * line here.
+ * All fuzz targets. A layer with its own decoders adds a file of targets and a line here.
  */
 
 import { DNS_TARGETS } from "./dns_targets.ts";

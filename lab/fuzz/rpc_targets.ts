@@ -88,7 +88,7 @@ function serverSeeds(): Uint8Array[] {
   return [...each, sent(["handshake", encodeHandshake()], ...calls)];
 }
 
-/** Plays a client that sends `bytes`, with an agent that refuses everything. */
+/** Runs a client that sends `bytes`, with an agent that refuses everything. */
 function serve(bytes: Uint8Array, authKey: string): void {
   const session = new ServerSession({
     known: { authKey },

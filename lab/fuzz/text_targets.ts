@@ -1,7 +1,7 @@
 /**
- * Texts that people and programs write: configuration, tags, handlers,
- * addresses, durations and expressions. The packets of discovery are here, too.
- * Their readers have their own errors, which count as refusals here.
+ * Fuzz targets for text input: configuration, tags, handlers, addresses, durations and expressions,
+ * as well as discovery packets. These parsers have their own error types, which count as rejecting
+ * the input.
  */
 
 import assert from "node:assert/strict";
@@ -49,7 +49,7 @@ function texts(...given: string[]): () => Uint8Array[] {
   return () => given.map(utf8Bytes);
 }
 
-/** A reader of texts that refuses with errors of these kinds. */
+/** A string parser that rejects input with errors of these kinds. */
 function reader(
   name: string,
   seeds: () => Uint8Array[],
@@ -65,7 +65,7 @@ function reader(
         read(utf8Text(bytes));
       } catch (cause) {
         if (!refusals.some((kind) => cause instanceof kind)) throw cause;
-        // A subclass that signals a mistake of ours must not pass for a refusal.
+        // A subclass that signals a bug in our code must not count as a rejection.
         const { name, message } = cause as Error;
         assert.notEqual(name, "AssertionError");
         throw new WireError("badValue", message, { cause });

@@ -1,4 +1,4 @@
-/** Time in a run. It is the time of day, because handler scripts note times, too. */
+/** The clock of a run. It uses wall-clock time, because handler scripts also record timestamps. */
 
 import type { Span } from "./history.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The record of a run: what the test did, and what it saw from outside. The promises are
- * checked on this record alone. All times are milliseconds since the start of the plan.
+ * The record of a run: what the test did, and what it saw from outside. The guarantees are checked
+ * on this record alone. All times are milliseconds since the start of the plan.
  */
 
 import type { Name } from "./names.ts";

@@ -1,8 +1,8 @@
 /**
- * The command `deno task operation`: plays seeded plans of what operators do and what
- * happens to them on a site of real agents, and checks the promises of `promises.ts`.
+ * The command `deno task operation`: runs seeded plans of operator actions and faults on a site of
+ * real agents, and checks the guarantees in `promises.ts`.
  *
- * Exits with 1 if a promise was broken, and with 2 if it could not do its work.
+ * Exits with 1 if a guarantee was violated, and with 2 if it could not do its work.
  */
 
 import { resolve } from "node:path";
@@ -110,7 +110,7 @@ function* seedsFrom(
   for (let i = 0; i < count && Date.now() < endMs; i++) yield first + i;
 }
 
-/** Makes a folder for the logs of a run. Those of an earlier run there are removed. */
+/** Makes a directory for the logs of a run. Those of an earlier run there are removed. */
 function logFolderOf({ logs }: Options, name: string): string {
   const folder = `${logs}/${name}`;
   Deno.mkdirSync(folder, { recursive: true });
@@ -120,7 +120,7 @@ function logFolderOf({ logs }: Options, name: string): string {
   return folder;
 }
 
-/** Plays a plan, checks it, and writes its story and its history beside the logs. */
+/** Runs a plan, checks it, and writes its timeline and history next to the logs. */
 async function run(plan: Plan, logFolder: string): Promise<{
   readonly violations: readonly Violation[];
   readonly notes: readonly string[];
@@ -155,7 +155,7 @@ function summaryOf(violations: readonly Violation[]): string[] {
     );
 }
 
-/** Plays a seed and prints the result. After a violation, it shortens the plan. */
+/** Runs a seed and prints the result. After a violation, it shortens the plan. */
 async function playSeed(
   seed: number,
   options: Options,

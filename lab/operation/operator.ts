@@ -1,4 +1,4 @@
-/** Types the commands of an operator, and looks at the machines for what they have done. */
+/** Runs an operator's commands, and inspects the machines for their effects. */
 
 import { comesTrue, pause } from "../../test/tools/until.ts";
 import { withBadRelease } from "./bad_release.ts";

@@ -1,5 +1,5 @@
 /**
- * What happens in a run, and when: drawn from a seed, printed, and read again.
+ * Generates, prints and parses plans. A plan is the schedule of a run, derived from a seed.
  *
  *     0s sick w3,w4 for 30s; 16s rollout mon -drain -batch=2; 20s drain w1 via lb
  *

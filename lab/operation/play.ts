@@ -1,4 +1,4 @@
-/** Plays a plan on a site, and records its history. Only for the inside of `sandbox.ts`. */
+/** Runs a plan on a site, and records its history. Must run inside `sandbox.ts`. */
 
 import { comesTrue, pause } from "../../test/tools/until.ts";
 import { sendRequests } from "./clients.ts";

@@ -1,6 +1,6 @@
 /**
- * The six promises of `RELIABILITY.md` about a whole operation, checked on the history
- * of a run. `truth.ts` has the graces.
+ * Checks the six end-to-end guarantees of `RELIABILITY.md` against the history of a run. `truth.ts`
+ * defines the grace periods.
  */
 
 import {

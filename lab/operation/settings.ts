@@ -61,7 +61,7 @@ export function tenantSettings(
   };
 }
 
-/** @param disk the folder for the state of the agent */
+/** @param disk the directory for the state of the agent */
 export function agentSettings(name: Name, disk: string): object {
   const where = { role: "web" };
   const plugins: object[] = [

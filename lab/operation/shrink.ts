@@ -14,7 +14,7 @@ const IDLE_S = 10;
 
 /**
  * @param options.atMs when the whole plan broke the rule
- * @param options.breaks plays a plan, and tells whether it breaks the same rule
+ * @param options.breaks runs a plan, and tells whether it breaks the same rule
  * @param options.replays how often `breaks` may be called
  */
 export async function shrink(

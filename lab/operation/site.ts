@@ -1,6 +1,6 @@
 /**
  * The running site: its machines, its network and its watched lists. Every fault goes
- * through this class, which notes when it began and ended. Only for the inside of
+ * through this class, which notes when it began and ended. Must run inside
  * `sandbox.ts`.
  */
 
@@ -21,7 +21,8 @@ import {
 const START_MS_MAX = 120_000;
 /**
  * How long an address stays unused. A member shows at once that the address is its own. A
- * stranger that comes before the lists have seen a break gets traffic, as documented.
+ * machine without an agent that takes the address before three consecutive probes fail gets
+ * traffic, as documented.
  */
 const VACANT_MS = { api: 8_000, stranger: 20_000 } as const;
 

@@ -1,4 +1,4 @@
-/** Tells the history of a run in lines of text, and counts what has happened in it. */
+/** Renders the history of a run as a text timeline, and counts its events. */
 
 import { type History, timeText } from "./history.ts";
 import type { Plan } from "./plan.ts";

@@ -1,7 +1,7 @@
 /**
- * Measures what clients lose for each way in which a server goes: failed requests through
- * HAProxy with the recipe and without Serf, and the time for which DNS was wrong. All
- * settings are the defaults. Only for the inside of `sandbox.ts`.
+ * Measures the impact on clients of each way in which a server can go down: failed requests through
+ * HAProxy with the guide's configuration and without Serf, and the time for which DNS was wrong.
+ * All settings are the defaults. Must run inside `sandbox.ts`.
  */
 
 import { comesTrue, pause } from "../../test/tools/until.ts";

@@ -1,6 +1,6 @@
 /**
- * What was true in a run, and from when the agents could know it. This follows from what
- * the test did, never from what an agent says.
+ * The ground truth of a run, and the time from which agents could detect each change. It is derived
+ * from the test's actions, never from agent output.
  */
 
 import {
@@ -160,7 +160,7 @@ export function certainDrains(history: History, server: Name): Span[] {
     }));
 }
 
-/** When news of a server cannot get into a list, with the time to catch up afterwards. */
+/** When updates about a server cannot reach a server list, with the time to catch up afterwards. */
 export function blindSpans(
   { troubles, stalls }: History,
   server: Name,
@@ -213,7 +213,7 @@ export function unfitSpans(
 }
 
 /**
- * When a list must have noticed that a server is gone or sick, until it is back. The reader
+ * When a list must have noticed that a server is gone or unhealthy, until it is back. The reader
  * notices by itself that a machine is gone, unless it is cut off too.
  */
 export function noticedSpans(
@@ -259,7 +259,7 @@ function lossesOf(
       noticed(drain, drain.doneMs - drain.fromMs + GRACE_MS.gossip, server)
     );
   }
-  // The reader notices by itself that a machine is gone. A sickness is told by the server.
+  // The reader notices by itself that a machine is gone. An unhealthy server reports its own state.
   return faultsOf(history, server, list.reader).map((fault) =>
     noticed(
       fault,

@@ -1,5 +1,5 @@
 /**
- * Mistakes in the engines: `lib/serf`, `lib/swim`, `lib/wire` and the views.
+ * Mutations of the engines: `lib/serf`, `lib/swim`, `lib/wire` and the views.
  *
  * `lab/sim/planted_mistakes.ts` has others, which the rules of the simulator must catch.
  */

@@ -1,14 +1,14 @@
 /**
- * The command `deno task planted`: makes a mistake in a copy of the program, runs tests
- * there, and says whether they found it. So whoever deletes a test can see what is
- * no longer found.
+ * The command `deno task planted`: mutation testing. It injects a bug into a copy of the program,
+ * runs tests there, and reports whether they caught it. This shows what coverage is lost when a
+ * test is deleted.
  *
- *     deno task planted                 all mistakes
- *     deno task planted cmd http        those of some rooms
+ *     deno task planted                 all mutations
+ *     deno task planted cmd http        the mutations of some layers
  *     deno task planted cmd -only=tags  those whose effect has this text
  *
- * The tests of the list run from source. `lib/sim` has mistakes of its own for the
- * engines, see `lab/sim/planted_mistakes.ts`. Exits with 1 if a mistake was missed.
+ * The listed tests run from source. The simulator has its own engine mutations; see
+ * `lab/sim/planted_mistakes.ts`. Exits with 1 if a mutation survives.
  */
 
 import { join } from "node:path";
@@ -22,7 +22,7 @@ const MISTAKE_FLAG = "-only=";
 const USAGE = `Usage: deno task planted [ROOM...] [${MISTAKE_FLAG}TEXT]
 
 The rooms are ${Object.keys(ROOMS).join(", ")}.`;
-/** Tests that wait for ever because of a mistake have found it. */
+/** Tests that wait for ever because of a mutation have found it. */
 const LIMIT_MS = 600_000;
 
 /** Copies the files of the project that tests read. */
@@ -48,7 +48,7 @@ async function doesPass(
     0;
 }
 
-/** Whether a test fails with the mistake. */
+/** Whether a test fails with the mutation. */
 async function isFound(folder: string, mistake: Mistake): Promise<boolean> {
   const path = join(folder, mistake.file);
   const text = Deno.readTextFileSync(path);
@@ -60,7 +60,7 @@ async function isFound(folder: string, mistake: Mistake): Promise<boolean> {
   }
 }
 
-/** @throws {RangeError} for an unknown room, and if no mistake is left */
+/** @throws {RangeError} for an unknown layer, and if no mutation is left */
 function choose(args: string[]): { room: string; mistake: Mistake }[] {
   const only = args.find((arg) => arg.startsWith(MISTAKE_FLAG))
     ?.slice(MISTAKE_FLAG.length) ?? "";

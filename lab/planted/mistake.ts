@@ -1,4 +1,4 @@
-/** A mistake in the program that a test must find. */
+/** A mutation: a deliberate bug in the program that a test must catch. */
 export interface Mistake {
   /** What a user would see. */
   readonly effect: string;
@@ -6,6 +6,6 @@ export interface Mistake {
   /** A text that the file has once. */
   readonly right: string;
   readonly wrong: string;
-  /** Files and folders of tests, of which one at least must fail. */
+  /** Files and directories of tests, of which one at least must fail. */
   readonly tests: readonly string[];
 }

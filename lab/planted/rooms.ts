@@ -1,4 +1,4 @@
-/** The planted mistakes of all rooms. */
+/** All mutations, grouped by layer. */
 
 import { AGENT_MISTAKES } from "./agent.ts";
 import { CMD_MISTAKES } from "./cmd.ts";
@@ -22,7 +22,7 @@ export const ROOMS = {
 export type RoomName = keyof typeof ROOMS;
 
 /**
- * The text of a file with a mistake.
+ * Returns the file's contents with the mutation applied.
  *
  * @throws {Error} if the file does not have the right text exactly once
  */

@@ -1,4 +1,4 @@
-/** Writes the results of a record into the slots of a page. */
+/** Writes recorded benchmark results into the slots (generated sections) of a document. */
 
 import { type Table, tablesOf, tableText } from "../../build/markdown.ts";
 import { filled, textIn } from "./pages.ts";
@@ -11,7 +11,7 @@ export const CIRCUMSTANCES = "circumstances";
 export interface FillOptions {
   readonly parts: Parts;
   readonly summaries: Readonly<Record<string, Summary>>;
-  /** The folder with the results. */
+  /** The directory with the results. */
   readonly folder: string;
 }
 

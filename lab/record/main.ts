@@ -87,7 +87,7 @@ async function commitOfProgram(): Promise<string> {
 }
 
 /**
- * Empties the folder, and copies the pages into it.
+ * Empties the directory, and copies the pages into it.
  *
  * @returns the paths of the copies
  */

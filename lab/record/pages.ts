@@ -1,5 +1,6 @@
 /**
- * The slots of a page, which `deno task record` fills. A comment marks where a slot begins:
+ * Slots are the sections of a document that `deno task record` fills. A comment marks where a slot
+ * begins:
  *
  *     The last line of a paragraph: <!--record:NAME-->
  *

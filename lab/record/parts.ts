@@ -1,9 +1,9 @@
 /**
  * What `deno task record` measures: the tables of docs/benchmarks.md.
  *
- * A command prints Markdown tables on standard output. Tables with the same header become one,
- * also across commands. A command that exits with an error has found a broken promise, and
- * changes no page.
+ * A command prints Markdown tables on standard output. Tables with the same header become one, also
+ * across commands. A command that exits with an error has found a violated guarantee, and changes
+ * no document.
  *
  * The whole record must take less than half an hour on two processors, so that it is repeated
  * for each release. Longer measurements are listed in lab/README.md.
@@ -22,7 +22,7 @@ export interface Part {
   /** Whether it measures in real time, so that other work on the machine changes the results. */
   readonly isTimed?: boolean;
   /**
-   * Whether the kernel ends its processes, together with their namespace. Their processor time
+   * Whether the kernel ends its processes, together with their namespace. Their CPU time
    * then cannot be told from other work, so the record does not check that the machine was calm.
    */
   readonly hasProcessNamespace?: boolean;

@@ -1,7 +1,7 @@
 /**
- * Runs the parts of the record that are missing.
+ * Runs the measurements of `deno task record` that have no stored result yet.
  *
- * A folder has a file for each finished part, with everything that its commands printed. So a
+ * A directory has a file for each finished part, with everything that its commands printed. So a
  * record that was stopped continues with the other parts, and a page can show more or less of a
  * table without a new measurement.
  */
@@ -29,7 +29,7 @@ export interface Result {
 
 export interface RecordOptions {
   readonly parts: Parts;
-  /** The folder for the results. */
+  /** The directory for the results. */
   readonly folder: string;
   /** The commit that is measured. */
   readonly commit: string;

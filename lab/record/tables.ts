@@ -1,4 +1,4 @@
-/** The Markdown tables that measurements print, and what a page shows of them. */
+/** Selects and reshapes the Markdown tables that measurements print, for the documentation. */
 
 import type { Table } from "../../build/markdown.ts";
 

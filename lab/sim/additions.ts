@@ -20,7 +20,7 @@ function textOf({ summary }: Row, figure: number): string {
 
 /**
  * @param only selects the rows whose title contains this
- * @returns whether each addition has shown a gain
+ * @returns whether each extension has shown a gain
  */
 export function runAdditions(only = ""): boolean {
   const rows = ROWS.filter(({ title }) => title.includes(only));

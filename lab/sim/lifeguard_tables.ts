@@ -1,4 +1,4 @@
-/** The tables of Lifeguard's paper, measured again: `deno task sim --story lifeguard`. */
+/** Reproduces the tables of the Lifeguard paper: `deno task sim --story lifeguard`. */
 
 import {
   countFalsePositives,

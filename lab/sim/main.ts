@@ -11,7 +11,7 @@
  *     deno task sim --nodes 100 --loss 20 --minutes 10
  *     deno task sim --story queries          queries without and with relays on a bad network
  *     deno task sim --story day              50 hours of reaping and reconnecting
- *     deno task sim --story partition        a cut of two hours heals by itself
+ *     deno task sim --story partition        a two-hour partition heals by itself
  *     deno task sim --story lifeguard        slow members with and without Lifeguard
  *     deno task sim --story scale            100 and 1,000 nodes: times and traffic
  *     deno task sim --story crowd            a fifth of the members joins the others
@@ -19,10 +19,10 @@
  *     deno task sim --story crashes          the same for crashes of processes and machines
  *     deno task sim --story silence          how soon silent machines are out of traffic
  *     deno task sim --story far              far members and spikes of delay
- *     deno task sim --story additions        what gets worse without each addition to SWIM
+ *     deno task sim --story additions        what gets worse without each extension to SWIM
  *     deno task sim --story storm            the same for 100 events per second
  *     deno task sim --story why --seeds 200   whether `serf why` names each fault
- *     deno task sim --story views --seeds 200 --nodes 4-12   what readers of views see
+ *     deno task sim --story views --seeds 200 --nodes 4-12   what view subscribers see
  *     deno task sim --story stability --nodes 200   how often lists change while members flap
  *
  * Exits with 1 when a rule was broken.
@@ -254,7 +254,7 @@ function readStory(text: string | undefined): StoryName | undefined {
   return story;
 }
 
-// --- Stories ------------------------------------------------------------------
+// --- Scenarios ----------------------------------------------------------------
 
 /** More runs than this are not listed one by one. */
 const LISTED_RUNS_MAX = 50;

@@ -170,7 +170,7 @@ function scaleRow(report: CurveReport, nodes: number): (string | number)[] {
 
 // --- Crowds -------------------------------------------------------------------
 
-/** @returns whether all news arrived, and no live member was called failed */
+/** @returns whether all updates arrived, and no live member was called failed */
 export function runCrowd(
   options: { readonly seed: number; readonly nodes: number },
 ): boolean {

@@ -1,11 +1,11 @@
 /**
  * A model of HashiCorp's agents, for simulated clusters with both kinds.
  *
- * It is our engine, but intents, events and queries leave by the rules of memberlist and
- * no others: every 200 ms to three random members, a limited number of times. There is no
- * news ahead of these rounds, no ring and no echo. It takes the messages of a packet from
- * the end, delivers user events as they come, and its own do not name each other. Members,
- * probes and exchanges of state stay ours. Only for clusters without encryption.
+ * It is our engine, but it sends intents, events and queries only by memberlist's rules: every 200
+ * ms to three random members, a limited number of times. It has no eager push, hash ring or ring
+ * forwarding. It handles the messages of a packet in reverse order, delivers user events in arrival
+ * order, and does not link its own events to each other. Membership, probes and push/pull are
+ * unchanged. It supports only unencrypted clusters.
  *
  * Source: memberlist `state.go` (gossip) and `net.go` (getNextMessage).
  */
@@ -56,7 +56,7 @@ export function originalConfig(config: SerfConfig): SerfConfig {
   return { ...config, swim: { ...config.swim, limits, crashEvidence: false } };
 }
 
-/** Whether a node of a mixed cluster follows the original's rules: every second one does. */
+/** Whether a node of a mixed cluster follows upstream's rules: every second one does. */
 export function isOriginal({ name }: { readonly name: string }): boolean {
   return Number(name.slice(1)) % 2 === 1;
 }

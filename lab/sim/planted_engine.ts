@@ -1,5 +1,5 @@
 /**
- * Engines with a planted mistake, to prove that the checkers can fail.
+ * Engines with a mutation (a deliberate bug), to prove that the checkers can fail.
  *
  * Each one wraps a real engine and changes its inputs or outputs, or shows a
  * wrong view of its state.
@@ -29,7 +29,7 @@ import {
 import { WireError } from "../../lib/wire/wire_error.ts";
 import { push, sealStream } from "../../test/tools/wire/whole.ts";
 
-/** A mistake to plant. */
+/** A deliberate bug to inject into an engine. */
 export interface Mistake {
   /** Changes a received message; `undefined` drops it. */
   message?(message: Message, self: string): Message | undefined;
@@ -41,7 +41,10 @@ export interface Mistake {
   config?(config: SerfConfig): SerfConfig;
   /** Changes the statistics. */
   stats?(stats: Map<string, string>): Map<string, string>;
-  /** A dial that is not answered within this time, ms, is taken for refused, and lines for closed. */
+  /**
+   * A dial that is not answered within this time, ms, counts as refused, and a watch connection as
+   * closed.
+   */
   readonly dialPatienceMs?: number;
   /** Sends each user message that it hears back to the sender. */
   readonly echoes?: boolean;
@@ -53,7 +56,7 @@ export interface Mistake {
   readonly believesAccusations?: boolean;
 }
 
-/** Makes engines with a mistake, each with its own. */
+/** Creates engines that each have their own instance of a mutation. */
 export function planted(makeMistake: () => Mistake): EngineFactory {
   return (config, seeds) => new PlantedEngine(config, seeds, makeMistake());
 }

@@ -1,6 +1,6 @@
 /**
- * The mistakes that tests plant in engines, each with the rule of
- * `lib/sim/check/checkers.ts` that must catch it.
+ * The mutations that tests apply to engines, each with the rule of `lib/sim/check/checkers.ts` that
+ * must catch it.
  */
 
 import type { SerfConfig } from "../../lib/serf/config.ts";
@@ -9,10 +9,10 @@ import type { SimSettings } from "../../lib/sim/cluster.ts";
 import type { Mistake } from "./planted_engine.ts";
 
 export interface PlantedMistake {
-  /** What an engine with this mistake does. */
+  /** What an engine with this mutation does. */
   readonly what: string;
   readonly rule: string;
-  /** Makes the mistake of one engine. */
+  /** Makes the mutation of one engine. */
   readonly make: () => Mistake;
   readonly settings?: SimSettings;
   /** Whether every second node of the cluster follows HashiCorp's rules. */

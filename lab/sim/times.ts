@@ -44,7 +44,7 @@ const COLUMNS: Readonly<Record<string, (runs: readonly Times[]) => string>> = {
 /**
  * Prints each row when it is ready, because those of 1,000 nodes take minutes.
  *
- * @returns whether all news arrived, and no live member was called failed
+ * @returns whether all updates arrived, and no live member was called failed
  */
 export function runTimes(
   options: {

@@ -26,7 +26,7 @@ export type Views =
   /** The name of `withKept` in 0.2.1. */
   & { withLastServers?(published: Published): readonly ViewMember[] };
 
-/** @param checkout a folder with the sources; this one if absent */
+/** @param checkout a directory with the sources; this one if absent */
 export async function loadViews(checkout?: string): Promise<Views> {
   const root = checkout === undefined
     ? new URL("../../", import.meta.url)
@@ -54,7 +54,7 @@ const ROUND_TRIP_MS = 1;
 export class Balancer {
   /** The servers that get traffic. They stay while the agent is down or cold. */
   servers: readonly ViewMember[] = [];
-  /** How many dials the agent has begun. */
+  /** How many port probes the agent has begun. */
   dialCount = 0;
   /** The most empty connections that a server has accepted without being healthy in between. */
   emptyInRowMax = 0;

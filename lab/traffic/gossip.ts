@@ -1,6 +1,6 @@
 /**
- * What the agent of the balancer learns of the world, and how late. The delays are
- * those of `docs/benchmarks.md` and `docs/reference/checks.md`.
+ * Models which updates the balancer's agent receives, and their delays. The delays come from
+ * `docs/benchmarks.md` and `docs/reference/checks.md`.
  */
 
 import { parseIp } from "../../lib/kit/address.ts";
@@ -12,7 +12,7 @@ import {
   type World,
 } from "./world.ts";
 
-/** An agent hears nobody after this time without a packet, ms. */
+/** An agent counts as isolated after this time without a packet, ms. */
 const QUIET_MS = 3_000;
 
 export interface Report extends ListedMember {
@@ -155,7 +155,7 @@ export class Gossip {
     watch.report = { ...BALANCER, name: machine.name, addr, tags };
   }
 
-  /** @param aloneS how long a failure takes if the agent hears nobody */
+  /** @param aloneS how long a failure takes if the agent is isolated */
   #miss(
     machine: Machine,
     watch: Watch,

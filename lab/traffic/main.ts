@@ -1,11 +1,11 @@
 /**
- * How much harm do the lists do, in both directions? Plays seeded operations against
- * the real views, and compares the list with the truth.
+ * Measures the harm done by server lists that include broken servers or omit working servers. Runs
+ * seeded operations against the real views, and compares the list with the ground truth.
  *
  *     deno task sim:traffic [--runs 2000] [--seed 1] [--kind tcp] [--against CHECKOUT]
  *
- * `--against` adds the views of another checkout, and names the seeds at which ours
- * are worst in comparison. `--runs 1` tells the story of a seed.
+ * `--against` adds the views of another checkout, and names the seeds at which ours are worst in
+ * comparison. `--runs 1` prints the timeline of a seed.
  */
 
 import { parseArgs } from "node:util";

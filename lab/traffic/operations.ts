@@ -1,4 +1,7 @@
-/** Seeded operations: two or three troubles, all equally likely, each at one server, some or all. */
+/**
+ * Generates seeded operations: two or three faults, all equally likely, each affecting one, some or
+ * all servers.
+ */
 
 import { type Change, type Machine, type ServiceKind, World } from "./world.ts";
 

@@ -1,4 +1,7 @@
-/** Runs a world with a balancer, and compares its list with the truth at each moment. */
+/**
+ * Runs a simulated site, and compares the balancer's server list with the ground truth at each
+ * moment.
+ */
 
 import { Balancer, type Views } from "./balancer.ts";
 import { Gossip } from "./gossip.ts";

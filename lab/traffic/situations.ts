@@ -1,4 +1,7 @@
-/** Situations with the list that is right in them. `docs/reference/traffic.md` names those that the rule gets wrong. */
+/**
+ * Situations, each with its correct server list. `docs/reference/traffic.md` names the situations
+ * that the traffic policy gets wrong.
+ */
 
 import {
   type Change,

@@ -1,7 +1,7 @@
 /**
- * The truth of a simulated site: machines with services and agents, addresses that
- * are used again, and a network in which gossip can fail apart from requests.
- * `gossip.ts` says what the agent of the balancer learns of it.
+ * The ground truth of a simulated site: machines with services and agents, addresses that are
+ * reused, and a network in which gossip can fail independently of requests. `gossip.ts` says what
+ * the agent of the balancer learns of it.
  */
 
 import { Random } from "../../lib/kit/random.ts";
@@ -15,7 +15,7 @@ export const END_S = 1_500;
 export const DAY_S = 86_400;
 
 /**
- * What a dial can find out about the service.
+ * What a port probe can find out about the service.
  *
  * - `tcp`: whether it listens
  * - `noPort`: nothing, because it has no tag `port`
@@ -238,7 +238,7 @@ export class World {
       !this.hasCut(machine, "keys", "gossip", "all");
   }
 
-  /** What the balancer's agent gets when it dials. */
+  /** The result of a port probe by the balancer's agent. */
   reply({ host, port }: HostPort): Reply {
     const owner = this.#owners.get(host);
     if (owner === undefined || this.hasCut(owner, "all")) return "none";

@@ -1,4 +1,4 @@
-/** The context that all measures share, and their functions to wait, choose and record. */
+/** The context shared by all measurements, with functions to wait, pick at random and record. */
 
 import type { Agent } from "./agent.ts";
 import type { Cluster } from "./cluster.ts";

@@ -1,9 +1,9 @@
 /**
- * The agents of one measured cluster, and who has reported what.
+ * The agents of one benchmark cluster, and the reports received from each.
  *
- * A measure first says which reports it expects, then causes them. Agents that a
- * measure has killed, cut off or let go are absent: it is no false failure when
- * others call them failed, and nothing that they say counts.
+ * A measurement first declares the reports that it expects, then triggers them. Agents that it has
+ * killed, isolated or told to leave are marked absent: declaring them failed is not a false
+ * positive, and their own reports are ignored.
  */
 
 import {

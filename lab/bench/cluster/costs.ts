@@ -1,4 +1,4 @@
-/** What agents use: processor time and traffic. */
+/** Resource usage of agents: CPU time and network traffic. */
 
 import { cpuSecondsOf } from "../footprint.ts";
 import type { Agent } from "./agent.ts";

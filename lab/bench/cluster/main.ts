@@ -1,6 +1,5 @@
 /**
- * How fast do real clusters of two implementations of Serf notice things, and what
- * do they cost?
+ * Compares the latency and resource usage of two Serf implementations in real clusters.
  *
  *     deno task bench:cluster
  *     deno task bench:cluster -nodes=30 -rounds=5 -plot=plot.svg
@@ -22,9 +21,9 @@
  * everything that the agents used during the series, idle gossip included, divided by the
  * events that they received.
  *
- * **Lost members.** A crash is a SIGKILL. A silent machine is a stopped process whose packets are
- * dropped, so that its kernel does not answer either. It is out of traffic at an agent when the
- * log calls it unreachable or failed; our agents keep views for that, as those with readers do.
+ * **Failures.** A crash is a SIGKILL. A silent machine is a stopped process whose packets are
+ * dropped, so that its kernel does not answer either. It is out of traffic on an agent when the log
+ * calls it unreachable or failed; our agents keep views for that, as agents with subscribers do.
  * All agents have been members for at least 5 s by then.
  *
  * **Traffic.** In a network namespace of the agents, nftables counts packets with their IP

@@ -1,5 +1,5 @@
 /**
- * Runs the measures on one cluster: it forms, is idle, carries events and queries, and then
+ * Runs the measurements on one cluster: it forms, is idle, carries events and queries, and then
  * loses members and gets them back.
  */
 

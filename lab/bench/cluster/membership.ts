@@ -1,5 +1,5 @@
 /**
- * Members come, go and return.
+ * Measures how quickly joins, departures and rejoins propagate.
  *
  * A change that not all other members have seen after a minute counts as missing.
  */

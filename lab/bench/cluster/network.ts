@@ -1,6 +1,6 @@
 /**
- * A network for the measured agents alone: a loopback of its own, on which their
- * packets are counted and can be dropped without touching anything else.
+ * An isolated loopback network for the measured agents, on which their packets are counted and can
+ * be dropped without affecting other traffic.
  *
  * It is a network namespace, which takes Linux, root, `ip` and `nft`. Where one of
  * them is missing, agents use the loopback of the machine, and nothing is counted.

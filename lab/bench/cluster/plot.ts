@@ -1,6 +1,5 @@
 /**
- * The times of a run as a picture: for each row and kind of agent a bar, on one
- * logarithmic scale.
+ * Plots the timings of a run on one logarithmic scale, with a bar per row and kind of agent.
  *
  * The light bar goes from the fastest sample to the 99th percentile, the dark one
  * covers the middle half of the samples, and the line is the median. Colours

@@ -29,7 +29,7 @@ export class MeasuredAgent implements AsyncDisposable {
   readonly #args: readonly string[];
   #process: SerfProcess | undefined;
   #rpc: RpcClient | undefined;
-  /** Processor time of its processes that have ended, s. */
+  /** CPU time of its processes that have ended, s. */
   #endedCpuSeconds = 0;
 
   constructor(program: string, options: AgentOptions) {

@@ -1,4 +1,4 @@
-/** A program of this folder that answers each line on its standard input with one. */
+/** Runs a program from this directory as a subprocess that prints one line per input line. */
 
 /** Real-time priorities: the pinger preempts the agent, and both preempt the imitated members. */
 const PRIORITIES = { members: 1, agent: 2, pinger: 3 } as const;

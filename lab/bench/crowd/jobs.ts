@@ -1,4 +1,4 @@
-/** What the measured agent has to do, one job after another. */
+/** The workloads that the measured agent runs in sequence. */
 
 import { TYPE } from "../../../lib/wire/dns/record.ts";
 import { pause, until } from "../../../test/tools/until.ts";
@@ -22,7 +22,7 @@ export interface Job {
   /** How long the agent is still busy after the job, ms. */
   readonly settleMs: number;
   /**
-   * How many changes it makes. If this is set, its processor time is that of one change, without
+   * How many changes it makes. If this is set, its CPU time is that of one change, without
    * what the agent needs in the job `idle`.
    */
   readonly changes?: number;
@@ -125,7 +125,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
   idle: {
     title: "idle for 4 s",
     settleMs: 0,
-    // The readers poll every 2 s.
+    // The consumers poll every 2 s.
     run: () => pause(4_000),
   },
   again: {

@@ -1,16 +1,16 @@
 /**
- * What does a large cluster cost one agent, and how long does it keep it from answering?
+ * Measures one agent's resource usage in a large cluster, and how long it is unresponsive.
  *
  *     deno task bench:crowd
  *     deno task bench:crowd -members=10000 -rounds=5 -jobs=polls,consul
  *     deno task bench:crowd -first=dist/serf -second=/tmp/older/serf
  *     deno task bench:crowd -second= -readers -role-size=100 -jobs=tag,failure,outage
  *
- * The other members are invented (`members.ts`). While an agent does a job, another process
- * pings it each 10 ms (`pinger.ts`): the longest silence is what other members see. Agents of
- * both implementations take turns. Needs Linux, root, `ip` and `nft`, for a network of its own.
+ * The other members are faked (`members.ts`). While an agent does a job, another process pings it
+ * every 10 ms (`pinger.ts`): the longest silence is what other members see. Agents of both
+ * implementations take turns. Needs Linux, root, `ip` and `nft`, for a network namespace.
  *
- * Processor time hardly depends on other work of the machine. Pauses do, unless `-real-time` lets
+ * CPU time hardly depends on other work of the machine. Pauses do, unless `-real-time` lets
  * the benchmark preempt that work.
  */
 

@@ -1,11 +1,11 @@
 /**
- * Invents the other members of a large cluster, in a process of its own:
+ * Fakes the other members of a large cluster, in a separate process:
  *
  *     deno run -A lab/bench/crowd/members.ts MEMBERS ROLES PORT AGENT
  *
- * Each has an address of its own on loopback. One socket answers the pings to all of them, and
- * one listener the exchanges of state. Lines on standard input say what happens
- * (`Order`), and each is answered by a line when it has been sent.
+ * Each member has its own loopback address. One socket responds to all pings, and one listener to
+ * all push/pulls. Each line on standard input is a `MemberCommand`, and is acknowledged with an
+ * output line once its messages are sent.
  */
 
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";

@@ -3,8 +3,8 @@
  *
  *     deno run -A lab/bench/crowd/pinger.ts AGENT
  *
- * For each line on standard input it prints, as JSON, how long the agent was silent at most since
- * the line before, and how late the process itself was at most.
+ * For each line on standard input, it prints as JSON the agent's longest silence since the previous
+ * line, and this process's own longest delay.
  */
 
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";

@@ -1,5 +1,5 @@
 /**
- * How the costs of each job grow with the cluster, as a picture.
+ * Plots the cost of each job against the cluster size.
  *
  * A row for each job has a small chart for each cost. All axes are logarithmic, and the charts of
  * a cost share one scale. The numbers are those of the largest cluster.
@@ -60,7 +60,7 @@ function scale(
   values: readonly number[],
   length: number,
 ): (value: number) => number {
-  // The system counts processor time in steps of 10 ms, so there may be none.
+  // The system counts CPU time in steps of 10 ms, so there may be none.
   const logOf = (value: number) => Math.log(Math.max(1, value));
   const lowest = logOf(Math.min(...values));
   const highest = logOf(Math.max(...values));

@@ -1,5 +1,5 @@
 /**
- * The readers of a busy agent: a dashboard, `serf top`, DNS lookups and a scrape. They send the
+ * The consumers of a busy agent: a dashboard, `serf top`, DNS lookups and a scrape. They send the
  * requests of the real programs, at the same intervals. The agent also has a template (`agent.ts`).
  */
 
@@ -12,7 +12,7 @@ import { askDns, get, HttpClient } from "./clients.ts";
 const DASHBOARD_STREAMS = ["/v1/watch/members?current=true", "/v1/events"];
 const DASHBOARD_POLLS = ["/v1/agent", "/v1/coordinates"];
 
-/** Starts the readers. They run until the result is disposed of. */
+/** Starts the consumers. They run until the result is disposed of. */
 export async function startReaders(
   agent: MeasuredAgent,
 ): Promise<AsyncDisposable> {

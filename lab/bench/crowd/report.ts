@@ -1,11 +1,11 @@
-/** What the jobs have cost, as a table for a size of the cluster. */
+/** Renders the cost of each job as a table, for one cluster size. */
 
 import { tableText } from "../../../build/markdown.ts";
 import { formatValue } from "../cluster/report.ts";
 import { median } from "../footprint.ts";
 
 /**
- * What a job costs: the longest time without an answer to a ping, processor time, and the most
+ * What a job costs: the longest time without an answer to a ping, CPU time, and the most
  * memory at a time.
  */
 export const COSTS = {

@@ -5,7 +5,7 @@
  * behind the link. Three of our agents keep a list of servers, the far one among them. The
  * comparison fails if
  *
- * - a member loses its traffic with ours, while HashiCorp's agents suspect nobody,
+ * - a member loses its traffic with ours, while HashiCorp's agents suspect no member,
  * - our idle cluster sends more than 1.5 times as many bytes over the link, or
  * - a silent machine gets traffic for more than 0.35 of the time that HashiCorp's agents take to
  *   call it failed. `--only silent` plays only that.
@@ -80,7 +80,7 @@ export interface FarOptions {
   readonly folder: string;
 }
 
-/** Plays one row with our program and with HashiCorp's. */
+/** Runs one row with our program and with HashiCorp's. */
 function playBoth(
   row: Pick<Job, "link" | "profile">,
   { seconds, folder }: FarOptions,

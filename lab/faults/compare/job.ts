@@ -1,6 +1,6 @@
 /**
- * Plays one situation with one program in a sandbox (`test/tools/network/sandbox.ts`). This file is also the
- * program that runs there.
+ * Runs one situation with one program in a sandbox (`test/tools/network/sandbox.ts`). This file is
+ * also the program that runs there.
  */
 
 import {

@@ -1,9 +1,9 @@
 /**
- * What is counted in a situation, and the rules for events and queries. Pure: `site.ts`
- * tells it what happened.
+ * Defines the anomalies (incorrect behaviour) counted in a situation, and the rules for events and
+ * queries. It has no I/O: `site.ts` supplies the observations.
  */
 
-/** The columns of the table. Each counts mistakes, so less is better. */
+/** The columns of the table. Each counts anomalies, so less is better. */
 export const MEASURES = [
   // Pairs of an observer and a running, reachable member that it has called failed.
   "failed",
@@ -23,7 +23,7 @@ export const MEASURES = [
 
 export type Measure = typeof MEASURES[number];
 
-/** One mistake of a program. */
+/** One instance of incorrect behaviour by a program. */
 export interface Mistake {
   readonly measure: Measure;
   /** For the person who looks for the cause. */

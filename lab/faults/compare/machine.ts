@@ -2,7 +2,7 @@
  * A machine of a situation: its place in the network, its agent, and the runs of its handler.
  *
  * The name says where it belongs: `a2` is the second machine of the cluster `a`, at
- * 10.63.0.2, and `b1` the first of the cluster `b`, at 10.63.0.11. Its files in the folder of
+ * 10.63.0.2, and `b1` the first of the cluster `b`, at 10.63.0.11. Its files in the directory of
  * the run begin with that name.
  */
 

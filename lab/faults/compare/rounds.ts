@@ -1,4 +1,4 @@
-/** Plays situations with both programs, as often as `verdict.ts` asks. */
+/** Runs situations with both programs, for as many rounds as `verdict.ts` requires. */
 
 import { commandIn } from "../../../test/tools/serf.ts";
 import { playInSandbox } from "./job.ts";
@@ -8,7 +8,7 @@ import { needsAnotherRound, type Round, type Row } from "./verdict.ts";
 export interface Options {
   /** How many situations are played side by side. Each has about eight agents. */
   readonly atOnce: number;
-  /** Gets a folder for each run, with the logs of its agents. */
+  /** Gets a directory for each run, with the logs of its agents. */
   readonly folder: string;
   /** Called when a situation is done. */
   readonly onRow?: (row: Row) => void;

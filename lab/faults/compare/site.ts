@@ -1,9 +1,9 @@
 /**
- * The vocabulary of situations: machines on one bridge, events, cuts and checks. It also
- * counts the mistakes of the program (`ledger.ts`), from the agents' logs, their member lists
- * and the runs of their handlers.
+ * The building blocks of situations: machines on one bridge, events, partitions and checks. It also
+ * counts the program's anomalies (`ledger.ts`), from the agents' logs, their member lists and the
+ * runs of their handlers.
  *
- * Only for the inside of `sandbox.ts`, where the files of the system can be replaced.
+ * Must run inside `sandbox.ts`, where the files of the system can be replaced.
  */
 
 import assert from "node:assert/strict";
@@ -13,7 +13,7 @@ import { comesTrue, pause } from "../../../test/tools/until.ts";
 import { type Mistake, mistakesInRuns, type Sent } from "./ledger.ts";
 import { type Command, ipOf, type Listed, Machine, SUBNET } from "./machine.ts";
 
-/** Until a healthy cluster agrees. Gossip may miss news, which two push/pulls then repair. */
+/** Until a healthy cluster agrees. Gossip may miss updates, which two push/pulls then repair. */
 const AGREEMENT = { withinMs: 75_000, everyMs: 500 };
 /** How long the site is still watched after all is well, for events that come again. */
 const AFTERMATH_MS = 2_000;
@@ -85,7 +85,7 @@ export class Site {
     await first.start(...flagsOf(first));
     for (const each of others) await each.start(first.asSeed, ...flagsOf(each));
     await this.agree();
-    // News of the joins is still being gossiped.
+    // The joins are still being gossiped.
     await pause(2_000);
   }
 
@@ -102,7 +102,7 @@ export class Site {
     );
   }
 
-  /** Waits until the observer lists a member with this status; a mistake if it never does. */
+  /** Waits until the observer lists a member with this status; an anomaly if it never does. */
   async sees(
     observer: Machine,
     { node }: Machine,
@@ -155,7 +155,7 @@ export class Site {
 
   /**
    * Sends a user event, which every present member of the sender's cluster must run once.
-   * If the command fails, they may run it, and the failure is one mistake.
+   * If the command fails, they may run it, and the failure is one anomaly.
    */
   async event(
     from: Machine,
@@ -209,7 +209,7 @@ export class Site {
     return sent;
   }
 
-  /** Counts a mistake unless the claim holds. */
+  /** Counts an anomaly unless the claim holds. */
   check(holds: boolean, claim: string): void {
     if (!holds) this.#add({ measure: "other", text: `not so: ${claim}` });
   }

@@ -1,4 +1,4 @@
-/** What a row of the table is made of. */
+/** Defines a situation: a fault scenario that yields one row of the comparison table. */
 
 import type { Measure } from "./ledger.ts";
 import type { Site } from "./site.ts";
@@ -7,13 +7,13 @@ import type { Site } from "./site.ts";
 export const PATIENCE_SECONDS = 35;
 
 export interface Situation {
-  /** For `--only`, and the folder of its logs. */
+  /** For `--only`, and the directory of its logs. */
   readonly name: string;
   /** What happens, for the table. */
   readonly title: string;
-  /** Whether the suite plays it: it is short, and a busy machine does not change its counts. */
+  /** Whether the suite runs it: it is short, and a busy machine does not change its counts. */
   readonly isQuick?: boolean;
-  /** Where we promise that there is no mistake, even if HashiCorp's agent makes some. */
+  /** The measures in which we guarantee no anomalies, even if HashiCorp's agent has some. */
   readonly promises?: readonly Measure[];
   /**
    * Where ours is known to be worse, which "Where it can be worse" in COMPATIBILITY.md

@@ -76,7 +76,7 @@ export interface SwapOptions {
 }
 
 /**
- * Plays one row with the program in SERF_UNDER_TEST.
+ * Runs one row with the program in SERF_UNDER_TEST.
  *
  * @returns the swaps in the order of the columns
  * @throws {Error} if the row could not be played to its end
@@ -99,9 +99,9 @@ export async function playSwaps(
 }
 
 /**
- * Prints the table, and each mistake on standard error.
+ * Prints the table, and each anomaly on standard error.
  *
- * @returns whether there was no mistake
+ * @returns whether there were no anomalies
  * @throws {RangeError} if `only` is in no row's name
  */
 export async function compareSwaps(options: SwapOptions): Promise<boolean> {

@@ -1,9 +1,9 @@
 /**
  * Decides whether our program is worse in a situation, and writes the table. Pure.
  *
- * Gossip is random, so one round can make either program look bad. A situation in which ours
- * is worse is therefore played again with both programs, and two of three rounds decide. The
- * table shows the counts of every round, so a mistake that did not come again stays visible.
+ * Gossip is random, so one round can make either program look bad. A situation in which ours is
+ * worse is therefore run again with both programs, and two of three rounds decide. The table shows
+ * the counts of every round, so an anomaly that did not recur stays visible.
  */
 
 import { tableText } from "../../../build/markdown.ts";
@@ -74,7 +74,7 @@ export function needsAnotherRound(row: Row): boolean {
     repeatedProblems(row).length === 0;
 }
 
-/** "ours : HashiCorp's" for each round, or a dash if neither program made such a mistake. */
+/** "ours : HashiCorp's" for each round, or a dash if neither program had such an anomaly. */
 function cellOf(row: Row, measure: Measure): string {
   const pairs = row.rounds.map(({ ours, hashicorp }) =>
     [ours, hashicorp].map((result) => countOf(result, measure) ?? "?").join(":")
@@ -97,7 +97,7 @@ export function tableOf(rows: readonly Row[]): string {
   ]);
 }
 
-/** Each mistake of both programs in each round, a line for each measure. */
+/** Each anomaly of both programs in each round, a line for each measure. */
 export function detailsOf({ rounds }: Row): string[] {
   return rounds.flatMap((round, i) =>
     Object.entries(round).flatMap(([program, result]: [string, Result]) => {

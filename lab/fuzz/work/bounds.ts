@@ -6,13 +6,12 @@
  *
  *     perSecond * seconds * crowd + perByte * bytes + perInput * inputs
  *
- * where `bytes` and `inputs` are the received bytes and the packets or streams
- * that contained them. `crowd` is 1 when all came from one address, and `CROWD`
- * when there are many addresses: those can be forged, so the work that they
- * cause together is bounded, too.
+ * where `bytes` and `inputs` are the received bytes and the packets or streams that contained them.
+ * `crowd` is 1 when all came from one address, and `MANY_SOURCES_FACTOR` when there are many
+ * addresses: those can be forged, so the work that they cause together is bounded, too.
  *
  * All quantities but the last two use units that do not depend on the machine.
- * Processor time is a second measure that finds work which is not counted
+ * CPU time is a second measure that finds work which is not counted
  * otherwise. Its unit is the time that this machine takes for one ordinary
  * message in the same run, and its bound is generous.
  */

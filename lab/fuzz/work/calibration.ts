@@ -1,4 +1,4 @@
-/** The unit of processor time: one ordinary message, handled by an engine. */
+/** The unit of CPU time: one ordinary message, handled by an engine. */
 
 import { encodeMessage } from "../../../lib/wire/messages.ts";
 import { encodeSerfMessage } from "../../../lib/wire/serf_messages.ts";

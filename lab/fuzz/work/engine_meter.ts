@@ -39,7 +39,7 @@ const HEALING_MS = 240_000;
 const HEALING_STEP_MS = 5_000;
 /**
  * Statuses that do no harm. A false leave that spreads by push/pull is not
- * refuted and shows until the member's next join, as in the original; it is
+ * refuted and shows until the member's next join, as in HashiCorp's Serf; it is
  * alive.
  */
 const WELL = ["alive", "leaving"];
@@ -209,7 +209,7 @@ export class EngineMeter {
       return [`a member is ${honest.engine.state}`];
     }
     // Some members believe a clock only once they have asked for it, and with very
-    // many strangers in the cluster it takes long until the right two meet.
+    // many unknown peers in the cluster it takes long until the right two meet.
     for (const [from, to] of [[honest, victim], [victim, honest]] as const) {
       this.#cluster.join(from, to);
       this.#cluster.run(EXCHANGE_MS);
@@ -232,7 +232,7 @@ export class EngineMeter {
   /**
    * Lets the honest member send an event and a query, and says what the victim
    * does not take. It gets them straight from there: whom gossip reaches, and
-   * how soon, depends on how many strangers the attack has added.
+   * how soon, depends on how many unknown peers the attack has added.
    */
   #notTaken(id: number): string[] {
     const { victim } = this;

@@ -1,4 +1,4 @@
-/** The port of multicast DNS: questions, most of which repeat themselves. */
+/** Work target for the multicast DNS port: questions, most of them duplicates. */
 
 import { concatBytes, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import type { Random } from "../../../lib/kit/random.ts";

@@ -1,6 +1,6 @@
 /**
- * The control port: clients that have not shown a token yet, and clients that
- * may give commands, each with many requests of one kind.
+ * Work target for the RPC port: unauthenticated and authorized clients, each sending many requests
+ * of one kind.
  */
 
 import { concatBytes } from "../../../lib/kit/bytes.ts";
@@ -87,7 +87,7 @@ function answerTo(asked: IncomingRequest, name: string, tally: Tally): string {
   }
 }
 
-/** Plays an agent that has next to nothing to say. */
+/** Runs an agent that has next to nothing to say. */
 function serve(bytes: Uint8Array, client: number, tally: Tally): void {
   const session = new ServerSession({
     known: { authKey: TOKEN },

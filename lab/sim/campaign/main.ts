@@ -1,6 +1,6 @@
 /**
- * The command `deno task campaign`: simulates clusters with faults for as long as one likes,
- * on all processors, and adds up what it finds.
+ * The command `deno task campaign`: simulates clusters with faults for any length of time, on all
+ * processors, and aggregates the results.
  *
  *     deno task campaign                    until Ctrl-C; the next call continues
  *     deno task campaign --hours 8 --cores 1
@@ -101,7 +101,7 @@ function entriesIn(path: string): Entry[] {
   }
 }
 
-/** Plays the missing runs until the time is over, or the user ends it. */
+/** Runs the missing runs until the time is over, or the user ends it. */
 async function campaign(
   { hours, runs: runsMax, cores, journal }: CampaignArgs,
   entries: Entry[],

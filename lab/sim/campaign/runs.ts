@@ -4,12 +4,12 @@
  * | Circumstance      | How often                                                      |
  * | ----------------- | -------------------------------------------------------------- |
  * | size              | 5 to 32 nodes, in one run of 16 up to 128, of 4096 up to 1,000 |
- * | original          | a quarter: every second node follows HashiCorp's rules         |
- * | encryption        | a fifth, never with the original; it doubles the time of a run |
- * | label             | a quarter, never with the original                             |
+ * | upstream          | a quarter: every second node follows HashiCorp's rules         |
+ * | encryption        | a fifth, never with upstream; it doubles the time of a run     |
+ * | label             | a quarter, never with upstream                                 |
  * | snapshots         | three quarters; otherwise each restart has an empty disk       |
  * | wide-area network | a quarter: three places, the WAN profile                       |
- * | readers of views  | a sixth of the runs with up to 32 nodes                        |
+ * | view subscribers  | a sixth of the runs with up to 32 nodes                        |
  * | long life         | an eighth of them: hours on a good network, with rare faults   |
  *
  * The others have two minutes on a bad network, with a fault every eight seconds. The faults
@@ -41,7 +41,7 @@ export interface Circumstances {
   readonly isWide: boolean;
   readonly hasReaders: boolean;
   readonly isLong: boolean;
-  /** Every second node follows the rules of the original. */
+  /** Every second node follows upstream's rules. */
   readonly isMixed: boolean;
 }
 
@@ -54,13 +54,13 @@ const SIZES = [
   { every: 16, from: 33, to: 128 },
   { every: 1, from: 5, to: 32 },
 ] as const;
-/** Largest cluster that has readers, or lives for hours. */
+/** Largest cluster that has subscribers, or lives for hours. */
 const SMALL_NODES_MAX = 32;
 const KEY = new Uint8Array(16).fill(1);
 /** Latency within a place, and between two of three places, ms. */
 const NEAR_MS = 0.25;
 const FAR_MS = [40, 75, 110] as const;
-/** Violations kept of each rule that readers watch. */
+/** Violations kept of each rule that subscribers watch. */
 const VIOLATIONS_KEPT = 3;
 
 /** The circumstances of a run. */

@@ -3,9 +3,9 @@
  *
  *     fewer nodes --> fewer faults --> without steps that no longer do anything
  *
- * Steps that end a fault stay while faults are removed, or a cut would last for ever and
- * the nodes could not agree. Those left over at the end are removed if the run stays the
- * same without them.
+ * Steps that end a fault stay while faults are removed, or a partition would last for ever and the
+ * nodes could not agree. Those left over at the end are removed if the run stays the same without
+ * them.
  *
  * Source of the search: delta debugging (Zeller and Hildebrandt 2002), without its
  * complements.

@@ -1,11 +1,10 @@
 /**
- * Gives every simulated node the views of an agent, and checks what their readers
- * see.
+ * Gives every simulated node the views of an agent, and checks what their subscribers see.
  *
- * Each node has a view of all members and one of every third. `ViewChecker` has the
- * rules. One more concerns readers that stay while their agent restarts with its
- * snapshot: the first list afterwards has all but `viewShrinkPercent` of the members
- * that the last one had, counting those that left.
+ * Each node has a view of all members and one of every third. `ViewChecker` has the rules. An
+ * additional rule covers subscribers that stay while their agent restarts with its snapshot: the
+ * first list afterwards has all but `viewShrinkPercent` of the members that the last one had,
+ * counting those that left.
  *
  * A real agent has one timer for its views. Here they run when the node handles an
  * input, which is a few times in a second, with the time of each deadline. So the
@@ -99,7 +98,7 @@ export class ViewReaders implements ClusterObserver {
   readonly #cluster: Cluster;
   readonly #options: ViewReadersOptions;
   readonly #agents = new Map<SimNode, ViewAgent>();
-  /** By node: how many live members its readers saw last, before a restart. */
+  /** By node: how many live members its subscribers saw last, before a restart. */
   readonly #lastSeen = new Map<SimNode, number>();
 
   constructor(cluster: Cluster, options: ViewReadersOptions) {
@@ -156,7 +155,7 @@ export class ViewReaders implements ClusterObserver {
     };
     if (known.alive === 1) this.#lastSeen.delete(node);
     else {
-      // Readers had not been told yet of those that failed just before it stopped.
+      // Subscribers had not been told yet of those that failed just before it stopped.
       const seen = this.#lastSeen.get(node) ?? 0;
       this.#lastSeen.set(node, Math.min(seen, known.alive));
     }

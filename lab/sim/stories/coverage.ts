@@ -1,7 +1,7 @@
 /**
  * Which members miss queries, in a cluster of our agents and HashiCorp's.
  *
- * Members take turns to ask. Nothing repairs a query that gossip has missed, so this shows
+ * Members take turns to send queries. Nothing repairs a query that gossip has missed, so this shows
  * how well gossip covers each member.
  */
 

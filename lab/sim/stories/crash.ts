@@ -1,6 +1,6 @@
 /**
- * How soon everybody knows that a member has crashed: one after the other, by the
- * end of the process or of the whole machine.
+ * Measures how quickly all members detect a crash. Members crash one at a time, by process exit or
+ * by machine failure.
  */
 
 import { isMemberEvent, type SerfEvent } from "../../../lib/serf/event.ts";
@@ -39,7 +39,7 @@ const BLINKS = 5;
 
 /**
  * Cuts members off for a moment, one after the other, as when a cable is pulled and
- * put back. Nothing refuses anything, so nobody has a reason to call them failed.
+ * put back. Nothing refuses anything, so no member has a reason to call them failed.
  *
  * @returns how often a member was called failed, by anybody
  */
@@ -102,7 +102,7 @@ export function knocksWhenAccused(options: StoryOptions): number {
   return (dials() - before) / seconds;
 }
 
-/** Crashes members, and follows the news of each to all who live to the end. */
+/** Crashes members, and tracks each failure until it reaches all surviving members. */
 export function timeCrashes(options: CrashOptions): CrashTimes {
   const { crashes, everyMs, takesMachine, loss = 0, nodes } = options;
   const stage = new Stage({ ...options, link: { loss } });

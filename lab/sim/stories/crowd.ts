@@ -1,6 +1,6 @@
 /**
- * What a cluster goes through while a crowd joins: how soon its members hear of events
- * and of the newcomers, and how much the busiest member sends.
+ * Measures a mass join: how quickly members learn of events and new members, and how much the
+ * busiest member sends.
  *
  * `measureCrowd` begins with members that know each other already, because thousands
  * that join one after the other take hours of real time.
@@ -27,7 +27,7 @@ const EVENTS_MAX = 40;
 const EVENT_EVERY_MS = 300;
 const SECOND_MS = 1_000;
 
-/** News on its way to the settled members. */
+/** An update in transit to the settled members. */
 interface News {
   readonly startMs: number;
   /** How many have not heard it. */

@@ -1,6 +1,6 @@
 /**
- * Two days in the life of a small cluster: what happens by the clock, hours
- * after its cause.
+ * Simulates two days of a small cluster, to test timer-driven behaviour that occurs hours after its
+ * cause.
  *
  * An *hour* is a 24th of the reconnect timeout, which is an hour of virtual
  * time unless the configuration says otherwise.
@@ -19,7 +19,7 @@
  *          49.9  n5 starts again, and joins
  *          50.5  all tables are as small as they were at hour 1
  *
- * Every observer must reap exactly whom it was told to be gone, once, after the
+ * Every observer must reap exactly the members that were reported to it as gone, once, after the
  * timeout that applies and at most one reap interval later.
  */
 
@@ -33,7 +33,7 @@ import type { SimEngine } from "../../../lib/sim/sim_engine.ts";
 import { startPlan } from "../../../lib/sim/runs/simulate.ts";
 import { Stage, type StoryOptions, type StoryReport } from "./stories.ts";
 
-/** Tries to reach a member that failed, by all members together. */
+/** Attempts to reconnect to a failed member, summed over all members. */
 export interface Tries {
   readonly subject: string;
   readonly made: number;
@@ -42,7 +42,7 @@ export interface Tries {
   readonly deviation: number;
 }
 
-/** How much the nodes hold and do, all of them together. */
+/** State size and activity, summed over all nodes. */
 export interface Levels {
   readonly members: number;
   readonly swimMembers: number;

@@ -1,6 +1,6 @@
 /**
- * Members that are far away, or whose links are slow for a while: do they keep their traffic, and
- * what does an idle cluster send meanwhile? One of six members has the link.
+ * Checks whether members on high-latency or temporarily slow links keep receiving traffic, and
+ * measures what an idle cluster sends meanwhile. One of six members is behind the link.
  */
 
 import { Random } from "../../../lib/kit/random.ts";

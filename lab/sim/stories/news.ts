@@ -32,7 +32,7 @@ export interface NewsTimes {
 }
 
 const QUIET_MS = 5_000;
-/** Time for the last events to arrive: two periodic exchanges of state, ms. */
+/** Time for the last events to arrive: two periodic push/pulls, ms. */
 const REST_MS = 70_000;
 
 export function timeNews(options: NewsOptions): NewsTimes {

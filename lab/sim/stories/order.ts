@@ -1,6 +1,6 @@
 /**
- * Pairs of user events that follow each other closely, in clusters of our engines and of those
- * that follow the original's rules (`original_engine.ts`): who gets them in the wrong order?
+ * Measures how often two closely spaced user events are delivered out of order, in clusters of our
+ * engines and of engines that follow upstream's rules (`original_engine.ts`).
  */
 
 import { Random } from "../../../lib/kit/random.ts";
@@ -12,7 +12,7 @@ import type { SimNode } from "../../../lib/sim/node.ts";
 import type { EngineFactory } from "../../../lib/sim/sim_engine.ts";
 import { originalConfig, OriginalEngine } from "../original_engine.ts";
 
-/** One letter for each member: our engine, or one that follows the original's rules. */
+/** One letter for each member: our engine, or one that follows upstream's rules. */
 export const MIXED = "ououououo";
 export const ORIGINALS = "ooooooooo";
 const PAIRS = 100;

@@ -1,9 +1,9 @@
 /**
- * A cut that lasts two hours and heals by the reconnect loop alone.
+ * A partition that lasts two hours and heals by the reconnect loop alone.
  *
- * Both sides call each other failed, and the SWIM layer forgets the other side
- * entirely. During the cut, one member of the larger side leaves, one crashes,
- * and both sides send user events. After the cut has healed,
+ * Both sides call each other failed, and the SWIM layer forgets the other side entirely. During the
+ * partition, one member of the larger side leaves, one crashes, and both sides send user events.
+ * After the partition has healed,
  *
  * - a node tries to reach a member of the other side, within the time that the
  *   reconnect loop allows (`reconnects.ts`);

@@ -1,6 +1,6 @@
 /**
  * Queries in a large cluster on a bad network: which members they reach, and
- * how many of the acks and answers reach the asker.
+ * how many of the acks and answers reach the originator.
  *
  * The cluster forms without loss, since forming is not measured. Then packets
  * are lost, and several members send queries shortly after one another, with
@@ -9,8 +9,8 @@
  * The chance that an ack or an answer is lost, with a share `loss` of lost
  * packets:
  *
- *     direct ------------------------------> asker     loss
- *     copy to a relay ----> relay ---------> asker     1 - (1 - loss)²
+ *     direct -------------------------> originator     loss
+ *     copy to a relay ----> relay ----> originator     1 - (1 - loss)²
  *
  * The direct packet and each copy through one of `relays` members are lost
  * independently, so all are lost with the chance loss * (1 - (1 -
@@ -37,12 +37,12 @@ export interface QueryTally {
   readonly relayFactor: number;
   readonly queries: number;
   /**
-   * Members other than the asker that the query was for, all queries together.
+   * Members other than the originator that the query was for, all queries together.
    */
   readonly asked: number;
   /** How many of those were handed the query, */
   readonly received: number;
-  /** and of how many the ack and the answer reached the asker. */
+  /** and of how many the ack and the answer reached the originator. */
   readonly acks: number;
   readonly answers: number;
   /** Repeated acks and answers of the same member. */
@@ -112,7 +112,7 @@ class Inquiries implements ClusterObserver {
   }
 
   onReply(node: SimNode, operation: OperationId, reply: QueryReply): void {
-    // The asker's own ack and answer take no packet.
+    // The originator's own ack and answer take no packet.
     if (reply.from === node.name) return;
     this.#of(node, operation)?.note(reply);
   }

@@ -1,28 +1,28 @@
 /**
- * The promises of `docs/reference/queries.md` as rules, in a small cluster with random faults.
+ * Checks the guarantees of `docs/reference/queries.md` in a small cluster with random faults.
  *
  *     deno task sim:queries [SEEDS [FIRST_SEED [EARLIER]]]
  *
- * `EARLIER` is a folder with the source of an earlier release, 0.2.2 or later. Every second member
- * then runs its engine.
+ * `EARLIER` is a directory with the source of an earlier release, 0.2.2 or later. Every second
+ * member then runs its engine.
  *
  * | Rule        | Is broken if                                                                    |
  * | ----------- | ------------------------------------------------------------------------------- |
- * | `success`   | all results are `ok`, but a meant member has not run it, or an output differs   |
+ * | `success`   | all results are `ok`, but a target member has not run it, or an output differs  |
  * | `once`      | a member runs a query for results twice, or one from before its start           |
  * | `oncePlain` | the same for a plain query                                                      |
- * | `neverLate` | a handler begins after the asker has reported its member's result               |
+ * | `neverLate` | a handler begins after the originator has reported its member's result          |
  * | `selection` | a member runs a query, although its name or its status excludes it              |
- * | `fresh`     | a member drops a query in a calm cluster, even if the asker's clock is behind   |
+ * | `fresh`     | a member drops a query in a calm cluster, even if the originator's clock lags   |
  *
  * A plain query has only its Lamport time. A restarted member cannot tell that it is old if the first
  * state that it gets is from a member that had not heard of it either. Such runs count as `untold`.
  *
  * Some queries select by status or by names, and some have no room for their names.
  *
- * Members restart, leave and pause, some handlers restart their own agent, the network is cut and
- * loses packets, and an eavesdropper delivers old packets again. Each member runs its handlers one
- * after another, as the shared lane of an agent does.
+ * Members restart, leave and pause, some handlers restart their own agent, the network is
+ * partitioned and loses packets, and an eavesdropper delivers old packets again. Each member runs
+ * its handlers one after another, as the shared handler queue of an agent does.
  */
 
 import { Buffer } from "node:buffer";
@@ -77,11 +77,11 @@ interface Job {
   readonly restarts: SimNode | undefined;
   readonly ranAt: Set<SimNode>;
   readonly hasNames: boolean;
-  /** The members that the asker knew, or `undefined` if it had not met any. */
+  /** The members that the originator knew, or `undefined` if it had not met any. */
   readonly known: readonly string[] | undefined;
-  /** The members that its names and statuses select, by the asker's list when it began. */
+  /** The members that its names and statuses select, by the originator's list when it began. */
   readonly selected: ReadonlySet<string>;
-  /** The members that must not run it. One that the asker believes absent may be alive. */
+  /** The members that must not run it. One that the originator believes absent may be alive. */
   readonly excluded: ReadonlySet<string>;
   /** Only for a query for results. */
   readonly list: ResultList | undefined;
@@ -244,7 +244,7 @@ class Story {
     }
   }
 
-  // --- The asker --------------------------------------------------------------
+  // --- The originator ---------------------------------------------------------
 
   #ask(asker: SimNode, wantsResults: boolean, isCalm = false): Job | undefined {
     const sim = this.#sim;
@@ -472,7 +472,7 @@ function outputOf({ name, outputBytes }: Job, member: string): string {
 }
 
 /**
- * Plays the story for some seeds, and adds up the reports.
+ * Runs the scenario for some seeds, and adds up the reports.
  *
  * @param Earlier the engine of an earlier release, for every second member
  */

@@ -1,6 +1,6 @@
 /**
- * How soon the reconnect loop and push/pulls repair a cluster after a cut, and the
- * chance that the loop makes a useful attempt, computed from the state of the engines.
+ * How soon the reconnect loop and push/pulls repair a cluster after a partition, and the chance
+ * that the loop makes a useful attempt, computed from the state of the engines.
  *
  * In each interval, a node tries one of its `failed` members at random, with
  * the chance failed / up, at most 1. The fewer members have failed, the less

@@ -1,7 +1,9 @@
 /**
- * How soon a silent machine is out of traffic everywhere, and which troubles take none away.
+ * Measures how quickly all nodes stop routing traffic to an unresponsive machine, and checks that
+ * harmless faults remove no member from traffic.
  *
- * Every node has a reader. A member is *out* at a node if it is unreachable or failed there.
+ * Every node has a view subscriber. A member is *out* at a node if it is unreachable or failed
+ * there.
  */
 
 import { Random } from "../../../lib/kit/random.ts";
@@ -14,14 +16,14 @@ export interface SilenceOptions extends ClusterOptions {
   readonly isFormed?: boolean;
   /** Whether to begin before the probes have measured all round trips. */
   readonly isYoung?: boolean;
-  /** Which nodes have readers; by default all. */
+  /** Which nodes have subscribers; by default all. */
   readonly hasReaders?: (node: SimNode) => boolean;
 }
 
-/** Times from the silence until the last reader knew it, ms; `Infinity` if one never did. */
+/** Times from the silence until the last subscriber knew it, ms; `Infinity` if one never did. */
 export interface SilenceTimes {
   readonly outMs: number;
-  /** The same for 99 % of the pairs of a reader and a silent member. */
+  /** The same for 99 % of the pairs of a subscriber and a silent member. */
   readonly mostOutMs: number;
   readonly failedMs: number;
 }
@@ -35,14 +37,14 @@ const MEASURED_NODES_MAX = 30;
 /** Longest wait for anything, ms. */
 const LIMIT_MS = 60_000;
 
-/** A formed cluster, and what its readers have seen. */
+/** A formed cluster, and what its subscribers have seen. */
 export class SilenceRun {
   readonly cluster: Cluster;
   readonly readers: readonly SimNode[];
-  /** Each time that a member went out at a reader. */
+  /** Each time that a member went out at a subscriber. */
   readonly removals: { reader: SimNode; member: SimNode }[] = [];
   readonly #random: Random;
-  /** By member, the readers at which it is out now, and those at which it has failed. */
+  /** By member, the subscribers at which it is out now, and those at which it has failed. */
   readonly #out = new Map<SimNode, Set<SimNode>>();
   readonly #failed = new Map<SimNode, Set<SimNode>>();
 
@@ -92,7 +94,7 @@ export class SilenceRun {
     );
   }
 
-  /** At how many readers a member is out now. */
+  /** At how many subscribers a member is out now. */
   outCount(member: SimNode): number {
     return this.#out.get(member)?.size ?? 0;
   }
@@ -102,7 +104,7 @@ export class SilenceRun {
     return [...new Set(this.removals.map(({ member }) => member.name))].sort();
   }
 
-  /** Takes machines down without a word, and waits until all readers call them failed. */
+  /** Takes machines down silently, and waits until all subscribers call them failed. */
   silence(victims: readonly SimNode[]): SilenceTimes {
     const { cluster } = this;
     const startMs = cluster.nowMs;

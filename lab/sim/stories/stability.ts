@@ -1,6 +1,6 @@
 /**
- * How often lists of members change while 1 % of the members have trouble: as the members are,
- * and in views, which load balancers follow.
+ * Measures how often member lists change while 1 % of the members have faults, both in the raw
+ * membership and in views, which load balancers follow.
  *
  * Source of the faults: Rapid (Suresh et al., USENIX ATC 2018), section 7: crashes, 80 % of the
  * sent packets lost, and members that receive nothing for 20 s in every 40 s.
@@ -31,11 +31,11 @@ export interface StabilityOptions {
 
 /** How often a list changes for a member that it has: it leaves, or returns. */
 export interface Changes {
-  /** Of a member with trouble, for the reader who saw most. */
+  /** Of a member with trouble, for the subscriber who saw most. */
   readonly most: number;
-  /** The same on average of all readers and such members. */
+  /** The same on average of all subscribers and such members. */
   readonly mean: number;
-  /** Of all other members together, as all readers saw them. */
+  /** Of all other members together, as all subscribers saw them. */
   readonly healthy: number;
 }
 
@@ -44,7 +44,7 @@ export interface StabilityReport {
   readonly views: Changes;
   /** Fewest members that a view has given work to, in percent. */
   readonly fewest: number;
-  /** Most suspects that a reader had at a time, without members with trouble. */
+  /** Most suspects that a subscriber had at a time, without members with trouble. */
   readonly suspects: number;
   /** Average of all nodes, and the busiest node in its busiest second. */
   readonly packets: number;

@@ -1,14 +1,14 @@
 /**
- * Simulated runs that show what the project promises. Tests and `deno task sim`
- * use them.
+ * Simulation scenarios that demonstrate the project's guarantees. Tests and `deno task sim` use
+ * them.
  *
  * - `growthStory`: a large cluster forms, spreads an event, loses a tenth of
  *   its nodes, is cut in half and heals.
  * - `lossStory`: a medium cluster on a bad network, without false failures.
  * - `faultStory`: a small cluster with all classes of faults, then none.
  *
- * Those about the Serf layer are in separate files: `stories/query.ts`,
- * `stories/day.ts`, `stories/partition.ts`, `key_rotation.ts`.
+ * Scenarios for the Serf layer are in separate files: `stories/query.ts`, `stories/day.ts`,
+ * `stories/partition.ts`, `key_rotation.ts`.
  */
 
 import { wrongLists } from "../../../lib/sim/check/agreement.ts";
@@ -47,7 +47,7 @@ import type { SwimConfig } from "../../../lib/swim/config.ts";
 import { SWIM_LIMITS } from "../../../lib/swim/limits.ts";
 
 /**
- * The timing of memberlist, to compare with ours: news waits for the rounds of gossip,
+ * The timing of memberlist, to compare with ours: updates wait for the rounds of gossip,
  * and only suspicions find crashes.
  */
 export const MEMBERLIST_TIMING: Partial<SwimConfig> = {
@@ -55,14 +55,14 @@ export const MEMBERLIST_TIMING: Partial<SwimConfig> = {
   limits: { ...SWIM_LIMITS, news: { perSecond: 0, burst: 0 } },
 };
 
-/** One part of a story. */
+/** One phase of a scenario. */
 export interface Chapter {
   readonly name: string;
   /**
    * Virtual time until its goal was reached, ms; `undefined` when it never was.
    */
   readonly tookMs: number | undefined;
-  /** Average traffic of a node during the chapter, per second. */
+  /** Average traffic of a node during the phase, per second. */
   readonly packetsPerNode: number;
   readonly bytesPerNode: number;
   /** Live, reachable nodes that were called failed. */
@@ -82,7 +82,7 @@ export interface StoryReport {
 export interface StoryOptions {
   readonly seed: number;
   readonly nodes: number;
-  /** Told of each chapter when it is over, for those who watch. */
+  /** Told of each phase when it is over, for those who watch. */
   readonly onChapter?: (chapter: Chapter) => void;
   readonly settings?: SimSettings;
   readonly makeEngine?: EngineFactory;
@@ -90,13 +90,13 @@ export interface StoryOptions {
 
 /**
  * Nodes start one after the other, one in this time, ms: about as fast as
- * gossip carries the news of each. Faster starts only let queues grow.
+ * gossip propagates each join. Faster starts only let queues grow.
  */
 const START_EVERY_MS = 50;
-/** Quiet time between chapters, ms. Nothing may happen in it. */
+/** Quiet time between phases, ms. Nothing may happen in it. */
 const QUIET_MS = 20_000;
 
-/** A cluster with its observers, and a report for each chapter. */
+/** A cluster with its observers, and a report for each phase. */
 export class Stage {
   readonly cluster: Cluster;
   readonly views: Views;

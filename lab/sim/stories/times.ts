@@ -1,11 +1,11 @@
 /**
- * How long everything takes that users wait for, in one cluster:
+ * Measures the user-visible latencies in one cluster:
  *
  *     nodes join, 20 a second, with an event now and then --> quiet --> events
  *         --> queries --> single joins --> leaves --> crashes
  *
- * From the quiet time on, packets are lost. News counts as known when the last member
- * has heard it. Members that crash are not asked what they heard of other crashes.
+ * Packet loss begins with the quiet phase. An update counts as delivered when the last member has
+ * received it. Members that crash do not count as observers of other crashes.
  */
 
 import { Random } from "../../../lib/kit/random.ts";
@@ -43,11 +43,11 @@ export type Timed =
   | "crash";
 
 export interface Times {
-  /** From each piece of news until the last member knew, or the last ack came, ms. */
+  /** From each update until the last member knew, or the last ack came, ms. */
   readonly lastMs: Readonly<Record<Timed, number[]>>;
   /** From each event until another member had it, ms. */
   readonly eventMs: number[];
-  /** News that some member never heard, acks apart. */
+  /** Updates that some member never received, excluding acks. */
   missed: number;
   /** Share of the acks that came. */
   ackShare: number;
@@ -69,7 +69,7 @@ const NEWS_EVERY_MS = { min: 200, max: 400 };
 const JOIN_EVERY_MS = 1_000;
 const CRASH_EVERY_MS = 400;
 const QUIET_MS = 20_000;
-/** Longest wait for the news of a chapter to arrive, ms; two exchanges of state. */
+/** Longest wait for the updates of a phase to arrive, ms; two push/pulls. */
 const REST_MS = 70_000;
 const EVENTS = 30;
 const QUERIES = 10;
@@ -225,7 +225,7 @@ class TimedCluster {
     this.#cluster.runUntil(this.#cluster.nowMs + ms);
   }
 
-  /** Waits until all news of the chapter has arrived, or is given up. */
+  /** Waits until all updates of the phase have arrived or timed out. */
   #rest(isDone = () => true, limitMs = REST_MS): void {
     this.#cluster.runUntil(
       this.#cluster.nowMs + limitMs,
@@ -264,7 +264,7 @@ class TimedCluster {
   }
 }
 
-/** News on its way. */
+/** An update in transit. */
 interface Story {
   readonly timed: Timed;
   readonly startMs: number;
@@ -279,7 +279,7 @@ interface TestimonyCollector {
   latestMs: number;
 }
 
-/** Follows each piece of news until the last member has heard it. */
+/** Follows each update until the last member has heard it. */
 class Watch implements ClusterObserver {
   /** Acks of all queries so far. */
   acks = 0;

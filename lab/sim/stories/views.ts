@@ -1,6 +1,6 @@
 /**
- * What readers of views see in a cluster with every fault that the sweep has, and
- * with cuts and power failures that last longer.
+ * Checks what view subscribers see under every fault of the sweep, and under longer partitions and
+ * power failures.
  *
  *     0 s        all nodes start
  *     10 min     random faults, as in `faultStory`

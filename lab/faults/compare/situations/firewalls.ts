@@ -1,4 +1,4 @@
-/** Firewalls, proxies and short cuts between members whose processes all keep running. */
+/** Firewalls, proxies and brief partitions between members whose processes all keep running. */
 
 import { Process } from "../../../../test/tools/process.ts";
 import { pause } from "../../../../test/tools/until.ts";
@@ -151,7 +151,7 @@ export const FIREWALLS: readonly Situation[] = [
     title: "cuts of 3 s, each of a member that the last one suspects",
     promises: ["failed"],
     async play(site) {
-      // While a member is cut off, nobody hears its suspicion, so nobody refutes it.
+      // While a member is cut off, its suspicions reach no other member, so they are not refuted.
       const machines = await site.cluster("a1", "a2", "a3", "a4", "a5", "a6");
       let victim = machines[0];
       for (let i = 0; i < 8; i++) {

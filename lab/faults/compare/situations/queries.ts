@@ -1,4 +1,4 @@
-/** Queries, and the changes of keys that are made with them. */
+/** Situations with queries, including key changes. */
 
 import { pause } from "../../../../test/tools/until.ts";
 import { randomKey, writeKeyring } from "../keys.ts";

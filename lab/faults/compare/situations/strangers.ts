@@ -1,4 +1,6 @@
-/** Seeds, and addresses that pass from the cluster `a` to the cluster `b`. */
+/**
+ * Situations with seeds, and with addresses that are reassigned from cluster `a` to cluster `b`.
+ */
 
 import { pause } from "../../../../test/tools/until.ts";
 import type { Machine } from "../machine.ts";

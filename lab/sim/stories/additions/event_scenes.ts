@@ -1,4 +1,4 @@
-/** Scenes in which user events spread. Each returns its samples. */
+/** Scenarios in which user events spread. Each returns its samples. */
 
 import type { SimNode } from "../../../../lib/sim/node.ts";
 import { LIMIT_MS, Scene, type SceneOptions, type Take } from "./scene.ts";

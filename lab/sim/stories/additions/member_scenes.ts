@@ -1,4 +1,4 @@
-/** Scenes in which members fail, only seem to, or come back. Each returns its samples. */
+/** Scenarios in which members fail, only appear to fail, or come back. Each returns its samples. */
 
 import type { SimNode } from "../../../../lib/sim/node.ts";
 import { SilenceRun } from "../silence.ts";

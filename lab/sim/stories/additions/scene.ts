@@ -1,4 +1,4 @@
-/** A simulated cluster with some additions switched off, and the vocabulary of the scenes. */
+/** A simulated cluster with some SWIM extensions disabled, and building blocks for scenarios. */
 
 import { Random } from "../../../../lib/kit/random.ts";
 import { SerfEngine } from "../../../../lib/serf/engine.ts";
@@ -11,10 +11,10 @@ import {
   OriginalEngine,
 } from "../../original_engine.ts";
 
-/** An addition, or one of the two that have a setting. */
+/** An extension, or one of the two that have a setting. */
 export type Switch = Addition | "crashEvidence" | "silenceEvidence";
 
-/** The same run with and without an addition differs only in `without`. */
+/** The same run with and without an extension differs only in `without`. */
 export interface Take {
   readonly seed: number;
   readonly without: readonly Switch[];
@@ -45,7 +45,7 @@ export interface SceneOptions
   readonly spare?: number;
 }
 
-/** The options of a cluster whose nodes lack these additions. */
+/** The options of a cluster whose nodes lack these extensions. */
 export function optionsWithout(
   { seed, without }: Take,
   isMixed = false,
@@ -70,7 +70,7 @@ export function optionsWithout(
   };
 }
 
-/** A cluster that has formed on a good network. Its own loss begins when the scene does. */
+/** A cluster that has formed on a good network. Its own loss begins when the scenario does. */
 export class Scene {
   readonly cluster: Cluster;
   readonly members: readonly SimNode[];

@@ -1,4 +1,4 @@
-/** Each addition, with the scenes that show what gets worse without it. */
+/** Each SWIM extension, with the scenarios that show what gets worse without it. */
 
 import { percentile } from "../lifeguard.ts";
 import {
@@ -217,7 +217,7 @@ export const ROWS: readonly Row[] = [
   },
 ];
 
-/** Plays a row with the seeds 1 to `seeds`, and sums up its samples. */
+/** Runs a row with the seeds 1 to `seeds`, and sums up its samples. */
 export function figureOf(
   row: Row,
   without: readonly Switch[],
@@ -240,7 +240,7 @@ export function figureOf(
   }
 }
 
-/** Whether the figure without an addition is clearly worse: by a tenth, and by more than 1. */
+/** Whether the figure without an extension is clearly worse: by a tenth, and by more than 1. */
 export function showsGain(withIt: number, withoutIt: number): boolean {
   return withoutIt > Math.max(1.1 * withIt, withIt + 1);
 }
