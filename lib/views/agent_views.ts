@@ -1,7 +1,7 @@
 /**
  * The views of an agent: stabilised lists of members that programs can act on.
  *
- * Most agents have no readers, so `view_driver.ts` and the rules are loaded
+ * Most agents have no subscribers, so `view_driver.ts` and the rules are loaded
  * only when the first view is opened.
  */
 
@@ -21,10 +21,7 @@ import type {
 import type { ViewSettings } from "./settings.ts";
 import type { RecentEvents, ViewDriver } from "./view_driver.ts";
 
-/**
- * What the views need from the agent. `node` must exist by the time the first
- * view is opened.
- */
+/** The views' dependencies on the agent. `node` must exist by the time the first view is opened. */
 interface ViewHost {
   readonly node: NodeDriver;
   readonly metrics: Metrics;
@@ -88,8 +85,8 @@ export class AgentViews implements ViewSource {
   }
 
   /**
-   * Whether DNS and the Consul API give a member traffic within its role;
-   * `undefined` if there is no such member.
+   * Whether DNS and the Consul API send traffic to a member, evaluated within its role; `undefined`
+   * if there is no such member.
    */
   async trafficStatusOf(name: string): Promise<TrafficStatus | undefined> {
     const view = await this.open({});
@@ -97,7 +94,10 @@ export class AgentViews implements ViewSource {
     return view.trafficStatusOf(name);
   }
 
-  /** The status of each server that the views remember, and the node does not know. */
+  /**
+   * The status of each server that the views still track, but that is not in the node's member
+   * table.
+   */
   get remembered(): ReadonlyMap<string, string> {
     return new Map(
       this.#driver?.forgotten.values().map((
@@ -106,9 +106,7 @@ export class AgentViews implements ViewSource {
     );
   }
 
-  /**
-   * Call this when an operator has removed a member. No list then keeps it.
-   */
+  /** Evicts a member from all server lists. Call this when an operator has removed the member. */
   async giveUp(name: string): Promise<void> {
     (await this.#loading)?.giveUp(name);
   }
@@ -124,7 +122,7 @@ export class AgentViews implements ViewSource {
     );
   }
 
-  /** Closes all views without notifying their readers. */
+  /** Closes all views without notifying their subscribers. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await (await this.#loading)?.close();

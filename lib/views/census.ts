@@ -1,7 +1,16 @@
 /**
- * The census: the members as an agent's views know them. It adds to each member
- * when it stopped working (`Stop`) and how often it was lost (`flaps.ts`), and it
- * remembers stopped members that the node has forgotten.
+ * Tracks the state of every member for the views of one agent.
+ *
+ * The node's member table has only the current status and tags. The traffic policy (`traffic.ts`)
+ * also needs history, so this file adds two records to each member:
+ *
+ * - `Outage`: when the member stopped accepting traffic, and whether its ports still respond. A
+ *   server list can retain an unhealthy member only while it has this record. An outage expires
+ *   after `views.hold`; `stopped.ts` decides when it is deleted.
+ * - `FailureRecord`: the member's recent failures, for flap damping (`flaps.ts`).
+ *
+ * A member is "known" while it is in the node's member table. A "forgotten" member is no longer in
+ * that table, but is still tracked here because a server list may need it.
  */
 
 import { Deadlines, type Timer } from "../kit/deadlines.ts";
@@ -16,14 +25,14 @@ import {
 } from "./member.ts";
 import type { ViewSettings } from "./settings.ts";
 
-/** The most forgotten members. Beyond this, the oldest are dropped. */
+/** The maximum number of forgotten members. Beyond this, the oldest are dropped. */
 export const FORGOTTEN_MAX = 1_024;
 
-/** An immutable record of what is known about a member. */
+/** The immutable state of one member, with its failure history. */
 export interface CensusEntry extends LossRecord {
   /**
-   * The member as the node reports it, if it has failed while this agent heard
-   * nobody. `view` is then the member before that failure.
+   * The member as the node reports it, if it failed while this agent was isolated. The views ignore
+   * that failure, so `view` still holds the state from before it.
    */
   readonly unbelieved?: ViewMember;
 }
@@ -32,15 +41,15 @@ export class Census {
   readonly #entries = new Map<string, CensusEntry>();
   readonly #forgotten = new Map<string, ViewMember>();
   readonly #stopped = new Map<string, StoppedMember>();
-  /** When each member stopped that is not overdue. */
+  /** The start times of the outages that have not expired, earliest first. */
   readonly #stopTimes = new Deadlines<string>();
-  /** The entries of `#stopTimes`, by name. */
+  /** The entries of `#outageStarts`, by member name. */
   readonly #stopTimeOf = new Map<string, Timer<string>>();
-  /** The known members that an operator has released, until they work again. */
+  /** The known members that an operator has released from the server lists, until they recover. */
   readonly #released = new Set<string>();
-  /** For each member that has changed, whether it is new or may have other tags. */
+  /** Maps the name of each changed member to whether it is new or its tags may have changed. */
   #changes = new Map<string, boolean>();
-  /** Since when this agent has not believed failures; `undefined` while it does. */
+  /** When this agent became isolated and began to ignore failures; `undefined` if it is not. */
   aloneSinceMs: number | undefined;
 
   /**
@@ -53,30 +62,30 @@ export class Census {
     readonly wallMs: (nowMs: number) => number,
   ) {}
 
-  /** The members that the node knows, by name. */
+  /** The members in the node's member table, by name. */
   get entries(): ReadonlyMap<string, CensusEntry> {
     return this.#entries;
   }
 
   /**
-   * Members that the node no longer knows, but that a list may need: they were
-   * reaped, or known before the agent restarted.
+   * Members that are not in the node's member table, but that a server list may need: they were
+   * reaped, or were known before the agent restarted.
    */
   get forgotten(): ReadonlyMap<string, ViewMember> {
     return this.#forgotten;
   }
 
-  /** The known and forgotten members that have a `stop`. */
+  /** The known and forgotten members that are in an outage. */
   get stopped(): StoppedMember[] {
     return [...this.#stopped.values()];
   }
 
-  /** When the next member becomes overdue; `Infinity` if none will. */
+  /** When the next outage expires; `Infinity` if none will. */
   get nextOverdueMs(): number {
     return (this.#stopTimes.nextMs() ?? Infinity) + this.rules.viewHoldMs;
   }
 
-  /** Whether a member in `stopped` is overdue. */
+  /** Whether any member has an expired outage. */
   get isAnyOverdue(): boolean {
     return this.#stopped.size > this.#stopTimes.size;
   }
@@ -86,13 +95,13 @@ export class Census {
     return this.#entries.get(name)?.view ?? this.#forgotten.get(name);
   }
 
-  /** The members that the node knows, followed by the forgotten members. */
+  /** The known members, followed by the forgotten members. */
   all(): ViewMember[] {
     return [...this.#entries.values()].map(({ view }) => view)
       .concat([...this.#forgotten.values()]);
   }
 
-  /** How many members that the node knows have one of these statuses. */
+  /** Counts the known members with one of these statuses. Ignored failures count as `failed`. */
   count(...statuses: ViewMember["status"][]): number {
     return this.#entries.values().reduce(
       (sum, { view, unbelieved = view }) =>
@@ -101,7 +110,7 @@ export class Census {
     );
   }
 
-  /** Records the new state of a member that the node knows. */
+  /** Records the new state of a known member, and updates its outage and failure history. */
   apply(member: ViewMember, nowMs: number): CensusEntry {
     const forgotten = this.#forgotten.get(member.name);
     const known = this.#entries.get(member.name) ??
@@ -110,6 +119,8 @@ export class Census {
     if (seen !== undefined || isWorking(member)) {
       this.#released.delete(member.name);
     }
+    // A released member gets no record for its critical check, because the traffic policy could
+    // then choose it again as a last resort.
     const stop = seen ??
       (this.#released.has(member.name)
         ? undefined
@@ -130,7 +141,10 @@ export class Census {
     this.#changed(name, hasNewTags);
   }
 
-  /** Takes a member that the node does not know. It is kept only if it was seen working. */
+  /**
+   * Records that a member is not in the node's member table. It is tracked further only if it is in
+   * an outage and this agent saw it healthy before.
+   */
   forget(member: ViewMember): void {
     const { name } = member;
     this.#entries.delete(name);
@@ -143,13 +157,16 @@ export class Census {
     if (oldest !== undefined) this.setStop(oldest.name, undefined);
   }
 
-  /** Keeps a known member that is not healthy from getting a `stop` until it has worked again. */
+  /** Prevents a new outage record for an unhealthy known member until it has recovered. */
   markReleased(name: string): void {
     const member = this.#entries.get(name)?.view;
     if (member && !isWorking(member)) this.#released.add(name);
   }
 
-  /** Replaces the `stop` of a member. Without one, no list keeps the member. */
+  /**
+   * Replaces a member's outage record, if it has one. Passing `undefined` evicts the member, so
+   * that no server list retains it.
+   */
   setStop(name: string, stop: Stop | undefined): void {
     const member = this.member(name);
     if (member?.stop === undefined) return;
@@ -160,8 +177,8 @@ export class Census {
   }
 
   /**
-   * Returns the names of the members that have changed since the last call, each
-   * with whether it is new or may have other tags.
+   * Returns the names of the members that have changed since the last call, each with whether it is
+   * new or its tags may have changed.
    */
   takeChanges(): ReadonlyMap<string, boolean> {
     const changes = this.#changes;
@@ -185,7 +202,12 @@ export interface StoppedMember extends ViewMember {
   readonly stop: Stop;
 }
 
-/** The `stop` of a member that has changed from `before` to `after`. */
+/**
+ * Computes a member's outage record after its state has changed from `before` to `after`.
+ *
+ * @returns a new record if an outage starts, the existing record (possibly with its port states
+ *   reset) if the outage continues, and otherwise `undefined`
+ */
 function stopAfter(
   before: ViewMember,
   after: ViewMember,
@@ -193,13 +215,21 @@ function stopAfter(
   nowMs: number,
 ): Stop | undefined {
   const hasWeight = after.service.weight > 0;
+  // An outage starts when a member that was serving stops accepting traffic for any of its
+  // services. Its start time decides how long lists retain the member, so further changes to a
+  // member that already accepts no traffic must not restart it.
   const hasStopped = before.service.weight > 0 && acceptsTraffic(before) &&
     (!hasWeight || acceptsLessTraffic(before, after));
   if (hasStopped) {
     return { atMs: nowMs, isOverdue: false, port: "unprobed", rules };
   }
+  // A full recovery ends the outage. An unhealthy member without a record was evicted or never seen
+  // healthy, and must not gain a priority tier from this change.
   if (isWorking(after) || before.stop === undefined) return undefined;
+  // A member that was never seen healthy can get traffic only while its agent is up.
   if (before.stop.isUnseen && isLost(after)) return undefined;
+  // The outage continues. Earlier probe results are stale if the agent is back or the ports have
+  // changed. They must be reset, because a `broken` port is never probed again.
   const isBack = isLost(before) && !isLost(after);
   const hasMoved = portsText(before) !== portsText(after);
   return isBack || hasMoved
@@ -207,7 +237,11 @@ function stopAfter(
     : before.stop;
 }
 
-/** The `stop` of a live member with a critical check that has no other. */
+/**
+ * Creates the outage record for a live member with a critical check whose failure this agent has no
+ * record of; `undefined` for any other member. With this record its ports are probed, so that point
+ * 3 of the traffic policy can use it as a last resort.
+ */
 function unseenStopOf(
   member: ViewMember,
   rules: ViewSettings,
@@ -220,7 +254,7 @@ function unseenStopOf(
     : undefined;
 }
 
-/** Whether a member accepts traffic for all its services. */
+/** Whether a member has a positive weight and accepts traffic for all its services. */
 function isWorking(member: ViewMember): boolean {
   const { weight, checks } = member.service;
   return weight > 0 && acceptsTraffic(member) &&

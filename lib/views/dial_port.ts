@@ -1,4 +1,4 @@
-/** Makes the connections of a dial (`dials.ts`). Nothing is sent or read. */
+/** Opens the TCP connections of a port probe (`dials.ts`). Nothing is sent or read. */
 
 import type { HostPort } from "../kit/address.ts";
 import { pause } from "../net/clock.ts";
@@ -7,11 +7,11 @@ import { isShortage, isSystemError } from "../net/system_error.ts";
 import { connectTcp } from "../platform/mod.ts";
 import type { Dial, Replies, Reply } from "./dials.ts";
 
-/** Long enough for a far member, and for a second SYN, which Linux sends after 1 s. */
+/** Long enough for a distant member, and for a second SYN, which Linux sends after 1 s. */
 export const DIAL_TIMEOUT_MS = 1_200;
-/** The gossip port is dialed only if the service has not replied by then. */
+/** The gossip port is probed only if the service has not replied by then. */
 const HEAD_START_MS = 200;
-/** The reason for aborting a dial. Without one, each abort creates an error with a stack trace. */
+/** The reason for aborting a probe. Without one, each abort creates an error with a stack trace. */
 const ENDED = new Error("The dial has ended");
 
 /** Ends within `DIAL_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */

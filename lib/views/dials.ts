@@ -1,19 +1,20 @@
 /**
- * Decides which members are dialed and when, and what the results mean. It has
- * no I/O: `dial_port.ts` makes the connections.
+ * Schedules port probes and interprets their results. A port probe is a TCP connection attempt that
+ * shows whether an unhealthy member may still serve. This file has no I/O: `dial_port.ts` opens the
+ * connections.
  *
- *                    a dial fails               third failure in a row, if lost
+ *                    probe fails         third consecutive failure, agent down
  *        answers ─────────────────▶ silent ─────────────────────────────────▶ broken
  *           ▲                          │                                        │
- *           └────── it answers ────────┘            its agent is back           │
+ *           ├───── probe succeeds ─────┘            its agent is back           │
  *           └───────────────────────────────────────────────────────────────────┘
  *
- * Only members that are lost or critical are dialed, so nothing happens while
- * all is well. Each port that a list uses has its own state. A broken port is not
- * dialed again: whatever answers there later may be another machine.
+ * A member is probed only while its agent is down or a check is critical, so a healthy cluster has
+ * no probes. Each port that a server list uses has its own state. A broken port is not probed
+ * again, because a later response may come from another machine.
  *
- * Some servers ban a client for empty connections; MariaDB does after 100 in a
- * row. So accepted dials back off, to about 40 in 10 minutes and 80 in a day.
+ * Some servers ban a client for empty connections; MariaDB does after 100 in a row. So probes back
+ * off while the port accepts them, to about 40 in 10 minutes and 80 in a day.
  */
 
 import { type HostPort, parseIp } from "../kit/address.ts";
@@ -28,38 +29,40 @@ import {
 import { NAMED_PORTS } from "./published.ts";
 import { type Offer, offerAt } from "./traffic.ts";
 
-/** The most members that are dialed at the same time. The others wait for their turn. */
+/** The maximum number of concurrent probes. Further probes are queued. */
 export const DIALS_MAX = 32;
-/** Failed dials in a row that make a break. */
+/** The number of consecutive failed probes after which a port is `broken`. */
 const BREAK_DIALS = 3;
-/** The most ports of one member whose backoff is remembered while no list uses them. */
+/**
+ * The maximum number of ports of one member whose backoff is remembered while no list uses them.
+ */
 const PAUSED_MAX = 64;
 const RETRY_MS = 1_000;
 const PERIOD_MIN_MS = 2_000;
 /**
- * Every member may be a reader that dials. So the period grows with the cluster,
- * and a server gets about 100 dials a second at most.
+ * Every agent in the cluster may be probing the same server. The period therefore grows with the
+ * cluster size, so that a server gets at most about 100 probes a second.
  */
 const PERIOD_MS_PER_MEMBER = 10;
-/** For the same reason, the readers spread their first dials over this time. */
+/** For the same reason, the agents spread their first probes over this time. */
 const SPREAD_MS_PER_MEMBER = 1;
-/** After an accepted dial, the next waits for this part of the time since the member stopped. */
+/** After an accepted connection, the next probe waits for this fraction of the outage's age. */
 const BACKOFF = 1 / 8;
 
 export interface Dial {
   readonly name: string;
-  /** The port that the result is about; absent for a member without the tag `port`. */
+  /** The port that the result is about; absent for a member without the `port` tag. */
   readonly port?: number | undefined;
-  /** Absent if the member has no port that can be dialed. */
+  /** Absent if the member has no port that can be probed. */
   readonly service: HostPort | undefined;
   /** The gossip port, whose reply shows that the machine is up; absent for a live member. */
   readonly gossip: HostPort | undefined;
 }
 
-/** `unknown` is a failure of this machine, such as too many open files. */
+/** `unknown` is a local error, such as too many open files. */
 export type Reply = "accepted" | "refused" | "none" | "unknown";
 
-/** The replies to a `Dial`; absent for a port that was not dialed. */
+/** The replies to a `PortProbe`; absent for a port that was not probed. */
 export interface Replies {
   readonly service?: Reply | undefined;
   readonly gossip?: Reply | undefined;
@@ -67,7 +70,7 @@ export interface Replies {
 
 interface Target {
   readonly dial: Dial;
-  /** When the member stopped. */
+  /** When the member's outage began. */
   readonly stoppedMs: number;
   dueMs: number;
   failures: number;
@@ -76,8 +79,8 @@ interface Target {
 
 export class Dials {
   /**
-   * The targets of each member. A target that no list needs stays here, so that
-   * a reader that comes and goes does not restart the backoff.
+   * The targets of each member. A target that no list needs stays here, so that a subscriber that
+   * reopens its view does not restart the backoff.
    */
   readonly #targets = new Map<string, readonly Target[]>();
   /** The targets that a list needs now, each with a timer at its `dueMs`. */
@@ -87,27 +90,27 @@ export class Dials {
   readonly #phase: number;
   readonly #clusterSize: () => number;
 
-  /** @param phase from 0 to 1; it differs between agents */
+  /** @param phase from 0 to 1; a per-agent offset that staggers the first probes */
   constructor(clusterSize: () => number, phase: number) {
     this.#clusterSize = clusterSize;
     this.#phase = phase;
   }
 
-  /** When `take` has a dial; `Infinity` if none is waiting, or too many are running. */
+  /** When the next probe is due; `Infinity` if none is waiting, or too many are running. */
   get nextMs(): number {
     if (this.#running.size >= DIALS_MAX) return Infinity;
     return this.#timers.nextMs() ?? Infinity;
   }
 
-  /** Whether the state of a port is unknown or outdated, and its dial has not ended. */
+  /** Whether the state of a port is unknown or outdated, and its probe has not finished. */
   get isAnyUntried(): boolean {
     return this.#wanted.keys().some(({ hasResult }) => !hasResult);
   }
 
   /**
-   * Starts, continues or stops the dials of a member that has changed.
+   * Starts, continues or stops the probes of a member that has changed.
    *
-   * @param member `undefined` if it must not be dialed
+   * @param member `undefined` if it must not be probed
    * @param ports the ports that its lists use, as in `OpenOptions.ports`
    */
   follow(
@@ -146,7 +149,7 @@ export class Dials {
     if (all.length > 0) this.#targets.set(name, all);
   }
 
-  /** Returns the dials to start now, the longest waiting first. Each must end in `end`. */
+  /** Returns the probes to start now, the longest waiting first. Pass each result to `end`. */
   take(nowMs: number): Dial[] {
     const due: Dial[] = [];
     while (this.#running.size < DIALS_MAX) {
@@ -159,7 +162,7 @@ export class Dials {
     return due;
   }
 
-  /** Returns the new state of the port; `undefined` if the dial says nothing, or is outdated. */
+  /** Returns the new state of the port; `undefined` if the probe is inconclusive or outdated. */
   end(dial: Dial, replies: Replies, nowMs: number): PortState | undefined {
     this.#running.delete(dial);
     const target = this.#targets.get(dial.name)?.find((each) =>
@@ -186,7 +189,9 @@ export class Dials {
   }
 }
 
-/** The ports in use at which the member is not healthy; `undefined` stands for a missing tag `port`. */
+/**
+ * The ports in use at which the member is not healthy; `undefined` stands for a missing `port` tag.
+ */
 function portsToDial(
   member: ViewMember,
   ports: readonly string[],
@@ -204,7 +209,7 @@ function portsToDial(
   return [...new Set(offers.map(({ port }) => port))];
 }
 
-/** What to dial for a port of a member; `undefined` if no result could change a list. */
+/** What to probe for a port of a member; `undefined` if no result could change a list. */
 function dialOf(
   member: ViewMember,
   port: number | undefined,
@@ -220,7 +225,7 @@ function dialOf(
   return service || gossip ? { name, port, service, gossip } : undefined;
 }
 
-/** Whether the replies mean that the member may still serve; `undefined` if they say nothing. */
+/** Whether the replies mean that the member may still serve; `undefined` if inconclusive. */
 function isAnswer({ service, gossip }: Replies): boolean | undefined {
   if (service === "accepted") return true;
   if (service === "refused") return false;

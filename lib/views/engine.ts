@@ -2,20 +2,21 @@
  * All views of one agent, as a state machine without I/O or timers.
  * `view_driver.ts` feeds it.
  *
- *     changed members, results of dials, time ──▶ census ──▶ one stable list for each selection
+ *     member changes, probe results, time ──▶ member states ──▶ one stable list per selection
  *
- * The engine keeps the facts that the rule (`traffic.ts`) reads. It also has the
- * rule's last point: an agent that hears nobody changes no list.
+ * The engine maintains the inputs of the traffic policy (`traffic.ts`). It also implements the
+ * policy's last point: an isolated agent, which receives no message from any member, changes no
+ * server list.
  *
- *     cold ──has met the cluster──▶ following ──a member fails, and it hears nobody──▶ alone
- *                                       ▲                                                │
- *                                       └─────────────── it hears a member ──────────────┘
+ *     cold ──has joined the cluster──▶ following ──a member fails, no messages arrive──▶ isolated
+ *                                          ▲                                                │
+ *                                          └─────────────── a message arrives ──────────────┘
  *
- * While it is cold, the lists are empty and say so. While it is alone, it does
- * not believe failures. In both phases it dials nobody and gives up nobody.
+ * While the agent is cold, the lists are empty and marked as held. While it is isolated (`alone` in
+ * the API), it ignores failures. In both phases it neither probes ports nor evicts members.
  *
- * After each call, the driver must read what the lists publish, and ask for
- * `nextDeadlineMs` and `nextDialMs` again.
+ * After each call, the driver must read what the lists publish, and read `nextDeadlineMs` and
+ * `nextDialMs` again.
  */
 
 import type { Timed } from "../kit/engine.ts";
@@ -40,7 +41,7 @@ import {
   markOverdue,
 } from "./stopped.ts";
 
-/** Of two members, neither can tell which is cut off. */
+/** In a cluster of two, neither member can tell which of them is isolated. */
 const ALONE_MEMBERS_MIN = 3;
 
 export interface ViewEngineOptions {
@@ -50,7 +51,7 @@ export interface ViewEngineOptions {
   wallMs(nowMs: number): number;
   /** Whether a member that the node has just forgotten was removed by an operator. */
   isPruned?(name: string): boolean;
-  /** From 0 to 1. It differs between agents, so that they do not dial at the same moment. */
+  /** From 0 to 1. It differs between agents, so that they do not probe at the same moment. */
   readonly phase?: number;
 }
 
@@ -67,16 +68,13 @@ export class ViewEngine implements Timed {
   readonly census: Census;
   readonly #startedMs: number;
   readonly #lists = new Set<StableList>();
-  /** The ports that are dialed for each list. */
+  /** The ports that are probed for each list. */
   readonly #ports = new Map<StableList, readonly string[]>();
   readonly #dials: Dials;
   #isSilent = false;
-  /**
-   * Why nothing is published yet; `undefined` once the agent has met the
-   * cluster.
-   */
+  /** Why nothing is published yet; `undefined` once the agent has joined the cluster. */
   #cold: Held | undefined;
-  /** Since when the expected number of members has been known. */
+  /** When the expected number of members was reached. */
   #metMs: number | undefined;
   #openMs = Infinity;
   readonly #isPruned: (name: string) => boolean;
@@ -115,8 +113,7 @@ export class ViewEngine implements Timed {
    * Takes all members in the first call, and the changed members in later
    * calls.
    *
-   * @returns the members that have begun to flap, or must now stay out for
-   *   longer
+   * @returns the members that have begun to flap, or must now be excluded for longer
    */
   handleMembers(
     changed: Iterable<MemberChange>,
@@ -169,14 +166,14 @@ export class ViewEngine implements Timed {
     return flapping;
   }
 
-  // --- An agent that hears nobody -------------------------------------------------
+  // --- Isolation ------------------------------------------------------------------
 
   /** Whether the driver must keep calling `handleSilence`, even if no member changes. */
   get hearsNobody(): boolean {
     return this.#isSilent || this.census.aloneSinceMs !== undefined;
   }
 
-  /** Takes whether the node has had no message from any member for a while. */
+  /** Records whether the node has received no message from any member for a while. */
   handleSilence(isSilent: boolean, nowMs: number): void {
     this.#isSilent = isSilent && this.#mayBeAlone;
     this.#endAloneIfHeard(nowMs);
@@ -187,7 +184,7 @@ export class ViewEngine implements Timed {
     return this.census.rules.viewAlonePercent < 100;
   }
 
-  /** Whether members fail in these changes while the agent hears no other. */
+  /** Whether members fail in these changes while the agent has contact with no other member. */
   #isCutOffBy(changes: readonly MemberChange[]): boolean {
     const { census } = this;
     const failures =
@@ -218,23 +215,23 @@ export class ViewEngine implements Timed {
     }
   }
 
-  // --- Dials ----------------------------------------------------------------------
+  // --- Port probes ----------------------------------------------------------------
 
   get #isFollowing(): boolean {
     return this.#cold === undefined && !this.hearsNobody;
   }
 
-  /** When `takeDials` has more; `Infinity` if no member waits for a dial. */
+  /** When `takeProbes` next returns a probe; `Infinity` if none is scheduled. */
   get nextDialMs(): number {
     return this.#isFollowing ? this.#dials.nextMs : Infinity;
   }
 
-  /** Whether the first dial of a member has yet to end. */
+  /** Whether any port is still waiting for the result of its first probe. */
   get isAnyUntried(): boolean {
     return this.#isFollowing && this.#dials.isAnyUntried;
   }
 
-  /** The dials to start now. Pass each to `handleDials` when it has ended. */
+  /** The probes to start now. Pass each to `handleProbeResults` when it has ended. */
   takeDials(nowMs: number): readonly Dial[] {
     return this.#isFollowing ? this.#dials.take(nowMs) : [];
   }
@@ -266,14 +263,14 @@ export class ViewEngine implements Timed {
     this.#update(nowMs);
   }
 
-  /** Sets the ports that are dialed for a list, as in `OpenOptions.ports`. */
+  /** Sets the ports that are probed for a list, as in `OpenOptions.ports`. */
   usePorts(list: StableList, ports: readonly string[], nowMs: number): void {
     if (ports.length === 0) this.#ports.delete(list);
     else this.#ports.set(list, ports);
     for (const { name } of this.census.stopped) this.#planDials(name, nowMs);
   }
 
-  /** Dials a member only at the ports of the lists that select it. */
+  /** Probes a member only on the ports of the lists that select it. */
   #planDials(name: string, nowMs: number): void {
     const { census } = this;
     const member = census.rules.viewPortProbes
@@ -289,10 +286,7 @@ export class ViewEngine implements Timed {
 
   // --- Operators ------------------------------------------------------------------
 
-  /**
-   * Stops keeping members that an operator has removed. The node may no longer
-   * know them.
-   */
+  /** Evicts members that an operator has removed. They need not be in the node's member table. */
   giveUp(names: readonly string[], nowMs: number): void {
     giveUp(
       this.census,
@@ -304,7 +298,7 @@ export class ViewEngine implements Timed {
   /**
    * Implements `LiveView.release`.
    *
-   * @returns the names of the members that lists could have kept until now
+   * @returns the names of the members that lists could have retained until now
    */
   release(list: StableList, nowMs: number): string[] {
     const { census } = this;
@@ -330,7 +324,7 @@ export class ViewEngine implements Timed {
     return stopped;
   }
 
-  /** Call this after the rules have changed, and then call `handleTimeout`. */
+  /** Call this after the settings have changed, and then call `handleTimeout`. */
   rulesChanged(nowMs: number): void {
     const { census } = this;
     for (const { name, stop } of census.stopped) {
@@ -344,7 +338,7 @@ export class ViewEngine implements Timed {
 
   // --- Lists and time -------------------------------------------------------------
 
-  /** Passes the changes of the census on to the lists and the dials. */
+  /** Propagates the changed member states to the lists and the probe scheduler. */
   #update(nowMs: number): void {
     const changes = this.census.takeChanges();
     for (const list of this.#lists) list.update(changes, nowMs);
@@ -352,14 +346,14 @@ export class ViewEngine implements Timed {
   }
 
   /**
-   * Sets the time at which the cold lists open. With enough members that is
-   * after a quiet moment, because more may be about to join.
+   * Schedules the end of the cold phase. Once enough members are known, it ends after a quiet
+   * period, because more members may be about to join.
    */
   #scheduleOpening(nowMs: number): void {
     const { rules } = this.census;
     const metCount = this.census.count("alive", "leaving", "left");
-    // After `viewHoldMs` any other member is enough. An agent that has met none
-    // stays cold, however long it waits.
+    // After `viewHoldMs` any other member is enough. An agent that has seen no other member stays
+    // cold, however long it waits.
     this.#openMs = metCount > 1 ? this.#startedMs + rules.viewHoldMs : Infinity;
     if (metCount < rules.expect) {
       this.#metMs = undefined;
@@ -374,9 +368,9 @@ export class ViewEngine implements Timed {
   }
 
   /**
-   * Says that more members are about to arrive, so that this is not a quiet moment.
-   * Otherwise a slow agent would make a list after each slice of a large exchange of
-   * state, and its readers would delay the next slice.
+   * Restarts the quiet period, because more members are about to arrive. Otherwise a slow agent
+   * would publish a list after each slice of a large push/pull, and its subscribers would delay the
+   * next slice.
    */
   postpone(nowMs: number): void {
     for (const list of this.#lists) list.postpone(nowMs);
@@ -421,7 +415,7 @@ export class ViewEngine implements Timed {
   }
 
   /**
-   * Opens a list for a selection. It uses the tag `port`, until `usePorts`.
+   * Opens a list for a selection. It uses the `port` tag, until `usePorts`.
    *
    * @param epoch the first part of each index of the list; it must differ for
    *   each call

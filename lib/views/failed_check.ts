@@ -1,10 +1,10 @@
 /**
- * Encodes and decodes a member's answer to the query `serf-checks`, which has
- * the details of its failing checks. Its tags have only their names, because
- * each change of a tag is gossiped to all members.
+ * Encodes and decodes a member's response to the `serf-checks` query, which has the details of its
+ * failing checks. Its tags have only their names, because each change of a tag is gossiped to all
+ * members.
  *
- * With the payload `all N`, the query asks for all checks, beginning at index N.
- * The answer is a `ChecksPage`. Releases up to 0.2.2 ignore the payload.
+ * With the payload `all N`, the query asks for all checks, beginning at index N. The response is a
+ * `ChecksPage`. Releases up to 0.2.2 ignore the payload.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -29,15 +29,10 @@ export interface FailedCheck {
   readonly output: string;
 }
 
-/**
- * The longest answer. A query response may have at most 1 KiB, including its
- * header.
- */
+/** The maximum payload size. A query response may have at most 1 KiB, including its header. */
 const ANSWER_BYTES_MAX = 800;
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
-/**
- * The lengths to which outputs are cut, tried in order until the answer fits.
- */
+/** The lengths to which outputs are cut, tried in order until the response fits. */
 const OUTPUT_CHARS = [600, 300, 150, 70, 30, 0];
 const PAGE_OUTPUT_CHARS = 80;
 
@@ -58,7 +53,7 @@ export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
   return encodeFailed(checks.slice(0, -1));
 }
 
-/** As many of a member's checks as fit into one answer. */
+/** As many of a member's checks as fit into one response. */
 export interface ChecksPage {
   readonly checks: readonly FailedCheck[];
   /** How many checks the member has; absent if it has sent only the failing ones. */
@@ -77,7 +72,7 @@ export function pageStartOf(payload: Uint8Array): number | undefined {
   return start === undefined ? undefined : Number(start);
 }
 
-/** The output of a passing check stays at its agent. */
+/** Encodes the checks from index `start`. The output of passing checks is not sent. */
 export function encodePage(
   all: readonly FailedCheck[],
   start: number,
@@ -98,7 +93,7 @@ export function encodePage(
   }
 }
 
-/** Decodes the answer to `pageRequest`, also from a member that ignores the payload. */
+/** Decodes the response to `pageRequest`, also from a member that ignores the payload. */
 export function decodePage(payload: Uint8Array): ChecksPage {
   const { total, checks } = Object(jsonIn(payload));
   return Number.isInteger(total) && Array.isArray(checks)
@@ -106,9 +101,7 @@ export function decodePage(payload: Uint8Array): ChecksPage {
     : { checks: decodeFailed(payload) };
 }
 
-/**
- * Decodes an answer. Any member can send one, so malformed entries are dropped.
- */
+/** Decodes a response. Any member can send one, so malformed entries are dropped. */
 export function decodeFailed(payload: Uint8Array): readonly FailedCheck[] {
   const items = jsonIn(payload);
   return Array.isArray(items) ? items.filter(isFailedCheck) : [];

@@ -1,38 +1,35 @@
 /**
- * Counts the losses of a member, and decides how long it waits if it flaps.
+ * Flap damping: counts a member's failures, and decides how long a flapping member is excluded.
  *
- * A loss is a stop that the member has not announced: it has failed, or one of
- * its checks is critical. A member that leaves or drains has no loss.
+ * A failure here is an unannounced outage: the member's agent has failed, or one of its checks is
+ * critical. A graceful leave or a drain is not a failure.
  *
- * A member that is lost too often flaps, and views keep it out until it has
- * been healthy for a while:
+ * A member that fails too often is flapping. Views exclude it until it has been healthy for a
+ * while:
  *
- *     lost   lost   lost ── healthy for 1 min ─▶ back   lost ── healthy for 2 min ─▶ back
+ *     fail   fail   fail ── healthy for 1 min ─▶ back   fail ── healthy for 2 min ─▶ back
  *     └── within 10 min ──┘                        └─ within 10 min ─┘
  *
- * A drain ends the wait, because a deploy or an operator is working on the
- * member. Its losses still count, so it waits again after one more loss.
+ * A drain ends the wait, because a deploy or an operator is working on the member. Its failures
+ * still count, so it waits again after one more failure.
  *
- * Being unreachable counts as a flap only if a failure follows, because three
- * short network cuts must not keep a member out for a minute.
+ * Being unreachable counts as a flap only if a failure follows, because three short network
+ * interruptions must not exclude a member for a minute.
  *
- * Source: route flap damping (RFC 2439). RIPE's Routing Working Group found
- * that damping does more harm than good if it starts after few flaps, so by
- * default the first two losses have no consequence.
+ * Source: route flap damping (RFC 2439). RIPE's Routing Working Group found that damping does more
+ * harm than good if it starts after few flaps, so by default the first two failures have no
+ * consequence.
  */
 
 import { acceptsLessTraffic, isLeaving, type ViewMember } from "./member.ts";
 import type { ViewSettings } from "./settings.ts";
 
-/** A member with the history of its losses. */
+/** A member with the history of its failures. */
 export interface LossRecord {
   readonly view: ViewMember;
-  /**
-   * The present loss; absent while the member accepts as much traffic as
-   * before.
-   */
+  /** The ongoing failure; absent while the member accepts as much traffic as before. */
   readonly loss?: Loss;
-  /** Absent if the member was never lost, or has left since. */
+  /** Absent if the member has never failed, or has left since. */
   readonly flaps?: Flaps;
 }
 
@@ -41,7 +38,7 @@ interface Loss {
 }
 
 interface Flaps {
-  /** The latest losses, at most `viewFlapFailures` of them. */
+  /** The latest failures, at most `viewFlapFailures` of them. */
   readonly losses: readonly {
     readonly atMs: number;
     /** Whether the member stayed alive, and only a check failed. */
@@ -49,17 +46,11 @@ interface Flaps {
   }[];
   /** How long it must stay healthy before it returns; 0 if it does not flap. */
   readonly waitMs: number;
-  /** When it became healthy again; `Infinity` while it is lost. */
+  /** When it became healthy again; `Infinity` while the failure lasts. */
   readonly healthySinceMs: number;
-  /**
-   * The member as it was at its last loss. Views show this while they keep it
-   * out.
-   */
+  /** The member's state at its last failure. Views show this state while they exclude it. */
   readonly lost: ViewMember;
-  /**
-   * Set by a release or a drain. The member need not wait, unless it is lost
-   * again.
-   */
+  /** Set by a release or a drain. The member need not wait, unless it fails again. */
   readonly isForgiven?: true;
 }
 
@@ -100,7 +91,7 @@ function flapsOf(
       : flaps;
   }
   if (view.isUnreachable) return flaps;
-  // A loss that began as unreachability has not been counted as a flap yet.
+  // A failure that began as unreachability has not been counted as a flap yet.
   const isCounted = !known.view.isUnreachable ||
     flaps?.healthySinceMs === Infinity;
   if (loss === known.loss && flaps !== undefined && isCounted) {
@@ -113,7 +104,7 @@ function flapsOf(
       [],
     { atMs: nowMs, isByCheck: view.status === "alive" },
   ].slice(-viewFlapFailures);
-  // A member that was flapping recently flaps again after a single loss.
+  // A member that was flapping recently flaps again after a single failure.
   const wasFlapping = flaps !== undefined &&
     stableAtMs(flaps) > nowMs - viewFlapWindowMs;
   const isFlapping = wasFlapping || losses.length === viewFlapFailures;
@@ -123,8 +114,7 @@ function flapsOf(
 }
 
 /**
- * The wait after a further loss. It doubles if the member had returned after
- * the previous wait.
+ * The wait after a further failure. It doubles if the member had returned after the previous wait.
  */
 function nextWaitMs(
   flaps: Flaps | undefined,
@@ -139,9 +129,8 @@ function nextWaitMs(
 }
 
 /**
- * How views show a lost member, with the reason if it flaps. The object is
- * reused while nothing visible changes, because lists compare members by
- * identity.
+ * How views show a failed member, with the reason if it flaps. The object is reused while nothing
+ * visible changes, because lists compare members by identity.
  */
 function lostView(
   view: ViewMember,
@@ -174,8 +163,8 @@ function appearanceOf({ status, ip, port, tags }: ViewMember): string {
 }
 
 /**
- * When a member no longer counts as flapping: `Infinity` while it is lost, and
- * `-Infinity` if it does not flap.
+ * When a member no longer counts as flapping: `Infinity` while its failure lasts, and `-Infinity`
+ * if it does not flap.
  */
 function stableAtMs({ waitMs, healthySinceMs }: Flaps): number {
   return waitMs === 0 ? -Infinity : healthySinceMs + waitMs;

@@ -1,9 +1,9 @@
 /**
  * The members of one view, each with the decision of `trafficByRole`.
  *
- * A change concerns only the role of the member, so the decisions about all other
- * roles are reused. Members without a role depend on the whole view. They are judged
- * each time, within a sample of it (`sample.ts`).
+ * A change concerns only the role of the member, so the decisions about all other roles are reused.
+ * Members without a role depend on the whole view. They are re-evaluated on every change, against a
+ * sample of it (`sample.ts`).
  */
 
 import type { CensusEntry } from "./census.ts";
@@ -14,7 +14,7 @@ import { hasStopped, sampleOf } from "./sample.ts";
 import { judgedMember, shownMember, withTrafficFlag } from "./shown.ts";
 import { isKept, offerAt, type Traffic, trafficOf } from "./traffic.ts";
 
-/** A member with the decision about it. */
+/** A member with its traffic decision. */
 export interface Judged {
   readonly entry: CensusEntry;
   /** The decision within its role. */
@@ -28,7 +28,7 @@ export interface Judged {
 export interface Judgement {
   /** Sorted by name. */
   readonly all: readonly Judged[];
-  /** The members that the whole view keeps, if it is one list of servers, by name. */
+  /** The members that are retained when the whole view is treated as one server list, by name. */
   readonly keptByWhole: ReadonlyMap<string, Traffic>;
   /** When the next flapping member may return; `Infinity` if none waits. */
   readonly returnMs: number;
@@ -37,16 +37,16 @@ export interface Judgement {
 /** Holds the latest values of a member, so that a change does not disturb the order. */
 interface Slot {
   entry: CensusEntry;
-  /** The member as the rule judges it. */
+  /** The member as it is passed to the traffic policy. */
   member: ViewMember;
-  /** Absent until it is first judged. */
+  /** Absent until it is first evaluated. */
   judged?: Judged;
 }
 
 export class JudgedMembers {
   readonly #slots = new Map<string, Slot>();
   readonly #roles = new Map<string, Set<Slot>>();
-  /** The roles that `judge` must judge again. */
+  /** The roles whose decisions `evaluate` must recompute. */
   #outdated = new Set<string>();
   /** The slots by name; `undefined` after a member was added or removed. */
   #sorted: readonly Slot[] | undefined;
@@ -101,7 +101,7 @@ export class JudgedMembers {
         slot.member = judgedMember(slot.entry, nowMs);
         const untilMs = waitsUntilMs(slot.entry);
         if (untilMs <= nowMs) continue;
-        // Time alone will change this role.
+        // A flap wait will end without any member change, so evaluate this role again.
         this.#outdated.add(role);
         returnMs = Math.min(returnMs, untilMs);
       }

@@ -6,7 +6,7 @@
  *
  *     serf tags -set port=8080 -set weight=3
  *
- * Any member can announce any tags, and readers write these values into
+ * Any member can announce any tags, and subscribers write these values into
  * configuration files. So a malformed value counts as absent.
  */
 
@@ -23,64 +23,69 @@ export interface ViewMember extends Member {
    */
   readonly sinceMs: number;
   /**
-   * Whether readers give it traffic. It is set only if this differs from
-   * `acceptsTraffic`; see `traffic.ts`.
+   * Whether the traffic policy (`traffic.ts`) gives it traffic. Set only if this differs from
+   * `acceptsTraffic`.
    */
   readonly getsTraffic?: boolean;
   /**
-   * Absent if the member works, was given up (`stopped.ts`), or is lost and was
-   * never seen working.
+   * The current outage. Absent if the member is healthy or was evicted (`stopped.ts`), or if its
+   * agent is down and it was never seen healthy.
    */
   readonly stop?: Stop | undefined;
   /** Set if it is alive, but its machine does not answer. */
   readonly isUnreachable?: true;
-  /** Set if a view keeps it, and therefore shows it as if it were healthy. */
+  /** Set if a view retains it, and therefore shows it as if it were healthy. */
   readonly isHeld?: true;
   /**
-   * The member as it is, if a view shows it otherwise (`shown.ts`). The rule in
-   * `traffic.ts` judges this one.
+   * The member's actual state, if a view presents a different one (`shown.ts`). The traffic policy
+   * evaluates the actual state.
    */
   readonly real?: ViewMember;
-  /** The member as it was at its last loss, if it is back but waits because it flaps. */
+  /**
+   * The member's state at its last failure, if it has recovered but is waiting out flap damping.
+   */
   readonly lastLoss?: ViewMember;
   /**
-   * Set if it flaps, and is therefore shown as it was when it was lost. The
-   * text is for people: "failed 3 times within 10 min, and stays out until it
-   * has been healthy for 1 min".
+   * Set if it flaps, and is therefore shown as it was at its last failure. The text is
+   * human-readable: "failed 3 times within 10 min, and stays out until it has been healthy for 1
+   * min".
    */
   readonly flapping?: string;
 }
 
-/** What this agent knows about a member that does not work. */
+/**
+ * The record of a member that has stopped accepting traffic for at least one service, for any
+ * reason: its agent is down, a check is critical, it is drained, or its weight became 0.
+ */
 export interface Stop {
-  /** When it stopped, on the monotonic clock. */
+  /** When the outage began, on the monotonic clock. */
   readonly atMs: number;
   /**
-   * Set for a live member with a critical check that this agent has never seen
-   * working, or has given up since. It has no grade, and is never a last server.
-   * `atMs` is when the agent found it so, and it is overdue from the start.
+   * Set for a live member with a critical check that this agent has never seen healthy, or has
+   * evicted since. The member has no priority tier, and is never a last-known-good server. `atMs`
+   * is when the agent noticed the critical check, and the outage is expired from the start.
    */
   readonly isUnseen?: true;
-  /** Whether `views.hold` has passed since then. */
+  /** Whether `views.hold` has passed since `atMs`. */
   readonly isOverdue: boolean;
-  /** The state of the tag `port`, or of the machine if there is no such tag. */
+  /** The probe state of the port in the `port` tag, or of the machine if there is no such tag. */
   readonly port: PortState;
   /** The states of other ports that lists use, by number. Read them with `portStateOf`. */
   readonly otherPorts?: ReadonlyMap<number, PortState> | undefined;
-  /** The agent's settings, which readers need for the rule. */
+  /** The agent's settings, which subscribers need to apply the traffic policy. */
   readonly rules: Pick<
     ViewSettings,
     "viewHoldMs" | "viewPortProbes" | "viewShrinkPercent" | "viewShrinkWindowMs"
   >;
 }
 
-/** The result of the dials so far; see `dials.ts`. */
+/** The result of the port probes so far; see `dials.ts`. */
 export type PortState = "unprobed" | "answers" | "silent" | "broken";
 
 /**
- * What the dials have found at a port of a member.
+ * The probe state of one of a member's ports.
  *
- * @param port the tag `port` if absent
+ * @param port the `port` tag if absent
  */
 export function portStateOf(
   { service, stop }: Pick<ViewMember, "service" | "stop">,
@@ -92,38 +97,38 @@ export function portStateOf(
     : stop.otherPorts?.get(port) ?? "unprobed";
 }
 
-/** The `stop` of a member that this agent has seen working. */
+/** The member's outage record, but only if this agent saw the member healthy before the outage. */
 export function seenStopOf({ stop }: ViewMember): Stop | undefined {
   return stop?.isUnseen ? undefined : stop;
 }
 
-/** A port counts as answering until a dial shows otherwise. */
+/** A port counts as responsive until a probe shows otherwise. */
 export function countsAsAnswering(state: PortState): boolean {
   return state === "answers" || state === "unprobed";
 }
 
-/** What a member says about its service, in its tags. */
+/** The service that a member describes in its tags. */
 export interface Service {
   /**
-   * The tag `addr`, or else the gossip address. An IP address is in its
+   * The `addr` tag, or else the gossip address. An IP address is in its
    * canonical form.
    */
   readonly address: string;
   readonly port: number | undefined;
   readonly ports: ReadonlyMap<string, number>;
-  /** The tag `weight`; 1 if absent. */
+  /** The `weight` tag; 1 if absent. */
   readonly weight: number;
   /**
-   * The tag `slot`: a position in a list that a replacement member can take
+   * The `slot` tag: a position in a list that a replacement member can take
    * over.
    */
   readonly slot: string | undefined;
-  /** The tag `backup=yes`. */
+  /** The `backup=yes` tag. */
   readonly isBackup: boolean;
-  /** The tag `drain=yes`: the member wants no new traffic. */
+  /** The `drain=yes` tag: the member wants no new traffic. */
   readonly isDraining: boolean;
   /**
-   * The tag `check` under the key "", and each `check.NAME` under NAME. Read
+   * The `check` tag under the key "", and each `check.NAME` under NAME. Read
    * them with `healthOf`.
    */
   readonly checks: ReadonlyMap<string, Health>;
@@ -148,7 +153,7 @@ export const ROLE_TAG = "role";
 export const DRAIN_TAG = "drain";
 /**
  * The tag that reports failing checks, such as `critical:web+db`. It is absent
- * while all checks pass. A tag `check.NAME` is only about the service at
+ * while all checks pass. A `check.NAME` tag is only about the service at
  * `port.NAME`.
  */
 export const CHECK_TAG = "check";
@@ -156,7 +161,7 @@ export const CHECK_TAG = "check";
 export const MORE_CHECKS = "more";
 /** Matches names of checks that are joined with "+". */
 const CHECK_NAMES = /^[\w.-]{1,32}(?:\+[\w.-]{1,32})*$/;
-/** The most characters in the list of names in a tag. */
+/** The maximum number of characters in the list of names in a tag. */
 export const CHECK_NAMES_MAX = 64;
 const HEALTHY: Health = { state: "healthy", checks: [] };
 const UNREACHABLE: Health = { state: "critical", checks: ["unreachable"] };
@@ -211,7 +216,7 @@ export function viewMemberOf(listed: ListedMember, sinceMs = 0): ViewMember {
   }, sinceMs);
 }
 
-/** The tag `role`; "" if the member has none. */
+/** The `role` tag; "" if the member has none. */
 export function roleOfMember({ tags }: Pick<Member, "tags">): string {
   return tags.get(ROLE_TAG) ?? "";
 }
@@ -277,7 +282,7 @@ function checksIn(
   return checks.size === 0 ? NO_CHECKS : checks;
 }
 
-/** Parses a value of the tag `check`; `undefined` if it is malformed. */
+/** Parses a value of the `check` tag; `undefined` if it is malformed. */
 function readHealth(value: string): Health | undefined {
   const [, state, names = ""] = /^(warning|critical):(.+)$/s.exec(value) ?? [];
   if (names.length > CHECK_NAMES_MAX || !CHECK_NAMES.test(names)) {
@@ -291,7 +296,7 @@ function readHealth(value: string): Health | undefined {
  * the critical check `unreachable`, because existing programs already know what
  * to do with a critical check.
  *
- * @param name the NAME of a tag `port.NAME`; "" for the member as a whole
+ * @param name the NAME of a `port.NAME` tag; "" for the member as a whole
  */
 export function healthOf(member: ViewMember, name = ""): Health {
   return member.isUnreachable ? UNREACHABLE : ownHealthOf(member, name);
@@ -301,7 +306,7 @@ export function healthOf(member: ViewMember, name = ""): Health {
  * The health of a service by the member's own checks, ignoring reachability:
  * the worse of the checks of the whole member and those of that service.
  *
- * @param name the NAME of a tag `port.NAME`; "" for the member as a whole
+ * @param name the NAME of a `port.NAME` tag; "" for the member as a whole
  */
 export function ownHealthOf({ service }: ViewMember, name = ""): Health {
   const whole = service.checks.get("") ?? HEALTHY;
@@ -310,8 +315,8 @@ export function ownHealthOf({ service }: ViewMember, name = ""): Health {
 }
 
 /**
- * Normalizes an IP address. Other programs show `FD00::0:2` as `fd00::2`, and
- * plug-ins compare the two texts.
+ * Normalizes an IP address. Other programs show `FD00::0:2` as `fd00::2`, and plug-ins compare the
+ * two strings.
  */
 function usualForm(address: string): string {
   const ip = parseIp(address);
@@ -323,11 +328,11 @@ export function isDraining(tags: ReadonlyMap<string, string>): boolean {
 }
 
 /**
- * Whether a member is ready for new traffic: it is alive, reachable and not
- * draining, and has no critical check. Views use this to detect losses. Whether
- * the member really gets traffic is decided in `traffic.ts`.
+ * Whether a member is ready for new traffic: it is alive, reachable and not draining, and has no
+ * critical check. Views use this to detect failures. Whether the member really gets traffic is
+ * decided in `traffic.ts`.
  *
- * @param name the NAME of a tag `port.NAME`; "" for the member as a whole
+ * @param name the NAME of a `port.NAME` tag; "" for the member as a whole
  */
 export function acceptsTraffic(member: ViewMember, name = ""): boolean {
   const { status, service: { isDraining, checks } } = member;

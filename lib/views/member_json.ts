@@ -8,21 +8,21 @@ import type { Member, MemberStatus } from "../serf/member/member.ts";
 import { healthOf, type ViewMember } from "./member.ts";
 import type { Held } from "./published.ts";
 
-/** What the tags of a member say about its service. */
+/** The service that a member describes in its tags. */
 export interface HttpService {
-  /** The tag `addr`, or else the gossip address. */
+  /** The `addr` tag, or else the gossip address. */
   readonly addr: string;
-  /** The tag `port`. */
+  /** The `port` tag. */
   readonly port?: number;
-  /** The tags `port.NAME`, by name. */
+  /** The `port.NAME` tags, by name. */
   readonly ports: Readonly<Record<string, number>>;
-  /** The tag `weight`, or else 1. */
+  /** The `weight` tag, or else 1. */
   readonly weight: number;
-  /** The tag `slot`. */
+  /** The `slot` tag. */
   readonly slot?: string;
-  /** Whether the member has the tag `backup=yes`. */
+  /** Whether the member has the `backup=yes` tag. */
   readonly backup: boolean;
-  /** Whether the member has the tag `drain=yes`, and wants no new traffic. */
+  /** Whether the member has the `drain=yes` tag, and wants no new traffic. */
   readonly drain: boolean;
   /**
    * The state of the member's checks; absent if all pass. A `critical` member
@@ -34,9 +34,7 @@ export interface HttpService {
    * incomplete.
    */
   readonly checks?: readonly string[];
-  /**
-   * The state of each service with a tag `port.NAME`, if it differs from `health`.
-   */
+  /** The state of each service with a `port.NAME` tag, if it differs from `health`. */
   readonly port_health?: Readonly<Record<string, "warning" | "critical">>;
 }
 
@@ -58,16 +56,19 @@ export interface HttpMember {
   readonly since: string;
   /** The estimated round-trip time from the agent; absent in `watchMembers`. */
   readonly rtt_ms?: number;
-  /** What its tags say about its service. */
+  /** The service that its tags describe. */
   readonly service: HttpService;
   /**
    * Whether programs that follow the list give it new traffic; present only
    * over HTTP.
    */
   readonly gets_work?: boolean;
-  /** Present if it is alive, but its machine answers nobody. `service.health` is then `critical`. */
+  /**
+   * Present if it is alive, but its machine responds to no member. `service.health` is then
+   * `critical`.
+   */
   readonly unreachable?: boolean;
-  /** Why it is kept out although it may be back; absent unless it flaps. */
+  /** Why it is excluded although it may have recovered; absent unless it flaps. */
   readonly flapping?: string;
 }
 
@@ -85,7 +86,7 @@ export interface HttpHeld {
    * it.
    */
   readonly until?: string;
-  /** The reason, for people. */
+  /** The human-readable reason. */
   readonly text: string;
 }
 

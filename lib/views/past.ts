@@ -1,9 +1,9 @@
 /**
- * Replays into a view engine what happened before the first view was opened.
+ * Replays into a view engine the member events from before the first view was opened.
  *
- * Most agents have no views until somebody asks for one, often because of an
- * incident. That view must agree with the views that were open all along: a
- * server that has worked has its grade, and a flapping member stays out.
+ * Most agents have no views until a client requests one, often because of an incident. That view
+ * must agree with the views that were open all along: a server that was healthy has its priority
+ * tier, and a flapping member stays excluded.
  */
 
 import type { MemberEvent } from "../serf/event.ts";
@@ -26,9 +26,8 @@ export interface PastEvent extends MemberEvent {
 }
 
 /**
- * Replays the events about members that have stopped working; without any, it
- * does nothing. Call it before the engine gets the present members for the
- * first time.
+ * Replays the events about members that have had an outage; if there are none, it does nothing.
+ * Call it before the engine gets the current members for the first time.
  */
 export function replayPast(
   engine: ViewEngine,
@@ -56,7 +55,7 @@ export function replayPast(
     for (const member of members) {
       if (before.has(member.name)) continue;
       const isNew = type === "member-join";
-      // We assume that the member was working before the first event about it.
+      // We assume that the member was healthy before the first event about it.
       before.set(member.name, isNew ? member : asWorking(member));
     }
   }

@@ -20,8 +20,7 @@ export interface PrometheusTarget {
 /**
  * Returns a target for each member that has the port.
  *
- * @param port a number, the NAME of a tag `port.NAME`, or `undefined` for the
- *   tag `port`
+ * @param port a number, the NAME of a `port.NAME` tag, or `undefined` for the `port` tag
  */
 export function targetsOf(
   members: readonly ViewMember[],

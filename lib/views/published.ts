@@ -1,7 +1,7 @@
 /**
- * The types that the readers of a view see.
+ * The types that the subscribers of a view see.
  *
- * A view is the list of members that match a selection, stabilised for readers
+ * A view is the list of members that match a selection, stabilised for subscribers
  * that act on it, such as proxies, name servers and dashboards.
  */
 
@@ -9,13 +9,13 @@ import type { Selection } from "../kit/selection.ts";
 import type { ViewMember } from "./member.ts";
 import type { Obstacle } from "./traffic.ts";
 
-/** Why a view does not follow the members at present. */
+/** Why a view is held, which means that it does not reflect the current member states. */
 export interface Held {
   /**
-   * - `shrink`: the view keeps members that have failed or are critical.
-   * - `alone`: this agent hears no other member, and does not believe failures.
-   * - `cold`: the agent has not met the cluster since it started. `members` is
-   *   empty and means nothing, so readers should keep the list that they have.
+   * - `shrink`: the view retains members that have failed or are critical.
+   * - `alone`: this agent is isolated from all other members, and ignores failures.
+   * - `cold`: the agent has not joined the cluster since it started. `members` is empty and means
+   *   nothing, so subscribers should keep the list that they have.
    */
   readonly by: "shrink" | "alone" | "cold";
   /** When the hold began, on the wall clock. */
@@ -25,7 +25,7 @@ export interface Held {
    * release ends it.
    */
   readonly untilMs: number | undefined;
-  /** Which members are kept, why and until when, for people. */
+  /** A human-readable explanation of which members are retained, why, and until when. */
   readonly text: string;
 }
 
@@ -39,31 +39,29 @@ export interface Published {
   /** The stabilised list for programs to act on, sorted by name. */
   readonly members: readonly ViewMember[];
   /**
-   * The members as this agent knows them now, for people. This is the same
-   * array as `members` unless the list is held or keeps flapping members out.
+   * The members in their actual current state, for display. This is the same array as `members`
+   * unless the list is held or excludes flapping members.
    */
   readonly current: readonly ViewMember[];
   /**
-   * The members that get traffic without being healthy, if the whole view is one
-   * list of servers. They are here even if a selection by status leaves them
-   * out of `members`.
+   * The retained members, which get traffic although unhealthy, if the whole view is one server
+   * list. They are here even if a selection by status leaves them out of `members`.
    */
   readonly kept: readonly ViewMember[];
   /**
-   * Which servers the view or its roles keep, why and until when; empty if all
-   * that get traffic are healthy.
+   * Which servers the view or its roles retain, why, and until when; empty if none are retained.
    */
   readonly keptText: string;
   /**
-   * Members that the node no longer knows and that are not in `members`. A
-   * reader that makes several lists from one view adds them, because one of
-   * those lists may need them as its last servers.
+   * Members that are neither in the node's member table nor in `members`. A subscriber that builds
+   * several lists from one view adds them, because one of those lists may need them as its
+   * last-known-good servers.
    */
   readonly forgotten: readonly ViewMember[];
   readonly held: Held | undefined;
 }
 
-/** The members for a reader that makes one list of servers from its view, sorted by name. */
+/** The members for a subscriber that builds one server list from its view, sorted by name. */
 export function withKept(
   { members, kept }: Published,
 ): readonly ViewMember[] {
@@ -75,7 +73,7 @@ export function withKept(
 
 const merged = new WeakMap<Published, readonly ViewMember[]>();
 
-/** The members for a reader that makes several lists from its view, sorted by name. */
+/** The members for a subscriber that builds several lists from its view, sorted by name. */
 export function withForgotten(published: Published): readonly ViewMember[] {
   const { members, forgotten } = published;
   if (forgotten.length === 0) return members;
@@ -95,8 +93,8 @@ export interface Difference {
 }
 
 /**
- * Compares two lists that are sorted by name. An unchanged member is the same object in
- * both, so this takes next to no time for it.
+ * Compares two lists that are sorted by name. An unchanged member is the same object in both, so it
+ * costs only an identity comparison.
  */
 export function differenceOf(
   before: readonly ViewMember[],
@@ -123,17 +121,17 @@ export function differenceOf(
   return { removed, added };
 }
 
-/** A reader that makes one list of servers from its view. */
+/** A subscriber that builds one server list from its view. */
 export interface ListReader {
   /**
-   * The reader's option `port` (see `offerAt`); `undefined` if it passes on
+   * The subscriber's `port` option (see `offerAt`); `undefined` if it passes on
    * only addresses.
    */
   readonly port: string | undefined;
 }
 
 /**
- * Whether the readers of a list give a member traffic, and why; `traffic.ts`
+ * Whether the subscribers of a list give a member traffic, and why; `traffic.ts`
  * decides it.
  */
 export interface TrafficStatus {
@@ -141,20 +139,17 @@ export interface TrafficStatus {
   /** The reason against giving it traffic; absent if there is none. */
   readonly obstacle?: Obstacle | "standby";
   /**
-   * Set if its check was already failing when this agent first saw it. Agents
-   * that saw it working may still keep it.
+   * Set if its check was already failing when this agent first saw it. Agents that saw it healthy
+   * may still retain it.
    */
   readonly isUnseen?: true;
   /** Why and until when it gets traffic in spite of the obstacle: `because ..., until ...`. */
   readonly kept?: string;
-  /** Set if its agent is lost, but the last dial of its service port found it answering. */
+  /** Set if its agent is down, but the last probe of its service port succeeded. */
   readonly portAnswers?: true;
-  /** The live member that has the address of this lost one. */
+  /** The live member that has taken over this member's address, if this member's agent is down. */
   readonly addressOwner?: string;
-  /**
-   * Why it stays out after it has recovered, such as `failed 3 times within 10
-   * min`.
-   */
+  /** Why it stays excluded after it has recovered, such as `failed 3 times within 10 min`. */
   readonly flapping?: string;
   /** When a flapping member returns if it stays healthy, on the wall clock. */
   readonly returnsMs?: number;
@@ -171,12 +166,12 @@ export interface LiveView {
   /**
    * Whether a member gets traffic; `undefined` if it is not in the selection.
    *
-   * @param reader if absent, each role counts as a separate list
+   * @param subscriber if absent, each role counts as a separate list
    */
   trafficStatusOf(name: string, reader?: ListReader): TrafficStatus | undefined;
   /**
-   * Gives up the selected members that are not healthy, and lets flapping
-   * members in, in all views of the agent. A cold view opens.
+   * Evicts the selected members that are unhealthy, and readmits flapping members, in all views of
+   * the agent. A cold view starts publishing.
    */
   release(): void;
   close(): void;
@@ -189,17 +184,17 @@ export interface OpenOptions {
    */
   readonly takesAnyStatus?: boolean;
   /**
-   * The ports that are dialed for this reader, each as for `offerAt`, or
-   * `NAMED_PORTS`. The default is the tag `port`, which `held` and `gets_work`
-   * are about. A reader that makes no list of servers passes none.
+   * The ports that are probed for this subscriber, each as for `offerAt`, or `NAMED_PORTS`. The
+   * default is the `port` tag, which `held` and `gets_work` refer to. A subscriber that builds no
+   * server list passes none.
    */
   readonly ports?: readonly string[];
 }
 
-/** In `OpenOptions.ports`, stands for every tag `port.NAME`. */
+/** In `OpenOptions.ports`, stands for every `port.NAME` tag. */
 export const NAMED_PORTS = "*";
 
-/** Where readers get their views. The agent has it as `agent.views`. */
+/** Where subscribers get their views. The agent has it as `agent.views`. */
 export interface ViewSource {
   /**
    * Opens a view. Equal selections share one view.

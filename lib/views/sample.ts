@@ -1,19 +1,19 @@
 /**
- * Shortens a large list of servers before `traffic.ts` judges it.
+ * Reduces a large server list to a sample, so that `traffic.ts` evaluates it faster.
  *
- * The rule reads two things about healthy servers: whether there is one, and whether
- * they are enough to leave out all servers that have stopped. Once they are enough,
- * further healthy servers change nothing for the others.
+ * The traffic policy needs only two facts about healthy servers: whether there is any, and whether
+ * there are enough to exclude all servers that are in an outage. Beyond that number, more healthy
+ * servers do not change the decisions about the other servers.
  */
 
 import { acceptsTraffic, type Stop, type ViewMember } from "./member.ts";
 
 /**
- * Returns a part of a list for which `trafficOf` decides as it does
- * for the whole list, both without ports and with the tag `port`. The part has every member
- * that a list could keep without it being healthy.
+ * Returns a subset of a list for which `trafficOf` decides as it does for the whole list, both
+ * without ports and with the `port` tag. The subset includes every unhealthy member that a list
+ * could retain.
  *
- * @param wanted members with which the part must begin
+ * @param wanted members with which the subset must begin
  */
 export function sampleOf(
   members: readonly ViewMember[],
@@ -31,7 +31,7 @@ export function sampleOf(
   return [...new Set([...wanted, ...start, ...stopped])];
 }
 
-/** Whether a list could keep a member that is not healthy. */
+/** Whether a member is in an outage or in flap damping, so that a server list could retain it. */
 export function hasStopped(member: ViewMember): boolean {
   const { stop, lastLoss } = member.real ?? member;
   return stop !== undefined || lastLoss !== undefined;
@@ -44,7 +44,7 @@ function isRegularAndHealthy(member: ViewMember, needsPort: boolean): boolean {
     (port !== undefined || !needsPort);
 }
 
-/** With so many healthy servers, these are less than `views.shrink_percent` of the list. */
+/** How many healthy servers make these servers less than `views.shrink_percent` of the list. */
 function healthyNeededFor(stopped: readonly ViewMember[]): number {
   const rules = stopped.map(stopOf).find((stop) => stop !== undefined)?.rules;
   const percent = rules?.viewShrinkPercent ?? 100;

@@ -1,20 +1,17 @@
 /**
- * Stores the members that an agent has seen working, in a file beside its
- * snapshot.
+ * Stores the members that an agent has seen healthy, in a file next to its snapshot.
  *
- * A restarted agent learns only of live members. If the servers of a list
- * restart at the same time, as in an upgrade of all machines, it would publish
- * an empty list. With this file, the rule (`traffic.ts`) still has them. Only
- * agents that have views write it.
+ * A restarted agent learns only of live members. If the servers of a list restart at the same time,
+ * as in an upgrade of all machines, it would publish an empty list. With this file, the traffic
+ * policy (`traffic.ts`) still has them. Only agents that have views write it.
  *
  *     {"members": [{"name": "web1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "web"]],
  *                   "stopped": 1767225600000, "failed": true, "broken": true}],
  *      "saved": 1767225660000, "format": 1, ...}
  *
- * Times are milliseconds of the wall clock. A member without `stopped` was
- * working when the file was written. `failed` says that its agent was lost
- * without a leave, and `broken` that its port had a break (`dials.ts`).
- * `broken_ports` has the numbers of its other ports that had one.
+ * Times are milliseconds of the wall clock. A member without `stopped` was healthy when the file
+ * was written. `failed` says that its agent went down without leaving, and `broken` that its port
+ * failed three consecutive probes (`dials.ts`). `broken_ports` lists its other ports that did so.
  */
 
 import { parseIp } from "../kit/address.ts";
@@ -86,8 +83,8 @@ export class ServersMemory {
    * Reads the members of the previous run, as `failed` unless they had left. An
    * unreadable file causes a warning and an empty result.
    *
-   * @param startedMs when this run began; members that were working count as
-   *   stopped then
+   * @param startedMs when this run began; for members that were healthy, the outage starts at this
+   *   time
    */
   async read(startedMs: number): Promise<readonly ViewMember[]> {
     const { path, warn } = this.#options;
@@ -148,8 +145,8 @@ export class ServersMemory {
 }
 
 /**
- * Chooses the members to store: those that work or have worked. If there are
- * too many, each role gets an equal share, the most recently working first.
+ * Chooses the members to store: all members that are or were healthy. If there are too many, each
+ * role gets an equal share, the most recently healthy first.
  */
 function storedOf(
   members: readonly ViewMember[],
@@ -218,7 +215,7 @@ function decodeServers(
         name,
         addr: parseIp(addr) as Uint8Array,
         port,
-        // A member that was working has not been seen to leave.
+        // No leave was seen for a member that was healthy when the file was written.
         status: failed === true || stopped === undefined ? "failed" : "left",
         tags: new Map(tags),
       };

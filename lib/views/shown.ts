@@ -1,15 +1,15 @@
 /**
- * How a view shows its members, after `traffic.ts` has judged them.
+ * How a view shows its members, after `traffic.ts` has evaluated them.
  *
- * Some programs select members by their status and health, and not by
- * `gets_work`. So that they follow the rule too, a view shows
+ * Some programs select members by their status and health, and not by `gets_work`. To make them
+ * follow the traffic policy too, a view shows
  *
  * - a failed or critical member that gets traffic as if it were healthy (held), and
- * - a flapping member that gets none as it was when it was lost.
+ * - a flapping member that gets no traffic as it was at its last failure.
  *
- * Such a copy has the member as it is in `real`, so that a reader can apply the
- * rule again to any part of the list. Readers compare members by identity, so
- * each copy is made only once.
+ * Each such copy has the member's actual state in `real`, so that a subscriber can apply the
+ * traffic policy again to any subset of the list. Subscribers compare members by identity, so each
+ * copy is made only once.
  */
 
 import type { CensusEntry } from "./census.ts";
@@ -24,7 +24,7 @@ import {
 } from "./member.ts";
 import { isKept, type Traffic } from "./traffic.ts";
 
-/** The member as the rule judges it. */
+/** The member as it is passed to the traffic policy, with its last failure during flap damping. */
 export function judgedMember(entry: CensusEntry, nowMs: number): ViewMember {
   const { view, flaps } = entry;
   const isWaiting = flaps !== undefined && waitsUntilMs(entry) > nowMs &&
@@ -35,9 +35,9 @@ export function judgedMember(entry: CensusEntry, nowMs: number): ViewMember {
 }
 
 /**
- * Whether a view shows a member as healthy, although it has failed or is critical.
- * Where that could last for ever, it does so only if the view has no healthy
- * member at all, because monitors read views too.
+ * Whether a view shows a member as healthy, although it has failed or is critical. If that could
+ * last indefinitely, the view does so only if the view has no healthy member at all, because
+ * monitoring systems read views too.
  */
 export function isHeld(traffic: Traffic, hasViewHealthy: boolean): boolean {
   const { member, need, obstacle } = traffic;
@@ -91,7 +91,7 @@ export function withTrafficFlag(
   return copyOf(member, "flagged", () => ({ ...member, getsTraffic }));
 }
 
-/** Whether two states of a member differ at most in facts that only the rule reads. */
+/** Whether two states of a member differ at most in fields that only the traffic policy reads. */
 export function looksSame(a: ViewMember, b: ViewMember): boolean {
   return a === b || VISIBLE.every((field) => a[field] === b[field]);
 }

@@ -1,26 +1,26 @@
 /**
- * The list of one view: it selects members from the census, has them judged
- * (`judged_members.ts`), and decides when readers see a change.
+ * The member list of one view. It selects members from `MemberStates`, applies the traffic policy
+ * (`judged_members.ts`), and decides when subscribers see a change.
  *
- * How soon a change is published, with the names of the settings `views.*`:
+ * How soon a change is published, with the names of the `views.*` settings:
  *
- * | Change                                      | Published                          |
- * | ------------------------------------------- | ---------------------------------- |
- * | stops, is forgotten or deselected           | immediately                        |
- * | is given up, or its time is up              | immediately                        |
- * | its port stops answering                    | immediately if the list keeps it,  |
- * |                                             | else like a join                   |
- * | joins, returns, has new tags or address     | after `wait_min` without a change, |
- * |                                             | but after `wait_max` at most       |
- * | returns, but flaps (`flaps.ts`)             | after it has stayed healthy        |
+ * | Change to a member                          | Published                           |
+ * | ------------------------------------------- | ----------------------------------- |
+ * | outage begins, is forgotten or deselected   | immediately                         |
+ * | is evicted, or its outage expires           | immediately                         |
+ * | its port stops responding                   | immediately if the list retains it, |
+ * |                                             | else like a join                    |
+ * | joins, returns, has new tags or address     | after `wait_min` without a change,  |
+ * |                                             | but after `wait_max` at most        |
+ * | returns, but flaps (`flaps.ts`)             | after it has stayed healthy         |
  *
- * A list is **cold** until the agent has met the cluster: it is empty and says
- * so. It is **held** while it shows members as healthy that are not (`shown.ts`).
- * That follows from the members and is no state of the list, so a view that is
- * opened during an incident shows what an older one shows.
+ * A list is **cold** until the agent has joined the cluster: it is empty, and `held` gives the
+ * reason. It is **held** while it shows unhealthy members as healthy (`shown.ts`). The hold is
+ * derived from the member states and not stored in the list, so a view that is opened during an
+ * incident agrees with older views.
  *
- * People who look at the cluster need the real state, above all in an incident.
- * So the list also publishes `current`.
+ * Operators need the actual state, especially during an incident. So the list also publishes
+ * `current`.
  */
 
 import type { Selector } from "../kit/selection.ts";
@@ -81,9 +81,9 @@ export class StableList {
   readonly #epoch: string;
   /** The selected members, known or forgotten. */
   readonly #selected = new JudgedMembers();
-  /** For each member that has changed since the last publication, its entry then, if it had one. */
+  /** The last published entry, if any, of each member that has changed since. */
   readonly #unpublished = new Map<string, Entry | undefined>();
-  /** The names of the members that got traffic then, without being healthy. */
+  /** The names of the members that were retained in the last publication. */
   #keptNames: ReadonlySet<string> = new Set();
   #cold: Held | undefined;
   #published: Published = { ...EMPTY, index: "" };
@@ -94,7 +94,7 @@ export class StableList {
   /** When the next flapping member may return. */
   #returnMs = Infinity;
 
-  /** Builds the list from a census that is already up to date. */
+  /** Builds the list from member states that are already up to date. */
   constructor(
     census: Census,
     selector: Selector,
@@ -114,7 +114,7 @@ export class StableList {
     this.publish(nowMs);
   }
 
-  /** What readers see now. Each change makes a new value. */
+  /** What subscribers see now. Each change makes a new value. */
   get published(): Published {
     return this.#published;
   }
@@ -124,7 +124,7 @@ export class StableList {
     return this.#selected.get(name) !== undefined;
   }
 
-  /** Whether the whole list, or the list of its role, keeps a member that is not healthy. */
+  /** Whether the whole list, or the list of its role, retains an unhealthy member. */
   keeps(name: string): boolean {
     return this.#keptNames.has(name);
   }
@@ -158,8 +158,8 @@ export class StableList {
   }
 
   /**
-   * Applies the result of `Census.takeChanges`. It may include members outside of
-   * the selection.
+   * Applies the result of `MemberStates.takeChanges`. It may include members outside of the
+   * selection.
    */
   update(changes: ReadonlyMap<string, boolean>, nowMs: number): void {
     let hasChanged = false;
@@ -194,7 +194,7 @@ export class StableList {
     else if (hasChanged) this.#schedule(nowMs);
   }
 
-  /** Treats this moment as a change, if a publication waits for a quiet moment. */
+  /** Restarts the quiet period of a pending publication, if there is one. */
   postpone(nowMs: number): void {
     if (this.#changedMs !== undefined) this.#schedule(nowMs);
   }
@@ -230,7 +230,7 @@ export class StableList {
     this.#returnMs = judgement.returnMs;
     const last = this.#published;
     const next = { ...this.#contentOf(judgement, nowMs) };
-    // An unchanged list keeps its array, so that readers can compare by identity.
+    // An unchanged list keeps its array, so that subscribers can compare by identity.
     for (const name of LIST_NAMES) {
       if (isSameList(next[name], last[name])) next[name] = last[name];
     }
@@ -292,7 +292,7 @@ export class StableList {
     };
   }
 
-  /** Describes the hold. It keeps its object while nothing about it changes. */
+  /** Describes the hold. The same object is returned while the hold is unchanged. */
   #heldOf(isAlone: boolean, held: readonly Traffic[]): Held | undefined {
     if (!isAlone && held.length === 0) return undefined;
     const { wallMs, aloneSinceMs = 0 } = this.#census;
@@ -316,10 +316,10 @@ export class StableList {
   }
 }
 
-/** It names no members, because `/readyz` shows it to anybody. */
+/** It names no members, because `/readyz` shows it to unauthenticated clients. */
 const ALONE_TEXT = `keeps all its servers ${ALONE_REASON}`;
 
-/** Whether a member has stopped, or its time is up, since it was published. */
+/** Whether a member's outage has begun or expired, or it was evicted, since it was published. */
 function isWorse(
   published: ViewMember,
   { view, unbelieved = view }: CensusEntry,

@@ -1,11 +1,11 @@
 /**
- * Decides when an agent gives up a member that has stopped working. No list
- * keeps such a member until it has worked again, except by point 3 of the rule if it is
- * alive and was not released.
+ * Decides when an agent evicts a member that is in an outage, by deleting its outage record. No
+ * server list retains an evicted member until it has been healthy again. The exception is point 3
+ * of the traffic policy, if the member is alive and was not released by an operator.
  *
- *     works ──▶ stopped ──`views.hold`──▶ overdue ──lost, and no list keeps it──▶ given up
- *                  │                                                                 ▲
- *                  └── forced out, released, or a live member has its address ───────┘
+ *     healthy ──▶ outage ──`views.hold`──▶ expired ──agent down, not retained──▶ evicted
+ *                   │                                                               ▲
+ *                   └── forced out, released, or a live member has its address ─────┘
  */
 
 import type { Census } from "./census.ts";
@@ -27,7 +27,10 @@ export function markOverdue(census: Census, nowMs: number): void {
   }
 }
 
-/** Gives up the lost and overdue members that neither their role nor a view keeps. */
+/**
+ * Evicts members whose agent is down and whose outage has expired, unless their role or a view
+ * retains them.
+ */
 export function giveUpOverdue(
   census: Census,
   isKeptByView: (name: string) => boolean,
@@ -46,7 +49,9 @@ export function giveUpOverdue(
   giveUp(census, overdue.filter((each) => !kept.has(each)));
 }
 
-/** For each of these members that is lost, the name of a live member with its gossip address. */
+/**
+ * Maps each given member whose agent is down to the live member that now has its gossip address.
+ */
 export function addressOwnersOf(
   members: readonly ViewMember[],
   { entries }: Census,
@@ -63,12 +68,14 @@ export function addressOwnersOf(
   return owners;
 }
 
-/** Gives up the lost members whose address a live member has. */
+/** Evicts the members whose agent is down and whose address a live member has taken over. */
 export function giveUpDisplaced(census: Census): void {
   giveUp(census, [...addressOwnersOf(census.stopped, census).keys()]);
 }
 
-/** Gives up these members, and the members that they have outlived. */
+/**
+ * Evicts these members, and members of their roles with much older outages (`evictOlderOutages`).
+ */
 export function giveUp(census: Census, members: readonly ViewMember[]): void {
   giveUpOutlived(
     census,
@@ -80,10 +87,11 @@ export function giveUp(census: Census, members: readonly ViewMember[]): void {
 }
 
 /**
- * Call this when members no longer count for their roles. Members that stopped
- * long before them would otherwise become the last servers, so they are given up.
+ * Call this when members no longer count for their roles. Members whose outage began more than
+ * `views.shrink_window` earlier would otherwise become the last-known-good servers, so they are
+ * evicted, unless they may still have a priority tier.
  *
- * @param gone each member with the time until which it worked
+ * @param gone each member with the time until which it was healthy
  */
 export function giveUpOutlived(
   census: Census,

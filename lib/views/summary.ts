@@ -3,21 +3,21 @@
  *
  *     2 of 5 get traffic; web2 fails its check http, web3 is unreachable, web1 is drained
  *
- * `traffic.ts` decides who gets traffic. This file only counts and judges the
- * result, for `doctor`, `top`, `plugin status`, the dashboard and `/metrics`.
+ * `traffic.ts` decides who gets traffic. This file only counts and rates the result, for `doctor`,
+ * `top`, `plugin status`, the dashboard and `/metrics`.
  *
  * | Level | The group                                                             |
  * | ----- | --------------------------------------------------------------------- |
- * | fail  | has a broken server and no healthy one, or must keep a broken server  |
+ * | fail  | has a broken server and no healthy one, or retains a broken server    |
  * | warn  | has a broken server, or a failing side service                        |
  * | note  | has servers out of service on purpose, or a check that only warns     |
- * | ok    | has nothing of that                                                   |
+ * | ok    | has none of these                                                     |
  *
- * A role is judged by its main service, the one at the tag `port`. Of a member without
- * that tag, every service counts.
+ * A role is rated by its main service, which the `port` tag names. For a member without that tag,
+ * every service counts.
  *
- * A member that is drained or has left is not broken, because an operator meant
- * that. The exception is a drain that a failed deploy has left.
+ * A member that is drained or has left is not broken, because an operator intended that. The
+ * exception is a drain that a failed deploy has left behind.
  */
 
 import { DRAIN_REASON_TAG, failedRolloutIn } from "../kit/drain_tags.ts";
@@ -42,14 +42,14 @@ export type SummaryLevel = "ok" | "note" | "warn" | "fail";
 /** The levels, from the best to the worst. */
 export const LEVELS: readonly SummaryLevel[] = ["ok", "note", "warn", "fail"];
 
-/** A server that is not simply healthy. */
+/** A server with a state worth reporting. */
 export interface ServerRemark {
   readonly name: string;
   /**
-   * `down` is a healthy member that a load balancer has taken out by its own check.
-   * `warning` has a check that warns, or a critical check of a side service.
-   * `flapping` is kept out because it failed often, and `recovered` is needed in spite of that.
-   * `damped` has checks that pass again, but still count as critical; only a query to the member shows that.
+   * `down` is a healthy member that a load balancer has taken out by its own check. `warning` has a
+   * check that warns, or a critical check of a side service. `flapping` is excluded because it
+   * failed often, and `recovered` is flapping but gets traffic because it is needed. `damped` has
+   * checks that pass again, but still count as critical; only a query to the member shows that.
    */
   readonly state:
     | "failed"
@@ -69,7 +69,7 @@ export interface ServerRemark {
   readonly gets_traffic: boolean;
 }
 
-/** The state of a group of servers, as the ports send it. */
+/** The state of a group of servers, as the RPC and HTTP APIs return it. */
 export interface ServersSummary {
   readonly level: SummaryLevel;
   /** How many servers it has. Members that left count only while they get traffic. */
@@ -80,24 +80,24 @@ export interface ServersSummary {
   readonly healthy: number;
   /** How many get traffic although they are not healthy. */
   readonly kept: number;
-  /** The counts for people, such as `2 of 5 get traffic`. */
+  /** The human-readable counts, such as `2 of 5 get traffic`. */
   readonly text: string;
-  /** What is special about its servers, such as `web3 is unreachable`; the worst first. */
+  /** Notable server states, such as `web3 is unreachable`; the worst first. */
   readonly details: readonly string[];
   /** The first 100 of these servers, the worst first. */
   readonly members: readonly ServerRemark[];
 }
 
-/** The summary of the members with one value of the tag `role`. */
+/** The summary of the members with one value of the `role` tag. */
 export interface RoleSummary extends ServersSummary {
   /** Empty for the members without a role. */
   readonly role: string;
 }
 
-/** `side-critical` has a critical check of a side service. The ports send it as `warning`. */
+/** `side-critical` has a critical check of a side service. The APIs report it as `warning`. */
 type State = ServerRemark["state"] | "side-critical";
 
-/** The states, the worst first, each with its level and its words for one and for several. */
+/** The states, the worst first, each with its level and its singular and plural wording. */
 const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
   {
     "failed": ["warn", "has failed", "have failed"],
@@ -140,11 +140,11 @@ const SERVER_STATES = Object.keys(STATES) as readonly State[];
 
 const MEMBERS_MAX = 100;
 const DETAILS_MAX = 8;
-/** The most names in one detail. */
+/** The maximum number of names in one detail. */
 const NAMES_MAX = 3;
 
 interface Server extends Omit<ServerRemark, "state"> {
-  /** `undefined` if there is nothing to say. */
+  /** `undefined` if there is nothing to report. */
   readonly state: State | undefined;
   /** The checks that the state is about; empty for other states. */
   readonly checks: string;
@@ -161,8 +161,8 @@ export type RoleCache = Map<string, {
 type CurrentOf = (member: ViewMember) => ViewMember | undefined;
 
 /**
- * Summarizes each role of a view of all members, the worst first. A role whose
- * members have all left is included for `views.hold` more.
+ * Summarizes each role of a view of all members, the worst first. A role whose members have all
+ * left is included until `views.hold` has passed.
  *
  * @param down the members that a load balancer of this agent has taken out
  * @param damped the members whose critical checks all pass again
@@ -222,16 +222,16 @@ function roleSummary(
   );
   if (isRetired || servers.length === 0) return undefined;
   const summary = summarize(servers);
-  // Members without a role do not stand in for each other, so they cannot be down as a group.
+  // Members without a role are not interchangeable, so they cannot be down as a group.
   const isCapped = role === "" && summary.level === "fail";
   return { role, ...summary, ...(isCapped && { level: "warn" }) };
 }
 
 /**
- * Summarizes the list of a load balancer. Such a list is there to serve, so it is
- * at fault without a healthy server even if an operator meant that.
+ * Summarizes the list of a load balancer. A load balancer without a healthy server is always
+ * reported as a problem, even if an operator removed the servers on purpose.
  *
- * @param port the plug-in's option `port`
+ * @param port the plug-in's `port` option
  */
 export function listSummary(
   published: Published,
@@ -242,7 +242,7 @@ export function listSummary(
   const traffic = trafficOf(members, offerAt(port)).map((
     each,
   ): Traffic =>
-    // The rule ignores ports if no member has one, but a balancer cannot.
+    // The traffic policy ignores ports if no member has one, but a balancer cannot.
     each.port === undefined && each.state !== "out"
       ? { ...each, state: "out", obstacle: "port" }
       : each
@@ -305,7 +305,7 @@ function serversOf(
   return traffic.flatMap((each): Server[] => {
     const { name } = each.member;
     const current = currentOf(each.member);
-    // An agent that hears nobody lists failed members as alive.
+    // An isolated agent lists failed members as alive.
     const member = current ?? each.member.real ?? each.member;
     const isActive = each.state === "active";
     const isPast = current === undefined ||

@@ -1,32 +1,33 @@
 /**
- * The one rule for who gets traffic; `docs/reference/traffic.md` states it for operators.
- * Plug-ins, DNS, the Consul API, `serf why` and rollouts pass in their members,
+ * The traffic policy, which decides which servers get traffic. `docs/reference/traffic.md` states
+ * it for operators. Plug-ins, DNS, the Consul API, `serf why` and rollouts pass in their members,
  * and only translate the result into their format.
  *
- * The rule is a pure function of facts about the members. It reads no clock and
- * remembers no earlier list. `stopped.ts` keeps the facts, and `dials.ts` finds
- * out whether a port answers.
+ * The policy is a pure function of the member states. It reads no clock and does not depend on
+ * earlier results. `census.ts` and `stopped.ts` maintain the outage records, and `dials.ts` probes
+ * the ports. Servers are ranked in priority tiers:
  *
- * | Grade | The server                                                 |
- * | ----- | ---------------------------------------------------------- |
- * | A     | is healthy                                                 |
- * | B     | has lost its agent, but its port answers; or it flaps      |
- * | C     | has a critical check, but its port answers                 |
+ * | Tier | Server state                                                 |
+ * | ---- | ------------------------------------------------------------ |
+ * | A    | healthy                                                      |
+ * | B    | its agent is down, but its port responds; or it is flapping  |
+ * | C    | a check is critical, but its port responds                   |
  *
- * 1. A list has the best grade. While that is fewer than half of all graded
- *    servers, it gets the next grade too. Backups serve only if one has a better
- *    grade than every regular server.
- * 2. B and C last for `views.hold`. While no server is healthy, their time stands
- *    still at the moment when the last one stopped.
- * 3. Without any grade, live servers that answer get the traffic, even if they
- *    were never healthy, or else the last servers.
+ * 1. A server list contains the best non-empty tier. While it contains fewer than half of all
+ *    servers that have a tier, the next tier is added. Backups serve only if a backup is in a
+ *    better tier than every regular server.
+ * 2. A server stays in tier B or C for `views.hold`. While no server is healthy, that timer is
+ *    paused at the moment when the last server became unhealthy.
+ * 3. If no server has a tier, traffic goes to the live servers whose ports respond, even if they
+ *    were never healthy. If there are none, it goes to the last-known-good servers, whose outages
+ *    began within `views.shrink_window` of the most recent outage.
  *
- * A member that left has no grade while a live server that answers was healthy
- * more recently.
+ * An unhealthy server that gets traffic is "retained". A member that has left has no tier if a live
+ * server with a responsive port was healthy more recently.
  *
- * An agent that hears nobody does not believe failures at all (`engine.ts`).
+ * An isolated agent ignores failures altogether (`engine.ts`).
  *
- * Source: Envoy's panic threshold, applied only to servers whose ports answer.
+ * Source: Envoy's panic threshold, applied only to servers whose ports respond.
  */
 
 import {
@@ -49,20 +50,20 @@ export type Obstacle =
   | "drain"
   | "unreachable"
   | "check"
-  /** It has no port, while the reader needs ports and others have one. */
+  /** It has no port, while the subscriber needs ports and others have one. */
   | "port"
   | "weight"
   | "flapping";
 
 export type Grade = "A" | "B" | "C";
 
-/** Why a list has a server in spite of an obstacle. */
+/** Why a server list retains a server in spite of an obstacle. */
 export type Need = "tooFewHealthy" | "noneHealthy" | "lastServer";
 
-/** The service of a member that a reader is interested in. */
+/** The service of a member that a subscriber is interested in. */
 export interface Offer {
   /**
-   * The NAME of a tag `port.NAME`, whose checks then count too; "" for the member
+   * The NAME of a `port.NAME` tag, whose checks then count too; "" for the member
    * as a whole.
    */
   readonly service: string;
@@ -83,13 +84,13 @@ export interface Traffic {
   /** Set if it is active in spite of its obstacle. */
   readonly need: Need | undefined;
   /**
-   * The service port; `undefined` if the member has none, or the reader does
+   * The service port; `undefined` if the member has none, or the subscriber does
    * not use ports.
    */
   readonly port: number | undefined;
 }
 
-/** A member with the facts that the rule reads. */
+/** A member with the inputs of the traffic policy. */
 interface Candidate {
   readonly member: ViewMember;
   readonly port: number | undefined;
@@ -100,9 +101,9 @@ interface Candidate {
   readonly isCritical: boolean;
   readonly isLost: boolean;
   readonly hasLeft: boolean;
-  /** Absent unless it was seen working. */
+  /** Absent unless it was seen healthy before the outage. */
   readonly stop: Stop | undefined;
-  /** Whether it has a `stop` of any kind, and the port that the list uses counts as answering. */
+  /** Whether it has an outage record of any kind, and the list's port counts as responsive. */
   readonly answers: boolean;
   grade: Grade | undefined;
   isActive: boolean;
@@ -115,7 +116,7 @@ const GRADES: readonly Grade[] = ["A", "B", "C"];
  * Decides which of a group of interchangeable members get traffic.
  *
  * @param members the members, in any status
- * @param offerOf returns a member's service and port; omit it for a reader that
+ * @param offerOf returns a member's service and port; omit it for a subscriber that
  *   passes on only addresses
  * @returns an entry for each member, in the same order
  */
@@ -130,8 +131,8 @@ export function trafficOf(
   );
   const allowed = all.filter(({ isAllowed }) => isAllowed);
   const isAnyHealthy = allowed.some((each) => !each.isLost && !each.isCritical);
-  // Drained members count here. Otherwise draining the last server would bring
-  // back members that stopped long ago.
+  // Drained members count here. Otherwise draining the last server would bring back members whose
+  // outages began long ago.
   const lastMs = isAnyHealthy ? undefined : all.reduce(
     (ms, { stop }) => Math.max(ms, stop?.atMs ?? -Infinity),
     -Infinity,
@@ -161,10 +162,10 @@ export function trafficOf(
 }
 
 /**
- * Point 2, and the definition of the grades.
+ * Assigns a server's priority tier, with the time limit from point 2 of the policy.
  *
- * @param lastMs when the last server stopped; `undefined` while one is healthy
- * @param liveMs when the last live server whose port answers stopped
+ * @param lastMs when the most recent outage began; `undefined` while any server is healthy
+ * @param liveMs when the most recent outage of a live server with a responsive port began
  */
 function gradeOf(
   { obstacle, isCritical, hasLeft, stop, answers }: Candidate,
@@ -183,7 +184,7 @@ function gradeOf(
   return isCritical ? "C" : "B";
 }
 
-/** Points 1 and 3. */
+/** Chooses the servers that get traffic, by points 1 and 3 of the policy. */
 function choose(
   allowed: readonly Candidate[],
   lastMs: number | undefined,
@@ -212,9 +213,9 @@ function choose(
   return { chosen: regularFirst(last), need: "lastServer" };
 }
 
-/** Takes grade after grade, until the servers left out are few enough. */
+/** Adds tiers, best first, until at most `views.shrink_percent` of the servers are excluded. */
 function bestGrades(graded: readonly Candidate[]): readonly Candidate[] {
-  // Every server below A has a stop, and all stops have the same rules.
+  // Every server below tier A has an outage record, and all records share the same settings.
   const rules = graded.find(({ stop }) => stop !== undefined)?.stop?.rules;
   const leftOutMax = graded.length * (rules?.viewShrinkPercent ?? 100) / 100;
   let chosen: readonly Candidate[] = [];
@@ -280,10 +281,10 @@ export function isKept({ need }: Traffic): boolean {
 }
 
 /**
- * Turns a reader's option `port` into the function `offerOf` for `trafficOf`.
+ * Turns a subscriber's `port` option into the function `offerOf` for `trafficOf`.
  *
- * @param port a number for all members, the NAME of a tag `port.NAME`, or ""
- *   for the tag `port`
+ * @param port a number for all members, the NAME of a `port.NAME` tag, or ""
+ *   for the `port` tag
  */
 export function offerAt(port: string): (member: ViewMember) => Offer {
   if (port === "") {
@@ -294,8 +295,8 @@ export function offerAt(port: string): (member: ViewMember) => Offer {
 }
 
 /**
- * Applies `trafficOf` to each role separately, with the tag `port`. A member
- * without a role is judged within the whole list, ignoring ports.
+ * Applies `trafficOf` to each role separately, with the `port` tag. A member
+ * without a role is evaluated within the whole list, ignoring ports.
  *
  * @returns an entry for each member, in the same order
  */

@@ -1,9 +1,9 @@
 /**
- * Explains in sentences why a member that answers gets traffic, or gets none.
+ * Explains in sentences why a reachable member does or does not get traffic.
  *
- * `traffic.ts` makes the decision; this file adds what the member reports about
- * its checks. The explanation is certain unless this agent started after the
- * failure, because other agents may then still keep the member.
+ * `traffic.ts` makes the decision; this file adds what the member reports about its checks. The
+ * explanation is certain unless this agent started after the failure, because other agents may then
+ * still retain the member.
  */
 
 import { DRAIN_REASON_BYTES_MAX, failedRolloutIn } from "../kit/drain_tags.ts";
@@ -54,7 +54,7 @@ export interface FailingCheck {
   readonly heldUntil?: string;
 }
 
-/** A `TrafficStatus` with texts for people. */
+/** A `TrafficStatus` with human-readable details. */
 export interface DescribedTraffic
   extends Omit<TrafficStatus, "returnsMs" | "kept"> {
   readonly kept?: string | undefined;
@@ -64,7 +64,7 @@ export interface DescribedTraffic
   readonly drainsSince?: string | undefined;
   /** The reason that the operator gave for the drain. */
   readonly drainReason?: string | undefined;
-  /** The plug-ins of the asked agent whose lists give it traffic. */
+  /** The plug-ins on the queried agent whose lists give it traffic. */
   readonly lists: readonly string[];
 }
 
@@ -79,9 +79,9 @@ export interface WorkReport {
   readonly text: string;
 }
 
-/** The most characters of a check's output that are quoted. */
+/** The maximum number of characters of a check's output that are quoted. */
 const OUTPUT_CHARS = 120;
-/** The most members that a sentence names. */
+/** The maximum number of members that a sentence names. */
 const NAMES_MAX = 5;
 /**
  * Why a healthy member may get no traffic. These cases are intended, or
@@ -193,13 +193,13 @@ export function trafficReport(
   };
 }
 
-/** Why an agent that hears nobody keeps a failed member. */
+/** Why an isolated agent retains a failed member. */
 export const ALONE_REASON =
   "because this agent hears no other member, until it hears one";
 
 /**
- * Says why and until when a list keeps a server that is not healthy. The log,
- * `held`, `serf why` and `serf plugin status` all use these words.
+ * Says why and until when a list retains an unhealthy server. The log, `held`, `serf why` and
+ * `serf plugin status` all use these words.
  *
  * @param wallMs converts an instant of the monotonic clock to the wall clock
  */
@@ -218,13 +218,13 @@ export function keptReason(
   return `because ${need} (${stateText(traffic)}), until ${end}`;
 }
 
-/** Whether a kept server would still have its grade if another became healthy now. */
+/** Whether a retained server would stay in its tier if another server became healthy now. */
 function hasGradeBesideHealthy({ member, grade }: Traffic): boolean {
   const real = member.real ?? member;
   return grade !== undefined && !isLeaving(real) && !real.stop?.isOverdue;
 }
 
-/** When time takes a kept server out of its list; `undefined` if it never does. */
+/** When the retention of a server times out; `undefined` if it has no time limit. */
 export function keptUntilMs(
   { member, need, obstacle }: Traffic,
 ): number | undefined {
@@ -252,8 +252,8 @@ function stateText({ member, need, obstacle, port }: Traffic): string {
 }
 
 /**
- * Names the kept servers with their reasons: `keeps "a", "b" because ...`. Servers
- * in the same state share the reason of the one that stays longest.
+ * Names the retained servers with their reasons: `keeps "a", "b" because ...`. Servers in the same
+ * state share the reason of the server that is retained longest.
  */
 export function keptText(
   kept: readonly Traffic[],
@@ -270,7 +270,7 @@ export function keptText(
 }
 
 /**
- * Describes the hold of a list that keeps these servers.
+ * Describes the hold of a list that retains these servers.
  *
  * @param held at least one server
  */
@@ -300,7 +300,7 @@ export function namesText(names: readonly string[]): string {
   return shown.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
-/** Says how an operator ends what `keptText` describes. */
+/** Tells the operator how to remove the servers that `retainedText` names. */
 export const FORCE_LEAVE_ADVICE =
   "For a member that is gone for good, run `serf force-leave NAME` at this agent";
 

@@ -1,10 +1,10 @@
 /**
- * Tracks which service ports the readers of a view use. Only those are dialed.
- * A port stays in use for a short time after its last reader, because many
- * readers poll.
+ * Tracks which service ports the subscribers of a view use. Only those are probed.
+ * A port stays in use for a short time after its last subscriber, because many
+ * subscribers poll.
  */
 
-/** How long a port is still dialed after its last reader has closed the view. */
+/** How long a port is still probed after its last subscriber has closed the view. */
 export const PORT_LINGER_MS = 30_000;
 
 export class UsedPorts {
@@ -17,7 +17,7 @@ export class UsedPorts {
     return [...this.#uses.keys()];
   }
 
-  /** When `expire` has work; `Infinity` if every port has a reader. */
+  /** When the next unused port expires; `Infinity` if every port has a subscriber. */
   get nextMs(): number {
     return this.#uses.values().reduce(
       (ms, { readers, untilMs }) => readers > 0 ? ms : Math.min(ms, untilMs),
@@ -25,7 +25,7 @@ export class UsedPorts {
     );
   }
 
-  /** Adds a reader, and returns whether one of its ports was not in use. */
+  /** Adds a subscriber, and returns whether one of its ports was not in use. */
   add(ports: readonly string[]): boolean {
     const { size } = this.#uses;
     for (const port of ports) {
@@ -35,7 +35,7 @@ export class UsedPorts {
     return this.#uses.size > size;
   }
 
-  /** Removes a reader that was added with these ports. */
+  /** Removes a subscriber that was added with these ports. */
   remove(ports: readonly string[], nowMs: number): void {
     for (const port of ports) {
       const readers = (this.#uses.get(port)?.readers ?? 1) - 1;
@@ -43,7 +43,7 @@ export class UsedPorts {
     }
   }
 
-  /** Drops the ports whose time is up, and returns whether there were any. */
+  /** Drops the unused ports whose linger time has passed, and returns whether there were any. */
   expire(nowMs: number): boolean {
     const { size } = this.#uses;
     for (const [port, { readers, untilMs }] of this.#uses) {

@@ -1,14 +1,14 @@
 /**
- * Connects the view engine to a running agent: reads changed members, runs the
- * timer and the dials, notifies readers and logs holds.
+ * Connects the view engine to a running agent: reads changed members, runs the timer and the port
+ * probes, notifies subscribers and logs holds.
  *
  *     node ──changed names──▶ timer ──changed members──▶ view engine ──▶ subscribers
  *
- * Equal selections share a view. A view stays up to date after its last reader
- * has closed it, so a reader that only polls still gets a stable list whose
- * index keeps counting. Its dials end soon after its last reader (`used_ports.ts`).
+ * Equal selections share a view. A view stays up to date after its last subscriber has closed it,
+ * so a subscriber that only polls still gets a stable list whose index keeps counting. Its probes
+ * end soon after its last subscriber has closed it (`used_ports.ts`).
  *
- * `stable_list.ts` says when a list changes, and `traffic.ts` who gets traffic.
+ * `stable_list.ts` says when a list changes, and `traffic.ts` which servers get traffic.
  */
 
 import { conditionText } from "../kit/conditions.ts";
@@ -59,10 +59,10 @@ export { dialPorts } from "./dial_port.ts";
 export const REFRESH_INTERVAL_MS = 100;
 /**
  * How long to wait for further changes. When many members fail together, the
- * updates arrive in several packets, and each new list wakes all its readers.
+ * updates arrive in several packets, and each new list wakes all its subscribers.
  */
 const GATHER_MS = 5;
-/** How often an agent that hears nobody checks whether that has ended. */
+/** How often an isolated agent checks whether it receives messages again. */
 const LISTEN_INTERVAL_MS = 500;
 /**
  * How many members are read for the first view before the agent's other tasks
@@ -75,7 +75,7 @@ const READ_AT_ONCE = 256;
  */
 const CLOCK_SLACK_MS = 1_000;
 /**
- * The most views that are kept up to date. Beyond this, views without readers
+ * The maximum number of views that are kept up to date. Beyond this, views without subscribers
  * are closed.
  */
 const VIEWS_MAX = 64;
@@ -85,12 +85,12 @@ const VIEWS_MAX = 64;
  */
 const LOG_RATE = { perSecond: 1, burst: VIEWS_MAX };
 /**
- * When the log warns about a view that stays cold, or keeps servers that are not
- * healthy. The first warning waits for longer than a restart takes.
+ * When the log warns about a view that stays cold, or retains unhealthy servers. The first warning
+ * waits for longer than a restart takes.
  */
 const REMINDERS = { firstMs: 60_000, everyMs: 600_000 };
 
-/** The events that the agent has seen lately, from which a new view learns the past. */
+/** The agent's recent events, which are replayed when the first view is opened. */
 export interface RecentEvents {
   recent(next: number, max: number): {
     readonly records: readonly {
@@ -109,13 +109,13 @@ export interface ViewDriverOptions {
     SerfView,
     "isPruned" | "metMember" | "members" | "statusMs"
   >;
-  /** Whether the machine of a live member is silent. */
+  /** Whether the machine of a live member is unreachable. */
   isUnreachable?(name: string): boolean;
-  /** Whether no member has been heard for a while. */
+  /** Whether no message has arrived from any member for a while. */
   hearsNobody?(nowMs: number): boolean;
-  /** Whether the node may be in the middle of a large exchange of state. */
+  /** Whether the node may be in the middle of a large push/pull. */
   isMerging?(): boolean;
-  /** Makes the connections of a dial. It never rejects. */
+  /** Runs a port probe. It never rejects. */
   dial(dial: Dial, closed: AbortSignal): Promise<Replies>;
   /**
    * The file that keeps the servers across a restart; absent if the agent has
@@ -177,7 +177,7 @@ export class ViewDriver implements ViewSource {
    */
   #isRestored = false;
   readonly #closed = new AbortController();
-  /** The dials that have ended since the last refresh. */
+  /** The probes that have ended since the last refresh. */
   #dialed: (readonly [Dial, Replies])[] = [];
 
   constructor(options: ViewDriverOptions) {
@@ -199,7 +199,7 @@ export class ViewDriver implements ViewSource {
     });
   }
 
-  /** See `Census.forgotten`. */
+  /** See `MemberStates.forgotten`. */
   get forgotten(): ReadonlyMap<string, ViewMember> {
     return this.#engine.census.forgotten;
   }
@@ -211,10 +211,7 @@ export class ViewDriver implements ViewSource {
     await this.#memory?.close();
   }
 
-  /**
-   * Stops keeping a member that an operator has removed. The node may no longer
-   * know it.
-   */
+  /** Evicts a member that an operator has removed. It need not be in the node's member table. */
   giveUp(name: string): void {
     if (this.#closed.signal.aborted || this.#refreshedMs === -Infinity) return;
     this.#refresh();
@@ -288,7 +285,7 @@ export class ViewDriver implements ViewSource {
   }
 
   /**
-   * Waits for the dials that a new reader has started. Otherwise a reader that asks only
+   * Waits for the probes that a new subscriber has started. Otherwise a subscriber that reads only
    * once would get servers that have been dead for minutes.
    */
   async #firstDials({ list }: SharedView): Promise<void> {
@@ -297,7 +294,7 @@ export class ViewDriver implements ViewSource {
     while (this.#engine.isAnyUntried && monotonicMs() < endMs) {
       if (!await pause(4 * GATHER_MS, this.#closed.signal)) return;
     }
-    // Results that are not urgent would otherwise come too late for this reader.
+    // Results that are not urgent would otherwise come too late for this subscriber.
     if (hasWaited) list.publish(monotonicMs());
     this.#publish();
   }
@@ -309,7 +306,7 @@ export class ViewDriver implements ViewSource {
   async #readAll(): Promise<void> {
     const { startedMs, rules } = this.#options;
     // After that time, the members of the previous run have either returned or
-    // are gone for good.
+    // are gone permanently.
     if (this.#memory && monotonicMs() < startedMs + rules.viewHoldMs) {
       this.#engine.restore(await this.#memory.read(startedMs));
     }
@@ -363,7 +360,7 @@ export class ViewDriver implements ViewSource {
 
   /**
    * If there are too many views, closes the least recently opened views that
-   * have no readers.
+   * have no subscribers.
    */
   #closeIdle(): void {
     for (const [key, { readers, list }] of this.#views) {
@@ -391,7 +388,7 @@ export class ViewDriver implements ViewSource {
   #changeAll(): void {
     const { engine } = this.#options;
     for (const { name } of engine.members()) {
-      // The views have their own memory of the members before a restart.
+      // Skip members that are known only from before a restart: the views persist their own.
       if (engine.metMember(name)) this.#changed.set(name, undefined);
     }
   }
@@ -423,7 +420,7 @@ export class ViewDriver implements ViewSource {
       this.#changed.clear();
       for (const change of changes) this.#noteLooseTags(change, nowMs);
       if (this.#refreshedMs === -Infinity) {
-        // The silence of the present says nothing about earlier failures.
+        // The agent may be isolated now, but that must not apply to the replayed failures.
         this.#engine.handleSilence(false, nowMs);
         replayPast(this.#engine, changes, this.#pastEvents(nowMs));
       }
@@ -500,7 +497,7 @@ export class ViewDriver implements ViewSource {
         try {
           call(published);
         } catch (error) {
-          // A bug in one reader must not keep the other readers from getting
+          // A bug in one subscriber must not keep the other subscribers from getting
           // their lists.
           reportError(error);
         }
@@ -536,7 +533,7 @@ export class ViewDriver implements ViewSource {
   }
 
   /**
-   * Warns repeatedly while a view with readers waits for something that may
+   * Warns repeatedly while a view with subscribers waits for something that may
    * never happen.
    */
   #remind(view: SharedView): void {
@@ -564,7 +561,7 @@ export class ViewDriver implements ViewSource {
     const dueMs = Math.min(
       this.#engine.nextDeadlineMs() ?? Infinity,
       this.#engine.nextDialMs,
-      // Hearing a member again need not change any member.
+      // Poll while isolated, because messages can resume without any member changing.
       this.#engine.hearsNobody ? monotonicMs() + LISTEN_INTERVAL_MS : Infinity,
     );
     const viewsMs = this.#views.values().reduce(

@@ -1,15 +1,15 @@
 /**
- * Names the narrowest step that lets an unprivileged agent use a file.
+ * Suggests the least-privileged change that lets an unprivileged agent use a file.
  *
  * For a plug-in's file, the first of these that applies is advised:
  *
  * 1. Root writes it, if root can restrict the change to the members' lines (`as_root.ts`).
- * 2. The agent joins the group that may write the folder, such as `bind`.
- * 3. The agent gets the folder, if that holds only a file that people edit too.
- * 4. The file moves into the agent's own folder.
+ * 2. The agent joins the group that may write the directory, such as `bind`.
+ * 3. The agent becomes the owner of the directory, if it holds only a file that people edit too.
+ * 4. The file moves into the agent's own directory.
  *
- * `any-content` is never advised, because it amounts to root. A line that is in root's list
- * already keeps working.
+ * `any-content` is never advised, because it is equivalent to root access. A line that is in root's
+ * allowlist already keeps working.
  */
 
 import { fileNameOf, folderOf, pathIn } from "../../net/disk/paths.ts";
@@ -18,7 +18,7 @@ import { isListed, missingRootSteps } from "./as_root.ts";
 import { rootWriteLine } from "./check_and_reload.ts";
 import type { FilePlugin } from "./plugin.ts";
 
-/** The folder that the packaged service may always write. */
+/** The directory that the packaged service may always write. */
 const STATE_FOLDER = "/var/lib/serf";
 /** New groups, and new writable paths of the unit, apply only to a new process. */
 const RESTART = "systemctl restart serf";
@@ -26,7 +26,7 @@ const RESTART = "systemctl restart serf";
 export const GROUP = { read: 0o040, write: 0o020, search: 0o010 } as const;
 
 /**
- * Says how root comes to write the plug-in's file, or else how the agent does.
+ * Explains how to let root write the plug-in's file, or else how to let the agent write it.
  *
  * @param error why the agent could not write it
  * @returns `undefined` if root would write it, as far as this user can see
@@ -46,7 +46,7 @@ export async function writeAdvice(
   return await ownWriteAdvice(plugin, error);
 }
 
-/** Says how the agent comes to write the plug-in's file without root. */
+/** Explains how to let the agent write the plug-in's file without root. */
 export async function ownWriteAdvice(
   plugin: FilePlugin,
   error: unknown,
@@ -71,7 +71,7 @@ export async function ownWriteAdvice(
       : "";
     return `To give the agent this folder, ${unit}run 'chown ${user} ${folder} && ${RESTART}'`;
   }
-  // A folder of its own, because other programs may not list or watch the state folder.
+  // A directory of its own, because other programs may not list or watch the state directory.
   const ownFolder = pathIn(STATE_FOLDER, fileNameOf(folder));
   const ownFile = pathIn(ownFolder, fileNameOf(file));
   const copy = isShared
@@ -82,7 +82,7 @@ export async function ownWriteAdvice(
 }
 
 /**
- * Finds the group that may use a path, or pass the folder above it that stops this user.
+ * Finds the group that may use a path, or traverse the parent directory that blocks this user.
  *
  * @param bit the access that is needed, from `GROUP`
  * @returns its name; `undefined` if there is none, or if it is root's

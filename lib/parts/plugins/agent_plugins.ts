@@ -1,5 +1,5 @@
 /**
- * The plug-ins of an agent, which keep other programs in step with the cluster.
+ * The plug-ins of an agent, which keep other programs in sync with the cluster.
  *
  *     entries ──replace──▶ running plug-ins, each with its view, file and program
  *
@@ -31,7 +31,7 @@ export interface AgentPluginsOptions {
   readonly metrics: Metrics;
   /** The files from `serf config push`; absent if the agent does not accept any. */
   readonly pushedFiles?: PushedFiles | undefined;
-  /** A folder of the agent that survives a restart; absent if it has none. */
+  /** A directory of the agent that survives a restart; absent if it has none. */
   readonly stateFolder?: string | undefined;
   log(level: LogLevel, text: string): void;
 }
@@ -71,7 +71,7 @@ export class AgentPlugins {
     return this.#replacing !== undefined;
   }
 
-  /** The present member list of each plug-in that follows the rule for traffic. */
+  /** The current member list of each plug-in that follows the traffic policy. */
   lists(): readonly (readonly [plugin: string, list: readonly ViewMember[]])[] {
     return [...this.#running].flatMap(([name, { list }]) =>
       list === undefined ? [] : [[name, list] as const]
@@ -95,8 +95,9 @@ export class AgentPlugins {
    * cannot ask their program for this, and are left out.
    *
    * @param node the name of the member, or "" for the problems of the plug-ins themselves
-   * @param options.isLocal whether the findings stay at this agent, and so may quote errors
-   * @param options.isSelf whether the member is this agent, which all its lists concern
+   * @param options.isLocal whether the findings stay on this agent, and so may quote errors
+   * @param options.isSelf whether the member is this agent, in which case all its server lists are
+   *   relevant
    * @returns the findings, failures first
    */
   findings(
@@ -251,9 +252,12 @@ function identityOf({ kind, name, where, options }: CheckedEntry): string {
   return JSON.stringify([kind.name, name, selectionKey(where), options]);
 }
 
-/** The ports that are dialed for a plug-in: that of its list, and the tag `port` for its view. */
+/**
+ * The ports that are probed for a plug-in: the port of its server list, and the `port` tag for its
+ * view.
+ */
 function portsOf({ purpose, port }: CheckedEntry): string[] {
-  // What these get does not depend on whether a port answers.
+  // For these purposes, the member list does not depend on port probes.
   if (["file", "monitor", "pool"].includes(purpose)) return [];
   return port ? ["", port] : [""];
 }

@@ -18,26 +18,28 @@ import { closeQuietly, writeAll } from "../../net/conn.ts";
 
 /** The file that lists the allowed commands, one per line. */
 export const ROOT_COMMANDS = "/etc/serf/root-commands";
-/** The socket of root's script, and the list that it reads. Only tests change the paths. */
+/** The socket of root's script, and the allowlist that it reads. Only tests change the paths. */
 export const ROOT_SOCKET = { path: "/run/serf-root.sock", list: ROOT_COMMANDS };
 /** Starts that socket, now and at each boot. */
 export const ENABLE_ROOT_SOCKET = "systemctl enable --now serf-root.socket";
-/** In the list, this prefix of a command allows any change, not only server lines. */
+/** In the allowlist, this prefix of a command allows any change, not only server lines. */
 export const ANY_CONTENT = "any-content";
-/** In the list, this prefix introduces further options that HAProxy's server lines may have. */
+/**
+ * In the allowlist, this prefix introduces further options that HAProxy's server lines may have.
+ */
 export const SERVER_ARGS = "server-args";
 
 /** Matches an argument that needs no quoting. */
 const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
-/** Matches the last line of an answer, which is at most `END_CHARS_MAX` long. */
+/** Matches the last line of a response, which is at most `END_CHARS_MAX` long. */
 const END = /\nexit (\d+|refused)\n$/;
 const END_CHARS_MAX = 16;
-/** The exit status for an answer that was cut off or timed out, as after SIGKILL. */
+/** The exit status for a response that was cut off or timed out, as after SIGKILL. */
 const KILLED = 137;
 
 /**
- * Returns the line that would allow a command in root's list. Returns `undefined` if an argument
- * would need quoting, and on Windows.
+ * Returns the line that would allow a command in root's allowlist. Returns `undefined` if an
+ * argument would need quoting, and on Windows.
  */
 export function rootLine(command: readonly string[]): string | undefined {
   return Deno.build.os !== "windows" &&
@@ -47,7 +49,8 @@ export function rootLine(command: readonly string[]): string | undefined {
 }
 
 /**
- * Says what the operator must still do before root accepts a line of its list. It runs no command.
+ * Says what the operator must still do before root accepts a line of its allowlist. It runs no
+ * command.
  *
  * @param shownLine the line as the advice names it, if its arguments may be secret
  * @returns `undefined` if nothing is missing, as far as this user can see
@@ -70,7 +73,7 @@ export async function missingRootSteps(
   return steps.length === 0 ? undefined : steps.join(", and ");
 }
 
-/** Whether root's list allows a line; `undefined` if root keeps its list to itself. */
+/** Whether root's allowlist allows a line; `undefined` if this user cannot read the allowlist. */
 export async function isListed(line: string): Promise<boolean | undefined> {
   try {
     const lines = (await Deno.readTextFile(ROOT_SOCKET.list)).split("\n")
@@ -81,7 +84,7 @@ export async function isListed(line: string): Promise<boolean | undefined> {
   }
 }
 
-/** The advice to put a line into root's list. */
+/** The advice to put a line into root's allowlist. */
 export function listingStep(line: string): string {
   return `add to ${ROOT_COMMANDS}: ${line}`;
 }

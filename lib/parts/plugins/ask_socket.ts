@@ -5,9 +5,9 @@ import { monotonicMs, pause } from "../../net/clock.ts";
 import { closeQuietly, writeAll } from "../../net/conn.ts";
 import { isSystemError } from "../../net/system_error.ts";
 
-/** How long to wait for the whole answer, ms. It is generous, because a busy program is slow. */
+/** How long to wait for the whole response, ms. It is generous, because a busy program is slow. */
 const ANSWER_MS_MAX = 10_000;
-/** The largest answer, bytes. It is enough for a hundred thousand servers. */
+/** The largest response, bytes. It is enough for a hundred thousand servers. */
 const ANSWER_BYTES_MAX = 16 * 1_024 * 1_024;
 /** The pause before another attempt to connect, ms. */
 const RETRY_MS = 20;
@@ -16,9 +16,9 @@ const RETRY_MS = 20;
 export class NoAnswerError extends Error {}
 
 /**
- * Sends a text, and reads the answer until the other program closes the connection.
+ * Sends a request, and reads the response until the other program closes the connection.
  *
- * @throws {Error} if the connection fails, or if the answer is late or too long
+ * @throws {Error} if the connection fails, or if the response is late or too long
  */
 export async function askSocket(
   at: Deno.ConnectOptions | Deno.UnixConnectOptions,

@@ -5,9 +5,9 @@
  *     .NAME.serf.absent    an empty file, which says that there was no file
  *
  * The backup reaches the disk before the file is replaced, so an agent that is killed finds it at
- * its next start. It lies in the same folder as the file, so that a rename can restore it even on a
- * full disk. If the agent may not write there, because root writes the file, the backup goes into a
- * folder of the agent. Without such a folder it is kept only in memory.
+ * its next start. It is stored in the same directory as the file, so that a rename can restore it
+ * even on a full disk. If the agent may not write there, because root writes the file, the backup
+ * goes into a directory of the agent. Without such a directory it is kept only in memory.
  */
 
 import { isOnlyWritable, targetOf } from "../../net/disk/atomic_file.ts";
@@ -35,10 +35,10 @@ export class Backup {
   #saved: Saved | undefined;
   /** Whether the disk has been searched for a backup from an earlier run of the agent. */
   #isLoaded = false;
-  /** Where the present backup is on disk. */
+  /** Where the current backup is on disk. */
   #path: string | undefined;
 
-  /** @param fallbackFolder a folder of the agent that survives a restart */
+  /** @param fallbackFolder a directory of the agent that survives a restart */
   constructor(file: string, fallbackFolder: string | undefined) {
     this.#file = file;
     this.#fallbackFolder = fallbackFolder;
@@ -54,7 +54,7 @@ export class Backup {
     for (const base of await this.#basePaths()) {
       for (const kind of ["backup", "absent"] as const) {
         const path = siblingPath(base, kind);
-        // A link is not followed, because other users may write to the folder.
+        // A link is not followed, because other users may write to the directory.
         const found = await Deno.lstat(path).catch(() => undefined);
         if (!found?.isFile) continue;
         const content = kind === "backup"
@@ -121,14 +121,14 @@ export class Backup {
 
   /**
    * The paths from which the backup's name is derived: the file, then a name in the fallback
-   * folder.
+   * directory.
    */
   async #basePaths(): Promise<
     readonly [target: string, ...fallback: string[]]
   > {
     const target = await targetOf(this.#file).catch(() => this.#file);
     if (this.#fallbackFolder === undefined) return [target];
-    // Files in different folders may have the same name.
+    // Files in different directories may have the same name.
     const name = new TextEncoder().encode(this.#file);
     const digest = await crypto.subtle.digest("SHA-256", name);
     const id = new Uint8Array(digest, 0, 8).toHex();

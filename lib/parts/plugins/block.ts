@@ -18,7 +18,9 @@ export interface Block {
   readonly lines: readonly string[];
   /** All other lines of the file. */
   readonly others: readonly string[];
-  /** The index in `others` before which the block stands; `undefined` if there is no block yet. */
+  /**
+   * The index in `others` before which the block is placed; `undefined` if there is no block yet.
+   */
   readonly at: number | undefined;
   /** The indentation of the block. A new block takes that of the next line, or four spaces. */
   readonly indentation?: string;

@@ -28,13 +28,13 @@ import { PluginError } from "./plugin.ts";
 const OUTPUT_BYTES_MAX = 4_096;
 /** The most output that is read in order to parse it, bytes. */
 const PARSED_BYTES_MAX = 16 * 1_024 * 1_024;
-/** The most characters of such output that an error quotes. */
+/** The maximum number of characters of such output that an error quotes. */
 export const COMPLAINT_MAX = 4_096;
 /** The default time limit of a command, ms. */
 const TIMEOUT_MS = 30_000;
 /** Debian installs HAProxy, nginx and others here, outside the `PATH` of ordinary users. */
 const SBIN_FOLDERS = ["/usr/sbin", "/sbin"];
-/** Matches what programs print if they lack a right. */
+/** Matches what programs print if they lack a permission. */
 const LACK_OF_RIGHTS =
   /permission denied|not permitted|access denied|read-only file system/i;
 /** The pipes that stay open after a command has ended, because it started a daemon. */
@@ -86,7 +86,7 @@ export async function runCommand(
 /**
  * Runs a program like `runCommand`, but returns a failing exit status instead of throwing.
  *
- * A failed command without input is repeated by root, if root's list allows it (`as_root.ts`).
+ * A failed command without input is repeated by root, if root's allowlist allows it (`as_root.ts`).
  *
  * @throws {PluginError} if the program cannot start or takes too long
  */
@@ -105,7 +105,10 @@ export async function tryCommand(
   return { ...end, output: `${end.output}\n${reason}`.trim() };
 }
 
-/** Says how root would run a command that has failed for lack of rights; otherwise it is empty. */
+/**
+ * Explains how to let root run a command that has failed for lack of permissions; otherwise it is
+ * empty.
+ */
 async function rootAdvice(
   command: readonly string[],
   output: string,

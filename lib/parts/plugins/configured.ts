@@ -33,8 +33,8 @@ export async function parsePlugins(
 }
 
 /**
- * Lists the files that plug-ins replace. Those whose content the operator chooses may write files
- * that the agent reads; this is how certificates, tokens and settings are distributed.
+ * Lists the files that plug-ins replace. Plug-ins whose content the operator chooses may write
+ * files that the agent reads; this is how certificates, tokens and settings are distributed.
  */
 export function writtenFiles({ plugins }: ParsedPlugins): WrittenFile[] {
   return plugins.flatMap(({ name, kind, plugin }, index): WrittenFile | [] => {

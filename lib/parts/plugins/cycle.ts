@@ -1,5 +1,5 @@
 /**
- * One cycle of a plug-in: makes the other program use the present members.
+ * One cycle of a plug-in: makes the other program use the current members.
  *
  *     render ──equal to the file?──▶ candidate ──check──▶ rename ──apply──▶ verify
  *        │            │ yes              │ refused          │ refused         │ different
@@ -11,7 +11,7 @@
  * (`backup.ts`) until the other program has accepted the new file. If the backup cannot be
  * restored, the error says so, and each later cycle tries again.
  *
- * In the mode `live`, the running program gets the members first, and its file is written in the
+ * In the `live` mode, the running program gets the members first, and its file is written in the
  * background (`live_file.ts`). If the check refuses that file, the cycle goes on, and reports
  * the refusal separately.
  *
@@ -103,7 +103,7 @@ export class Cycle {
     | { text: FileContent | undefined; members: readonly ViewMember[] }
     | undefined;
   /**
-   * Whether the other program has read the present file. After a start this is unknown:
+   * Whether the other program has read the current file. After a start this is unknown:
    * the agent may have been killed between writing it and `apply`.
    */
   #phase: "unknown" | "changed" | "applied" = "unknown";
@@ -123,8 +123,8 @@ export class Cycle {
   #endedWrite: Pick<CycleOutcome, "diff"> | undefined;
 
   /**
-   * @param onWriteEnd asks for a cycle, because a write in the background has ended
-   * @param fallbackFolder takes the backup if the agent may not write beside the file
+   * @param onWriteEnd requests a cycle, because a write in the background has ended
+   * @param fallbackFolder holds the backup if the agent may not write next to the file
    */
   constructor(
     plugin: Plugin,
@@ -201,7 +201,8 @@ export class Cycle {
       this.#phase = "changed";
       this.#refused = undefined;
     }
-    // The backup of an earlier agent shows that the other program has not accepted the file yet.
+    // A backup from an earlier run of the agent shows that the other program has not accepted the
+    // file yet.
     if (this.#phase === "unknown" && await this.#backup?.read()) {
       this.#phase = "changed";
     }
@@ -314,7 +315,7 @@ export class Cycle {
     if (failure !== undefined && monotonicMs() < failure.untilMs) {
       throw failure.error;
     }
-    // An existing backup stays, because the present file has not been accepted either.
+    // An existing backup stays, because the current file has not been accepted either.
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
       await backup?.save(this.#good?.text ?? before);
@@ -443,7 +444,7 @@ async function adviceAfterRefusal(
 ): Promise<string> {
   const advice = await writeAdvice(plugin, error);
   if (advice !== undefined) return advice;
-  // Nothing seems to be missing, so the agent cannot read root's list.
+  // Nothing seems to be missing, so the agent cannot read root's allowlist.
   const line = rootWriteLine(plugin);
   return line !== undefined && plugin.rootWrite?.hasOnlyServers
     ? `To let root write it, ${listingStep(line)}`

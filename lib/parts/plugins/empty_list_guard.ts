@@ -4,7 +4,7 @@
  * A starting agent learns only of live members. If the servers restart together with it, or are cut
  * off, its view is empty while the file of the last run still lists them. An agent with a snapshot
  * remembers such servers in its views (`servers_memory.ts`); this guard covers all other cases.
- * Once it is over, it never blocks again.
+ * Once the guard has ended, it never blocks again.
  *
  *     waiting ──the view has a member, nothing would be lost, or an operator releases it──▶ over
  */
@@ -49,13 +49,13 @@ export class EmptyListGuard {
     return true;
   }
 
-  /** Ends the guard for good. */
+  /** Ends the guard permanently. */
   release(): void {
     this.#isOver = true;
     this.#held = undefined;
   }
 
-  /** Whether rendering an empty member list would remove a line from the present file. */
+  /** Whether rendering an empty member list would remove a line from the current file. */
   async #wouldLoseLines(): Promise<boolean> {
     const plugin = this.#plugin;
     if (plugin.mode === "noFile" || plugin.mode === "pushedFile") return false;
@@ -67,7 +67,7 @@ export class EmptyListGuard {
         line.trim() !== "" && !after.has(line)
       );
     } catch {
-      // The cycle meets the same error, and reports it.
+      // The cycle hits the same error, and reports it.
       return false;
     }
   }

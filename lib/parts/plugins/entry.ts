@@ -1,5 +1,5 @@
 /**
- * Validates the entries of the setting `plugins` against the options of their kinds.
+ * Validates the entries of the `plugins` setting against the options of their kinds.
  *
  *     {"use": "haproxy", "name": "web", "where": {"role": "web"}, "backend": "app"}
  *      └──── the same for all kinds ───────────────────────────┘  └─ options ─────┘
@@ -31,7 +31,7 @@ import { loadKind } from "./registry.ts";
 /** An entry as it was read from a configuration file, not yet validated. */
 export type RawEntry = ReadonlyMap<string, JsonRead>;
 
-/** The most plug-ins of one agent. Each may need a view and a process. */
+/** The maximum number of plug-ins of one agent. Each may need a view and a process. */
 const ENTRIES_MAX = 64;
 /** Names are restricted because they appear in paths, metrics and commands. */
 const NAME = /^\w[\w.-]{0,63}$/;
@@ -45,13 +45,15 @@ export interface CheckedEntry {
   /** The options of the kind, with their defaults. */
   readonly options: PluginOptions;
   readonly purpose: Purpose;
-  /** The option `port`; `undefined` if the kind has no such option. */
+  /** The `port` option; `undefined` if the kind has no such option. */
   readonly port: string | undefined;
   /** The compiled form of `where`. */
   readonly selector: Selector;
   /** An instance that never runs. It serves for validation and previews. */
   readonly plugin: Plugin;
-  /** Probable mistakes in `where`, in the options, and those that the plug-in itself has found. */
+  /**
+   * Probable errors in `where` and in the options, and errors that the plug-in itself has found.
+   */
   readonly likelyMistakes: readonly string[];
   /** Conditions that probably select more members than was meant. */
   readonly whereWarnings: readonly string[];
@@ -60,7 +62,7 @@ export interface CheckedEntry {
 /**
  * Checks all entries and loads their kinds.
  *
- * @throws {SyntaxError} for the first mistake, with the name of the entry
+ * @throws {SyntaxError} for the first error, with the name of the entry
  */
 export async function checkEntries(
   raw: readonly RawEntry[],
@@ -85,7 +87,7 @@ export async function checkEntries(
 }
 
 /**
- * Checks that an entry can run beside the others.
+ * Checks that an entry can run alongside the others.
  *
  * @throws {SyntaxError} if another entry has the same name, or would write the same lines
  */
@@ -134,7 +136,7 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
     optionWarnings(kind.options, options),
     plugin.likelyMistakes ?? [],
   ].flat();
-  // In a file, an empty text is a released way to select the members without a tag.
+  // In a configuration file, an empty string is a supported way to select members without a tag.
   const whereWarnings = conditions
     .filter(({ key, expression, isNegated }) =>
       expression !== "" || isNegated || tagOf(key) === undefined

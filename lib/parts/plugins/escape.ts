@@ -45,15 +45,15 @@ const CONTROL = /[\x00-\x1f\x7f-\x9f\u2028\u2029]/g;
  */
 // deno-lint-ignore no-control-regex
 const NOT_IN_XML = /[\x00-\x1f\x7f-\x9f\u2028\u2029\ufffe\uffff]|\p{Cs}/gu;
-/** Characters that JSON allows in texts and YAML does not. */
+/** Characters that JSON allows in strings and YAML does not. */
 const NOT_IN_YAML = /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g;
 
 /**
- * Reduces a text to letters, digits and `_ . : -`, which is a single word in nearly every
+ * Reduces a string to letters, digits and `_ . : -`, which is a single word in nearly every
  * configuration format. Any other character becomes `_xHEX_`: `a;b` is `a_x3b_b`. A leading `-` is
  * replaced too, because it could turn the word into an option.
  *
- * Different texts stay different, because an underscore that looks like the start of an escape is
+ * Different strings stay different, because an underscore that looks like the start of an escape is
  * escaped itself. Otherwise one member could take another member's name.
  */
 export function safeWord(text: string): string {

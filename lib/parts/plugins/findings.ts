@@ -1,4 +1,6 @@
-/** Summarizes the state of plug-ins for `serf why` and `serf doctor`, also at other members. */
+/**
+ * Summarizes the state of plug-ins for `serf why` and `serf doctor`, including on other members.
+ */
 
 import { shortText } from "../../kit/short_text.ts";
 import type { RpcPlugin } from "../../control/protocol.ts";
@@ -7,7 +9,7 @@ export interface PluginFinding {
   readonly plugin: string;
   /**
    * In a finding about a member, "ok" means that the other program sends it traffic, "fail" that it
-   * does not, and "warn" that the plug-in is not in step, so that nobody knows.
+   * does not, and "warn" that the plug-in is not in sync, so the state is unknown.
    */
   readonly level: "ok" | "warn" | "fail";
   readonly text: string;
@@ -19,9 +21,9 @@ export interface PluginFinding {
 export const NOBODY_SELECTED =
   "no member that it selects was seen since the start";
 
-/** The most servers that one finding names. */
+/** The maximum number of servers that one finding names. */
 const SHOWN_MAX = 3;
-/** The longest list of servers, in characters. It must fit into the answer to a query. */
+/** The longest list of servers, in characters. It must fit into a query response. */
 const TEXT_MAX = 240;
 
 /**
@@ -71,7 +73,9 @@ export function worstFinding(
     : undefined;
 }
 
-/** The servers that a balancer has down, without those that it is only about to take back. */
+/**
+ * The servers that a load balancer reports as down, except servers that were only just re-added.
+ */
 export function lastingDown<T extends { readonly returning?: boolean }>(
   down: readonly T[] = [],
 ): T[] {

@@ -18,12 +18,12 @@ export interface NamedHost {
   readonly name: string;
   /** The IP address of the member's service, or else its gossip address. */
   readonly address: string;
-  /** Whether the address is listed under the shared name (the option `shared_name`). */
+  /** Whether the address is listed under the shared name (the `shared_name` option). */
   readonly getsTraffic: boolean;
   readonly member: ViewMember;
 }
 
-/** A name that all members share spreads requests over them, so it follows the rule for traffic. */
+/** A name that all members share spreads requests over them, so it follows the traffic policy. */
 export const NAMES_PURPOSE = {
   of: ({ shared_name: name }: { readonly shared_name: string }): Purpose =>
     name === "" ? "directory" : "list",

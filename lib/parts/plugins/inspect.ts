@@ -26,9 +26,9 @@ export async function programFinding(
 }
 
 /**
- * Checks that the other program's configuration contains a text outside of comments.
+ * Checks that the other program's configuration contains a string outside of comments.
  *
- * @param locations its files, and folders with such files
+ * @param locations its files, and directories with such files
  */
 export async function settingFinding(
   setting: string,

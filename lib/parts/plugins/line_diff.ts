@@ -9,13 +9,13 @@ import type { FileContent } from "./target_file.ts";
  */
 const NEW_FILE = "(new file)";
 
-/** The most lines in a difference, and the most characters in each. */
+/** The maximum number of lines in a difference, and of characters in each. */
 const LINES_MAX = 40;
 const LINE_MAX = 200;
 
 /**
- * The lines that are only in one of two texts, as `-old` and `+new`. Order does not
- * count, so a moved line is no difference.
+ * The lines that are only in one of two files, as `-old` and `+new`. Order does not count, so a
+ * moved line is no difference.
  *
  * @returns at most 40 lines and a count of the omitted ones; nothing for binary content
  */

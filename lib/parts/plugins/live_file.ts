@@ -54,7 +54,7 @@ export class LiveFile {
   /**
    * Starts a write in the background. The previous write must have ended.
    *
-   * @param write runs with exclusive access; it gets the present content, replaces the file and
+   * @param write runs with exclusive access; it gets the current content, replaces the file and
    * returns the new content
    * @param onEnd gets the error of reading or of `write`, if there was one
    */

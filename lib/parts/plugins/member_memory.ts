@@ -1,12 +1,13 @@
 /**
  * Remembers the members of a pool or a monitor across a restart of the agent.
  *
- * A restarted agent learns only of live members. Without this memory, its pool would lack servers
+ * A restarted agent learns only of live members. Without this store, its pool would lack servers
  * that the other proxies still have, and its monitor would drop the hosts that are down.
  *
- * A member that the node does not know counts as failed, unless it had left or the cluster says
- * that it has. It is remembered for `reconnect_timeout` after a failure, as other agents list it,
- * and for `views.hold` after a leave. A monitor remembers only members that it has seen fail.
+ * A member that is not in the node's member table counts as failed, unless it had left or the
+ * cluster says that it has. It is remembered for `reconnect_timeout` after a failure, as other
+ * agents list it, and for `views.hold` after a leave. A monitor remembers only members that it has
+ * seen fail.
  *
  *     {"members": [{"name": "c1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "cache"]],
  *                   "status": "left", "since": 1767225600000}], "format": 1, ...}
@@ -34,7 +35,7 @@ import { poolOf } from "./pool.ts";
 
 /** What the agent knows about members that a view does not show. */
 export interface ClusterFacts extends Pick<SerfView, "member" | "departureOf"> {
-  /** The present values of `views.hold` and `reconnect_timeout`. */
+  /** The current values of `views.hold` and `reconnect_timeout`. */
   timeouts(): {
     readonly viewHoldMs: number;
     readonly reconnectTimeoutMs: number;
@@ -44,9 +45,9 @@ export interface ClusterFacts extends Pick<SerfView, "member" | "departureOf"> {
 export interface MemberMemoryOptions {
   readonly cluster: ClusterFacts;
   readonly selector: Selector;
-  /** The option `port` of a pool; `undefined` for a monitor. */
+  /** The `port` option of a pool; `undefined` for a monitor. */
   readonly poolPort: string | undefined;
-  /** The file; `undefined` if the agent has no folder that survives a restart. */
+  /** The file; `undefined` if the agent has no directory that survives a restart. */
   readonly path: string | undefined;
   wallMs(): number;
   warn(text: string): void;
@@ -65,7 +66,10 @@ export class MemberMemory {
   readonly #options: MemberMemoryOptions;
   /** The members of the last update; `undefined` before the first, unless the file had some. */
   #members: readonly ViewMember[] | undefined;
-  /** Lost members that a successor or an operator has removed, while the node still lists them. */
+  /**
+   * Failed or departed members that a successor or an operator has removed, while the node still
+   * lists them.
+   */
   #removed: ReadonlySet<string> = new Set();
   /** The JSON of the members in the file, to skip writes that change nothing. */
   #saved: string | undefined;
@@ -87,7 +91,7 @@ export class MemberMemory {
     }
   }
 
-  /** Returns the present and the remembered members, sorted by name, and stores them. */
+  /** Returns the current and the remembered members, sorted by name, and stores them. */
   update(published: Published): readonly ViewMember[] {
     const { current } = published;
     const { poolPort, selector } = this.#options;
@@ -133,12 +137,12 @@ export class MemberMemory {
     if (path !== undefined) await Deno.remove(path).catch(() => {});
   }
 
-  /** The present state of a member that the view does not show; `undefined` to forget it. */
+  /** The current state of a member that the view does not show; `undefined` to forget it. */
   #present(before: ViewMember): ViewMember | undefined {
     const { cluster, wallMs, poolPort } = this.#options;
     const changedTo = (status: string) =>
       status === before.status ? before.sinceMs : wallMs();
-    // The view shows a member that has returned only after a quiet moment.
+    // The view shows a member that has returned only after a quiet period.
     const known = cluster.member(before.name);
     if (known !== undefined) return viewMember(known, changedTo(known.status));
     const departure = cluster.departureOf(before.name);
@@ -152,7 +156,9 @@ export class MemberMemory {
     return isReaped ? undefined : { ...before, status, sinceMs };
   }
 
-  /** Drops the members that left long ago, and for good those whose slot a live member has. */
+  /**
+   * Drops members that left long ago, and permanently drops members whose slot a live member took.
+   */
   #stayingInPool(all: readonly ViewMember[], port: string): ViewMember[] {
     const { cluster, wallMs } = this.#options;
     const leftAfterMs = wallMs() - cluster.timeouts().viewHoldMs;

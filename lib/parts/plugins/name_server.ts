@@ -51,7 +51,7 @@ export class NameServer {
 
   /**
    * @param program the name of the program, for messages
-   * @param server the value of the option `SERVER`
+   * @param server the value of the `SERVER` option
    * @throws {SyntaxError} if `server` is not an IP address with a port
    */
   constructor(program: string, server: string) {

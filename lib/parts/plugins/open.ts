@@ -8,7 +8,7 @@ import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
 import type { ClusterFacts } from "./member_memory.ts";
 
-/** The settings of other parts that name a place on disk. */
+/** The settings of other parts that name a path on disk. */
 interface StatePaths {
   readonly bodiesDir: string;
   readonly eventLog: string;
@@ -46,11 +46,12 @@ export const part: LoadedPart<
       service: plugins,
       answers: answersOf(plugins, agent),
       whyNotes: (subject) => plugins.findings(subject),
-      // Before the join, the list of members would have only this one.
+      // Plug-ins start after the join, because until then the member list has only the local
+      // member.
       start: () => plugins.replace(settings.plugins),
       reload: (next) => () => {
         timeouts = next;
-        // The reload does not wait, because a plug-in that is at work may take long to stop.
+        // The reload does not wait, because a busy plug-in may take long to stop.
         plugins.replace(next.plugins).catch((error) =>
           agent.log(
             "ERR",
@@ -82,7 +83,7 @@ export function answersOf(
   };
 }
 
-/** A folder of the agent that survives a restart; `undefined` if it has none. */
+/** A directory of the agent that survives a restart; `undefined` if it has none. */
 function stateFolderOf(
   { bodiesDir, eventLog, snapshotPath }: StatePaths,
 ): string | undefined {

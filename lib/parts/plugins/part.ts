@@ -1,4 +1,4 @@
-/** Keeps other programs in step with the cluster. */
+/** Keeps other programs in sync with the cluster. */
 
 import * as requests from "../../control/requests.ts";
 import type { Part } from "../part.ts";

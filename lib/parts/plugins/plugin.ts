@@ -1,11 +1,11 @@
 /**
- * The contract of plug-ins. A plug-in keeps another program, such as a load balancer, in step with
+ * The contract of plug-ins. A plug-in keeps another program, such as a load balancer, in sync with
  * a view of the cluster.
  *
- * "In step" means that the other program, when asked, serves the present members; a written file is
- * not enough. The host is the code that all plug-ins share (`running.ts` and `cycle.ts`): it writes
- * their files and calls their methods in a fixed order. A plug-in always gets the full member list,
- * never a delta, so a lost step does no lasting harm.
+ * "In sync" (`in_step` in the status) means that the other program, when asked, serves the current
+ * members; a written file is not enough. The host is the code that all plug-ins share (`running.ts`
+ * and `cycle.ts`): it writes their files and calls their methods in a fixed order. A plug-in always
+ * gets the full member list, never a delta, so a lost step does no lasting harm.
  */
 
 import type { ViewMember } from "../../views/member.ts";
@@ -24,7 +24,10 @@ export interface PluginKind<T extends OptionTable = OptionTable> {
   /** A one-line description for `serf plugin list`. */
   readonly about: string;
   readonly options: T;
-  /** What its program is. That decides which members it gets, and what reports say about it. */
+  /**
+   * The type of program that it serves. That decides which members it gets, and what reports say
+   * about it.
+   */
   readonly purpose: Purpose | { of(options: OptionsOf<T>): Purpose };
   /** Explains to the user what to add, once, to the configuration of the other program. */
   instructions(options: OptionsOf<T>): string;
@@ -94,7 +97,7 @@ export interface PushedFile {
 
 /** The results of the other program's own health checks, if it reports them. */
 export interface ServerHealth {
-  /** The number of servers that get traffic, including those that were listed by hand. */
+  /** The number of servers that get traffic, including servers that were listed by hand. */
   readonly up: number;
   /** The members that should get traffic, by name. Members that we took out are absent. */
   readonly members: ReadonlyMap<string, ServerVerdict>;
@@ -102,11 +105,11 @@ export interface ServerHealth {
 
 export interface ServerVerdict {
   readonly isUp: boolean;
-  /** A text for the user, such as "HAProxy has web3 DOWN: connection timed out". */
+  /** A message for the user, such as "HAProxy has web3 DOWN: connection timed out". */
   readonly text: string;
 }
 
-/** What the other program serves now, compared with what the members call for. */
+/** The result of comparing what the other program serves with the desired state. */
 export type Verdict =
   | { readonly is: "same"; readonly servers?: ServerHealth }
   /** The text names the difference, such as "HAProxy has web3 with the weight 1, not 5". */
@@ -182,7 +185,7 @@ export interface LivePlugin extends BasePlugin, Renders, WritesFile {
   prepare?(current: string | undefined): Promise<void>;
   apply(members: readonly ViewMember[]): Promise<void>;
   /**
-   * Puts the block of the last `render` into the present content of the file. It must not change
+   * Puts the block of the last `render` into the current content of the file. It must not change
    * the state that `apply` and `verify` use, because they may be running.
    */
   renderAgain(current: string | undefined): string;
@@ -209,18 +212,19 @@ export interface PushedFilePlugin extends BasePlugin, WritesFile {
   onCycleEnd(problem?: string): void;
 }
 
-/** What plug-ins of every mode may have. */
+/** The optional members that plug-ins of all modes share. */
 interface BasePlugin {
   /**
-   * Probable mistakes in the options or the template. An agent logs them and runs the plug-in;
+   * Probable errors in the options or the template. An agent logs them and runs the plug-in;
    * `serf plugin install` and `serf plugin render` refuse the entry.
    */
   readonly likelyMistakes?: readonly string[];
   /** Warnings for the status, such as a member without a port. They do not fail a cycle. */
   readonly warnings?: readonly string[];
   /**
-   * What the plug-in has not understood in the other program's configuration, if that may change
-   * how members are served. Cycles go on, but the status has it as its error, and is not in step.
+   * Describes what the plug-in could not interpret in the other program's configuration, if that
+   * may change how members are served. Cycles continue, but the status reports this as its error,
+   * and the plug-in is not in sync.
    */
   readonly doubt?: string | undefined;
   /** The time between two cycles while nothing changes, ms. The default is a minute. */
@@ -237,9 +241,9 @@ interface BasePlugin {
   /**
    * Asks the other program what it serves now. It is called in each cycle and after `apply`.
    *
-   * If the verdict is "different", the host calls `apply` once and verifies again. A difference
-   * that remains becomes the error in the status, and the host retries later. Without this
-   * method, the status says "written, not verified".
+   * If the result is "different", the host calls `apply` once and verifies again. A difference that
+   * remains becomes the error in the status, and the host retries later. Without this method, the
+   * status says "written, not verified".
    *
    * @throws {PluginError} if the program is unreachable, so that `apply` would be useless
    */
@@ -257,7 +261,7 @@ interface Renders {
    * Each cycle of a plug-in with a file begins with this call, so `apply` and `verify` may use
    * state that it has saved.
    *
-   * @param current the present content; `undefined` if there is no file
+   * @param current the current content; `undefined` if there is no file
    * @throws {PluginError} if no valid content is possible
    */
   render(members: readonly ViewMember[], current: string | undefined): string;
@@ -271,7 +275,7 @@ interface WritesFile {
   /**
    * Lets the other program check the new content before it replaces the file.
    *
-   * @param candidate the path of a temporary file with that content, in the same folder
+   * @param candidate the path of a temporary file with that content, in the same directory
    * @throws {PluginError} with the program's own message
    */
   check?(candidate: string): Promise<unknown>;
@@ -283,13 +287,13 @@ interface WritesFile {
 export interface RootWrite {
   /** The command that checks the candidate. It must be in root's list of allowed commands. */
   readonly check: readonly string[];
-  /** Whether only lines of servers change. If not, root's list must allow any content. */
+  /** Whether only lines of servers change. If not, root's allowlist must allow any content. */
   readonly hasOnlyServers: boolean;
   /** Extracts the reason from the output of a failed check. The default is the whole output. */
   reasonIn?(output: string): string;
 }
 
-/** A failure of the other program, its file or its socket. Any other error is a bug of ours. */
+/** A failure of the other program, its file or its socket. Any other error is a bug in our code. */
 export class PluginError extends Error {
   override name = "PluginError";
   /**

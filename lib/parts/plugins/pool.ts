@@ -33,7 +33,7 @@ export function slotOf({ name, service }: ViewMember): string {
  * Chooses one member for each slot.
  *
  * @param members sorted by name, which decides between members of the same rank
- * @param port the value of the option `PORT`
+ * @param port the value of the `PORT` option
  */
 export function poolOf(members: readonly ViewMember[], port: string): Pool {
   const displaced = new Map<ViewMember, ViewMember>();
@@ -84,7 +84,9 @@ export function poolCounts(
 
 const PRUNE_ADVICE = "`serf force-leave -prune NAME` removes a server for good";
 
-/** Names the members that keep their keys against expectation, and slots that are in dispute. */
+/**
+ * Warns about failed, departed or drained members that keep their keys, and about slot conflicts.
+ */
 export function poolWarnings({ members, displaced }: Pool): string[] {
   const warning = (text: string, test: (member: ViewMember) => boolean) => {
     const names = members.filter(test).map(({ name }) => name);

@@ -30,7 +30,7 @@ export async function previewOf(
     ? poolOf(selected.filter(({ status }) => status !== "left"), port).members
     : selected;
   const current = plugin.file && await readTarget(plugin.file);
-  // A pushed file does not depend on the members, so its preview is the present file.
+  // A pushed file does not depend on the members, so its preview is the current file.
   const text = plugin.mode === "pushedFile"
     ? current ?? ""
     : contentFor(plugin, listed, current);
@@ -41,14 +41,14 @@ export async function previewOf(
 /**
  * Reads a list that `serf members -format=json` or `/v1/members` has printed.
  *
- * @throws {SyntaxError} if it is something else; a `TextMistake` if it is no JSON
+ * @throws {SyntaxError} if it is something else; a `TextMistake` if it is not JSON
  */
 export function readMemberList(text: string): ListedMember[] {
   let json: unknown;
   try {
     json = parseJson(text);
   } catch {
-    // Our own parser is slower, but its error has the line and column of the mistake.
+    // Our own parser is slower, but it reports the line and column of the error.
     json = readJson(text);
   }
   const { members: list } = Object(json);

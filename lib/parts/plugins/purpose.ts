@@ -1,17 +1,17 @@
 /**
- * What a kind of plug-in is, and which members it therefore gets.
+ * The purpose of a plug-in kind, which determines the members that it receives.
  *
- * | Purpose     | Gets                                                    | Example     |
- * | ----------- | ------------------------------------------------------- | ----------- |
- * | `balancer`  | the list by the rule for traffic (`views/traffic.ts`)   | haproxy     |
- * | `list`      | the same, for a program that we know nothing about      | template    |
- * | `pool`      | stable membership (`pool.ts`)                           | twemproxy   |
- * | `monitor`   | the members as they are                                 | nagios      |
- * | `directory` | the members as they are, and lost ones that still serve | hosts       |
- * | `file`      | no members                                              | config-sync |
+ * | Purpose     | Receives                                                    | Example     |
+ * | ----------- | ----------------------------------------------------------- | ----------- |
+ * | `balancer`  | the server list by the traffic policy (`views/traffic.ts`)  | haproxy     |
+ * | `list`      | the same, for a program that we know nothing about          | template    |
+ * | `pool`      | stable membership (`pool.ts`)                               | twemproxy   |
+ * | `monitor`   | the actual member states                                    | nagios      |
+ * | `directory` | the same, plus retained members whose agent is down         | hosts       |
+ * | `file`      | no members                                                  | config-sync |
  *
- * No plug-in runs before its agent has met the cluster, and none is told of failures that the agent
- * does not believe because it hears nobody.
+ * No plug-in runs before its agent has joined the cluster, and none is notified of failures that
+ * the agent ignores while it is isolated.
  */
 
 import type { RpcPlugin } from "../../control/protocol.ts";
@@ -55,7 +55,7 @@ export interface Listing {
   readonly members: readonly ViewMember[];
   /** How many members the status reports. */
   readonly count: number;
-  /** Why the members are not the present ones; `undefined` if they are. */
+  /** Why the list is held; `undefined` if it reflects the current members. */
   readonly held: Held | undefined;
   /** For the status: where the program's members differ from what people expect. */
   readonly warnings: readonly string[];
@@ -65,7 +65,7 @@ export interface Listing {
 export interface Reader {
   readonly purpose: Purpose;
   readonly selector: Selector;
-  /** The option `port`; `undefined` if the kind has no such option. */
+  /** The `port` option; `undefined` if the kind has no such option. */
   readonly port: string | undefined;
   readonly memory: Pick<MemberMemory, "update">;
 }
@@ -77,7 +77,7 @@ const NOBODY: Listing = {
   warnings: [],
 };
 
-/** Returns the members for a plug-in. For pools and monitors, it updates `reader.memory`. */
+/** Returns the members for a plug-in. For pools and monitors, it updates `subscriber.memory`. */
 export function listingOf(published: Published, reader: Reader): Listing {
   const { purpose } = reader;
   const { held } = published;
@@ -103,12 +103,12 @@ function trafficListing(published: Published, { port }: Reader): Listing {
     port === undefined ? undefined : offerAt(port),
   );
   const kept = traffic.filter(isKept);
-  // The view judges its members by the tag `port`, so a list with another port has its own hold.
+  // The view evaluates its members by the `port` tag, so a list with another port has its own hold.
   const hasOwnHold = Boolean(port) &&
     (published.held?.by ?? "shrink") === "shrink";
   const held = hasOwnHold ? holdOf(traffic) : published.held;
   const text = hasOwnHold ? keptText(kept, toWallMs) : published.keptText;
-  // The view's text is also about the lists of single roles, which this plug-in may not make.
+  // The view's text also covers the per-role lists, which this plug-in may not use.
   const isKeeping = kept.length > 0 && text !== "" && text !== held?.text;
   return {
     members,
@@ -165,7 +165,10 @@ function monitorListing(
   return { members, count, held, warnings: [] };
 }
 
-/** A name that a restart of agents removes would cut clients off from services that still run. */
+/**
+ * Includes retained members, because removing their names while agents restart would cut clients
+ * off from services that still run.
+ */
 function directoryListing(published: Published): Listing {
   const members = withKept(published).map(realMember);
   const alive = members.filter(({ status }) => status === "alive");

@@ -1,7 +1,7 @@
 /**
- * Knows which servers have only just been given traffic again. A load balancer needs a few checks
- * of its own to see that such a server works, as after each wave of a rollout. Until then, it is
- * no alarm that the balancer has the server down.
+ * Tracks which servers have only just been given traffic again. A load balancer needs a few checks
+ * of its own to see that such a server works, as after each wave of a rollout. Until then, a server
+ * that the balancer reports as down raises no alarm.
  */
 
 import type { ServerHealth } from "./plugin.ts";
@@ -11,10 +11,10 @@ const RETURN_MS = 10_000;
 
 export class ReturningServers {
   #last: ServerHealth | undefined;
-  /** For each server that has been down since it came into the list, when it came. */
+  /** When each server was added to the list, for servers that have been down ever since. */
   #sinceMs: ReadonlyMap<string, number> = new Map();
 
-  /** @param health the balancer's verdicts after a cycle; absent if it gave none */
+  /** @param health the balancer's health check results after a cycle; absent if it gave none */
   see(health: ServerHealth | undefined, nowMs: number): void {
     const before = this.#last?.members;
     const sinceMs = new Map<string, number>();

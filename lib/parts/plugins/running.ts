@@ -48,7 +48,7 @@ export interface PluginHost extends Omit<PluginTools, "wake"> {
   readonly view: LiveView;
   readonly cluster: ClusterFacts;
   readonly metrics: Metrics;
-  /** A folder of the agent that survives a restart; absent if it has none. */
+  /** A directory of the agent that survives a restart; absent if it has none. */
   readonly stateFolder?: string | undefined;
   log(level: LogLevel, text: string): void;
   /** Called when the status has changed. */
@@ -91,7 +91,7 @@ export class RunningPlugin {
     const { name, purpose, selector, port, plugin } = entry;
     const { cluster, stateFolder } = host;
     const remembers = purpose === "pool" || purpose === "monitor";
-    // Several agents may share the folder, but not the plug-in's file.
+    // Several agents may share the directory, but not the plug-in's file.
     const file = `.${name}-${checksum(plugin.file ?? "")}.serf.members`;
     const memory = new MemberMemory({
       cluster,
@@ -153,7 +153,7 @@ export class RunningPlugin {
         this.#syncedView.index === this.#published.index);
   }
 
-  /** Why the plug-in is not in step even if the running program has all members. */
+  /** Why the plug-in is not in sync even if the running program has all members. */
   get #fileProblem(): string | undefined {
     const { fileError } = this.#lastOutcome;
     return fileError === undefined
@@ -207,7 +207,7 @@ export class RunningPlugin {
     return verdict?.is === "unknown" ? undefined : verdict?.servers;
   }
 
-  /** The present members of the view; absent unless the plug-in follows the rule for traffic. */
+  /** The current members of the view; absent unless the plug-in follows the traffic policy. */
   get list(): Published["current"] | undefined {
     return followsTrafficRule(this.entry.purpose)
       ? this.#published.current
@@ -264,7 +264,7 @@ export class RunningPlugin {
           ? [`The plug-in has been ${waitingForClusterText(hold.since)}`]
           : []),
         ...this.#listing.warnings,
-        // Without another error, this is the error.
+        // If there is no other error, this is reported as the error instead.
         ...(fileError && error !== undefined
           ? [`The file cannot be updated. ${fileError.message}`]
           : []),
@@ -280,7 +280,7 @@ export class RunningPlugin {
     };
   }
 
-  /** The present state of the view. */
+  /** The current state of the view. */
   get #published(): Published {
     return this.#host.view.published;
   }
@@ -414,7 +414,7 @@ export class RunningPlugin {
     this.#error = { text, since: this.#error?.since ?? timeText(wallMs()) };
     const { log } = this.#host;
     if (error instanceof PluginError) log("WARN", inOneLine(text));
-    // A bug of ours must not end the agent, but its stack trace belongs in the log.
+    // A bug in our code must not end the agent, but its stack trace belongs in the log.
     else log("ERR", `Internal error: ${(error as Error).stack ?? text}`);
   }
 }

@@ -18,8 +18,8 @@ const DEFAULT_POLL_MS = 60_000;
  * The backoff after consecutive failures, ms: 1 s, 2 s, 4 s and so on. It stops growing at 30 s, so
  * that a program that comes back is not left waiting.
  *
- * @param lacksAccess whether the file may not be written. The backoff then stops at 4 s, because
- * a retry is cheap, and somebody is probably following the advice right now
+ * @param lacksAccess whether the file may not be written. The backoff then stops at 4 s, because a
+ *   retry is cheap, and an operator is probably following the advice right now
  */
 export function backoffMs(failures: number, lacksAccess = false): number {
   return Math.min(1_000 * 2 ** (failures - 1), lacksAccess ? 4_000 : 30_000);

@@ -2,7 +2,7 @@
  * Turns the members of a view into servers of another program, each with an address, a port, a
  * state and a safe name.
  *
- * Most kinds have the option `port` and pass it here, so it means the same everywhere. Who gets
+ * Most kinds have the `port` option and pass it here, so it means the same everywhere. Who gets
  * traffic is decided in `lib/views/traffic.ts`.
  *
  * Members may choose any name. A name that the format does not allow is replaced by its letters and
@@ -58,7 +58,7 @@ export interface Server {
  * Returns the members that offer the port, whatever their status, in the given order. The names are
  * not sanitized, so the caller must escape them.
  *
- * @param port the value of the option `PORT`
+ * @param port the value of the `PORT` option
  */
 export function serversOf(
   members: readonly ViewMember[],
@@ -88,7 +88,7 @@ function stateOf({ member, state }: Traffic, port: string): ServerState {
  * Returns the members that a proxy should list, even as disabled: all that have not left, and
  * departed members that still get traffic.
  *
- * @param port the value of the option `PORT`
+ * @param port the value of the `PORT` option
  */
 function listedMembers(
   members: readonly ViewMember[],
@@ -106,7 +106,7 @@ export interface ProxyServersOptions extends Pick<NameRules, "nameOf"> {
   readonly port: string;
   /** The members to list. The default is `listedMembers`. */
   readonly listed?: readonly ViewMember[];
-  /** Whether a server that is not ours has this name. A member then gets another name. */
+  /** Whether a server that we do not manage has this name. A member then gets another name. */
   isTaken?(name: string): boolean;
 }
 
@@ -144,7 +144,7 @@ export function proxyServers(
   return { servers, remarks };
 }
 
-/** Normalizes a hand-written `IP:PORT` for comparison. Any other text is returned unchanged. */
+/** Normalizes a hand-written `IP:PORT` for comparison. Any other string is returned unchanged. */
 export function normalEndpoint(text: string): string {
   try {
     const { host, port } = splitHostPort(text);

@@ -16,8 +16,8 @@ import { PluginError } from "./plugin.ts";
 /** The largest file, bytes. It is enough for a hundred thousand members with a line each. */
 const FILE_BYTES_MAX = 16 * 1_024 * 1_024;
 /**
- * The permissions of new files and folders. The agent's umask is ignored: it protects the agent's
- * own files, while these files are meant for other programs.
+ * The permissions of new files and directories. The agent's umask is ignored: it protects the
+ * agent's own files, while these files are meant for other programs.
  */
 const MODE = 0o644;
 const FOLDER_MODE = 0o755;
@@ -100,7 +100,7 @@ export interface TargetOptions {
 }
 
 /**
- * Creates or replaces the file. Creates its folder if that is missing.
+ * Creates or replaces the file. Creates its directory if that is missing.
  *
  * @throws {PluginError} if that fails; the old file is then unchanged
  */
@@ -113,7 +113,7 @@ export async function writeTarget(
   try {
     const old = await statIfThere(path);
     const real = await targetOf(path);
-    // Some programs want a folder for our file alone.
+    // Some programs want a directory for our file alone.
     if (old === undefined) await makeFolder(folderOf(real));
     const model = like === undefined ? old : await statIfThere(like);
     const oldMode = model?.mode ?? undefined;
@@ -148,7 +148,7 @@ async function keepForeignFile(path: string, next: Uint8Array): Promise<void> {
   if (await statIfThere(kept) === undefined) await Deno.copyFile(path, kept);
 }
 
-/** The first line, unless it is one that any file could have, such as a bracket. */
+/** The first line, unless it is generic, such as a bracket. */
 function headingOf(bytes: Uint8Array): string {
   const end = bytes.indexOf(0x0a);
   const line = foreignText(bytes.subarray(0, end < 0 ? bytes.length : end));
@@ -186,16 +186,16 @@ export async function removeTarget(path: string): Promise<void> {
 
 /**
  * The path of the candidate: the temporary file in which new content is checked. If the file is a
- * link, the candidate lies beside the link's target instead.
+ * link, the candidate is placed next to the link's target instead.
  *
- * Programs that read all files of a folder, or all `*.conf`, skip a name that begins
- * with a dot and ends in `.new`.
+ * Programs that read all files of a directory, or all `*.conf`, skip a name that begins with a dot
+ * and ends in `.new`.
  */
 export function candidateOf(path: string): string {
   return siblingPath(path, "new");
 }
 
-/** The path of a hidden file of ours in the same folder: `.NAME.serf.KIND`. */
+/** The path of one of our hidden files in the same directory: `.NAME.serf.KIND`. */
 export function siblingPath(
   path: string,
   kind: "new" | "old" | "backup" | "absent",
@@ -204,7 +204,7 @@ export function siblingPath(
 }
 
 /**
- * Runs a check on a temporary file beside the candidate, and removes that file afterwards. It may
+ * Runs a check on a temporary file next to the candidate, and removes that file afterwards. It may
  * hold, for example, a configuration that includes the candidate.
  */
 export async function checkWithTempFile(
@@ -221,10 +221,10 @@ export async function checkWithTempFile(
   }
 }
 
-/** Makes a folder, and those above it, unless they are there. */
+/** Creates a directory and any missing parents. */
 async function makeFolder(path: string): Promise<void> {
   if (await statIfThere(path) !== undefined) return;
-  // A root is its own folder, and on Windows it may be a drive that does not exist.
+  // A file system root is its own parent, and on Windows it may be a drive that does not exist.
   if (folderOf(path) !== path) await makeFolder(folderOf(path));
   // Another plug-in may make it at the same time. The umask may have taken permissions away.
   await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE });

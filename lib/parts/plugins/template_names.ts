@@ -1,9 +1,9 @@
 /**
- * Finds mistakes in a template that Liquid silently ignores: unknown names, such as `server` for
+ * Finds problems in a template that Liquid silently ignores: unknown names, such as `server` for
  * `servers`, a condition in a loop tag (`for m in members if ...`), and comparisons that are never
  * true.
  *
- * Such a mistake could give a proxy a file without servers, or with failed ones. So the whole
+ * Such a problem could give a proxy a file without servers, or with failed ones. So the whole
  * template is checked before it is used, including branches that the current members would not
  * reach. An unknown name is an error. Most other findings are only warnings, because the template
  * may still produce the right file.
@@ -86,7 +86,7 @@ type Report = (warning: TextMistake) => void;
  *
  * @param example has every value that a template may get, and one item in each list
  * @returns the warnings
- * @throws {TextMistake} for the first mistake that would make the file wrong
+ * @throws {TextMistake} for the first error that would make the file wrong
  */
 export function checkNames(
   templates: readonly Template[],

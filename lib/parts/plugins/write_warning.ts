@@ -13,11 +13,12 @@ export async function writeWarning(
 ): Promise<string | undefined> {
   if (plugin.mode === "noFile") return undefined;
   try {
-    // A plug-in validates its new file beside the old one, so it must be able to write the folder.
+    // A plug-in validates its new file next to the old one, so it must be able to write the
+    // directory.
     await checkReplaceable(plugin.file, { needsFolder: true });
     return undefined;
   } catch (error) {
-    // The folder may be created later.
+    // The directory may be created later.
     if (error instanceof Deno.errors.NotFound) return undefined;
     const text = `The plug-in ${name} cannot write ${plugin.file}: ` +
       systemErrorText(error);

@@ -2,7 +2,7 @@
  * The checks of `serf doctor`. Each check reports what it found and what to do
  * about it.
  *
- * `observations.ts` collects the facts, and this file judges them. A problem of
+ * `observations.ts` collects the facts, and this file evaluates them. A problem of
  * another member is described with the verdict of `serf why`, so the two
  * commands cannot contradict each other.
  */
@@ -30,7 +30,10 @@ const TAG_BYTES_MAX = 512;
 const TAG_WARN_SHARE = 0.8;
 const LOOP_DELAY_MS = 100;
 const QUEUED_MAX = 128;
-/** After this time, a script is named if events wait for it, and if none do, ms. */
+/**
+ * How long a script may run before it is reported, ms: first with events queued behind it, then
+ * without.
+ */
 const BLOCKING_MS = 5_000;
 const HANGING_MS = 600_000;
 /**
@@ -52,8 +55,8 @@ const SELF_REPORTED_CAUSES: readonly Cause[] = [
 ];
 
 /**
- * A check that always passes. It stays because scripts look for its name; the
- * checks `reachable` and `others` now do its job.
+ * A check that always passes. It stays because scripts look for its name; the `reachable` and
+ * `others` checks now do its job.
  */
 const ACCUSERS = check(
   "accusers",
@@ -112,9 +115,9 @@ function ifFactsAreKept({ hasFacts }: Observations, okText: string): string {
 }
 
 /**
- * Whether this agent advertises a wrong address: the address is not one of this
- * machine, and all members answer over TCP but none over UDP. UDP answers go to
- * the advertised address, while TCP answers use the connection.
+ * Whether this agent advertises a wrong address: the address does not belong to this machine, and
+ * all members answer over TCP but none over UDP. UDP responses go to the advertised address, while
+ * TCP responses use the connection.
  */
 function advertisesWrongAddress({ advertised, trials }: Observations): boolean {
   return !advertised.isOurs && trials.size > 0 &&
@@ -135,7 +138,7 @@ function explained(
   level: Level,
   fact: string,
 ): Problem {
-  // Members that are silent together have one cause, and so get one sentence.
+  // Members that became unreachable together have one cause, and so get one sentence.
   const cut = names.filter((name) => verdicts.get(name)?.cause === "cut");
   const cutText = `Most likely: ${listed(cut)} ${SILENT_TOGETHER}`;
   const found = names.map((name) => {
@@ -152,10 +155,7 @@ function explained(
   return anyOf(texts, level, advice);
 }
 
-/**
- * Checks that UDP, TCP and long packets get through to the members that were
- * tried.
- */
+/** Checks that UDP, TCP and long packets get through to the members that were tested. */
 function pathChecks(seen: Observations): Check[] {
   const { trials, trials: { size } } = seen;
   const problemOfMembers = (
@@ -384,8 +384,7 @@ function healthOfOthers(seen: Observations): Check {
  */
 function ownTimeliness(seen: Observations): Check {
   const { loopDelayMs, healthScore, queued, members, trials } = seen;
-  // A member that is gone raises our health score too, although nothing is
-  // wrong here.
+  // A member that is down raises our health score too, although nothing is wrong here.
   const isExplained = members.some(({ status }) => status === "failed") ||
     trials.values().some(({ shortMs }) => shortMs === undefined);
   return check(

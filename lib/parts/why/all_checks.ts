@@ -1,6 +1,6 @@
 /**
- * Asks one member for all its checks, also the passing ones, which no tag shows. An answer to a
- * query is small, so a member with many checks is asked several times.
+ * Asks one member for all its checks, including the passing checks, which no tag shows. A query
+ * response is small, so a member with many checks is asked several times.
  */
 
 import type { BudgetRate } from "../../kit/budget.ts";
@@ -15,7 +15,7 @@ import { PacedQueries } from "./paced_queries.ts";
 
 const RATE: BudgetRate = { perSecond: 2, burst: 12 };
 const TIMEOUT_MS = 2_000;
-/** The most queries for one request, whatever total the member claims. */
+/** The maximum number of queries for one request, whatever total the member claims. */
 const PAGES_MAX = 32;
 
 export interface MemberChecks {

@@ -2,7 +2,7 @@
  * Asks members for the output of their failing checks.
  *
  * Every query is gossiped to the whole cluster, so this file sends few: it asks
- * only members whose tags report a failing check, caches the answers, and runs
+ * only members whose tags report a failing check, caches the responses, and runs
  * a limited number of queries at a time.
  */
 
@@ -13,14 +13,14 @@ import { reportError } from "../../platform/mod.ts";
 import { decodeFailed, type FailedCheck } from "../../views/failed_check.ts";
 import { isCheckTag } from "../../views/member.ts";
 
-/** How long an answer is reused for further requests. */
+/** How long a response is reused for further requests. */
 const CACHE_MS = 5_000;
 /**
- * The most members that one request can ask about. Further members are missing
+ * The maximum number of members that one request can ask about. Further members are missing
  * from the result.
  */
 const MEMBERS_MAX = 200;
-/** The most queries that run at the same time. */
+/** The maximum number of queries that run at the same time. */
 const QUERIES_MAX = 4;
 const TIMEOUT_MS = 2_000;
 
@@ -31,7 +31,7 @@ export type FailedByMember = ReadonlyMap<string, readonly FailedCheck[]>;
 
 interface CachedAnswer {
   readonly answer: Promise<FailedByMember>;
-  /** When the answer expires; `Infinity` until it has arrived. */
+  /** When the response expires; `Infinity` until it has arrived. */
   expiresMs: number;
 }
 

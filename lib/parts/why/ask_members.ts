@@ -1,6 +1,6 @@
 /**
- * Sends the cluster-wide queries and runs the trials of `serf why` and
- * `serf doctor`, at a limited rate.
+ * Sends the cluster-wide queries and runs the connectivity tests of `serf why` and `serf doctor`,
+ * at a limited rate.
  */
 
 import type { BudgetRate } from "../../kit/budget.ts";
@@ -13,7 +13,7 @@ import { PacedQueries } from "./paced_queries.ts";
 import { type Trials, tryMembers } from "./trials.ts";
 
 /**
- * How many members relay a copy of each answer, in case its sender cannot reach
+ * How many members relay a copy of each response, in case its sender cannot reach
  * us directly.
  */
 const RELAYS = 2;
@@ -42,7 +42,7 @@ interface Answer extends Instant {
   readonly payload: Uint8Array;
 }
 
-/** The answers of all members to one query about a subject. */
+/** The responses of all members to one query about a subject. */
 export interface Survey {
   readonly asked: Instant;
   readonly answers: readonly Answer[];
@@ -85,8 +85,8 @@ export class MemberSurveys {
   }
 
   /**
-   * Tests these members at the same moment. Requests for the same members share
-   * one round, so questions about unknown names all share one.
+   * Tests these members at the same moment. Requests for the same members share one round, so all
+   * requests for unknown names share a single round.
    *
    * @throws {StateError} if too many other rounds are waiting
    */
@@ -97,19 +97,19 @@ export class MemberSurveys {
       JSON.stringify(known.toSorted()),
       () => tryMembers(driver, known),
     );
-    // The order is that of this request.
+    // Return the results in this request's order.
     return new Map(known.flatMap((name) => {
       const trial = trials.get(name);
       return trial === undefined ? [] : [[name, trial]];
     }));
   }
 
-  /** Returns the result of the test that waits or runs, or else of this one. */
+  /** Returns the result of the queued or running self-test, or else starts `run`. */
   selfTest(run: () => Promise<SelfTest>): Promise<SelfTest> {
     return this.#selfTests.resultFor("", run);
   }
 
-  /** Makes the queries fail that have not been sent yet. */
+  /** Rejects the queries that have not been sent yet. */
   close(): void {
     this.#stop.abort();
   }

@@ -1,7 +1,7 @@
 /**
- * Collects what plug-ins, here and at other members, know about their load
- * balancers. A member in a balancer's list may still get no traffic, because
- * the balancer runs health checks of its own.
+ * Collects what plug-ins, on this agent and on other members, know about their load balancers. A
+ * member in a balancer's list may still get no traffic, because the balancer runs health checks of
+ * its own.
  */
 
 import { mistakeIn, oneOf, openObject, text } from "../../kit/schema.ts";
@@ -15,9 +15,7 @@ export interface AgentFinding extends PluginFinding {
   readonly agent: string;
 }
 
-/**
- * The most findings that are kept from one survey. Later findings are dropped.
- */
+/** The maximum number of findings that are kept from one survey. Later findings are dropped. */
 const FINDINGS_MAX = 1_000;
 
 const FINDING = openObject({
@@ -26,15 +24,14 @@ const FINDING = openObject({
   text: text("For people"),
 });
 
-/** Collects the findings in the answers of other members to `_serf_why`. */
+/** Collects the findings in the responses of other members to `_serf_why`. */
 export class ReportedFindings {
   readonly #all: AgentFinding[] = [];
 
   /**
-   * The findings of the asking agent itself are ignored, because it reads them
-   * directly.
+   * The findings of the originator are ignored, because it reads them directly.
    *
-   * @param self the name of the asking agent
+   * @param self the name of the agent that sent the query
    */
   constructor(readonly self: string) {}
 
@@ -43,7 +40,7 @@ export class ReportedFindings {
   }
 
   /**
-   * Adds the findings in one answer. Malformed answers and findings are
+   * Adds the findings in one response. Malformed responses and findings are
    * ignored.
    */
   add(agent: string, payload: Uint8Array): void {

@@ -9,18 +9,18 @@
  */
 export type Level = "ok" | "warn" | "fail";
 
-/** One check and its result. */
+/** One check of `serf doctor`, with its result. */
 export interface Check {
   readonly name: string;
   readonly level: Level;
   /**
-   * The result for people. It has several lines only if it lists roles, lines
-   * of the log or warnings.
+   * The human-readable result. It has several lines only if it lists roles, lines of the log or
+   * warnings.
    */
   readonly text: string;
   /**
    * What to do; empty if nothing is wrong. A check with the level "ok" and
-   * advice is a note: people should read it, but it is no reason for an alarm.
+   * advice is a note: people should read it, but it is not a reason for an alarm.
    */
   readonly advice: string;
 }
@@ -34,7 +34,7 @@ export interface DoctorReport {
   readonly checks: readonly Check[];
 }
 
-/** The most names or sentences that one text lists. */
+/** The maximum number of names or sentences that one message lists. */
 export const NAMES_SHOWN = 5;
 
 /**

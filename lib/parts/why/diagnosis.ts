@@ -41,7 +41,7 @@ interface ServiceCheck {
   readonly output: string;
 }
 
-/** The requests of the optional part `checks`, which an agent may lack. */
+/** The requests of the optional `checks` part, which an agent may lack. */
 type ServiceAnswers = AnswersTo<{
   checks: Request<void, readonly ServiceCheck[]>;
   runChecks: Request<{ readonly name: string }, unknown>;
@@ -67,7 +67,7 @@ export interface ExaminedAgent extends PartAgent {
 }
 
 /**
- * Finds the cause of a member's present state.
+ * Finds the cause of a member's current state.
  *
  * @param options.all whether to ask all members too, which takes a few seconds
  *   at most
@@ -114,7 +114,7 @@ export async function whyOf(
     reported.add(from, payload);
   }
   const known = inquiry.end(engine.testimony(node, nowMs), nowMs);
-  // A list may remember a server that the node has forgotten.
+  // A server list may retain a server that is no longer in the node's member table.
   const traffic = await trafficStatusOf(agent, node);
   const isKnown = engine.member(node) !== undefined || traffic !== undefined ||
     [...known.testimonies.values()].some(({ facts, state }) =>
@@ -138,7 +138,7 @@ export async function whyOf(
 }
 
 /**
- * The present state of the agent's roles and plug-ins.
+ * The current state of the agent's roles and plug-ins.
  *
  * @param damped the result of `dampedMembers`, if the caller may send queries
  */

@@ -1,13 +1,12 @@
 /**
- * The evidence about one member, and the questions that `theories.ts` asks
- * about it.
+ * The evidence about one member, and the accessors through which `theories.ts` examines it.
  *
- * - The subject is the member that `serf why` is asked about.
- * - The asker is the agent that runs the diagnosis.
- * - A witness is a member that has answered, and its testimony holds the facts
- *   that it recorded about the subject.
- * - A trial is a connectivity test from the asker. Companions are other members
- *   that are tested at the same time, for comparison.
+ * - The subject is the member that `serf why` explains.
+ * - The originator is the agent that runs the diagnosis.
+ * - An observer is a member that has responded to the query. Its observations (the released type
+ *   `Testimony`) are the facts that it recorded about the subject.
+ * - The originator runs a connectivity test against the subject. Reference members are other
+ *   members that are tested at the same time, for comparison.
  */
 
 import { FactKind, type FactName } from "../../facts/kinds.ts";
@@ -23,11 +22,11 @@ import type {
 import type { AgentFinding } from "./balancers.ts";
 import { isAnswered, isTimely, type Trial } from "./symptoms.ts";
 
-/** Whether the subject gets traffic, and what the asker's plug-ins have to do with it. */
+/** Whether the subject gets traffic, and which of the originator's plug-ins list it. */
 export interface ListedTraffic extends DescribedTraffic {
   /**
-   * The asker's plug-ins that select no member at all. It is present only if
-   * the asker has lists, and none of them selects the subject.
+   * The originator's plug-ins that select no member at all. It is present only if
+   * the originator has lists, and none of them selects the subject.
    */
   readonly emptyLists?: readonly string[];
 }
@@ -36,15 +35,13 @@ export interface ListedTraffic extends DescribedTraffic {
 export interface Case {
   readonly subject: string;
   readonly asker: string;
-  /**
-   * The testimonies by witness name. The asker's own testimony must be present.
-   */
+  /** The observations by observer name. The originator's own observations must be present. */
   readonly testimonies: ReadonlyMap<string, Testimony>;
-  /** The trials of the subject and its companions by name, if any were run. */
+  /** The connectivity tests of the subject and its reference members by name, if any were run. */
   readonly trials?: ReadonlyMap<string, Trial>;
   /**
-   * How long the subject's answer took. Its facts may be older than its
-   * testimony says, by up to this time.
+   * How long the subject's response took. Its facts may be older than their reported ages, by up to
+   * this time.
    */
   readonly answerMs?: number;
   /** The subject's health checks that fail now, critical ones first. */
@@ -70,10 +67,10 @@ export interface Sightings {
 const COMPANIONS_MAX = 8;
 
 /**
- * Chooses the companions, spread evenly over the member list. If a test fails
- * with all of them, the fault is probably the asker's; if it fails with some,
- * the network may be cut. Members that failed long ago are left out, because
- * their silence says nothing about the present.
+ * Chooses the reference members, spread evenly over the member list. If a test fails with all of
+ * them, the fault is probably the originator's; if it fails with some, the network may be
+ * partitioned. Members that failed long ago are left out, because their silence says nothing about
+ * the present.
  */
 export function companionsOf(
   members: readonly { readonly name: string; readonly status: string }[],
@@ -93,23 +90,23 @@ export function companionsOf(
 export class Evidence {
   readonly subject: string;
   readonly asker: string;
-  /** The asker's own testimony. */
+  /** The originator's own observations. */
   readonly own: Testimony;
-  /** The subject's testimony about itself; `undefined` if it did not answer. */
+  /** The subject's observations about itself; `undefined` if it did not answer. */
   readonly self: Testimony | undefined;
-  /** The testimonies of all witnesses except the subject. */
+  /** The observations of all observers except the subject. */
   readonly others: readonly (readonly [string, Testimony])[];
   readonly trial: Trial | undefined;
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
   readonly traffic: ListedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
-  /** The trials of the subject and of its companions. */
+  /** The connectivity tests of the subject and of its reference members. */
   readonly trials: readonly Trial[];
-  /** The trials of the companions, by name. */
+  /** The connectivity tests of the reference members, by name. */
   readonly companions: ReadonlyMap<string, Trial>;
   /**
-   * The companions that are completely silent: they answer no ping, and neither
+   * The reference members that are completely silent: they answer no ping, and neither
    * accept nor refuse a connection.
    */
   readonly missing: readonly string[];
@@ -136,20 +133,20 @@ export class Evidence {
 
   /**
    * Whether several members were tried and none answered in time, which points
-   * to the asker itself.
+   * to the originator itself.
    */
   get isLagging(): boolean {
     return this.trials.length >= 2 && !this.trials.some(isTimely);
   }
 
-  /** Whether the asker has contact with no other member. */
+  /** Whether the originator has contact with no other member. */
   get isAlone(): boolean {
     const hasWitness = this.others.length + Number(this.self !== undefined) >
       1 + Number(this.subject === this.asker);
     return this.own.live === 1 || this.isLagging && !hasWitness;
   }
 
-  /** Whether the subject answers the asker now, over UDP or TCP. */
+  /** Whether the subject answers the originator now, over UDP or TCP. */
   get answers(): boolean {
     if (this.subject === this.asker) return true;
     if (this.trial === undefined) return this.own.state === "alive";
@@ -157,8 +154,8 @@ export class Evidence {
   }
 
   /**
-   * The outcome of a connection to the subject: from the trial, or from recent
-   * facts if there was no trial.
+   * The outcome of a connection to the subject: from the connectivity test, or from recent
+   * facts if there was no connectivity test.
    */
   get stream(): Trial["stream"] {
     if (this.trial?.stream === "refused" && this.#isRefusedByAll) {
@@ -190,15 +187,15 @@ export class Evidence {
     return sightings([[this.subject, this.self]], names);
   }
 
-  /** What the subject recorded about the asker. */
+  /** What the subject recorded about the originator. */
   notedAboutAsker(...names: FactName[]): Sightings {
     const { self, subject } = this;
     return sightings([[subject, self && { facts: self.back }]], names);
   }
 
   /**
-   * About how many members, apart from the subject, a witness recorded this
-   * kind of fact in the last minute.
+   * The number of members, apart from the subject, about which an observer recorded this kind of
+   * fact in the last minute.
    */
   static membersWith(testimony: Testimony, name: FactName): number {
     const kind = FactKind[name];
@@ -233,16 +230,15 @@ function sightings(
   return { count, witnesses, firstAgoMs, lastAgoMs, newest };
 }
 
-/** The most witnesses in one diagnosis. Further answers are ignored. */
+/** The maximum number of observers in one diagnosis. Further responses are ignored. */
 const WITNESSES_MAX = 1_024;
 
 /**
- * Collects the testimonies about a member, and makes a `Case` of them.
+ * Collects the observations about a member, and builds a `DiagnosisInput` from them.
  *
- * A testimony gives the age of each fact at the moment of the answer. Answers
- * arrive at different times, so all ages are converted to the end of the
- * collection. The transit time of an answer is unknown, so its facts may be
- * older, by at most the time since the query was sent.
+ * Each observer reports the age of each fact at the moment of the response. Responses arrive at
+ * different times, so all ages are converted to the end of the collection. The transit time of a
+ * response is unknown, so its facts may be older, by at most the time since the query was sent.
  */
 export class TestimonyCollector {
   readonly #answers = new Map<string, { atMs: number; testimony: Testimony }>();
@@ -254,7 +250,7 @@ export class TestimonyCollector {
   ) {}
 
   /**
-   * Adds the answer of another member. An answer that cannot be decoded is
+   * Adds the response of another member. A response that cannot be decoded is
    * ignored.
    */
   answered(from: string, payload: Uint8Array, nowMs: number): void {
@@ -270,7 +266,7 @@ export class TestimonyCollector {
   /**
    * Ends the collection.
    *
-   * @param own the asker's testimony at this moment
+   * @param own the originator's observations at this moment
    */
   end(own: Testimony, nowMs: number): Case {
     const { subject, asker, askedMs } = this;

@@ -1,6 +1,6 @@
 /**
- * Describes what `serf why` has checked and what it has not, so that readers
- * know how much "is healthy" means.
+ * Describes what `serf why` has checked and what it has not, so that users know how much "is
+ * healthy" means.
  */
 
 import type { Case } from "./evidence.ts";

@@ -1,4 +1,4 @@
-/** Answers `serf why` and `serf doctor` with what the agent knows. */
+/** Handles the requests of `serf why` and `serf doctor` on the agent. */
 
 import type { AnswersTo } from "../../control/port/answers.ts";
 import type { LoadedPart } from "../part.ts";

@@ -1,6 +1,6 @@
 /**
- * The longer tests behind the table in `theories.ts`. Each examines the
- * evidence for one pattern, and most return a `Finding` if they see it.
+ * The longer predicates behind the table in `theories.ts`. Each examines the evidence for one
+ * pattern, and most return a `CauseFinding` if they see it.
  */
 
 import { FactKind, type FactName } from "../../facts/kinds.ts";
@@ -17,7 +17,7 @@ import type { Verdict } from "./words.ts";
 /** The fields of a verdict that differ from the defaults in `theories.ts`. */
 export type Finding = Partial<Omit<Verdict, "cause">>;
 
-/** A problem that continues leaves a fact at least this often. */
+/** An ongoing problem causes a fact to be recorded at least this often. */
 export const ONGOING_MS = 30_000;
 
 /**
@@ -32,16 +32,14 @@ const STANDSTILL_MS = 2_000;
 /** Other members always notice a member that does not answer for this long. */
 const NOTICED_MS = 30_000;
 
-/** Fewer events of a kind are no pattern. */
+/** The minimum number of events of one kind that counts as a pattern. */
 const PATTERN_COUNT_MIN = 3;
 
-/**
- * If one in this many witnesses has a problem, it is a problem of the network.
- */
+/** If one in this many observers has a problem, it is a problem of the network. */
 const WITNESS_SHARE_DIVISOR = 4;
 
 /**
- * Decides who is at fault for a symptom in the present trials; `undefined` if
+ * Decides who is at fault for a symptom in the current connectivity tests; `undefined` if
  * it does not appear.
  */
 export function blameFor(e: Evidence, symptom: Symptom): Finding | undefined {
@@ -71,8 +69,8 @@ export function uncomparedText(asker: string): string {
 }
 
 /**
- * Returns the finding about a member that does not answer, or a doubtful one if
- * all companions fail in the same way.
+ * Returns the finding about a member that does not answer. If all reference members fail in the
+ * same way, it returns an uncertain finding instead.
  */
 export function unlessAllAlike(e: Evidence, finding: Finding): Finding {
   const { companions, stream, asker } = e;
@@ -86,7 +84,7 @@ export function unlessAllAlike(e: Evidence, finding: Finding): Finding {
 }
 
 /**
- * Finds that the asker itself is slow: several members answer it late, and none
+ * Finds that the originator itself is slow: several members answer it late, and none
  * in time.
  */
 export function askerIsSlow(e: Evidence): Finding | undefined {
@@ -105,7 +103,7 @@ export function askerIsSlow(e: Evidence): Finding | undefined {
 }
 
 /**
- * Finds that the subject is slow: it has answered late recently, and the trial
+ * Finds that the subject is slow: it has answered late recently, and the connectivity test
  * does not contradict that.
  */
 export function subjectIsSlow(e: Evidence): Finding | undefined {
@@ -119,7 +117,7 @@ export function subjectIsSlow(e: Evidence): Finding | undefined {
     detail: String(refuted),
   };
   if (isLate(trial)) return wasLate ? finding : undefined;
-  // A slow member may look silent, because its answer is still to come. Any
+  // A slow member may look silent, because its response is still to come. Any
   // timely reaction rules slowness out.
   const isContradicted = trial.shortMs !== undefined ||
     trial.longMs !== undefined || trial.stream === "refused" ||
@@ -134,19 +132,19 @@ export function subjectIsSlow(e: Evidence): Finding | undefined {
   };
 }
 
-/** A certain finding about something that is over, and so blames nobody. */
+/** A certain finding about a problem that has ended, and therefore blames no member. */
 export function pastFinding(agoMs: number, detail = ""): Finding {
   return { isCertain: true, blamed: [], agoMs, detail };
 }
 
 /**
- * Whether the subject is running now, although the asker gets no answer from
+ * Whether the subject is running now, although the originator gets no answer from
  * it.
  */
 export function isReachedByOthers(e: Evidence): boolean {
   if (e.answers || e.stream === "connected") return false;
   // The subject has answered the query. If it has only just started, it may
-  // have been down during the trial.
+  // have been down during the connectivity test.
   if (e.self !== undefined) {
     return e.notedBySubject("started").lastAgoMs > 2 * SLACK_MS;
   }
@@ -194,7 +192,9 @@ export function restartFinding(
   };
 }
 
-/** Finds that the asker has lately taken a member that answers now out of its lists. */
+/**
+ * Detects that the originator recently marked the subject unreachable, although it responds now.
+ */
 export function unreachableFinding(e: Evidence): Finding | undefined {
   const marks = e.own.facts.filter(({ kind }) => kind === FactKind.unreachable);
   if (!e.answers || marks.length === 0) return undefined;
@@ -215,9 +215,8 @@ export function pauseFinding(e: Evidence): Finding | undefined {
 }
 
 /**
- * Whether other members missed the subject during a gap in its clock. If they
- * did, it was paused; if not, its clock jumped. Returns `undefined` if the
- * evidence cannot decide.
+ * Whether other members failed to reach the subject during a gap in its clock. If they did, it was
+ * paused; if not, its clock jumped. Returns `undefined` if the evidence cannot decide.
  */
 export function wasMissed(e: Evidence): boolean | undefined {
   const { newest, lastAgoMs } = e.notedBySubject("late");
@@ -230,8 +229,8 @@ export function wasMissed(e: Evidence): boolean | undefined {
 }
 
 /**
- * Finds packet loss in the whole network. Loss that witnesses remember is over
- * if the present trials show none.
+ * Finds packet loss in the whole network. Loss that observers recorded earlier counts as ended if
+ * the current connectivity tests show none.
  */
 export function networkWideLoss(e: Evidence): Finding | undefined {
   const isNow = e.trials.some((each) => hasTraceOf(each, "lossy"));
@@ -239,8 +238,8 @@ export function networkWideLoss(e: Evidence): Finding | undefined {
 }
 
 /**
- * Finds that several witnesses recently had the same problem with several
- * members. One witness alone cannot tell a bad network from its own bad cable.
+ * Finds that several observers recently had the same problem with several
+ * members. One observer alone cannot tell a bad network from its own bad cable.
  */
 export function networkWideFinding(
   { own, others, self, answers }: Evidence,
@@ -250,7 +249,7 @@ export function networkWideFinding(
   const all = others.map(([, testimony]) => testimony);
   if (self !== undefined && self !== own) all.push(self);
   const members = Evidence.membersWith;
-  // Members that have failed or stalled cause these facts at every witness,
+  // Members that have failed or stalled cause these facts at every observer,
   // although the network is fine.
   const paused = all.filter((each) => members(each, "late") > 0).length;
   const affected = all.filter((each) =>

@@ -1,5 +1,5 @@
 /**
- * Collects the observations that `agent_doctor.ts` judges.
+ * Collects the observations that `agent_doctor.ts` evaluates.
  *
  * All tests and queries run at the same time, so this takes a few seconds at
  * most. It changes nothing, and removes the files that it writes to test for
@@ -52,7 +52,7 @@ import { tryMembers } from "./trials.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";
 
 /**
- * The most live members that are tried. In a larger cluster they are chosen at
+ * The maximum number of live members that are tested. In a larger cluster they are chosen at
  * random.
  */
 const TRIED_MAX = 32;
@@ -63,18 +63,18 @@ const TRIED_MAX = 32;
  */
 const CHECKS_MS_MAX = 3_000;
 
-/** The most characters of a log line that are shown. */
+/** The maximum number of characters of a log line that are shown. */
 const LINE_MAX = 300;
 
 /**
- * Counts the packets that the system dropped. The check `buffer` reports it
+ * Counts the packets that the system dropped. The `buffer` check reports it
  * separately.
  */
 const RECEIVES_DROPPED = "memberlist.udp.receive_dropped";
 
 /**
- * Logged as an error, as by HashiCorp's agent, but about another member, such as
- * one whose address was taken over. The other checks explain that member.
+ * This message is logged as an error, as in HashiCorp's Serf, but it concerns another member, for
+ * example a member whose address was taken over. The other checks explain that member.
  */
 const PING_ERROR = "Failed fallback TCP ping";
 
@@ -89,7 +89,7 @@ export interface ExaminedSettings {
 }
 
 /**
- * Everything that `serf doctor` judges. A field is `undefined` if the system or
+ * Everything that `serf doctor` evaluates. A field is `undefined` if the system or
  * the agent does not report it.
  */
 export type Observations = Awaited<ReturnType<typeof observeAll>>;
@@ -184,7 +184,7 @@ async function observeAll(
     })),
     /** The advertised address, and whether this machine has it. */
     advertised: advertisedBy(node),
-    /** The trials of the members that are still alive. */
+    /** The connectivity tests of the members that are still alive. */
     trials: new Map([...trials].filter(isAlive)),
     verdicts: verdictsOf(engine, name, nowMs, { names, trials, testimonies }),
     expect: settings.expect,
@@ -204,10 +204,11 @@ async function observeAll(
         ),
       ),
       warnings: linesOf(agent.recentProblems("WARN")),
-      // As with `serf monitor`, only the right `admin` may read the log.
+      // As with `serf monitor`, only the `admin` scope may read the log.
       isSecret: !asker.rights.allows("admin"),
     },
-    // These warnings are from the last reload. A plug-in knows better what it can write now.
+    // These warnings are from the last reload. For write errors, the plug-in's status is more
+    // recent.
     configWarnings: process.warnings.filter((text) =>
       !plugins.some(({ name }) =>
         text.startsWith(`The plug-in ${name} cannot write `)
@@ -284,7 +285,7 @@ async function askMembers(
       const disk = diskErrorIn(notesIn(payload));
       if (isMember && from !== self && disk) otherDisks.set(from, disk);
       if (reportedMs === undefined || !isMember) continue;
-      // The member read its clock between our query and its answer, so only a
+      // The member read its clock between our query and its response, so only a
       // time outside of that span proves a difference.
       const nearestMs = Math.min(Math.max(reportedMs, asked.wallMs), wallMs);
       aheadMs.set(from, reportedMs - nearestMs);
@@ -385,9 +386,7 @@ async function keysOf(surveys: MemberSurveys, isEncrypted: boolean) {
   };
 }
 
-/**
- * Tests whether the agent can write each of its configured files and folders.
- */
+/** Tests whether the agent can write each of its configured files and directories. */
 async function checkFiles(
   { snapshotPath, keyringFile, tagsFile, eventLog, bodiesDir }:
     ExaminedSettings,
@@ -492,7 +491,7 @@ interface Suspicions {
  * @param ring the recorded facts; `undefined` if the node keeps none
  * @param nameAt returns the member at an address, or else the address without
  *   its port, which differs for each connection
- * @param addressOf returns the present gossip address of a member
+ * @param addressOf returns the current gossip address of a member
  */
 export function suspicionsOf(
   ring: FactRing | undefined,

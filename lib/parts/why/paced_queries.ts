@@ -1,19 +1,18 @@
 /**
- * Limits the queries and trials that clients with the right `read` can make this
- * agent send.
+ * Limits the queries and connectivity tests that clients with the `read` scope can make this agent
+ * send.
  *
- * Every query uses gossip bandwidth, and members answer only a few a second for
- * each agent. Members of earlier releases have one budget for queries that read
- * and queries that change something, so many reads could block a change.
- * Therefore clients that ask the same question share one query, and different
- * questions wait in a queue.
+ * Every query uses gossip bandwidth, and members answer only a few a second for each agent. Members
+ * of earlier releases have one budget for queries that read and queries that change something, so
+ * many reads could block a change. Therefore clients that make the same request share one query,
+ * and different requests wait in a queue.
  */
 
 import { Budget, type BudgetRate } from "../../kit/budget.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { StateError } from "../../serf/core.ts";
 
-/** The most different queries that may wait. Further queries are refused. */
+/** The maximum number of different queries that may wait. Further queries are refused. */
 const WAITING_MAX = 16;
 
 export class PacedQueries<Result> {

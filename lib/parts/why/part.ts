@@ -1,4 +1,4 @@
-/** Explains why a member is as it is, and what is wrong with this one. */
+/** Diagnostics: explains a member's state (`serf why`), and checks this agent (`serf doctor`). */
 
 import type { Part } from "../part.ts";
 import * as requests from "./requests.ts";

@@ -1,5 +1,5 @@
 /**
- * Builds the answer to `serf why`: one JSON document for the command, the HTTP
+ * Builds the response to `serf why`: one JSON document for the command, the HTTP
  * port and the library.
  */
 
@@ -32,7 +32,7 @@ export interface WhyLine {
   readonly text: string;
 }
 
-/** The verdict of a load balancer's own checks. */
+/** The result of a load balancer's own checks. */
 export interface WhyBalancer {
   /** The member that runs the plug-in; `plugin` is the plug-in's name. */
   readonly agent: string;
@@ -62,9 +62,9 @@ export interface WhyReport {
    * now.
    */
   readonly examined?: string;
-  /** The members whose testimony was used. */
+  /** The observers: the members whose observations were used. */
   readonly witnesses: readonly string[];
-  /** What the witnesses recorded, oldest first. */
+  /** What the observers recorded, oldest first. */
   readonly timeline: readonly WhyLine[];
   /**
    * Whether the member gets traffic; absent if the agent does not know the
@@ -134,7 +134,7 @@ function correctedTraffic(
     );
   const getsNone = balancers.length > 0 && balancers.every(isDown) &&
     traffic.lists.every(isDownIn);
-  // A list that is not in step may have the member, but its program need not.
+  // A plug-in that is out of sync may list the member although its program does not.
   const lists = traffic.lists.filter((list) =>
     !balancers.some(({ agent, plugin, level }) =>
       agent === asker && plugin === list && level === "warn"
@@ -156,7 +156,7 @@ function correctedTraffic(
       `No plug-in at ${asker} has it in a list. A list of its role would keep it ${traffic.kept}`;
     return { ...report, text };
   }
-  // Only some of the lists that keep the member still send it requests.
+  // Only some of the lists that retain the member still send it requests.
   const sending = lists.filter((list) => !isDownIn(list));
   const listsText =
     !getsNone && traffic.kept !== undefined && traffic.lists.some(isDownIn)
@@ -224,8 +224,8 @@ function timelineOf({ subject, testimonies }: Case): WhyLine[] {
       latest.set(key, draft);
     }
     draft.lastMs = Math.min(draft.lastMs, lastAgoMs);
-    // Every witness records the same act of another member, so a sum would only
-    // count witnesses.
+    // Every observer records the same act of another member, so a sum would only
+    // count observers.
     draft.count = isActOfOther ? 1 : draft.count + count;
     draft.actors.add(actor);
     draft.witnesses.add(witness);

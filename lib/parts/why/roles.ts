@@ -1,7 +1,6 @@
 /**
- * Answers the question whether all is well: the summary of each role, and the
- * state of this agent's plug-ins. It asks no other member, so `top`, the
- * dashboard and Prometheus may poll it.
+ * Reports overall health: the summary of each role, and the state of this agent's plug-ins. It
+ * queries no other member, so `top`, the dashboard and Prometheus may poll it.
  */
 
 import type { RpcPlugin } from "../../control/protocol.ts";
@@ -29,7 +28,7 @@ import { type Check, check, listed, type Problem } from "./check.ts";
 export interface RolesReport {
   /** The worst level of all roles, all plug-ins and the agent's view of the cluster. */
   readonly level: SummaryLevel;
-  /** The worst problem for people; empty if the level is `ok`. */
+  /** A description of the worst problem; empty if the level is `ok`. */
   readonly text: string;
   /** Why this agent may not see the whole cluster; absent if it does. */
   readonly doubt?: string;
@@ -86,7 +85,7 @@ export function rolesReport(
     ...findings.map((each) => each.level),
     doubt === undefined ? "ok" : "warn",
   ]);
-  // A doubt comes first, because it may be the cause of all else.
+  // An incomplete view of the cluster is reported first, because it may cause all other problems.
   const text = doubt ?? findings.find((each) => each.level === level)?.text;
   return {
     level,
@@ -99,7 +98,8 @@ export function rolesReport(
 
 /**
  * Whether the state of a plug-in only repeats the problem of a role: its balancer lacks the role's
- * broken servers, or its list keeps them. An error, or a graver level, is a problem of its own.
+ * broken servers, or its list retains them. An error, or a more severe level, is a problem of its
+ * own.
  */
 function causes(
   role: RoleSummary,
@@ -119,8 +119,8 @@ function causes(
 }
 
 /**
- * Corrects a summary by the load balancers of this agent that serve the role. A role that has left
- * is not retired while one of them depends on it.
+ * Corrects a summary by the load balancers of this agent that serve the role. A role whose members
+ * have all left is still a problem while a load balancer depends on it.
  */
 function withBalancers(
   summary: RoleSummary,
@@ -172,7 +172,7 @@ function rolesIn(
   return roles;
 }
 
-/** The check `roles` of `serf doctor`. It has a line for each role that is not well. */
+/** The `roles` check of `serf doctor`. It has a line for each role whose level is not `ok`. */
 export function rolesCheck(roles: readonly RoleSummary[]): Check {
   const unwell = roles.filter(({ level }) => level !== "ok");
   const problem = (level: SummaryLevel, advice: string): Problem => [

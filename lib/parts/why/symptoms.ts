@@ -1,11 +1,9 @@
 /**
- * Finds symptoms in a trial (a connectivity test of one member), and decides
- * whose fault they are.
+ * Finds symptoms in the connectivity test of one member, and locates their cause.
  *
- * A symptom appears on the path between two members, so by itself it blames
- * neither. The trials of other members at the same moment decide: if all paths
- * show the symptom, the fault is at the asker, and if only one path does, it is
- * at that member.
+ * A symptom appears on the path between two members, so by itself it blames neither. The
+ * connectivity tests of other members at the same moment decide: if all paths show the symptom, the
+ * fault is at the originator, and if only one path does, it is at that member.
  */
 
 import type { OperationResult } from "../../serf/output.ts";
@@ -16,8 +14,8 @@ import type { OperationResult } from "../../serf/output.ts";
  */
 export type Trial = NonNullable<OperationResult["trial"]> & {
   /**
-   * Present if the asker's own system refused to send to this address during
-   * the trial.
+   * Present if the originator's own system refused to send to this address during
+   * the connectivity test.
    */
   readonly sendError?: { readonly address: string; readonly text: string };
 };
@@ -33,9 +31,9 @@ export type Symptom =
   | "mtu"
   | "lossy";
 
-/** An answer that takes less is not late, whatever the profile. This is the timeout of `lan`. */
+/** A faster response is not late, whatever the profile. This is the timeout of `lan`. */
 const LATE_MS_MIN = 500;
-/** Fewer unanswered pings can be chance. */
+/** Fewer unanswered pings than this may be random loss. */
 const LOST_MIN = 3;
 
 /** Whether the member answered over UDP or TCP. */
@@ -47,9 +45,12 @@ function lateMs({ timeoutMs = 0 }: Trial): number {
   return Math.max(LATE_MS_MIN, timeoutMs);
 }
 
-/** Whether the answer was late for our profile, but would have been in time with `-profile=wan`. */
+/**
+ * Whether the response was late for our profile, but would have been in time with `-profile=wan`.
+ */
 export function wantsWanProfile(trial: Trial): boolean {
-  // A trial takes three timeouts, so with `lan` and `local` it ends before that of `wan`.
+  // A connectivity test takes three timeouts, so with `lan` and `local` it ends before the timeout
+  // of `wan`.
   return isLate(trial) && lateMs(trial) === LATE_MS_MIN;
 }
 
@@ -115,11 +116,11 @@ export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
  * Decides where the cause of a symptom lies. Members that do not answer at all
  * are not compared.
  *
- * @param trial the trial of the subject; `undefined` if the subject is the
- *   asker itself
- * @param companions the trials of other members
- * @returns "several" if some companions have the symptom too, and "either" if
- *   there is no companion to compare with
+ * @param testResult the connectivity test of the subject; `undefined` if the subject is the
+ *   originator itself
+ * @param referenceMembers the connectivity tests of other members
+ * @returns "several" if some reference members have the symptom too, and "either" if
+ *   there is no reference member to compare with
  */
 export function whoseSymptom(
   symptom: Symptom,
@@ -142,7 +143,7 @@ export function whoseSymptom(
 }
 
 /**
- * Whether a trial shows any packet loss. Loss is random, so a path that shares
+ * Whether a connectivity test shows any packet loss. Loss is random, so a path that shares
  * the fault may lose only a few pings.
  */
 export function hasTraceOf(trial: Trial, symptom: Symptom): boolean {

@@ -1,31 +1,27 @@
 /**
- * The theories about what is wrong with a member. `evidence.ts` explains the
- * terms.
+ * The hypotheses about what is wrong with a member. `evidence.ts` explains the terms.
  *
- *     Does the member answer the asker now?
+ *     Does the member answer the originator now?
  *       no     -> find the reason: left, crashed, hangs, cut off, other keys, ...
  *       partly -> find what is blocked: UDP, TCP, long packets
- *       yes    -> it is healthy; recent events are explained, but blame nobody
+ *       yes    -> it is healthy; recent events are explained, but no member is blamed
  *
- * Each theory looks for the facts that its cause leaves behind. It also lists
- * the theories that it beats: those that rest on some of the same facts, but
- * explain less. If two theories hold and neither beats the other, both causes
- * are real. The most recent is the verdict, and all that continue are reported
- * with it.
+ * Each hypothesis looks for the facts that its cause leaves behind. It also lists the hypotheses
+ * that it beats, which rest on some of the same facts, but explain less. If two hypotheses hold and
+ * neither beats the other, both causes are real. The most recent is the verdict, and all ongoing
+ * causes are reported with it.
  *
- * The rules for every theory:
+ * The rules for every hypothesis:
  *
- * - The present trial overrules older facts. A member that refuses connections
- *   is not slow.
- * - One sample proves nothing. `symptoms.ts` says how many a symptom takes.
- * - If all members look alike, the asker suspects itself first.
- * - If the asker's own system refuses to send, the other member does not count
- *   as silent.
+ * - The current connectivity test overrules older facts. A member that refuses connections is not
+ *   slow.
+ * - One sample proves nothing. `symptoms.ts` says how many samples a symptom requires.
+ * - If all members look alike, the originator suspects itself first.
+ * - If the originator's own system refuses to send, the other member does not count as silent.
  * - If another explanation fits as well, the verdict gives it as its `doubt`.
  *
- * A theory is certain only if no other cause leaves the same facts. Silence
- * alone is never certain, because a dead machine, a cut cable and a lost route
- * look alike from here.
+ * A hypothesis is certain only if no other cause leaves the same facts. Silence alone is never
+ * certain, because a dead machine, a cut cable and a lost route look alike from here.
  */
 
 import { findingsText, isInPool, verdictInPool } from "./balancers.ts";
@@ -58,7 +54,7 @@ import {
 
 interface Theory {
   /**
-   * The causes that are dropped if this theory holds, because they explain less
+   * The causes that are dropped if this hypothesis holds, because they explain less
    * of the same facts.
    */
   readonly beats?: readonly Cause[];
@@ -92,10 +88,7 @@ const PARTIAL_FAILURES: readonly Cause[] = [
   "mtu",
   "lossy",
 ];
-/**
- * Problems of the whole network, and past events at a member that is healthy
- * now.
- */
+/** Problems of the whole network, and past events on a member that is healthy now. */
 const BACKGROUND: readonly Cause[] = [
   "loss",
   "lateness",
@@ -149,7 +142,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     holds(e) {
       if (e.answers || e.stream !== "refused") return undefined;
       // A firewall between two members refuses connections too, so certainty
-      // needs a second witness, unless the cluster has only two members.
+      // needs a second observer, unless the cluster has only two members.
       const { witnesses } = e.seenByOthers("refused");
       const isCertain = e.trial !== undefined &&
         (witnesses.length > 1 || e.own.known === 2);
@@ -286,7 +279,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     holds(e) {
       const finding = blameFor(e, "lossy");
       if (finding === undefined) return undefined;
-      // Unless this member stands out, the theories about the whole network
+      // Unless this member stands out, the hypotheses about the whole network
       // explain more.
       const isCommon = finding.blamed !== undefined &&
         (networkWideLoss(e) ?? networkWideFinding(e, "answeredLate")) !==
@@ -294,14 +287,12 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       if (isCommon) return undefined;
       const isOwn = finding.isOwn === true;
       const detail = lossText(isOwn ? e.trials : [e.trial]);
-      // One witness cannot tell a lossy network from its own bad cable, so
-      // nobody is blamed.
+      // One observer cannot tell a lossy network from its own bad cable, so no member is blamed.
       return { ...finding, detail, ...(isOwn && { blamed: [] }) };
     },
   },
 
-  // --- It answers, but gets no traffic
-  // ----------------------------------------
+  // --- It answers, but gets no traffic --------------------------------------------
 
   // It comes first, because the balancer may not do what the other causes say.
   notInStep: {
@@ -349,8 +340,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     },
   },
 
-  // --- It is healthy, and something has happened to it
-  // ------------------------
+  // --- It is healthy, and something has happened to it ----------------------------
 
   wasUnreachable: { holds: unreachableFinding },
   restarted: {
@@ -392,13 +382,13 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     beats: ["loss", "wasUnreachable"],
     holds: (e) => networkWideFinding(e, "answeredLate"),
   },
-  // Broken connections are rare, so one member for each witness is enough.
+  // Broken connections are rare, so one member for each observer is enough.
   brokenStreams: { holds: (e) => networkWideFinding(e, "broken", 1) },
   duplicates: { holds: (e) => networkWideFinding(e, "repeated") },
 };
 
 /**
- * Applies all theories. Returns the best verdict, followed by any others that
+ * Applies all hypotheses. Returns the best verdict, followed by any others that
  * apply now.
  */
 export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
@@ -431,7 +421,7 @@ export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
 }
 
 /**
- * The theory that a path has this symptom.
+ * The hypothesis that a path has this symptom.
  *
  * @param beats the causes that it beats, in addition to `BACKGROUND`
  */
@@ -443,7 +433,7 @@ function blockedPath(symptom: Symptom, ...beats: readonly Cause[]): Theory {
 }
 
 /**
- * The theory that the other side is running, but the asker cannot read its
+ * The hypothesis that the other side is running, but the originator cannot read its
  * messages because of its key or label.
  */
 function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
@@ -465,7 +455,7 @@ function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
 }
 
 /**
- * The theory that a member answers, but its checks, a drain or a view affect
+ * The hypothesis that a member answers, but its checks, a drain or a view affect
  * its traffic.
  */
 function trafficTheory(cause: WorkCause): Theory {
@@ -481,7 +471,7 @@ function trafficTheory(cause: WorkCause): Theory {
   };
 }
 
-/** The theory that a member answers, but the lists leave it out for this reason. */
+/** The hypothesis that a member answers, but the lists leave it out for this reason. */
 function obstacleTheory(obstacle: "port" | "unreachable"): Theory {
   return {
     beats: BACKGROUND,

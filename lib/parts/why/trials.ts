@@ -1,7 +1,7 @@
 /**
- * Runs trials for `serf why` and `serf doctor`. A trial sends up to 60 pings and
- * opens a connection, so requests reach this file through `ask_members.ts`,
- * which shares and paces them.
+ * Runs connectivity tests for `serf why` and `serf doctor`. Each test sends up to 60 pings and
+ * opens a connection, so requests reach this file through `ask_members.ts`, which deduplicates and
+ * rate-limits them.
  */
 
 import { formatEndpoint } from "../../kit/address.ts";
@@ -12,10 +12,7 @@ import type { Trial } from "./symptoms.ts";
 /** The results by member. Unknown members are missing. */
 export type Trials = ReadonlyMap<string, Trial>;
 
-/**
- * Runs a trial (a connectivity test) of each of these members at the same time,
- * except ourselves.
- */
+/** Runs connectivity tests against these members concurrently, skipping the local member. */
 export async function tryMembers(
   driver: NodeDriver,
   names: readonly string[],
@@ -34,7 +31,7 @@ export async function tryMembers(
 }
 
 /**
- * Adds to a failed trial the error, if any, with which our own system refused
+ * Adds to a failed connectivity test the error, if any, with which our own system refused
  * to send to the member since `startMs`.
  */
 function withSendError(

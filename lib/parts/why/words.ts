@@ -26,7 +26,7 @@ export interface Verdict {
    */
   readonly doubt?: string;
   /**
-   * Whether all members look like this to the asker, so that the fault is
+   * Whether all members look like this to the originator, so that the fault is
    * probably its own.
    */
   readonly isOwn?: boolean;
@@ -101,7 +101,7 @@ export type Cause =
   | "healthy"
   | "unknown";
 
-/** Follows the names of several members. */
+/** The end of a sentence that begins with the names of several unreachable members. */
 export const SILENT_TOGETHER =
   "are silent: the network to them is cut, or their machines are down";
 const AFTER_SCALE_IN = "After a scale-in, run `serf force-leave -prune NODE`.";
@@ -402,7 +402,7 @@ export function verdictWords(
 
 /**
  * The facts that record what the member `other` did. Gossip brings them to
- * every witness.
+ * every observer.
  */
 export const ACTS_OF_OTHERS: ReadonlySet<FactName> = new Set([
   "accused",
@@ -411,7 +411,7 @@ export const ACTS_OF_OTHERS: ReadonlySet<FactName> = new Set([
 
 /**
  * Describes each kind of fact, as the end of a sentence. The sentence begins
- * with the witness, or with `other` for `ACTS_OF_OTHERS`.
+ * with the observer, or with `other` for `ACTS_OF_OTHERS`.
  */
 export const FACT_WORDS: Readonly<
   Record<FactName, (who: string, other: string, value: number) => string>

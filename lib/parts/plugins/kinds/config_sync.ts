@@ -1,5 +1,5 @@
 /**
- * The plug-in `config-sync`: installs a file that `serf config push` has sent to all members.
+ * The `config-sync` plug-in: installs a file that `serf config push` has sent to all members.
  *
  *     push ──▶ candidate ──check──▶ rename ──reload──▶ verify ──▶ in use
  *                   │ refused                  │ refused │ refused
@@ -8,7 +8,7 @@
  *
  * `serf config status` shows the outcome. A version that was rolled back is not retried unless it
  * is pushed again, because each attempt disturbs the other program. If no version has been pushed,
- * the file stays as it is and the plug-in is not in step.
+ * the file stays as it is and the plug-in is not in sync.
  */
 
 import { ANY_CONTENT } from "../as_root.ts";

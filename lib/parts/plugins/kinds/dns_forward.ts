@@ -1,8 +1,8 @@
 /**
- * The plug-in `dns-forward`: helps to make this machine's resolver forward the agent's domain to
+ * The `dns-forward` plug-in: helps to make this machine's resolver forward the agent's domain to
  * the agent's DNS port, so that all programs can resolve `web.role.serf`.
  *
- * The plug-in writes nothing, because a mistake in a resolver's configuration can break all name
+ * The plug-in writes nothing, because an error in a resolver's configuration can break all name
  * resolution on a machine. It prints the lines for the user to add, and verifies once a minute that
  * they work. `serf plugin status` shows the result.
  */

@@ -1,10 +1,10 @@
 /**
- * The plug-in `dnsmasq`: serves the names of members to the whole network through dnsmasq.
+ * The `dnsmasq` plug-in: serves the names of members to the whole network through dnsmasq.
  *
  * dnsmasq reads the files in its `hostsdir` as soon as they change. Before version 2.88 it only
  * adds entries then, and removes old ones only when it gets SIGHUP.
  *
- *     file ──▶ does it answer so? ──no, or an old version──▶ SIGHUP ──▶ does it now?
+ *     file ──▶ DNS responses match? ──no, or an old version──▶ SIGHUP ──▶ check again
  *
  * Source: dnsmasq(8), `--hostsdir` and "NOTES"; its changelog; tried with 2.85 and 2.90.
  */
@@ -72,7 +72,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
      * Whether an old dnsmasq may still serve departed members. It is true until our first SIGHUP.
      */
     let mayBeStale = true;
-    /** Waits until dnsmasq's answers match the file, and returns whether they did in time. */
+    /** Waits until dnsmasq's responses match the file, and returns whether they did in time. */
     const follows = () =>
       pollUntil(async () => await server.difference() === undefined, READING);
     return {

@@ -1,19 +1,19 @@
 /**
- * The plug-in `exec`: gives the full member list to a program of the user whenever it changes.
+ * The `exec` plug-in: gives the full member list to a program of the user whenever it changes.
  *
  * By default the program is started for each change. It reads one line from its standard
  * input and ends, and its exit status tells whether it has succeeded:
  *
  *     {"v":1,"members":[{"name":"web1","addr":"10.0.0.7","status":"alive",...}]}
  *
- * With the option `stays`, the program is started once and gets such a line for each change. It
+ * With the `stays` option, the program is started once and gets such a line for each change. It
  * answers each with a line:
  *
  *     {"ok":true}
  *     {"ok":false,"error":"the router refuses the tunnel to web1"}
  *
- * If such a program ends or does not answer in time, it is started again and gets the
- * present members.
+ * If such a program ends or does not answer in time, it is started again and gets the current
+ * members.
  */
 
 import { utf8Bytes } from "../../../kit/bytes.ts";
@@ -33,11 +33,11 @@ import { parseJson } from "../../../kit/schema.ts";
 import { cutText } from "../../../kit/short_text.ts";
 import { PluginError, type PluginKind, type PluginTools } from "../plugin.ts";
 
-/** The longest line that is read from the program in one piece, in characters. */
+/** The longest line that is read from the program in one chunk, in characters. */
 const LINE_MAX = 16_384;
 /** How long the program may take to exit after SIGTERM, ms. */
 const END_MS = 2_000;
-/** The upper limit of the option `timeout`, ms. The cycle waits that long for an answer. */
+/** The upper limit of the `timeout` option, ms. The cycle waits that long for an answer. */
 const TIMEOUT_MS_MAX = 60_000;
 
 const OPTIONS = {
@@ -111,7 +111,7 @@ interface Running {
 }
 
 /**
- * The user's program when the option `stays` is set:
+ * The user's program when the `stays` option is set:
  *
  *     (not running) ──send──▶ started ──line──▶ waiting ──{"ok":true}──▶ idle ──send──▶ ...
  *           ▲                                      │                       │
@@ -254,7 +254,7 @@ function readAnswer(line: string): string | undefined {
   );
 }
 
-/** Splits a stream into lines. An overlong line is returned in pieces. */
+/** Splits a stream into lines. An overlong line is returned in chunks. */
 async function* linesOf(
   stream: ReadableStream<Uint8Array>,
 ): AsyncGenerator<string> {

@@ -1,13 +1,14 @@
 /**
- * The plug-in `haproxy`: keeps the servers of an HAProxy backend up to date, without reloads.
+ * The `haproxy` plug-in: keeps the servers of an HAProxy backend up to date, without reloads.
  *
  *     members ───────────── at once, over the socket ─────────────▶ running HAProxy
  *        └── after `haproxy -c` ──▶ block in haproxy.cfg ── a reload by somebody ──┘
  *
  * HAProxy's runtime API can add, change and delete servers. A reload discards those changes and
  * reads the file, so we keep the file and the process equal. Then a reload by anyone sends requests
- * to the same servers, and we never need one ourselves. The same line does not give the same server
- * in both ways: `haproxy_arguments.ts` and `haproxy_ids.ts` make up for the differences.
+ * to the same servers, and we never need one ourselves. A server line has a different effect in the
+ * file than in the runtime API: `haproxy_arguments.ts` and `haproxy_ids.ts` make up for the
+ * differences.
  *
  * Old versions and some configurations cannot add servers at runtime; with `slots`, the file has a
  * fixed number of servers, and members move in and out.
@@ -87,7 +88,7 @@ import {
   staticWeightWarnings,
 } from "./haproxy_warnings.ts";
 
-/** The upper limit of the option `slots`. Each slot costs HAProxy some memory. */
+/** The upper limit of the `slots` option. Each slot costs HAProxy some memory. */
 const SLOTS_MAX = 10_000;
 /** The largest weight that HAProxy accepts. */
 const WEIGHT_MAX = 256;
@@ -95,7 +96,7 @@ const WEIGHT_MAX = 256;
 const NAMES_MAX = 10;
 /**
  * Arguments without which a server still serves, each with the number of its values. If this
- * HAProxy takes one only from its file, we add servers without it.
+ * HAProxy accepts such an argument only in its file, we add servers without it.
  */
 const TUNING_ARGS: ReadonlyMap<string, number> = new Map([
   ["cookie", 1],
@@ -196,7 +197,10 @@ class Haproxy implements LivePlugin {
   #runningNames = new Map<number, string>();
   /** Whether the file has had `option external-check` since the running HAProxy has started. */
   #hasExternalCheck = false;
-  /** The servers that are being retired, each with its mode and the monotonic time since when. */
+  /**
+   * The servers that are being retired, each with its mode and the monotonic time at which it
+   * entered that mode.
+   */
   #leaving = new Map<string, { mode: Mode; sinceMs: number }>();
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   #hasStaticWeights = false;
@@ -260,7 +264,7 @@ class Haproxy implements LivePlugin {
       isTaken: (name) => isListedByHand(backend, name),
     });
     const weightOf = scaledWeights(WEIGHT_MAX, servers);
-    // Each line of ours has its own weight, which overrides that of `default-server`.
+    // Each of our server lines has its own weight, which overrides that of `default-server`.
     const omitted = new Map([...this.#refusedArgs, ["weight", 1]]);
     const words = [
       ...withoutArguments(backend.defaults, omitted),
@@ -415,7 +419,7 @@ class Haproxy implements LivePlugin {
     if (refusals.size > 0) throw new PluginError(refusalText(refusals));
   }
 
-  /** Takes a refused tuning argument out of the wanted servers. Returns whether it was one. */
+  /** Takes a refused tuning argument out of the wanted servers. Returns whether it did so. */
   #omitArgument(name = ""): boolean {
     const count = TUNING_ARGS.get(name);
     const isInherited = !wordsOf(this.#options.server_args).includes(name);
@@ -512,7 +516,7 @@ class Haproxy implements LivePlugin {
     return this.#backend?.cookies === "dynamic";
   }
 
-  /** Whether a server must never be deleted: it is a slot, or somebody listed it by hand. */
+  /** Whether a server must never be deleted: it is a slot, or the user listed it by hand. */
   #isForeign(name: string): boolean {
     return this.#options.slots > 0 || this.#backend === undefined ||
       isListedByHand(this.#backend, name);
@@ -536,7 +540,7 @@ class Haproxy implements LivePlugin {
     for (const [name, actual] of unknown) {
       const server = wanted.get(name);
       const facts = statistics.get(name);
-      // HAProxy was reloaded between our two questions. The next comparison asks again.
+      // HAProxy was reloaded between our two requests. The next comparison asks again.
       if (facts === undefined) continue;
       const isSame = server !== undefined &&
         matchesArguments(actual, facts, server.allArgs, this.#hasCookies);
@@ -544,7 +548,7 @@ class Haproxy implements LivePlugin {
     }
   }
 
-  /** Takes the next step in retiring each unwanted server. Being in step does not depend on it. */
+  /** Takes the next step in retiring each unwanted server. Being in sync does not depend on it. */
   async #retireServers(
     running: ReadonlyMap<string, RunningServer>,
   ): Promise<void> {
@@ -565,7 +569,7 @@ class Haproxy implements LivePlugin {
       this.#leaving.set(name, { mode, sinceMs });
       const serverId = `${backend}/${name}`;
       const commands = retirementCommands(serverId, server, nowMs - sinceMs);
-      // The answer is ignored. HAProxy refuses to delete a server with idle connections, and a
+      // The response is ignored. HAProxy refuses to delete a server with idle connections, and a
       // later cycle tries again.
       if (commands.length > 0) await askHaproxy(socket, commands);
     }

@@ -1,8 +1,9 @@
 /**
  * Translates the arguments of a server in HAProxy's file into arguments for `add server`.
  *
- * The same words do not give the same server. When HAProxy reads its file, it applies defaults and
- * derives some settings from others. `add server` skips these steps, so we spell out their results.
+ * The same arguments configure a server differently in the two places. When HAProxy reads its file,
+ * it applies defaults and derives some settings from others. `add server` skips these steps, so we
+ * spell out their results.
  *
  * Source: `init_srv_check` in HAProxy's check.c, and its fixes 8a31783b6 (defaults), 86207e782
  * (`minconn`), 250c19032 (`enabled`) and d3f928944 (number of words).
@@ -21,7 +22,7 @@ const DEFAULT_ARGS = [
 
 /** Arguments that `add server` must not get, each with the number of its values. */
 const OMITTED_ARGS: ReadonlyMap<string, number> = new Map([
-  // It refuses those about host names, and our servers have IP addresses.
+  // `add server` rejects arguments about host names, and our servers have IP addresses.
   ["init-addr", 1],
   ["resolvers", 1],
   ["resolve-net", 1],
@@ -33,8 +34,8 @@ const OMITTED_ARGS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /**
- * The flags that restore HAProxy's default, each with the flag that it takes back. `add server`
- * refuses most of them, because it knows no `default-server`.
+ * The flags that restore HAProxy's default, each with the flag that it cancels. `add server`
+ * refuses most of them, because it ignores `default-server`.
  */
 const UNDOING_ARGS: ReadonlyMap<string, string> = new Map([
   ["check-sni-auto", "no-check-sni-auto"],
@@ -61,12 +62,12 @@ const PROXY_PROTOCOL_FLAGS = [
 ];
 
 /**
- * The most words that may follow `add server NAME ADDRESS id N weight N`. A command has at most 64
- * words, and older versions silently drop the others.
+ * The maximum number of words that may follow `add server NAME ADDRESS id N weight N`. A command
+ * has at most 64 words, and older versions silently drop the others.
  */
 const WORDS_MAX = 56;
 
-/** Whether a flag such as `check` is set; `no-check` after it takes it back. */
+/** Whether a flag such as `check` is set; `no-check` after it cancels it. */
 export function hasFlag(args: readonly string[], flag: string): boolean {
   return args.lastIndexOf(flag) > args.lastIndexOf(`no-${flag}`);
 }
@@ -145,7 +146,8 @@ export function obstacleToAdding(
   args: readonly string[],
   hasExternalCheck: boolean,
 ): string | undefined {
-  // HAProxy prepares external checks only at its start, and crashes when it runs any other.
+  // HAProxy prepares external checks only at its start, and crashes when it runs an external check
+  // for a server that was added later.
   if (hasExternalCheck && hasFlag(args, "check")) {
     return 'the backend has "option external-check"';
   }

@@ -23,8 +23,9 @@ export async function checkConfiguration(
 }
 
 /**
- * The check as root's list names it. It depends only on the options, so that the line stays valid.
- * Root cannot trust the agent, so its script looks up the other files and the variables itself.
+ * The check command as it appears in root's allowlist. It depends only on the options, so that the
+ * line stays valid. Root cannot trust the agent, so its script looks up the other files and the
+ * variables itself.
  */
 export function rootCheckOf(
   { haproxy, file }: {
@@ -33,7 +34,7 @@ export function rootCheckOf(
   },
 ): string[] {
   const candidate = candidateOf(file);
-  // If the option names all files, the candidate takes the place of its own.
+  // If the option names all files, the candidate replaces the plug-in's file among them.
   const at = haproxy.indexOf(file);
   if (haproxy[at - 1] === "-f") return [...haproxy.with(at, candidate), "-c"];
   return [...haproxy, "-c", "-f", candidate];

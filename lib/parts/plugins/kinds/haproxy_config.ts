@@ -29,7 +29,7 @@ import {
 import type { HaproxyServer } from "./haproxy_process.ts";
 import { NO_SURROUNDINGS, type Surroundings } from "./haproxy_surroundings.ts";
 
-/** A server that somebody has listed by hand, outside of our block. */
+/** A server that the user has listed by hand, outside of our block. */
 export interface ListedServer {
   readonly name: string;
   readonly address: string;
@@ -68,7 +68,7 @@ export interface Backend {
   readonly doubt: string | undefined;
 }
 
-/** Stands for our block while the file is read. It is no keyword of HAProxy. */
+/** A placeholder for our block while the file is parsed. It is not an HAProxy keyword. */
 const BLOCK_MARK = "serf-block";
 /** The keywords that decide how a server must be added. */
 const FOR_SERVERS = ["default-server", "cookie", "dynamic-cookie-key"];
@@ -104,7 +104,7 @@ export function readBackend(
   const applying = all.filter((each) =>
     FOR_SERVERS.includes(each.words[0] ?? "") && !late.includes(each)
   );
-  // A doubt about the choice of sections matters only if some `defaults` is about servers.
+  // Uncertainty about which sections apply matters only if a `defaults` has server settings.
   const hasChoice = candidates.length > 1 ||
     sections.some(({ heading, body }) =>
       heading.words[0] === "defaults" &&
@@ -144,7 +144,7 @@ export function readBackend(
   };
 }
 
-/** The name of a section `backend` or `listen`; `undefined` for other sections. */
+/** The name of a `backend` or `listen` section; `undefined` for other sections. */
 export function backendNameOf({ heading }: Section): string | undefined {
   const [keyword, name] = heading.words;
   return keyword === "backend" || keyword === "listen" ? name : undefined;
@@ -181,7 +181,7 @@ function inheritanceOf(
   }
 }
 
-/** The name after `from`. A section `defaults` need not have a name of its own before it. */
+/** The name after `from`. A `defaults` section need not have a name of its own before it. */
 function parentNameOf({ heading: { words } }: Section): string | undefined {
   return words.at(-2) === "from" ? words.at(-1) : undefined;
 }
@@ -265,7 +265,7 @@ export function haproxyServer(
   name: string,
   server: Server | undefined,
   { args, words, weight: share, id }: {
-    /** The option `server_args`. */
+    /** The `server_args` option. */
     readonly args: string;
     /** The words of `default-server`, followed by those of `server_args`. */
     readonly words: readonly string[];

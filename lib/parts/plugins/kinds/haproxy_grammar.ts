@@ -5,15 +5,15 @@
  *     files ──▶ lines ──▶ words ──▶ statements that no `.if` skips ──▶ sections
  *
  * Variables and conditions depend on the running HAProxy. If a line depends on something that the
- * caller does not know, the line is kept as it is written, and gets a `doubt`. The reader never
- * throws, because `haproxy -c` reports mistakes better.
+ * caller does not know, the line is kept as it is written, and gets a `doubt`. The parser never
+ * throws, because `haproxy -c` reports errors better.
  *
  * Source: HAProxy's configuration.txt, 2.1 to 2.4.
  */
 
 import { type AskBuild, truthOf, type Value } from "./haproxy_condition.ts";
 
-/** What only the running HAProxy and its program know. */
+/** Inputs that only the running HAProxy and its binary can provide. */
 export interface Facts {
   /** The environment of the process; `undefined` if it is unknown. */
   readonly env: ReadonlyMap<string, string> | undefined;
@@ -47,11 +47,11 @@ export interface Section {
 export interface Conditional {
   /** The index of the line `.endif`. */
   endIndex: number;
-  /** Whether HAProxy certainly skips the present branch. */
+  /** Whether HAProxy certainly skips the current branch. */
   isSkipping: boolean;
   /** Whether the condition of a branch so far was certainly true. */
   isDecided: boolean;
-  /** Why it is unknown whether HAProxy takes the present branch. */
+  /** Why it is unknown whether HAProxy takes the current branch. */
   doubt: string | undefined;
 }
 
@@ -79,7 +79,7 @@ const SECTIONS = new Set([
   "healthcheck",
 ]);
 
-/** The facts if no HAProxy has been asked. */
+/** The default if HAProxy has not been queried. */
 export const NO_FACTS: Facts = { env: undefined, askBuild: () => undefined };
 
 /** Reads the sections of files, which must be in HAProxy's order. */
@@ -161,8 +161,8 @@ function sectionsIn(
 // --- Variables ----------------------------------------------------------------
 
 /**
- * The variables at the present line. The running HAProxy shows only those that it has after the
- * last line, so a variable that the files remove has an unknown value above that place.
+ * The variables at the current line. The running HAProxy shows only the variables that it has after
+ * the last line, so a variable that the files remove has an unknown value above that place.
  */
 class Variables {
   readonly #final: ReadonlyMap<string, string> | undefined;
@@ -189,7 +189,7 @@ class Variables {
     return this.#final.get(name) ?? null;
   }
 
-  /** Applies a statement of the section `global`. */
+  /** Applies a statement of the `global` section. */
   follow({ words, doubt }: Statement): void {
     const [keyword, name = "", value] = words;
     const isPreset = keyword === "presetenv" && this.valueOf(name) === null;
@@ -205,7 +205,7 @@ class Variables {
   }
 }
 
-/** `unsetenv` lists the variables that it removes, and `resetenv` those that it keeps. */
+/** `unsetenv` lists the variables that it removes, and `resetenv` the variables that it keeps. */
 function removes(
   [keyword, ...names]: readonly string[],
   name: string,

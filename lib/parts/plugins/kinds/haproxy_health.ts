@@ -1,7 +1,7 @@
 /**
  * Reports the results of HAProxy's own health checks of our servers. HAProxy uses its own network
  * path, so it may find a server DOWN whose agent and checks are healthy: for example behind a
- * firewall, with a wrong tag `port`, or bound to 127.0.0.1.
+ * firewall, with a wrong `port` tag, or bound to 127.0.0.1.
  *
  * Source: HAProxy's management.txt, 9.1 (status, check_status, last_chk).
  */
@@ -15,10 +15,10 @@ import {
   type RunningServer,
 } from "./haproxy_process.ts";
 
-/** The longest reason, in characters. It may quote the server's answer. */
+/** The longest reason, in characters. It may quote the server's response. */
 const REASON_MAX = 100;
 
-/** Plain texts for the results that HAProxy only calls "Layer4 timeout" and the like. */
+/** Readable descriptions for the results that HAProxy only calls "Layer4 timeout" and the like. */
 const REASONS: Readonly<Record<string, string>> = {
   L4TOUT: "connection timed out",
   L6TOUT: "TLS handshake timed out",

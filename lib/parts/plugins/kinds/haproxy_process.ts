@@ -52,7 +52,7 @@ export interface HaproxyServer {
   /** All arguments for `add server`, including those of `default-server`. */
   readonly allArgs: readonly string[];
   /**
-   * The sanitized name of the member that occupies this server. Only set with the option `slots`,
+   * The sanitized name of the member that occupies this server. Only set with the `slots` option,
    * where the file has a constant number of servers, which members take in turn.
    */
   readonly owner?: string;
@@ -84,10 +84,10 @@ type CheckState = "none" | "off" | "on";
 
 export interface Difference {
   readonly server: string;
-  /** A text for the user that follows the server's name: "has the weight 1, not 5". */
+  /** A message for the user that follows the server's name: "has the weight 1, not 5". */
   readonly text: string;
   readonly commands: readonly string[];
-  /** Set if the commands retire a server whose traffic goes to a replacement: the name of that. */
+  /** The name of the replacement server, if the commands retire a server that has one. */
   readonly replacement?: string | undefined;
 }
 
@@ -426,7 +426,7 @@ function checkStateOf(flags: number): CheckState {
  * Sends all commands on one line, because HAProxy closes the connection after it answers a line.
  *
  * @param path its Unix socket
- * @returns their answers, one after the other
+ * @returns their responses, one after the other
  * @throws {PluginError} if HAProxy cannot be reached or does not answer in time
  */
 export async function askHaproxy(

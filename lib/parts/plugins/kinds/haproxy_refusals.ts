@@ -1,4 +1,4 @@
-/** Reads HAProxy's answers to our commands, and explains its refusals to the user. */
+/** Reads HAProxy's responses to our commands, and explains its refusals to the user. */
 
 /** The remedy if HAProxy cannot add servers while it runs. */
 export const SLOTS_ADVICE =
@@ -6,22 +6,25 @@ export const SLOTS_ADVICE =
 /** The remedy if HAProxy answers commands with "Permission denied". */
 export const LEVEL_ADVICE =
   'Add "level admin" to its line "stats socket", and reload HAProxy';
-/** Begins the reason if we must not ask HAProxy to add a server. */
+/** The start of the error message for a server that must not be added at runtime. */
 export const NOT_ADDED = "cannot be added at runtime";
 
-/** The most differences or servers that one message names. */
+/** The maximum number of differences or servers that one message names. */
 const SHOWN_MAX = 5;
 /** Matches the lines with which HAProxy confirms a command. */
 const SUCCESS =
   /^(|New server registered\.|IP changed from .*|port changed from .*|no need to change .*|nothing changed)$/;
-/** Matches HAProxy's answer if `add server` does not take an argument. */
+/** Matches HAProxy's response if `add server` does not take an argument. */
 const NOT_DYNAMIC = /'([\w-]+)' option is not accepted for dynamic server/;
-/** Matches HAProxy's answer if the weights of a backend can change only by a reload. */
+/** Matches HAProxy's response if the weights of a backend can change only by a reload. */
 const STATIC_WEIGHTS = /^Backend is using a static LB algorithm /;
 
 export interface Answer {
   readonly isAdded: boolean;
-  /** Whether a weight was refused because the balancing method is static. That is no `error`. */
+  /**
+   * Whether a weight was refused because the balancing method is static. That does not count as an
+   * `error`.
+   */
   readonly hasStaticWeights: boolean;
   /** The argument that `add server` does not take. */
   readonly refusedArgument: string | undefined;
@@ -29,7 +32,7 @@ export interface Answer {
   readonly error: string | undefined;
 }
 
-/** Reads the answer to the commands for one server. */
+/** Reads the response to the commands for one server. */
 export function readAnswer(text: string): Answer {
   const lines = text.split("\n");
   return {

@@ -1,11 +1,11 @@
 /**
- * Collects what HAProxy reads besides the plug-in's own file. Both our reader of the backend and the
- * check of a new file use this.
+ * Collects what HAProxy reads besides the plug-in's own file. Both our backend parser and the check
+ * of a new file use this.
  *
  * | What                         | From                                                          |
  * | ---------------------------- | ------------------------------------------------------------- |
  * | variables                    | `show env` at the socket                                      |
- * | the other files, in order    | its variable `HAPROXY_CFGFILES`, or else the option `haproxy` |
+ * | the other files, in order    | its variable `HAPROXY_CFGFILES`, or else the `haproxy` option |
  * | predicates about the program | `haproxy -cc`                                                 |
  *
  * Source: HAProxy's management.txt, 3 (`-f`, `--`, `-cc`) and 9.3; configuration.txt, 2.3.
@@ -27,7 +27,7 @@ export interface Surroundings {
   /** The files that HAProxy reads before the plug-in's file, and after it. */
   readonly before: readonly ConfigFile[];
   readonly after: readonly ConfigFile[];
-  /** Set if a file before is missing. `before` then has only the files that follow it. */
+  /** Set if an earlier file is missing. `before` then has only the files that follow it. */
   readonly gap: string | undefined;
   readonly facts: Facts;
   readonly check: CheckInputs;
@@ -35,7 +35,7 @@ export interface Surroundings {
 
 /** What `haproxy -c` needs to read the configuration as the running HAProxy would. */
 export interface CheckInputs {
-  /** The option `haproxy` without the files that it names. */
+  /** The `haproxy` option without the files that it names. */
   readonly program: readonly string[];
   /** The paths of the other files. They include files that only `program` may be able to read. */
   readonly before: readonly string[];
@@ -46,7 +46,7 @@ export interface CheckInputs {
   readonly gap?: string | undefined;
 }
 
-/** The surroundings of a file that is read alone, as for a preview. */
+/** The context of a file that is read on its own, as for a preview. */
 export const NO_SURROUNDINGS: Surroundings = {
   before: [],
   after: [],
@@ -61,12 +61,12 @@ interface Options {
   readonly haproxy: readonly string[];
 }
 
-/** The most predicates that one configuration makes us ask for. Further ones are unknown. */
+/** The maximum number of predicates evaluated per configuration. The rest count as unknown. */
 const PREDICATES_MAX = 64;
 
 export class SurroundingsReader {
   readonly #options: Options;
-  /** The last answer to `show env`. It is kept while HAProxy is down. */
+  /** The last response to `show env`. It is kept while HAProxy is down. */
   #envText = "";
   /** Everything that `#last` was computed from. */
   #inputs: readonly (string | undefined)[] = [];
@@ -122,7 +122,8 @@ export class SurroundingsReader {
         ...[...before, ...after].map(({ text }) => text),
       ]),
     };
-    // Of the own file only the conditions count, so a change of the servers runs no program.
+    // In the plug-in's own file, only the conditions count, so a change of the servers runs no
+    // program.
     const inputs = [
       this.#envText,
       gap,
@@ -152,7 +153,7 @@ export class SurroundingsReader {
     env: Facts["env"],
   ): Promise<Facts> {
     const answers = new Map<string, boolean | undefined>();
-    // The reader enters branches of unknown conditions, so one pass meets all predicates.
+    // The parser enters branches of unknown conditions, so one pass finds all predicates.
     const needed = new Set<string>();
     readSections(files, { env, askBuild: (each) => void needed.add(each) });
     for (const predicate of needed.values().take(PREDICATES_MAX)) {
@@ -167,7 +168,7 @@ export class SurroundingsReader {
   }
 }
 
-/** Parses the answer to `show env`; `undefined` if it is something else, such as a refusal. */
+/** Parses the response to `show env`; `undefined` if it is something else, such as a refusal. */
 function envIn(answer: string): Facts["env"] {
   const pairs = [...answer.matchAll(/^(\w+)=(.*)$/gm)];
   if (pairs.length === 0) return undefined;
@@ -175,7 +176,7 @@ function envIn(answer: string): Facts["env"] {
 }
 
 /**
- * Selects the variables that the texts use. The others describe the running process, and would
+ * Selects the variables that the files use. The others describe the running process, and would
  * mislead a new one: with `HAPROXY_MWORKER_WAIT_ONLY`, it would not read its files at all.
  */
 function mentionedVariables(
@@ -199,7 +200,7 @@ async function otherPaths(
   after: string[];
   /** Set if there are other files, but their paths are unknown. */
   gap?: string;
-  /** Whether all of those come after the plug-in's file. */
+  /** Whether all of these unknown files come after the plug-in's file. */
   isFirst?: boolean;
 }> {
   const running = env?.get("HAPROXY_CFGFILES")?.split(";") ?? [];
@@ -221,7 +222,7 @@ async function otherPaths(
   return { before: [], after: [], gap, isFirst };
 }
 
-/** Takes the files and folders after each `-f`, and after `--`, out of the option `haproxy`. */
+/** Takes the files and directories after each `-f`, and after `--`, out of the `haproxy` option. */
 function splitCommand(
   command: readonly string[],
 ): { program: string[]; paths: string[] } {
@@ -239,7 +240,7 @@ function splitCommand(
   return { program, paths };
 }
 
-/** Replaces each folder by the files that HAProxy reads in it. */
+/** Replaces each directory by the files that HAProxy reads in it. */
 async function filesAt(paths: readonly string[]): Promise<string[]> {
   const files: string[] = [];
   for (const path of paths) {

@@ -7,7 +7,7 @@ import type { Backend } from "./haproxy_config.ts";
 import { wordsOf } from "./haproxy_grammar.ts";
 import type { HaproxyServer, RunningServer } from "./haproxy_process.ts";
 
-/** Finds mistakes in the backend. */
+/** Finds errors in the backend. */
 export function fileWarnings(
   { file, backend: name, server_args: args }: {
     readonly file: string;

@@ -1,5 +1,5 @@
 /**
- * The plug-in `hosts`: writes the members into /etc/hosts, so that every program on this machine
+ * The `hosts` plug-in: writes the members into /etc/hosts, so that every program on this machine
  * can resolve their names.
  *
  * The members are in a block between two comments. Everything else in the file belongs
@@ -34,7 +34,10 @@ const SYSTEM_FILE = Deno.build.os === "windows"
 const RESOLVER_HINT = Deno.build.os === "linux"
   ? '. Does /etc/nsswitch.conf have "files" for hosts?'
   : "";
-/** The most names that are verified. A sample is enough, because the file is read as a whole. */
+/**
+ * The maximum number of names that are verified. A sample is enough, because the file is read as a
+ * whole.
+ */
 const LOOKUPS_MAX = 10;
 
 const OPTIONS = {
@@ -83,7 +86,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** Whether root's script takes the file for a hosts file, in which it changes only our blocks. */
+/** Whether root's script treats the file as a hosts file, in which it changes only our blocks. */
 function isKnownToRoot(file: string): boolean {
   return fileNameOf(file) === "hosts";
 }

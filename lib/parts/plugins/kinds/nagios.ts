@@ -1,5 +1,5 @@
 /**
- * The plug-in `nagios`: defines the members as hosts of Nagios, with services chosen by their tags.
+ * The `nagios` plug-in: defines the members as hosts of Nagios, with services chosen by their tags.
  *
  * A failed member stays in the file, so that it raises an alarm; a member that has left is removed.
  * By default, we submit the state of each host as a passive check result, and Nagios does not check
@@ -177,7 +177,7 @@ class Nagios implements OwnFilePlugin {
   async #checkWith(file: string, config: readonly string[]): Promise<void> {
     const folder = folderOf(file);
     const lines = config.filter((line) => line !== this.#ownLine)
-      // The check needs writable folders here, and only Nagios' user may write the real ones.
+      // The check needs writable directories here, and only Nagios' user may write the real ones.
       .map((line) =>
         line.replace(
           /^\s*(check_result_path|temp_path)\s*=.*/,
@@ -254,7 +254,7 @@ class Nagios implements OwnFilePlugin {
   /**
    * Reads the states that Nagios writes every 10 s.
    *
-   * @returns the verdict "unknown" if the states could not be read; otherwise `undefined`
+   * @returns the result "unknown" if the states could not be read; otherwise `undefined`
    */
   async #readStates(): Promise<Verdict | undefined> {
     if (!this.#options.report) return undefined;
@@ -313,7 +313,9 @@ class Nagios implements OwnFilePlugin {
     return `cfg_file=${this.file}`;
   }
 
-  /** The lines of the main configuration, with absolute paths, and ours as `#ownLine`. */
+  /**
+   * The lines of the main configuration, with absolute paths, and our file's line as `#ownLine`.
+   */
   async #readConfig(): Promise<string[]> {
     const { config } = this.#options;
     const text = await readTarget(config);
@@ -424,7 +426,7 @@ function checkTemplate(key: string, name: string): void {
 }
 
 /**
- * Parses an item of the option `services`: "TEMPLATE" or "TAG=VALUE TEMPLATE".
+ * Parses an item of the `services` option: "TEMPLATE" or "TAG=VALUE TEMPLATE".
  *
  * @throws {SyntaxError} if the name of the template is invalid
  */
@@ -436,7 +438,7 @@ function readServiceRule(text: string): ServiceRule {
 }
 
 /**
- * The members that Nagios has to know: those that have not left.
+ * The members that Nagios must monitor: all members that have not left.
  *
  * @param taken names that no member may have
  */
@@ -535,7 +537,7 @@ async function hostsOfOthers(
   return names;
 }
 
-/** Lists the configuration files in a folder, recursively, as Nagios does. */
+/** Lists the configuration files in a directory, recursively, as Nagios does. */
 async function filesIn(folder: string): Promise<string[]> {
   const files: string[] = [];
   try {

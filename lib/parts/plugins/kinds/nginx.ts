@@ -1,5 +1,5 @@
 /**
- * The plug-in `nginx`: writes the servers of an upstream into a file that nginx includes.
+ * The `nginx` plug-in: writes the servers of an upstream into a file that nginx includes.
  *
  *     upstream web {
  *         include /etc/nginx/serf.servers;
@@ -147,7 +147,7 @@ class Nginx implements OwnFilePlugin {
   /** The path of nginx's pid file; `undefined` until its configuration has been read. */
   #pidFile: string | undefined;
   #doubt: string | undefined;
-  /** The first place in the configuration that we have not understood. */
+  /** The first place in the configuration that could not be parsed. */
   #unclearAt: string | undefined;
   /** The addresses of hand-written servers in the upstreams that include our file. */
   #listed: ReadonlySet<string> = new Set();
@@ -256,7 +256,7 @@ class Nginx implements OwnFilePlugin {
   async verify(): Promise<Verdict> {
     this.#pidFile ??= await this.#readConfig();
     const pid = await this.#pid();
-    // The directive `pid` may be in the part of the configuration that we could not read.
+    // The `pid` directive may be in the part of the configuration that we could not read.
     if (pid === undefined && this.#doubt !== undefined) {
       return { is: "unknown" };
     }
@@ -307,7 +307,7 @@ class Nginx implements OwnFilePlugin {
       if (output.includes('does not support parameter "backup"')) {
         this.#hasBackups = false;
       }
-      // A mistake in another file is no reason to roll back our file.
+      // An error in another file is not a reason to roll back our file.
       throw new PluginError(output.slice(-COMPLAINT_MAX).toWellFormed(), {
         isRefusal: output.includes(`${name}:`),
       });
@@ -361,7 +361,7 @@ function serversBeside(
   return new Set(servers.map(({ words }) => normalEndpoint(words[1] ?? "")));
 }
 
-/** Finds the pid file from the directive `pid`, or else from nginx's build options. */
+/** Finds the pid file from the `pid` directive, or else from nginx's build options. */
 async function pidFileOf(
   { nginx }: Options,
   config: NginxConfig | undefined,

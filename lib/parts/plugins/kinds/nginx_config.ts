@@ -8,8 +8,8 @@
  *     # configuration file /etc/nginx/sites/web:
  *     upstream web { include serf.servers; }
  *
- * nginx has accepted these files, so a file that we cannot read uses the syntax of a module that
- * we do not know. The reader then keeps what it has understood, and reports the place. Variables
+ * nginx has accepted these files, so a file that we cannot read uses the syntax of a module that we
+ * do not know. The parser then keeps what it has parsed so far, and reports the position. Variables
  * and `if` belong to requests, and do not change which directives there are.
  *
  * Source: nginx.org/en/docs, "Core functionality" (include, pid) and "Command-line parameters";
@@ -31,7 +31,7 @@ export interface ConfigFile {
   readonly text: string;
   /** `NginxConfig` leaves them out if none is a block, `include`, `pid` or `server`. */
   readonly directives: readonly Directive[];
-  /** Where the reader has lost its way, as `PATH:LINE`; absent if it has understood the file. */
+  /** Where parsing failed, as `PATH:LINE`; absent if the whole file was parsed. */
   readonly unclearAt: string | undefined;
 }
 
@@ -45,7 +45,7 @@ const FILE_HEADING = /^# configuration file (.+):\r?\n/m;
 export class NginxConfig {
   /** Each file once; the first is the main file. */
   readonly files: readonly ConfigFile[];
-  /** The folder of the main file with its slash, to which includes are relative. */
+  /** The directory of the main file with its slash, to which includes are relative. */
   readonly #folder: string;
   /** The files that each `include` names, by its absolute path or mask. */
   readonly #included = new Map<string, ConfigFile[]>();

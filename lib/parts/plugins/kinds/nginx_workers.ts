@@ -5,9 +5,9 @@
  * file, we note nginx's processes as old. nginx has read that version when none of them is an active
  * worker any more. Clocks may be set back, or differ from a file server's, so they cannot decide this.
  *
- * Start times only spare a needless reload: a process that we see for the first time is not noted as
- * old if it seems younger than the file. That happens after a restart of the agent, and if a file
- * watcher has reloaded nginx before we look.
+ * Start times serve only to avoid an unnecessary reload: a process that we see for the first time
+ * is not noted as old if it seems younger than the file. That happens after a restart of the agent,
+ * and if a file watcher has reloaded nginx before we look.
  *
  * Source: proc(5), `/proc/pid/stat`, `/proc/pid/task/tid/children` and `/proc/uptime`; nginx's
  * `ngx_process_cycle.c` and `ngx_setproctitle.c` for the titles.
@@ -28,8 +28,8 @@ const START_FIELD = 19;
 /** Matches the title of a worker, unless it goes on with "is shutting down". */
 const ACTIVE_WORKER = /^\S+ worker process(?! i)/;
 /**
- * nginx writes its titles over its arguments and its environment. After `env -i`, that room may be
- * too small to tell its processes apart. The master's longer title shows how much room there is.
+ * nginx writes its titles over its arguments and its environment. After `env -i`, that space may be
+ * too small to tell its processes apart. The master's longer title shows how much space there is.
  */
 const TITLE_LENGTH_MIN = "nginx: worker process i".length;
 
@@ -38,7 +38,7 @@ interface Child {
   /** The process id with the start time, because the id alone may be used again. */
   readonly id: string;
   readonly title: string;
-  /** The start time on today's wall clock. It may be up to 20 ms too early. */
+  /** The start time on the current wall clock. It may be up to 20 ms too early. */
   readonly startedMs: number;
 }
 
@@ -59,7 +59,7 @@ interface Version {
 export class ReloadTracker {
   readonly #file: string;
   #version: Version | undefined;
-  /** The children at the last look. */
+  /** The children at the last inspection. */
   #seen: ReadonlySet<string> = new Set();
 
   constructor(file: string) {
@@ -67,7 +67,7 @@ export class ReloadTracker {
   }
 
   /**
-   * Notes the present processes as old if the file has changed. Call it before each reload.
+   * Notes the current processes as old if the file has changed. Call it before each reload.
    *
    * @param master the id of nginx's master process; `undefined` if nginx does not run
    */
@@ -76,7 +76,7 @@ export class ReloadTracker {
   }
 
   /**
-   * Whether nginx has read the present file.
+   * Whether nginx has read the current file.
    *
    * @returns `undefined` if there is no worker, or if the system has no `/proc`
    */

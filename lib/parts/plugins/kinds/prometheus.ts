@@ -1,5 +1,5 @@
 /**
- * The plug-in `prometheus`: writes the members as scrape targets into a file that Prometheus
+ * The `prometheus` plug-in: writes the members as scrape targets into a file that Prometheus
  * watches (`file_sd`).
  *
  * A failed member stays in the file, so that an alert on `up == 0` fires; a member that has left is
@@ -27,7 +27,7 @@ import { writeTarget } from "../target_file.ts";
 const READING = { msMax: 3_000, everyMs: 200 };
 /** The time limit for fetching Prometheus' metrics, ms. */
 const ANSWER_MS = 5_000;
-/** The most bytes of these metrics that we read. */
+/** The maximum number of bytes of these metrics that we read. */
 const METRICS_BYTES_MAX = 64 * 1_024 * 1_024;
 /** Matches the modification time, in seconds, of each file that Prometheus has read. */
 const READ_TIMES =
@@ -109,7 +109,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** Whether Prometheus has read the present file. */
+/** Whether Prometheus has read the current file. */
 async function verifyFileIsRead(file: string, url: string): Promise<Verdict> {
   let metrics: string;
   try {
@@ -124,7 +124,7 @@ async function verifyFileIsRead(file: string, url: string): Promise<Verdict> {
       'If it runs elsewhere, set "url"';
     return { is: "unknown", text };
   }
-  // Only the file name is compared, because a container may mount the folder elsewhere.
+  // Only the file name is compared, because a container may mount the directory elsewhere.
   const name = fileNameOf(file);
   const [, , readSeconds] = metrics.matchAll(READ_TIMES)
     .find(([, path = ""]) => fileNameOf(path) === name) ?? [];

@@ -1,5 +1,5 @@
 /**
- * The plug-in `servers-file`: writes the servers that should get traffic into a file for an
+ * The `servers-file` plug-in: writes the servers that should get traffic into a file for an
  * application, in one of three formats:
  *
  *     json    [

@@ -1,5 +1,5 @@
 /**
- * The plug-in `template`: renders a file from the user's template, for programs that have no
+ * The `template` plug-in: renders a file from the user's template, for programs that have no
  * plug-in of their own.
  *
  *     {% for server in servers %}
@@ -95,11 +95,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       parseLimit: TEMPLATE_MAX,
       memoryLimit: MEMORY_MAX,
     });
-    // The filter `raw` would print a value without escaping it.
+    // The `raw` filter would print a value without escaping it.
     delete liquid.filters.raw;
     let source: string | undefined;
     let parsed: Template[] = [];
-    /** The mistake that makes the present template unusable, if it has one. */
+    /** The error that makes the current template unusable, if it has one. */
     let renderError: PluginError | undefined;
     let likelyMistakes: readonly string[] = [];
     const errorOf = (cause: unknown) =>
@@ -196,12 +196,12 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** The limit on how many likely mistakes are reported for one template. */
+/** The limit on how many likely errors are reported for one template. */
 const LIKELY_MISTAKES_MAX = 5;
 
 /**
- * Checks a template that Liquid has parsed. Returns the first certain mistake, or else the likely
- * ones.
+ * Checks a template that Liquid has parsed. Returns the first definite error, or else the likely
+ * errors.
  */
 function findingsIn(
   text: string,
@@ -231,7 +231,7 @@ function findingsIn(
 /** A template that compares `tags.size` with a number means Liquid's count of the tags. */
 const COUNTS_TAGS = /\btags\.size\s*(?:[<>]=?|[=!]=)\s*\d/;
 
-/** Keeps Liquid from giving the number of tags for a member that lacks the tag `size`. */
+/** Keeps Liquid from giving the number of tags for a member that lacks the `size` tag. */
 function hideSize(tags: object): void {
   // It is not enumerable, so loops and JSON do not show it.
   if (!Object.hasOwn(tags, "size")) {
@@ -314,7 +314,7 @@ function withLikelyCause(mistake: TextMistake, text: string): TextMistake {
 }
 
 /**
- * Converts an error of Liquid into a mistake with a line, a column and a remedy.
+ * Converts a Liquid error into a syntax error with a line, a column and a remedy.
  *
  * @throws {unknown} the error itself if it is not from Liquid
  */
@@ -344,7 +344,10 @@ const REMEDIES: readonly (readonly [message: RegExp, remedy: string])[] = [
   ],
 ];
 
-/** Compares without waiting, as `open` must. A template that does not exist yet writes nothing. */
+/**
+ * Compares the paths synchronously, because `open` is synchronous. A template that does not exist
+ * yet writes nothing.
+ */
 function isTemplateItself(file: string, template: string): boolean {
   try {
     return Deno.realPathSync(file) === Deno.realPathSync(template);

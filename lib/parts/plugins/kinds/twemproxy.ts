@@ -1,12 +1,12 @@
 /**
- * The plug-in `twemproxy`: keeps the servers of a twemproxy pool up to date, for memcached and
+ * The `twemproxy` plug-in: keeps the servers of a twemproxy pool up to date, for memcached and
  * Redis.
  *
  * twemproxy cannot reload, so each change needs a restart. By default the agent runs twemproxy
  * itself (`twemproxy_supervisor.ts`). Clients notice a restart, so restarts are rate-limited, and
  * the failure of a member does not cause one.
  *
- * With the option `restart`, somebody else runs twemproxy. We then verify it by its statistics
+ * With the `restart` option, twemproxy is managed externally. We then verify it by its statistics
  * (`twemproxy_statistics.ts`).
  */
 
@@ -189,10 +189,10 @@ const PLACEHOLDER_SERVER = "  - 127.0.0.1:9:1 nowhere";
  *       - 10.0.0.1:11211:1 cache1
  *       - 10.0.0.9:11211:1 cache2     a new machine in the slot of an old one
  *
- * twemproxy distributes the keys by the names of the servers. A member with the tag `slot` is named
+ * twemproxy distributes the keys by the names of the servers. A member with the `slot` tag is named
  * after its slot, so it inherits the keys of the slot's previous member. No other key moves.
  *
- * @param members those of the pool, one for each slot (`pool.ts`)
+ * @param members the members of the pool, one for each slot (`pool.ts`)
  */
 export function poolLines(
   members: readonly ViewMember[],

@@ -1,5 +1,5 @@
 /**
- * Verifies a twemproxy that somebody else runs, by its statistics: it must have the names of our
+ * Verifies an externally managed twemproxy by its statistics: it must have the names of our
  * servers, and must not be the process that ran before the file was last changed.
  *
  * The statistics have no process id, so the second in which a process started identifies it. It is
@@ -22,25 +22,25 @@ interface Options {
 interface Statistics {
   /** Whole seconds since its start. */
   readonly uptime: number;
-  /** The present time, in whole seconds since 1970. */
+  /** The current time, in whole seconds since 1970. */
   readonly timestamp: number;
   readonly [pool: string]: unknown;
 }
 
 export class TwemproxyStatistics {
   readonly #options: Options;
-  /** The file's time and the process at the last look. */
+  /** The file's modification time and the process's start time at the last verification. */
   #seen: { modifiedMs: number; start: number | undefined } | undefined;
-  /** The process that has not read the present file, if we know one. */
+  /** The process that has not read the current file, if we know one. */
   #oldStart: number | undefined;
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  /** Notes the present process as the one that must be replaced. */
+  /** Notes the current process as the one that must be replaced. */
   async beforeRestart(): Promise<void> {
-    // A process that starts in the same second as the old one could not be told from it.
+    // A process that starts in the same second as the old one could not be distinguished from it.
     await pollUntil(async () => (await this.#ask())?.uptime !== 0, AGING);
     const statistics = await this.#ask();
     const start = this.#oldStart = statistics && startOf(statistics);
@@ -68,7 +68,8 @@ export class TwemproxyStatistics {
     const modifiedMs = await this.#modifiedMs();
     const start = startOf(statistics);
     if (this.#seen === undefined) {
-      // A new agent has not seen the last change. The times then spare clients a needless restart.
+      // A restarted agent has not seen the last change. Comparing times avoids an unnecessary
+      // restart.
       if ((start + 1) * 1_000 < modifiedMs) this.#oldStart = start;
     } else if (this.#seen.modifiedMs !== modifiedMs) {
       // Others change the file too, such as the plug-in of another pool, and may have restarted it.

@@ -52,7 +52,7 @@ interface Process extends Instance {
  *     instance 1    PID_FILE      statsPort
  *     instance 2    PID_FILE.2    statsPort + 1
  *
- * Beside each pid file lie the process's log (`.log`) and a copy of its configuration (`.yml`).
+ * Next to each pid file are the process's log (`.log`) and a copy of its configuration (`.yml`).
  */
 export class TwemproxySupervisor {
   readonly #program: readonly string[];
@@ -225,7 +225,9 @@ async function isListening(listener: string): Promise<boolean> {
   }
 }
 
-/** Whether a process of ours has this id. After a reboot, one of another user may have it. */
+/**
+ * Whether a process of our user has this id. After a reboot, another user's process may have it.
+ */
 function isAlive(pid: number): boolean {
   try {
     Deno.kill(pid, 0);
@@ -250,6 +252,6 @@ function endProcess({ pid, pidFile }: Process): void {
     // The pid file may belong to a new process by now.
     if (noted === `${pid}`) Deno.removeSync(pidFile);
   } catch {
-    // Somebody has removed it.
+    // The file was already removed.
   }
 }

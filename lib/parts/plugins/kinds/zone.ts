@@ -1,14 +1,14 @@
 /**
- * The plug-in `zone`: serves the names of members to the whole network as a zone of BIND.
+ * The `zone` plug-in: serves the names of members to the whole network as a zone of BIND.
  *
- *     file ──▶ `rndc reload` ──▶ has it the serial? ──▶ does it answer so by DNS?
+ *     file ──▶ `rndc reload` ──▶ serial loaded? ──▶ DNS responses match?
  *
  *     web1       A    10.0.0.1
  *     web        A    10.0.0.1             with "shared_name": "web"
- *     _web._tcp  SRV  0 1 8080 web1        if the member has the tag `port`
+ *     _web._tcp  SRV  0 1 8080 web1        if the member has the `port` tag
  *
- * The zone belongs to the members alone: a record of somebody else could clash with the
- * name of a new member, and BIND would refuse the whole zone.
+ * The zone belongs to the members alone: any other record could clash with the name of a new
+ * member, and BIND would refuse the whole zone.
  *
  * The serial changes with the records, and only then. It is the time in seconds, so that
  * it grows even if the file was lost. For that, the file changes at most once a second.
@@ -58,7 +58,9 @@ const LOADING = { msMax: 10_000, everyMs: 100 };
 const SIGNING = { msMax: 3_000, everyMs: 100 };
 /** BIND's default limit for the records of one name and type. */
 const RECORDS_MAX = 100;
-/** The most bytes of such records. It leaves space for the remainder of a DNS answer. */
+/**
+ * The maximum number of bytes of such records. It leaves space for the remainder of a DNS answer.
+ */
 const RECORD_BYTES_MAX = 64_000;
 /** Length of an SRV record in an answer, without the name of the server. */
 const SRV_BYTES = 20;
@@ -118,7 +120,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const names = readZone(options);
     const { zone, shared_name: sharedName } = names;
     const server = new NameServer("BIND", options.server);
-    /** The most members under the shared name. It drops to 100 after BIND has refused more. */
+    /**
+     * The maximum number of members under the shared name. It drops to 100 after BIND has refused
+     * more.
+     */
     let sharedMax = Infinity;
     /** How many members should be under the shared name, and how many fit into an answer. */
     let shared = { count: 0, capacity: Infinity };
@@ -212,7 +217,7 @@ function hasSeveralViews({ output }: CommandEnd): boolean {
   return output.includes("found in multiple views");
 }
 
-/** The addresses in a zone file of ours. */
+/** The addresses in a zone file that we wrote. */
 function tableIn(text: string, zone: string): ReturnType<typeof nameTableOf> {
   return nameTableOf(
     text.matchAll(/^(\S+) A(?:AAA)? (\S+)$/gm)
@@ -290,7 +295,7 @@ function readZone(options: Options): Zone {
 /**
  * Returns the zone file. The serial advances only if the content has changed.
  *
- * @param current the present zone file
+ * @param current the current zone file
  */
 export function renderZone(
   zone: Zone,
