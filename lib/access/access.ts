@@ -1,15 +1,16 @@
 /**
- * Decides who may do what at the ports of an agent, and writes the audit log.
+ * Authenticates and authorizes clients on all ports of an agent, and writes the
+ * audit log.
  *
  *     rpc_auth ───────┐
- *     tokens_file ────┴─▶ identify ─▶ rights of a client
+ *     tokens_file ────┴─▶ identify ─▶ permissions of a client
  *          ▲                             │ lost
  *     reload, expiry ────────────────────┴─▶ subscribers end its streams
  *
  * An agent without any token lets every client read. Over RPC, every client may
  * also do everything else, as with HashiCorp's agents; over HTTP, only programs
  * on this machine may. If the agent has tokens, a client without one may do
- * what the entry `anonymous` allows.
+ * what the `anonymous` entry allows.
  */
 
 import {
@@ -51,10 +52,10 @@ import { setupText, starting } from "../net/start_error.ts";
  * does not notice that the clock was set.
  */
 const CLOCK_CHECK_MS = 60_000;
-/** The most characters of a change's description in the log. */
+/** The maximum number of characters of a change's description in the log. */
 const CHANGE_LENGTH_MAX = 256;
 
-/** The rights of HTTP clients on other machines, if the agent has no tokens. */
+/** The permissions of HTTP clients on other machines, if the agent has no tokens. */
 const READER: Rights = {
   allows: (scope) => scope === "read" || scope === "stream",
 };
@@ -70,10 +71,10 @@ export class AgentAccess implements AccessControl, RpcAccess {
   #settings: AccessSettings = { rpcAuth: "", tokensFile: "" };
   /**
    * It is created for the first tokens file and never replaced, because the
-   * rights of connected clients refer to it.
+   * permissions of connected clients refer to it.
    */
   #book: TokenBook | undefined;
-  /** The tokens in force, kept to detect a change. */
+  /** The active tokens, kept to detect a change. */
   #entries: readonly TokenEntry[] = [];
   readonly #log: AgentLog;
   readonly #counts: RpcMetrics;
@@ -121,8 +122,8 @@ export class AgentAccess implements AccessControl, RpcAccess {
   /**
    * Reads the tokens of these settings, without using them yet.
    *
-   * @returns a function that puts them in force, and returns whether the tokens
-   *   of the file have changed
+   * @returns a function that activates them, and returns whether the tokens in
+   * the file have changed
    * @throws {Error} with a message for the operator
    */
   async read(settings: AccessSettings): Promise<() => boolean> {

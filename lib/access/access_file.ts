@@ -10,7 +10,7 @@
  *       }
  *     ]
  *
- * `expires` is optional. The entry `anonymous` has no `sha256`, because it is
+ * `expires` is optional. The `anonymous` entry has no `sha256`, because it is
  * for clients without a token. Anyone who can change the file can add a token,
  * so only its owner may access a new file.
  */
@@ -37,8 +37,8 @@ import { fileErrorText } from "../net/system_error.ts";
 const MODE = 0o600;
 const PERMISSION_BITS = 0o777;
 /**
- * The most tokens in a file. Each token that a client presents is compared with
- * all of them.
+ * The maximum number of tokens in a file. Each token that a client presents is
+ * compared with all of them.
  */
 const TOKENS_MAX = 1_000;
 const FILE_BYTES_MAX = 1_048_576;
@@ -46,7 +46,7 @@ const FILE_BYTES_MAX = 1_048_576;
 const KEYS = ["name", "sha256", "allow", "expires"];
 const NAME = /^\w[\w.-]{0,63}$/;
 /**
- * The log uses this name for clients that know the setting `rpc_auth`, so no
+ * The log uses this name for clients that know the `rpc_auth` setting, so no
  * token may have it.
  */
 const RESERVED_NAME = "rpc_auth";
@@ -57,7 +57,7 @@ const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/;
  * Reads and validates a tokens file.
  *
  * @throws {Error} with a message for the operator, if the file cannot be read
- *   or has a mistake
+ *   or is invalid
  */
 export async function readTokensFile(path: string): Promise<TokenEntry[]> {
   try {
@@ -122,10 +122,7 @@ function refuseUnreadable(count: number, contents: Uint8Array): void {
 }
 
 class TokenMistake extends Error {
-  /**
-   * `key` is the JSON key that has the mistake, or empty if no single key has
-   * it.
-   */
+  /** `key` is the JSON key that caused the error, or empty if no single key did. */
   constructor(message: string, readonly key = "") {
     super(message);
   }
@@ -134,7 +131,7 @@ class TokenMistake extends Error {
 /**
  * Parses the text of a tokens file.
  *
- * @throws {TextMistake} if the text is not JSON, or a token has a mistake
+ * @throws {TextMistake} if the text is not JSON, or a token is invalid
  */
 export function decodeTokens(text: string): TokenEntry[] {
   const document = readJson(text);

@@ -2,7 +2,7 @@
  * Hides the arguments in the command lines of handlers and seeds from clients.
  *
  * A command line often contains a password, a token or the address of a
- * webhook. Only callers with the right `admin` see it in full. Others see the
+ * webhook. Only callers with the `admin` scope see it in full. Others see the
  * program:
  *
  *     /etc/serf/deploy.sh                  /etc/serf/deploy.sh
@@ -36,7 +36,7 @@ export function shownMetricName(name: string, rights: Rights): string {
   return rights.allows("admin") ? name : publicMetricName(name);
 }
 
-/** The name of a metric as everybody may see it. */
+/** The metric name with any command arguments hidden, so that any client may see it. */
 export function publicMetricName(name: string): string {
   const [, commandLine] = MEASURED.exec(name) ?? [];
   return commandLine === undefined

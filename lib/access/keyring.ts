@@ -2,8 +2,9 @@
  * Creates an agent's keyring from the key in its settings or from the keyring file, and keeps that
  * file up to date.
  *
- * The state of a key rotation is saved beside it, in `FILE.rotation`, with fingerprints instead of
- * keys. Losing that file does little harm, because the other members have the same record.
+ * The state of a key rotation is saved next to the keyring file, in `FILE.rotation`, with
+ * fingerprints instead of keys. Losing that file does little harm, because the other members have
+ * the same record.
  *
  * Source: serf `agent.go` (setupAgent, loadKeyringFile).
  */
@@ -170,7 +171,7 @@ function recordPathOf(keyringFile: string): string {
 }
 
 /**
- * Reads the saved state of a key rotation. `readShared` describes when this warns or throws.
+ * Reads the saved state of a key rotation. `readReplicated` describes when this warns or throws.
  *
  * @returns `undefined` if there is no readable record
  */

@@ -85,8 +85,8 @@ export async function writeKeyringFile(
 }
 
 /**
- * Creates a new file, owned by the owner of its folder. So root can prepare the file for an agent
- * that runs as another user.
+ * Creates a new file, owned by the owner of its directory. So root can prepare the file for an
+ * agent that runs as another user.
  *
  * @throws {KeyringFileError} if it cannot be written, or if it exists, since its keys would be lost
  */
@@ -99,7 +99,7 @@ export async function createKeyringFile(
     using file = await Deno.open(path, options);
     await writeAll(file, encodeKeyringFile(keys));
     const { uid, gid } = await Deno.stat(folderOf(path));
-    // This fails for other users than root, whose files have the right owner anyway.
+    // This fails unless we are root, but then the file already has the correct owner.
     await Deno.chown(path, uid, gid).catch(() => {});
   }, KeyringFileError);
 }
@@ -122,7 +122,7 @@ export async function keyringFileChange(
   }
 }
 
-/** Joins the distinct keys into one text, for a comparison. */
+/** Joins the distinct keys into one string, for a comparison. */
 function keyText(keys: readonly Uint8Array[]): string {
   return [...new Set(keys.map((key) => key.toBase64()))].join();
 }

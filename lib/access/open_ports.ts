@@ -5,7 +5,7 @@ import { resolveEndpoint } from "../net/listener.ts";
 
 export interface OpenPort {
   readonly name: string;
-  /** The name of the port for people. */
+  /** The port's display name. */
   readonly title: string;
   readonly address: string;
   readonly reach: Reach;
@@ -15,7 +15,7 @@ export interface OpenPort {
   readonly danger?: string;
 }
 
-/** The port for gossip. Further ports for members share its address and its keys. */
+/** The gossip port. Other member-to-member ports share its address and its keys. */
 export interface GossipPort {
   /** The address as it is configured. */
   readonly bind: string;
@@ -40,7 +40,7 @@ const REACH_TEXTS = {
 /** Who can reach an address. */
 export type Reach = keyof typeof REACH_TEXTS;
 
-/** Describes a control port. `tokens` describes its tokens, and is empty if it has none. */
+/** Describes an RPC port. `tokens` describes its tokens, and is empty if it has none. */
 export async function controlPort(
   name: string,
   title: string,
@@ -92,7 +92,7 @@ export async function reachOf(address: string): Promise<Reach> {
     const at = await resolveEndpoint(address);
     return "path" in at ? "owner" : reachOfHost(at.host);
   } catch {
-    // The check of the setting reports what is wrong with it.
+    // The setting's validator reports the error.
     return "unknown";
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The rights that the sender of a query needs, and the query's line in the
+ * The permissions that the sender of a query needs, and the query's line in the
  * audit log.
  *
  * This is separate from the payloads of the agents' own queries
@@ -18,9 +18,9 @@ const PUSHED: AgentQueryName = "serf-config";
 const ROLLOUT: AgentQueryName = "serf-rollout";
 
 /**
- * The scopes that a query needs. A rollout needs the right for the name of the
- * query that it runs. If it brings a pushed file to members, it also needs the
- * right to push that file.
+ * The scopes that a query needs. A rollout needs `rollout:NAME`, where NAME is
+ * the query that it runs. If it deploys a pushed file to members, it also needs
+ * permission to push that file.
  */
 export function queryScopes(
   name: string,

@@ -1,5 +1,5 @@
 /**
- * The types for access control, which the control port and the HTTP port share.
+ * The types for access control, which the RPC port and the HTTP port share.
  *
  *     token ──identify──▶ Caller ──rights.allows(scope)──▶ the request is carried out
  *                                                               │
@@ -19,7 +19,7 @@ export const PLAIN_SCOPES = [
   "admin",
 ] as const;
 
-/** One right that a request needs. Any text may follow the colon. */
+/** One permission that a request needs. Any string may follow the colon. */
 export type Scope =
   | typeof PLAIN_SCOPES[number]
   | `event:${string}`
@@ -29,7 +29,7 @@ export type Scope =
 
 export interface Rights {
   /**
-   * Whether a request with this scope is allowed now. Streams must ask again
+   * Whether a request with this scope is allowed now. Streams must check again
    * when `AccessControl.subscribe` reports a change.
    */
   allows(scope: Scope): boolean;
@@ -40,7 +40,7 @@ export interface Rights {
   readonly end?: "has expired" | "was revoked" | undefined;
 }
 
-/** The rights of `rpc_auth`, which allow everything. */
+/** The permissions of `rpc_auth`, which allow everything. */
 export const ALL_RIGHTS: Rights = { allows: () => true };
 export const NO_RIGHTS: Rights = { allows: () => false };
 
@@ -65,7 +65,7 @@ export interface Refusal {
   /**
    * - `wrong`: unknown or revoked (HTTP 401)
    * - `expired`: it was valid once (HTTP 401)
-   * - `busy`: not compared, because too many wrong ones came from there (HTTP 429)
+   * - `busy`: not compared, because too many wrong tokens came from this source (HTTP 429)
    */
   readonly refused: "wrong" | "expired" | "busy";
 }
@@ -93,7 +93,7 @@ export interface AccessControl {
    */
   audit(author: Author, what: string, result: string): void;
   /**
-   * Logs and counts a request that was refused for lack of a right. Beyond a
+   * Logs and counts a request that was refused for lack of permission. Beyond a
    * rate limit, refusals are only counted.
    *
    * @param what as in `audit`, but also given for a request that would change
@@ -101,7 +101,7 @@ export interface AccessControl {
    */
   refuse(author: Author, what: string): void;
   /**
-   * Calls the listener whenever clients may have lost rights.
+   * Calls the listener whenever clients may have lost permissions.
    *
    * @returns a function that ends the subscription
    */

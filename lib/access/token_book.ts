@@ -1,8 +1,10 @@
 /**
- * The tokens of the tokens file, of which the agent knows only the hashes.
+ * The registry of the tokens in the tokens file. The agent stores only their
+ * hashes.
  *
- * A holder's rights are looked up in the book at each use. So they change when
- * the entries are replaced, and end when the token expires or is removed.
+ * A holder's permissions are looked up in the registry at each use. So they
+ * change when the entries are replaced, and end when the token expires or is
+ * removed.
  *
  * Tokens are 256 random bits, so a fast hash without salt is enough.
  */
@@ -54,7 +56,7 @@ export class TokenBook {
     return Math.min(...expiries);
   }
 
-  /** The rights of clients without a token; `undefined` if they have none. */
+  /** The permissions of clients without a token; `undefined` if they have none. */
   get anonymous(): Rights | undefined {
     return this.#isValid("") ? this.#rightsOf("") : undefined;
   }

@@ -1,16 +1,16 @@
 /**
- * The kinds of value that the library's methods accept, such as `is.text` or
+ * Validators for the arguments of the library's methods, such as `is.text` or
  * `is.list(is.number)`. `checked_calls.ts` applies them to the arguments of a call.
  *
- * Unknown fields of an options object are ignored, with a warning if one looks like a
- * misspelled option (`near_misses.ts`). A misspelling is an error only if a key or a token
- * would be lost, or the filter of a query for results.
+ * Unknown fields of an options object are ignored, with a warning if one looks like a misspelled
+ * option (`near_misses.ts`). A misspelling is an error only if it would drop a key, a token, or a
+ * `queryResults` filter.
  */
 
 import { nearMissesIn, type Warn } from "./near_misses.ts";
 
 /**
- * A check of one argument. It returns what is wrong with the value, or `undefined`.
+ * Validates one argument. Returns what is wrong with the value, or `undefined`.
  *
  * @param name the argument's name, for the message
  * @param warn receives warnings about values that are suspicious, but allowed
@@ -22,7 +22,7 @@ export type Kind = (
 ) => string | undefined;
 
 /**
- * Makes a check from a predicate.
+ * Makes a validator from a predicate.
  *
  * @param what completes the message "NAME must be ..."
  */
@@ -91,7 +91,7 @@ function list(item: Kind): Kind {
       : kind("an array", () => false)(value, name);
 }
 
-/** An object, or a map, whose values are all of one kind. */
+/** Accepts an object or a `Map` whose values all pass the `item` validator. */
 function record(item: Kind): Kind {
   return (value, name) => {
     const isMap = value instanceof Map;
@@ -169,7 +169,7 @@ function maybe(fields: Readonly<Record<string, Kind>>): Kind {
   return optional(options(fields));
 }
 
-/** Accepts a value of any of these kinds. Otherwise it reports the error of the last kind. */
+/** Accepts a value that passes any of these validators. Otherwise it reports the last error. */
 function either(...kinds: readonly Kind[]): Kind {
   return (value, name, warn) => {
     const problems = kinds.map((each) => each(value, name, warn));
@@ -186,7 +186,10 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
     !(value instanceof Map) && !isBytes(value);
 }
 
-/** All kinds. They are exported as one object, because `kit/schema.ts` has the same short names. */
+/**
+ * All validators. They are exported as one object, because `kit/schema.ts` has the same short
+ * names.
+ */
 export const is = {
   text,
   flag,

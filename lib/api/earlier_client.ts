@@ -31,11 +31,11 @@ import type { Subscription } from "./subscription.ts";
 export interface RpcQueryOptions {
   readonly name: string;
   readonly payload?: Payload | undefined;
-  /** Only these members are asked. Now `nodes`. */
+  /** Targets only these members. Replaced by `nodes`. */
   readonly filterNodes?: readonly string[] | undefined;
-  /** Only members with these tags are asked. Now `tags`. */
+  /** Targets only members with these tags. Replaced by `tags`. */
   readonly filterTags?: TextMap | undefined;
-  /** Whether members confirm that they have received it. Now `acks`. */
+  /** Whether members acknowledge the query. Replaced by `acks`. */
   readonly requestAck?: boolean | undefined;
   readonly relayFactor?: number | undefined;
   readonly timeoutMs?: number | undefined;
@@ -60,7 +60,7 @@ function queryOptions(query: RpcQueryOptions): QueryOptions {
   };
 }
 
-/** Adds the field `keys`, which is the deprecated name of `keyCounts`. */
+/** Adds the `keys` field, which is the deprecated name of `keyCounts`. */
 function withKeys(report: RpcKeyReport): RpcKeyReport {
   return Object.assign(report, { keys: report.keyCounts });
 }
@@ -68,8 +68,8 @@ function withKeys(report: RpcKeyReport): RpcKeyReport {
 /**
  * A connection to a running agent, ours or HashiCorp's. `using` closes it.
  *
- * All requests of the base class work here. The forms below that are marked as deprecated are
- * those of earlier releases, and still work.
+ * All requests of the base class work here. The deprecated overloads below come from earlier
+ * releases, and still work.
  *
  * ```ts
  * import { RpcClient } from "@serf/serf";
@@ -97,7 +97,7 @@ export class RpcClient extends Requests {
     addresses: string | readonly string[],
     replay: boolean,
   ): Promise<number>;
-  /** Lets the agent join the clusters at some addresses. */
+  /** Makes the agent join the clusters at the given addresses. */
   override join(
     addresses: string | readonly string[],
     options?: { readonly replay?: boolean },
@@ -113,7 +113,7 @@ export class RpcClient extends Requests {
 
   /** @deprecated Use `forceLeave(name, { prune })`. */
   override forceLeave(name: string, prune: boolean): Promise<void>;
-  /** Marks a failed member as one that has left. */
+  /** Marks a failed member as left. */
   override forceLeave(
     name: string,
     options?: { readonly prune?: boolean },

@@ -40,19 +40,19 @@ import {
 export interface HttpClientOptions {
   /** `http://HOST:PORT`, `https://HOST:PORT` or `unix:///PATH`. */
   readonly address: string;
-  /** A token, if the agent wants one. */
+  /** The access token, if the agent requires one. */
   readonly token?: string;
 }
 
 /** Selects members. All conditions must hold. */
 export interface HttpMemberSelection {
-  /** An expression (RE2) for the whole status, such as `alive|failed`. */
+  /** An RE2 expression that must match the whole status, such as `alive|failed`. */
   readonly status?: string;
-  /** An expression for the whole name. */
+  /** An expression that must match the whole name. */
   readonly name?: string;
-  /** Expressions for whole values of tags, by name. */
+  /** Expressions that must match whole tag values, by tag name. */
   readonly tags?: TextMap;
-  /** Conditions as after `-where`, such as `{ role: "web", "dc!": "eu" }`. */
+  /** Conditions in `-where` syntax, such as `{ role: "web", "dc!": "eu" }`. */
   readonly where?: TextMap;
 }
 
@@ -162,7 +162,7 @@ export class HttpClient implements Disposable {
     }
   }
 
-  /** Yields what happens in the cluster. Ends when the signal is aborted. */
+  /** Yields cluster events. Ends when the signal is aborted. */
   async *events(options: HttpEventsOptions = {}): AsyncGenerator<HttpEvent> {
     const { types } = options;
     const query = types === undefined
@@ -182,8 +182,8 @@ export class HttpClient implements Disposable {
   }
 
   /**
-   * Sends a query, and waits for one result from each member that it is for. That includes
-   * members that have failed. Lost packets are asked for again, and no handler runs twice.
+   * Sends a query, and waits for one result from each target member, including failed members. Lost
+   * packets are retransmitted, and no handler runs twice.
    *
    * @returns sorted by name; empty if no member matches, and then nothing was sent
    * @throws {HttpClientError} if it is refused; with status 404 by an agent older than 0.2.1
@@ -196,7 +196,7 @@ export class HttpClient implements Disposable {
     const where = options.where && Object.fromEntries(textMap(options.where));
     const payloadFields = payloadJson(payload);
     await checkResultFilters(textMap(tags));
-    // An agent of 0.2.1 would ask every member.
+    // A 0.2.1 agent would treat an empty list as all members.
     if (nodes?.length === 0) return [];
     const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + REQUEST_TIMEOUT_MS;
     const limit = AbortSignal.timeout(Math.min(limitMs, TIMER_MS_MAX));
@@ -236,9 +236,9 @@ export class HttpClient implements Disposable {
   }
 
   /**
-   * Sends any request of `docs/reference/http.md` that has a single answer.
+   * Sends any request of `docs/reference/http.md` that has a single response.
    *
-   * @returns the answer from JSON; `undefined` if it is empty
+   * @returns the parsed JSON response; `undefined` if it is empty
    * @throws {HttpClientError} if it is refused
    * @throws {TypeError} if the agent cannot be reached. The system's error has its `code`, such
    * as `ECONNREFUSED`
@@ -320,7 +320,7 @@ function payloadJson(payload: Payload): PayloadJson {
 /** Matches the system error at the end of a message of Deno's `fetch`, which sets no `code`. */
 const SYSTEM_ERROR = /[^: ][^:]* \(os error (\d+)\)/;
 
-/** Node knows the numbers of Unix only. Source: Microsoft, "Windows Sockets Error Codes". */
+/** Node knows only Unix error numbers. Source: Microsoft, "Windows Sockets Error Codes". */
 const WINDOWS_CODES: Readonly<Record<number, string>> = {
   10051: "ENETUNREACH",
   10054: "ECONNRESET",
@@ -329,7 +329,7 @@ const WINDOWS_CODES: Readonly<Record<number, string>> = {
   10065: "EHOSTUNREACH",
 };
 
-/** The error for an address that `fetch` cannot reach; its own says only "fetch failed". */
+/** Builds a descriptive error for an unreachable address; `fetch` only says "fetch failed". */
 async function unreachableError(
   address: string,
   error: Error,

@@ -32,10 +32,10 @@ const FAILURES_BEFORE_WARNING = 4;
 type Connect = (init: RequestInit) => Promise<Response>;
 
 /**
- * Yields the records, also those of later connections. Ends when the signal is aborted.
+ * Yields the records across reconnections. Ends when the signal is aborted.
  *
  * @param connect fails with an error that has a `status` if the agent refuses
- * @throws {HttpClientError} if the agent refuses the request for good
+ * @throws {HttpClientError} if the agent refuses the request permanently
  */
 export async function* httpRecords(
   connect: Connect,

@@ -14,7 +14,7 @@ export type EncryptKey = string | Uint8Array;
  * Loads the ciphers and makes a keyring.
  *
  * @param keys at least one; the first encrypts, all of them decrypt
- * @throws {SyntaxError} when a text is not base64
+ * @throws {SyntaxError} when a string is not base64
  * @throws {RangeError} when there is no key, or a key is not 16, 24 or 32 bytes long
  */
 export async function loadKeyring(

@@ -1,9 +1,9 @@
 /**
- * Warns a program whose node stays alone, because another node has its name, or no seed
+ * Warns a program whose node remains isolated, because another node has its name, or no seed
  * answers.
  *
- * Both are common mistakes of beginners, and such a node looks healthy: it is a cluster of one.
- * The engine logs the first, but a program need not read the log.
+ * Both are common setup errors, and such a node looks healthy: it is a cluster of one.
+ * The engine logs a name conflict, but a program need not read the log.
  */
 
 import type { LogLevel } from "../kit/log.ts";
@@ -12,7 +12,7 @@ import type { Obstacles } from "../serf/engine.ts";
 /** Programs that start together find each other within this time, ms. */
 const SEARCH_MS = 5_000;
 
-/** Reports a mistake to the program's `onLog`, or else to standard error. */
+/** Reports a problem to the program's `onLog`, or else to standard error. */
 export type Complain = (
   text: string,
   level?: LogLevel,
@@ -20,7 +20,7 @@ export type Complain = (
 ) => void;
 
 /**
- * Starts to watch for both mistakes. Silent seeds are reported once, after `SEARCH_MS`.
+ * Starts watching for both problems. Unresponsive seeds are reported once, after `SEARCH_MS`.
  *
  * @returns a function that performs the check; call it about once a second
  */
@@ -32,11 +32,11 @@ export function watchLoneliness(parts: {
   isAlone(): boolean;
   /** Why seeds could not be looked up. */
   lookupErrors(): readonly string[];
-  /** Receives each text once. */
+  /** Receives each message once. */
   readonly complain: Complain;
 }): (nowMs: number) => void {
   let reportedNamesake: string | undefined;
-  /** When to complain of silent seeds, ms; `Infinity` after that. */
+  /** When to report unresponsive seeds, ms; `Infinity` once that time has passed. */
   let silentMs: number | undefined;
   return (nowMs) => {
     const { namesake, seedErrors } = parts.obstacles();

@@ -1,12 +1,12 @@
 /**
- * Selects members for a program, by texts and JavaScript's expressions. `where` follows the rules
- * of `lib/kit/selection.ts`, and the node applies it.
+ * Filters members for library users, by exact strings and JavaScript regular expressions. `where`
+ * follows the rules of `lib/kit/selection.ts`, and the node applies it.
  */
 
 import type { Member, MemberStatus } from "../serf/member/member.ts";
 import type { TextMap } from "./requests.ts";
 
-/** A text that must be equal, or an expression that must match somewhere. */
+/** A string that must match exactly, or a regular expression that may match anywhere. */
 export type TextPattern = string | RegExp;
 
 /** Conditions on members. An absent condition accepts all. */
@@ -19,7 +19,7 @@ export interface MemberSelection {
   readonly tags?:
     | Readonly<Record<string, TextPattern>>
     | ReadonlyMap<string, TextPattern>;
-  /** Conditions on whole values as after `-where`, such as `{ role: "web|api", "dc!": "eu" }`. */
+  /** Conditions on whole values in `-where` syntax, such as `{ role: "web|api", "dc!": "eu" }`. */
   readonly where?: TextMap;
 }
 

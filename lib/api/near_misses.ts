@@ -1,7 +1,7 @@
 /**
  * Finds misspelled options among the fields of an object.
  *
- * An unknown field is no mistake: TypeScript lets a program pass any object that has the right
+ * An unknown field is not an error: TypeScript lets a program pass any object that has the right
  * fields, such as its own settings or a received event. But a misspelled option counts as an
  * absent one, so a field that looks like an absent option is worth a warning.
  */
@@ -55,7 +55,7 @@ export type Warn = (text: string) => void;
 
 const givenWarnings = new Set<string>();
 
-/** Gives each warning once, because a program may make the same call in a loop. */
+/** Emits each warning once, because a program may make the same call in a loop. */
 export function warnOnce(text: string, warn: Warn = console.error): void {
   if (givenWarnings.has(text) || givenWarnings.size >= WARNINGS_MAX) return;
   givenWarnings.add(text);

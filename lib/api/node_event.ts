@@ -47,7 +47,7 @@ export class ReceivedQuery extends ReceivedPayload {
   readonly type = "query";
   /** The name that the sender gave it. */
   readonly name: string;
-  /** Name of the member that asks; very old members leave it empty. */
+  /** Name of the member that sent the query; very old Serf versions leave it empty. */
   readonly from: string;
   /** Lamport time of the query clock; unsigned 64 bits. */
   readonly ltime: bigint;

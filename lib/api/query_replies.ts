@@ -16,8 +16,8 @@ export interface QueryResult {
  * The acks and answers to one query, as an async iterable.
  *
  * The query is already under way, whether or not anyone reads the replies. The
- * iteration ends when every member that was asked has answered, or when the query
- * times out. Leaving the loop early gives the query up. No reply is dropped: there
+ * iteration ends when every target member has responded, or when the query
+ * times out. Leaving the loop early abandons the query. No reply is dropped: there
  * is at most one ack and one answer from each member.
  *
  * ```ts
@@ -34,7 +34,7 @@ export interface QueryResult {
  * ```
  */
 export class QueryReplies extends Subscription<ReceivedReply> {
-  /** @param onEnd called once, when the query has ended or is given up */
+  /** @param onEnd called once, when the query has ended or is abandoned */
   constructor(signal: AbortSignal | undefined, onEnd: () => void) {
     super({
       bufferMax: Infinity,
@@ -63,7 +63,7 @@ export class QueryReplies extends Subscription<ReceivedReply> {
   }
 }
 
-/** The replies to a query that was for nobody, and was not sent. */
+/** An empty, finished reply stream, for a query that had no target members and was not sent. */
 export function noReplies(): QueryReplies {
   const replies = new QueryReplies(undefined, () => {});
   replies.end();

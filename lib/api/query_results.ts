@@ -6,7 +6,7 @@ import type { QueryReplies } from "./query_replies.ts";
 import { type QueryResultsOptions, textMap } from "./requests.ts";
 
 /**
- * Sends a query unless it is for nobody, and reads replies until it ends or is aborted.
+ * Sends a query unless it has no target members, and reads replies until it ends or is aborted.
  *
  * @throws {RangeError} if an expression is empty
  */

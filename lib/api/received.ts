@@ -6,9 +6,9 @@
 import { copyBytes, utf8Text } from "../kit/bytes.ts";
 import type { UserEvent } from "../serf/event.ts";
 
-/** Something with a payload, which is often text. */
+/** Base class for received messages that carry a payload, which is often text. */
 export class ReceivedPayload {
-  /** Shared by all who receive it: do not write to it. */
+  /** Shared by all receivers: do not modify it. */
   readonly payload: Uint8Array;
 
   constructor(payload: Uint8Array) {
@@ -21,7 +21,7 @@ export class ReceivedPayload {
   }
 }
 
-// `console.log` leaves out getters. Deno, Node and Bun all ask for this method.
+// `console.log` leaves out getters. Deno, Node and Bun all call this method.
 Object.defineProperty(
   ReceivedPayload.prototype,
   Symbol.for("nodejs.util.inspect.custom"),

@@ -4,7 +4,7 @@ import type { MemberResult } from "../control/member_results.ts";
 import { copyBytes, utf8Bytes } from "../kit/bytes.ts";
 import type { QueryParams } from "../serf/engine.ts";
 
-/** Bytes, or a text that is sent as UTF-8. */
+/** Bytes, or a string that is sent as UTF-8. */
 export type Payload = string | Uint8Array;
 
 /** Bytes are copied, so the caller may reuse its array as soon as the call has returned. */
@@ -46,13 +46,13 @@ export interface QueryOptions {
    */
   readonly payload?: Payload | undefined;
   /**
-   * Only these members are asked; an empty list asks all.
+   * Targets only these members; an empty list targets all.
    *
    * @default {[]}
    */
   readonly nodes?: readonly string[];
   /**
-   * Only members that fulfil these conditions are asked, as with `-where`:
+   * Targets only members that match these conditions, as with `-where`:
    * `{ role: "web|api", "dc!": "eu", status: "alive" }`. Each value is an RE2 expression for the
    * whole value, and a `!` after a key excludes members. `*` and an empty alternative are refused.
    *
@@ -60,14 +60,14 @@ export interface QueryOptions {
    */
   readonly where?: TextMap;
   /**
-   * Only members with these tags are asked. Each value is an RE2 expression that must match
+   * Targets only members with these tags. Each value is an RE2 expression that must match
    * somewhere in the member's tag; a missing tag counts as empty.
    *
    * @default {}
    */
   readonly tags?: TextMap;
   /**
-   * Whether members confirm at once that they have received the query.
+   * Whether members acknowledge immediately that they have received the query.
    *
    * @default {false}
    */
@@ -85,23 +85,24 @@ export interface QueryOptions {
    * @default {0}
    */
   readonly timeoutMs?: number;
-  /** Gives the query up when it is aborted. */
+  /** Aborting this signal abandons the query. */
   readonly signal?: AbortSignal;
   /**
-   * Lets our agents ask again for lost packets, as they do for results.
+   * Lets our agents request retransmission of lost packets, as `queryResults`
+   * does.
    *
-   * @internal for the questions of `lib/parts/questions.ts`
+   * @internal for the agents' own queries in `lib/parts/questions.ts`
    */
   readonly isReliable?: true;
   /**
-   * Whether a pattern has chosen `nodes`.
+   * Whether `nodes` was expanded from a pattern, not listed explicitly.
    *
    * @internal for `serf query -where`
    */
   readonly areNodesMatched?: boolean;
   /**
-   * Only members with one of these statuses are asked and counted; absent for all, and empty for
-   * none. An `RpcClient` needs the right `read` for this.
+   * Targets and counts only members with one of these statuses; absent for all, and empty for
+   * none. An `RpcClient` needs the `read` scope for this.
    *
    * @internal for `where`
    */
@@ -114,7 +115,7 @@ export interface QueryResultsOptions extends
     QueryOptions,
     "payload" | "where" | "relayFactor" | "areNodesMatched" | "statuses"
   > {
-  /** Only these members are asked; absent for all. An empty list asks nobody. */
+  /** Targets only these members; absent for all. An empty list targets no members. */
   readonly nodes?: readonly string[];
   /**
    * As for `query`, but an empty expression is refused, because it would match every member.
@@ -144,7 +145,7 @@ export interface QueryResultsOptions extends
    * @internal for `serf query -results`
    */
   readonly onResult?: (result: MemberResult) => void;
-  /** Called at the end with the members that were not asked because they have just left, if any. */
+  /** Called at the end with the members that were skipped because they left recently, if any. */
   readonly onAway?: (names: readonly string[]) => void;
 }
 

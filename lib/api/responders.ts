@@ -5,8 +5,8 @@
  * locally, and the sender of the query gets no answer. Only a sender that used `queryResults`
  * learns of the failure.
  *
- * At most `RUNNING_MAX` responders run at a time. A cluster can ask faster than a
- * program can answer; queries beyond the limit stay unanswered.
+ * At most `RUNNING_MAX` responders run at a time. Queries can arrive faster than a program can
+ * respond; queries beyond the limit stay unanswered.
  */
 
 import { RateLimitedLog } from "../net/rate_limited_log.ts";

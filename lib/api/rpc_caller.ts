@@ -1,5 +1,5 @@
 /**
- * The connection of an RPC client. It sends requests, and matches answers and stream records to
+ * The connection of an RPC client. It sends requests, and matches responses and stream records to
  * them by their sequence number.
  */
 
@@ -17,7 +17,7 @@ const CLIENT_CLOSED = "client closed";
 /** The error for a port that answers our plaintext with a TLS alert. */
 const NEEDS_TLS =
   `${CLIENT_CLOSED}: this port speaks TLS, so its address must begin with tls://`;
-/** Type and main version of such an alert. No answer of an agent begins with them. */
+/** The record type and major version of a TLS alert. No RPC response begins with these bytes. */
 const TLS_ALERT = [21, 3];
 
 /** The agent does not know this command. */
@@ -36,7 +36,7 @@ export class RefusedError extends Error {
 /** Receives the records of a stream, with the number of that stream. */
 type RecordListener = (record: Uint8Array, seq: bigint) => void;
 
-/** A request that waits for its answer, or has opened a stream. */
+/** A request that waits for its response, or has opened a stream. */
 interface Call extends PromiseWithResolvers<Uint8Array | undefined> {
   readonly onRecord: RecordListener | undefined;
 }
@@ -61,11 +61,12 @@ export class RpcCaller {
   }
 
   /**
-   * Sends a request and waits for the answer, without a time limit.
+   * Sends a request and waits for the response, without a time limit.
    *
    * @throws {UnsupportedCommandError}
-   * @throws {RefusedError} with the agent's text
-   * @throws {Error} `client closed` when the connection ends before the answer
+   * @throws {RefusedError} with the agent's error message
+   * @throws {Error} `client closed` when the connection ends before the
+   * response
    */
   async call<Args, Answer>(
     request: Request<Args, Answer>,
@@ -115,7 +116,7 @@ export class RpcCaller {
     if (this.#isClosed) call.reject(new Error(CLIENT_CLOSED));
     else {
       this.#calls.set(seq, call);
-      // One at a time: a partial write of one request must not let another in.
+      // Serialize the writes, so that the bytes of two requests never interleave.
       this.#written = this.#written.then(() => writeAll(this.#conn, bytes))
         .catch(() => this.close());
     }

@@ -63,8 +63,8 @@ export interface RpcClientOptions {
    */
   readonly address?: string;
   /**
-   * For `tls://`: certificates in PEM that may sign the agent's, besides those that the machine
-   * trusts.
+   * For `tls://`: certificates in PEM to trust as issuers of the agent's certificate, in addition
+   * to the system's trust store.
    */
   readonly ca?: string;
   /**
@@ -77,7 +77,7 @@ export interface RpcClientOptions {
 
 /**
  * Which members to list. Each condition is an RE2 expression that must match the
- * whole text; absent or empty accepts all.
+ * whole value; absent or empty accepts all.
  */
 export interface RpcMemberSelection {
   /** The name. */
@@ -86,21 +86,21 @@ export interface RpcMemberSelection {
   readonly status?: string;
   /** All of these tags; a missing tag counts as empty. */
   readonly tags?: TextMap;
-  /** Conditions on whole values as after `-where`, such as `{ role: "web|api", "dc!": "eu" }`. */
+  /** Conditions on whole values in `-where` syntax, such as `{ role: "web|api", "dc!": "eu" }`. */
   readonly where?: TextMap;
 }
 
 /**
  * A connection to a running agent, ours or HashiCorp's.
  *
- * When the agent refuses a request, the method throws an `Error` with the agent's
- * text, and the connection stays usable. When the connection ends, all pending and
- * later requests fail with `client closed`; see `closed`. The agent handles the
- * requests of a connection one after another. There is no time limit on answers: a
- * leave, for example, takes seconds. `using` closes the connection.
+ * When the agent refuses a request, the method throws an `Error` with the agent's error message,
+ * and the connection stays usable. When the connection ends, all pending and later requests fail
+ * with `client closed`; see `closed`. The agent handles the requests of a connection one after
+ * another. There is no time limit on responses: a leave, for example, takes seconds. `using` closes
+ * the connection.
  *
- * HashiCorp's agents do not know some of the requests, which then fail with an
- * `UnsupportedCommandError`, and close the connection.
+ * HashiCorp's agents do not support every request. An unsupported request fails with an
+ * `UnsupportedCommandError`, and the agent closes the connection.
  */
 export class RpcClient {
   readonly #caller: RpcCaller;
@@ -146,7 +146,7 @@ export class RpcClient {
   }
 
   /**
-   * Sends any request of `lib/control/requests.ts`, and waits for the answer.
+   * Sends any request of `lib/control/requests.ts`, and waits for the response.
    *
    * @internal the other methods are for programs
    */
@@ -172,12 +172,13 @@ export class RpcClient {
   }
 
   /**
-   * Lets the agent join the clusters at some addresses.
+   * Makes the agent join the clusters at the given addresses.
    *
    * @param options `replay`: whether the agent should receive the recent user
-   * events from before it joined, default not
+   * events from before it joined; default false
    * @returns how many addresses were contacted, at least one
-   * @throws {Error} when none was, with the reason for each address
+   * @throws {Error} when no address could be contacted, with the reason for
+   * each address
    */
   async join(
     addresses: string | readonly string[],
@@ -198,9 +199,10 @@ export class RpcClient {
   }
 
   /**
-   * Marks a failed member as one that has left.
+   * Marks a failed member as left.
    *
-   * @param options `prune`: whether to forget the member entirely, default not
+   * @param options `prune`: whether to forget the member entirely; default
+   * false
    */
   async forceLeave(
     name: string,
@@ -212,8 +214,8 @@ export class RpcClient {
   /**
    * Sends an event to every member.
    *
-   * @param options `coalesce`: whether receivers may keep only the newest of its
-   * name, default not
+   * @param options `coalesce`: whether receivers may keep only the newest event of this name;
+   * default false
    * @throws {Error} when it is too long, by default above 512 bytes encoded
    */
   async userEvent(
@@ -229,10 +231,10 @@ export class RpcClient {
   }
 
   /**
-   * Installs a key at every member. All four key requests fail in the same way.
+   * Installs a key on every member. All four key requests fail in the same way.
    *
    * @param key base64 of 16, 24 or 32 bytes
-   * @throws {KeyError} unless every member has done it; the error has their answers
+   * @throws {KeyError} unless every member succeeded; the error contains their responses
    */
   async installKey(key: string): Promise<RpcKeyReport> {
     return await this.#changeKeys(requests.installKey, { key });
@@ -254,12 +256,12 @@ export class RpcClient {
   }
 
   /**
-   * Changes some of the agent's tags and waits until another member knows. Without
-   * other members it does not wait.
+   * Changes some of the agent's tags and waits until another member acknowledges the change.
+   * Without other members it does not wait.
    *
    * @throws {Error} when the tags are longer than 512 bytes encoded or the agent
    * cannot write its tags file; and when no member acknowledges the change within
-   * 5 s, but then it is in force
+   * 5 s, in which case the change still applies
    */
   async changeTags(changes: TagChanges): Promise<void> {
     await this.call(requests.tags, {
@@ -268,7 +270,7 @@ export class RpcClient {
     });
   }
 
-  /** Facts and figures of the agent, by section, as `serf info` shows them. */
+  /** The agent's statistics, by section, as `serf info` shows them. */
   async stats(): Promise<RpcStats> {
     return await this.call(requests.stats);
   }
@@ -283,7 +285,7 @@ export class RpcClient {
    * the connection. HashiCorp's agents answer a moment before the stream begins; to be sure
    * that it has begun, wait for one more request.
    *
-   * An agent silently drops events while 512 of a stream wait for the connection.
+   * An agent silently drops events while 512 events of a stream are waiting to be sent.
    * This client reads them as they come and buffers them as `options` say; a `lost`
    * event reports what is dropped here.
    *
@@ -328,7 +330,7 @@ export class RpcClient {
 
   /**
    * Subscribes to events in their raw form, for programs that show every field.
-   * The fields are msgpack values, with texts as bytes. See also `events`.
+   * The fields are msgpack values, with strings as bytes. See also `events`.
    *
    * @param filter a comma-separated list of the types of `events`, or `*` for all
    * @param onEvent receives the fields of each record as they came
@@ -368,11 +370,11 @@ export class RpcClient {
   /**
    * Sends a query to the members. Resolves when the agent has accepted it.
    *
-   * The replies end when every member that was asked has answered, when the query
+   * The replies end when every target member has responded, when the query
    * times out, or with the connection. HashiCorp's agents always wait for the
-   * timeout. A query that is given up still runs in the cluster.
+   * timeout. A query that is abandoned still runs in the cluster.
    *
-   * @throws {Error} with the agent's text when it refuses the query
+   * @throws {Error} with the agent's error message when it refuses the query
    */
   async query(
     name: string,
@@ -390,14 +392,14 @@ export class RpcClient {
   }
 
   /**
-   * Sends a query, and waits for one result from each member that it is for. That includes
-   * members that have failed. Lost packets are asked for again, and no handler runs twice.
+   * Sends a query, and waits for one result from each target member, including failed members. Lost
+   * packets are retransmitted, and no handler runs twice.
    *
    * @returns sorted by name; empty if no member matches, and then nothing was sent
    * @throws {UnsupportedCommandError} if the agent is HashiCorp's or older than 0.2.1. It has
    * sent no query, and closes the connection
    * @throws {RangeError} if the expression for a tag is empty
-   * @throws {Error} with the agent's text when it refuses the query
+   * @throws {Error} with the agent's error message when it refuses the query
    */
   async queryResults(
     name: string,
@@ -409,7 +411,7 @@ export class RpcClient {
   /**
    * Works like `queryResults`.
    *
-   * @param wrapUpSignal ends the query as its deadline would
+   * @param finishSignal ends the query early, as if its deadline had passed
    * @internal for `serf query -results`
    */
   async collectResults(
@@ -519,8 +521,8 @@ export class RpcClient {
    * Answers a query from a stream of this connection.
    *
    * @param id the number in the query's record
-   * @throws {Error} with the agent's text, when it is too long, too late, or not
-   * the first
+   * @throws {Error} with the agent's error message, if the response is too long, late, or a
+   * duplicate
    */
   async respond(id: bigint, payload: Payload): Promise<void> {
     await this.call(requests.respond, { id, payload: payloadBytes(payload) });
@@ -545,7 +547,7 @@ export class RpcClient {
   }
 
   /**
-   * Takes a plug-in's servers that are not healthy out of all lists of the agent.
+   * Removes a plug-in's unhealthy servers from all of the agent's server lists.
    *
    * @throws {Error} if the agent has no plug-in with this name
    */
@@ -554,9 +556,9 @@ export class RpcClient {
   }
 
   /**
-   * Lets the agent read its configuration again, as SIGHUP does.
+   * Makes the agent reload its configuration, as SIGHUP does.
    *
-   * @throws {Error} if it has a mistake, or if the agent must be restarted because a
+   * @throws {Error} if the configuration is invalid, or if the agent must be restarted because a
    * change limits who may use it. `reloadReport` tells these apart
    */
   async reload(): Promise<void> {
@@ -564,9 +566,9 @@ export class RpcClient {
   }
 
   /**
-   * Like `reload`, and says what has changed.
+   * Like `reload`, and reports what has changed.
    *
-   * @throws {Error} if the configuration has a mistake; then nothing has changed
+   * @throws {Error} if the configuration is invalid; then nothing has changed
    */
   async reloadReport(): Promise<RpcReloadReport> {
     return await this.call(requests.reloadReport);
@@ -654,12 +656,12 @@ export class RpcClient {
   }
 
   /**
-   * Pushes a file to every member under a name, also to those that
-   * join later. As `largeEvent` otherwise.
+   * Pushes a file to every member under a name, including members that join later. Otherwise it
+   * works like `largeEvent`.
    *
    * @param name 1 to 64 letters, digits, `_`, `-` and `.`
-   * @param options `displace`: configs that the members may forget to make room. A push
-   * for which they would forget another one is refused, and the error names it
+   * @param options `displace`: configs that the members may evict to make room. A push
+   * that would evict any other config is refused, and the error names it
    */
   async pushConfig(
     name: string,
@@ -676,8 +678,8 @@ export class RpcClient {
   }
 
   /**
-   * Asks our agents how they store and use their keys. The answers are by member name, as
-   * `lib/serf/query/key_record.ts` encodes it.
+   * Queries the key capabilities of our agents: how they store and use their keys. The responses
+   * are keyed by member name, and encoded as in `lib/serf/query/key_record.ts`.
    *
    * @param record the state of a key rotation that they should remember; empty for none
    */

@@ -32,7 +32,7 @@ type Respond = (id: bigint, payload: Uint8Array) => Promise<void>;
 export class RpcReceivedQuery extends ReceivedPayload {
   /** Distinguishes a query from other events. */
   readonly type = "query";
-  /** The agent's number for it, valid on this connection. */
+  /** The query ID that the agent assigned; valid only on this connection. */
   readonly id: bigint;
   /** Lamport time of the query clock; unsigned 64 bits. */
   readonly ltime: bigint;
@@ -52,10 +52,10 @@ export class RpcReceivedQuery extends ReceivedPayload {
   }
 
   /**
-   * Answers the query. Resolves when the agent has sent the answer.
+   * Answers the query. Resolves when the agent has sent the response.
    *
-   * @throws {Error} with the agent's text, when it is too long, too late, or not
-   * the first
+   * @throws {Error} with the agent's error message, if the response is too long, late, or a
+   * duplicate
    */
   async respond(payload: Payload): Promise<void> {
     await this.#respond(this.id, payloadBytes(payload));

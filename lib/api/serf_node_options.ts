@@ -1,7 +1,7 @@
 /**
  * The options of an embedded node, checked and resolved.
  *
- * Mistakes are found before a socket is opened, except those that only the sockets
+ * Options are validated before a socket is opened, except for errors that only the sockets
  * and the engine can notice (a port in use, tags that are too long). After any
  * error nothing is left open.
  */
@@ -64,7 +64,7 @@ export type NodeSettings = Partial<
   >
 >;
 
-/** The settings of SWIM among them; all others are Serf's. */
+/** The `NodeSettings` that belong to the SWIM layer; all others belong to the Serf layer. */
 const SWIM_SETTINGS: readonly string[] = [
   "compression",
   "crashEvidence",
@@ -145,10 +145,9 @@ export interface SerfNodeOptions {
    */
   readonly settings?: NodeSettings;
   /**
-   * Receives log lines. `text` begins with the component: `memberlist: ...`,
-   * `serf: ...`. Without it, standard error shows what is probably a mistake of the
-   * program: misspelled options, errors of responders, a name that another node has, and
-   * seeds of which none answers.
+   * Receives log lines. `text` begins with the component: `memberlist: ...`, `serf: ...`. Without
+   * it, standard error shows likely errors in the program: misspelled options, responder failures,
+   * name conflicts, and failure to reach any seed.
    */
   readonly onLog?: (level: LogLevel, text: string) => void;
   /**
@@ -162,9 +161,9 @@ export interface SerfNodeOptions {
 /** Where a node keeps its snapshot, and when it uses it. */
 export interface SnapshotOptions {
   /**
-   * A file that no other node uses. It is created if missing, but its folder is
+   * A file that no other node uses. It is created if missing, but its directory is
    * not. Files of HashiCorp's agent work, too. `PATH.compact` is a temporary file
-   * beside it.
+   * next to it.
    */
   readonly path: string;
   /**
@@ -208,7 +207,7 @@ export interface ResolvedOptions {
   readonly bind: HostPort;
   readonly advertise?: HostPort;
   readonly config: DriverConfig;
-  /** Open. The caller must close it unless a driver has started with it. */
+  /** The open snapshot store. The caller must close it unless a driver has started with it. */
   readonly snapshot?: SnapshotStore;
   /** Default port of addresses to join. */
   readonly joinPort: number;
@@ -314,7 +313,7 @@ export function logSink(
   };
 }
 
-/** Gives warnings about arguments to `onLog`, or else to standard error. */
+/** Sends warnings about arguments to `onLog`, or else to standard error. */
 export function warningSink(options: SerfNodeOptions): Warn {
   return (text) => {
     if (typeof options.onLog !== "function") console.error(text);

@@ -1,4 +1,4 @@
-/** The option `where` of the library, which selects members as `-where` does. */
+/** The `where` option of the library, which selects members as `-where` does. */
 
 import {
   checkResultFilters,
@@ -22,7 +22,7 @@ export function conditionsIn(where: TextMap | undefined): Condition[] {
   throw new RangeError(`${conditionText(empty)} has no value`);
 }
 
-/** @param wantsResults whether an empty list of `nodes` means nobody, and not everybody */
+/** @param wantsResults whether an empty list of `nodes` means no members rather than all */
 export function targetsIn(
   { where, tags, nodes }: Pick<QueryOptions, "where" | "tags" | "nodes">,
   wantsResults: boolean,
@@ -34,16 +34,16 @@ export function targetsIn(
   };
 }
 
-/** Replaces `tags` and `nodes` of a query's options by the filters that they and `where` became. */
+/** Replaces `tags` and `nodes` in the options with the filters derived from them and `where`. */
 export function withFilters<Options extends QueryOptions>(
   options: Options,
   filters: QueryFilters,
 ): Options {
-  // An empty list that meant all members is dropped, because it now means nobody.
+  // An empty list that meant all members is dropped, because it now means no members.
   return { ...options, nodes: undefined, ...filters };
 }
 
-/** The members of a client's list that fulfil the conditions. */
+/** Filters a member list by the `where` conditions. */
 export function membersWhere<T extends Selectable>(
   members: readonly T[],
   where: TextMap,
@@ -63,7 +63,7 @@ export async function resolveWhere<Options extends QueryOptions>(
   return withFilters(options, filters);
 }
 
-/** Gives each reason why the conditions select no member as a warning, once. */
+/** Reports each reason why the conditions select no member as a warning, once. */
 export async function warnOfNobody(
   where: TextMap,
   listMembers: ListMembers,

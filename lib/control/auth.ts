@@ -2,8 +2,8 @@
  * Finds the holder of a token, for every port of the agent.
  *
  * The agent's tokens may change at a reload. The `Rights` that these functions
- * return follow such changes: they are always the rights that the client would
- * get if it connected now.
+ * return follow such changes: they are always the permissions that the client
+ * would get if it connected now.
  */
 
 import { ALL_RIGHTS, type Holder, type Rights } from "../access/rights.ts";
@@ -12,17 +12,17 @@ import { utf8Bytes } from "../kit/bytes.ts";
 
 /** The name of clients without a token. */
 export const NO_TOKEN = "-";
-/** The name of clients that know the setting `rpc_auth`. */
+/** The name of clients that know the `rpc_auth` setting. */
 const OWNER = "rpc_auth";
 
 /**
- * The present tokens of an agent. They may change, so read them again for each
+ * The current tokens of an agent. They may change, so read them again for each
  * decision.
  */
 export interface KnownTokens {
   /** The token that allows everything (`rpc_auth`); empty if there is none. */
   readonly authKey: string;
-  /** The tokens of the tokens file, which have their own rights. */
+  /** The tokens of the tokens file, which have their own permissions. */
   readonly tokens?: Pick<TokenBook, "anonymous" | "find"> | undefined;
 }
 
@@ -31,7 +31,7 @@ export function isOpenToAll({ authKey, tokens }: KnownTokens): boolean {
   return authKey === "" && tokens === undefined;
 }
 
-/** Returns rights that are looked up again for each request. */
+/** Returns permissions that are looked up again for each request. */
 function currentRights(find: () => Rights | undefined): Rights {
   return { allows: (scope) => find()?.allows(scope) ?? false };
 }

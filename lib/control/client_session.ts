@@ -7,14 +7,13 @@
  * a header that has one of these sequence numbers, and only the number shows
  * whether a body follows:
  *
- *     header ──of a request whose answer has no body──▶ header
+ *     header ──of a request whose response has no body──▶ header
  *        │  ──with an unknown number──▶ header
  *        │
- *        └──of a request whose answer has a body, or of an open stream──▶ body ──▶ header
+ *        └──of a request whose response has a body, or of an open stream──▶ body ──▶ header
  *
- * A request for a stream is first answered like any other request. If the
- * answer is not an error, each further header with its number belongs to a
- * record with a body.
+ * A request for a stream is first answered like any other request. If the response is not an error,
+ * each further header with its number belongs to a record with a body.
  *
  * A header with an unknown number is skipped, and so is a body after it. This
  * happens with HashiCorp's agents: without a token they refuse both the header

@@ -2,21 +2,22 @@
  * Limits the connections of a port, and decides which client is evicted for a
  * new one.
  *
- * A stranger is a client that may not give commands yet, because it has not
- * finished its handshake and authentication.
+ * A client is unauthenticated until it has completed its handshake and
+ * authentication. Only then may it send commands.
  *
- *     stranger ──may give commands──▶ admitted
+ *     unauthenticated ──may send commands──▶ admitted
  *        │ ▲
  *     held: it waits for us to compare its token
  *
  * - An admitted client keeps its slot until it disconnects.
- * - A stranger can be evicted for a new client. If the new client's source has
- *   used its share, the oldest stranger of that source goes; otherwise the
- *   oldest stranger of the source with the most strangers. So an attacker
- *   evicts its own connections first, and silent connections cannot keep out a
- *   client that authenticates promptly.
- * - A held stranger is not evicted; see `port/token_turns.ts`.
- * - If no stranger can be evicted, the new client is refused.
+ * - An unauthenticated client can be evicted for a new client. If the new
+ *   client's source has used its share, the oldest unauthenticated client of
+ *   that source is evicted; otherwise the oldest of the source with the most
+ *   unauthenticated clients. So an attacker evicts its own connections first,
+ *   and silent connections cannot keep out a client that authenticates
+ *   promptly.
+ * - A held client is not evicted; see `port/token_turns.ts`.
+ * - If no client can be evicted, the new client is refused.
  */
 
 import { ipOfEndpoint, sourceOfIp } from "../kit/source.ts";
@@ -52,9 +53,9 @@ export class ClientSlots<T> {
   readonly #fit: Fit;
   readonly #admitted = new Set<T>();
   readonly #sources = new Map<T, string>();
-  /** The strangers of each source, oldest first. No set is empty. */
+  /** The unauthenticated clients of each source, oldest first. No set is empty. */
   readonly #strangers = new Map<string, Set<T>>();
-  /** Strangers that cannot be evicted. */
+  /** Unauthenticated clients that cannot be evicted. */
   readonly #held = new Set<T>();
 
   /**
@@ -67,7 +68,7 @@ export class ClientSlots<T> {
     this.#fit = fit;
   }
 
-  /** The clients that may give commands. */
+  /** The clients that may send commands. */
   get admitted(): ReadonlySet<T> {
     return this.#admitted;
   }
@@ -81,8 +82,8 @@ export class ClientSlots<T> {
   }
 
   /**
-   * Gives a new client a slot as a stranger. The caller must close the evicted
-   * client, if there is one.
+   * Allocates a slot to a new, unauthenticated client. The caller must close
+   * the evicted client, if there is one.
    *
    * @param source clients with the same source share a limit
    */
@@ -108,14 +109,12 @@ export class ClientSlots<T> {
     this.#admitted.add(client);
   }
 
-  /** Protects a stranger from eviction while it waits for us. */
+  /** Protects an unauthenticated client from eviction while its token waits to be compared. */
   hold(client: T): void {
     if (this.#sources.has(client)) this.#held.add(client);
   }
 
-  /**
-   * Ends that protection. The stranger then counts as the newest of its source.
-   */
+  /** Ends that protection. The client then counts as the newest of its source. */
   release(client: T): void {
     const source = this.#sources.get(client);
     if (source === undefined) return;
@@ -139,7 +138,7 @@ export class ClientSlots<T> {
     this.#strangers.set(source, others.add(client));
   }
 
-  /** The oldest evictable stranger of the source with the most strangers. */
+  /** The oldest evictable client of the source with the most unauthenticated clients. */
   #oldestOf(sources: Iterable<ReadonlySet<T>>): T | undefined {
     let oldest: T | undefined;
     let most = 0;

@@ -1,4 +1,4 @@
-/** The table in which a control port finds a request by its command on the wire. */
+/** Maps RPC command names, as sent on the wire, to their request definitions. */
 
 import type { AnyRequest } from "./request.ts";
 import * as requests from "./requests.ts";

@@ -1,4 +1,4 @@
-/** The control port of an agent (`rpc_addr`): a TCP port, or a Unix socket. */
+/** The RPC port of an agent (`rpc_addr`): a TCP port, or a Unix socket. */
 
 import type { RpcEndpoint } from "../net/endpoint.ts";
 import { removeDeadSocket, resolveEndpoint } from "../net/listener.ts";
@@ -10,7 +10,7 @@ import { startErrorOf, starting } from "../net/start_error.ts";
 const FAILURE = "Error starting RPC listener: ";
 
 /**
- * Opens the control port. It first removes a Unix socket that a dead agent has
+ * Opens the RPC port. It first removes a Unix socket that a dead agent has
  * left behind.
  *
  * @throws {AgentStartError} if the port cannot be opened

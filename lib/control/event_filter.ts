@@ -1,6 +1,6 @@
 /**
  * The filter of an event stream, such as `member-join,user:deploy`. Spaces are
- * significant, and an empty text means all events.
+ * significant, and an empty string means all events.
  *
  * Source: serf, `cmd/serf/command/agent/event_handler.go`.
  */

@@ -1,15 +1,15 @@
 /**
- * Limits on the resources that clients of the control port can use.
+ * Limits on the resources that clients of the RPC port can use.
  *
- * Most limits are for strangers: clients that have not finished their handshake
- * and authentication. Anyone who reaches the port can be a stranger. The limits
- * on the size of a request are in `protocol.ts`.
+ * Most limits apply to unauthenticated clients, which have not finished their
+ * handshake and authentication. Anyone who reaches the port can open such a
+ * connection. The limits on the size of a request are in `protocol.ts`.
  */
 
 export const RPC_LIMITS = {
   clientsMax: 1_024,
   /**
-   * The most strangers among the clients. A client is a stranger for a few
+   * The maximum number of unauthenticated clients. Authentication takes a few
    * milliseconds, so hundreds mean an attack, or many programs that start
    * together. Each may take 20 KiB of memory.
    */
@@ -20,16 +20,16 @@ export const RPC_LIMITS = {
    */
   strangersPerSourceMax: 512,
   /**
-   * How long a client may stay a stranger. It is enough for an overloaded
+   * How long a client may take to authenticate. It is enough for an overloaded
    * machine.
    */
   introductionMs: 30_000,
   /**
-   * The most requests of a stranger before its connection is closed. A client
-   * needs two.
+   * The maximum number of requests before authentication; more close the
+   * connection. A client needs two.
    */
   strangerRequestsMax: 32,
-  /** The most wrong tokens on one connection; the last one closes it. */
+  /** The maximum number of wrong tokens on one connection; the last one closes it. */
   wrongTokensMax: 3,
   /**
    * The rate of wrong tokens from one source; see `port/token_turns.ts`. At 20
@@ -42,8 +42,8 @@ export const RPC_LIMITS = {
    */
   guesses: { perSecond: 100, burst: 100 },
   /**
-   * The most tokens of one source that may wait. The last one waits for about
-   * three seconds.
+   * The maximum number of tokens of one source that may wait. The last one
+   * waits for about three seconds.
    */
   waitingTokensPerSourceMax: 64,
   /**
@@ -51,7 +51,7 @@ export const RPC_LIMITS = {
    * and the rate covers busy scripts.
    */
   acceptedLines: { perSecond: 10, burst: 1_024 },
-  /** The rate of log lines about mistakes of strangers. */
+  /** The rate of log lines about errors caused by unauthenticated clients. */
   complaintLines: { perSecond: 10, burst: 100 },
 };
 

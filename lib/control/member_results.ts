@@ -1,5 +1,5 @@
 /**
- * The result of a query at each member, as the library, the RPC client and JSON
+ * The result of a query on each member, as the library, the RPC client and JSON
  * present it.
  */
 
@@ -17,7 +17,7 @@ import {
 export { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
 export type { ResultState };
 
-/** What a query has done at one member. */
+/** The result of a query on one member. */
 export interface MemberResult {
   /** The name of the member. */
   readonly node: string;
@@ -28,8 +28,8 @@ export interface MemberResult {
    */
   readonly exitCode: number | undefined;
   /**
-   * The standard output of its handlers, or its answer, with U+FFFD for invalid
-   * UTF-8.
+   * The standard output of its handlers, or its response, with U+FFFD for
+   * invalid UTF-8.
    */
   readonly output: string;
   /** The same output as raw bytes. */
@@ -62,8 +62,8 @@ export type MemberResultJson = {
   /** The exit code of the handler; `null` unless a script exited by itself. */
   readonly exit_code: number | null;
   /**
-   * The standard output of its handlers, or its answer, with U+FFFD for invalid
-   * UTF-8.
+   * The standard output of its handlers, or its response, with U+FFFD for
+   * invalid UTF-8.
    */
   readonly output: string;
   /** The raw output; present only if it is not valid UTF-8. */
@@ -89,7 +89,7 @@ export class ResultList {
   readonly #away: string[] = [];
   #unsentCount = 0;
 
-  /** The sorted names of the members that were not asked, because they have just left. */
+  /** The sorted names of the members that were skipped because they left recently. */
   get away(): string[] {
     return this.#away.toSorted(compareText);
   }
@@ -179,7 +179,7 @@ export function resultJson(result: MemberResult): MemberResultJson {
   };
 }
 
-/** What the JSON of the command and of the HTTP port have in common. */
+/** The JSON fields that `serf query -results` and the HTTP API have in common. */
 export function listJson(list: ResultList): {
   results: MemberResultJson[];
   sent: boolean;
@@ -192,7 +192,7 @@ export function listJson(list: ResultList): {
   };
 }
 
-/** Whether at least one member was asked, and all have succeeded. */
+/** Whether the query had at least one target member, and all succeeded. */
 export function haveAllSucceeded(results: readonly MemberResult[]): boolean {
   return results.length > 0 && results.every(({ state }) => state === "ok");
 }

@@ -45,19 +45,19 @@ export const RESPONSE_LIMITS: ScanLimits = {
 };
 
 /**
- * The most records that may wait in one event stream, monitor or query. Further
- * records are dropped, but never the end of a query.
+ * The maximum number of records that may wait in one event stream, monitor or
+ * query. Further records are dropped, but never the end of a query.
  */
 export const WAITING_RECORDS_MAX = 512;
 
 /**
- * The most queries on one connection that are running or still have records to
- * send.
+ * The maximum number of queries on one connection that are running or still
+ * have records to send.
  */
 export const QUERIES_MAX = 256;
 /**
- * The most queries for results among them. Each may hold 16 MiB for a client
- * that does not read.
+ * The maximum number of queries for results among them. Each may hold 16 MiB
+ * for a client that does not read.
  */
 export const RESULT_QUERIES_MAX = 16;
 
@@ -119,7 +119,7 @@ export interface RpcForcedLeaves {
   /** Skips the members that failed or left less than this long ago. */
   readonly goneMs: number;
   /**
-   * Whether to change nothing, and only report the present state of each
+   * Whether to change nothing, and only report the current state of each
    * member.
    */
   readonly isDryRun?: boolean;
@@ -183,7 +183,7 @@ export interface RpcEventPage {
   readonly inMemorySince?: string;
 }
 
-/** A query as a client asks it. The agent chooses the default timeout. */
+/** A query as a client sends it. The agent chooses the default timeout. */
 export type RpcQuery = Required<
   Omit<
     QueryParams,
@@ -201,8 +201,8 @@ export type RpcKeyRequest =
   | { readonly kind: "list" }
   | {
     /**
-     * Asks our agents how they store and use their keys, and passes them a
-     * rotation record.
+     * Queries our agents' key capabilities (how they store and use their keys),
+     * and passes them a rotation record.
      */
     readonly kind: "habits";
     /** A rotation record (`lib/serf/query/key_record.ts`); empty for none. */
@@ -235,7 +235,7 @@ export interface RpcKeyDetails {
   readonly messages: ReadonlyMap<string, string>;
 }
 
-/** The answers of the members to a key request, summed up. */
+/** The members' aggregated responses to a key request. */
 export interface RpcKeyReport
   extends Omit<KeyReport, "keyCounts" | "primaryCounts" | "rings"> {
   /**
@@ -249,7 +249,7 @@ export interface RpcKeyReport
   readonly rings?: RpcKeyDetails["rings"];
 }
 
-/** The statistics of an agent: sections of named texts. */
+/** The statistics of an agent: sections of key-value strings. */
 export type RpcStats = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** One metric in one interval. */
@@ -293,9 +293,7 @@ export interface RpcPlugin {
   readonly use: string;
   /** The file that it writes. */
   readonly file?: string;
-  /**
-   * Whether the program that the plug-in configures has the present members.
-   */
+  /** Whether the program that the plug-in configures is in sync with the current members. */
   readonly in_step: boolean;
   /**
    * Whether that program has confirmed it. It is `false` if the program cannot
@@ -312,20 +310,21 @@ export interface RpcPlugin {
     readonly down: readonly {
       readonly member: string;
       readonly text: string;
-      /** Present for 10 s after it came into the list, while it is no alarm. */
+      /** Present for the first 10 s in the server list, during which being down raises no alarm. */
       readonly returning?: boolean;
     }[];
   };
   /**
-   * Warnings that apply although the plug-in is in step; absent if the agent is
+   * Warnings that apply although the plug-in is in sync; absent if the agent is
    * too old.
    */
   readonly warnings?: readonly string[];
-  /** How many members its list has, including failed members. */
+  /** How many members its server list has, including failed members. */
   readonly members: number;
   /**
-   * Who gets traffic from its list; absent if it does not feed a load balancer,
-   * still waits for the cluster, or the agent is too old.
+   * Which servers in its server list get traffic; absent if the plug-in does
+   * not feed a load balancer, still waits for the cluster, or the agent is too
+   * old.
    */
   readonly traffic?: {
     readonly level: "ok" | "note" | "warn" | "fail";
@@ -333,11 +332,11 @@ export interface RpcPlugin {
     /** How many servers get traffic. */
     readonly serving: number;
     readonly healthy: number;
-    /** How many get traffic although they are not healthy. */
+    /** How many servers are retained: they get traffic although they are not healthy. */
     readonly kept: number;
-    /** The counts for people, such as `2 of 5 get traffic`. */
+    /** A human-readable summary, such as `2 of 5 get traffic`. */
     readonly text: string;
-    /** What is special about its servers, such as `web3 is unreachable`. */
+    /** Notes on individual servers, such as `web3 is unreachable`. */
     readonly details: readonly string[];
     /** The roles of its servers. */
     readonly roles: readonly string[];
@@ -349,14 +348,14 @@ export interface RpcPlugin {
     /** The roles of its servers. */
     readonly roles?: readonly string[];
   };
-  /** Why an older list is used; null if it is current. */
+  /** Why an older server list is still in use; null if the list is current. */
   readonly held: {
     readonly by: "shrink" | "alone" | "cold";
     readonly since: string;
     readonly until?: string;
     readonly text: string;
   } | null;
-  /** Why it is not in step; `null` if there is no error. */
+  /** Why it is not in sync; `null` if there is no error. */
   readonly error: { readonly text: string; readonly since: string } | null;
   /** The lines that have changed, as `-old` and `+new`. */
   readonly last_change:
@@ -386,7 +385,7 @@ export interface RpcSeed {
 
 /** The seeds of an agent, and the members that it finds there. */
 export interface RpcSeedsReport {
-  /** The setting `expect`; 0 if it is not set. */
+  /** The `expect` setting; 0 if it is not set. */
   readonly expected: number;
   /** The number of live members, including this agent. */
   readonly alive: number;
@@ -395,9 +394,7 @@ export interface RpcSeedsReport {
 
 /** The plug-ins of an agent. */
 export interface RpcPluginsReport {
-  /**
-   * The files and folders from which the agent reads its settings, in order.
-   */
+  /** The files and directories from which the agent reads its settings, in order. */
   readonly configPaths: readonly string[];
   /**
    * The agent's user and group, which must be able to read these files; absent

@@ -1,7 +1,7 @@
 /**
- * The records that a connection streams besides its answers: events, log lines
- * and replies to queries. The streams of a connection write in turn, so that a
- * busy stream does not hold up the others.
+ * The records that a connection streams besides its responses: events, log
+ * lines and replies to queries. The streams of a connection write in turn, so
+ * that a busy stream does not hold up the others.
  */
 
 import type { Scope } from "../access/rights.ts";
@@ -16,11 +16,11 @@ import {
 } from "./records.ts";
 
 /**
- * The most queries that one client can still answer. Beyond this, the oldest is
- * forgotten.
+ * The maximum number of queries that one client can still answer. Beyond this,
+ * the oldest is forgotten.
  */
 export const PENDING_QUERIES_MAX = 1_024;
-/** Records and answers are collected into writes of about this many bytes. */
+/** Records and responses are collected into writes of about this many bytes. */
 export const WRITE_BYTES = 32_768;
 
 /**
@@ -75,7 +75,7 @@ function isOfQuery({ content }: { readonly content: unknown }): boolean {
 }
 
 /**
- * The records that wait for one reader, which may be slow. Beyond
+ * The records that wait for one subscriber, which may be slow. Beyond
  * `WAITING_RECORDS_MAX`, new records are dropped.
  *
  * The log reports dropping only once, until the queue is half empty again. A
@@ -170,7 +170,7 @@ export class RecordStreams {
    */
   readonly #pending = new Map<bigint, QueryEvent>();
   #lastId = 0n;
-  /** The rights that each query needed when it was sent. */
+  /** The permissions that each query needed when it was sent. */
   readonly #scopes = new WeakMap<QueryStream, readonly Scope[]>();
   /** All streams in round-robin order; the first writes next. */
   // deno-lint-ignore no-explicit-any
@@ -211,7 +211,7 @@ export class RecordStreams {
     );
   }
 
-  /** The rights that the open queries need. */
+  /** The permissions that the open queries need. */
   get queryScopes(): readonly Scope[] {
     return this.#rotation.flatMap((stream) => this.#scopes.get(stream) ?? []);
   }
@@ -297,7 +297,7 @@ export class RecordStreams {
 
   /** Offers the monitor a new line of the agent's log, at its level or above. */
   offerLog(line: string): void {
-    // The monitor must not get the complaint about its own dropped lines.
+    // The monitor must not get the warning about its own dropped lines.
     if (line.endsWith(this.#dropText(LOG.name))) return;
     this.#monitor?.offer(line);
   }

@@ -45,13 +45,13 @@ export {
  */
 export const REQUEST_HEADER = struct({
   command: ["Command", nilable(str)],
-  /** The client chooses this number, and every answer repeats it. */
+  /** The client chooses this number, and every response repeats it. */
   seq: ["Seq", nilable(u64)],
 });
 
 /**
- * The header of every answer and record. If `seq` is absent, the value was not
- * a header.
+ * The header of every response and record. If `seq` is absent, the value was
+ * not a header.
  */
 export const ANSWER_HEADER = struct({
   seq: ["Seq", nilable(u64)],
@@ -225,9 +225,7 @@ export function json<T>(): Type<T> {
   };
 }
 
-/**
- * The type of an answer that is one JSON document. A refusal has no document.
- */
+/** The type of a response that is one JSON document. A refusal has no document. */
 export function document<T>(): Type<T> {
   const body = only("Document", json<T>());
   return {

@@ -1,6 +1,6 @@
 /**
- * The type of a request's declaration. From the declarations in `requests.ts`,
- * the control port and its client derive the encoding, the required rights and
+ * The type of a request definition. From the definitions in `requests.ts`,
+ * the RPC port and its client derive the encoding, the required permissions and
  * the line in the audit log.
  */
 
@@ -17,25 +17,25 @@ export interface Declaration<Args, Answer> {
   readonly args?: Type<Args>;
   readonly answer?: Type<Answer>;
   /**
-   * What the answer looks like:
+   * What the response looks like:
    *
    * - `plain` (default): a body only without an error
    * - `always`: a body even with an error of the request itself
    * - `records`: no body, but records follow until the client or the agent ends them
    */
   readonly form?: "plain" | "always" | "records";
-  /** The rights that it needs; absent if every client may send it. */
+  /** The permissions that it needs; absent if every client may send it. */
   readonly scope?: Scope | ((args: Args) => readonly Scope[]);
   /** Its description in the audit log; `undefined` if it changes nothing. */
   change?(args: Args): string | undefined;
   /**
-   * Whether the agent ends after it, so that the audit log can record only its
-   * start.
+   * Whether the agent shuts down after it, so that the audit log can record
+   * only its start.
    */
   readonly endsAgent?: boolean;
   /**
-   * Whether it may close the port. The port then waits for its answer before it
-   * closes.
+   * Whether it may close the port. The port then waits for its response before
+   * it closes.
    */
   readonly closesPort?: boolean;
 }
@@ -69,7 +69,7 @@ export function scopesOf<Args>(
   return scope === undefined ? [] : [scope];
 }
 
-/** The first scope that a request needs and the rights lack. */
+/** The first scope that the request needs and the client does not have. */
 export function missingScope<Args>(
   request: Request<Args, unknown>,
   args: Args,
@@ -80,7 +80,7 @@ export function missingScope<Args>(
 
 const writer = new RpcWriter();
 
-/** Encodes a value in the msgpack dialect of the control port. */
+/** Encodes a value in the msgpack dialect of the RPC port. */
 export function encode<T>(type: Type<T>, value: T): Uint8Array {
   type.write(writer.begin(), value);
   return writer.finish();

@@ -1,12 +1,11 @@
 /**
- * Declares the requests that every agent answers. Parts that open on demand
- * bring their own (`lib/parts/part.ts`). This file must export no other values,
- * because each export is answered by the function of the same name, in
+ * Declares the requests that every agent handles. Parts that open on demand
+ * define their own requests (`lib/parts/part.ts`). This file must export no other values,
+ * because each export is handled by the function of the same name, in
  * `lib/agent/answers.ts` or in the part that lists it in its `requests`.
  *
- * Fields are in the order of Go's declaration. In answers, text that users
- * wrote is decoded with U+FFFD for invalid UTF-8, so that one bad
- * tag does not make a whole list fail.
+ * Fields are in the order of Go's declaration. In responses, text that users wrote is decoded with
+ * U+FFFD for invalid UTF-8, so that one bad tag does not make a whole list fail.
  *
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/internals/protocol/rpc.md` 5.
  */
@@ -94,7 +93,7 @@ export const monitor = request("monitor", {
   scope: "admin",
 });
 
-/** Ends a stream of events or a monitor, or wraps up a query for results. */
+/** Ends a stream of events or a monitor, or starts the final collection of a query for results. */
 export const stop = request("stop", { args: struct({ seq: ["Stop", u64] }) });
 
 // --- Members and their state --------------------------------------------------------
@@ -202,7 +201,7 @@ const displacement = {
   displace: ["Displace", slice(str)],
 } as const;
 
-/** Letting members drop a pushed file needs the same right as replacing it. */
+/** Letting members drop a pushed file needs the same permission as replacing it. */
 function scopesToDisplace(
   { displace = [] }: { readonly displace?: readonly string[] | undefined },
 ) {
@@ -212,7 +211,8 @@ function scopesToDisplace(
 /**
  * Uploads one part of a pushed file, or of an event whose payload is too large
  * for gossip. The parts come in order, and the event is sent after the last
- * one. The answer is the number of other members that have the payload by then.
+ * one. The response is the number of other members that have the payload by
+ * then.
  */
 export const eventPart = request("event-part", {
   args: struct({
@@ -240,9 +240,10 @@ function eventNameOf(
 }
 
 /**
- * Uploads one part of a file that some members try before it is pushed to all.
- * The answer to the last part is the file reference that these members need
- * (`lib/parts/pushed_files/file_reference.ts`); earlier answers are empty.
+ * Uploads one part of a staged config, which some members apply before it is
+ * pushed to all. The response to the last part is the file reference that these
+ * members need (`lib/parts/pushed_files/file_reference.ts`); earlier answers
+ * are empty.
  */
 export const keepConfig = request("keep-config", {
   args: struct({ name: ["Name", str], ...part }, displacement),
@@ -259,7 +260,7 @@ export const configVersions = request("config-versions", {
 
 /**
  * Reads a part of one version of a pushed file. The content may be secret, so
- * this needs the right to push the file.
+ * this needs permission to push the file.
  */
 export const configContent = request("config-content", {
   args: struct({
@@ -303,8 +304,9 @@ const queryFields = {
 } as const;
 
 /**
- * Selects members by status; see `QueryParams.statuses`. Its fields replace those of the request,
- * where the client lists the members with these statuses for agents that do not know this field.
+ * Selects members by status; see `QueryParams.statuses`. Its fields override the request's
+ * top-level fields. There, the client lists the matching members by name, as a fallback for agents
+ * that do not support this field.
  */
 const byStatus = [
   "ByStatus",
@@ -354,9 +356,7 @@ export const respond = request("respond", {
 
 // --- Keys -----------------------------------------------------------------------------
 
-/**
- * This field is nil in the answers to changes. Only `list-keys` reports keys.
- */
+/** This field is nil in the responses to changes. Only `list-keys` reports keys. */
 const noCounts: Type<ReadonlyMap<string, number> | undefined> = {
   write: (writer) => {
     writer.nil();
@@ -407,8 +407,8 @@ export const keyRings = request("key-rings", {
 });
 
 /**
- * Asks our agents how they store and use their keys, and passes them a rotation
- * record, which may be empty.
+ * Queries our agents' key capabilities (how they store and use their keys), and
+ * passes them a rotation record, which may be empty.
  */
 export const keyHabits = request("key-habits", {
   args: struct({ record: ["Record", str] }),
@@ -444,7 +444,7 @@ export const tags = request("tags", {
   }),
   scope: ({ set, delete: deleted }) => {
     const names = [...set.keys(), ...deleted];
-    // A request without any tag still causes gossip, so it needs a right too.
+    // A request without any tag still causes gossip, so it needs a scope too.
     return (names.length === 0 ? [""] : names)
       .map((name) => `tags:${name}` as const);
   },
@@ -510,7 +510,7 @@ export const plugins = request("plugins", {
   scope: "read",
 });
 
-/** Releases the held list of a plug-in. */
+/** Releases the held server list of a plug-in. */
 export const releasePlugin = request("release-plugin", {
   args: struct({ name: ["Name", str] }),
   scope: "admin",

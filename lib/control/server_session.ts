@@ -8,7 +8,7 @@
  *
  * While `new`, anything but a handshake ends the connection. While `shaken`,
  * anything but a handshake or auth is refused, and the connection stays open. A
- * client that is not `open` is a stranger: after a few requests or wrong tokens its
+ * client that is not `open` is unauthenticated: after a few requests or wrong tokens its
  * connection ends, see `limits.ts`. An `open` client may do what its token allows.
  *
  *                ┌──────────────── answered by the session ─────────────┐
@@ -25,7 +25,7 @@
  *
  * - There is one request at a time. While it is `performing`, further bytes wait; the
  *   driver does not even read them, so TCP slows down a client that sends too fast.
- * - Mistakes of the client never throw. They end the connection without an answer,
+ * - Client errors never throw. They end the connection without a response,
  *   except where the protocol requires one.
  * - Responses are written whole, and before any waiting record.
  *
@@ -121,13 +121,13 @@ export class ServerSession {
   #refusal: string | undefined;
   #access: Access = "new";
   #reading: Reading = { kind: "header" };
-  /** The last header. `seq` is chosen by the client and repeated in every answer. */
+  /** The last header. `seq` is chosen by the client and repeated in every response. */
   #header = { command: "", seq: 0n };
   #strangerRequests = 0;
   #wrongTokens = 0;
   /**
    * Whether a query has begun, but its request is not answered yet. Its records
-   * must wait for that answer.
+   * must wait for that response.
    */
   #isOpeningQuery = false;
   readonly #outputs: SessionOutput[] = [];
@@ -146,7 +146,7 @@ export class ServerSession {
     this.streams = new RecordStreams(options.peer, warn);
   }
 
-  /** The name and the rights of the client's token. */
+  /** The name and the permissions of the client's token. */
   get holder(): Holder {
     return this.#holder;
   }
@@ -168,7 +168,7 @@ export class ServerSession {
     return this.#reading.kind === "heldToken";
   }
 
-  /** Whether the client may give commands. Once true, it stays true. */
+  /** Whether the client may send commands. Once true, it stays true. */
   get isOpen(): boolean {
     return this.#access === "open";
   }
@@ -217,9 +217,9 @@ export class ServerSession {
   /**
    * Answers the current request, and continues with the next.
    *
-   * If the client has lost its right in the meantime, it gets a refusal instead
-   * of a body. A reload is the exception, because the reload itself may have
-   * revoked the token.
+   * If the client has lost permission in the meantime, it gets a refusal
+   * instead of a body. A reload is the exception, because the reload itself may
+   * have revoked the token.
    */
   answer(answer: Answer): void {
     if (this.isClosed) return;
@@ -236,7 +236,7 @@ export class ServerSession {
   }
 
   /**
-   * Refuses the current request if the client lost its right while the request
+   * Refuses the current request if the client lost permission while the request
    * waited, and then continues with the next.
    *
    * @returns true if the request must not be carried out
@@ -427,7 +427,7 @@ export class ServerSession {
   }
 
   /**
-   * Checks the client's rights for a request.
+   * Checks the client's permissions for a request.
    *
    * @returns whether the request was refused
    */
@@ -574,8 +574,8 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * An answer's body with all fields empty, if the request has a body in its
- * answer.
+ * A response's body with all fields empty, if the request has a body in its
+ * response.
  */
 export function emptyAnswer({ answer }: AnyRequest): Pick<Answer, "body"> {
   return answer ? { body: encode(answer, decodeBody(answer)) } : {};

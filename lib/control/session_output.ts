@@ -6,7 +6,7 @@ import type { RecordWord } from "./record_streams.ts";
 
 /** What the driver must do, in order. */
 export type SessionOutput =
-  /** The client may give commands from now on. */
+  /** The client may send commands from now on. */
   | { readonly kind: "open" }
   /** Perform the request, then call `answer` or `refuse`. */
   | { readonly kind: "request"; readonly asked: IncomingRequest }
@@ -43,7 +43,7 @@ export interface Answer {
 
 export interface SessionWrite {
   /**
-   * What the bytes are: answers to requests, or records beginning with this
+   * What the bytes are: responses to requests, or records beginning with this
    * kind.
    */
   readonly of: "answer" | RecordWord;

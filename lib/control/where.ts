@@ -1,6 +1,6 @@
 /**
  * Applies the rules of `lib/kit/selection.ts` for commands, clients and the HTTP port. It loads the
- * compiler of expressions, and lists the members, only when the conditions need them.
+ * regular expression compiler, and lists the members, only when the conditions need them.
  */
 
 import { emptyMatchOf, requireClearConditions } from "../kit/conditions.ts";
@@ -58,10 +58,10 @@ export async function selectWhere<T extends Selectable>(
 }
 
 /**
- * Checks whom a query is for, and converts that to its filters.
+ * Validates a query's target selection, and converts it to query filters.
  *
  * @throws {SyntaxError} if an expression is malformed or too large
- * @throws {RangeError} if a condition would reach more members than was meant
+ * @throws {RangeError} if a condition would reach more members than intended
  */
 export async function resolveTargets(
   targets: QueryTargets,
@@ -96,10 +96,10 @@ export function checkedFilters(
 }
 
 /**
- * Refuses the `tags` of a query for results if they would select more than was meant.
+ * Refuses the `tags` of a query for results if they would select more than intended.
  *
  * @throws {SyntaxError} if an expression is malformed or too large
- * @throws {RangeError} if an expression is empty, as that of a variable which is not set
+ * @throws {RangeError} if an expression is empty, for example from an unset variable
  */
 export async function checkResultFilters(
   tags: ReadonlyMap<string, string> = new Map(),
@@ -125,7 +125,7 @@ export async function hasEmptyAlternative(
   return emptyMatchOf(expression, compile) === "accidental";
 }
 
-/** Returns the reasons why the conditions select nobody; none if the members may not be listed. */
+/** Explains why the conditions select no members; empty if the client may not list members. */
 export async function explainNobody(
   conditions: readonly Condition[],
   listMembers: ListMembers,
@@ -135,7 +135,7 @@ export async function explainNobody(
   return members ? whyNobody(conditions, await knownOf(members)) : [];
 }
 
-/** Returns `undefined` if the client's token lacks the right `read`. */
+/** Returns `undefined` if the client's token lacks the `read` scope. */
 async function unlessRefused(
   listMembers: ListMembers,
 ): Promise<readonly Selectable[] | undefined> {

@@ -1,5 +1,5 @@
 /**
- * Writes msgpack in the form that RPC uses: unlike gossip, it distinguishes texts (`str8` for
+ * Writes msgpack in the form that RPC uses: unlike gossip, it distinguishes strings (`str8` for
  * those of 32 to 255 bytes) and byte strings (`bin`).
  *
  * Source: go-msgpack with `WriteExt`, as configured in serf's `ipc.go` and

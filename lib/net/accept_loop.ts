@@ -28,7 +28,7 @@ import { RateLimitedLog } from "./rate_limited_log.ts";
 /** First and longest pause during a shortage, ms; it doubles in between. */
 const SHORTAGE_PAUSE_MIN_MS = 5;
 const SHORTAGE_PAUSE_MAX_MS = 1_000;
-/** Unknown failures up to this rate need no pause. They cost about 1 % of a processor. */
+/** Unknown failures up to this rate need no pause. They cost about 1 % of a CPU core. */
 const UNKNOWN_RATE: BudgetRate = { perSecond: 1_000, burst: 1_000 };
 /** Pause after each unknown failure beyond that rate, ms. */
 const UNKNOWN_PAUSE_MS = 10;

@@ -48,7 +48,7 @@ export class AddressFollower {
     return this.#isAlive ? this.#watch.nextMs : Infinity;
   }
 
-  /** Asks the watch for its next step, if one is due, and starts that step. */
+  /** Gets the next step from the `AddressWatch`, if one is due, and starts that step. */
   check(nowMs: number): void {
     if (!this.#isAlive) return;
     const { engine } = this.#node;
@@ -96,7 +96,7 @@ export class AddressFollower {
     return (this.#isBoundToWildcard ? node.advertised() : node.sockets.at).host;
   }
 
-  /** Tests at which of these addresses members reach us, and moves if the watch then says so. */
+  /** Tests at which of these addresses members reach us, and moves if `AddressWatch` decides to. */
   async #try(hosts: readonly string[]): Promise<void> {
     const { sockets } = this.#node;
     if (!this.#isBoundToWildcard) await sockets.openExtra(hosts);

@@ -17,7 +17,7 @@ const SYMBOLS = {
 } as const;
 
 /**
- * Switches this process to the named user for good. Does nothing if it is that user already.
+ * Switches this process to the named user permanently. Does nothing if it is that user already.
  *
  * @throws {Error} if there is no such user, or if we are neither root nor that user
  */

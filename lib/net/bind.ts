@@ -65,7 +65,7 @@ export async function bindSockets(
   }
 }
 
-/** Builds the error for a socket that cannot be bound, with memberlist's text. */
+/** Builds the error for a socket that cannot be bound, with memberlist's message. */
 export function bindError(
   network: "tcp" | "udp",
   at: HostPort,

@@ -3,7 +3,7 @@
  * Clients authenticate with tokens, because Deno's listener cannot ask for their certificates.
  */
 
-/** Both texts are in PEM. */
+/** A certificate chain and its private key, both in PEM. */
 export interface Certificate {
   /** The server's certificate, followed by the intermediate certificates. */
   readonly cert: string;

@@ -18,7 +18,7 @@ export function disableDelay(
   try {
     conn.setNoDelay?.(true);
   } catch {
-    // Some systems refuse it once the peer is gone; the first read will tell.
+    // Some systems refuse it once the peer is gone; the first read reports that.
   }
 }
 

@@ -33,7 +33,7 @@ export interface ConnectOptions {
  * Returns the first connection that succeeds, and closes any other.
  *
  * @param addresses at least one, of one host; an empty host means this machine
- * @throws {Error} the error of the first address, in Go's words: `dial tcp
+ * @throws {Error} the error of the first address, worded as in Go: `dial tcp
  * 10.0.0.1:7373: connect: connection refused`
  */
 export async function connectTcp(

@@ -10,7 +10,7 @@
  *             └── the rest ──┬── a third, as far as it is needed: the gossip port
  *                            └── the other open ports, in proportion to their maxima
  *
- * A smaller table follows its usual rule when it is full.
+ * A smaller table that is full evicts or refuses connections as usual.
  */
 
 /** Descriptors that no port gets. An idle agent has about thirty open. */

@@ -4,7 +4,7 @@
  *
  * It is not meant for long responses, because it parses all bytes again after each read.
  *
- * Source: RFC 9112 for the form of answers.
+ * Source: RFC 9112 for the response format.
  */
 
 import { concatBytes, EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
@@ -157,7 +157,7 @@ function answerIn(
         rest,
         length === Infinity ? input === "closed" : rest.length === length,
       ];
-  // The head may end only with the line ends that we have added.
+  // The headers are incomplete if they end only with the line breaks that we appended.
   const isWhole = isBodyWhole && head.length <= bytes.length;
   if (!isWhole && !isEnd) return undefined;
   return {

@@ -77,14 +77,14 @@ export interface DriverOptions {
   ): Promise<void>;
 }
 
-/** Why a node has shut down: its program wanted it, or another node has its name. */
+/** Why a node has shut down: the program requested it, or the node lost a name conflict. */
 export type CloseReason = "shutdown" | "nameLost";
 
 /** Receives the replies to a query. `onDone` is called once, at the end. */
 export interface QueryListener {
   onReply(reply: QueryReply): void;
   onDone(): void;
-  /** Ends a query for results as its deadline would, when it is aborted. */
+  /** Aborting this signal ends a query for results early, as if its deadline had passed. */
   readonly wrapUpSignal?: AbortSignal;
 }
 
@@ -94,7 +94,7 @@ export class JoinError extends Error {
   /** `ECONNREFUSED` if no program listens at any of the addresses. */
   declare readonly code?: string;
 
-  /** @param errors one text for each address */
+  /** @param errors one message for each address */
   constructor(readonly errors: readonly string[]) {
     super(joinErrorText(errors));
     const isRefused = (text: string) => text.endsWith(": connection refused");
@@ -121,7 +121,8 @@ export function engineConfig(
       inboundStreamsMax: CONNECTIONS.fitGossip(INBOUND_STREAMS_MAX),
       ...config.swim,
       advertiseAddr: parseIp(advertised.host) as Uint8Array,
-      // As memberlist's `FinalAdvertiseAddr`, which shortens all but the address that it looks up.
+      // Matches memberlist's `FinalAdvertiseAddr`, which shortens IPv4 addresses to 4 bytes, except
+      // for an address that it detects itself.
       mapsIpv4: advertise === undefined && bound.host === "0.0.0.0",
       advertisePort: advertised.port,
       bindPort: bound.port,

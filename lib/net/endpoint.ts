@@ -80,12 +80,12 @@ async function resolveTcp(
 }
 
 /**
- * Connects to the control port of an agent.
+ * Connects to the RPC port of an agent.
  *
  * @param text `host:port`, `[v6]:port`, `tls://host:port` or `unix:///path`
- * @param options `ca`: CA certificates in PEM to trust, besides those that the machine trusts
+ * @param options `ca`: CA certificates in PEM to trust, in addition to the system's trust store
  * @throws {SyntaxError} when the address is malformed or the host is unknown
- * @throws {Error} when there is no connection within 10 s, in Go's words, or when the
+ * @throws {Error} when there is no connection within 10 s, worded as in Go, or when the
  * agent's certificate is not valid for the host
  */
 export async function dialRpc(

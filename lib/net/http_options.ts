@@ -3,14 +3,14 @@
 export interface HttpOptions {
   /** Ends the request in any phase. It must have a time limit. */
   readonly signal: AbortSignal;
-  /** How many bytes of the body are read at most. In a direct request, the head counts too. */
+  /** How many bytes of the body are read at most. In a direct request, the headers count too. */
   readonly bytesMax: number;
   readonly headers?: readonly (readonly [name: string, value: string])[];
   /** Further certificates to trust, in PEM. */
   readonly ca?: string | undefined;
   /**
-   * Asks the server in the URL itself, without a proxy, and follows no redirect. Its
-   * certificate must be for the name in the header Host, unless `verifiesTls` is `false`.
+   * Connects directly to the server in the URL, without a proxy, and follows no redirect. Its
+   * certificate must be for the name in the Host header, unless `verifiesTls` is `false`.
    */
   readonly direct?: { readonly verifiesTls: boolean };
 }

@@ -1,16 +1,16 @@
 /**
- * The HTTP client of health checks, seed providers and plug-ins. A request ends at its signal,
- * reads a limited number of bytes, and closes what it has opened. `tls_client.ts` decides which
- * servers are trusted.
+ * The HTTP client of health checks, seed providers and plug-ins. A request ends when its signal is
+ * aborted, reads a limited number of bytes, and closes what it has opened. `tls_client.ts` decides
+ * which servers are trusted.
  *
- * A request for a document goes through `fetch`, which knows proxies, redirects and
- * compression. A direct request, which checks the health of one particular server, cannot use
- * it: Deno's `fetch` always obeys `HTTP_PROXY`, blocks ports such as 6000, cannot skip the
- * verification, refuses a certificate that `openssl req -x509` has made, and verifies the name
- * in the URL instead of the header Host. So `direct_http.ts` has a small client for those.
+ * A request for a document goes through `fetch`, which supports proxies, redirects and compression.
+ * A direct request, which checks the health of one particular server, cannot use it: Deno's `fetch`
+ * always obeys `HTTP_PROXY`, blocks ports such as 6000, cannot skip the verification, refuses a
+ * certificate that `openssl req -x509` has made, and verifies the name in the URL instead of the
+ * Host header. So `direct_http.ts` has a small client for direct requests.
  *
  * The small client does not exist to save resources. The table shows private memory after the
- * first request, and processor time for each further one (Deno 2.9.6, loopback):
+ * first request, and CPU time for each further one (Deno 2.9.6, loopback):
  *
  *                     HTTP             HTTPS
  *     fetch           1.2 MB, 0.5 ms   1.3 MB, 1.2 ms

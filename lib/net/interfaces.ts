@@ -5,7 +5,7 @@
  * agent. Among equals, the interface with the default route wins, then IPv4. Only interfaces
  * that are up count.
  *
- * These come after all others: a temporary or deprecated IPv6 address; then an address that leads
+ * The following rank last: a temporary or deprecated IPv6 address; then an address that leads
  * to no other machine; then one on the loopback interface. HashiCorp's agents announce
  * 172.17.0.1 on each machine that has Docker and no other private address.
  *
@@ -180,7 +180,7 @@ export function interfaceFacts(): InterfaceFacts {
 }
 
 /**
- * Reads the texts of route, igmp, ipv6_route and if_inet6 in /proc/net, in this order.
+ * Reads the contents of route, igmp, ipv6_route and if_inet6 in /proc/net, in this order.
  *
  * The default route of IPv6 counts if IPv4 has none. A default route counts only if it has a
  * gateway. That excludes a full-tunnel VPN, which does not lead to the other members. An
@@ -224,7 +224,7 @@ function ipOfHex(hex: string): string {
   return formatIp(Uint8Array.from(pairs, (pair) => parseInt(pair, 16)));
 }
 
-/** @returns `undefined` for public addresses, and for texts that are no address */
+/** @returns `undefined` for public addresses, and for strings that are not addresses */
 function purposeOf(ip: string): Purpose | undefined {
   const bytes = parseIp(ip);
   if (bytes === undefined) return undefined;
@@ -242,5 +242,5 @@ export function isWithin(bytes: Uint8Array, cidr: string): boolean {
     prefixOf(network) === prefixOf(bytes);
 }
 
-/** What Go says of a network interface that does not exist. */
+/** Go's error message for a network interface that does not exist. */
 export const NO_INTERFACE = "route ip+net: no such network interface";

@@ -5,7 +5,7 @@
 
 import type { RpcKeyReport } from "../control/protocol.ts";
 
-/** A key request failed, at some members or altogether. */
+/** A key request failed, on some members or altogether. */
 export class KeyError extends Error {
   override name = "KeyError";
   /** @param report the members' answers */

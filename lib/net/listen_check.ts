@@ -19,7 +19,7 @@ const UNPRIVILEGED_PORT_MIN = 1_024;
 /**
  * Checks that the host is an address of this machine, and that we may bind the port.
  *
- * @throws {Error} the system's, if this machine does not have the address, or this user may
+ * @throws {Error} the system's error, if this machine does not have the address, or this user may
  * not use the port
  */
 export function checkOwnAddress({ host, port }: HostPort): void {

@@ -18,7 +18,7 @@ const REOPEN_PAUSE_MS = 5;
 /**
  * Resolves an address to listen on.
  *
- * @throws {Error} with the reason in Go's words
+ * @throws {Error} with the reason worded as in Go
  */
 export async function resolveEndpoint(text: string): Promise<RpcEndpoint> {
   const path = unixPathOf(text);
@@ -60,7 +60,7 @@ export class RpcListener {
    * @param at `0.0.0.0` and `::` mean every interface; see `listenHostOf`
    * @param certificates for TLS, which a Unix socket does not have. A new certificate
    * closes the port for a few milliseconds, and existing connections stay
-   * @throws {Error} the system's, such as for an existing file; see
+   * @throws {Error} the system's error, such as for an existing file; see
    * `removeDeadSocket`
    */
   static open(at: RpcEndpoint, certificates?: CertificateSource): RpcListener {

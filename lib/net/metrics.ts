@@ -1,4 +1,4 @@
-/** Metrics of the driver, of the control port, and of discovery. */
+/** Metrics of the driver, of the RPC port, and of discovery. */
 
 import { counter, type InstrumentsOf, MetricSet } from "../kit/metrics.ts";
 
@@ -29,7 +29,7 @@ export const NET_METRICS = new MetricSet({
   ),
 });
 
-/** Metrics of the control port. Serf has `accept` and `command` (`ipc.go`). */
+/** Metrics of the RPC port. Serf has `accept` and `command` (`ipc.go`). */
 export const RPC_METRICS = new MetricSet({
   accepts: counter(
     "agent.ipc.accept",

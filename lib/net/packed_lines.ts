@@ -20,14 +20,17 @@ const PIECE_BYTES = 65_536;
 const BYTES_MAX = 67_108_864;
 /** A group of lines is packed when it reaches this many characters. */
 const GROUP_LENGTH = PIECE_BYTES;
-/** Most records in a packed line, so that all of them fit into one page of `readEvents`. */
+/**
+ * The maximum number of records in a packed line, so that all of them fit into one page of
+ * `readEvents`.
+ */
 export const GROUP_RECORDS_MAX = 512;
 const HEAD = /^\d+ \d+ \{"id":"[^"]*","at":"[^"]*","type":/;
 const PACKED =
   /^(?:\d+ \d+ )?\{"id":"[^"]*","at":"[^"]*","type":"packed","text":"(\d+) records?","data":"([^"]*)"\}$/;
 
 /**
- * Packs several lines into one. It works in pieces, and yields to the sockets between them.
+ * Packs several lines into one. It works in chunks, and yields to the sockets between them.
  *
  * @param lines records, each ending in a line break
  */
@@ -90,7 +93,7 @@ export function unpackLine(line: string): Promise<string[]> | undefined {
   return data === undefined ? undefined : linesIn(data);
 }
 
-/** How many records a line holds, whose numbers follow each other; 0 if it is not packed. */
+/** How many consecutive records a packed line holds; 0 if it is not packed. */
 export function packedCountOf(line: string): number {
   return Number(PACKED.exec(line)?.[1] ?? 0);
 }
@@ -129,7 +132,7 @@ async function linesIn(data: string): Promise<string[]> {
   }
 }
 
-/** Pipes the pieces through the stream, and returns its whole output. */
+/** Pipes the chunks through the stream, and returns its whole output. */
 async function through(
   stream: CompressionStream | DecompressionStream,
   pieces: AsyncIterable<Uint8Array<ArrayBuffer>>,

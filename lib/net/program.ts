@@ -3,7 +3,7 @@
  *
  *     started ──it has ended, its output is closed or quiet──▶ exited, signaled, unknown
  *        ├── timeout: all its processes are killed ──────────▶ timedOut
- *        ├── the caller wants that earlier ──────────────────▶ killed
+ *        ├── the caller kills it earlier ────────────────────▶ killed
  *        └── the agent ends: the program continues alone ────▶ abandoned
  *
  * `runProgram` is for a program that runs once. A caller that talks to a program uses
@@ -13,9 +13,9 @@
  * A run ends with the program, even if a background job inherits its output and holds it
  * open (`program_io.ts`).
  *
- * A program that may be killed gets its own session and process group, which can be killed as
- * a whole, except for processes that leave the group. Any other stays in the agent's group, as
- * in the original, so Ctrl-C reaches it too.
+ * A program that may be killed gets its own session and process group, which can be killed as a
+ * whole, except for processes that leave the group. Any other program stays in the agent's group,
+ * as in HashiCorp's Serf, so Ctrl-C reaches it too.
  */
 
 import { unreachable } from "../kit/assert.ts";
@@ -35,7 +35,7 @@ export interface CommandLine {
   readonly args: readonly string[];
   /** Whether Windows passes the arguments on as they are, without quoting them. */
   readonly isVerbatim?: boolean;
-  /** Where a program that is named without a folder may be, if it is not in `PATH`. */
+  /** Where a program that is named without a directory may be, if it is not in `PATH`. */
   readonly otherFolders?: readonly string[];
 }
 
@@ -69,7 +69,7 @@ export interface Killing {
 /** How the process itself has ended. */
 export type ProcessEnd =
   | { readonly kind: "exited"; readonly code: number }
-  /** The code is what shells report: 128 and the number of the signal. */
+  /** The code is what shells report: 128 plus the signal number. */
   | {
     readonly kind: "signaled";
     readonly signal: string;
@@ -85,10 +85,10 @@ export type ProgramEnd =
   | { readonly kind: "notStarted"; readonly error: ProgramStartError }
   | { readonly kind: "abandoned" };
 
-/** A program that cannot be started. The message is in the words of Go. */
+/** A program that cannot be started. The message matches Go's. */
 export class ProgramStartError extends Error {
   override name = "ProgramStartError";
-  /** The words of the system, such as `permission denied`. */
+  /** The system's error message, such as `permission denied`. */
   readonly reason: string;
   /** Whether there is no such program. */
   readonly isMissing: boolean;
@@ -102,7 +102,7 @@ export class ProgramStartError extends Error {
 }
 
 export interface StartOptions {
-  /** Variables in addition to our own. */
+  /** Environment variables to add to the inherited environment. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   readonly stdin: "piped" | "null";
   readonly stderr: "piped" | "inherit";
@@ -143,7 +143,7 @@ export class Program {
     }
   }
 
-  /** Kills the program and its children. It is no error if there are none left. */
+  /** Kills the program and its children. It is not an error if they have already exited. */
   kill(): Killing {
     try {
       killGroup(this.#child.pid);
@@ -160,11 +160,11 @@ export class Program {
 }
 
 export interface RunOptions {
-  /** Variables in addition to our own. */
+  /** Environment variables to add to the inherited environment. */
   readonly env?: Readonly<Record<string, string>>;
-  /** Standard input; the null device unless given. The program need not read it. */
+  /** Standard input; the null device by default. The program need not read it. */
   readonly input?: Uint8Array | undefined;
-  /** Time after which the program is killed, ms; never unless given. */
+  /** Time after which the program is killed, ms; no timeout by default. */
   readonly timeoutMs?: number;
   /** Aborted when the caller no longer waits for the program, which then continues. */
   readonly signal?: AbortSignal;
@@ -174,15 +174,15 @@ export interface RunOptions {
   onSlow?(): void;
   /** Called when the program has started, with a view of its output. */
   onStart?(output: Pick<ProgramOutput, "peek">): void;
-  /** How much of the end of the output is kept, bytes; 8 KiB unless given. */
+  /** How much of the end of the output is kept, bytes; 8 KiB by default. */
   readonly outputBytesMax?: number;
   /** Whether standard error goes into `errorOutput` instead of `output`. */
   readonly isErrorApart?: boolean;
-  /** Takes an output that a background job holds open; without it, we close the output. */
+  /** Takes over output pipes that a background job holds open; without it, we close them. */
   readonly leftovers?: Leftovers;
   /**
-   * If it is given, a job in `leftovers` is killed when the time of the program is over, and
-   * this is called. Otherwise the job continues, as the daemon that a command has started.
+   * If set, a job in `leftovers` is killed when the program's timeout expires, and this is called.
+   * Otherwise the job keeps running, as a daemon started by a command should.
    */
   onLateKill?(killError: string | undefined): void;
 }
@@ -193,7 +193,7 @@ export interface ProgramResult {
   readonly output: Uint8Array;
   /** The end of standard error; only with `isErrorApart`. */
   readonly errorOutput?: Uint8Array;
-  /** Whether the beginning of an output is missing. A caller that parses it must look at this. */
+  /** Whether the beginning of an output is missing. A caller that parses it must check this. */
   readonly isCut: boolean;
   /** Whether a background job still holds its output open. */
   readonly isHeld: boolean;
@@ -244,7 +244,7 @@ export async function runProgram(
   return { end, ...outputs, isHeld };
 }
 
-/** Waits until the program ends, its time is over, or the caller gives it up. */
+/** Waits until the program exits or times out, or the caller kills or abandons it. */
 async function awaitEnd(
   program: Program,
   { timeoutMs, signal, killSignal, onSlow }: RunOptions,
@@ -256,7 +256,7 @@ async function awaitEnd(
   }, timeoutMs);
   const onKill = () => cut.resolve({ kind: "killed", ...program.kill() });
   killSignal?.addEventListener("abort", onKill);
-  // It may have come before the program was started.
+  // The signal may have been aborted before the program was started.
   if (killSignal?.aborted) onKill();
   const onAbort = () => cut.resolve({ kind: "abandoned" });
   signal?.addEventListener("abort", onAbort);

@@ -1,6 +1,6 @@
 /**
  * The input and the output of a program that we have started, such as a handler script or
- * a check of a plug-in, also if it leaves background jobs behind.
+ * a check of a plug-in, even if it leaves background jobs behind.
  *
  *     read into the tail ──the pipe is closed──────────────▶ closed
  *        └──it has ended, and the pipe is quiet─────────▶ left over ──▶ closed
@@ -15,14 +15,14 @@ import { OutputTail } from "../kit/output_tail.ts";
 import { reportError } from "../platform/mod.ts";
 import { pause } from "./clock.ts";
 
-/** How much of the end of the output is kept, unless given. */
+/** How many bytes at the end of the output are kept by default. */
 export const OUTPUT_BYTES_MAX = 8_192;
 /** Pause between reads from a program that prints more than is kept, ms. */
 const FLOOD_PAUSE_MS = 1;
 /** Pause between reads whose bytes are discarded, ms: at most 640 KB/s. */
 const LEFTOVER_PAUSE_MS = 100;
 
-/** One step of waiting for a quiet pipe, which the event loop reads between steps, ms. */
+/** The polling interval while waiting for a pipe to go quiet, ms. Reads happen between steps. */
 const STEP_MS = 50;
 /** Steps without a byte after which a pipe is quiet: 250 ms. */
 const QUIET_STEPS = 5;
@@ -157,12 +157,12 @@ export function feedProgram(
   input: Uint8Array,
 ): () => void {
   const writer = stdin.getWriter();
-  // It is no error if the program does not read its input.
+  // It is not an error if the program does not read its input.
   writer.write(input).then(() => writer.close()).catch(() => {});
   return () => writer.abort().catch(() => {});
 }
 
-/** A background job that an ended program has left. */
+/** A background job that is still running after its program has exited. */
 export interface Leftover {
   readonly output: ProgramOutput;
   /** Kills the job, if its handler has a timeout. */
@@ -183,7 +183,7 @@ export class Leftovers {
   /**
    * Reads and discards the job's output until it closes the pipe.
    *
-   * A job with a killer is killed when its time is over, or when its pipe is closed to make
+   * A job with a `killer` is killed when its timeout expires, or when its pipe is closed to make
    * room: without the pipe, we could not know later that it is still the same job.
    */
   hold(leftover: Leftover): void {

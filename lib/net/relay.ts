@@ -1,7 +1,7 @@
 /**
  * Relays a TCP connection through loopback, so that we can close it during a TLS handshake.
  *
- * `Deno.startTls` takes the socket for good. If it is closed during the handshake, Deno keeps
+ * `Deno.startTls` takes ownership of the socket. If it is closed during the handshake, Deno keeps
  * the socket until the server answers, so each request to a frozen server would cost a
  * descriptor. We give it one end of a connection on loopback instead, and copy the encrypted
  * bytes. When we close the other end, the handshake fails and Deno frees its socket.
@@ -21,7 +21,7 @@ const BUFFER_BYTES = 16_384;
 /**
  * Returns a loopback connection whose bytes are copied to and from `outer`.
  *
- * @param outer is closed when the result is closed, and at the signal
+ * @param outer is closed when the result is closed, or the signal is aborted
  * @returns a connection to the same peer; `outer` itself if loopback cannot be used
  */
 export async function relayed(
@@ -39,7 +39,7 @@ export async function relayed(
   signal.addEventListener("abort", close);
   if (signal.aborted) close();
   copy(near, outer).then(close, close);
-  // What the server has sent before its end must still be read, so only this direction ends.
+  // Close only this direction, because data that the server sent before closing must still be read.
   const endInput = (): Promise<void> => near.closeWrite();
   copy(outer, near).then(endInput, endInput).catch(close);
   return inner;

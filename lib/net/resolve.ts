@@ -34,7 +34,7 @@ const PORT_MAX = 65_535;
 /**
  * Resolves a join address to one target for each IP address of its host.
  *
- * @throws {Error} with the reason in Go's words
+ * @throws {Error} with the reason worded as in Go
  */
 export async function resolveJoinAddress(
   text: string,
@@ -60,7 +60,7 @@ export async function resolveJoinAddress(
  * Resolves an address to listen on: one, preferably IPv4. An empty host means every interface
  * and becomes `0.0.0.0`.
  *
- * @throws {Error} with the reason in Go's words
+ * @throws {Error} with the reason worded as in Go
  */
 export async function resolveListenAddress(
   text: string,
@@ -75,7 +75,7 @@ export async function resolveListenAddress(
 /**
  * Resolves an address to dial. An empty host means this machine and stays empty.
  *
- * @throws {Error} with the reason in Go's words
+ * @throws {Error} with the reason worded as in Go
  */
 export async function resolveDialAddress(
   text: string,

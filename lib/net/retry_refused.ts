@@ -12,7 +12,7 @@ const PAUSES_MS = [25, 50, 100, 200, 300, 400];
 const TOTAL_MS = 2_000;
 
 interface RefusalOptions {
-  /** Whether an error of `attempt` says that nobody listens there. */
+  /** Whether an error from `attempt` means that the connection was refused. */
   isRefused(error: Error): boolean;
   pause?(ms: number): Promise<unknown>;
   nowMs?(): number;

@@ -4,7 +4,7 @@
  *     [NAME/]HOST    [NAME/]HOST:PORT    [NAME/][IPV6]:PORT    [NAME/]IPV6
  *
  * Nothing is looked up: a name that is unknown now may be known later. Not for resolving
- * addresses (`resolve.ts`), which says the same in the words of HashiCorp's program.
+ * addresses (`resolve.ts`), which reports the same errors with the messages of HashiCorp's Serf.
  */
 
 import { parseIp } from "../kit/address.ts";
@@ -26,9 +26,9 @@ export interface AddressMistake {
 }
 
 /**
- * Returns why a text can never be an address.
+ * Returns why a string can never be an address.
  *
- * @returns `undefined` for a text that may be an address
+ * @returns `undefined` for a string that may be an address
  */
 export function addressMistake(text: string): AddressMistake | undefined {
   if (text.length > CHARS_MAX) {

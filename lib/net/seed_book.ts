@@ -6,14 +6,13 @@
  *        ▲└──────failure───▶ keep the last ones; again after 1, 2, 4 ... s
  *        └─────────────────────────┘
  *
- * Host names and providers are looked up for as long as the node runs. Old addresses are
- * replaced only by an answer that has addresses, so none is lost while a name server is down.
- * While the node is alone, it asks as often as after a failure: the others may start at this
- * moment.
+ * Host names and providers are looked up for as long as the node runs. Old addresses are replaced
+ * only by an answer that has addresses, so none is lost while a name server is down. While the node
+ * is alone, it repeats look-ups as often as after a failure, because other members may be starting.
  *
- * All members ask the same server, so the load on it grows with the cluster. While a large
+ * All members query the same server, so the load on it grows with the cluster. While a large
  * cluster is healthy, each member therefore skips most of its look-ups. An old answer may name
- * addresses that have been withdrawn since, so only those of live members are kept from it.
+ * addresses that have been withdrawn since, so only the addresses of live members are kept from it.
  *
  * The node itself looks for members at these addresses (`serf/member/finder.ts`).
  */
@@ -34,12 +33,12 @@ import { schemeOf, shownSeed } from "./seed_scheme.ts";
 /** Wait after the first failure, and the longest one for a provider, ms. */
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 5 * 60_000;
-/** About this many members of a healthy cluster ask in each interval. */
+/** About this many members of a healthy cluster look up a seed in each interval. */
 const ASKERS_PER_INTERVAL = 32;
 /** Longest time between two look-ups in a healthy cluster, ms, unless the interval is longer. */
 const HEALTHY_MS_MAX = 30 * 60_000;
 
-/** What callers of the book may read of a seed. */
+/** The read-only view of a seed that the registry exposes. */
 export type SeedStatus = Readonly<Seed>;
 
 /** One configured seed, and the result of its latest look-up. */
@@ -90,7 +89,7 @@ export interface SeedBookOptions {
   isAlone(): boolean;
   /**
    * The addresses of all live members as `ip:port`; none while expected members are missing.
-   * Without it, seeds are asked in every interval.
+   * Without it, seeds are looked up in every interval.
    */
   healthyAddresses?(): ReadonlySet<string>;
   /** Called when `targets` may have changed. */
@@ -136,10 +135,10 @@ export class SeedBook {
   /**
    * The addresses that some of the seeds stand for, as users write them.
    *
-   * @param max most addresses from providers, chosen at random; all unless given
+   * @param max the maximum number of addresses from providers, chosen at random; all by default
    */
   addressesOf(texts: readonly string[], max = Infinity): string[] {
-    // An address that is given twice is also joined twice, as in the original.
+    // An address that is given twice is also joined twice, as in HashiCorp's Serf.
     const fixed = texts.filter((text) => schemeOf(text) === undefined);
     const provided = this.#seeds
       .filter(({ text, isProvider }) => isProvider && texts.includes(text))
@@ -170,13 +169,14 @@ export class SeedBook {
   /** Looks a seed up after a wait, or after several of them while the cluster is healthy. */
   async #askAgain(seed: Seed, waitMs: number): Promise<void> {
     const { healthyAddresses, signal, pause: wait = pause } = this.#options;
-    // Members that start together must not all ask again in the same interval.
+    // Members that start together must not all repeat the look-up in the same interval.
     const share = withJitter(1, this.#random);
     for (let turn = 1;; turn++) {
       if (!await wait(withJitter(waitMs, this.#random), signal)) return;
       const alive = healthyAddresses?.() ?? new Set();
       const live = seed.targets.filter(({ address }) => alive.has(address));
-      // If most of its addresses have no member, we may be in the smaller part of a cluster.
+      // If most of its addresses have no member, we may be in the smaller partition of a split
+      // cluster.
       const isHealthy = seed.error === "" &&
         live.length > seed.targets.length / 2;
       const turns = Math.min(

@@ -2,7 +2,7 @@
  * Distinguishes seeds that name a provider, such as `srv:NAME`, from plain addresses.
  *
  * Kept apart from the grammar (`lib/agent/providers/spec.ts`), because every agent and
- * every `serf join` asks this, and most have no provider.
+ * every `serf join` needs this check, and most have no provider.
  */
 
 import { withoutSecrets } from "../kit/secret_text.ts";

@@ -1,6 +1,6 @@
 /** Errors that keep an agent from starting. Their messages are what it prints. */
 
-/** An error that may be the fault of a setting. */
+/** An error that may be caused by a setting. */
 export class SettingError extends Error {
   /** The setting at fault, if it is a single one and known. */
   readonly setting: string | undefined;
@@ -28,7 +28,7 @@ export class ConfigError extends SettingError {
   override name = "ConfigError";
 }
 
-/** The setting that an error blames; `undefined` if it blames none. */
+/** The setting that caused an error; `undefined` if the error names no setting. */
 export function settingAt(error: unknown): string | undefined {
   return error instanceof SettingError ? error.setting : undefined;
 }
@@ -62,7 +62,7 @@ export function startErrorOf(
 }
 
 /**
- * Runs one step of the agent's start, and blames a setting if the step fails.
+ * Runs one step of the agent's start, and attributes any failure to a setting.
  *
  * @throws {AgentStartError} as `startErrorOf` makes it
  */

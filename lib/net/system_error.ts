@@ -1,15 +1,15 @@
 /**
- * System errors in Go's words.
+ * Formats system errors as Go does.
  *
- * Scripts match on them. Go writes the text of the operating system in lower case after
- * the operation. We take the text from a table of codes where we can: Windows has other
- * sentences, in the user's language, and macOS and Node differ from Linux in some words.
+ * Scripts match on them. Go writes the text of the operating system in lower case after the
+ * operation. We take the text from a table of codes where we can: Windows has different messages,
+ * in the user's language, and macOS and Node differ from Linux in some words.
  */
 
 import { systemMessage } from "../platform/mod.ts";
 import { formatEndpoint } from "../kit/address.ts";
 
-/** The words of Go on Linux. Source: strerror(3) of glibc. */
+/** Go's error messages on Linux. Source: strerror(3) of glibc. */
 const WORDS: Readonly<Record<string, string>> = {
   EACCES: "permission denied",
   EADDRINUSE: "address already in use",

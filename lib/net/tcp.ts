@@ -17,14 +17,13 @@
  *   a stream may dial or stay open.
  * - To close an accepted stream, we end our side and keep reading for a moment. Closing
  *   with unread bytes resets the connection, which can destroy an answer on its way.
- * - The table holds at most `inboundMax` accepted streams, closing ones included. When
- *   it is full, a closing stream is dropped: from the source with the most of them,
- *   first one that only waits for its peer to end, then the one without progress for
- *   longest. The engine limits the open streams; if they fill the table, new ones are
- *   refused.
+ * - The table holds at most `inboundMax` accepted streams, closing ones included. When it is full,
+ *   a closing stream is dropped: from the source with the most of them, preferably a stream that
+ *   only waits for its peer to close, otherwise the longest-stalled stream. The engine limits the
+ *   open streams; if they fill the table, new ones are refused.
  * - At most `waitingBytesMax` bytes wait for the peers of accepted streams, which could
- *   ask for much and read nothing. Beyond that, streams of the source with the most
- *   waiting bytes are dropped, the one without progress for longest first.
+ *   request large responses and read nothing. Beyond that, streams of the source with the most
+ *   waiting bytes are dropped, longest-stalled first.
  */
 
 import { connectTcp, reportError } from "../platform/mod.ts";

@@ -2,7 +2,7 @@
  * The one place that opens TLS as a client, and that decides which servers are trusted.
  *
  * A server is trusted if its certificate is signed by an authority that the runtime knows, that
- * the caller names, or that the machine trusts. The machine's list takes 5 MB of memory with
+ * the caller names, or that the machine trusts. The system's trust store takes 5 MB of memory with
  * the code that reads it. So we read it when a certificate is refused for the first time, try
  * again, and keep it from then on.
  *
@@ -15,11 +15,11 @@ import type { HostPort } from "../kit/address.ts";
 import type { Conn, TcpConn } from "../platform/contract.ts";
 import { fetchWith, machineCertificates, startTls } from "../platform/mod.ts";
 
-/** How Deno says that it has refused a certificate. */
+/** Matches Deno's error for a rejected certificate. */
 const REFUSED = /invalid peer certificate/;
 /**
  * Matches Deno's error for a server certificate that is marked as a CA. `openssl req -x509`
- * makes such certificates, and curl, OpenSSL and Node accept it for its own server.
+ * makes such certificates, and curl, OpenSSL and Node accept them as server certificates.
  */
 const SELF_SIGNED = /CaUsedAsEndEntity/;
 
@@ -66,7 +66,7 @@ export async function connectTls(
 }
 
 /**
- * `fetch` on connections of its own, which close when the answer is read or cancelled.
+ * Like `fetch`, but on dedicated connections that close when the response is read or cancelled.
  *
  * @param ca further certificates of authorities, in PEM
  */
@@ -78,7 +78,7 @@ export function fetchAlone(
   return withTrust(ca, (certificates) => fetchWith(url, init, certificates));
 }
 
-/** `fetch` that keeps its connections for further requests, where the runtime's trust is enough. */
+/** Like `fetch`, with pooled connections as long as the runtime's built-in CAs are sufficient. */
 export function fetchPooled(url: string, init: RequestInit): Promise<Response> {
   return withTrust(
     undefined,

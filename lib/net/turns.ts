@@ -1,15 +1,15 @@
 /**
- * Cooperative scheduling: long work runs in pieces, and yields so that the node can answer
+ * Cooperative scheduling: long work runs in chunks, and yields so that the node can answer
  * pings.
  *
  *     turn: at most 5 ms                  socket poll
- *     ├─ piece ─ piece ─ ... ─ piece ─┤   ├─ pings, gossip ─┤   ├─ piece ─ ...
+ *     ├─ chunk ─ chunk ─ ... ─ chunk ─┤   ├─ pings, gossip ─┤   ├─ chunk ─ ...
  *
  * The runtime polls no socket while a promise callback is ready to run. Jobs that yielded only
  * to each other would therefore keep a ping waiting until all of them are done. So all jobs
  * share one turn, after which the sockets are polled.
  *
- * The sockets are also polled whenever no piece is waiting, so a request waits only if there
+ * The sockets are also polled whenever no chunk is waiting, so a request waits only if there
  * was too much work before it.
  */
 
@@ -18,7 +18,7 @@ import { monotonicMs, pause } from "./clock.ts";
 
 const TURN_MS = 5;
 /**
- * After this many microtasks, a piece has either finished or is waiting for I/O. The answer to
+ * After this many microtasks, a chunk has either finished or is waiting for I/O. The answer to
  * a request takes about ten.
  */
 const MICROTASKS_PER_PIECE = 16;
@@ -31,8 +31,8 @@ let polled: Promise<void> | undefined;
 let turnEndMs = 0;
 
 /**
- * Resolves when the next piece may begin: at once as long as the turn lasts, or else after the
- * sockets have been polled. Do the piece's work directly afterwards. A piece should take a few
+ * Resolves when the next chunk may begin: at once as long as the turn lasts, or else after the
+ * sockets have been polled. Do the chunk's work directly afterwards. A chunk should take a few
  * milliseconds at most.
  */
 export async function yieldToSockets(): Promise<void> {
@@ -42,10 +42,10 @@ export async function yieldToSockets(): Promise<void> {
 }
 
 /**
- * Resolves when the answer to a request may begin: at once if the node has time. The runtime may
+ * Resolves when a request may be handled: at once unless the node is busy. The runtime may
  * hand over a hundred requests at a time, so they begin one after another.
  *
- * @param source the client that asks; sources take turns, so a flood from one does not delay
+ * @param source the requesting client; sources take turns, so a flood from one does not delay
  * others
  */
 export function takeTurn(source: string): Promise<void> {

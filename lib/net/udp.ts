@@ -76,7 +76,7 @@ export class UdpSocket {
       } catch (error) {
         if (this.#isClosed) return;
         if (!isSocketError(error)) throw error;
-        // Windows reports here that a packet of ours has found a closed port.
+        // Windows reports here that a packet that we sent has reached a closed port.
         if (!isSystemError(error, "ECONNRESET")) {
           this.#handlers.onSocketError("receive", "", error);
         }

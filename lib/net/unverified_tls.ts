@@ -70,7 +70,7 @@ function mistakeIn(
   name: string,
   trusted: string,
 ): string | undefined {
-  // We compare texts, because the machine trusts too many certificates to parse each time.
+  // We compare base64 strings, because the machine trusts too many certificates to parse each time.
   const known = [...trusted.matchAll(CERTIFICATES)]
     .map(([, base64 = ""]) => base64.replace(/\s/g, ""));
   if (!certificate || !known.includes(certificate.raw.toString("base64"))) {

@@ -19,8 +19,8 @@ import {
 import { type ViewMember, viewMember } from "../views/member.ts";
 
 /**
- * Begins the keys of a plan that are not tags. `-where` cannot name such tags, and commands of
- * earlier releases find no member that has them.
+ * The prefix of rollout plan keys that are not tags. `-where` cannot name such tags, and commands
+ * of earlier releases find no member that has them.
  */
 const SPECIAL = "=";
 const NAME_KEY = `${SPECIAL}name`;
@@ -29,7 +29,8 @@ const STATUS_KEY = `${SPECIAL}status`;
 /**
  * Converts conditions for the plan of a rollout, which has one expression for each key. A negated
  * or a second condition is written out in a key, such as `=tag.role!=web`. Its value is `yes`,
- * because an expression such as `^$` would let an earlier command select every member.
+ * because an expression such as `^$` would let the command of an earlier release select every
+ * member.
  */
 export function planConditions(
   conditions: readonly Condition[],
@@ -51,7 +52,7 @@ export function planConditions(
   };
 }
 
-/** Converts the conditions in the plan of a rollout back. */
+/** The inverse of `planConditions`. */
 export function conditionsOfPlan(
   where: Readonly<Record<string, string>>,
 ): Condition[] {
@@ -93,9 +94,9 @@ export async function listMembers(
 }
 
 /**
- * Refuses work for the whole cluster at an agent that has not found its cluster.
+ * Refuses a cluster-wide operation on an agent that has not joined its cluster.
  *
- * @throws {Error} if the agent has seeds, but has not met another member
+ * @throws {Error} if the agent has seeds, but has not yet seen another member
  */
 export async function requireCluster(
   client: Pick<RpcClient, "stats">,

@@ -7,7 +7,8 @@ const POLL_MS_MIN = 200;
 export const POLL_MS_MAX = 2_000;
 
 /**
- * Polls until there is no obstacle, or until `limitMs` is over. It polls at least once.
+ * Polls until there is nothing left to wait for, or until `limitMs` is over. It polls at least
+ * once.
  *
  * @param poll returns what we are still waiting for, or `undefined` if nothing
  * @returns the result of the last poll, so `undefined` means success

@@ -1,5 +1,5 @@
 /**
- * The interface between a control port and the agent that carries out its
+ * The interface between an RPC port and the agent that carries out its
  * requests. The agent's side is in `lib/agent/answers.ts`.
  */
 
@@ -24,7 +24,7 @@ import type { TokenTurns } from "./token_turns.ts";
 /** Starts a query, and returns a function that cancels it. */
 export type QueryStart = (listener: QueryListener) => () => void;
 
-/** The client that sent a request: its rights, and access to its connection. */
+/** The client that sent a request: its permissions, and access to its connection. */
 export interface Asker {
   readonly rights: Rights;
   /**
@@ -36,14 +36,14 @@ export interface Asker {
   openQuery(start: QueryStart): void;
 }
 
-/** An answer that is already encoded, in one or more parts. */
+/** A response that is already encoded, in one or more parts. */
 export class EncodedAnswer {
   constructor(readonly body: readonly Uint8Array[]) {}
 }
 
 type Result<Name, Request> =
   | AnswerOf<Request>
-  // Only these answers can be long enough to need encoding in pieces.
+  // Only these responses can be long enough to need encoding in chunks.
   | (Name extends "readEvents" | "members" | "membersFiltered" ? EncodedAnswer
     : never);
 
@@ -67,7 +67,7 @@ export interface RpcAccess
   readonly turns: TokenTurns;
 }
 
-/** What the control port needs from an agent. */
+/** What the RPC port needs from an agent. */
 export interface RpcTarget {
   /** All requests that the agent answers. */
   readonly commands: Commands;
@@ -96,19 +96,19 @@ export interface RpcTarget {
     level: LogLevel,
     listener: (line: string) => void,
   ): { backlog: string[]; unsubscribe(): void };
-  /** Logs a text that begins with its component, as in `agent.ipc: ...`. */
+  /** Logs a message that begins with its component, as in `agent.ipc: ...`. */
   log(level: LogLevel, text: string): void;
 }
 
-/** A mistake of the client that ends the connection without an answer. */
+/** A client error that ends the connection without a response. */
 export class UnanswerableError extends Error {}
 
 /**
  * Carries out a request. An error in the handler or in encoding its result
- * becomes the answer's error.
+ * becomes the response's error.
  *
- * @returns the answer without a promise if the handler is synchronous, so that
- *   the answers to pipelined requests can be sent together
+ * @returns the response without a promise if the handler is synchronous, so
+ *   that the responses to pipelined requests can be sent together
  * @throws {UnanswerableError} if the handler throws one
  */
 export function answerTo(

@@ -1,6 +1,5 @@
 /**
- * Limits the log lines that unauthenticated clients can cause at the control
- * port.
+ * Limits the log lines that unauthenticated clients can cause at the RPC port.
  *
  * Each kind of line has a budget. Further lines are only counted, and a summary
  * is logged after 10 s. So an attack shows in the log, but does not fill the

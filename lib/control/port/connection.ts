@@ -1,13 +1,13 @@
 /**
- * One client of the control port. It connects the socket, the session
- * (`server_session.ts`, which has the protocol) and the agent.
+ * One client of the RPC port. It connects the socket, the session (`server_session.ts`, which has
+ * the protocol) and the agent.
  *
  * Each connection has its own read loop and write loop, so a client that reads
  * slowly does not delay the others. The data that waits for a client is
  * limited: the session bounds the records, and further requests are read only
- * after the previous answers have been written.
+ * after the previous responses have been written.
  *
- * Measured with 30 members, an answer to `members` takes about 30 µs of processor time. HashiCorp's
+ * Measured with 30 members, a response to `members` takes about 30 µs of CPU time. HashiCorp's
  * agent takes 60 µs.
  *
  * Source: serf, `ipc.go`.
@@ -49,10 +49,10 @@ import type { RpcMetrics } from "../../net/metrics.ts";
  */
 const READ_BYTES = 16_384;
 /**
- * How long the end of a query is delayed after its last ack or answer.
- * HashiCorp's `serf query` stops at the end even if answers still wait in
+ * How long the end of a query is delayed after its last ack or response.
+ * HashiCorp's `serf query` stops at the end even if responses still wait in
  * another channel of its client. HashiCorp's agent rarely ends a query right
- * after an answer, but ours does.
+ * after a response, but ours does.
  */
 const QUERY_END_DELAY_MS = 200;
 /** How long a client that will be refused may take to send a request. */
@@ -66,14 +66,12 @@ const LINGER_MS = 1_000;
  * on its way.
  */
 const LINGER_BYTES_MAX = REQUEST_LIMITS.bytesMax;
-/**
- * How long a shutdown waits for answers, mainly those to a leave or a reload.
- */
+/** How long a shutdown waits for responses, mainly those to a leave or a reload. */
 const SHUTDOWN_LIMIT_MS = 1_000;
 
 /**
- * The most refused clients that are given the reason at a time. Others are
- * closed silently.
+ * How many refused clients may be sent the reason at a time. Others are closed
+ * silently.
  */
 export const REFUSALS_MAX = 64;
 
@@ -85,7 +83,7 @@ export interface ClientPort {
   readonly counts: RpcMetrics;
   readonly lines: ClientLines;
   readonly slots: ClientSlots<Connection>;
-  /** The clients without a slot that are still being told so. */
+  /** Refused clients that are still being sent the reason. */
   readonly refused: Set<Connection>;
   readonly fit: Fit;
 }
@@ -101,12 +99,12 @@ export class Connection {
   readonly #session: ServerSession;
   #closeMonitor: (() => void) | undefined;
   readonly #queryCancels = new Set<() => void>();
-  /** For each running query, by its sequence number. */
+  /** Controllers that end a running query early, by the query's sequence number. */
   readonly #wrapUps = new Map<bigint, AbortController>();
   #writing: SessionWrite["of"] | undefined;
   #isWriteLoopRunning = false;
   #isProcessing = false;
-  /** Whether a shutdown waits for the answer to the present request. */
+  /** Whether a shutdown waits for the response to the current request. */
   #isAwaited = false;
   #isDropped = false;
   #hasClientEnded = false;
@@ -169,8 +167,8 @@ export class Connection {
   }
 
   /**
-   * Tells a client that there are too many clients, or just closes it if too
-   * many are being told.
+   * Sends a "too many clients" error, or just closes the connection beyond
+   * `REFUSALS_MAX`.
    */
   #refuse(): void {
     const { refused, counts, lines, fit } = this.#port;
@@ -221,7 +219,7 @@ export class Connection {
     return streams.wants(query) && holder.rights.allows("respond");
   }
 
-  /** Ends the connection after its pending answers. */
+  /** Ends the connection after its pending responses. */
   async shutdown(): Promise<void> {
     const cancelLimit = setPeerTimeout(SHUTDOWN_LIMIT_MS, () => this.#drop());
     await this.#until(() => !this.#isAwaited && !this.#isAnswering);
@@ -280,7 +278,7 @@ export class Connection {
   }
 
   /**
-   * Logs a client's mistake. The rate is limited unless the client has proved
+   * Logs a client error. The rate is limited unless the client has proved
    * that it may connect.
    */
   #complain(level: LogLevel, text: string): void {
@@ -363,7 +361,7 @@ export class Connection {
   }
 
   async #perform(asked: IncomingRequest): Promise<void> {
-    // A client must read its answers before it gets many new ones.
+    // A client must read its responses before it gets many new ones.
     if (
       this.#session.responseBytes >= WRITE_BYTES || this.#writing === "answer"
     ) {
@@ -389,7 +387,7 @@ export class Connection {
         pendingQuery: (id) => streams.pendingQuery(id),
         openQuery: (start) => this.#openQuery(start),
       });
-      // Await only if necessary, so that the answers to pipelined requests are
+      // Await only if necessary, so that the responses to pipelined requests are
       // sent together.
       const answer = pending instanceof Promise ? await pending : pending;
       if (!endsAgent) this.#audit(asked, answer.error || "ok");
@@ -486,7 +484,8 @@ export class Connection {
 
   /**
    * Ends our side first and waits for the client to end its own. Closing with
-   * unread bytes would reset the connection and might destroy the last answer.
+   * unread bytes would reset the connection and might destroy the last
+   * response.
    */
   async #finish(): Promise<void> {
     this.#setLimit(LINGER_MS);

@@ -1,7 +1,7 @@
 /**
- * Encodes the list of members as an answer, once for all clients. Encoding ten
+ * Encodes the list of members as a response, once for all clients. Encoding ten
  * thousand members takes as long as other members wait for the ack of a ping,
- * so it is done in pieces, with pauses for the agent's other tasks.
+ * so it is done in chunks, with pauses for the agent's other tasks.
  */
 
 import { defined } from "../../kit/assert.ts";
@@ -14,7 +14,7 @@ import { yieldToSockets } from "../../net/turns.ts";
 import { EncodedAnswer } from "./answers.ts";
 
 /**
- * The members in one piece. A piece takes a few milliseconds at first, and less
+ * The members in one chunk. A chunk takes a few milliseconds at first, and less
  * than one once the code is warm.
  */
 const PIECE_MEMBERS = 512;
@@ -26,7 +26,7 @@ type Encoded = EncodedAnswer | Promise<EncodedAnswer>;
 const known = new WeakMap<List, Encoded>();
 
 /**
- * The encoded answer for a list. It is cached by identity, so the list must
+ * The encoded response for a list. It is cached by identity, so the list must
  * never change.
  */
 export function encodedMembers(list: List): Encoded {

@@ -1,5 +1,5 @@
 /**
- * The agent's control port: a listener, and a `Connection` for each client.
+ * The agent's RPC port: a listener, and a `Connection` for each client.
  * Unauthenticated clients get a limited share of the connections, log lines and
  * token comparisons; see `limits.ts`.
  *
@@ -94,8 +94,8 @@ export class RpcServer {
   }
 
   /**
-   * Closes the port and all connections. Answers that are ready, and those to a
-   * leave or a reload, are sent first. Afterwards the address can be bound
+   * Closes the port and all connections. Responses that are ready, and those to
+   * a leave or a reload, are sent first. Afterwards the address can be bound
    * again.
    */
   async shutdown(): Promise<void> {

@@ -7,8 +7,8 @@
  *          ├──otherwise──▶ waits in a queue ──its turn, budget left
  *          └──the queue of its source is full──▶ refused without comparing
  *
- * Only wrong tokens use up the budget. While a source has none left, its
- * correct tokens must wait like wrong ones, because an immediate answer would
+ * Only wrong tokens use up the budget. While a source has no budget left, its
+ * correct tokens must wait like wrong ones, because an immediate response would
  * reveal that they are correct.
  */
 
@@ -16,9 +16,7 @@ import { Budget, SourceBudgets } from "../../kit/budget.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { RPC_LIMITS, type RpcLimits } from "../limits.ts";
 
-/**
- * The most sources that have their own budget. The total budget always applies.
- */
+/** The maximum number of sources that have their own budget. The total budget always applies. */
 const SOURCES_MAX = 4_096;
 const INTERVAL_MS = 20;
 
@@ -79,10 +77,7 @@ export class TokenTurns {
     if (this.#waiting.size === 0) this.clear();
   }
 
-  /**
-   * Drops all waiting tokens without comparing them, as at the end of the
-   * agent.
-   */
+  /** Drops all waiting tokens without comparing them, for example at shutdown. */
   clear(): void {
     this.#waiting.clear();
     clearTimeout(this.#timer);

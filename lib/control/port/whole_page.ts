@@ -1,7 +1,7 @@
 /**
  * Answers `read-events` for clients such as version 0.1.1, which take a page
  * with fewer records than they asked for as the last page. A full page can be
- * long, so it is read and encoded in pieces.
+ * long, so it is read and encoded in chunks.
  */
 
 import { defined } from "../../kit/assert.ts";
@@ -12,7 +12,7 @@ import { RpcWriter } from "../writer.ts";
 import { lossyStr } from "../../wire/record.ts";
 import { EncodedAnswer } from "./answers.ts";
 
-/** The most records, whatever the client asks for. */
+/** The maximum number of records, whatever the client asks for. */
 const RECORDS_MAX = 1_024;
 /**
  * A page ends at this size, so that it stays within `RESPONSE_LIMITS` even with

@@ -2,13 +2,13 @@
  * Replaces a file atomically: a reader, even after a crash, finds either the old contents or
  * the new ones.
  *
- * The new contents are written to a temporary file beside the old one, flushed to
+ * The new contents are written to a temporary file next to the old one, flushed to
  * disk, and renamed. A leftover of an earlier crash is overwritten. If the path
  * is a symbolic link, its target is replaced or created.
  *
- * Some files can only be written, not replaced: those that are mounted one by one, as into
- * a container, and those in a folder that we may not change. They are written in place, and
- * a crash in that moment can leave a part of both contents.
+ * Some files can only be written, not replaced: files that are mounted individually, as in a
+ * container, and files in a directory that we may not change. They are written in place, and a
+ * crash in that moment can leave a part of both contents.
  */
 
 import {
@@ -25,7 +25,7 @@ import { fileNameOf, folderOf, isAbsolute, pathIn } from "./paths.ts";
 
 export { writeAll };
 
-/** Errors for a bind-mounted file, and for a folder that is another user's or is read-only. */
+/** Errors for a bind-mounted file, and for a directory that is another user's or is read-only. */
 const ONLY_WRITABLE = ["EBUSY", "EACCES", "EPERM", "EROFS"];
 
 /** How many links to missing files are followed in a row; the limit of Linux. */
@@ -36,7 +36,7 @@ export const TEMPORARY_SUFFIX = ".new";
 export interface ReplaceOptions {
   /** Permissions of the new file, before the umask. */
   readonly mode: number;
-  /** The temporary file, in the same folder; default the target with `.new`. */
+  /** The temporary file, in the same directory; default the target with `.new`. */
   readonly temporary?: string;
   /**
    * Adjusts the temporary file, for example to give it the owner of the old file. If the system
@@ -114,10 +114,10 @@ async function overwrite(
 }
 
 /**
- * Returns the real path of a file: absolute, and without symbolic links. The file and its folders
- * need not exist, and the result stays the same when they are created.
+ * Returns the real path of a file: absolute, and without symbolic links. The file and its
+ * directories need not exist, and the result stays the same when they are created.
  *
- * @throws {Error} the system's error, such as for a folder that we may not enter
+ * @throws {Error} the system's error, such as for a directory that we may not enter
  */
 export async function targetOf(
   path: string,
@@ -160,12 +160,12 @@ async function removeIfThere(path: string): Promise<void> {
   }
 }
 
-/** Flushes the folder, so that the rename survives a crash. Errors are ignored. */
+/** Flushes the directory, so that the rename survives a crash. Errors are ignored. */
 async function syncFolder(path: string): Promise<void> {
   try {
     using folder = await openFile(path, { read: true });
     await folder.sync();
   } catch {
-    // Windows cannot open folders.
+    // Windows cannot open directories.
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Locks between processes, for the files of an agent and for commands that change a file.
  *
- * A lock is a small file beside the data, which says who holds it. The data itself cannot
+ * A lock is a small file next to the data that names the lock's holder. The data itself cannot
  * carry the lock: it is replaced by renaming, and on Windows a lock keeps readers out.
  *
  *     create the file ──▶ write our name ──▶ lock it, shared ──▶ still at its path? ──▶ ours
@@ -12,7 +12,7 @@
  * The system releases the lock of a process that ends, so the leftover file of a killed process
  * blocks no one. The holder's lock is shared so that others can read its name on Windows, too.
  * Only a process that has locked a file removes it. An existing file is never written, because
- * root may work in a folder in which another user can make links.
+ * root may work in a directory in which another user can make links.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -48,7 +48,7 @@ export interface Lock extends AsyncDisposable {
 export type LockResult =
   | { readonly is: "ours"; readonly lock: Lock }
   | { readonly is: "held"; readonly holder: string }
-  /** The folder is read-only or missing, or its file system has no locks. */
+  /** The directory is read-only or missing, or its file system has no locks. */
   | { readonly is: "impossible"; readonly reason: string };
 
 export interface LockOptions {
@@ -77,9 +77,9 @@ export async function lockPathOfFile(path: string): Promise<string> {
 }
 
 /**
- * Returns the path of the lock for a folder.
+ * Returns the path of the lock for a directory.
  *
- * @param use what the folder is locked for, since one folder may serve several purposes
+ * @param use what the directory is locked for, since one directory may serve several purposes
  */
 export function lockPathInFolder(folder: string, use: string): string {
   return pathIn(folder, `.${use}${SUFFIX}`);

@@ -3,7 +3,7 @@
 import { targetOf } from "./atomic_file.ts";
 
 /**
- * Returns the one path by which a file is compared, however it was typed; see `targetOf`. A path
+ * Returns the canonical path, by which files are compared; see `targetOf`. A path
  * that cannot be resolved stays as it is.
  */
 export function pathWithoutLinks(path: string): Promise<string> {
@@ -17,7 +17,7 @@ export async function isSameFile(a: string, b: string): Promise<boolean> {
 
 /** Returns the permission bits of a file, or `undefined` if it is missing, and on Windows. */
 export async function modeOf(path: string): Promise<number | undefined> {
-  // Deno makes up a mode there, whatever the file's access list says.
+  // On Windows, Deno reports a synthetic mode that ignores the file's access control list.
   if (Deno.build.os === "windows") return undefined;
   const { mode } = await Deno.stat(path).catch(() => ({ mode: null }));
   return mode === null ? undefined : mode & 0o777;

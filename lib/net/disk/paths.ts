@@ -14,14 +14,14 @@ import { windowsPaths } from "../../platform/mod.ts";
 type Rules = PathRules | undefined;
 
 /**
- * The folder that holds a file; `.` for a bare file name. Only a root ends in a separator. As
- * in Go, the folder of `a/b/` is `a/b`.
+ * The directory that holds a file; `.` for a bare file name. Only a root ends in a separator. As
+ * in Go, the directory of `a/b/` is `a/b`.
  */
 export function folderOf(
   path: string,
   windows: Rules = windowsPaths(),
 ): string {
-  // The appended letter keeps `dirname` from dropping the last folder of `a/b/`.
+  // The appended letter keeps `dirname` from dropping the last directory of `a/b/`.
   if (windows !== undefined) return windows.dirname(`${path}x`);
   let end = path.lastIndexOf("/");
   if (end < 0) return ".";
@@ -39,7 +39,7 @@ export function fileNameOf(
     : windows.basename(`${path}x`).slice(0, -1);
 }
 
-/** The path of a file in a folder. Outside of Windows `..` stays, since it may follow a link. */
+/** The path of a file in a directory. Outside of Windows `..` stays, since it may follow a link. */
 export function pathIn(
   folder: string,
   name: string,

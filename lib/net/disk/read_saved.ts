@@ -15,7 +15,8 @@ interface ReadSavedOptions {
  * Reads a text file in any encoding that `savedText` understands.
  *
  * @returns its text, by the rules of `savedText`
- * @throws {TextMistake} if it is no text; the message does not name the file
+ * @throws {TextMistake} if it is not a text file; the message does not name the
+ * file
  * @throws {Error} `open PATH: permission denied`, caused by the system's error
  */
 export async function readSaved(

@@ -1,10 +1,10 @@
 /**
  * The snapshot file on disk.
  *
- * These promises hold for every reader of the file, even after a crash:
+ * These guarantees hold for every reader of the file, even after a crash:
  *
- * - It contains whole lines, and at its end perhaps a part of one. Nothing is
- *   ever written after such a part. A write that failed half-way is undone first;
+ * - It contains whole lines, and at its end possibly a partial line. Nothing is
+ *   ever written after a partial line. A write that failed half-way is undone first;
  *   if that fails, too, only a replacement of the whole file is accepted.
  * - A replacement that fails leaves the old file.
  *
@@ -12,7 +12,7 @@
  * `change` detects that.
  *
  * Agents keep each other out with `file_lock.ts`. The snapshot itself is locked, too, for
- * programs that do not see that lock file: earlier releases, nodes of the library, and
+ * programs that do not see that lock file: earlier releases, embedded nodes, and
  * containers that mount only this file. On Windows it is not locked, because a lock would keep
  * readers out.
  *
@@ -62,7 +62,7 @@ export interface OpenedSnapshot {
 
 /**
  * Opens and reads the file, and removes an incomplete last line. Creates the file if it is
- * missing, but not its folder. A file that holds only binary garbage is moved aside with a
+ * missing, but not its directory. A file that holds only binary garbage is moved aside with a
  * warning.
  *
  * @throws {SnapshotError} when it cannot be opened or read, is not a regular file, is larger
@@ -203,7 +203,10 @@ class FileDisk {
   /** Whether an incomplete line may follow the complete ones. */
   #isTorn: boolean;
 
-  /** @param path as it was given: the next start finds the file by it, even in a renamed folder */
+  /**
+   * @param path as configured, not resolved: the next start opens this path, even if a directory
+   * was renamed
+   */
   constructor(
     path: string,
     file: OpenFile,

@@ -1,12 +1,12 @@
 /**
  * The format version of the files that an agent stores, and what happens to a file that is:
  *
- *     older, or its own   is read; a new version replaces it in one step
+ *     older, or current   is read; a new version replaces it in one step
  *     newer               is refused, with the release that wrote it
  *     unreadable          is set aside, and the log says so
  *
- * So no file that the agent cannot read is overwritten. A newer file is set aside, too, if
- * other members have its contents, or if it is a drain (`drain_file.ts`). The file with a
+ * So no file that the agent cannot read is overwritten. A newer file is set aside, too, if other
+ * members have its contents, or if it stores the drain state (`drain_file.ts`). The file with a
  * handler's position in the event log is never set aside: the handler's events wait until an
  * operator has dealt with the file (`resumed_handlers.ts`).
  *
@@ -15,7 +15,7 @@
  *     format 1 serf 0.2.0
  *     {"revision": 3, ..., "format": 1, "serf": "0.2.0"}     a list has them in its last entry
  *
- * A file without them has format 1, which is older than this rule. Additions that earlier
+ * A file without them has format 1, which predates this rule. Additions that earlier
  * releases ignore keep the number; all other changes raise it.
  *
  * Not for: HashiCorp's formats (snapshot, keyring, tags), and files that people write.

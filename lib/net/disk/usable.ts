@@ -11,11 +11,13 @@ import { folderOf } from "./paths.ts";
 
 /** Size of a test file that is large enough to detect a full disk. */
 export const SAMPLE_BYTES = 512;
-/** Matches folders that systemd creates when a service starts (`StateDirectory=` and others). */
+/**
+ * Matches directories that systemd creates when a service starts (`StateDirectory=` and others).
+ */
 const SERVICE_FOLDERS = /^\/(run|var\/(cache|lib|log))\/[^/]+\//;
 
 /**
- * Checks a file or folder that is created if it is missing.
+ * Checks a file or directory that is created if it is missing.
  *
  * @param use opens the existing path as the agent would, without changing it
  * @param makesParents whether its parents are created, too
@@ -39,19 +41,19 @@ export async function checkUsable(
   }
 }
 
-/** Whether the folder of a file may be missing until a service starts. */
+/** Whether the directory of a file may be missing until a service starts. */
 export function isMadeByService(path: string): boolean {
   return SERVICE_FOLDERS.test(path);
 }
 
 /**
- * Creates a temporary file in the folder, and removes it.
+ * Creates a temporary file in the directory, and removes it.
  *
  * @param bytes the size of that file; 0 also succeeds on most full disks
- * @throws {Error} the system's error if the folder cannot take a new file
+ * @throws {Error} the system's error if the directory cannot take a new file
  */
 export async function checkWritable(folder: string, bytes = 0): Promise<void> {
-  // Programs that read all files of a folder skip those with a dot.
+  // Programs that read all files of a directory skip those with a dot.
   const path = await makeTempFile(folder, ".serf_");
   try {
     if (bytes === 0) return;
@@ -65,7 +67,7 @@ export async function checkWritable(folder: string, bytes = 0): Promise<void> {
 /**
  * Checks whether `replaceFile` could write this path, by a rename or in place.
  *
- * @param options.needsFolder whether the folder must be writable, as when `replaceFile` is
+ * @param options.needsFolder whether the directory must be writable, as when `replaceFile` is
  * given a `check`
  * @throws {Error} the system's error if the path could not be written
  */
@@ -84,7 +86,7 @@ export async function checkReplaceable(
   try {
     (await openFile(target, { write: true })).close();
   } catch (error) {
-    // A file may be mounted read-only even though its folder is writable.
+    // A file may be mounted read-only even though its directory is writable.
     const isCertain = ["EROFS", "EISDIR"].some((code) =>
       isSystemError(error, code)
     );

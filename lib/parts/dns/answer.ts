@@ -2,7 +2,7 @@
  * Answers DNS questions from a zone, and transfers the zone to secondary name
  * servers.
  *
- * Over UDP, an answer that lacks members has the flag TC (truncated), and most
+ * Over UDP, an answer that lacks members has the TC flag (truncated), and most
  * clients then ask again over TCP. A TCP packet holds about 4,000 addresses or
  * 1,000 SRV records, so a larger role does not fit there either. Each client
  * then gets a subset (`record_ring.ts`) without TC, because Go programs treat
@@ -87,9 +87,7 @@ interface Sections {
  * takes a while.
  */
 const LONG_ANSWER = 32;
-/**
- * The most cached answers for each zone. Beyond this, the oldest is dropped.
- */
+/** The maximum number of cached answers for each zone. Beyond this, the oldest is dropped. */
 const LONG_ANSWERS_MAX = 16;
 /** The cached answers of each zone, by type and name. */
 const longAnswers = new WeakMap<Zone, Map<string, Sections>>();
@@ -169,7 +167,7 @@ export function answerTruncated(query: DnsQuery | MalformedQuery): Uint8Array {
  *
  * It repeats the question if that can be decoded, because resolvers ignore an
  * answer that does not (RFC 5452, section 9.1). Without an error it also needs
- * the flag `AUTHORITATIVE`, or glibc concludes that this server does not know
+ * the `AUTHORITATIVE` flag, or glibc concludes that this server does not know
  * the zone.
  */
 export function emptyAnswer(
@@ -298,9 +296,9 @@ function addressesOfTargets(
 const PACKET_BYTES = 16_384;
 
 /**
- * The most bytes in the records of one name and type. An answer cannot hold
- * more, and BIND refuses a zone with a larger set. The limit leaves space for
- * what name servers add to an answer.
+ * The maximum number of bytes in the records of one name and type. An answer
+ * cannot hold more, and BIND refuses a zone with a larger set. The limit leaves
+ * space for what name servers add to an answer.
  */
 const SET_BYTES_MAX = 64_000;
 /** This many records always fit into `SET_BYTES_MAX`. */

@@ -17,7 +17,7 @@ import { Budget, SourceBudgets } from "../../kit/budget.ts";
 
 /**
  * The rate at which packets are read; the system drops the others. Discarding a
- * packet takes 0.012 ms, so a flood uses an eighth of a processor at most. The
+ * packet takes 0.012 ms, so a flood uses an eighth of a CPU core at most. The
  * burst is small because the runtime does nothing else while it reads waiting
  * packets.
  */
@@ -48,7 +48,7 @@ const EXCESS_RATE = { perSecond: 65_536, burst: 65_536 };
 const WORK_RATE = { perSecond: 200, burst: 50 };
 /** An answer is begun only if this much of `WORK_RATE` is left. */
 const WORK_LEFT_MS = 5;
-/** The most sources that have their own budget. */
+/** The maximum number of sources that have their own budget. */
 const SOURCES_MAX = 1_024;
 
 /**

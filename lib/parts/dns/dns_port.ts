@@ -88,8 +88,8 @@ const IDLE_MS = 30_000;
  */
 const SWEEP_INTERVAL_MS = 1_000;
 /**
- * The most addresses that get a socket. A machine with more addresses holds
- * them for other purposes, such as Kubernetes services.
+ * The maximum number of addresses that get a socket. A machine with more
+ * addresses holds them for other purposes, such as Kubernetes services.
  */
 const ADDRESSES_MAX = 512;
 /** The longest question, including any records that come with it. */
@@ -322,7 +322,7 @@ export class DnsPort implements AsyncDisposable {
   }
 
   /**
-   * The present zone. It is rebuilt only if the members or the serial have
+   * The current zone. It is rebuilt only if the members or the serial have
    * changed.
    */
   #current(): Zone {
@@ -335,8 +335,8 @@ export class DnsPort implements AsyncDisposable {
     }
     this.#published = published;
     const isCold = published.held?.by === "cold";
-    // A cold view is empty, but agents that start together need these answers
-    // to find each other.
+    // The view is empty until the agent has joined the cluster, but agents that start together need
+    // these answers to find each other.
     const members = isCold ? published.current : withForgotten(published);
     const options = { ...this.#options, serial, isCold };
     return this.#zone = new Zone(members, options, this.#zone);
@@ -455,7 +455,8 @@ export class DnsPort implements AsyncDisposable {
 
   /**
    * Where a client's subset begins. Loopback clients use our advertised
-   * address, or those of all machines would get the same subset.
+   * address, because otherwise the loopback clients of all machines would get
+   * the same subset.
    */
   #subsetOffsetOf(ip: string): number {
     return subsetOffsetOf(

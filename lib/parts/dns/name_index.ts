@@ -2,9 +2,8 @@
  * An index from one kind of name, such as node names or tags, to the hosts that
  * have it.
  *
- * Most questions need only one kind of name, so an index is built when a question
- * first needs it. Each change makes a new zone. Its indexes take over the names
- * that the change does not touch.
+ * Most questions need only one kind of name, so an index is built when a question first needs it.
+ * Each change makes a new zone. Its indexes reuse the entries that the change does not affect.
  */
 
 import { countWhile } from "../../kit/sorted_list.ts";
@@ -42,7 +41,7 @@ export class NameIndex {
     this.#groupsOf = groupsOf;
   }
 
-  /** Builds this index from that of the zone before, if a question has needed that one. */
+  /** Builds this index incrementally from the previous zone's index, if that was ever built. */
   takeOver(before: NameIndex, change: HostChange): void {
     if (before.#byName === undefined) return;
     const removed = merge(this.#groupsOf(change.removed));

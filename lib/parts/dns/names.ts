@@ -1,15 +1,16 @@
 /**
  * Converts node names, tag names and tag values into valid DNS names.
  *
- * Members choose these texts, and they may contain any byte. Most are valid
+ * Members choose these strings, and they may contain any byte. Most are valid
  * already. The others get a readable part and six hexadecimal digits of a hash
- * of the whole text, so that every agent gives them the same name, also after a
- * restart:
+ * of the whole string, so that every agent gives them the same name, also after
+ * a restart:
  *
  *     Web-1      ->  web-1
  *     my node!   ->  my-node-7c2910
  *
- * DNS ignores case, so valid texts that differ only in case have the same name.
+ * DNS ignores case, so valid strings that differ only in case have the same
+ * name.
  *
  * Source: RFC 1035, section 2.3; underscores as in RFC 2181, section 11.
  */
@@ -30,17 +31,17 @@ export const DOMAIN_CHARS_MAX = 100;
 
 const LABEL = "[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?";
 const NAME = new RegExp(`^${LABEL}(?:\\.${LABEL})*$`, "i");
-/** The length of the readable part of a converted text. */
+/** The length of the readable part of a converted name. */
 const READABLE_CHARS = 32;
 
-/** Whether a text is a valid DNS name without a final dot. */
+/** Whether a string is a valid DNS name without a final dot. */
 export function isDnsName(text: string): boolean {
   return text.length <= 253 && NAME.test(text);
 }
 
 /**
- * The DNS name for a text: in lower case, with one or more labels, and at most
- * `charsMax` characters long.
+ * The DNS name for a string: in lower case, with one or more labels, and at
+ * most `charsMax` characters long.
  */
 export function dnsNameOf(text: string, charsMax = TEXT_CHARS_MAX): string {
   const lower = text.toLowerCase();
@@ -120,7 +121,7 @@ export class Host {
   }
 
   /**
-   * The IP address of the service; `undefined` if the tag `addr` is a host
+   * The IP address of the service; `undefined` if the `addr` tag is a host
    * name.
    */
   get serviceIp(): Uint8Array | undefined {
@@ -130,7 +131,7 @@ export class Host {
   }
 
   /**
-   * Whether the tag `addr` gives the service an IP address other than the
+   * Whether the `addr` tag gives the service an IP address other than the
    * gossip address.
    */
   get hasOwnIp(): boolean {
@@ -138,7 +139,7 @@ export class Host {
   }
 
   /**
-   * The name that SRV records point to; `undefined` if the tag `addr` is no
+   * The name that SRV records point to; `undefined` if the `addr` tag is not a
    * valid DNS name.
    */
   get serviceName(): string | undefined {

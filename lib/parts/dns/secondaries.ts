@@ -15,7 +15,7 @@ import { decodeResponse, encodeQuestion } from "../../wire/dns/response.ts";
 import { encodeNotify, transferZone } from "./answer.ts";
 import type { Zone } from "./zone.ts";
 
-/** The most transfers at a time; further ones wait. BIND has the same limit. */
+/** The maximum number of transfers at a time; further ones wait. BIND has the same limit. */
 const TRANSFERS_MAX = 10;
 /** How often a waiting transfer tries to begin. */
 const WAIT_MS = 100;
@@ -24,7 +24,7 @@ const WAIT_MS = 100;
  * secondary.
  */
 const INTERVAL_MS = 200;
-/** The first wait for a confirmation. It doubles with each attempt. */
+/** The first wait for an acknowledgement. It doubles with each attempt. */
 const RETRY_MS = 1_000;
 const ATTEMPTS_MAX = 7;
 
@@ -34,7 +34,7 @@ const ATTEMPTS_MAX = 7;
  * @param texts addresses and networks, such as `10.0.0.53`, `10.0.0.0/8` and
  *   `fd00::/8`
  * @returns a function that tests whether an IP address is in the list
- * @throws {SyntaxError} if a text is neither an IP address nor a network
+ * @throws {SyntaxError} if a string is neither an IP address nor a network
  */
 export function addressesIn(texts: readonly string[]): (ip: string) => boolean {
   // Each entry becomes the prefix, in the form of `binaryOf`, that its
@@ -109,7 +109,7 @@ export interface NotifierOptions {
   readonly random: Random;
   zone(): Zone;
   send(to: string, bytes: Uint8Array): void;
-  /** Called when a secondary has not confirmed a change after all attempts. */
+  /** Called when a secondary has not acknowledged a change after all attempts. */
   onSilent(secondary: string): void;
   /** Called at most once for each secondary, with the serial of its copy of the zone. */
   onSerial(serial: number): void;
@@ -131,11 +131,11 @@ interface Secondary {
 
 /**
  * Notifies secondaries that the zone has changed, and repeats that until they
- * confirm.
+ * acknowledge it.
  *
- * A secondary also confirms a serial that is lower than its own, but then keeps
- * its old copy. So each secondary is also asked for its serial, until it has
- * answered once.
+ * A secondary also acknowledges a serial that is lower than its own, but then
+ * keeps its old copy. So each secondary is also asked for its serial, until it
+ * has answered once.
  */
 export class Notifier {
   readonly #options: NotifierOptions;
@@ -185,7 +185,7 @@ export class Notifier {
   #notify(secondary: Secondary): void {
     const { zone, send, random, onSilent } = this.#options;
     const current = zone();
-    // We have not met the cluster yet, so the secondary should keep its copy.
+    // We have not joined the cluster yet, so the secondary should keep its copy.
     if (current.options.isCold) return;
     if (secondary.attempts === ATTEMPTS_MAX) {
       onSilent(secondary.address);

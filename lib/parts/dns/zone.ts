@@ -5,13 +5,13 @@
  *     ns.serf.                             A, AAAA of this agent
  *     NODE.node.serf.                      A or AAAA, TXT, SRV: gossip
  *     NODE                                 the same, for a member called x.node.serf
- *     NODE.addr.serf.                      A or AAAA: the tag `addr`, if it is an IP
+ *     NODE.addr.serf.                      A or AAAA: the `addr` tag, if it is an IP
  *     VALUE.TAG.serf., in any number       A, AAAA, SRV: members with these tags
  *     _SERVICE._tcp.serf., or before tags  SRV: members that offer the service
  *     4.3.2.10.in-addr.arpa.               PTR
  *
- * A member offers SERVICE if it has the tag `port.SERVICE`, or the role SERVICE
- * and the tag `port`. Every member offers `serf`, which is gossip.
+ * A member offers SERVICE if it has the `port.SERVICE` tag, or the role SERVICE
+ * and the `port` tag. Every member offers `serf`, which is gossip.
  *
  * A name exists as long as the cluster knows a member that has it, even a
  * member that has failed, has left or is draining. So a service without working
@@ -57,7 +57,7 @@ import {
 } from "../../wire/dns/record.ts";
 
 const TRANSPORTS = ["_tcp", "_udp"] as const;
-/** The most labels in front of the domain. Longer names match nothing. */
+/** The maximum number of labels in front of the domain. Longer names match nothing. */
 const LABELS_MAX = 32;
 /**
  * HAProxy divides SRV weights by this. If all weights of an answer are smaller,
@@ -80,8 +80,8 @@ export interface ZoneOptions {
   /** The IP address of this agent, for the name `ns`. */
   readonly server: Uint8Array;
   /**
-   * Whether the agent has not met the cluster yet. It then knows some members,
-   * but cannot say that a name is missing.
+   * Whether the agent has not joined the cluster yet. It then knows some
+   * members, but cannot be sure that a name does not exist.
    */
   readonly isCold: boolean;
 }
@@ -100,8 +100,8 @@ const NO_HOSTS: Hosts = [];
 /** The records of a name that exists only because there are names below it. */
 const EMPTY: Records = () => [];
 /**
- * The names that an agent answers before it has met the cluster: its own, and
- * the gossip addresses of the members that it knows.
+ * The names that an agent answers before it has joined the cluster: its own,
+ * and the gossip addresses of the members that it knows.
  */
 const CERTAIN = /^ns$|\.node$|^_serf\._(tcp|udp)(\.|$)/;
 const TYPES: readonly RecordType[] = [
@@ -450,7 +450,7 @@ function nodeRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
 /**
  * The SRV records of the hosts that get traffic or stand by.
  *
- * @param service the DNS name of the service; empty for the tag `port`
+ * @param service the DNS name of the service; empty for the `port` tag
  */
 function serviceRecords(
   base: Base,
@@ -487,8 +487,8 @@ function serviceRecords(
 }
 
 /**
- * The port at which a member offers a service: that of the matching tag
- * `port.NAME`, or else of the tag `port`.
+ * The port at which a member offers a service: the value of the matching
+ * `port.NAME` tag, or else of the `port` tag.
  *
  * @param name the DNS name of the service
  */

@@ -1,4 +1,4 @@
-/** The file by which an agent finds its cluster again after a restart. */
+/** The snapshot file, which lets an agent rejoin its cluster after a restart. */
 
 import { PATH, type ValuesOf } from "../../kit/setting.ts";
 import type { BrokenRules, Part } from "../part.ts";

@@ -76,8 +76,8 @@ const DAEMON_PATHS: readonly string[] = [
 ];
 
 /**
- * The most lines that are being sent at the same time. Further lines are
- * dropped.
+ * The maximum number of lines that are being sent at the same time. Further
+ * lines are dropped.
  */
 const WAITING_MAX = 1_024;
 /** Longer lines are cut, because many daemons refuse them. */
@@ -193,9 +193,9 @@ export async function openSyslog(
 }
 
 /**
- * Creates a temporary folder. If the usual location is full, it falls back to
- * memory file systems, because a log must not keep the agent from starting. The
- * service may write to `/run/serf`, and root to `/run`.
+ * Creates a temporary directory. If the usual location is full, it falls back
+ * to memory file systems, because a log must not keep the agent from starting.
+ * The service may write to `/run/serf`, and root to `/run`.
  */
 async function makeTempFolder(): Promise<string> {
   const options = { prefix: "serf-syslog-" };
@@ -206,7 +206,7 @@ async function makeTempFolder(): Promise<string> {
       try {
         return await Deno.makeTempDir({ ...options, dir });
       } catch {
-        // Try the next folder. If all fail, the first error is the most useful
+        // Try the next directory. If all fail, the first error is the most useful
         // one.
       }
     }

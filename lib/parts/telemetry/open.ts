@@ -5,9 +5,9 @@ import { type MetricReceivers, Telemetry } from "./telemetry.ts";
 
 export interface TelemetryService extends Pick<Telemetry, "report"> {
   /**
-   * Hands the metrics to the OpenTelemetry exporter of the run-time, which must have one.
+   * Hands the metrics to the OpenTelemetry exporter of the runtime, which must have one.
    *
-   * @returns a function that ends this
+   * @returns a function that stops the export
    */
   exportAs(nodeName: string): Promise<() => void>;
 }

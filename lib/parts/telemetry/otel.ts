@@ -1,11 +1,11 @@
 /**
  * Hands the metrics of an agent to the OpenTelemetry exporter of the runtime.
  *
- * The runtime has one when the variable `OTEL_DENO` is `true`. It sends OTLP, and
+ * The runtime has one when the `OTEL_DENO` variable is `true`. It sends OTLP, and
  * is configured by the standard variables of OpenTelemetry. Names and units are
  * those of `docs/reference/metrics.md`; a sample is a histogram.
  *
- * Each data point has the name of the member as the attribute `node`. It cannot be an attribute of
+ * Each data point has the name of the member as the `node` attribute. It cannot be an attribute of
  * the OpenTelemetry resource, because the runtime fixes the resource before the agent knows its
  * name.
  *
@@ -85,7 +85,7 @@ type Recorder = (value: number) => void;
  * Creates the instrument for a metric.
  *
  * Metric names contain the names of events and handlers, and the runtime silently drops an
- * instrument with an invalid name. So invalid characters become `_`, and the attribute `metric`
+ * instrument with an invalid name. So invalid characters become `_`, and the `metric` attribute
  * keeps the original name.
  */
 function recorderOf(meter: Meter, metric: Metric, node: string): Recorder {

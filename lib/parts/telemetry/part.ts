@@ -34,7 +34,7 @@ export const telemetry = {
   load: () => import("./open.ts"),
 } as const satisfies Part;
 
-/** Warns of an address that has the wrong form. Its name may be unknown now and known later. */
+/** Warns of a malformed address. Host names are not looked up, because they may resolve later. */
 async function addressWarnings(settings: Settings): Promise<string[]> {
   const warnings: string[] = [];
   for (const name of ["statsdAddr", "statsiteAddr"] as const) {

@@ -26,8 +26,8 @@ import type { MetricNames } from "./metric_name.ts";
 const INTERVAL_MS = 10_000;
 const INTERVALS_MAX = 6;
 /**
- * The most metrics in one interval; further ones are ignored. Names that come from the cluster are
- * limited elsewhere, so this mainly limits the names of handler scripts.
+ * The maximum number of metrics in one interval; further ones are ignored. Names that come from the
+ * cluster are limited elsewhere, so this mainly limits the names of handler scripts.
  */
 const METRICS_MAX = 1_024;
 
@@ -89,7 +89,7 @@ export class RecentMetrics {
   /**
    * All finished intervals, oldest first.
    *
-   * @param shown maps the name of a metric to the name that this reader may see
+   * @param shown maps the name of a metric to the name that this client may see
    */
   report(shown = (name: string): string => name): RpcMetricsReport {
     // After a minute without values, older intervals are still in the list.

@@ -1,4 +1,4 @@
-/** The second control port, which speaks TLS. */
+/** The second RPC port, which speaks TLS. */
 
 import type { ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";

@@ -1,5 +1,5 @@
 /**
- * The second control port of an agent, which uses TLS (`rpc_tls_addr`). Clients
+ * The second RPC port of an agent, which uses TLS (`rpc_tls_addr`). Clients
  * without TLS, such as HashiCorp's, still use the first port on loopback.
  */
 
@@ -40,7 +40,7 @@ export const part: LoadedPart<Settings, PartAgent & RpcTarget> = {
       `agent.ipc: Listening with TLS on ${formatRpcEndpoint(server.endpoint)}`,
     );
     return {
-      // Without the port in the new settings, the open one keeps its certificate.
+      // If the new settings disable the port, the open port keeps its current certificate.
       reload: async (next) =>
         next.rpcTlsAddr === "" ? () => [] : await certificates.read(next),
       close: () => server.shutdown(),

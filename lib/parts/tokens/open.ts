@@ -1,5 +1,5 @@
 /**
- * Puts the tokens of an agent in force: the token of `rpc_auth`, and those of `tokens_file`.
+ * Activates an agent's tokens: the `rpc_auth` token and the tokens in `tokens_file`.
  * Both change in one step, so that a reload which replaces one by the other leaves no gap.
  */
 

@@ -1,4 +1,4 @@
-/** A file of tokens, each with its own rights. */
+/** A file of tokens, each with its own permissions. */
 
 import { PATH, type ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";

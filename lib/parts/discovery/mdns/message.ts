@@ -74,8 +74,8 @@ const ORDINARY_TTL_S = 10;
 /** The name that lists all types of services. */
 const ANY_SERVICE = "_services._dns-sd._udp.local";
 /**
- * The most questions and records in a packet that we decode. A compressed name can point through
- * all earlier names, so the work grows with the square of their number.
+ * The maximum number of questions and records in a packet that we decode. A compressed name can
+ * point through all earlier names, so the work grows with the square of their number.
  */
 const RECORDS_MAX = 256;
 /** The length of the DNS header. Its last four fields count the questions and records. */
