@@ -7,8 +7,8 @@ import { keepDebuggerShut } from "./lib/platform/debugger_guard.ts";
 import { takeOverFromLauncher } from "./lib/platform/launcher.ts";
 
 keepDebuggerShut();
-// An agent has not read its settings yet, so it has nothing to reload. A launcher blocks the
-// signal until now.
+// Ignore SIGHUP for now: the agent has not read its settings yet, so it has nothing to reload. A
+// launcher blocks the signal until this point.
 if (Deno.args[0] === "agent" && Deno.build.os !== "windows") {
   Deno.addSignalListener("SIGHUP", () => {});
 }

@@ -1,6 +1,6 @@
 /**
- * A client of running agents, ours and HashiCorp's. It does not load the engine,
- * so programs that need nothing else start faster with it.
+ * An RPC client for running agents, of this implementation or HashiCorp's. It does not load the
+ * engine, so programs that need nothing else start faster with it.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The protocol as a value, for drivers of your own.
+ * The protocol as a state machine without I/O, for custom drivers.
  *
  * `SerfEngine` has no socket, timer or clock. A driver feeds it packets, stream
  * data and the time, and performs its outputs. `docs/internals/architecture.md` describes

@@ -2,16 +2,15 @@
  * Serf for programs: embed a member of a cluster, or control a running agent.
  *
  * - `SerfNode` is an embedded node: members, events, queries, keys, coordinates.
- * - `RpcClient` controls a running agent, ours or HashiCorp's. Its methods have the
- *   same names and options. `@serf/serf/rpc` has it without the engine and loads
- *   faster.
- * - `HttpClient` reads the HTTP port of our agents: lists of members that are safe to
- *   act on, and streams that continue after a break.
+ * - `RpcClient` controls a running agent, of this implementation or HashiCorp's. Its methods have
+ *   the same names and options. `@serf/serf/rpc` has it without the engine and loads faster.
+ * - `HttpClient` reads the HTTP port of our agents: lists of members that are safe to act on, and
+ *   streams that resume after a disconnect.
  * - `@serf/serf/engine` is the protocol without sockets, for drivers of your own.
  * - `@serf/serf/sim` is the simulator, for tests.
  *
- * Ciphers are loaded only for nodes with keys, and the engine for expressions only
- * with the first query that needs it.
+ * Ciphers are loaded only for nodes with keys, and the regular expression engine only with the
+ * first query that needs it.
  *
  * Deno must allow UDP: `"unstable": ["net"]` in deno.json, or `--unstable-net`.
  *

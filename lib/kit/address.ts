@@ -115,7 +115,7 @@ function parseIpv4(text: string): Uint8Array | undefined {
   for (let i = 0; i < text.length; i++) {
     const digit = text.charCodeAt(i) - 0x30;
     if (digit >= 0 && digit <= 9) {
-      // Go refuses leading zeros, which other programs take for octal numbers.
+      // Go refuses leading zeros, which other programs interpret as octal numbers.
       if (value === 0) return undefined;
       value = value < 0 ? digit : 10 * value + digit;
       if (value > 255) return undefined;

@@ -1,9 +1,9 @@
 /**
  * Assertions about our own code.
  *
- * A failed assertion is our bug. Bad bytes from a peer raise a `WireError`, and a
- * caller's mistake raises a built-in error class. Assertions stay on in production:
- * a wrong membership table is worse than a stopped process.
+ * A failed assertion is our bug. Bad bytes from a peer raise a `WireError`, and an invalid argument
+ * raises a built-in error class. Assertions stay on in production: a wrong membership table is
+ * worse than a stopped process.
  */
 
 /** Thrown when an assertion fails. */

@@ -1,8 +1,8 @@
 /**
  * Decodes base64 keys that users enter, as strictly as Go does.
  *
- * Our own code, because the platform's decoders do not say where a text is wrong,
- * and Serf's error messages name the byte.
+ * Our own code, because the platform's decoders do not say where a string is wrong, and Serf's
+ * error messages name the byte.
  *
  * Source: Go, package encoding/base64, `StdEncoding.DecodeString`.
  */

@@ -14,7 +14,7 @@ import { putNewest } from "./newest.ts";
 export interface BudgetRate {
   /** Tokens gained each second; 0 or more, `Infinity` for no limit. */
   readonly perSecond: number;
-  /** Most tokens held, and therefore the most that can be spent at once. */
+  /** The bucket's capacity, and therefore the most that can be spent at once. */
   readonly burst: number;
 }
 

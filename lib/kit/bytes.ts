@@ -46,7 +46,7 @@ export function hashOf(bytes: Uint8Array, start = 0x811c_9dc5): number {
 }
 
 /**
- * A 32-bit hash that differs widely for similar texts: FNV-1a with the finalizer of MurmurHash3.
+ * A 32-bit hash that differs widely for similar strings: FNV-1a with the finalizer of MurmurHash3.
  */
 export function hashOfText(text: string): number {
   let hash = 0x811c_9dc5;

@@ -1,11 +1,11 @@
 /**
- * Incremental tasks, called *chores*: long work, such as merging a large push/pull, that is done in
- * slices. Between two slices the node answers probes, so that other members do not suspect it.
+ * Incremental tasks: long work, such as merging a large push/pull, that is done in slices. Between
+ * two slices the node answers probes, so that other members do not suspect it.
  *
- * A chore is a generator. It yields the cost of the work that it has just done, measured in bytes
- * encoded or decoded; other work is converted to the number of bytes that take as long. `atOnce`
- * runs a chore without a pause. `Chores` runs chores one after the other, and pauses after each
- * slice.
+ * A task is a generator. It yields the cost of the work that it has just done, measured in bytes
+ * encoded or decoded; other work is converted to the number of bytes that take as long.
+ * `runToCompletion` runs a task without a pause. `TaskRunner` runs tasks one after the other, and
+ * pauses after each slice.
  */
 
 import type { Deadlines } from "./deadlines.ts";
@@ -13,7 +13,7 @@ import type { Moment } from "./engine_core.ts";
 
 export type Chore<Result = void> = Generator<number, Result, unknown>;
 
-/** The cost of merging a member that is new to us, and one about which nothing has changed. */
+/** The cost of merging a new member, and of merging an unchanged member. */
 export const NEW_MEMBER = 1_024;
 export const KNOWN_MEMBER = 64;
 
@@ -21,16 +21,16 @@ export const KNOWN_MEMBER = 64;
 const PIECE = 128 * NEW_MEMBER;
 /**
  * The pause between two slices, ms. A shorter one is over before the outputs of a slice have been
- * handled, and the run-time then hardly reads its sockets.
+ * handled, and the runtime then hardly reads its sockets.
  */
 const PAUSE_MS = 5;
 /**
- * The most chores that may wait. Each holds the state of a peer in memory, so beyond this number
- * they run without pauses.
+ * Maximum number of tasks that may wait. Each holds the state of a peer in memory, so beyond this
+ * number they run without pauses.
  */
 const WAITING_MAX = 16;
 
-/** Does a chore without a pause. */
+/** Runs a task to completion without a pause. */
 export function atOnce<Result>(chore: Chore<Result>): Result {
   while (true) {
     const { done, value } = chore.next();
@@ -48,21 +48,21 @@ export class Chores {
     this.#moment = moment;
   }
 
-  /** Whether a chore has yet to end. */
+  /** Whether any task is unfinished. */
   get isBusy(): boolean {
     return this.#waiting.length > 0;
   }
 
   /**
-   * Queues a chore. If no other is queued, its first slice runs before this returns, so a short
-   * chore is then complete. A chore may start other chores, which run after it.
+   * Queues a task. If no other is queued, its first slice runs before this returns, so a short task
+   * is then complete. A task may start other tasks, which run after it.
    */
   start(chore: Chore<unknown>): void {
     this.#waiting.push(chore);
     if (this.#waiting.length === 1) this.#work();
   }
 
-  /** Calls a function when all chores that were started before have ended. */
+  /** Calls a function when all tasks that were started before have ended. */
   follow(task: () => void): void {
     this.start(function* (): Chore {
       yield 0;
@@ -73,7 +73,7 @@ export class Chores {
   /**
    * Runs the next slice, and schedules the one after it.
    *
-   * @throws the error of a chore. That chore is dropped, and the others continue after a pause
+   * @throws the error of a task. That task is dropped, and the others continue after a pause
    */
   #work(): void {
     let left = PIECE;

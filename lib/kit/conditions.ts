@@ -1,15 +1,15 @@
 /**
- * Reads and checks the conditions that users write.
+ * Parses and validates the member selection conditions that users write.
  *
- * | After `-where`  | In an object          | Selects members whose tag `role` |
+ * | After `-where`  | In an object          | Selects members whose `role` tag |
  * | --------------- | --------------------- | -------------------------------- |
  * | `role=web`      | `{"role": "web"}`     | is `web`                         |
  * | `role!=web`     | `{"role!": "web"}`    | is not `web`, or is missing      |
- * | `tag.role=web`  | `{"tag.role": "web"}` | is `web`; also for a tag `name`  |
+ * | `tag.role=web`  | `{"tag.role": "web"}` | is `web`; also for a `name` tag  |
  *
- * A missing tag counts as empty, so an expression that matches the empty text selects every
- * member without the tag. That is meant with `^$`. Otherwise it is usually a variable that is not
- * set, and it must not run handlers; see `emptyMatchOf`.
+ * A missing tag counts as empty, so an expression that matches the empty string selects every
+ * member without the tag. With `^$`, that is intended. Otherwise the cause is usually an unset
+ * variable, and the condition must not run handlers; see `emptyMatchOf`.
  */
 
 import { defined } from "./assert.ts";
@@ -29,7 +29,7 @@ import {
 } from "./selection.ts";
 import { oneLine } from "./visible.ts";
 
-/** Builds a condition from the texts before and after its `=`. */
+/** Builds a condition from the strings before and after its `=`. */
 export function conditionOf(written: string, expression: string): Condition {
   const isNegated = written.endsWith("!");
   const key = isNegated ? written.slice(0, -1) : written;
@@ -58,7 +58,7 @@ export function conditionText(condition: Condition): string {
 }
 
 /**
- * Tells whether an expression matches the empty text, and why. The engine decides that, so no
+ * Tells whether an expression matches the empty string, and why. The RE2 engine decides that, so no
  * spelling of an empty alternative gets through.
  *
  * | Result       | Examples                                              |
@@ -66,7 +66,7 @@ export function conditionText(condition: Condition): string {
  * | `none`       | `web`, `.+`, `web-(eu\|)`                             |
  * | `explicit`   | `^$`, `web\|^$`                                       |
  * | `repetition` | `.*`, `[0-9]*`                                        |
- * | `accidental` | the empty text, `web\|`, `(web\|)`, `(web)?`, `*`     |
+ * | `accidental` | the empty string, `web\|`, `(web\|)`, `(web)?`, `*`   |
  *
  * @param compile may be `undefined` for a plain expression
  * @throws {SyntaxError} if the expression is malformed
@@ -81,14 +81,14 @@ export function emptyMatchOf(
   const matchesEmpty = (text: string) =>
     defined(compile, "compiler of expressions")(`^${text}$`)("");
   if (!matchesEmpty(expression)) return "none";
-  // Each step takes away one deliberate way to match the empty text.
+  // Each step takes away one deliberate way to match the empty string.
   const withoutAnchors = expression.replace(/(\^|\\A)(?=\$|\\z)/g, "$1x");
   if (!matchesEmpty(withoutAnchors)) return "explicit";
   const withoutStars = withoutAnchors.replace(/\*|\{0,\}/g, "+");
   return matchesEmpty(withoutStars) ? "accidental" : "repetition";
 }
 
-/** A condition that is almost certainly not meant, and how to write it instead. */
+/** A condition that is almost certainly unintended, and how to correct it. */
 export interface Mistake {
   readonly problem: string;
   /** One sentence; empty if there is nothing to suggest. */
@@ -107,7 +107,7 @@ export function emptyMistake(
   const { key, expression } = condition;
   if (isLongList(condition)) return undefined;
   const isTag = tagOf(key) !== undefined;
-  // Every member has a name and a status, so a wildcard for them does what is meant.
+  // Every member has a name and a status, so a wildcard for them works as intended.
   const checked = isTag ? expression : expression.replace(/^\*/, ".*");
   if (emptyMatchOf(checked, compile) !== "accidental") return undefined;
   const what = expression === ""
@@ -126,7 +126,7 @@ export function emptyMistake(
   };
 }
 
-/** Finds a malformed expression, or a word that is no status. */
+/** Finds a malformed expression, or an unknown status. */
 export function syntaxMistake(
   condition: Condition,
   compile: CompileExpression | undefined,
@@ -166,7 +166,7 @@ export function syntaxMistake(
  * Checks conditions that decide where handlers run.
  *
  * @throws {SyntaxError} if an expression is malformed, or all of them are too large together
- * @throws {RangeError} for an empty value or alternative, with the right form
+ * @throws {RangeError} for an empty value or alternative, with the corrected condition
  */
 export function requireClearConditions(
   conditions: readonly Condition[],
@@ -185,7 +185,10 @@ export function requireClearConditions(
   }
 }
 
-/** A mistake as one message, for an error without a separate line of advice. */
+/**
+ * Formats an error and its suggested fix as one message, for callers without a separate line of
+ * advice.
+ */
 export function mistakeText({ problem, remedy }: Mistake): string {
   return remedy === "" ? problem : `${problem}. ${remedy.replace(/\.$/, "")}`;
 }

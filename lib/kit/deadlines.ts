@@ -2,10 +2,11 @@
  * The timers of an engine: everything that must happen at a later time.
  *
  *     idle ──set──▶ set ──it fires, or `clear`──▶ idle
- *       └─────────────┴──`close`──▶ closed, for good
+ *       └─────────────┴──`close`──▶ closed, permanently
  *
- * A timer ends with its owner. The owner calls `clear` for "not now", and `close` when it ends
- * itself. A closed timer ignores `set`, so a callback that outlives the owner cannot revive it.
+ * A timer ends with its owner. The owner calls `clear` to cancel it temporarily, and `close` when
+ * the owner itself ends. A closed timer ignores `set`, so a callback that outlives the owner cannot
+ * revive it.
  *
  * The earliest timer is always known, so a driver needs only one real timer. Timers with the
  * same instant fire in the order in which they were set, which keeps runs deterministic.
@@ -14,7 +15,7 @@
  * O(log n).
  */
 
-/** What an engine does at a deadline. */
+/** The callback that runs when a timer fires. */
 export type Task = (nowMs: number) => void;
 
 export interface Timer<T = Task> {
@@ -28,7 +29,7 @@ export interface Timer<T = Task> {
   set(atMs: number): void;
   /** Stops it until the next `set`. */
   clear(): void;
-  /** Stops it for good. */
+  /** Stops it permanently. */
   close(): void;
 }
 
@@ -101,7 +102,7 @@ export class Deadlines<T = Task> {
     return first.value;
   }
 
-  /** Stops all timers for good, including those that are idle or are added later. */
+  /** Stops all timers permanently, including those that are idle or are added later. */
   close(): void {
     const heap = this.#heap;
     heap.isClosed = true;

@@ -3,7 +3,7 @@
 import { utf8Bytes } from "./bytes.ts";
 
 export const DRAIN_REASON_TAG = "drain.reason";
-/** Longest reason, bytes. All tags of a member share 512. */
+/** Longest reason, bytes. All tags of a member share 512 bytes. */
 export const DRAIN_REASON_BYTES_MAX = 100;
 
 /** @throws {RangeError} unless the text is one short line */
@@ -20,7 +20,7 @@ export function checkDrainReason(reason: string): void {
   }
 }
 
-/** The reason of the drain that a failed rollout has left. Other agents parse it. */
+/** The drain reason that a failed rollout leaves on a member. Other agents parse it. */
 export function failedRolloutReason(name: string): string {
   return `rollout ${name} did not succeed`;
 }

@@ -42,7 +42,7 @@ export function millisecondsOf(ns: bigint): number {
  * Parses a duration to milliseconds: an optional sign, then one or more decimal numbers,
  * each with a unit. `0` needs no unit.
  *
- * @throws {SyntaxError} in Go's words, such as `time: missing unit in duration "5"`
+ * @throws {SyntaxError} with Go's wording, such as `time: missing unit in duration "5"`
  */
 export function parseDuration(text: string): number {
   const refused = (why: string) =>

@@ -1,8 +1,8 @@
 /**
  * The contract between an engine and its driver.
  *
- * An engine is a state machine without input or output of its own ("sans-IO"): it has no socket,
- * timer, clock or random source. A driver tells it what has happened, and performs its outputs:
+ * An engine is a state machine that performs no I/O ("sans-IO"): it has no socket, timer, clock or
+ * random source. A driver tells it what has happened, and performs its outputs:
  *
  *     input, request, time ──▶ engine ──drain──▶ outputs, which are performed in order
  *              ▲                  └──nextDeadlineMs──▶ the only timer
@@ -13,17 +13,17 @@
  * - At that instant, call `handleTimeout`. A later call is allowed but delays things.
  * - Inputs never throw because of what a peer sent. Invalid input is dropped, counted and
  *   logged.
- * - Requests only throw for mistakes of the caller, and then nothing has changed.
+ * - Requests only throw for caller errors, and then nothing has changed.
  */
 export interface Engine<Output> extends Timed {
-  /** Hands over and forgets the outputs since the last call. */
+  /** Returns and clears the outputs produced since the last call. */
   drain(): Output[];
 }
 
 /** Something that has deadlines, and must be called when they are due. */
 export interface Timed {
-  /** Does everything that is due. */
+  /** Runs all timers that are due. */
   handleTimeout(nowMs: number): void;
-  /** When `handleTimeout` has work next; `undefined` if only an input can bring some. */
+  /** When `handleTimeout` has work next; `undefined` if no timer is set. */
   nextDeadlineMs(): number | undefined;
 }

@@ -9,7 +9,7 @@ import { Deadlines } from "./deadlines.ts";
 import { type LogLevel, logLevelRank } from "./log.ts";
 import type { Counter } from "./metrics.ts";
 
-/** The most rate-limited lines that are logged in one window. */
+/** Maximum number of rate-limited lines that are logged in one window. */
 const LINES_MAX = 10;
 const WINDOW_MS = 1_000;
 
@@ -67,14 +67,14 @@ export class EngineCore<
     this.#outputs.push(output);
   }
 
-  /** Hands over and forgets the outputs produced since the last call. */
+  /** Returns and clears the outputs produced since the last call. */
   drain(): (Output | LogOutput)[] {
     const outputs = this.#outputs;
     if (outputs.length > 0) this.#outputs = [];
     return outputs;
   }
 
-  /** Whether lines of a level are logged; ask before building costly text. */
+  /** Whether lines of a level are logged; check this before building an expensive message. */
   isLogged(level: LogLevel): boolean {
     return logLevelRank(level) >= this.#logRank;
   }

@@ -17,7 +17,7 @@ function isSystemError(error: Error): boolean {
   for (const each of causes) {
     if (!(each instanceof Error)) break;
     const { code } = each as { readonly code?: unknown };
-    // Codes of the system and of the runtime are in capitals; ours are not.
+    // System and runtime error codes are upper case; this project's codes are not.
     if (typeof code === "string" && /^E[A-Z_\d]+$/.test(code)) return true;
     if (each.name === "NotCapable" || SYSTEM_NUMBER.test(each.message)) {
       return true;

@@ -1,12 +1,12 @@
 /**
- * Regular expressions for the pure layers: their types, and how much work they are.
+ * Regular expressions for the pure layers: their types, and an estimate of their cost.
  *
  * The engine (`re2.ts`) is large, and most filters are plain words. So the code
  * that filters takes a compiler as an argument, and its callers load one only when
  * an expression needs it.
  */
 
-/** Whether a text contains a match. */
+/** Whether a string contains a match. */
 export type Matcher = (text: string) => boolean;
 
 /**
@@ -60,7 +60,7 @@ const FOLDABLE = { min: 0x41, max: 0x1e943 };
 export function expressionSize(expression: string): number {
   if (expression.length > EXPRESSION_SIZE_MAX) return expression.length;
   const isFolded = FOLDING.test(expression);
-  /** For each open group, the size of what stands before the next inner group. */
+  /** For each open group, the size of what precedes the next inner group. */
   const outer: number[] = [];
   let size = 0;
   /** Size of the part that a repetition would apply to; included in `size`. */
@@ -106,7 +106,7 @@ export function expressionSize(expression: string): number {
 /** Characters of text that one unit of size matches with one unit of work. */
 const MATCHED_PER_UNIT = 128;
 
-/** Work of matching an expression of this size against a text, in the same units. */
+/** Work of matching an expression of this size against a string, in the same units. */
 export function matchWork(size: number, textLength: number): number {
   return Math.ceil(size * (textLength + 1) / MATCHED_PER_UNIT);
 }

@@ -1,12 +1,12 @@
 /**
  * Decodes a file that belongs to another program, so that it can be written back byte for byte.
  *
- * A file such as /etc/hosts may have a comment in ISO 8859-1, which is no UTF-8. Each such
- * byte becomes half of a surrogate pair, U+DC80 to U+DCFF, which no text has otherwise:
+ * A file such as /etc/hosts may have a comment in ISO 8859-1, which is not valid UTF-8. Each such
+ * byte becomes half of a surrogate pair, U+DC80 to U+DCFF, which valid text never contains alone:
  *
  *     63 61 66 e9   "caf\udce9"   63 61 66 e9
  *
- * Not for: texts that people write for us (`saved_text.ts`).
+ * Files that users write for Serf are decoded by `saved_text.ts`.
  *
  * Source: Python's error handler "surrogateescape", PEP 383.
  */
@@ -14,7 +14,7 @@
 import { concatBytes, utf8Bytes, utf8Text } from "./bytes.ts";
 
 const LINE_FEED = 0x0a;
-/** Added to a byte from 0x80 on. */
+/** The offset that is added to an invalid byte (0x80 or above). */
 const ESCAPE = 0xdc00;
 const REPLACEMENT = "\ufffd";
 

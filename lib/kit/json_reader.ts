@@ -1,10 +1,9 @@
 /**
  * Reads JSON as Go does.
  *
- * Our own parser, because `JSON.parse` has neither Go's error messages, which
- * users of Serf know, nor the line and column.
- * Objects become maps. Only the first value of a configuration file counts;
- * keyring and tags files must be a single value. Each mistake also says what to do
+ * Our own parser, because `JSON.parse` has neither Go's error messages, which users of Serf know,
+ * nor the line and column. Objects become maps. Only the first value of a configuration file
+ * counts; keyring and tags files must be a single value. Each syntax error also suggests a fix
  * (`json_remedy.ts`).
  *
  * Source: Go, package encoding/json (`scanner.go`, `Decoder.Decode`, `Unmarshal`).
@@ -49,20 +48,20 @@ export type JsonPath = readonly (string | number)[];
 
 export interface JsonRepeat {
   readonly key: string;
-  /** The top-level key under which the repeated key stands, or the key itself. */
+  /** The top-level key under which the repeated key appears, or the key itself. */
   readonly outer: string;
   readonly ignored: JsonPosition;
   /** The last occurrence, whose value is used. */
   readonly last: JsonPosition;
 }
 
-/** Most levels of nested objects and arrays. */
+/** Maximum number of levels of nested objects and arrays. */
 const DEPTH_MAX = 1_000;
 
 /**
  * Reads the first value of a text.
  *
- * @throws {TextMistake} in Go's words: `EOF` if there is no value
+ * @throws {TextMistake} with Go's wording: `EOF` if there is no value
  */
 export function readFirstJson(text: string): JsonDocument {
   return new Reader(text).first();
@@ -71,7 +70,7 @@ export function readFirstJson(text: string): JsonDocument {
 /**
  * Reads a text that must be a single value.
  *
- * @throws {TextMistake} in Go's words, which differ if the value is missing or incomplete
+ * @throws {TextMistake} with Go's wording, which differ if the value is missing or incomplete
  */
 export function readJson(text: string): JsonDocument {
   return new Reader(text).whole();

@@ -1,5 +1,5 @@
 /**
- * Says what to do about a mistake in a JSON text, for somebody who does not know JSON.
+ * Suggests a fix for a JSON syntax error, for users who do not know JSON.
  *
  * It never quotes the text, which may have secrets.
  */
@@ -7,13 +7,15 @@
 /** Where the parser has stopped, and what it expected there. */
 export interface JsonMistake {
   readonly text: string;
-  /** Index of the character that does not fit. */
+  /** Index of the unexpected character. */
   readonly at: number;
-  /** As Go says it: `after object key`; empty at the end of the text. */
+  /**
+   * Go's description of the parser state, such as `after object key`; empty at the end of the text.
+   */
   readonly context: string;
   /** The indexes of the brackets and quotation marks that are still open. */
   readonly opened: readonly number[];
-  /** The last text between quotation marks, as it is written. */
+  /** The last string literal, as it is written. */
   readonly lastText: string;
 }
 
@@ -58,7 +60,7 @@ function ofEnd({ text, opened }: JsonMistake): string {
   return `the ${what} that opens in line ${line} is never closed`;
 }
 
-/** Characters that are wrong wherever they stand between words. */
+/** Advice for characters that are invalid anywhere outside a string. */
 function ofCharacter(char: string): string | undefined {
   if (WORD_MARKS.test(char)) return WORD_MARK;
   if (SINGLE_MARKS.test(char)) {
@@ -151,7 +153,7 @@ function surplusComma({ text, at }: JsonMistake): string {
     : "a comma too many";
 }
 
-/** Index of the last character before this one that is no space. */
+/** The index of the last non-whitespace character before `at`. */
 function previous(text: string, at: number): number {
   return text.slice(0, at).trimEnd().length - 1;
 }

@@ -67,7 +67,8 @@ function jsonText(text: string): string {
 
 /**
  * `JSON.stringify` calls this before a replacer, and replacers look for maps. So the result is a
- * copy of the map that also has the entries as its own fields, which are written otherwise.
+ * copy of the map that also has the entries as its own fields, which are serialized if there is no
+ * replacer.
  *
  * @param key passed by `JSON.stringify`; other callers get a plain object
  */
@@ -86,9 +87,9 @@ function toJSON(this: ReadonlyMap<string, unknown>, key?: unknown): object {
 }
 
 /**
- * An empty map that `JSON.stringify` writes as an object with its entries, instead of `{}`.
- * It is for maps that programs receive, such as the tags of a member.
- * It is no subclass, so that tests of programs still find it equal to a plain `Map`.
+ * An empty map that `JSON.stringify` writes as an object with its entries, instead of `{}`. It is
+ * for maps that programs receive, such as the tags of a member. It is not a subclass, so that tests
+ * of programs still find it equal to a plain `Map`.
  */
 export function jsonMap<Value>(): Map<string, Value> {
   const map = new Map<string, Value>();

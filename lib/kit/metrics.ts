@@ -21,7 +21,7 @@
 
 import { assert } from "./assert.ts";
 
-/** How the values of a metric add up. */
+/** How the values of a metric are aggregated. */
 export type MetricKind = "counter" | "gauge" | "sample";
 
 /** Describes a metric. A node always uses the same object, which listeners may compare. */
@@ -55,7 +55,7 @@ export interface SampleSummary {
   readonly last: number;
 }
 
-/** Most parts of a family with their own counter. */
+/** Maximum number of parts of a family with their own counter. */
 export const FAMILY_NAMES_MAX = 256;
 /** Longest name of a part with its own counter, UTF-16 units. */
 export const FAMILY_NAME_LENGTH_MAX = 128;
@@ -161,7 +161,7 @@ export class CounterFamily {
     this.#counterOf(part).add();
   }
 
-  /** The counters of the parts and of the rest; not the total. */
+  /** The counters of the parts and the `NAME_other` counter, without the total. */
   *parts(): Generator<Counter> {
     yield* this.#parts?.values() ?? [];
     if (this.#other !== undefined) yield this.#other;

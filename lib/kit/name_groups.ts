@@ -2,7 +2,7 @@
 
 import { utf8Bytes } from "./bytes.ts";
 
-/** Room for names in a query, beside its payload, bytes. */
+/** The space for names in a query, alongside its payload, bytes. */
 export const NAMES_BYTES = 800;
 
 /**

@@ -27,7 +27,7 @@ export type OptionValue =
 
 export interface OptionSpec<V = OptionValue | undefined> {
   readonly type: OptionType;
-  /** For people, in one line: what it does. */
+  /** A one-line description for users. */
   readonly about: string;
   /** Without a default, the option is required, unless `isOptional` is set. */
   readonly default?: V;
@@ -66,7 +66,7 @@ const TYPES = {
 
 type OptionType = keyof typeof TYPES;
 
-/** By their keys, in the order in which `serf plugin show` has them. */
+/** Options by key, in the order in which `serf plugin show` lists them. */
 export type OptionTable = Readonly<Record<string, OptionSpec>>;
 
 export type OptionsOf<T extends OptionTable> = {
@@ -84,7 +84,7 @@ function optionOf<V>(type: OptionType): MakeOption<V> {
 export const textOption: MakeOption<string> = optionOf("text");
 /** The absolute path of a file. */
 export const pathOption: MakeOption<string> = optionOf("path");
-/** The number of a port or the name of a tag `port.NAME`, as text. */
+/** A port number, or the NAME of a `port.NAME` tag, as a string. */
 export const portOption: MakeOption<string> = optionOf("port");
 /** A program with its arguments. */
 export const commandOption: MakeOption<readonly string[]> = optionOf("command");
@@ -92,14 +92,14 @@ export const commandOption: MakeOption<readonly string[]> = optionOf("command");
 export const scriptOption: MakeOption<string | readonly string[]> = optionOf(
   "script",
 );
-/** A whole number, or ranges of them such as "200-299,404"; arrives as text. */
+/** A whole number, or ranges of them such as "200-299,404"; parsed to a string. */
 export const rangeOption: MakeOption<string> = optionOf("range");
 export const listOption: MakeOption<readonly string[]> = optionOf("list");
 export const textMapOption: MakeOption<ReadonlyMap<string, string>> = optionOf(
   "texts",
 );
 export const numberOption: MakeOption<number> = optionOf("number");
-/** Written as "5s"; arrives as milliseconds. */
+/** Written as "5s"; parsed to milliseconds. */
 export const durationOption: MakeOption<number> = optionOf("duration");
 export const flagOption: MakeOption<boolean> = optionOf("boolean");
 
@@ -109,9 +109,9 @@ export function omittable<V>(spec: OptionSpec<V>): OptionSpec<V | undefined> {
 }
 
 export interface ReadingOptions {
-  /** Whose options they are, for messages. */
+  /** The name of the entry that has the options, for error messages. */
   readonly owner: string;
-  /** Keys that are right although the table lacks them. */
+  /** Keys that are valid although they are not in the table. */
   readonly otherKeys?: readonly string[];
   /** Whether required options may be absent. */
   readonly isPartial?: boolean;
@@ -191,7 +191,7 @@ function isDuration(value: JsonRead): boolean {
   }
 }
 
-/** Whether it is the number of a port, or a text that is no number. */
+/** Whether the value is a port number or a non-numeric string. */
 function isPort(value: JsonRead): boolean {
   if (isText(value) && !/^\d+$/.test(value)) return true;
   const port = isText(value) ? Number(value) : value;

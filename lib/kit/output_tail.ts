@@ -4,7 +4,7 @@ import { concatBytes, EMPTY_BYTES } from "./bytes.ts";
 
 export class OutputTail {
   readonly #bytesMax: number;
-  /** A ring: byte `n` of the output is at `n % bytesMax`. It grows with the output. */
+  /** A ring buffer: byte `n` of the output is at `n % bytesMax`. It grows with the output. */
   #ring = EMPTY_BYTES;
   #bytesTotal = 0;
 

@@ -1,15 +1,15 @@
 /**
  * Converts conditions to the filters of a query.
  *
- * A query carries one RE2 expression for each tag, and a list of names. Agents of all releases,
- * and HashiCorp's, understand both. RE2 has no "not" and no "and", so the asker resolves such
+ * A query carries one RE2 expression for each tag, and a list of names. Agents of all releases, and
+ * HashiCorp's, understand both. RE2 has no "not" and no "and", so the originator resolves such
  * conditions with its list of members:
  *
  * | Conditions                           | Become                                                |
  * | ------------------------------------ | ----------------------------------------------------- |
  * | one `=` on a tag                     | an anchored expression                                |
  * | `!=`, or several, on a tag           | a list of the values that match; if long, their names |
- * | a list of names, such as `web1\|db1` | these names, whether or not the asker knows them      |
+ * | a list of names, such as `web1\|db1` | these names, whether or not the originator knows them |
  * | others on the name                   | the names that match                                  |
  * | on the status                        | a list of statuses, which is not sent                 |
  */
@@ -32,7 +32,7 @@ import {
 /** The longest list of values. A query has 1,024 bytes, and only names can be split. */
 const VALUES_BYTES_MAX = 128;
 
-/** Whom a user wants to ask. All fields must hold. */
+/** The members that a user wants to query. A member must match all fields. */
 export interface QueryTargets {
   readonly where: readonly Condition[];
   /** HashiCorp's filters: expressions that must match somewhere in the values of tags. */
@@ -48,7 +48,7 @@ export interface QueryFilters {
   readonly nodes?: readonly string[];
   /** Whether `nodes` were chosen from the list of members, and not named by the user. */
   readonly areNodesMatched?: boolean;
-  /** Only members with one of these statuses are meant; absent for any. */
+  /** Only members with one of these statuses are targets; absent for any. */
   readonly statuses?: readonly string[];
 }
 
@@ -70,7 +70,8 @@ export function needForMembers(
 }
 
 /**
- * @param members all that the asker knows; may be empty unless `needForMembers` requires them
+ * @param members all members that the originator knows; may be empty unless `needForMembers`
+ *   requires them
  * @param compile may be `undefined` if all expressions are plain
  * @throws {SyntaxError} if an expression is malformed or too large
  */
@@ -131,7 +132,9 @@ export function listedNames(
   return undefined;
 }
 
-/** Separates the tags whose condition a query can carry from those that the asker must resolve. */
+/**
+ * Separates the tags whose condition a query can carry from those that the originator must resolve.
+ */
 function splitTags({ where, tags = [] }: QueryTargets): {
   carried: Map<string, string>;
   resolved: Map<string, Condition[]>;

@@ -14,9 +14,9 @@ import { RE2JS } from "re2js";
 import { EXPRESSION_SIZE_MAX, expressionSize } from "./expression.ts";
 
 /**
- * Compiles an expression to a function that tells whether a text contains a match.
+ * Compiles an expression to a function that tells whether a string contains a match.
  *
- * @throws {SyntaxError} in Go's words: `error parsing regexp: missing closing ]: ...`
+ * @throws {SyntaxError} with Go's wording: `error parsing regexp: missing closing ]: ...`
  */
 export function compileExpression(
   expression: string,

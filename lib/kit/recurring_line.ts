@@ -2,8 +2,8 @@
  * Rate-limits a log line that repeats as long as its cause lasts, such as a cable that is unplugged
  * for a night. The interval grows exponentially:
  *
- *     a line ──▶ logged; none for 1 s, then for 2 s, 4 s ... 60 s
- *     60 s without any ──▶ back to 1 s
+ *     a line ──▶ logged; then suppressed for 1 s, then for 2 s, 4 s ... 60 s
+ *     60 s without an occurrence ──▶ back to 1 s
  *
  * Each logged line says how many were left out before it.
  */

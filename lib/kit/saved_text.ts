@@ -1,26 +1,26 @@
 /**
- * Decodes a text that a person has saved, however the editor did it.
+ * Decodes a user-edited text file, whichever encoding and line endings the editor used.
  *
  *     UTF-8, UTF-16 with or without a byte-order mark     the same text
  *     CRLF                                                 a line feed
- *     another encoding, such as ISO 8859-1                 a mistake with its position
+ *     another encoding, such as ISO 8859-1                 an error with its position
  *
  * Every file that people write comes through here: replacing invalid bytes would silently
  * give a member or a tag another name than in the file.
  *
- * Not for: payloads, whose bytes are kept, and files that only the agent writes.
+ * This is not used for payloads, whose bytes are kept, or for files that only the agent writes.
  */
 
 import { utf8Bytes, utf8Text } from "./bytes.ts";
 
-/** What is wrong in a text that a person wrote, and where. */
+/** A syntax error in user-written text, with its position. */
 export class TextMistake extends SyntaxError {
   override name = "TextMistake";
 
   /**
-   * @param message what stands there; it never has a secret
-   * @param column in characters; like the line from 1
-   * @param remedy what would be right, for somebody who does not know the format
+   * @param message describes the error; it never contains a secret
+   * @param column in characters; 1-based, like `line`
+   * @param remedy the suggested fix, for users who do not know the format
    */
   constructor(
     message: string,

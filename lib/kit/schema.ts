@@ -1,6 +1,6 @@
 /**
- * Schemas of JSON that others send: clients, members and files. One schema gives the type
- * of a value, its check, and the description in `/openapi.json`.
+ * Schemas of JSON that others send: clients, members and files. One schema gives the type of a
+ * value, its validation, and the description in `/openapi.json`.
  *
  *     const BODY = object({ name: text("Name of the event") });
  *     type Body = ValueOf<typeof BODY>; // { readonly name: string }
@@ -112,7 +112,7 @@ export function list<T>(
   };
 }
 
-/** An object with any names, and values of one kind. */
+/** An object with arbitrary keys, whose values all have one schema. */
 export function record<T>(
   values: Schema<T>,
   about: string,
@@ -173,11 +173,10 @@ const ESCAPE =
 const SURROGATE = /\\ud[89a-f]/i;
 
 /**
- * As `JSON.parse`, but each escaped lone surrogate becomes U+FFFD, also in keys. Gossip and
- * files replace such a half of a character too, so a text that kept it would differ from its own
- * copy there.
+ * As `JSON.parse`, but each escaped lone surrogate becomes U+FFFD, also in keys. Gossip and files
+ * replace lone surrogates too, so a string that kept one would differ from its own copy there.
  *
- * @throws {SyntaxError} if the text is no JSON
+ * @throws {SyntaxError} if the text is not valid JSON
  */
 export function parseJson(text: string): ReturnType<typeof JSON.parse> {
   if (!SURROGATE.test(text)) return JSON.parse(text);
@@ -205,9 +204,9 @@ export function decodeJson<T>(
 }
 
 /**
- * What is wrong with a value, as a sentence for the person who wrote it.
+ * Validates a value, and returns the first validation error as a sentence for the user.
  *
- * @param where the path of the value, such as `tags.role`; empty for all of it
+ * @param where the path of the value, such as `tags.role`; empty for the root
  * @returns `undefined` if the value is valid
  */
 export function mistakeIn(
@@ -292,7 +291,7 @@ function mistakeInObject(
   return undefined;
 }
 
-/** The end of a sentence about an unknown name: the one meant, or all that exist. */
+/** The end of an error message about an unknown name: the closest match, or all known names. */
 export function suggestion(name: string, known: readonly string[]): string {
   const meant = nearest(name, known);
   if (meant !== undefined) return `did you mean ${meant}?`;

@@ -1,13 +1,12 @@
 /**
- * Hides what is probably a secret in a text that people see: in the log, and in the output
- * of `serf agent -check`, which people paste into tickets.
+ * Redacts probable secrets in user-visible text: in the log, and in the output of
+ * `serf agent -check`, which people paste into tickets.
  *
  *     curl -H 'X-Key: a1b2' http://10.0.0.1/?t=c3     curl -H 'X-Key: ***' http://10.0.0.1/?***
  *     PGPASSWORD=a1b2 backup --token c3               PGPASSWORD=*** backup --token ***
  *
  * Secrets are recognized only by the name before them, so this is not access control. Callers
- * without the right to see a command line get only its program
- * (`lib/access/command_line.ts`).
+ * without permission to see a command line get only its program (`lib/access/command_line.ts`).
  */
 
 /** Matches the names of headers, arguments and URL parameters that usually hold a secret. */
@@ -18,12 +17,12 @@ const HIDDEN = "***";
 const NAME = `[\\w-]*(?:${SECRET_NAME.source})[\\w-]*(?<!file|path|dir)`;
 const VALUE = `"[^"]*"|'[^']*'|(?:(?:bearer|basic) +)?[^\\s"']+`;
 
-/** What stands before a secret, and the secret. */
+/** Each pattern captures the prefix before a secret, and then matches the secret. */
 const SECRETS: readonly RegExp[] = [
   // The user and the query of a URL.
   /(:\/\/)[^\s/?#"'@]+(?=@)/g,
   /(:\/\/[^\s?"']+\?)[^\s"']+/g,
-  // Of curl and others.
+  // The header and user flags of curl and similar programs.
   /((?:^|\s)(?:-H|--header)[\s=]*["']?[\w-]+:\s*)[^"']+/g,
   /((?:^|\s)(?:-u|--user)[\s=]*["']?[^\s:"']+:)[^\s"']+/g,
   // TOKEN=..., "token": "...", --token=... and --token ...
@@ -57,7 +56,7 @@ export function withoutSecretsIn(value: unknown, key = ""): unknown {
       if (typeof item !== "string" || !/^-[\w-]+$/.test(flag)) {
         return withoutSecretsIn(item, key);
       }
-      // An argument may belong to the one before it.
+      // An argument may be the value of the flag before it.
       return withoutSecrets(`${flag} ${item}`).slice(flag.length + 1);
     });
   }

@@ -17,8 +17,7 @@
  * `conditions.ts` reads and checks what users write, `selection_advice.ts` explains a surprising
  * result, and `query_filters.ts` converts conditions for a query.
  *
- * Not for: queries that arrive from peers (`lib/serf/query/filter.ts`), whose work is
- * limited for each peer.
+ * Queries from peers are filtered by `lib/serf/query/filter.ts`, which limits the work per peer.
  *
  * Source: serf, `cmd/serf/command/agent/ipc.go`, `filterMembers`.
  */
@@ -42,7 +41,7 @@ const TOO_LARGE = "error parsing regexp: expression too large";
 const KEPT_SIZE_MAX = 512;
 
 /**
- * Most work for filtering a list, in the same units: a few seconds at worst. Enough to match
+ * Maximum work for filtering a list, in the same units: a few seconds at worst. Enough to match
  * `^web-[0-9]{1,3}-(a|b|c)[0-9]{1,20}$` against 65,536 names of 20 characters.
  */
 const WORK_MAX = 524_288;
@@ -66,7 +65,10 @@ export interface Selection {
   readonly name?: string;
   readonly status?: string;
   readonly tags?: ReadonlyMap<string, string>;
-  /** The conditions that the other fields cannot hold: negated ones, and further ones on a key. */
+  /**
+   * The conditions that the other fields cannot hold: negated conditions, and additional conditions
+   * on the same key.
+   */
   readonly more?: readonly Condition[];
 }
 
@@ -127,7 +129,7 @@ export function conditionsOf(
   ];
 }
 
-/** The tag that a key means; `undefined` for `name` and `status`. */
+/** The tag that a key refers to; `undefined` for `name` and `status`. */
 export function tagOf(key: string): string | undefined {
   return key.startsWith(TAG_PREFIX) ? key.slice(TAG_PREFIX.length) : undefined;
 }
@@ -176,7 +178,7 @@ export function isLongList(condition: Condition): boolean {
     namesIn(condition) !== undefined;
 }
 
-/** The same text for equal selections, and only for those. It is stored on disk. */
+/** A string that is equal for two selections exactly if they are equal. It is stored on disk. */
 export function selectionKey(
   { name, status, tags, more = [] }: Selection,
 ): string {
@@ -219,15 +221,14 @@ export function statusWarning(
 }
 
 /**
- * The members that a selection has, in their order.
+ * Returns the members that match a selection, in their original order.
  *
- * All are filtered in one go, and nothing else runs meanwhile, so the work is limited: each
- * distinct text is matched once, and an expression that is too large for so many texts is
- * refused.
+ * Filtering blocks the event loop, so the work is limited: each distinct string is matched once,
+ * and an expression that is too large for so many strings is refused.
  *
  * @param compile may be `undefined` unless `needsCompiler`
- * @param options.isWhole with false, an expression may match a part of a text
- * @param options.isGrouped with false, an expression stands between `^` and `$` unchanged
+ * @param options.isWhole with false, an expression may match a part of a string
+ * @param options.isGrouped with false, an expression is placed between `^` and `$` unchanged
  * @throws {SyntaxError} when an expression is malformed, or costs too much work
  */
 export function filterMembers<T extends Selectable>(

@@ -23,7 +23,9 @@ export interface Known {
   readonly compile: CompileExpression;
 }
 
-/** Habits from other tools, each with the correction of an expression. */
+/**
+ * Syntax that users carry over from other tools, each with a function that corrects the expression.
+ */
 const HABITS: readonly (readonly [
   reason: string,
   correct: (expression: string) => string,
@@ -57,7 +59,7 @@ export function whyNobody(
     : ["Each condition matches some members, but no member matches them all."];
 }
 
-/** Warns of `.*` that takes members without the tag, and of `!=` that is probably misspelled. */
+/** Warns of `.*` that selects members without the tag, and of `!=` that is probably misspelled. */
 export function selectionWarnings(
   conditions: readonly Condition[],
   known: Known,
@@ -93,9 +95,9 @@ export function mayTakeUntagged(
 
 /**
  * Refuses a `!=` that excludes no member only because it is written wrongly, such as
- * `role!=web,db`. It would run handlers on just the members that it was meant to spare.
+ * `role!=web,db`. It would run handlers on just the members that it was meant to exclude.
  *
- * @throws {RangeError} with the right form
+ * @throws {RangeError} with the corrected condition
  */
 export function requireExclusions(
   conditions: readonly Condition[],

@@ -6,7 +6,7 @@
 import { parseIp } from "./address.ts";
 import { quoteText } from "./quote.ts";
 
-/** The name of a host. Programs take a leading "-" for a flag. */
+/** A host name. It must not begin with "-", which programs would interpret as a flag. */
 const HOST = /^\w[\w.-]{0,252}$/;
 /** The accepted spellings of yes and no. */
 const YES = ["yes", "true", "1", "on"];
@@ -20,7 +20,7 @@ export function isYes(text: string | undefined): boolean {
 }
 
 /**
- * Lists the tags `backup` and `drain` whose value means yes but is not spelled `yes`, for a log
+ * Lists the `backup` and `drain` tags whose value means yes but is not spelled `yes`, for a log
  * line. Empty if there are none.
  */
 export function looseYesTags(tags: ReadonlyMap<string, string>): string {
@@ -30,7 +30,7 @@ export function looseYesTags(tags: ReadonlyMap<string, string>): string {
   }).join(" and ");
 }
 
-/** Whether a text is a host name or an IP address, as the tag `addr` requires. */
+/** Whether a string is a host name or an IP address, as the `addr` tag requires. */
 export function isAddress(text: string): boolean {
   return HOST.test(text) || parseIp(text) !== undefined;
 }

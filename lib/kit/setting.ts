@@ -1,6 +1,6 @@
 /**
- * The declaration of a setting, a *row* in a table of settings. Types, defaults, keys in files,
- * flags, help, validation and documentation are all derived from it.
+ * The definition of a setting. Types, defaults, keys in files, flags, help, validation and
+ * documentation are all derived from it.
  *
  * Each table is next to the code that uses it: `lib/serf/config.ts` has the settings of the engine.
  * `lib/agent/config/table.ts` combines the tables.
@@ -13,22 +13,22 @@ export interface PlainValues {
   readonly text: string;
   readonly boolean: boolean;
   readonly integer: number;
-  /** Milliseconds; written as a text such as `1m30s`. */
+  /** Milliseconds; written as a string such as `1m30s`. */
   readonly duration: number;
-  /** Sources are appended. */
+  /** Values from several configuration sources are concatenated. */
   readonly list: readonly string[];
-  /** Sources are merged by name. */
+  /** Values from several configuration sources are merged by key. */
   readonly map: ReadonlyMap<string, string>;
-  /** Objects whose readers check them; sources are appended. */
+  /** Objects that their own validators check. Values from several sources are concatenated. */
   readonly objects: readonly ReadonlyMap<string, JsonRead>[];
 }
 
-/** @typeParam Values the kinds that there are, and their types */
+/** @typeParam Values the available kinds, and their types */
 export type SettingRow<Values = PlainValues> =
   & {
     readonly [Kind in keyof Values]: {
       readonly kind: Kind;
-      /** Empty, zero or false unless given. */
+      /** Empty, zero or false if omitted. */
       readonly default?: Values[Kind];
     };
   }[keyof Values]
@@ -39,35 +39,43 @@ export type SettingRow<Values = PlainValues> =
     readonly foreignKeys?: readonly string[];
     /** Its flag as the help shows it. Without `=`, the default follows. */
     readonly flag?: string;
-    /** What a value must be, as the end of a sentence; that of its kind unless given. */
+    /**
+     * Describes a valid value, as the end of a sentence. Defaults to the description of its kind.
+     */
     readonly takes?: string;
-    /** What one item is called, if they are objects. */
+    /** The noun for one item, if the items are objects. */
     readonly item?: string;
-    /** The fields of an item that is an object, and their types, if the file's reader checks them. */
+    /**
+     * The fields of an item that is an object, and their types, if the configuration file parser
+     * validates them.
+     */
     readonly fields?: ReadonlyMap<string, "string" | "int">;
-    /** The one of `fields` that must not be missing or empty. */
+    /** The field in `fields` that must not be missing or empty. */
     readonly requiredField?: string;
     /** What it does, for documentation and help; without the last period. */
     readonly effect: string;
-    /** The same for the help, where the flag needs other words. */
+    /** Replaces `effect` in the help, if the flag needs different wording. */
     readonly help?: string;
     /**
-     * Whether an empty text in a later file turns the feature off. For other settings it has no
-     * effect: generated files contain empty texts for unset variables, and those must not remove a
-     * key, a name or a snapshot.
+     * Whether an empty string in a later file turns the feature off. For other settings it has no
+     * effect: generated files contain empty strings for unset variables, and those must not remove
+     * a key, a name or a snapshot.
      */
     readonly isClosedByEmptyText?: true;
     /** Smallest value that a file may have. */
     readonly min?: number;
     /** Whether the value is never printed. */
     readonly isSecret?: true;
-    /** What is in the file that it names, if others must not read it. */
+    /**
+     * Describes the contents of the file that the setting names, if other users must not read that
+     * file.
+     */
     readonly holds?: string;
-    /** What the agent must still be allowed to do when it is up, if this is set. */
+    /** The runtime permissions that the agent must keep after startup if this setting is used. */
     readonly needs?: readonly ("read" | "write" | "run")[];
     /**
      * How a new value takes effect in a running agent. There is no default, so that the author of a
-     * row must decide.
+     * definition must decide.
      *
      * - `reload`: a reload passes it to the `reload` of the code that uses it.
      * - `reopening`: a reload closes the part that declares it, and opens it again.
@@ -80,11 +88,12 @@ export type SettingRow<Values = PlainValues> =
      */
     readonly limitsAccess?: true;
     /**
-     * The protection that it gives. An agent does not start if the setting stands in text that is not read, unless
-     * another one with the same `guard` is set. A port that stays closed without it needs none.
+     * The protection that the setting provides. An agent refuses to start if the setting appears in
+     * configuration text that is ignored, unless another setting with the same `guard` is set. No
+     * guard is needed if the port stays closed without the setting.
      */
     readonly guard?: Guard;
-    /** How other agents are kept from writing the file or folder that it names. */
+    /** How other agents are kept from writing the file or directory that it names. */
     readonly lock?: PathLock;
     readonly isIgnored?: true;
   };
@@ -100,7 +109,7 @@ export type Guard =
 export type PathLock =
   /** A second agent with this file does not start. */
   | { readonly kind: "file" }
-  /** The same for a folder, which the agent creates. `name` names the lock file in it. */
+  /** The same for a directory, which the agent creates. `name` names the lock file in it. */
   | { readonly kind: "folder"; readonly name: string }
   /** A second agent only reads this file. `effect` is the consequence there, as a clause. */
   | { readonly kind: "shared"; readonly effect: string };
@@ -108,7 +117,7 @@ export type PathLock =
 /** The value of `takes` for a setting that names a file. */
 export const PATH = "a path";
 
-/** A row of an engine, which needs a value even if no user has given one. */
+/** The definition of an engine setting, which must have a default. */
 export type EngineRow = SettingRow & { readonly default: unknown };
 
 type EngineRows = Readonly<Record<string, EngineRow>>;
@@ -126,7 +135,7 @@ export function defaultsOf<Rows extends EngineRows>(
   return Object.fromEntries(entries);
 }
 
-/** The values of some rows, without all the others. */
+/** Returns only the values of the given settings. */
 export function pickValues<Rows extends EngineRows>(
   rows: Rows,
   values: ValuesOf<Rows>,

@@ -4,21 +4,24 @@
  *     sh -c "kill -HUP 1"       sh, -c, kill -HUP 1
  *     a\ b 'c d'e               a b, c de
  *
- * What only a shell can do is reported, not done: `&&`, `|`, `>`, `$X`, `*`.
+ * Syntax that needs a shell is reported, not interpreted: `&&`, `|`, `>`, `$X`, `*`.
  *
  * Source: POSIX.1-2017, Shell Command Language, 2.2 (quoting) and 2.3 (words).
  */
 
 export interface ShellWords {
-  /** Characters that only a shell understands stand for themselves. */
+  /** The words. Shell metacharacters are kept literally. */
   readonly words: readonly string[];
-  /** The first of these characters; absent if no shell is needed. */
+  /** The first shell metacharacter; absent if no shell is needed. */
   readonly shellChar?: string;
 }
 
-/** A piece of a text: white space, quotes, an escaped character, or any other one. */
+/** One token: white space, a quoted string, an escaped character, or any other character. */
 const PIECES = /([ \t]+)|\\\n|\\([^])|'([^']*)'|"((?:[^"\\]|\\[^])*)"|([^])/g;
-/** Has a meaning wherever it is not quoted, or only where a word begins. */
+/**
+ * Shell metacharacters: `OPERATOR` wherever it is unquoted, `WORD_OPERATOR` only at the start of a
+ * word.
+ */
 const OPERATOR = /[\n|&;<>()$`*?[]/;
 const WORD_OPERATOR = /[#~]/;
 
@@ -55,7 +58,7 @@ export function shellWords(text: string): ShellWords {
   return { words, ...(shellChar !== undefined && { shellChar }) };
 }
 
-/** Quotes a text so that `sh` takes it for one word. */
+/** Quotes a string so that `sh` treats it as one word. */
 export function quoteForShell(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,15 +1,15 @@
 /**
- * Cuts texts, but never in the middle of a character.
+ * Truncates strings, but never in the middle of a character.
  *
- * `slice` counts UTF-16 units, and an emoji has two. Half of one is no valid text: JSON writes
- * it as `\ud83d`, which other programs refuse to print.
+ * `slice` counts UTF-16 units, and an emoji has two. A lone surrogate is not valid Unicode: JSON
+ * writes it as `\ud83d`, which other programs refuse to print.
  */
 
 /** Longer than the name of any member, and than the address of any machine, characters. */
 const LENGTH_MAX = 512;
 
 /**
- * The beginning of a text, without splitting a surrogate pair.
+ * The beginning of a string, without splitting a surrogate pair.
  *
  * @param lengthMax in UTF-16 units
  */
@@ -19,7 +19,7 @@ export function cutText(text: string, lengthMax: number): string {
 }
 
 /**
- * Cuts a text for a log line or a message, and marks the cut with dots.
+ * Cuts a string for a log line or a message, and marks the cut with dots.
  *
  * @param lengthMax of the text without the dots at its end
  */

@@ -5,7 +5,7 @@
  * garbage collection. A view into a shared buffer takes 100 bytes, and a string 16.
  */
 
-/** The most bytes that are passed to one call, whose arguments all lie on the stack. */
+/** Maximum number of bytes that are passed to one call, whose arguments all lie on the stack. */
 const ARGUMENTS_MAX = 8_192;
 
 /** Stores bytes as a string with one character for each. */
@@ -54,7 +54,7 @@ export class SharedBuffer {
     return copy;
   }
 
-  /** The bytes of which `packBytes` has made a text. */
+  /** The inverse of `packBytes`. */
   unpack(text: string): Uint8Array {
     const bytes = this.take(text.length);
     for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);

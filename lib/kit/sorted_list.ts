@@ -1,16 +1,16 @@
 /**
  * A list that stays sorted while thousands of items come and go.
  *
- * A single array would move half of its items each time. This one is cut into pieces, so that
- * only a few dozen move.
+ * A single array would move half of its items each time. This one is cut into chunks, so that only
+ * a few dozen move.
  */
 
-/** Longest piece; a longer one is cut in half. */
+/** Longest chunk; a longer one is cut in half. */
 const PIECE_MAX = 64;
 
 export class SortedList<T> {
   readonly #isBefore: (a: T, b: T) => boolean;
-  /** None is empty, unless it is the only one. */
+  /** No chunk is empty, unless it is the only chunk. */
   readonly #pieces: T[][] = [[]];
 
   /** @param isBefore a total order: no two items are equal */
@@ -38,7 +38,7 @@ export class SortedList<T> {
     this.#pieces.splice(at + 1, 0, piece.splice(PIECE_MAX / 2));
   }
 
-  /** Takes out an item that is in the list. */
+  /** Removes an item that is in the list. */
   delete(item: T): void {
     const at = this.#pieceOf(item);
     const piece = this.#pieces[at] as T[];
@@ -69,7 +69,7 @@ export class SortedList<T> {
     return count === 0 ? undefined : piece[count - 1];
   }
 
-  /** The piece in which an item is, or belongs. */
+  /** The chunk in which an item is, or belongs. */
   #pieceOf(item: T): number {
     const pieces = this.#pieces;
     if (pieces.length === 1) return 0;
@@ -78,7 +78,7 @@ export class SortedList<T> {
   }
 }
 
-/** How many items at the beginning pass a test that fails for all after them. */
+/** Counts the leading items that pass a test. All later items must fail it. */
 export function countWhile<T>(
   items: readonly T[],
   passes: (item: T) => boolean,

@@ -1,5 +1,5 @@
 /**
- * Strips characters from both ends of a text, in linear time.
+ * Strips characters from both ends of a string, in linear time.
  *
  * A regular expression such as `/ +$/` starts again at each character of each run inside the text.
  * With untrusted input, that can take minutes.

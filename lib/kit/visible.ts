@@ -7,12 +7,11 @@
  * characters by the escapes of Go's `%q`, without quotation marks: `\x1b`, `\n`,
  * `\u202e`.
  *
- * They escape control characters (C0, DEL, C1), line and paragraph separators, and
- * characters that change the direction of text. Everything else stays: all
- * languages, joiners, emoji, and tabs, which only move the cursor forward. A
- * backslash also stays, because scripts match texts that contain one. So `\n` may
- * have been a line feed or two typed characters; both are harmless. Applying a
- * function twice changes nothing.
+ * They escape control characters (C0, DEL, C1), line and paragraph separators, and characters that
+ * change the direction of text. Everything else stays: all languages, joiners, emoji, and tabs,
+ * which only move the cursor forward. A backslash also stays, because scripts match strings that
+ * contain one. So `\n` may have been a line feed or two typed characters; both are harmless.
+ * Applying a function twice changes nothing.
  *
  * From DEL up the escape is `\u007f`, which is also valid JSON: a document with all
  * lower control characters escaped keeps its meaning.
@@ -20,7 +19,10 @@
 
 import { quoteText } from "./quote.ts";
 
-/** Characters that are always escaped. Line feeds, and returns before them, are not here. */
+/**
+ * Characters that are always escaped. Line feeds, and carriage returns before them, are not
+ * included.
+ */
 const CONTROLS =
   // deno-lint-ignore no-control-regex -- these are what is looked for
   /[\0-\x08\v\f\x0e-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]|\r(?!\n)/g;
@@ -82,7 +84,7 @@ function escapeChar(char: string): string {
   return char === "\x7f" ? "\\u007f" : quoteText(char).slice(1, -1);
 }
 
-/** Most names in a line. */
+/** Maximum number of names in a line. */
 const NAMES_MAX = 8;
 
 /** The first names of a list, in a line: `a, b and 12 more`. */

@@ -1,5 +1,5 @@
 /**
- * Lets an agent report disk errors to `serf doctor -all` at another member.
+ * Lets an agent report disk errors to `serf doctor -all` on another member.
  *
  * The agent searches its own log instead of testing the disk, because another
  * member's query must not make it write. It reports only the system's error

@@ -26,13 +26,12 @@ import { visibleEntry } from "../kit/visible.ts";
 import { jsonLogLine, textLogLine } from "./line.ts";
 import { type LoggedProblem, RecentProblems } from "./recent_problems.ts";
 
-/** The most lines that are kept for monitors which connect later. */
+/** Maximum number of lines that are kept for monitors which connect later. */
 export const MONITOR_LINES_MAX = 512;
 const GATED_LINES_MAX = 4_096;
 /**
- * The most characters of an entry; longer entries are cut. Clients can make us
- * log text that is almost as long as a request, and the ring buffer would keep
- * it.
+ * Maximum number of characters of an entry; longer entries are cut. Clients can make us log text
+ * that is almost as long as a request, and the ring buffer would keep it.
  */
 const ENTRY_LENGTH_MAX = 16_384;
 const STDOUT_PREFIX = "    ";
@@ -96,10 +95,7 @@ export class AgentLog {
     this.#rank = logLevelRank(options.level);
   }
 
-  /**
-   * Logs a text that begins with its component, as in `agent: Received event:
-   * ...`.
-   */
+  /** Logs a message that begins with its component, as in `agent: Received event: ...`. */
   log(level: LogLevel, text: string): void {
     const atMs = this.#options.now();
     const rank = logLevelRank(level);

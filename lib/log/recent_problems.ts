@@ -11,7 +11,7 @@ import type { LogLevel } from "../kit/log.ts";
 import { putNewest } from "../kit/newest.ts";
 
 const RECENT_MS = 600_000;
-/** The most distinct entries for each level. */
+/** Maximum number of distinct entries for each level. */
 const ENTRIES_MAX = 16;
 /**
  * How many characters of two entries are compared to decide whether they are
@@ -21,7 +21,7 @@ const COMPARED_MAX = 256;
 
 type Entry = Pick<LoggedProblem, "line">;
 
-/** The latest of several entries that say the same. */
+/** The latest of several entries with the same message. */
 export interface LoggedProblem {
   readonly line: string;
   /** How often it was logged without a gap of ten minutes. */

@@ -1,8 +1,8 @@
 /**
- * The only place that starts processes. It knows which children the runtime waits for, and
- * what to do if our working directory is gone.
+ * The only place that starts processes. It tracks which children the runtime waits for, and handles
+ * a deleted working directory.
  *
- * Not for time limits, process groups and output: `lib/net/program.ts` adds them.
+ * `lib/net/program.ts` adds time limits, process groups and output handling.
  */
 
 /** By this time after its start, an agent has usually become idle, ms. */
@@ -22,13 +22,13 @@ export function startChild(
   const child = commandOf(path, options).spawn();
   pids.add(child.pid);
   const forget = () => pids.delete(child.pid);
-  // The caller handles an error of the status.
+  // The caller handles a rejection of `status`.
   child.status.then(forget, forget);
   return child;
 }
 
 /**
- * Runs a tool of the system that answers at once, such as `ps`, and blocks until it has ended.
+ * Runs a short-lived system tool, such as `ps`, and blocks until it has ended.
  *
  * @returns its standard output; `undefined` if it cannot be run
  */

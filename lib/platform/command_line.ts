@@ -74,6 +74,6 @@ export async function showCommandLine(
     line.set(typed);
     await memcpy(begin, line, BigInt(line.length));
   } catch {
-    // The long line stays.
+    // `ps` keeps showing the original command line.
   }
 }

@@ -1,12 +1,12 @@
 /**
- * What the library needs of the run-time: sockets, files, and a few facts about the machine.
+ * The runtime interface that the library needs: sockets, files, and a few facts about the machine.
  *
  * `deno.ts` and `node.ts` export the same functions, and `mod.ts` chooses between them. The
  * types are the part of Deno's own that we use, so Deno's objects need no wrapper.
  *
- * Errors of the system have its code, such as `ECONNREFUSED`, in `code`.
+ * System errors have their error code, such as `ECONNREFUSED`, in `code`.
  *
- * Not for the agent's own parts, which run on Deno alone.
+ * The agent's own parts run only on Deno, and do not need this interface.
  */
 
 /** An address as the system reports it; `lib/net/system_address.ts` makes it readable. */
@@ -23,9 +23,9 @@ export interface UdpAddress extends NetAddress {
 export interface Conn extends Disposable {
   /** @returns how many bytes were read, `null` at the end */
   read(into: Uint8Array): Promise<number | null>;
-  /** @returns how many bytes were taken, perhaps not all */
+  /** @returns how many bytes were written, perhaps not all */
   write(bytes: Uint8Array): Promise<number>;
-  /** Tells the peer that nothing follows. */
+  /** Half-closes the connection: the peer reads the end of the stream. */
   closeWrite(): Promise<void>;
   /** Ends pending reads. */
   close(): void;
@@ -42,7 +42,7 @@ export interface TlsOptions {
   readonly hostname: string;
   /** Certificates in PEM that may sign it, besides those that the runtime knows. */
   readonly certificates: readonly string[];
-  /** Ends the handshake. */
+  /** Aborts the handshake. */
   readonly signal: AbortSignal;
 }
 
@@ -55,7 +55,7 @@ export interface TcpListener {
 
 export interface UdpConn {
   readonly addr: NetAddress;
-  /** Waits for a packet. The result is a view of the given buffer. */
+  /** Waits for a packet. The result may be a view of the given buffer. */
   receive(into: Uint8Array): Promise<[Uint8Array, NetAddress]>;
   send(bytes: Uint8Array, to: UdpAddress): Promise<number>;
   close(): void;
@@ -125,11 +125,11 @@ export interface Platform {
   hasDualStack(): boolean;
   connectTcp(to: NetAddress, signal: AbortSignal): Promise<TcpConn>;
   connectUnix(path: string): Promise<Conn>;
-  /** Speaks TLS over a connection, which it owns from now on. */
+  /** Upgrades a connection to TLS, and takes ownership of it. */
   startTls(conn: TcpConn, options: TlsOptions): Promise<Conn>;
   /**
-   * `fetch` on connections of its own, which also trusts these certificates in PEM. Node's
-   * `fetch` has no such options, so there it is the usual one.
+   * `fetch` on connections of its own, which also trusts these certificates in PEM. Node's `fetch`
+   * has no such options, so on Node this is plain `fetch`.
    */
   fetchWith(
     url: string,
@@ -146,10 +146,10 @@ export interface Platform {
   fetcherOf(socketPath: string): SocketFetcher;
 
   hostName(): string;
-  /** @throws {Error} if the system does not tell, such as without netlink sockets */
+  /** @throws {Error} if the system cannot list them, for example without netlink sockets */
   localAddresses(): readonly LocalAddress[];
   /**
-   * Reads files of the Linux kernel, one after another, as far as they exist; `undefined` on
+   * Reads files of the Linux kernel, one after another, skipping missing files; `undefined` on
    * other systems, and if none can be read.
    */
   readSystemFile(...paths: readonly string[]): string | undefined;

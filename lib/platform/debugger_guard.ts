@@ -1,5 +1,5 @@
 /**
- * Keeps the runtime's debugger shut.
+ * Keeps the runtime's debugger disabled.
  *
  * On SIGUSR1 Deno opens its debugger on 127.0.0.1:9229, where any user of the machine
  * can run code as the user of this process. Neither a flag nor a listener prevents this.
@@ -10,7 +10,7 @@
  *       └─ here, before the rest of the program:
  *          1. our handler      from now on Deno receives no signal
  *          2. a listener       makes Deno install its handler, once per process
- *          3. our handler      replaces it for good
+ *          3. our handler      replaces it permanently
  *
  * Without the second step Deno would install its handler half a second later, over ours.
  * The signal is not ignored, because child processes would inherit that, and a shell

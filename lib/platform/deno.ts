@@ -19,7 +19,7 @@ const SYSTEM_ERROR = /^(.*?) \(os error \d+\)/;
 // --- Sockets -------------------------------------------------------------------
 
 export function checkUdp(): void {
-  // Deno has this function only with its flag.
+  // Deno has this function only with `--unstable-net`.
   if (typeof Deno.listenDatagram === "function") return;
   throw new Error(
     'Cannot use UDP without "unstable": ["net"] in deno.json, or --unstable-net',
@@ -35,8 +35,8 @@ export async function listenUdp(at: NetAddress): Promise<UdpConn> {
 }
 
 /**
- * We use `Deno.listenDatagram`, because `node:dgram` loses most packets above
- * about 4,000 a second here, and needs three times the processor time.
+ * We use `Deno.listenDatagram`, because `node:dgram` loses most packets above about 4,000 a second
+ * here, and needs three times the CPU time.
  */
 export function bindUdp({ hostname, port }: NetAddress): UdpConn {
   const conn = Deno.listenDatagram({ transport: "udp", hostname, port });
@@ -75,9 +75,9 @@ function takesBothFamilies(): boolean {
 }
 
 /**
- * If its signal comes just as the connection is made, `Deno.connect` of 2.9.6 calls
- * `throwIfAborted` and forgets the socket. So it gets a signal that never throws, and we look
- * at the real one ourselves.
+ * If the abort signal fires just as the connection is made, `Deno.connect` of 2.9.6 calls
+ * `throwIfAborted` and leaks the socket. So it gets a signal that never throws, and we check the
+ * real signal ourselves.
  */
 export async function connectTcp(
   { hostname, port }: NetAddress,
@@ -141,7 +141,7 @@ export async function fetchWith(
   try {
     return await fetch(url, { ...init, client });
   } finally {
-    // The connection of the answer stays until its body is read.
+    // The connection stays open until the response body is read.
     client.close();
   }
 }
@@ -199,7 +199,7 @@ export function reportError(error: unknown): void {
 }
 
 export function systemMessage(error: unknown): string | undefined {
-  // Some callers have taken the beginning off the message.
+  // Some callers have stripped the message's prefix.
   const message = error instanceof Error ? error.message : String(error);
   return SYSTEM_ERROR.exec(message)?.[1];
 }

@@ -1,6 +1,6 @@
 /** The system's C library, for the few calls that Deno does not offer. */
 
-/** Where the C library lies on the supported systems. */
+/** The paths of the C library on the supported systems. */
 export const LIBC_PATHS: readonly string[] = [
   "/lib/x86_64-linux-gnu/libc.so.6",
   "/lib/aarch64-linux-gnu/libc.so.6",

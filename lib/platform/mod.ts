@@ -1,8 +1,8 @@
 /**
  * The platform that the library runs on; `contract.ts` has the docs.
  *
- * The choice is made here only for the source itself, such as from JSR. The executable and
- * the npm package do without this file: see `build/bundle.ts` and `build/library.ts`.
+ * The choice is made here only when running from source, such as from JSR. The executable and the
+ * npm package do not use this file: see `build/bundle.ts` and `build/library.ts`.
  */
 
 import type { Platform } from "./contract.ts";

@@ -1,5 +1,5 @@
 /**
- * The limit of open files of this process, on Linux and macOS.
+ * This process's open file limit, on Linux and macOS.
  *
  * `deno run` raises the soft limit to the hard one at its start. An executable of
  * `deno compile` does not, and so begins with 1,024 under systemd and 256 on macOS.

@@ -6,8 +6,8 @@
  * takes 5 µs. Below that layer are the timers of Deno's core, which `AbortSignal.timeout`
  * uses directly: a call takes 0.3 µs. They behave the same, and so do their errors.
  *
- * The core is no public interface. So this happens only with the version of Deno that our
- * tests have run with; every other one keeps its own timers.
+ * The core is not a public interface. So this happens only with the version of Deno that our tests
+ * have run with; every other version keeps its own timers.
  */
 
 /** The version whose core is known. After an upgrade, see `test/platform/timers_test.ts`. */

@@ -1,8 +1,8 @@
 /**
  * Handles uncaught exceptions and unhandled rejections, which end the program (`cmd/mod.ts`).
  *
- * Every background promise has a `catch`. If a peer, a child or a file can make the work fail,
- * the `catch` logs that, and the agent continues. If only a bug of ours can, it calls
+ * Every background promise has a `catch`. If a peer, a child or a file can make the work fail, the
+ * `catch` logs that, and the agent continues. If only a bug in this program can, it calls
  * `reportError`, which leads here: an agent without one of its loops must not look healthy.
  */
 

@@ -1,7 +1,7 @@
 /**
  * The lowest layer of the Serf engine's shared state: settings, Lamport clocks, running requests
- * and the delivery of events. The roster and the queues need only this; `core.ts` adds them and the
- * SWIM layer.
+ * and the delivery of events. The member table and the queues need only this; `core.ts` adds them
+ * and the SWIM layer.
  */
 
 import { EngineCore } from "../kit/engine_core.ts";
@@ -31,7 +31,7 @@ export class StateError extends Error {
 }
 
 /**
- * Runs a request, and returns its refusal as a text instead of throwing it.
+ * Runs a request. If the request is rejected, returns the error message instead of throwing.
  *
  * @returns the message of a `RangeError` or `StateError`; `undefined` if the request succeeded
  */

@@ -6,8 +6,8 @@
  * nothing arrives for the quiescent period.
  *
  * - Members: the application gets the difference between what it knows of a member and the latest
- *   event (`changeOf`). If no single event can say that, the window ends before the latest event.
- *   So the application always sees a possible history.
+ *   event (`changeOf`). If no single event can express that difference, the window ends before the
+ *   latest event. So the application always sees a valid sequence of transitions.
  * - User events that allow coalescing: of each name, only the events with the newest Lamport time
  *   are delivered, sorted by time. A newer event that does not allow coalescing ends the window,
  *   whatever its name, because the order of events matters more than saving runs of a handler.
@@ -34,7 +34,9 @@ type Periods = Pick<
   | "userQuiescentPeriodMs"
 >;
 
-/** The periods of an agent. Source: serf `command/agent/command.go` (setupAgent). */
+/**
+ * The coalescing periods that the agent uses. Source: serf `command/agent/command.go` (setupAgent).
+ */
 export const AGENT_COALESCING: Periods = {
   coalescePeriodMs: 3_000,
   quiescentPeriodMs: 1_000,
@@ -42,7 +44,7 @@ export const AGENT_COALESCING: Periods = {
   userQuiescentPeriodMs: 1_000,
 };
 
-/** The most events that a window holds. A full window ends at once. */
+/** Maximum number of events that a window holds. A full window ends at once. */
 const HELD_MAX = 8_192;
 
 /** Decides what to hold and what to deliver, regardless of time. */
@@ -108,7 +110,9 @@ function isPresent(last: MemberEventType): boolean {
 export class MemberCoalescer implements Coalescer<MemberEvent> {
   /** The latest event of each member in this window, by name. */
   readonly #held = new Map<string, MemberChange>();
-  /** What the application knows of each member, by name. A reap removes the entry. */
+  /**
+   * The last state that the application has seen of each member, by name. A reap removes the entry.
+   */
   readonly #known = new Map<string, MemberChange>();
 
   get size(): number {

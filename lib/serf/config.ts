@@ -114,7 +114,8 @@ export interface SerfConfig {
    */
   readonly flapTimeoutMs: number;
   /**
-   * How long an intent waits for its member, ms: longer than gossip needs to reach everybody.
+   * How long an intent about an unknown member is buffered, ms: longer than gossip needs to reach
+   * all members.
    *
    * @default {300_000}
    */
@@ -148,24 +149,23 @@ export interface SerfConfig {
    */
   readonly queryBytesMax: number;
   /**
-   * Largest encoded answer that we send, and largest relayed one, bytes. Each is a datagram.
+   * Largest encoded response that we send, and largest relayed one, bytes. Each is a datagram.
    *
    * @default {1024}
    */
   readonly queryResponseBytesMax: number;
   /**
-   * Default duration of a query: this many gossip intervals, times
-   * ceil(log10(members + 1)). If it is too short, answers arrive too late; if it is
-   * too long, the asker waits longer than necessary for a member that does not
-   * answer.
+   * Default duration of a query: this many gossip intervals, times ceil(log10(members + 1)). If it
+   * is too short, answers arrive too late; if it is too long, the originator waits longer than
+   * necessary for a member that does not answer.
    *
    * @default {16}
    */
   readonly queryTimeoutMult: number;
   /**
-   * Whether the members vote if another node claims our name. The loser shuts down.
-   * If fewer than half of the members answer, neither does. Without a vote both go
-   * on, and each other member keeps the one that it met first.
+   * Whether the members vote if another node claims our name. The loser shuts down. If fewer than
+   * half of the members answer, neither does. Without a vote both keep running, and each other
+   * member keeps the node that it saw first.
    *
    * @default {true}
    */
@@ -178,7 +178,7 @@ export interface SerfConfig {
   readonly enableCoordinates: boolean;
   /**
    * Whether the driver saves the keyring. If so, each change is a `saveKeyring` output, and is
-   * confirmed to the asker after it was saved. If not, changes last as long as the engine. The
+   * confirmed to the originator after it was saved. If not, changes last as long as the engine. The
    * keyring itself is `swim.keyring`. A `SerfNode` never saves it, whatever this says.
    *
    * @default {false}
@@ -187,22 +187,23 @@ export interface SerfConfig {
   /** The last key rotation that this node knew of before its restart. */
   readonly keyRecord?: RotationRecord;
   /**
-   * Whether names with unusual characters are refused: our own at the start, and
-   * those of other members whenever they arrive (see `node_name.ts`). Other members
-   * may still accept them, and then see other members than we do. A join into a
-   * cluster that has such a member fails.
+   * Whether names with unusual characters are refused: our own at the start, and those of other
+   * members whenever they arrive (see `node_name.ts`). Other members may still accept them, and
+   * their member lists then differ from this node's. A join into a cluster that has such a member
+   * fails.
    *
    * @default {false}
    */
   readonly validateNodeNames: boolean;
   /**
-   * Our cluster: members whose tag `cluster` names another are refused; empty to accept all.
+   * The cluster name. Members whose `cluster` tag has a different value are refused; empty to
+   * accept all.
    *
    * @default {""}
    */
   readonly clusterName: string;
   /**
-   * Most broadcasts in each queue; beyond this, the most-sent one is dropped.
+   * Maximum number of broadcasts in each queue; beyond this, the most-sent one is dropped.
    *
    * @default {4096}
    */
@@ -235,7 +236,7 @@ export const SERF_PROTOCOL_MAX = 5;
 const USER_EVENT_BYTES_LIMIT = 9_216;
 const DAY_MS = 24 * 3_600_000;
 
-/** What the users of an agent can set, by the names in `SerfConfig`. */
+/** The settings that agent users can configure, keyed by their names in `SerfConfig`. */
 export const SERF_SETTINGS = {
   protocolVersion: {
     kind: "integer",

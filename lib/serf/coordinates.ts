@@ -1,5 +1,6 @@
 /**
- * Network coordinates of the members: our own, and those that others have told us.
+ * Network coordinates of the members: the local coordinate, and the coordinates received from
+ * peers.
  *
  * An ack to a direct ping carries the coordinate of the member that answers. Vivaldi needs only
  * this coordinate and the round-trip time, so coordinates cost no extra packets:
@@ -90,7 +91,7 @@ export class Coordinates {
     }
   }
 
-  /** Drops the coordinate of a member that was removed from the roster. */
+  /** Drops the coordinate of a member that was removed from the member table. */
   forget(peer: string): void {
     this.#vivaldi?.forget(peer);
     this.#peers.delete(peer);

@@ -1,6 +1,6 @@
 /**
- * What the mechanisms of the Serf engine share: settings, clocks, events, the member table, the
- * queues and the SWIM layer.
+ * The state shared by the components of the Serf engine: settings, clocks, events, the member
+ * table, the queues and the SWIM layer.
  */
 
 import type { CompileExpression } from "../kit/expression.ts";
@@ -24,18 +24,18 @@ export { refusalOf, type SerfState, StateError } from "./base.ts";
  */
 export interface SerfSeeds extends EngineSeeds {
   /**
-   * For the filters of queries. If absent, the output `compilerWanted` asks for it
-   * when a query first needs it, so that a driver can load it late.
+   * Compiles the regular expressions in query filters. If absent, the `compilerWanted` output
+   * requests it when a query first needs it, so that a driver can load it lazily.
    */
   readonly compileExpression?: CompileExpression;
-  /** Where to count; new metrics unless given. */
+  /** The metrics registry to use. By default, a new one is created. */
   readonly metrics?: Metrics;
   /**
    * The wall clock, ms since 1970. Answers to `_serf_why` and the snapshot use it, if it is given.
    */
   readonly wallMs?: () => number;
   /**
-   * The roster entries of the members in `formed`, for a simulated node that starts inside a
+   * The member table entries of the members in `formed`, for a simulated node that starts inside a
    * cluster. No join events are delivered for them.
    *
    * @internal

@@ -1,12 +1,12 @@
 /**
- * The Serf engine: one node of a cluster, as a state machine without input or output of its own.
+ * The Serf engine: one node of a cluster, as a state machine that performs no I/O.
  *
  * It contains a SWIM engine and adds what users see: statuses that distinguish a
  * leave from a failure, tags, user events, queries, and a common order of them in
  * the whole cluster. `lib/kit/engine.ts` has the contract with its driver. Every request that
  * returns an operation ends in exactly one `done` output.
  *
- * This file is what drivers and applications may call. `node.ts` connects the mechanisms, and
+ * This file is the public API for drivers and applications. `node.ts` connects the mechanisms, and
  * the rules are in their files.
  */
 
@@ -100,7 +100,7 @@ export type SerfView = Pick<
  * ```
  */
 export class SerfEngine implements Engine<Output> {
-  /** Everything that this node counts, with the SWIM layer. The driver may count here too. */
+  /** All metrics of this node, including the SWIM layer's. The driver may add its own. */
   readonly metrics: Metrics;
   readonly #core: SerfCore;
   readonly #node: Node;
@@ -124,8 +124,8 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Stops without telling the cluster. Held events are delivered, and running
-   * operations end with an error. A second call does nothing.
+   * Stops without notifying the cluster. Held events are delivered, and running operations end with
+   * an error. A second call does nothing.
    */
   shutdown(nowMs: number): void {
     this.#core.moment.nowMs = nowMs;
@@ -172,8 +172,8 @@ export class SerfEngine implements Engine<Output> {
   /**
    * Reports that a dial has failed.
    *
-   * @param failure drivers of earlier releases pass only a text, which never counts as a refused
-   * connection
+   * @param failure drivers of earlier releases pass only a string, which never counts as a refused
+   *   connection
    */
   handleDialFailed(
     id: StreamId,
@@ -186,7 +186,7 @@ export class SerfEngine implements Engine<Output> {
     this.#at(nowMs, () => this.#core.swim.handleDialFailed(id, given));
   }
 
-  /** Does everything that is due. */
+  /** Runs all timers that are due. */
   handleTimeout(nowMs: number): void {
     this.#core.moment.nowMs = nowMs;
     this.#core.swim.handleTimeout();
@@ -211,8 +211,8 @@ export class SerfEngine implements Engine<Output> {
   // --- Requests -------------------------------------------------------------
 
   /**
-   * Exchanges state with each of the addresses and, if one answers, tells the cluster
-   * that we are here. Joins run one after the other.
+   * Exchanges state with each of the addresses and, if one responds, broadcasts a join intent.
+   * Joins run one after the other.
    *
    * @param options `ignoreOld`: past user events are not delivered. `areSeeds`: the addresses come
    * from the configuration, and may be outdated
@@ -376,9 +376,9 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Asks every member, ourselves included. Acks and answers come as `queryReply`
-   * outputs. `done` follows at the deadline, or as soon as no member can still
-   * answer (see `running_query.ts`).
+   * Sends a query to every member, including this node. Acks and responses come as `queryReply`
+   * outputs. `done` follows at the deadline, or as soon as no member can still answer (see
+   * `running_query.ts`).
    *
    * @throws {RangeError} when it is too long, or a number is out of range
    * @throws {StateError} after a shutdown, when too many queries run, or when our
@@ -389,23 +389,26 @@ export class SerfEngine implements Engine<Output> {
     return this.#request("send a query", nowMs, () => queries.ask(params));
   }
 
-  /** Ends a query of ours early; the other members still answer it. */
+  /**
+   * Ends a query that this node originated before its deadline. Other members still respond to it.
+   */
   giveUpQuery(operation: OperationId, nowMs: number): void {
     this.#core.moment.nowMs = nowMs;
     this.#node.queries.giveUp(operation);
   }
 
   /**
-   * Ends a query for results as its deadline would: no more handlers begin, and members report what
-   * they have so far. Does nothing for other queries.
+   * Starts the final collection of a query for results, as its deadline would: no more handlers
+   * begin, and members report what they have so far. Does nothing for other queries.
    */
   wrapUpQuery(operation: OperationId, nowMs: number): void {
     this.#at(nowMs, () => this.#node.queries.wrapUp(operation));
   }
 
   /**
-   * Asks the sender of a query with `wantsResult` whether a handler may still begin. Call this
-   * unless the handler begins as soon as the query is delivered. After an error it must not begin.
+   * Requests a lease, which allows a handler to start, from the originator of a query with
+   * `wantsResult`. Call this unless the handler begins as soon as the query is delivered. If the
+   * operation ends with an error, the handler must not start.
    *
    * @throws {StateError} after a shutdown
    */
@@ -418,9 +421,9 @@ export class SerfEngine implements Engine<Output> {
    * Answers a query, once.
    *
    * @param query the event that carried it
-   * @throws {RangeError} when the answer is too long; a shorter one may follow
-   * @throws {StateError} when it was answered already, when its time is over, and
-   * after a shutdown
+   * @throws {RangeError} when the response is too long; a shorter one may follow
+   * @throws {StateError} when it was answered already, when its deadline has passed, and after a
+   *   shutdown
    */
   respond(query: QueryEvent, payload: Uint8Array, nowMs: number): void {
     const { queries } = this.#node;
@@ -428,16 +431,17 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Tells the asker of a query with `wantsResult` that a handler is running, or how it has ended.
-   * `respond` reports a success. Does nothing for other queries, or if the query has its result.
+   * Notifies the originator of a query with `wantsResult` that a handler is running, or how it has
+   * ended. `respond` reports a success. Does nothing for other queries, or if the query has its
+   * result.
    */
   report(query: QueryEvent, progress: Progress, nowMs: number): void {
     this.#at(nowMs, () => this.#node.queries.report(query, progress));
   }
 
   /**
-   * Installs, uses or removes a key at every member, or lists the keys of all. The
-   * `done` output carries a report. Each member checks the key itself.
+   * Installs, uses or removes a key on every member, or lists the keys of all members. The `done`
+   * output carries a report. Each member checks the key itself.
    *
    * @throws {StateError} after a shutdown, and when too many key requests wait
    */
@@ -451,8 +455,8 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Tests the network paths to a member, for two seconds at most, and changes nothing. The `done`
-   * output has no `trial` if the member is unknown.
+   * Runs a connectivity test of the network paths to a member, for two seconds at most, and changes
+   * nothing. The `done` output has no `trial` if the member is unknown.
    *
    * @throws {StateError} after a shutdown
    */
@@ -470,7 +474,7 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Answers `saveKeyring`.
+   * Reports the result of a `saveKeyring` output.
    *
    * @param error why the keys were not saved; `undefined` on success
    */
@@ -479,14 +483,17 @@ export class SerfEngine implements Engine<Output> {
     this.#at(nowMs, () => this.#node.queries.keyringSaved(saveId, error));
   }
 
-  /** Answers `compilerWanted`, and handles the queries that have waited. */
+  /**
+   * Supplies the compiler that `compilerWanted` requested, and handles the queries that were
+   * waiting for it.
+   */
   provideCompiler(compile: CompileExpression, nowMs: number): void {
     if (this.#core.state === "shutdown") return;
     this.#at(nowMs, () => this.#node.queries.provideCompiler(compile));
   }
 
   /**
-   * Replaces all our tags and tells the cluster.
+   * Replaces all our tags and broadcasts the change.
    *
    * @throws {RangeError} when they are too long
    * @throws {StateError} after a leave or shutdown
@@ -516,15 +523,15 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * From now on, checks each report of a silent machine, so that `swim.isUnreachable` knows it.
-   * Such members are among those of `takeChangedMembers`; there is no event.
+   * Enables verification of each report that a machine is unreachable; `swim.isUnreachable` returns
+   * the result. Affected members appear in `takeChangedMembers`, but cause no event.
    */
   watchReachability(nowMs: number): void {
     if (this.#core.state === "shutdown") return;
     this.#at(nowMs, () => this.#core.swim.watchReachability());
   }
 
-  /** Changes what we do with plaintext, for all further packets and streams. */
+  /** Changes whether plaintext is sent and accepted, for all later packets and streams. */
   setEncryptionRules(rules: Readonly<EncryptionRules>): void {
     this.#core.swim.setEncryptionRules(rules);
   }
@@ -607,13 +614,15 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.roster.member(name);
   }
 
-  /** Like `member`, but without the members that only the snapshot knows, which cause no events. */
+  /** Like `member`, but without the members known only from the snapshot, which cause no events. */
   metMember(name: string): Member | undefined {
     const { roster } = this.#core;
     return roster.has(name) ? roster.member(name) : undefined;
   }
 
-  /** The failed or left members that may come back, each with the time when it went away, ms. */
+  /**
+   * The failed or left members that may come back, each with the time when it failed or left, ms.
+   */
   awaySince(status: "failed" | "left"): Iterable<[string, number]> {
     return this.#core.roster.awaySince(status);
   }
@@ -631,12 +640,12 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.roster.entry(name)?.statusMs;
   }
 
-  /** Whether a member was forgotten because an operator removed it, and not by time. */
+  /** Whether a member was removed by an operator rather than reaped after a timeout. */
   isPruned(name: string): boolean {
     return this.#core.roster.isPruned(name);
   }
 
-  /** What the cluster has lately said about the end of a member that this node does not know. */
+  /** Whether recent gossip reported an unknown member as left or pruned. */
   departureOf(name: string): "left" | "pruned" | undefined {
     const { roster } = this.#core;
     const intent = roster.intents.get(name);
@@ -649,7 +658,7 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.queryClock.time;
   }
 
-  /** Ourselves. The status is `none` before `start`, and after we were forgotten. */
+  /** The local member. Its status is `none` before `start`, and after it was reaped. */
   localMember(): Member {
     const { config, name } = this.#core;
     return this.#core.roster.member(name) ??
@@ -665,7 +674,7 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.coordinates.of(name);
   }
 
-  /** The state of the SWIM layer, for diagnosis and for checkers. */
+  /** The state of the SWIM layer, for diagnostics and invariant checks. */
   get swim(): SwimView {
     return this.#core.swim;
   }
@@ -681,8 +690,8 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Sets the source of the notes that are added to answers to `_serf_why`. If the notes do not fit,
-   * the last ones are left out.
+   * Sets the source of the notes that are added to responses to `_serf_why`. If the notes do not
+   * fit, the last ones are left out.
    *
    * @param notesOn gets the name of a member, or an empty name for this node as a whole
    * @internal

@@ -28,10 +28,9 @@ export interface UserEvent {
 }
 
 /**
- * A question from a member, or from ourselves. Answer it with `respond`.
+ * A query from another member or from this node. Answer it with `respond`.
  *
- * It holds everything that an answer needs, so the engine does not have to remember
- * it.
+ * It holds everything that a response needs, so the engine does not have to remember it.
  */
 export interface QueryEvent {
   readonly type: "query";
@@ -41,16 +40,16 @@ export interface QueryEvent {
   readonly id: number;
   readonly name: string;
   readonly payload: Uint8Array;
-  /** The name of the asker; empty from very old members. */
+  /** The name of the originator; empty from very old Serf versions. */
   readonly sourceNode: string;
-  /** Where answers go: address bytes as received, and a port. */
+  /** Where responses go: address bytes as received, and a port. */
   readonly sourceAddr: Uint8Array;
   readonly sourcePort: number;
-  /** How many members relay a copy of each answer, 0 to 255. */
+  /** How many members relay a copy of each response, 0 to 255. */
   readonly relayFactor: number;
-  /** When the query ends, ms on the clock of the engine. Later answers are refused. */
+  /** When the query ends, ms on the clock of the engine. Later responses are refused. */
   readonly deadlineMs: number;
-  /** Present if the asker also wants to hear of failures; see `SerfEngine.report`. */
+  /** Present if the originator also wants failures to be reported; see `SerfEngine.report`. */
   readonly wantsResult?: true;
 }
 

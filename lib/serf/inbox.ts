@@ -1,6 +1,6 @@
 /**
- * Messages from other members: decoded, checked, and passed on if they are new. We pass on a
- * copy of the received bytes, so that fields unknown to us survive.
+ * Decodes and validates messages from other members, and rebroadcasts new messages. We rebroadcast
+ * a copy of the received bytes, so that fields unknown to us survive.
  *
  * Source: serf `delegate.go` (NotifyMsg).
  */
@@ -58,14 +58,14 @@ function passedOn(received: Received): Uint8Array {
 }
 
 /**
- * Whether a new message may be gossiped on. A message with the highest Lamport time makes clocks
+ * Whether a new message may be rebroadcast. A message with the highest Lamport time makes clocks
  * wrap, so it would look new at each arrival and circulate for ever.
  */
 function mayPassOn({ ltime }: { readonly ltime: bigint }): boolean {
   return ltime !== LAST_LTIME;
 }
 
-/** The clocks that the times of messages belong to. */
+/** The Lamport clock for each kind of message. */
 const CLOCKS = {
   leave: "clock",
   join: "clock",
@@ -83,7 +83,7 @@ export class Inbox {
   readonly #queries: Queries;
   readonly #intents: OwnIntents;
   readonly #msgsReceived: Sample;
-  /** The queries of the present packet, which wait for `endPacket`. */
+  /** The queries of the current packet, which wait for `endPacket`. */
   readonly #packetQueries: ArrivedQuery[] = [];
 
   constructor(core: SerfCore, queries: Queries, intents: OwnIntents) {
@@ -143,7 +143,7 @@ export class Inbox {
    * Handles the queries of a packet, by rising Lamport time. A packet lists the newest first,
    * and the order matters: a key must be installed before it is removed.
    *
-   * @returns whether there were any
+   * @returns whether the packet contained any queries
    */
   endPacket(): boolean {
     if (this.#packetQueries.length === 0) return false;
@@ -170,7 +170,8 @@ export class Inbox {
   }
 
   /**
-   * If a reminder carries a query that we missed, handles that query as if gossip had brought it.
+   * If a retransmission request carries a query that we missed, handles that query as if gossip had
+   * brought it.
    */
   #onReminder(reminder: QueryMessage, from: string): void {
     const missed = this.#queries.handleReminder(reminder);

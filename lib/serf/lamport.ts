@@ -1,5 +1,5 @@
 /**
- * Lamport clocks: which of two messages is newer, without wall clocks.
+ * Lamport clocks, which order messages without wall clocks.
  *
  * A node has three clocks: for members, user events and queries. A clock shows the time that our
  * next message will carry. Witnessing the time of another node's message moves the clock past it.
@@ -9,9 +9,9 @@
  *
  * A single forged message must not be able to cause a wrap. No honest cluster reaches 2^63, so
  * times from there on are accepted only if they are close to our clock. HashiCorp's Serf accepts
- * any time and continues from it. We follow such a member when it shows its clock in a push/pull
- * that we have started, because a stranger cannot answer that. So the periodic push/pull brings
- * a mixed cluster together again.
+ * any time and continues from it. We adopt that member's clock when it arrives in a push/pull that
+ * we initiated, because an unknown peer cannot send that reply. So the periodic push/pull
+ * resynchronizes the clocks of a mixed cluster.
  *
  * Source: Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System" (1978);
  * serf `lamport.go`.
@@ -26,11 +26,11 @@ export function nextLTime(ltime: bigint): bigint {
   return BigInt.asUintN(LTIME_BITS, ltime + 1n);
 }
 
-/** Times below this are always believed. */
+/** Times below this are always accepted. */
 export const FAR_LTIME = 1n << 63n;
 /**
  * How far a time above `FAR_LTIME` may be ahead of our clock. To exceed this, a cluster would have
- * to send a thousand messages a second for 49 days while we hear none.
+ * to send a thousand messages a second for 49 days while we receive none.
  */
 const FAR_WINDOW = 1n << 32n;
 
@@ -39,7 +39,7 @@ export class LamportClock {
   #time = 0n;
   #wraps = 0;
 
-  /** @param farFrom times below this are always believed */
+  /** @param farFrom times below this are always accepted */
   constructor(farFrom = FAR_LTIME) {
     this.#farFrom = farFrom;
   }
@@ -54,7 +54,7 @@ export class LamportClock {
     return this.#wraps;
   }
 
-  /** Whether the time of another node is too far ahead to be right. */
+  /** Whether the time of another node is too far ahead to be valid. */
   isFarAhead(ltime: bigint): boolean {
     return ltime >= this.#farFrom && ltime > this.#time + FAR_WINDOW;
   }

@@ -34,7 +34,7 @@ function membersIn(status: string) {
 }
 
 export const SERF_METRICS = new MetricSet({
-  // --- Serf's ---------------------------------------------------------------
+  // --- Upstream metrics -----------------------------------------------------
 
   msgsReceived: sample(
     "serf.msgs.received",
@@ -111,7 +111,7 @@ export const SERF_METRICS = new MetricSet({
     { unit: "ms" },
   ),
 
-  // --- Ours -----------------------------------------------------------------
+  // --- Additional metrics ---------------------------------------------------
 
   refused: counter(
     "serf.refused",

@@ -1,6 +1,6 @@
 /**
- * The engine with everything that its signatures name. The entries of the library for
- * drivers and for the simulator export it.
+ * The engine and all types in its signatures. The library's entry points for drivers and for the
+ * simulator re-export this module.
  */
 
 export * from "./engine.ts";

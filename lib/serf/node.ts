@@ -1,11 +1,11 @@
 /**
- * The inside of a Serf node. It creates the mechanisms and connects them to the SWIM layer.
+ * The internals of a Serf node. It creates the mechanisms and connects them to the SWIM layer.
  *
- *     SwimEngine ──output──▶ roster, inbox, push_pull, joins, leave
+ *     SwimEngine ──output──▶ member table, inbox, push_pull, joins, leave
  *         ▲                    │
  *         └──── EngineHost ────┘  (meta, state, broadcasts)
  *
- * The rules are in the files of the mechanisms; `engine.ts` is what others may call.
+ * The rules are in the files of the mechanisms; `engine.ts` is the public API.
  */
 
 import { FactKind } from "../facts/kinds.ts";
@@ -160,7 +160,7 @@ export class Node {
       localState: (request) => this.#pushPulls.localState(request),
       ackPayload: () => {
         const coordinate = this.core.coordinates.ackPayload;
-        // Receivers look for the digest behind the coordinate, so it cannot be sent alone.
+        // Receivers look for the digest after the coordinate, so it cannot be sent alone.
         if (coordinate.length === 0) return coordinate;
         const digest = this.core.userEvents.digest.encode();
         return concatBytes([coordinate, digest], transient);
@@ -176,7 +176,7 @@ export class Node {
     };
   }
 
-  /** Handles what the SWIM engine tells us, and passes on what it asks of the driver. */
+  /** Handles an output of the SWIM engine, or forwards it if it is addressed to the driver. */
   #handleOutput(event: SwimOutput): void {
     switch (event.kind) {
       case "memberJoin":

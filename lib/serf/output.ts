@@ -1,4 +1,4 @@
-/** Everything that the engine puts out: events, replies to queries, results. */
+/** The engine's outputs: events, query replies and operation results. */
 
 import type { RotationRecord } from "./query/key_record.ts";
 import type { DriverOutput, OperationId, TrialResult } from "../swim/output.ts";
@@ -10,11 +10,14 @@ export interface OperationResult {
   readonly operation: OperationId;
   /** Join only: how many addresses were contacted. */
   readonly contacted?: number;
-  /** Join only: one text per address that failed, even if others succeeded. */
+  /** Join only: one error message per address that failed, even if others succeeded. */
   readonly errors?: readonly string[];
-  /** Key requests only, even failed ones: the answers of the members. */
+  /** Key requests only, even failed ones: the responses of the members. */
   readonly keys?: KeyReport;
-  /** Only for `tryMember`: which network paths to the member work; absent if it is unknown. */
+  /**
+   * Only for `tryMember`: the connectivity test result, which says which network paths work; absent
+   * if the member is unknown.
+   */
   readonly trial?: TrialResult;
   /** Only for `tryAddresses`: for each address, whether a member has reached us there. */
   readonly isReached?: readonly boolean[];
@@ -22,15 +25,15 @@ export interface OperationResult {
   readonly error?: string;
 }
 
-/** The answers of the members to a key request, summed up. */
+/** The aggregated responses to a key request. */
 export interface KeyReport {
   /** By member, why it failed, or a note if it succeeded. */
   readonly messages: ReadonlyMap<string, string>;
   /** By key in base64, how many members have it; only for a list. */
   readonly keyCounts: ReadonlyMap<string, number>;
   /**
-   * By key in base64, how many members encrypt with it. Requests other than a list
-   * count all members under the empty text.
+   * By key in base64, how many members encrypt with it. Requests other than a list count all
+   * members under the empty string.
    */
   readonly primaryCounts: ReadonlyMap<string, number>;
   /** By member, its keys in base64, the primary first; only for a list. */
@@ -42,7 +45,7 @@ export interface KeyReport {
   readonly errors: number;
 }
 
-/** A reply to a query of ours. None follows the end of the operation. */
+/** A reply to a query that this node originated. No reply follows the operation's `done` output. */
 export type QueryReply =
   /** `from` has received the query, and its filters match. */
   | { readonly kind: "ack"; readonly from: string }
@@ -85,7 +88,7 @@ export type Output =
     readonly keys: readonly Uint8Array[];
     /**
      * True if the keys have not changed since the last save. The driver writes them only if that
-     * save failed. If somebody else has changed the stored keys, the driver leaves them alone and
+     * save failed. If another process has changed the stored keys, the driver leaves them alone and
      * reports an error.
      */
     readonly isRepeated?: boolean;

@@ -1,13 +1,13 @@
 /**
- * What Serf adds to the full exchange of state: the three clocks, the status time of every
- * member, who has left, and recent user events.
+ * Serf's part of the push/pull state: the three clocks, the status Lamport time of every member,
+ * the members that have left, and recent user events.
  *
  * The state implies intents. A member that the peer lists as left has left just after its status
- * time; every other member joined at its status time. These intents are not gossiped, because each
- * member learns them from its own push/pulls.
+ * Lamport time; every other member joined at its status Lamport time. These intents are not
+ * gossiped, because each member learns them from its own push/pulls.
  *
- * Times that are too far ahead to be right are refused (`lamport.ts`). Only the clocks of a
- * member that we have asked ourselves are always believed, so that our clocks follow them.
+ * Times that are too far ahead to be valid are refused (`lamport.ts`). Only the clocks in the reply
+ * to a push/pull that we initiated are always accepted, so that our clocks follow them.
  *
  * Source: serf `delegate.go` (LocalState, MergeRemoteState).
  */
@@ -28,18 +28,24 @@ import type { OwnEvents } from "./old_events/own_events.ts";
 import type { Queries } from "./query/query.ts";
 import { userMessage } from "./queues.ts";
 
-/** The most members per push/pull to which we send a leave intent so that they can refute it. */
+/**
+ * Maximum number of members per push/pull to which we send a leave intent so that they can refute
+ * it.
+ */
 const RECHECKS_MAX = 32;
-/** The most prune intents per push/pull that we gossip again because the peer has missed them. */
+/**
+ * Maximum number of prune intents per push/pull that we gossip again because the peer has missed
+ * them.
+ */
 const PRUNE_REPEATS_MAX = 256;
 
-/** How a state has come to us. */
+/** The push/pull in which a peer's state arrived. */
 export interface Exchange {
-  /** Whether we have asked for the state. */
+  /** Whether this node initiated the push/pull. */
   readonly isReply: boolean;
-  /** What the SWIM layer of the other side knows. */
+  /** The member list of the peer's SWIM layer. */
   readonly states: readonly NodeState[];
-  /** The option of our join that brought the state; `undefined` if no join of ours did. */
+  /** The option of the local join that fetched the state; `undefined` if no local join did. */
   readonly ignoreOld: boolean | undefined;
 }
 
@@ -74,9 +80,9 @@ export class PushPulls {
   }
 
   /**
-   * Merges the state of the other side into ours.
+   * Merges the peer's state into the local state.
    *
-   * @returns whether another member wrongly believes that we are leaving
+   * @returns whether another member wrongly lists this node as leaving
    */
   *merge(body: Uint8Array, exchange: Exchange): Chore<boolean> {
     const { isReply, states } = exchange;
@@ -114,7 +120,8 @@ export class PushPulls {
       this.#queries.stateArrived(remote.queryLTime, isReply && !isMember);
     }
     this.#ownEvents.stateArrived(!isReply && this.#comesToUs(states));
-    // The ages in a state that has waited through our pause are too small. The next state decides.
+    // If the state waited while our process was paused, its event ages are too small. Leave the
+    // events to the next push/pull.
     if (core.swim.inputWaitedMs > 0) return;
     for (const group of remote.events) {
       if (group === undefined) continue;
@@ -185,7 +192,7 @@ export class PushPulls {
    * @param rechecks collects leave intents about members that are alive here but have left
    * according to the peer. The leave may belong to an earlier process of the member, so we send it
    * to the member, which can refute it
-   * @returns whether the peer wrongly believes that we have left
+   * @returns whether the peer wrongly lists this node as left
    */
   *#mergeMembers(
     remote: SerfPushPull,

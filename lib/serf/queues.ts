@@ -7,15 +7,15 @@
  * Leave intents are urgent. A leaving node waits for its own intent to spread, and a member that
  * gets the intent too late shows the node as failed. So leave intents have queues of their own,
  * which come even before the broadcasts of the SWIM layer: first the leaves that we announce,
- * including forced ones, then the leaves of others. Those get a limited share, so that the SWIM
- * layer can still report the departures. Metrics and statistics count all of them as intents.
+ * including forced ones, then the leaves of others. The latter get a limited share, so that the
+ * SWIM layer can still report the departures. Metrics and statistics count all of them as intents.
  *
  * Beyond `queueDepthMax`, the most-sent message is dropped, and its sender learns that it is
  * finished.
  *
  * Queries and events do not wait for a future member, which would mistake them for new ones. A
  * query expires at its deadline. Events expire as soon as there is no member to send them to, or
- * when our process has stood still for long; a push/pull still carries them, with their age.
+ * when our process was paused for a long time; a push/pull still carries them, with their age.
  *
  * Source: serf `delegate.go` (GetBroadcasts), `serf.go` (checkQueueDepth).
  */
@@ -51,9 +51,12 @@ export const QUERY_LIFETIME_MS_MIN = 1_000;
 
 export type QueueName = "Intent" | "Query" | "Event";
 
-/** Share of a packet that leaves of others may take before the SWIM layer. */
+/** Share of a packet that leaves of others may take ahead of the SWIM layer's broadcasts. */
 const OTHERS_SHARE = 0.25;
-/** Share of the room in a packet that waiting intents keep beside queries and events. */
+/**
+ * The share of a packet that is reserved for queued intents when queries and events also need
+ * space.
+ */
 const INTENTS_SHARE = 0.25;
 
 export class Queues {
@@ -63,7 +66,7 @@ export class Queues {
   readonly #core: SerfBase;
   readonly #implicitAcks = new ImplicitAcks();
   readonly #leaves: Readonly<Record<Origin, BroadcastQueue>>;
-  /** Longest message that fits the share of the leaves of others, bytes. */
+  /** The longest message that fits into `OTHERS_SHARE` of a packet, bytes. */
   readonly #sharedBytesMax: number;
   readonly #named: Readonly<Record<QueueName, BroadcastQueue>>;
   /** The queues of leaves, queries and events: all except that of join intents. */
@@ -157,7 +160,10 @@ export class Queues {
     if (Event.size > 0 && !swim.hasGossipTargets) Event.prune(0);
   }
 
-  /** While events wait, each round of gossip is an input. So a long gap is a pause of our process. */
+  /**
+   * While events are queued, this runs in every gossip round. So a long gap between calls means
+   * that our process was paused.
+   */
   #expireByTime(): void {
     const { Query, Event } = this.#named;
     const { nowMs } = this.#core;
@@ -205,7 +211,7 @@ export class Queues {
     const taken = own.take(options);
     const freeBytes = options.roomBytes - sizeInPacket(taken);
     const roomBytes = Math.min(freeBytes, options.roomBytes * OTHERS_SHARE);
-    // Leaves of others also go into packets with any other update, so that a member does not hear
+    // Leaves of others also go into packets with any other update, so that a member does not learn
     // of a departure before the leave intent that explains it.
     const which = options.which === "others" ? "any" : options.which;
     taken.push(...others.take({ ...options, which, roomBytes }));
@@ -247,7 +253,7 @@ export class Queues {
     return this.#leaves.own.drainFinished();
   }
 
-  /** Records the depth of each queue, and logs a warning for those that are too deep. */
+  /** Records the depth of each queue, and logs a warning for queues that are too deep. */
   check(): void {
     const core = this.#core;
     const depthMax = core.config.queueDepthMax;

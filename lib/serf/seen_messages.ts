@@ -4,8 +4,8 @@
  * or may not have been seen, so it is dropped, counted and logged. So is a message beyond the
  * limits of the buffer.
  *
- * Source: serf `serf.go` (handleUserEvent, handleQuery, eventBuffer, queryBuffer). The limits
- * on content are ours.
+ * Source: serf `serf.go` (handleUserEvent, handleQuery, eventBuffer, queryBuffer). The limits on
+ * content are specific to this implementation.
  */
 
 import type { Counter } from "../kit/metrics.ts";
@@ -28,7 +28,7 @@ export class SeenMessages<T> {
   readonly #core: SerfBase;
   readonly #options: SeenMessagesOptions<T>;
   readonly #buffer: LTimeRingBuffer<T>;
-  /** The wraps of the clock that we have taken into account. */
+  /** The clock's wrap count when we last checked it. */
   #wraps = 0;
 
   constructor(core: SerfBase, options: SeenMessagesOptions<T>) {
@@ -37,7 +37,7 @@ export class SeenMessages<T> {
     this.#buffer = new LTimeRingBuffer(options);
   }
 
-  /** The first time of which we should know all messages. */
+  /** The lowest Lamport time for which we should have all messages. */
   get firstTime(): bigint {
     return this.#buffer.firstTime(this.#options.clock.time);
   }

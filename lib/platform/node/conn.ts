@@ -61,7 +61,7 @@ export class NodeConn implements TcpConn {
     this.close();
   }
 
-  /** Speaks TLS from now on; the connection itself must not be used any more. */
+  /** Upgrades to TLS. The plain connection must not be used afterwards. */
   secure({ hostname, certificates, signal }: TlsOptions): Promise<Conn> {
     const socket = tls.connect({
       socket: this.#socket,

@@ -13,7 +13,7 @@ import type {
 } from "../contract.ts";
 import { NodeConn } from "./conn.ts";
 
-/** How many packets or connections wait for us; the system's own queues are as long. */
+/** Maximum number of queued packets or connections. The kernel's queues have the same length. */
 const WAITING_MAX = 1_024;
 
 /** A bounded queue from Node's events to a single consumer that awaits each item. */
@@ -37,7 +37,7 @@ class Arrivals<T> {
     } else this.#waiting.push(each);
   }
 
-  /** @throws {Error} named `BadResource` after the end */
+  /** @throws {Error} named `BadResource` after `close` */
   take(): Promise<T> {
     const first = this.#waiting.shift();
     if (first !== undefined) return Promise.resolve(first);
@@ -75,7 +75,7 @@ export async function listenTcp(
     else conns.put(conn);
   });
   const isListening = once(server, "listening");
-  // Otherwise all workers of a cluster would get one port, which UDP cannot share.
+  // Otherwise all workers of `node:cluster` would get one port, which UDP cannot share.
   server.listen({ host: hostname, port, exclusive: true });
   await isListening;
   server.on("error", (error) => conns.fail(error));

@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import { getSystemErrorMap } from "node:util";
 import type { LocalAddress, SocketFetcher } from "../contract.ts";
 
-/** Answers that cannot have a body, even an empty one. */
+/** HTTP statuses whose responses cannot have a body, even an empty one. */
 const EMPTY_STATUSES = [204, 205, 304];
 
 /** Node can always use UDP. */

@@ -1,25 +1,25 @@
 /**
- * Decides when a node moves to another address of its machine. Drivers, real and simulated, tell
- * it what the machine has and carry out its steps.
+ * Decides when a node moves to another address of its machine. Drivers, real and simulated, report
+ * the machine's addresses and carry out the steps that it returns.
  *
- *     look ──a reason to move──▶ try ──a member reaches us there──▶ move
- *       ▲                         │
- *       └────────backoff──────────┘
+ *     check ──a reason to move──▶ test ──a member reaches us there──▶ move
+ *       ▲                          │
+ *       └────────backoff───────────┘
  *
  * There are four reasons:
  *
  *     lost         the machine no longer has our address
- *     returned     it has the address again that we lost first, or a new one in its place
+ *     returned     the address that we lost first is back, or a new address has replaced it
  *     unanswered   no member has ever reached us here, as on a VPN that was up before DHCP
  *     better       the same for a node without members: a start would now choose another address
  *
- * Once a node has members, it runs a *trial* of its own address: it asks members to reach it there.
- * Acks to probes would not prove the address, because a member that lists us elsewhere still
- * answers to where the ping came from. After a successful trial, the node keeps the address for as
- * long as the machine has it, unless it moved there only because it lost another one. So a network
- * outage causes no move.
+ * Once a node has members, it runs a connectivity test of its own address: it asks members to reach
+ * it there. Acks to probes would not prove the address, because a member that lists us elsewhere
+ * still answers to where the ping came from. After a successful test, the node keeps the address
+ * for as long as the machine has it, unless it moved there only because it lost another one. So a
+ * network outage causes no move.
  *
- * Two moves need no trial. A node without members has no member to ask; it replaces a lost address
+ * Two moves need no test. A node without members has no member to ask; it replaces a lost address
  * only by one of the same interface and family. And if no member answers at any address for a long
  * time, a node follows a new DHCP lease of its interface, because all members may have new
  * addresses and be unable to ask each other.
@@ -32,18 +32,27 @@ const LOOK_INTERVAL_MS = 1_000;
  * once.
  */
 const SETTLE_MS = 2_000;
-/** Trials in a row that an address must fail before we leave it, if it has never worked. */
+/**
+ * Consecutive connectivity tests that an address must fail before we abandon it, if it has never
+ * worked.
+ */
 const FAILED_TRIALS_MIN = 3;
 /**
  * How long we wait for a lost address before we take one of another interface or family, ms.
  * Two moves in quick succession leave the handlers of HashiCorp's agents with the first address.
  */
 const STOPGAP_MS = 30_000;
-/** How long we wait for a successful trial before we move to a new DHCP lease without one, ms. */
+/**
+ * How long we wait for a successful connectivity test before we move to a new DHCP lease without
+ * one, ms.
+ */
 const NEW_LEASE_MS = 30_000;
-/** Longest wait between two trials, ms. It doubles, and begins anew when the addresses change. */
+/**
+ * Longest wait between two connectivity tests, ms. It doubles, and is reset when the addresses
+ * change.
+ */
 const BACKOFF_MAX_MS = 16_000;
-/** The most addresses in one trial. Only the best ones are tried. */
+/** Maximum number of addresses in one connectivity test. Only the best ones are tried. */
 const TRIED_MAX = 4;
 
 export interface MachineAddress {
@@ -72,7 +81,7 @@ export interface AddressSource {
   choices?(): readonly AddressChoice[];
 }
 
-/** What the driver tells `look` about the node. */
+/** The node state that the driver passes to `check`. */
 export interface AddressSituation {
   readonly current: string;
   /** See `SwimView.isAnswered`. */
@@ -94,7 +103,7 @@ export interface Move {
 
 export type AddressStep =
   | Move
-  /** Ask members to reach us at these addresses, and then call `tried`. */
+  /** Ask members to reach us at these addresses, and then call `finishTest`. */
   | { readonly kind: "try"; readonly hosts: readonly string[] }
   /** The machine has lost an address that the user has given. */
   | { readonly kind: "lost" };
@@ -109,9 +118,9 @@ export class AddressWatch {
   readonly #source: AddressSource;
   /** Our address; `undefined` if the machine never had it. */
   #own: MachineAddress | undefined;
-  /** The address that we lost first, until we are back there. */
+  /** The address that we lost first, until we move back to it. */
   #home: MachineAddress | undefined;
-  /** All addresses at the last look that found ours. */
+  /** The machine's addresses at the last check that still found our address. */
   #formerHosts: readonly string[] = [];
   #isLost = false;
   #isReported = false;
@@ -130,7 +139,7 @@ export class AddressWatch {
   }
 
   /**
-   * The latest time for the next `look`; `Infinity` if the node's own timers wake the driver
+   * The latest time for the next `check`; `Infinity` if the node's own timers wake the driver often
    * enough.
    */
   get nextMs(): number {
@@ -138,15 +147,14 @@ export class AddressWatch {
   }
 
   /**
-   * Checks the addresses of the machine. Call this at least once a second. It asks the source
-   * nothing while the node is healthy: its address has worked, members answer, and it has not
-   * moved.
+   * Checks the addresses of the machine. Call this at least once a second. It does not query the
+   * source while the node is healthy: its address has worked, members answer, and it has not moved.
    *
    * @returns the step that the driver must take, if any
    */
   look(situation: AddressSituation, nowMs: number): AddressStep | undefined {
     const { current, isAnswered, hasMembers } = situation;
-    // A driver that follows only with its sockets has answers, but offers no member for a trial.
+    // A driver that only rebinds its sockets reports responses, but no members to run a test with.
     this.#hasWorked ||= isAnswered && !hasMembers && !this.#isLost;
     const needsTrial = !this.#hasWorked && this.#source.choices !== undefined;
     const isHealthy = isAnswered && !needsTrial && !this.#isLost &&
@@ -180,7 +188,7 @@ export class AddressWatch {
   }
 
   /**
-   * Ends a trial.
+   * Ends a connectivity test.
    *
    * @param reached the addresses at which a member has reached us
    * @returns the move that the driver must make, if any
@@ -199,7 +207,7 @@ export class AddressWatch {
         return undefined;
       }
     }
-    // The lost address may have come back during the trial.
+    // The lost address may have come back during the connectivity test.
     const isThere = this.#addresses()?.some(({ address }) =>
       address === current
     );
@@ -212,7 +220,7 @@ export class AddressWatch {
   }
 
   /**
-   * Call this after a successful move. After a failed one, a later `look` asks for the move again.
+   * Call this after a successful move. After a failed one, a later `check` asks for the move again.
    */
   moved({ host, reason, isReached }: Move): void {
     if (reason === "lost") this.#home ??= this.#own;
@@ -230,7 +238,7 @@ export class AddressWatch {
   ): void {
     const hosts = addresses.map(({ address }) => address);
     const own = addresses.find(({ address }) => address === current);
-    // An address that the user has given may belong to a router that passes everything on.
+    // A configured address may belong to a router that forwards all traffic to this machine.
     const canBeLost = this.#own !== undefined ||
       this.#source.choices !== undefined;
     this.#isLost = own === undefined && canBeLost;
@@ -280,7 +288,8 @@ export class AddressWatch {
       choice.address === home?.address ||
       (isAlike(choice, home) && !isAlike(own, home));
     if (!this.#hasWorked && hasMembers) {
-      // Members may log that they cannot reach an address, so the first trial has only ours.
+      // Members may log that they cannot reach an address, so the first connectivity test covers
+      // only the current address.
       const all = this.#failedTrials === 0 ? [] : this.#choices();
       const choices = all.filter(({ address }) => address !== current);
       return { reason: "unanswered", choices };

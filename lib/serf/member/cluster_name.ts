@@ -1,7 +1,7 @@
 /**
- * Keeps clusters apart that must not merge, by the tag `cluster`: one wrong address in a join
- * would merge them for good. A member without the tag is accepted, so the name can be
- * introduced one agent at a time. `lib/swim/cluster_name/cluster_guard.ts` does the same for packets.
+ * Uses the `cluster` tag to keep separate clusters from merging: one wrong address in a join would
+ * merge them permanently. A member without the tag is accepted, so the name can be introduced one
+ * agent at a time. `lib/swim/cluster_name/cluster_guard.ts` does the same for packets.
  */
 
 import type { NodeDescriptor } from "../../wire/messages.ts";
@@ -12,7 +12,8 @@ export const CLUSTER_TAG = "cluster";
 /**
  * Checks whether some nodes belong to another cluster. The majority of the tagged nodes decides,
  * and a tie is accepted. One foreign node is not enough to refuse a list: HashiCorp's agent does
- * not check the tag, so such a peer in our cluster may already list a few members of another one.
+ * not check the tag, so a HashiCorp agent in our cluster may already list a few members of another
+ * cluster.
  *
  * @param nodes one member, or all members that a peer lists
  * @param clusterName our cluster; empty to accept all

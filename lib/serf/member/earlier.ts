@@ -1,16 +1,17 @@
 /**
  * The members that a node knew before its restart, and has not met since.
  *
- * A state exchange brings only live members, so a restarted node would forget those that are down.
- * Once it has tried to rejoin, the roster therefore lists the rest of its snapshot as failed or
- * left. They can be selected, forced to leave and reaped like other members. They cause no events,
- * because this process has not reported their join, and the SWIM layer does not know them.
+ * A state exchange brings only live members, so a restarted node would forget the members that are
+ * down. Once it has tried to rejoin, the member table therefore lists the rest of its snapshot as
+ * failed or left. They can be selected, forced to leave and reaped like other members. They cause
+ * no events, because this process has not reported their join, and the SWIM layer does not know
+ * them.
  */
 
 import { formatIp, parseIp, splitHostPort } from "../../kit/address.ts";
 import type { Member } from "./member.ts";
 
-/** A member that only the snapshot knows. */
+/** A member known only from the snapshot. */
 export interface RestoredMember {
   /** Its status is `failed` or `left`. */
   readonly member: Member;
@@ -18,11 +19,14 @@ export interface RestoredMember {
   readonly goneMs: number;
 }
 
-/** What the roster needs of the snapshot. */
+/** The snapshot operations that the member table uses. */
 export interface EarlierMembers {
-  /** Like `Roster.awaySince`. If it names a member that the roster has, the roster is right. */
+  /**
+   * Like `MemberTable.awaySince`. If a member is also in the member table, the table takes
+   * precedence.
+   */
   awaySince(): Iterable<[string, number]>;
-  /** All members of the snapshot, as they are listed if the roster does not have them. */
+  /** All members of the snapshot, as they are listed if the member table does not have them. */
   members(): Iterable<RestoredMember>;
   /** Removes a member that is not expected back, because it was reaped or forced to leave. */
   remove(name: string): void;

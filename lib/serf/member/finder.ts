@@ -1,5 +1,5 @@
 /**
- * Looks for members that this node does not know, and for those that have failed.
+ * Auto-join: keeps trying to join unknown members, and reconnects to failed members.
  *
  * Seeds, the snapshot and multicast discovery provide *candidates*: addresses at which members may
  * be. Joining one of them is not enough. A node may be its own seed, and if two halves of a cluster
@@ -9,14 +9,14 @@
  *     due ──a member is there──▶ seed: due again after one interval; snapshot: forgotten
  *      └──otherwise──▶ try to join it ──▶ due again after 1, 2, 4 ... intervals
  *
- * Nodes that start together are often a moment too early for each other, so the first attempts
+ * Nodes that start together often dial a peer just before it is listening, so the first attempts
  * follow quickly, before the backoff begins. If a snapshot has very many members, only a random few
  * are tried in each round.
  *
- * The members in the snapshot are first tried in random order until one answers; those that had
- * failed come last. We look for the others for as long as for a failed member. A discovered address
- * is tried once each time it is found, because anybody on the network can announce addresses. At
- * most one failed member of the roster is tried in each reconnect interval.
+ * The members in the snapshot are first tried in random order until one answers; members that had
+ * failed come last. Members that are still missing are retried until the reconnect timeout. A
+ * discovered address is tried once each time it is found, because any host on the network can
+ * announce addresses. At most one failed member is tried in each reconnect interval.
  *
  * An address is not an identity. A seed that is removed from the list is never joined again, even
  * if a dial to it is under way. At a seed whose member has left, `successor.ts` decides whether
@@ -41,13 +41,13 @@ import type { KnownEntry } from "./roster.ts";
 import { successorProblem, tellsClustersApart } from "./successor.ts";
 
 /**
- * By source of a candidate: it is tried only while fewer joins than this are running. A join to a
- * silent address takes 10 s.
+ * Concurrency limits by candidate source: a candidate is tried only while fewer joins than this are
+ * running. A join to an unresponsive address takes 10 s.
  */
 const CONCURRENT_MAX = { seed: 16, snapshot: 4, mdns: 16 } as const;
 /** Discovered addresses are ignored while this many candidates wait. Discovery finds them again. */
 const DISCOVERED_MAX = 1_024;
-/** For this many seeds we remember their last member. The oldest is forgotten first. */
+/** Maximum number of seeds whose last member is remembered. The oldest entry is evicted first. */
 const LAST_MEMBERS_MAX = 4_096;
 /** How long a new candidate is tried without backoff, and the wait between those attempts, ms. */
 const QUICK_MS = 30_000;
@@ -69,10 +69,10 @@ export interface Obstacles {
 export interface SeedOptions {
   /** Time between two checks of a seed that is a live member, ms. */
   readonly intervalMs: number;
-  /** Whether past user events are not delivered when we find the cluster. */
+  /** Whether to ignore past user events when we join the cluster. */
   readonly ignoreOld: boolean;
   /**
-   * Members that should be alive. While some are missing, the waits do not grow.
+   * The expected number of live members. While there are fewer, retries do not back off.
    *
    * @default {0}
    */
@@ -92,7 +92,10 @@ interface Candidate {
   isUntried: boolean;
   /** Until this time the candidate is tried without backoff, ms. */
   quickUntilMs: number;
-  /** The number of consecutive failed attempts since then. It is the exponent of the backoff. */
+  /**
+   * The number of consecutive failed attempts since `quickUntilMs`. It is the exponent of the
+   * backoff.
+   */
   misses: number;
   /** Why the last attempt failed; empty after a success, absent before the first attempt. */
   error?: string;
@@ -127,8 +130,8 @@ export class Finder {
   /** By source and address. */
   readonly #candidates = new Map<string, Candidate>();
   /**
-   * The member that was last at each seed, by address. It is kept here because the
-   * roster forgets members that failed or moved, and a reload replaces the candidates.
+   * The member that was last at each seed, by address. It is kept here because the member table
+   * forgets members that failed or moved, and a reload replaces the candidates.
    */
   readonly #lastMembers = new Map<string, LastMember>();
   /** The candidates that are due, and wait until fewer joins are running. */
@@ -148,7 +151,7 @@ export class Finder {
     this.#snapshot = snapshot;
   }
 
-  /** Tries the members in the snapshot, if there are some. */
+  /** Tries the members in the snapshot, if there are any. */
   start(): void {
     const { config, random, nowMs } = this.#core;
     const { members, failed } = config.snapshot?.restored ?? {};
@@ -251,7 +254,8 @@ export class Finder {
         return this.#drop(candidate);
       }
       const { random } = this.#core;
-      // Any one member brings the whole cluster, so a few of a large snapshot are enough.
+      // Joining any one member reveals the whole cluster, so a sample of a large snapshot is
+      // enough.
       const isTurn = random.fraction() * this.#candidates.size < TRIED_OF_MANY;
       if (!isTurn) return this.#missed(candidate);
     }
@@ -260,8 +264,8 @@ export class Finder {
   }
 
   /**
-   * Starts joins to the waiting candidates, except those at which a member is by now. Does nothing
-   * unless the node is alive.
+   * Starts joins to the waiting candidates, except addresses that now belong to a known member.
+   * Does nothing unless the node is alive.
    */
   advance(): void {
     const core = this.#core;
@@ -299,14 +303,18 @@ export class Finder {
     }
   }
 
-  /** The target of a seed, with the checks that it is still listed, and still of our cluster. */
+  /**
+   * The target of a seed, with the checks that it is still listed, and still belongs to our
+   * cluster.
+   */
   #guardedSeed(seed: Candidate): JoinTarget {
     const core = this.#core;
     const { address } = seed.target;
     const target = { ...seed.target, isWanted: () => this.#isListed(seed) };
     const last = this.#lastMembers.get(address);
     if (last === undefined) {
-      // A new seed, or any seed of a lone node, is a request to join. Other seeds may be outdated.
+      // A new seed, or any seed of a lone node, counts as an explicit join request. Other seeds may
+      // be outdated.
       const isRequested = core.nowMs < seed.quickUntilMs ||
         !core.roster.hasOthersAlive();
       return isRequested
@@ -341,7 +349,7 @@ export class Finder {
     };
   }
 
-  /** The roster entry at the address of a candidate. For a seed, it is also remembered. */
+  /** The member table entry at the address of a candidate. For a seed, it is also remembered. */
   #memberAt({ from, target: { address } }: Candidate): KnownEntry | undefined {
     const entry = this.#core.roster.entryAt(address);
     if (entry !== undefined && from === "seed") {
@@ -361,7 +369,7 @@ export class Finder {
     const { from, target: { name = "" } } = candidate;
     const { roster } = this.#core;
     const status = this.#memberAt(candidate)?.status;
-    // A member that the roster knows is no candidate: if it has failed, `reconnect` tries it.
+    // A known member is no longer a candidate: if it has failed, `reconnect` tries it.
     if (from !== "seed") return status !== undefined || roster.has(name);
     if (status !== "alive") return false;
     candidate.quickUntilMs = -Infinity;
@@ -390,7 +398,7 @@ export class Finder {
   }
 
   /**
-   * Ends the first round, because a member of the snapshot has answered and brought the cluster.
+   * Ends the first round, because a member of the snapshot has answered with the cluster's state.
    */
   #rejoined(): void {
     const core = this.#core;

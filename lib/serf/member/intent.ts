@@ -41,7 +41,7 @@ export class RecentIntents {
   /**
    * Remembers an intent if it is newer than the known intent for that name, whatever its type.
    *
-   * @returns whether the intent was stored, and so may be gossiped on
+   * @returns whether the intent was stored, and so may be rebroadcast
    */
   upsert(
     name: string,

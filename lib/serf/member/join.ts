@@ -1,11 +1,11 @@
 /**
- * Runs the joins that the application requests, one at a time, and those of the finder.
+ * Runs the joins that the application requests, one at a time, and automatic joins.
  *
- * A join says whether the events of the past are wanted, see `past.ts`. We cannot tell which join
- * a state belongs to, so one join runs at a time.
+ * Each join specifies whether past events are replayed; see `past.ts`. We cannot tell which join a
+ * push/pull state belongs to, so one join runs at a time.
  *
- * A node that has reached others announces itself. They may have removed it on request while it
- * was away, and HashiCorp's agents show such a member as leaving until it does.
+ * A node that has reached others announces itself. They may have removed it on request while it was
+ * down, and HashiCorp's agents show the node as leaving until it announces itself.
  *
  * Source: serf `serf.go` (Join).
  */
@@ -26,7 +26,7 @@ interface Join {
   readonly ignoreOld: boolean;
 }
 
-/** A join that the finder has started. `ignoreOld` is `undefined` for a reconnect. */
+/** A join that the auto-joiner has started. `ignoreOld` is `undefined` for a reconnect. */
 interface Search {
   readonly ignoreOld: boolean | undefined;
 }
@@ -44,10 +44,10 @@ export class Joins {
   }
 
   /**
-   * Whether the join that has brought a state ignores old events.
+   * Whether the join that a push/pull state belongs to ignores old events.
    *
    * @param exchange whether the push/pull is part of a join, and whether we began it
-   * @returns `undefined` if the state belongs to no join of ours that has this option
+   * @returns `undefined` if the state belongs to no local join that has this option
    */
   ignoresOld(
     exchange: { readonly isJoin: boolean; readonly isReply: boolean },
@@ -77,8 +77,8 @@ export class Joins {
   }
 
   /**
-   * Joins a candidate of the finder, concurrently with the requested joins. Gossiped events do not
-   * wait for its state (see `past.ts`), or a silent address would make us drop them.
+   * Joins an auto-join candidate, concurrently with the requested joins. Gossiped events do not
+   * wait for its state (see `past.ts`), or an unresponsive address would make us drop them.
    *
    * @param ignoreOld `undefined` for a reconnect to a member that we know
    */
@@ -142,8 +142,8 @@ export class Joins {
 }
 
 /**
- * Several errors as one text, ending with two newlines, in the words of Go's multierror
- * package. Line breaks in an error are escaped, so that a peer cannot forge items.
+ * Formats several errors as one string that ends with two newlines, like Go's multierror package.
+ * Line breaks in an error are escaped, so that a peer cannot forge items.
  */
 export function joinErrorText(errors: readonly string[]): string {
   const noun = errors.length === 1 ? "error" : "errors";

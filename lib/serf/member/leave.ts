@@ -9,7 +9,7 @@
  * round of gossip.
  *
  * A step also ends without those acks, when its message reaches the retransmit limit or the
- * broadcast timeout passes. If the second step ends so, we stay for `leavePropagateDelayMs`.
+ * broadcast timeout passes. If the second step ends this way, we stay for `leavePropagateDelayMs`.
  *
  * The intent goes first, so that the others show us as left rather than failed when the SWIM layer
  * reports us gone. It goes out again in the same packet as the departure, in front of it, for
@@ -21,7 +21,7 @@
  * list us as failed.
  *
  * A node that moves to another address leaves at the old one and returns at the new one. Members
- * would take a live member at a new address for a name conflict, but they accept a new address from
+ * would treat a live member at a new address as a name conflict, but they accept a new address from
  * a member that has left.
  *
  * A forced leave is only the first step, on behalf of another member. It does not check whether the
@@ -50,7 +50,7 @@ const UNACKED_TEXT = "timeout while waiting for graceful leave";
  */
 const INTENT_LEAD_MS = [50, 200] as const;
 
-/** Our own leave, and how far it has come. */
+/** The progress of this node's own leave. */
 interface Leave {
   readonly operation: OperationId;
   readonly startMs: number;
@@ -88,7 +88,7 @@ export class Departures {
     this.leave();
   }
 
-  /** Whether we leave only to return. */
+  /** Whether the current leave is part of a move to another address. */
   get isReturning(): boolean {
     return this.#comeBack !== undefined;
   }

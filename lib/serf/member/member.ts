@@ -52,7 +52,7 @@ export interface Member {
   readonly delegateCur: number;
 }
 
-/** What is derived from a node descriptor. */
+/** Cached values derived from a node descriptor. */
 export interface NodeFacts {
   readonly ip: string;
   readonly tags: ReadonlyMap<string, string>;
@@ -69,7 +69,7 @@ const decodedTags = new Memo(decodeTags, {
 });
 const factsByNode = new WeakMap<NodeDescriptor, NodeFacts>();
 
-/** The facts of a descriptor, derived at the first call and then shared. */
+/** The derived values of a descriptor, computed at the first call and then cached. */
 export function nodeFacts(node: NodeDescriptor): NodeFacts {
   const known = factsByNode.get(node);
   if (known !== undefined) return known;
@@ -80,7 +80,10 @@ export function nodeFacts(node: NodeDescriptor): NodeFacts {
   return facts;
 }
 
-/** Whether the address of a node has a valid length. A peer's state may list nodes with others. */
+/**
+ * Whether the address of a node has a valid length. A peer's state may list nodes with invalid
+ * lengths.
+ */
 export function hasAddress({ addr }: NodeDescriptor): boolean {
   return addr.length === 4 || addr.length === 16;
 }
@@ -112,7 +115,7 @@ export function memberOf(node: NodeDescriptor, status: MemberStatus): Member {
   };
 }
 
-/** Ourselves while we are not in the roster, with status none. */
+/** The local member while it is not in the member table, with status `none`. */
 export function unknownSelf(config: SwimConfig, meta: Uint8Array): Member {
   const { name, advertiseAddr: addr, advertisePort: port } = config;
   return memberOf({ name, addr, port, meta, vsn: vsnOf(config) }, "none");

@@ -2,9 +2,9 @@
  * Keeps a named cluster apart from an unnamed one when an address passes from one to the other.
  *
  * `cluster_name.ts` accepts nodes without a name, so that a name can be introduced one agent at a
- * time. That is right for a join that somebody has requested. But an agent also contacts former
- * addresses by itself. If only one side has a cluster name, it then needs evidence that both sides
- * are the same cluster:
+ * time. That is right for an explicitly requested join. But an agent also contacts former addresses
+ * automatically. If only one side has a cluster name, it then needs evidence that both sides are
+ * the same cluster:
  *
  * - the peer knows only our members, as after a restart without seeds, or
  * - we are alone, and the peer knows us, or
@@ -20,7 +20,7 @@ import { CLUSTER_TAG } from "./cluster_name.ts";
 import { hasAddress, nodeAddress, nodeFacts } from "./member.ts";
 
 /**
- * Why we do not merge with a peer unless somebody requests it; `undefined` if we do.
+ * Returns the reason to refuse an automatic merge with a peer; `undefined` if the merge is allowed.
  *
  * @param states the members that the peer knows, itself included
  */
@@ -62,7 +62,7 @@ function sharesMembers(core: SerfCore, states: readonly NodeState[]): boolean {
   return false;
 }
 
-/** The address of a member of the roster, or else of the snapshot. */
+/** A member's address according to the member table, or else the snapshot. */
 function knownAddress(core: SerfCore, name: string): string | undefined {
   const entry = core.roster.entry(name);
   if (entry !== undefined) return nodeAddress(entry.node);

@@ -10,7 +10,10 @@ import { utf8Bytes } from "../../kit/bytes.ts";
 
 const NAME_BYTES_MAX = 128;
 
-/** What is wrong with a name, in HashiCorp's words; `undefined` if it is valid. */
+/**
+ * Returns the validation error for a name, worded as in HashiCorp's Serf; `undefined` if it is
+ * valid.
+ */
 export function nodeNameProblem(name: string): string | undefined {
   if (/[^A-Za-z0-9\-.]/.test(name)) {
     return `Node name contains invalid characters ${name} , Valid characters include all alpha-numerics and dashes and '.' `;

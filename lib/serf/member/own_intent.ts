@@ -1,6 +1,6 @@
 /**
- * Intents that start here: that we have joined, or that a member is leaving. Each is first
- * handled here, as if it had come from another member, and then gossiped. Source: serf
+ * Intents that this node originates: that we have joined, or that a member is leaving. Each is
+ * first applied locally, as if it had come from another member, and then gossiped. Source: serf
  * `serf.go` (broadcastJoin, Leave, forceLeave).
  */
 
@@ -68,7 +68,7 @@ export class OwnIntents {
     onSpread: () => void,
   ): Uint8Array | undefined {
     const { clock } = this.#core;
-    // Right after a wrap the clock shows 0, which is no newer than any status time.
+    // Right after a wrap the clock shows 0, which is no newer than any status Lamport time.
     if (clock.time === 0n) clock.increment();
     const intent = { kind: "leave", ltime: clock.time, node, prune } as const;
     clock.increment();

@@ -42,7 +42,7 @@ export class PrunedNames {
     this.#byName.delete(name);
   }
 
-  /** Forgets all, because the clock has wrapped and their times have no meaning. */
+  /** Removes all entries, because the clock has wrapped and their times have no meaning. */
   clear(): void {
     this.#byName.clear();
   }
@@ -55,8 +55,8 @@ export class PrunedNames {
   }
 
   /**
-   * The intent that pruned a member, if a peer that lists it with the status time `ltime` missed
-   * it.
+   * The intent that pruned a member, if a peer that lists it with the status Lamport time `ltime`
+   * missed it.
    */
   missedIntent(node: string, ltime: bigint): LeaveIntent | undefined {
     const pruned = this.#byName.get(node);

@@ -14,12 +14,12 @@
  *
  * *Notifications* come from the SWIM layer: a member has joined, is gone, or has new meta.
  * *Intents* come from members, and count only if their Lamport time is newer than the member's
- * status time. A member that is gone has left if a leave intent came first, or if it told the
- * SWIM layer that it is leaving; otherwise it has failed.
+ * status Lamport time. A member that is gone has left if a leave intent came first, or if it told
+ * the SWIM layer that it is leaving; otherwise it has failed.
  *
- * A newer leave intent always moves the status time, or it would be passed on forever.
+ * A newer leave intent always advances the status Lamport time, or it would be rebroadcast forever.
  *
- * Source: serf `serf.go` (handleNodeJoin and its neighbours).
+ * Source: serf `serf.go` (handleNodeJoin and the related handlers).
  */
 
 import type { Timer } from "../../kit/deadlines.ts";
@@ -44,7 +44,7 @@ import { PrunedNames } from "./pruned.ts";
 /** Oldest gossip protocol that relays. Source: serf `query.go` (kRandomMembers). */
 const RELAY_PROTOCOL_MIN = 5;
 
-/** No leave takes longer, even with the longest waits on a slow network. */
+/** An upper bound on the duration of a leave, even with the longest timeouts on a slow network. */
 const LEAVE_MAX_MS = 60_000;
 
 /** The metric for the number of members with a status. */
@@ -56,8 +56,8 @@ const GAUGES = {
 } as const;
 
 /**
- * The result of a leave intent. The caller gossips a `new` intent on, and answers `refute`, a wrong
- * intent about ourselves, with a join intent.
+ * The result of a leave intent. The caller rebroadcasts a `new` intent. `refute` means a false
+ * intent about this node, which the caller refutes with a join intent.
  */
 export type LeaveVerdict = "new" | "known" | "refute";
 
@@ -65,7 +65,10 @@ export type LeaveVerdict = "new" | "known" | "refute";
 export class RosterEntry {
   /** A type brand: a read-only `KnownEntry` cannot be passed as a writable `RosterEntry`. */
   declare protected readonly isOwn: true;
-  /** The *status time*: the Lamport time of the newest intent that was applied to this member. */
+  /**
+   * The *status Lamport time*: the Lamport time of the newest intent that was applied to this
+   * member.
+   */
   statusLTime = 0n;
   /** When it got its status, as far as we know. */
   statusMs = 0;
@@ -85,11 +88,11 @@ export class Roster {
   readonly #pruned = new PrunedNames();
   /** Absent without a snapshot. */
   #earlier: EarlierMembers | undefined;
-  /** The members that only the snapshot knows; absent before `listEarlierMembers`. */
+  /** The members known only from the snapshot; absent before `listEarlierMembers`. */
   #restored: Map<string, RestoredMember> | undefined;
   readonly #entries: Map<string, KnownEntry>;
   /**
-   * The failed and the left members, each with the time when it went away, in the order of
+   * The failed and the left members, each with the time when it failed or left, in the order of
    * insertion.
    */
   readonly #gone = {
@@ -100,9 +103,9 @@ export class Roster {
   readonly #forcedOut = new Set<string>();
   /** Leaving members that will be erased, with the time when that is due. */
   readonly #prunes = new Map<string, Timer>();
-  /** The result of `members` until a member changes, or the memory is needed. */
+  /** The cached result of `members`, until a member changes or the array is garbage-collected. */
   #list: WeakRef<readonly Member[]> | undefined;
-  /** The wraps of the member clock that we have taken into account. */
+  /** The member clock's wrap count when we last checked it. */
   #wraps = 0;
   /** The number of members with each status. */
   readonly #counts = { alive: 0, leaving: 0, left: 0, failed: 0 };
@@ -137,7 +140,7 @@ export class Roster {
 
   // --- Views ----------------------------------------------------------------
 
-  /** Members of every status, without those that only the snapshot knows. */
+  /** The number of members of any status, excluding members known only from the snapshot. */
   get size(): number {
     return this.#entries.size;
   }
@@ -152,7 +155,7 @@ export class Roster {
     return changed ?? new Set();
   }
 
-  /** Something that only views show has changed about a member. */
+  /** Marks a member as changed when the change is visible only in views. */
   touch(name: string): void {
     this.#changed?.add(name);
   }
@@ -194,9 +197,9 @@ export class Roster {
   }
 
   /**
-   * Status times of every member, for a push/pull. For a leaving member, this is the time
-   * before its leave. A status time implies a join at that time, and a member that has yet to
-   * receive the intent would then ignore it, and later show the leaving member as failed.
+   * Status Lamport times of every member, for a push/pull. For a leaving member, this is the time
+   * before its leave. Each entry implies a join at that time, and a member that has yet to receive
+   * the intent would then ignore it, and later show the leaving member as failed.
    */
   statusLTimes(): Map<string, bigint> {
     const ltimes = new Map<string, bigint>();
@@ -204,7 +207,8 @@ export class Roster {
       const isTooLate = status === "leaving" && statusLTime > 0n;
       ltimes.set(name, isTooLate ? statusLTime - 1n : statusLTime);
     }
-    // A peer that has pruned one of these while we were down then repeats its intent.
+    // If a peer pruned a restored member while we were down, time 0 makes it repeat the prune
+    // intent.
     for (const name of this.#restored?.keys() ?? []) ltimes.set(name, 0n);
     return ltimes;
   }
@@ -214,7 +218,10 @@ export class Roster {
     for (const { node } of this.#entries.values()) yield nodeAddress(node);
   }
 
-  /** The member at an address, `ip:port`; of several, a live one. */
+  /**
+   * The member at an `ip:port` address. If several members have that address, a live member is
+   * preferred.
+   */
   entryAt(address: string): KnownEntry | undefined {
     let found: KnownEntry | undefined;
     for (const entry of this.#entries.values()) {
@@ -238,8 +245,8 @@ export class Roster {
   }
 
   /**
-   * The members that have failed or left, and may come back: a leave is often the first half of
-   * a restart. Only a forced leave says that a member is gone for good.
+   * The members that have failed or left, and may come back: a leave is often the first half of a
+   * restart. Only a forced leave says that a member is gone permanently.
    *
    * @returns their names, and since when each is gone, ms
    */
@@ -248,18 +255,19 @@ export class Roster {
       if (!this.#forcedOut.has(name)) yield [name, goneMs];
     }
     if (status === "failed") return;
-    // These count as left, which keeps the wait short: they may have been retired meanwhile.
+    // Members known only from the snapshot count as left, which keeps the wait short: they may have
+    // been retired meanwhile.
     for (const [name, goneMs] of this.#earlier?.awaySince() ?? []) {
       if (!this.#entries.has(name)) yield [name, goneMs];
     }
   }
 
-  /** Tells the roster which members the snapshot remembers from before our start. */
+  /** Tells the member table which members the snapshot remembers from before our start. */
   setEarlierMembers(earlier: EarlierMembers): void {
     this.#earlier = earlier;
   }
 
-  /** Begins to list the members that only the snapshot knows; see `earlier.ts`. */
+  /** Begins to list the members known only from the snapshot; see `earlier.ts`. */
   listEarlierMembers(): void {
     if (this.#earlier === undefined || this.#restored !== undefined) return;
     this.#restored = new Map();
@@ -280,7 +288,10 @@ export class Roster {
     return this.#pruned.size > 0;
   }
 
-  /** The intent that pruned a member, if a peer that lists it with this status time missed it. */
+  /**
+   * The intent that pruned a member, if a peer that lists it with this status Lamport time missed
+   * it.
+   */
   missedPrune(name: string, statusLTime: bigint): LeaveIntent | undefined {
     return this.#pruned.missedIntent(name, statusLTime);
   }
@@ -397,7 +408,9 @@ export class Roster {
     this.#deliver("member-update", entry);
   }
 
-  /** Takes a description that differs only in the bytes of the same address. That is no event. */
+  /**
+   * Stores a descriptor that differs only in how the same address is encoded. This causes no event.
+   */
   replaceNode(node: NodeDescriptor): void {
     const entry = this.#change(node.name);
     if (entry === undefined) return;
@@ -410,7 +423,7 @@ export class Roster {
   /**
    * Handles a join intent. It also makes a member alive again that was wrongly marked as leaving.
    *
-   * @returns whether the intent is new, and so may be gossiped on
+   * @returns whether the intent is new, and so may be rebroadcast
    */
   joinIntent(name: string, ltime: bigint): boolean {
     this.#core.clock.witness(ltime);
@@ -488,10 +501,11 @@ export class Roster {
 
   /**
    * Handles a member that a peer's push/pull state lists as left. If it has left here too, its
-   * status time must not rise, or a forced leave that is sent soon after would seem old. If we do
-   * not know the member, it left before we joined; should it appear later, it counts as alive.
+   * status Lamport time must not rise, or a forced leave that is sent soon after would seem old. If
+   * we do not know the member, it left before we joined; should it appear later, it counts as
+   * alive.
    *
-   * @param ltime one more than the status time in the peer's state
+   * @param ltime one more than the status Lamport time in the peer's state
    */
   leftElsewhere(node: string, ltime: bigint): LeaveVerdict {
     const entry = this.#entries.get(node);
@@ -507,7 +521,7 @@ export class Roster {
     return "known";
   }
 
-  /** After a wrap of the clock, the old status times would hide all new intents. */
+  /** After a wrap of the clock, the old status Lamport times would hide all new intents. */
   #followClock(): void {
     const { wraps } = this.#core.clock;
     if (wraps === this.#wraps) return;
@@ -522,8 +536,8 @@ export class Roster {
   // --- Forgetting -----------------------------------------------------------
 
   /**
-   * Erases a member. One that is leaving may finish first, for the longest time that a leave
-   * takes. So the application hears that it left before it hears that it was reaped.
+   * Erases a member. A leaving member may finish first, for the longest time that a leave takes. So
+   * the application receives the leave event before the reap event.
    */
   #prune(entry: KnownEntry): void {
     const { config, deadlines, nowMs } = this.#core;
@@ -562,7 +576,7 @@ export class Roster {
 
   /**
    * Marks members as alive again that have been leaving for too long. A push/pull can bring the
-   * leave of a member's earlier process, and the member may never hear of it, and so not refute it.
+   * leave of a member's earlier process, and the member may never receive it, and so not refute it.
    * A real leave takes seconds, and ends when the SWIM layer reports the member as gone.
    */
   #resetStuckLeaves(): void {
@@ -656,7 +670,7 @@ export class Roster {
     this.#noteChange(entry);
     this.#gone.failed.delete(entry);
     this.#gone.left.delete(entry);
-    // A failed member that is forced to leave is gone since its failure.
+    // A failed member that is forced to leave keeps the time of its failure.
     if (status === "failed" || status === "left") {
       this.#gone[status].set(entry, goneMs ?? nowMs);
     }

@@ -2,16 +2,17 @@
  * Decides whether to join the node that answers at a seed whose member has left.
  *
  * HashiCorp's agents never dial that address again, but we try seeds for as long as we run. The
- * member may have come back, or been replaced. But its address may also have been given to a
- * member of another cluster, and a merge is hard to undo. So we first ask for the members that the
- * peer knows, and tell it none of ours (`PushPulls.handshake`). We join it
+ * member may have come back, or been replaced. But its address may also have been given to a member
+ * of another cluster, and a merge is hard to undo. So we first ask for the members that the peer
+ * knows, and send it none of our members (`PushPulls.handshake`). We join it
  *
- * - if it has the name of the member, or knows another member of ours, or
- * - if it is alone, or only with nodes at our seeds: new seeds may have met each other first.
+ * - if it has the name of the former member, or knows another member of our cluster, or
+ * - if it is alone, or knows only nodes at our seed addresses: new seeds may have met each other
+ *   first.
  *
- * This is a guess. It keeps a replaced seed apart that has met a new member first. So we do not
- * guess where a key, a label or `cluster_name` tells clusters apart (see `name_mismatch.ts`), nor at
- * the address of a failed member, where HashiCorp's agents also join whatever answers.
+ * This is a heuristic: it wrongly rejects a replaced seed that has met a new member first. So it is
+ * not applied where a key, a label or `cluster_name` tells clusters apart (see `name_mismatch.ts`),
+ * nor at the address of a failed member, where HashiCorp's agents also join whatever answers.
  */
 
 import { quoteText } from "../../kit/quote.ts";
@@ -19,7 +20,10 @@ import type { NodeDescriptor, NodeState } from "../../wire/messages.ts";
 import type { SerfCore } from "../core.ts";
 import { hasAddress, nodeAddress } from "./member.ts";
 
-/** Whether another cluster would refuse us, or we would refuse it, so that no guess is needed. */
+/**
+ * Whether another cluster would refuse us, or we would refuse it, so that the heuristic is not
+ * needed.
+ */
 export function tellsClustersApart({ config, swim }: SerfCore): boolean {
   const isSealing = (swim.keyring?.size ?? 0) > 0 &&
     swim.encryptionRules.verifyOutgoing;
@@ -27,10 +31,10 @@ export function tellsClustersApart({ config, swim }: SerfCore): boolean {
 }
 
 /**
- * Why we do not join a peer by ourselves; `undefined` if we do.
+ * Returns the reason to refuse an automatic join; `undefined` if the join is allowed.
  *
  * @param states the members that the peer knows, itself included
- * @param former the member that has left the address of the peer
+ * @param former the member that had the peer's address before it left
  * @param isSeed whether an address, `ip:port`, is one of our seeds
  */
 export function successorProblem(

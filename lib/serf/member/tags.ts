@@ -1,5 +1,5 @@
 /**
- * Our own tags, in the form for gossip.
+ * Our own tags, encoded for gossip.
  *
  * The tags of other members are derived from their descriptors; see `member.ts`.
  * Source: serf `serf.go` (SetTags).
@@ -37,7 +37,7 @@ export class OwnTags {
     this.#encode(tags);
   }
 
-  /** Replaces all tags and tells the cluster. If it throws, the old tags stay. */
+  /** Replaces all tags and broadcasts the change. If it throws, the old tags stay. */
   set(tags: ReadonlyMap<string, string>): OperationId {
     const core = this.#core;
     this.check(tags);

@@ -1,19 +1,21 @@
 /**
- * Sends the user events of this node, also those from before its first join.
+ * Sends the user events of this node, including events sent before its first join.
  *
- * A node that has no state of another member does not know the cluster's event clock. An *early*
- * event therefore gets a Lamport time that the cluster has passed long ago. Members would drop it
- * as old, or as a copy of the same event from the machine's last boot. So an early event is
- * delivered here at once, but is kept from others until the first state arrives:
+ * A node that has not yet received a peer's push/pull state does not know the cluster's event
+ * clock. An *early* event therefore gets a Lamport time that the cluster has passed long ago.
+ * Members would drop it as old, or as a copy of the same event from the machine's last boot. So an
+ * early event is delivered here at once, but is withheld from other members until the first state
+ * arrives:
  *
- * - If we come to a cluster, or a cluster that knows us finds us again, the event gets a new
- *   Lamport time and is gossiped.
+ * - If we join a cluster, or a cluster that knows us finds us again, the event gets a new Lamport
+ *   time and is gossiped.
  * - If another node joins us, the event is older than that node's arrival. It keeps its time, and
  *   our state carries it like any other event, for a node that replays.
  * - An event that has waited longer than `EARLY_MS_MAX` also keeps its time. Its age in our state
  *   tells the members whether they were there when it was sent.
  *
- * HashiCorp's agents gossip an early event with its first time, however long it has waited.
+ * HashiCorp's agents gossip an early event with its original Lamport time, however long it has
+ * waited.
  */
 
 import type { SerfCore } from "../core.ts";
@@ -36,7 +38,7 @@ export class OwnEvents {
     this.#core = core;
   }
 
-  /** The early events that will get a new time if we come to a cluster now. */
+  /** The early events that will get a new time if we join a cluster now. */
   get waiting(): readonly SentEvent[] {
     const { nowMs } = this.#core;
     return this.#early.filter(({ atMs }) => nowMs - atMs <= EARLY_MS_MAX);

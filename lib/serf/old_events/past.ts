@@ -1,31 +1,32 @@
 /**
- * Decides whether a user event is old. A node runs no event that was sent before it came to the
- * cluster, and no event that it has run before a restart. `judge` has the whole table. Duplicates
- * are detected elsewhere, in `seen_messages.ts`.
+ * The old-event filter. A node must not deliver a user event that was sent before it joined the
+ * cluster, or that it delivered before a restart. `classifyEvent` has the decision table.
+ * Duplicates are detected elsewhere, in `seen_messages.ts`.
  *
  *     alone ──learns of another member──▶ met ──its first state──▶ synced
  *
  * Two things tell how old an event is:
  *
- * - **Its Lamport time.** The first state of another member sets a *boundary*: all events that
- *   this member knows are old. A snapshot sets one, too, behind the last event that we have run.
- * - **Its age.** In a push/pull, our agents say how long ago they got each event. Gossip
+ * - **Its Lamport time.** The first push/pull state received from another member sets a *cut-off*:
+ *   all events that this member knows are old. A snapshot sets one, too, just after the last event
+ *   that we delivered.
+ * - **Its age.** In a push/pull, our agents report how long ago they received each event. Gossip
  *   and HashiCorp's agents do not.
  *
- * The age counts for more, because both sides of a partition use the same Lamport times, and a
- * node may have come during the partition. So an age must not shrink on its way, and a member that
- * is unsure of an age passes on none. That is the case right after a pause of its process: it
- * neither gossips nor dates an event that may have waited in its socket (`user_events.ts`), and it
- * takes no events from a state (`push_pull.ts`).
+ * The age takes precedence, because both sides of a partition use the same Lamport times, and a
+ * node may have joined during the partition. So an age must not shrink as it is forwarded, and a
+ * member that is unsure of an age omits it. That is the case right after a pause of its process: it
+ * neither gossips nor reports the age of an event that may have waited in its socket
+ * (`user_events.ts`), and it takes no events from a state (`push_pull.ts`).
  *
  * Gossip itself takes time, and HashiCorp's agents pass an event on however late they read it. So
- * we remember which events we have found old, and they stay old.
+ * we remember which events we have classified as old, and they stay old.
  *
  * Nodes that restart together may meet each other before the old members find them. Their first
- * state then sets no useful boundary. So later states may have old events above the boundary,
- * and each of those raises it.
+ * state then sets no useful cut-off. So later states may have old events above the cut-off, and
+ * each of these events raises it.
  *
- * Source of the boundary: serf `serf.go` (eventMinTime). The ages are our own.
+ * Source of the cut-off: serf `serf.go` (eventMinTime). The ages are our own.
  */
 
 import { putNewest } from "../../kit/newest.ts";
@@ -47,9 +48,12 @@ const FIRST_STATE_MS = 3_000;
  * is too small by as much.
  */
 export const GOSSIP_MS = 10_000;
-/** The most old events that are remembered. Beyond this, the least recently seen is forgotten. */
+/**
+ * Maximum number of old events that are remembered. Beyond this, the least recently seen is
+ * forgotten.
+ */
 const OLD_EVENTS_MAX = 4_096;
-/** What an event clock shows before the first event. */
+/** The value of an event clock before the first event. */
 const FIRST_LTIME = 1n;
 
 /**
@@ -59,16 +63,19 @@ type Phase =
   | { readonly kind: "alone" }
   | { readonly kind: "met" | "synced"; readonly sinceMs: number };
 
-/** Everything that a node needs to tell old events from new ones. */
+/** The state that a node needs to distinguish old events from new events. */
 export interface Horizon {
   readonly phase: Phase;
   /** Whether the node wants events from before its arrival: with `-replay`, or with a snapshot. */
   readonly replays: boolean;
   /** An event with a lower Lamport time is old, unless it was sent after `atMs`. */
   readonly boundary: { readonly ltime: bigint; readonly atMs: number };
-  /** A Lamport time that the cluster has reached while we were there, if we know one. */
+  /** A Lamport time that the cluster has reached while we were a member, if we know one. */
   readonly presentFrom: bigint | undefined;
-  /** Whether we have run an event with the first Lamport time, and have found no event old. */
+  /**
+   * Whether we delivered an event with the cluster's first Lamport time, and have not classified
+   * any event as old.
+   */
   readonly sharesBeginning: boolean;
   /** Until when a running join is expected to bring the first state, ms. */
   readonly stateByMs: number;
@@ -79,27 +86,29 @@ export interface Horizon {
 /** How an event has reached us. */
 export interface Route {
   readonly via: "gossip" | "state";
-  /** The age of the event, if a state says it. */
+  /** The age of the event, if a push/pull state reports it. */
   readonly ageMs?: number | undefined;
 }
 
-/** An `undecided` event is dropped without a trace: gossip repeats it, and states carry it. */
+/**
+ * An `undecided` event is dropped without being recorded: gossip repeats it, and states carry it.
+ */
 export type Verdict = "new" | "old" | "undecided";
 
 /**
- * Whether an event is old. The first row that fits decides.
+ * Classifies an event as new or old. The first matching row decides.
  *
- * | The node                  | The event                     | Is new                          |
- * | ------------------------- | ----------------------------- | ------------------------------- |
- * | waits for its first state | comes by gossip               | undecided                       |
- * | any                       | is below the boundary         | if sent after that was set      |
- * | any                       | comes by gossip               | yes                             |
- * | replays                   | any                           | yes                             |
- * | is alone                  | any                           | yes, as it is above the state   |
- * | any                       | has an age                    | if sent after the node came     |
- * | any                       | has a time of the present     | yes                             |
- * | shares the beginning      | has the second Lamport time   | yes                             |
- * | any                       | any                           | once old members have found us  |
+ * | The node                  | The event                    | Is new                             |
+ * | ------------------------- | ---------------------------- | ---------------------------------- |
+ * | waits for its first state | comes by gossip              | undecided                          |
+ * | any                       | is below the cut-off         | if sent after the cut-off was set  |
+ * | any                       | comes by gossip              | yes                                |
+ * | replays                   | any                          | yes                                |
+ * | is alone                  | any                          | yes, as it is newer than the state |
+ * | any                       | has an age                   | if sent after the node joined      |
+ * | any                       | is at or above `presentFrom` | yes                                |
+ * | saw the first event       | has the second Lamport time  | yes                                |
+ * | any                       | any                          | once old members have found us     |
  */
 export function judge(
   horizon: Horizon,
@@ -136,23 +145,23 @@ function awaitsState(horizon: Horizon, nowMs: number): boolean {
 
 const NO_BOUNDARY = { ltime: 0n, atMs: Number.NEGATIVE_INFINITY };
 
-/** The parts of a peer's push/pull state that move the horizon. */
+/** The parts of a peer's push/pull state that update the filter. */
 export interface ArrivedState {
-  /** What its event clock shows. */
+  /** The value of the peer's event clock. */
   readonly eventLTime: bigint;
-  /** The option of our join that brought the state; `undefined` if no join of ours did. */
+  /** The option of the local join that fetched the state; `undefined` if no local join did. */
   readonly ignoreOld: boolean | undefined;
   /** Whether it lists us as a member that has not left. */
   readonly isMember: boolean;
 }
 
-/** Keeps the horizon of a node up to date. */
+/** Maintains a node's `FilterState`, and applies it to incoming events. */
 export class Past {
   readonly #core: SerfBase;
   readonly #horizon: { -readonly [Key in keyof Horizon]: Horizon[Key] };
-  /** The events in states that we have found old, by `linkKey`. */
+  /** The events from push/pull states that we classified as old, by `linkKey`. */
   readonly #oldEvents = new Map<string, true>();
-  /** The wraps of the event clock that we have taken into account. */
+  /** The event clock's wrap count when we last checked it. */
   #wraps = 0;
 
   /** @param isFormed whether the node starts as a member of a cluster, as simulated ones can */
@@ -191,13 +200,14 @@ export class Past {
   }
 
   /**
-   * Sets the boundary from the snapshot: events below this time were delivered or found old before.
+   * Sets the cut-off from the snapshot: events below this time were delivered or classified as old
+   * before.
    */
   restored(ltime: bigint): void {
     this.#raiseBoundary(ltime, Number.NEGATIVE_INFINITY);
   }
 
-  /** Call this when the node starts. After a restart, ages prove nothing for `GOSSIP_MS`. */
+  /** Call this when the node starts. After a restart, ages are not trusted for `GOSSIP_MS`. */
   started(): void {
     const { ltime } = this.#horizon.boundary;
     if (ltime <= FIRST_LTIME) return;
@@ -220,11 +230,11 @@ export class Past {
   }
 
   /**
-   * A state has arrived. Call this before its events are judged.
+   * Handles a peer's push/pull state. Call this before its events are classified.
    *
-   * The events of our first state are old, and so are those of another cluster that we join. A
-   * join of our own cluster ignores none: scripts often repeat a join while an event is on its
-   * way, or a partition has healed, and the peer has the events of the other side.
+   * The events of our first state are old, and so are those of another cluster that we join. A join
+   * of our own cluster ignores no events: scripts often repeat a join while an event is on its way,
+   * or a partition has healed, and the peer has the events of the other side.
    */
   stateArrived({ eventLTime, ignoreOld, isMember }: ArrivedState): void {
     const horizon = this.#horizon;
@@ -240,7 +250,7 @@ export class Past {
 
   /**
    * Whether an event may be delivered, unless it is a duplicate. An old event in a state is
-   * remembered as old, and raises the boundary.
+   * remembered as old, and raises the cut-off.
    */
   admits(
     event: { ltime: bigint; name: string; payload: Uint8Array },
@@ -262,7 +272,7 @@ export class Past {
     if (verdict === "new" && !this.#oldEvents.has(key)) return true;
     this.#horizon.sharesBeginning = false;
     putNewest(this.#oldEvents, key, true, OLD_EVENTS_MAX);
-    // The boundary never passes our clock, because a stranger may list any time.
+    // The cut-off never passes our clock, because an unknown peer may list any time.
     const next = ltime < eventClock.time ? nextLTime(ltime) : eventClock.time;
     this.#raiseBoundary(next, Number.NEGATIVE_INFINITY);
     return false;
@@ -279,7 +289,10 @@ export class Past {
       !this.#oldEvents.has(linkKey(event));
   }
 
-  /** We run an event of the cluster, so the events that follow it are not old either. */
+  /**
+   * Records that we deliver an event of the cluster, so the events that follow it are not old
+   * either.
+   */
   runs(ltime: bigint): void {
     this.#notePresent(ltime);
     if (ltime !== FIRST_LTIME || this.#oldEvents.size > 0) return;

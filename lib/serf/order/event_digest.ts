@@ -1,9 +1,10 @@
 /**
- * The digest: a hash of our recent user events, which acks carry behind the coordinate.
+ * The digest: a hash of our recent user events, which acks carry after the coordinate.
  *
  * A gap in the Lamport times shows a missed event only when a later event arrives. The very last
- * event leaves no gap. But if the digest of a member differs from ours, one of us has missed an
- * event, and a push/pull repairs that. HashiCorp's agents ignore digests, and send none.
+ * event leaves no gap. But if the digest of a member differs from the local digest, one of the two
+ * nodes has missed an event, and a push/pull repairs that. HashiCorp's agents ignore digests, and
+ * send none.
  */
 
 import { EMPTY_BYTES } from "../../kit/bytes.ts";
@@ -20,7 +21,7 @@ const SETTLED_MS = 700;
  */
 const QUIET_MS = 10_000;
 /**
- * The hash covers the events of this time, ms. A member that has joined lately lacks earlier
+ * The hash covers the events of this period, ms. A member that has joined recently lacks earlier
  * events, and cannot compare a hash that includes them.
  */
 const RECENT_MS = 30_000;
@@ -83,7 +84,8 @@ export class EventDigest {
     const { from, count, hash } = digest;
     const { eventClock } = this.#core;
     const to = from + BigInt(count);
-    // The peer has an event that is newer than all of ours, so we need no hash to know.
+    // The peer has an event that is newer than all local events, so the hashes need not be
+    // compared.
     if (to > eventClock.time) return true;
     if (from < this.#events.firstTime() || count > this.#comparedTimes) {
       return false;
@@ -99,8 +101,8 @@ export class EventDigest {
   }
 
   /**
-   * The most Lamport times that a digest covers: half the buffer, because the clocks of members
-   * differ.
+   * Maximum number of Lamport times that a digest covers: half the buffer, because the clocks of
+   * members differ.
    */
   get #comparedTimes(): bigint {
     return BigInt(this.#core.config.eventBuffer >> 1);

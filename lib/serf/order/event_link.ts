@@ -22,7 +22,7 @@ export function eventId(name: string, payload: Uint8Array): number {
   return hashOf(payload, hashOf(utf8Bytes(name)));
 }
 
-/** A key for tables of events. Of a longer hash, only the bits of a link count. */
+/** A key for tables of events. Only the low 16 bits of the hash are used, as in a link. */
 export function linkKey({ ltime, hash }: LinkedEvent): string {
   return `${ltime}:${hash % LINK_HASH}`;
 }

@@ -7,11 +7,14 @@ import type { MissedEvents } from "./missed_events.ts";
 
 /**
  * The budget for waits that end without the missing event. When it is used up, events are delivered
- * without waiting. Some Lamport times are never used, and anybody can send links to events that do
+ * without waiting. Some Lamport times are never used, and any peer can send links to events that do
  * not exist, so waits must not delay events without limit.
  */
 const TIMED_OUT_WAITS = { perSecond: 0.1, burst: 8 };
-/** The most events and payload bytes that are held. Beyond this, all held events are delivered. */
+/**
+ * Maximum number of events and payload bytes that are held. Beyond this, all held events are
+ * delivered.
+ */
 const HELD_MAX = 8_192;
 const HELD_BYTES_MAX = 4 * 1_024 * 1_024;
 

@@ -17,8 +17,8 @@ const SEARCH_MS = 5_000;
 export const WAIT_MAX_MS = 2_000;
 /**
  * Later events stop waiting for a gap if no missing event has arrived for this many gossip
- * intervals. Senders repeat an event in each interval, so two intervals without it show that there
- * is none.
+ * intervals. Senders repeat an event in each interval, so two intervals without it indicate that
+ * the event does not exist.
  */
 const QUIET_INTERVALS = 2.5;
 /**
@@ -40,12 +40,12 @@ interface Awaited {
 }
 
 /**
- * Notices events that should be here already.
+ * Detects events that should have arrived already.
  *
  * A *gap* is a Lamport time for which we have no event. A gap that remains after a push/pull was
  * never used. Members that send within a few milliseconds use the same time, and a missed event
- * then leaves no gap. So after we have seen two events with one time, we ask a member now and then
- * even if nothing seems to be missing, before the members forget the events of that time.
+ * then leaves no gap. So after we have seen two events with one time, we start an occasional
+ * push/pull even if nothing seems to be missing, before the members forget the events of that time.
  */
 export class MissedEvents {
   readonly #timesMax: number;
@@ -142,7 +142,7 @@ export class MissedEvents {
     return undefined;
   }
 
-  /** Until when an event with a link to this one waits; `undefined` if this one is not missing. */
+  /** Until when events that link to `event` wait for it; `undefined` if `event` is not missing. */
   awaitedUntilMs(event: LinkedEvent): number | undefined {
     const sinceMs = this.#linked.get(linkKey(event));
     return sinceMs === undefined ? undefined : sinceMs + WAIT_MAX_MS;
@@ -157,7 +157,7 @@ export class MissedEvents {
     return times >= CHECK_AFTER_SHARE * this.#timesMax;
   }
 
-  /** When to ask another member; `Infinity` while nothing is missing. */
+  /** When to start a push/pull; `Infinity` while nothing is missing. */
   get dueMs(): number {
     if (this.#needsCheck) return 0;
     const [timeMs = Infinity] = this.#times.values();

@@ -1,16 +1,16 @@
 /**
- * Answering queries: acks and responses, sent directly and relayed.
+ * Sends the acks and responses to queries, directly and through relays.
  *
- * Both go to the asker as one datagram. With a relay factor, that many other members also get a
- * copy and pass it on; the asker counts each sender once. Answers to our own queries are handed
- * over directly, so that a node can always hear itself.
+ * Both go to the originator as one datagram. With a relay factor, that many other members also get
+ * a copy and pass it on; the originator counts each sender once. Responses to our own queries are
+ * handed over directly, so that a node always receives its own responses.
  *
- * The number sent per second is limited (`swim/limits.ts`). Beyond the limit, an ack or a copy
- * is dropped, and an answer fails with an error. Queries between members cost work that no user
- * has asked for, so one that we may not answer is dropped as it arrives.
+ * The number sent per second is limited (`swim/limits.ts`). Beyond the limit, an ack or a copy is
+ * dropped, and a response fails with an error. Queries between members cost work that no user has
+ * asked for, so they are dropped on arrival if the reply budget is exhausted.
  *
- * A query is answered once. If an answer is too long, a shorter one may follow, even if only
- * the relayed copy was too long and the direct one has been sent.
+ * A query is answered once. If a response is too long, a shorter one may follow, even if only the
+ * relayed copy was too long and the direct one has been sent.
  *
  * Source: serf `event.go` (Respond), `query.go` (relayResponse), `serf.go` (handleQuery).
  */
@@ -26,7 +26,7 @@ import {
 import { refusalOf, type SerfCore, StateError } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 
-/** Begins every error of an answer, even if the query has nothing to do with keys. */
+/** The prefix of every response error, even if the query has nothing to do with keys. */
 const RESPOND_ERROR = "failed to respond to key query: ";
 
 /** A query, and the node that gets our messages about it. */
@@ -40,7 +40,7 @@ export class Answers {
   readonly #handleOwn: (response: QueryResponse) => void;
   readonly #answered = new WeakSet<QueryEvent>();
 
-  /** @param handleOwn takes acks and answers to our own queries */
+  /** @param handleOwn takes acks and responses to our own queries */
   constructor(core: SerfCore, handleOwn: (response: QueryResponse) => void) {
     this.#core = core;
     this.#handleOwn = handleOwn;
@@ -64,7 +64,7 @@ export class Answers {
     return false;
   }
 
-  /** Tells the asker that we have the query. Failures are logged. */
+  /** Acknowledges a query to its originator. Failures are logged. */
   ack(query: QueryEvent): void {
     const core = this.#core;
     const flags = ResponseFlag.ack |
@@ -103,7 +103,7 @@ export class Answers {
   /**
    * Checks that a query can still be answered.
    *
-   * @throws {StateError} if the query was answered already, or its time is over
+   * @throws {StateError} if the query was answered already, or its deadline has passed
    */
   checkOpen(query: QueryEvent): void {
     if (this.#answered.has(query)) {
@@ -114,24 +114,24 @@ export class Answers {
     }
   }
 
-  /** Makes further answers to a query fail. */
+  /** Makes further responses to a query fail. */
   markAnswered(query: QueryEvent): void {
     this.#answered.add(query);
   }
 
   /** Sends the first report of a result. It is also relayed. */
   announce(query: QueryEvent, report: Uint8Array): void {
-    // The asker sends a reminder if it does not arrive.
+    // The originator sends a retransmission request if it does not arrive.
     this.exchange(query, ResponseFlag.report, report, costOfAnswer(query));
   }
 
-  /** Sends a report that a reminder has asked for, unless the budget is used up. */
+  /** Resends a report in response to a retransmission request, unless the budget is exhausted. */
   repeat(query: QueryEvent, report: Uint8Array): void {
     const message = this.#message(query, ResponseFlag.report, report);
     this.#send(query, message, "charged");
   }
 
-  /** Sends and relays a message that is asked for again if it is lost, so a failure is ignored. */
+  /** Sends and relays a message that is requested again if it is lost, so a failure is ignored. */
   exchange(
     to: Recipient,
     flags: number,
@@ -157,7 +157,7 @@ export class Answers {
     this.#core.refuse("ERR", `Failed to respond to ${subject} query: ${why}`);
   }
 
-  /** Whether an answer is short enough; its relayed copies may still be too long. */
+  /** Whether a response is short enough; its relayed copies may still be too long. */
   fits(query: QueryEvent, payload: Uint8Array): boolean {
     const message = this.#message(query, 0, payload);
     const limit = this.#core.config.queryResponseBytesMax;
@@ -175,7 +175,7 @@ export class Answers {
   }
 
   /**
-   * Sends an ack or answer directly to the asker.
+   * Sends an ack or response directly to the originator.
    *
    * @returns why it was not sent; `undefined` if it was
    */
@@ -201,7 +201,7 @@ export class Answers {
   }
 
   /**
-   * Sends copies of an ack or answer through as many members as the relay factor asks for.
+   * Sends copies of an ack or response through as many members as the relay factor asks for.
    *
    * @returns the error; `undefined` if there was none
    */
@@ -224,7 +224,7 @@ export class Answers {
     const address = datagramAddress({ addr: sourceAddr, port: sourcePort });
     if (address === undefined) return "no such address";
     const asker = { name: sourceNode, address };
-    // The direct answer has been sent, so a copy dropped here is seldom missed.
+    // The direct response has been sent, so a copy dropped here is seldom missed.
     let copies = 0;
     while (
       copies < relayFactor && core.swim.mayReply("queryCopies", asker)
@@ -237,7 +237,7 @@ export class Answers {
   }
 }
 
-/** The answer to a query between members was charged when the query was admitted. */
+/** The response to a query between members was charged when the query was admitted. */
 function costOfAnswer({ name }: QueryEvent): "charged" | "free" {
   return isMemberQuery(name) ? "free" : "charged";
 }
@@ -253,7 +253,9 @@ interface Destination {
   readonly zone?: string;
 }
 
-/** Where to send a datagram that a peer asks for, `ip:port`; `undefined` if nowhere. */
+/**
+ * Formats a destination supplied by a peer as `ip:port`; `undefined` if it is not a usable address.
+ */
 export function datagramAddress(to: Destination): string | undefined {
   const { addr, port, zone = "" } = to;
   if (port < 1 || port > 65_535) return undefined;

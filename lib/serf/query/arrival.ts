@@ -1,22 +1,22 @@
 /**
- * Queries as they arrive, our own included: recognized, filtered, acked, delivered.
+ * Deduplicates, filters, acks and delivers incoming queries, including this node's own.
  *
- *     new? --> for us? --> confirmed? --> ack --> may we answer? --> internal: handled here
+ *     new? --> for us? --> has lease? --> ack --> may we answer? --> internal: handled here
  *      |         |             |                        |            else: to the application
  *      no        no            no                       no
  *
- * A query is recognized by its Lamport time and number, and is passed on once, whether it is
- * for us or not: other members have their own budgets for filters.
+ * A query is identified by its Lamport time and `id`, and is rebroadcast once, whether it is for us
+ * or not: other members have their own budgets for filters.
  *
- * A query for results always needs a confirmation by its asker (`confirmation.ts`). Any other
- * query needs one only if it may be old, and is then not passed on. It may be old if
+ * A query for results always needs a lease from its originator (`confirmation.ts`). Any other query
+ * needs one only if it may be old, and is then not rebroadcast. It may be old if
  *
- * - we have not got the state of another member yet,
- * - its time is below the *boundary*: the query clock of our snapshot and of that first state, or
+ * - we have not received the push/pull state of another member yet,
+ * - its time is below the *cut-off*: the query clock of our snapshot and of that first state, or
  * - our process was paused for longer than the query runs, so it may have waited in the socket.
  *
- * A fresh query is below the boundary if the clock of its asker is behind. HashiCorp's agents and
- * ours before 0.2.2 confirm nothing, so such a query of theirs does not run here.
+ * A fresh query is below the cut-off if the clock of its originator is behind. HashiCorp's agents
+ * and our agents before 0.2.2 grant no leases, so their queries do not run here in that case.
  *
  * The compiler for filters with expressions may be missing at first. Queries that need it then
  * wait, at most `WAITING_MAX` of them; further ones don't match us. Neither do queries whose
@@ -52,7 +52,7 @@ export interface ArrivalParts {
   readonly core: SerfCore;
   readonly answers: Answers;
   readonly confirmations: Confirmations;
-  /** Hears of each query for results that is for us, and of each that is not confirmed. */
+  /** Is notified of each matching query for results, and of each query that gets no lease. */
   readonly results: {
     open(query: QueryEvent, flags: number): void;
     refuse(query: QueryEvent, verdict: Verdict): void;
@@ -67,7 +67,7 @@ interface WaitingQuery {
   readonly filters: readonly Uint8Array[];
   readonly flags: number;
   readonly source: QuerySource;
-  /** Whether it may have waited in our socket for longer than it runs. */
+  /** Whether it may have waited in our socket for longer than its timeout. */
   readonly mayHaveExpired: boolean;
 }
 
@@ -76,7 +76,9 @@ export class ArrivedQueries {
   readonly #seen: SeenMessages<number>;
   readonly #expressions: Expressions;
   #waiting: WaitingQuery[] = [];
-  /** It has no meaning after another wrap of the clock. */
+  /**
+   * Queries below this Lamport time may be old. The value is invalid once the clock wraps again.
+   */
   #boundary = { ltime: 0n, wraps: 0 };
   #hasState: boolean;
 
@@ -106,7 +108,7 @@ export class ArrivedQueries {
   /** From now on, a query with a lower Lamport time may be old. */
   raiseBoundary(ltime: bigint): void {
     const { time, wraps } = this.#parts.core.queryClock;
-    // The clock has refused a time that is ahead of it.
+    // A time that is still ahead of the clock was rejected as invalid, so ignore it here too.
     if (ltime <= time && !this.#isBelowBoundary(ltime)) {
       this.#boundary = { ltime, wraps };
     }
@@ -140,7 +142,7 @@ export class ArrivedQueries {
   /**
    * Handles a query: drops a duplicate, and acks and delivers a query whose filters match.
    *
-   * @returns whether the query is new and may be gossiped on
+   * @returns whether the query is new and may be rebroadcast
    */
   handle(query: QueryMessage, source: QuerySource): boolean {
     const isNew = this.#seen.isNew(query, query.id) &&
@@ -208,7 +210,7 @@ export class ArrivedQueries {
     this.#waiting.push({ ...query, filters });
   }
 
-  /** Delivers a query that is for us, after a confirmation if it needs one. */
+  /** Delivers a matching query, after obtaining a lease if it needs one. */
   #confirm(given: WaitingQuery): void {
     const { core, confirmations, results } = this.#parts;
     // The filters are views into a packet, and the query is kept longer than that.
@@ -224,10 +226,10 @@ export class ArrivedQueries {
         core.log("DEBUG", `Not running the old query ${event.name}`);
         return results.refuse(event, verdict);
       }
-      // The asker's last reminder may have overtaken its confirmation.
+      // The originator's last retransmission request may have overtaken its lease grant.
       if (results.hasResult(event)) return;
       const { deadlineMs } = verdict;
-      // The asker takes our request for an ack.
+      // The originator treats our lease request as an ack.
       const rest = isAlways ? flags & ~QueryFlag.ack : flags;
       this.#deliver({ ...query, event: { ...event, deadlineMs }, flags: rest });
     };
@@ -242,9 +244,10 @@ export class ArrivedQueries {
   }
 
   /**
-   * Whether to request a confirmation from an asker. HashiCorp's agents would log a warning for each
-   * request, so we wait for the first state, which tells what kind of agent it is. An asker that we
-   * do not know even then is asked: a join leaves out the members that are suspected or failed.
+   * Whether to request a lease from an originator. HashiCorp's agents would log a warning for each
+   * request, so we wait for the first state, which tells what kind of agent it is. If the
+   * originator is still unknown then, we send the request: a join leaves out the members that are
+   * suspected or failed.
    */
   #mayAsk(asker: string): boolean {
     const meta = this.#parts.core.roster.entry(asker)?.node.meta;
@@ -254,7 +257,7 @@ export class ArrivedQueries {
   #deliver(query: WaitingQuery): void {
     const { core, answers, internal } = this.#parts;
     const { event, flags, source } = query;
-    // The ack goes first, so that the asker knows that we have the query.
+    // The ack goes first, so that the originator knows that we have the query.
     if ((flags & QueryFlag.ack) !== 0) answers.ack(event);
     const isOwn = source === undefined;
     if (!isOwn && !answers.admits(event)) return;

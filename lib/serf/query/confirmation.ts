@@ -1,16 +1,18 @@
 /**
- * Asks the sender of a query whether that query still runs, before its handlers begin here.
+ * Query leases: before a member starts the handlers of a query, it asks the originator whether the
+ * query is still running.
  *
- *     member ──request: nonce, own time──▶ asker
- *            ◀──both again; the age of the query, the time that it has left, a lease──
+ *     member ──request: nonce, own time──▶ originator
+ *            ◀──grant: the same nonce and time, query age, time left, lease duration──
  *
  * A packet does not say how old it is. Gossip, a socket of a paused process or an eavesdropper may
- * deliver it much later, and a restart forgets which queries were seen. A confirmation cannot be
- * old, because it repeats our nonce. It gives two guarantees, without synchronized clocks:
+ * deliver it much later, and a restart forgets which queries were seen. A lease grant cannot be
+ * stale, because it repeats our nonce. It gives two guarantees, without synchronized clocks:
  *
  * - **At most once.** A query that began before this process is not run.
- * - **Never late.** The lease counts from our request, so it ends earlier here than at the asker.
- *   The asker reports nothing about us until it has ended (`result_collector.ts`).
+ * - **Never late.** The lease counts from our request, so it ends earlier here than at the
+ *   originator. The originator reports nothing about this member until the lease has expired
+ *   (`result_collector.ts`).
  *
  * Requests are repeated with backoff. From the third one on, another member relays a copy of both
  * messages, for paths that are broken in one place. `arrival.ts` decides which queries need this.
@@ -32,16 +34,19 @@ import type { Answers } from "./answer.ts";
 
 type Lease = NonNullable<Confirmation["lease"]>;
 
-/** Beyond this many waits, the oldest ends without a confirmation. */
+/** Maximum number of pending lease requests. Beyond this, the oldest fails. */
 const WAITS_MAX = 1_024;
-/** The longest wait for a confirmation, and between two requests, ms. */
+/** The longest wait for a lease, and between two requests, ms. */
 const WAIT_MS_MAX = 60_000;
 const PAUSE_MS_MAX = 2_000;
 const BACKOFF = 1.25;
-/** So many requests go only directly. */
+/** How many requests are sent directly before relays are also used. */
 const DIRECT_TRIES = 2;
 
-/** How a wait has ended. `deadlineMs` is that of the asker, or a little earlier, on our clock. */
+/**
+ * The result of a lease request. `deadlineMs` is the originator's deadline, or slightly earlier, on
+ * the local clock.
+ */
 export type Verdict =
   | { readonly kind: "confirmed"; readonly deadlineMs: number }
   | { readonly kind: "beforeJoin" | "over" | "unanswered" };
@@ -49,9 +54,12 @@ export type Verdict =
 export interface WaitOptions {
   /** When to give up, ms. */
   readonly untilMs: number;
-  /** Whether the query has turned out to need no confirmation. It is then confirmed as it is. */
+  /**
+   * Whether the query has turned out to need no lease. The request then succeeds with the query's
+   * own deadline.
+   */
   isCleared?(): boolean;
-  /** Whether the asker understands requests, as far as we know; yes unless given. */
+  /** Whether the originator supports lease requests, as far as we know; true by default. */
   mayAsk?(): boolean;
   onEnd(verdict: Verdict): void;
 }
@@ -89,7 +97,7 @@ export class Confirmations {
 
   // --- The member ---------------------------------------------------------------
 
-  /** Asks for a confirmation. For a query of our own, `onEnd` is called before this returns. */
+  /** Requests a lease. For a query of our own, `onEnd` is called before this returns. */
   ask(query: QueryEvent, options: WaitOptions): void {
     const { deadlines, nowMs, random } = this.#core;
     const [oldest] = this.#waits.values();
@@ -120,7 +128,8 @@ export class Confirmations {
     if (nowMs >= untilMs) return this.#end(wait, { kind: "unanswered" });
     const firstMs = config.swim.profile.probeTimeoutMs / 2;
     const pauseMs = Math.min(firstMs * BACKOFF ** wait.tries, PAUSE_MS_MAX);
-    // The jitter keeps the members of a large cluster from overflowing the asker's socket again.
+    // The jitter keeps the members of a large cluster from overflowing the originator's socket
+    // again.
     const atMs = nowMs + pauseMs * (1 - random.fraction() / 4);
     wait.timer.set(Math.min(atMs, untilMs));
     const isRelayed = wait.tries++ >= DIRECT_TRIES;
@@ -129,7 +138,10 @@ export class Confirmations {
     this.#send(query, ResponseFlag.confirmationRequest, request, "charged");
   }
 
-  /** Handles the asker's answer. A repeated or late one finds no wait, and is ignored. */
+  /**
+   * Handles the originator's response. A duplicate or late response matches no pending request, and
+   * is ignored.
+   */
   handleConfirmation({ ltime, payload }: QueryResponse): void {
     const { nowMs } = this.#core;
     const confirmation = this.#core.read(() => decodeConfirmation(payload));
@@ -137,7 +149,7 @@ export class Confirmations {
     if (confirmation === undefined || wait?.query.ltime !== ltime) return;
     const { sentMs, lease } = confirmation;
     if (lease === undefined) return this.#end(wait, { kind: "over" });
-    // The asker has read its clock at some instant between our request and now.
+    // The originator has read its clock at some instant between our request and now.
     const earliestMs = sentMs - lease.ageMs;
     const latestMs = nowMs - lease.ageMs;
     // The other members know us up to a round trip before we get their state.
@@ -145,7 +157,7 @@ export class Confirmations {
     if (latestMs < Math.max(this.#startedMs, joinedMs)) {
       return this.#end(wait, { kind: "beforeJoin" });
     }
-    // If the answer was too slow to prove anything, the next request decides.
+    // If the response was too slow to establish both guarantees, the next request decides.
     const deadlineMs = Math.min(sentMs + lease.leftMs, wait.query.deadlineMs);
     const isInTime = nowMs < Math.min(sentMs + lease.beginMs, deadlineMs);
     if (earliestMs >= this.#startedMs && isInTime) {
@@ -159,12 +171,13 @@ export class Confirmations {
     wait.onEnd(verdict);
   }
 
-  // --- The asker ----------------------------------------------------------------
+  // --- The originator -----------------------------------------------------------
 
   /**
-   * Answers the request of a member, at the address that this member has announced.
+   * Responds to a member's lease request, at the address that this member has announced.
    *
-   * @param grant returns the lease for a query of ours, or `undefined` if it is over
+   * @param grant returns the lease for a query that this node originated, or `undefined` if it is
+   *   over
    */
   handleRequest(
     { ltime, id, from, payload }: QueryResponse,
@@ -188,7 +201,7 @@ export class Confirmations {
       },
       ResponseFlag.confirmation,
       { nonce, sentMs, isRelayed, ...(lease && { lease }) },
-      // All members of a large cluster ask at once, which no budget covers.
+      // All members of a large cluster request leases at once, which would exceed any budget.
       lease === undefined ? "charged" : "free",
     );
   }

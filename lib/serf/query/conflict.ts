@@ -1,17 +1,17 @@
 /**
  * Resolves a name conflict: when two nodes claim one name, a vote decides which one shuts down.
  *
- * Each of the two asks the cluster who the name belongs to. Every member without that name
- * answers with the member that it knows by it:
+ * Each of the two asks the cluster who the name belongs to. Every member without that name answers
+ * with its record for that name:
  *
  *     vote --time is over--> most answering members name us --> we stay
  *                       |--> at least half of all have answered --> we shut down
- *                       +--> fewer have answered, or none -------> no verdict
+ *                       +--> fewer have answered, or none -------> undecided
  *
- * Without a verdict we go on: anyone can start a vote with one packet, and could otherwise end a
- * node that is alone. A vote always takes its full time, because an early count could end the
- * wrong node. Only members count, each once. Without encryption, anyone can answer in the name
- * of one.
+ * If the vote is undecided, we keep running: anyone can start a vote with one packet, and could
+ * otherwise shut down a node that is alone. A vote always takes its full time, because an early
+ * count could shut down the wrong node. Only members count, each once. Without encryption, anyone
+ * can answer in the name of a member.
  *
  * One vote runs at a time, and none starts for `VOTE_PAUSE_MS` after it, because the whole
  * cluster answers. Conflicts in the meantime are only logged.
@@ -68,7 +68,7 @@ export class NameConflicts {
     const { core } = this.#parts;
     const { name } = existing;
     const address = nodeAddress(other);
-    // Every packet of such a node reports the conflict, so the log is rate-limited.
+    // Every packet of the conflicting node reports the conflict, so the log is rate-limited.
     if (name !== core.name) {
       core.logLimited(
         "WARN",
@@ -85,11 +85,11 @@ export class NameConflicts {
     this.#startVote();
   }
 
-  /** Tells another node which member we know by its name. */
+  /** Responds to a conflict query with our record for the disputed name. */
   answer(query: QueryEvent): void {
     const { core, answers } = this.#parts;
     const name = utf8Text(query.payload);
-    // It is about our own name, so our answer would not count.
+    // It is about our own name, so our response would not count.
     if (name === core.name) return;
     core.log("DEBUG", `Got conflict resolution query for '${name}'`);
     const member = core.roster.member(name);
@@ -121,7 +121,7 @@ export class NameConflicts {
 
 class Vote {
   readonly #core: SerfCore;
-  /** By member, whether its answer names us. */
+  /** By member, whether its response names us. */
   readonly #answers = new Map<string, boolean>();
 
   constructor(core: SerfCore) {
@@ -140,7 +140,7 @@ class Vote {
   }
 
   /**
-   * Counts the answers, and logs the result.
+   * Counts the responses, and logs the result.
    *
    * @returns whether we have lost the name
    */

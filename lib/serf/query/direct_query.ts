@@ -1,6 +1,6 @@
 /**
- * Sends a query whose names do not fit into one message: each member gets a copy that names only
- * this member.
+ * Sends a query whose node filter does not fit into one message: each member gets a copy that names
+ * only this member.
  *
  * All copies have the same Lamport time and `id`. So a member runs the query once however many
  * copies arrive, the replies belong to one query, and it takes one slot in the members' buffers.
@@ -9,7 +9,7 @@
  * The copies are not gossiped. Gossip would bring every name to every member many times: 1,000
  * names of 45 characters fill over 50 packets, and each member sends each of them up to 16 times.
  * Instead, a copy asks for an ack, and is repeated until the member replies. We gossip only an
- * empty query with the same Lamport time, so that the clocks of all members move on.
+ * empty query with the same Lamport time, so that the clocks of all members advance.
  */
 
 import { formatEndpoint } from "../../kit/address.ts";
@@ -73,7 +73,7 @@ export class DirectQuery {
     this.#query = query;
     this.#beganMs = core.nowMs;
     this.#silent = new Set(names);
-    // Our own queries do not pass the network.
+    // Our own queries do not go over the network.
     this.#silent.delete(core.name);
     this.#due = [...this.#silent];
     this.#batchSize = Math.max(

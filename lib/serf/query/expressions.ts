@@ -8,8 +8,8 @@
  * one, because sources can be forged. Our own queries have a budget like a source, and don't
  * depend on what others spend.
  *
- * Dashboards ask the same thing again and again, so compiled expressions are remembered. A
- * known filter costs next to nothing, and words without special characters cost nothing.
+ * Dashboards repeat the same queries, so compiled expressions are cached. A cached filter costs
+ * almost nothing, and words without special characters cost nothing.
  */
 
 import { Budget, SourceBudgets } from "../../kit/budget.ts";
@@ -28,7 +28,7 @@ import type { SerfLimits } from "../limits.ts";
 export type QuerySource = string | undefined;
 
 /**
- * The result of matching an expression against a text. Three results mean that it was not tried:
+ * The result of matching an expression against a string. Three results mean that it was not tried:
  *
  * - `needsCompiler`: the RE2 compiler is loaded on demand, and `provideCompiler` has not been
  *   called yet.
@@ -43,15 +43,15 @@ export type TestOutcome =
   | "overBudget";
 
 /**
- * Tests whether an expression matches somewhere in a text.
+ * Tests whether an expression matches somewhere in a string.
  *
  * @throws {SyntaxError} when the expression is malformed
  */
 export type TestExpression = (expression: string, text: string) => TestOutcome;
 
-/** The most sources that have their own budget. */
+/** Maximum number of sources that have their own budget. */
 const SOURCES_MAX = 1_024;
-/** Most expressions remembered, and their total size: about 5 MB at worst. */
+/** Maximum number of expressions remembered, and their total size: about 5 MB at worst. */
 const COMPILED_MAX = 128;
 const COMPILED_SIZE_MAX = 16_384;
 /**

@@ -1,11 +1,11 @@
 /**
- * The filters of a query, and whether all of them match us. A filter for nodes lists names. One
- * for a tag has an expression, not anchored; a missing tag counts as empty text. A filter that
+ * The filters of a query, and whether all of them match us. A node filter lists names. A tag filter
+ * has an unanchored regular expression; a missing tag counts as an empty string. A filter that
  * cannot be read does not match.
  *
- * Filters come from peers, so there are at most `TAG_FILTERS_MAX` with an expression, whose
- * total size is at most `EXPRESSION_SIZE_MAX`. A query with more does not match, nor does one
- * whose source has recently caused too much work; see `expressions.ts`.
+ * Filters come from peers, so there are at most `TAG_FILTERS_MAX` with an expression, whose total
+ * size is at most `EXPRESSION_SIZE_MAX`. A query with more does not match, nor does a query whose
+ * source has recently caused too much work; see `expressions.ts`.
  *
  * Source: serf `query.go` (shouldProcessQuery).
  */

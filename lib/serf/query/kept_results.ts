@@ -1,20 +1,21 @@
 /**
- * A member's side of queries for results: it keeps each result, so that the asker can fetch the
- * output in pieces, and ask again for what got lost.
+ * A member's side of queries for results: it keeps each result, so that the originator can fetch
+ * the output in chunks, and request lost chunks again.
  *
- *     received ──handlers have it──▶ running ──they end──▶ result ──`KEPT_MS`──▶ forgotten
- *         │                             └──the last reminder──▶ ▲
- *         └──────────────an answer, or no handler───────────────┘
+ *     received ──handlers have it──▶ running ──they end──▶ result ──`RETENTION_MS`──▶ evicted
+ *         │                             └──final collection───▶ ▲
+ *         └──────────────a response, or no handler──────────────┘
  *
- * The first piece is sent at once, like any answer. Further pieces are sent only on request, only
- * to a live member at its announced address, and are charged to the budget of answers. The answer
- * of a program does not end a result while handlers run: it is added to their output.
+ * The first chunk is sent at once, like any answer. Further chunks are sent only on request, only
+ * to a live member at its announced address, and are charged to the reply budget. A response from
+ * the application does not complete a result while handlers run: it is added to their output.
  *
- * A reminder carries the whole query to a member that has missed it. The query then passes the
- * usual checks (`arrival.ts`), but is not gossiped, because others may have restarted meanwhile.
+ * A retransmission request carries the whole query to a member that has missed it. The query then
+ * passes the usual checks (`arrival.ts`), but is not gossiped, because others may have restarted
+ * meanwhile.
  *
- * At most `QUERIES_MAX` queries and `BYTES_MAX` of output are kept. Beyond that, the oldest
- * result is forgotten; an asker that still lacks it gets `unknown`, or no output.
+ * At most `QUERIES_MAX` queries and `BYTES_MAX` of output are kept. Beyond that, the oldest result
+ * is forgotten; an originator that still lacks it gets `unknown`, or no output.
  */
 
 import { concatBytes, EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
@@ -52,9 +53,12 @@ const FORGOTTEN = "its agent has forgotten the result";
 const NO_HANDLER = "it has no handler for this query";
 /** Longest reason of a failure, bytes. */
 const ERROR_BYTES_MAX = 240;
-/** The time that a reminder may have spent in transit, ms. It is added to the age of its query. */
+/**
+ * The time that a retransmission request may have spent in transit, ms. It is added to the age of
+ * its query.
+ */
 const TRANSIT_MS = 500;
-/** How long a result is kept after the deadline, ms. The asker may fetch it for that long. */
+/** How long a result is kept after the deadline, ms. The originator may fetch it for that long. */
 const KEPT_MS = WRAP_UP_MS_MAX;
 /** The largest number that the field for the duration holds. */
 const DURATION_MS_MAX = 0xffff_ffff;
@@ -65,7 +69,7 @@ export interface Outcome {
   readonly state: "ok" | "failed" | "no-handler" | "timeout" | "not-started";
   /** Why it is not `ok`, in one line. The first 240 bytes are sent. */
   readonly error?: string;
-  /** Of a script that has exited by itself. */
+  /** The exit code, if a script exited by itself. */
   readonly exitCode?: number;
   /** The last 64 KiB are sent. */
   readonly output?: Uint8Array;
@@ -75,7 +79,7 @@ export interface Outcome {
   readonly isTruncated?: boolean;
 }
 
-/** Handlers that have a query. They report an outcome when they have ended. */
+/** The handlers that are processing a query. They report an outcome when they have ended. */
 export interface Handling {
   /**
    * The outcome if the query ends now. No handler may begin after this call.
@@ -85,7 +89,10 @@ export interface Handling {
   cutShort(stillRunning: string): Outcome;
 }
 
-/** What the application reports of a query. With `"running"`, its answer is the outcome. */
+/**
+ * The progress that the application reports for a query. With `"running"`, its response is the
+ * outcome.
+ */
 export type Progress = "running" | Handling | Outcome;
 
 interface Result {
@@ -96,14 +103,14 @@ interface Result {
 
 interface Entry {
   readonly key: string;
-  /** When the query arrived, or when it reached the handlers after its confirmation. */
+  /** When the query arrived, or when it reached the handlers after its lease was granted. */
   arrivedMs: number;
-  /** Whether the asker gives leases. */
+  /** Whether the originator grants leases. */
   readonly isConfirmed: boolean;
   /** Removes the entry. */
   readonly timer: Timer;
   progress: "received" | "running" | Handling;
-  /** The answer of a program, while handlers run. */
+  /** The application's response, buffered while handlers run. */
   answer?: Uint8Array;
   result?: Result;
 }
@@ -156,7 +163,7 @@ export class KeptResults {
     return this.#entries.get(keyOf(query))?.result !== undefined;
   }
 
-  /** Gives a query that was not confirmed its result, if it wants one. */
+  /** Stores the result of a query that got no lease, if it is a query for results. */
   refuse(query: QueryEvent, { kind }: Verdict): void {
     const entry = this.#entries.get(keyOf(query));
     if (entry === undefined || entry.result !== undefined) return;
@@ -168,9 +175,10 @@ export class KeptResults {
   }
 
   /**
-   * Takes the answer of a program.
+   * Accepts the application's response.
    *
-   * @throws {StateError} if the query has an answer or a result already, or its time is over
+   * @throws {StateError} if the query has a response or a result already, or its deadline has
+   *   passed
    */
   respond(query: QueryEvent, output: Uint8Array): void {
     this.#answers.checkOpen(query);
@@ -186,12 +194,12 @@ export class KeptResults {
     this.#makeRoom(entry);
   }
 
-  /** Notes that handlers run, or stores their result and sends the first piece. */
+  /** Notes that handlers run, or stores their result and sends the first chunk. */
   report(query: QueryEvent, progress: Progress): void {
     const { nowMs, state } = this.#core;
     if (!query.wantsResult || state === "shutdown") return;
     const isOver = nowMs > query.deadlineMs;
-    // It may have been forgotten to make room.
+    // The entry may have been evicted.
     const entry = isOver ? this.#entries.get(keyOf(query)) : this.open(query);
     if (entry === undefined || entry.result !== undefined) return;
     if (progress === "running" || "cutShort" in progress) {
@@ -201,7 +209,7 @@ export class KeptResults {
     }
     const result = this.#store(entry, progress);
     this.#answers.markAnswered(query);
-    // An asker of 0.2.1 would log a warning about a late report.
+    // An originator running 0.2.1 would log a warning about a late report.
     if (isOver && !entry.isConfirmed) return;
     this.#answers.announce(query, encodeReport(pieceOf(result, 0)));
   }
@@ -220,9 +228,10 @@ export class KeptResults {
   }
 
   /**
-   * Answers a reminder with the requested pieces, or with the progress of the handlers.
+   * Answers a retransmission request with the requested chunks, or with the progress of the
+   * handlers.
    *
-   * @returns the query inside the reminder, if we may have missed it
+   * @returns the query embedded in the request, if we may have missed it
    */
   handleReminder(message: QueryMessage): QueryMessage | undefined {
     const core = this.#core;
@@ -237,7 +246,7 @@ export class KeptResults {
     if (entry === undefined) {
       const missed = query.length > 0 ? this.#missedQuery(reminder) : undefined;
       const mayBeOlder = core.nowMs - this.#startedMs < ageMs + TRANSIT_MS;
-      // An asker of 0.2.1 gives no confirmation that would tell us exactly.
+      // An originator running 0.2.1 grants no lease, so we cannot determine the query's exact age.
       const isConfirmed = ((missed?.flags ?? 0) & QueryFlag.confirmed) !== 0;
       if (isConfirmed || !mayBeOlder && query.length > 0) return missed;
       const why = mayBeOlder ? JUST_STARTED : FORGOTTEN;
@@ -258,7 +267,7 @@ export class KeptResults {
     return undefined;
   }
 
-  /** Gives a query whose time is over the result that it has so far. */
+  /** Completes an expired query with the output that it has so far. */
   #cutShort(entry: Entry, ageMs: number): void {
     const { progress, result } = entry;
     if (result !== undefined) return;
@@ -270,7 +279,7 @@ export class KeptResults {
     } else this.#store(entry, progress.cutShort(error));
   }
 
-  /** The query in a reminder, with the time that it has left. */
+  /** The query in a retransmission request, with the time that it has left. */
   #missedQuery({ query, ageMs }: Reminder): QueryMessage | undefined {
     const message = this.#core.read(() => decodeSerfMessage(query));
     if (message?.kind !== "query") return undefined;
@@ -290,7 +299,7 @@ export class KeptResults {
     return formatEndpoint(member.ip, member.port) === datagramAddress(message);
   }
 
-  /** Forgets old results first, then the oldest queries that have none yet. */
+  /** Evicts old results first, then the oldest queries without a result. */
   #makeRoom(spared: Entry): void {
     const isFull = () =>
       this.#entries.size > QUERIES_MAX || this.#bytes > BYTES_MAX;
@@ -310,7 +319,7 @@ export class KeptResults {
   }
 }
 
-/** The key of an entry includes the asker, so that no other member can fetch the output. */
+/** The key of an entry includes the originator, so that no other member can fetch the output. */
 function keyOf({ ltime, id, sourceNode }: QueryEvent): string {
   return `${ltime} ${id} ${sourceNode}`;
 }
@@ -340,7 +349,7 @@ function resultOf(outcome: Outcome, ms: number): Result {
   return { head, body: concatBytes([output, stderr]) };
 }
 
-/** Says that there will be no result. */
+/** Creates the `unknown` result, which reports that no real result will follow. */
 function lostResult(error: string): Result {
   const head: ResultHead = {
     state: "unknown",
@@ -357,7 +366,7 @@ function pieceOf({ head, body }: Result, index: number): Report {
   return index === 0 ? { index, piece, head } : { index, piece };
 }
 
-/** The beginning of a text, in whole characters. */
+/** The beginning of a string, in whole characters. */
 function firstBytes(text: string, bytesMax: number): string {
   const bytes = utf8Bytes(text).subarray(0, bytesMax);
   // In a stream, the decoder holds back a character that is incomplete.

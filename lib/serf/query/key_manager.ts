@@ -6,8 +6,8 @@
  *        |                    +--the query's time is over--> ended
  *        +--------------------+--we shut down--> ended, with an error
  *
- * A request is an internal query to all members, and their answers are summed up in a report.
- * It succeeds if every member that was alive at the start reports success. After a failure, the
+ * A request is an internal query to all members, and their responses are aggregated in a report. It
+ * succeeds if every member that was alive at the start reports success. After a failure, the
  * members that have made the change keep it, and the request can be repeated.
  *
  * Only one install, use or remove runs at a time, and never together with a list. Requests wait in
@@ -37,7 +37,7 @@ export type KeyRequestParams =
     /** 16, 24 or 32 bytes; the members check that. */
     readonly key: Uint8Array;
     /**
-     * How many members relay a copy of each answer, 0 to 255.
+     * How many members relay a copy of each response, 0 to 255.
      *
      * @default {0}
      */
@@ -45,7 +45,7 @@ export type KeyRequestParams =
   }
   | { readonly kind: "list"; readonly relayFactor?: number }
   | {
-    /** Ask how members handle their keys; their answers are the messages. */
+    /** Requests the members' key capabilities. The responses are in the report's `messages`. */
     readonly kind: "habits";
     /** A record of `lib/serf/query/key_record.ts` for the members; empty for none. */
     readonly record: string;
@@ -72,7 +72,10 @@ export const NO_KEY_REPORT: KeyReport = emptyReport(0);
 const CHANGE_TIMEOUT_MS = 10_000;
 /** Key requests that wait for their turn. Further ones are refused. */
 const WAITING_MAX = 64;
-/** The most bytes of an invalid answer that an error shows. A valid answer is never longer. */
+/**
+ * Maximum number of bytes of an invalid response that an error shows. A valid response is never
+ * longer.
+ */
 const SHOWN_BYTES_MAX = 1_024;
 
 const QUERY_NAMES = {
@@ -109,7 +112,7 @@ export class KeyManager {
     const { keyring, swim } = this.#core;
     const { verifyOutgoing, speaksBoth } = swim.encryptionRules;
     if ("key" in request && keyring && (!verifyOutgoing || speaksBoth)) {
-      // Without any keys, the members refuse it, as they do in the original.
+      // Without any keys, the members refuse it, as they do in HashiCorp's Serf.
       throw new StateError(
         "The key would travel in plaintext. `serf keys -encrypt` ends that",
       );
@@ -179,13 +182,13 @@ function bytesOf(request: KeyRequestParams): Uint8Array {
   }
 }
 
-/** Sums up the answers to one key request. */
+/** Aggregates the responses to one key request. */
 class Tally {
   readonly report: ReturnType<typeof emptyReport>;
   readonly #core: SerfCore;
   readonly #isLogged: boolean;
 
-  /** @param isLogged whether the message of a successful answer is logged as a warning */
+  /** @param isLogged whether the message of a successful response is logged as a warning */
   constructor(core: SerfCore, nodes: number, isLogged = true) {
     this.report = emptyReport(nodes);
     this.#core = core;
@@ -241,7 +244,7 @@ function increment(counts: Map<string, number>, key: string): void {
   counts.set(key, (counts.get(key) ?? 0) + 1);
 }
 
-/** Describes an answer that cannot be read. Bytes are shown as Go shows them. */
+/** Describes a response that cannot be read. Bytes are shown as Go shows them. */
 function complaintAbout(payload: Uint8Array): string {
   const shown = payload.subarray(0, SHOWN_BYTES_MAX).join(" ");
   const rest = payload.length > SHOWN_BYTES_MAX ? " ..." : "";

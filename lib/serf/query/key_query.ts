@@ -8,11 +8,11 @@
  *                                   v                     v
  *                                 answer            saveKeyring ... saved --> answer
  *
- * As in the original, the change in memory stays if saving fails: the other members may begin to
- * use a key that we have installed but not saved.
+ * As in HashiCorp's Serf, the change in memory stays if saving fails: the other members may begin
+ * to use a key that we have installed but not saved.
  *
- * If too many changes wait to be saved (`key_saves.ts`), further ones are refused. If a save
- * takes longer than the query runs, no answer is sent.
+ * If too many changes wait to be saved (`key_saves.ts`), further ones are refused. If a save takes
+ * longer than the query runs, no response is sent.
  *
  * Source: serf `internal_query.go` (handleInstallKey, handleUseKey, handleRemoveKey,
  * handleListKeys, keyListResponseWithCorrectSize) and `serf.go` (writeKeyringFile).
@@ -45,17 +45,21 @@ import {
   KEY_HABITS_QUERY,
 } from "./member_queries.ts";
 
-/** The reason of a failed save is cut to this length, so that the answer fits. */
+/** The reason of a failed save is cut to this length, so that the response fits. */
 const REASON_LENGTH_MAX = 256;
 /** Shortest encoding of a key in a list, bytes: 16 bytes in base64, and a header. */
 const LISTED_KEY_BYTES_MIN = 25;
-/** Most members that an answer names as away. More than this rarely fit. */
+/**
+ * Maximum number of temporarily absent members that a response lists. More than this rarely fit.
+ */
 const AWAY_NAMES_MAX = 32;
 
-/** Why we do not change our keys while we accept plaintext: any stranger could do it. */
+/**
+ * The error for a key change while we accept plaintext, when any unknown peer could request one.
+ */
 const KEYS_ARE_OPEN =
   "Keys are changed only while plaintext is refused: `serf keys -encrypt` sees to that";
-/** Why we do not list our keys while what we send is plaintext for some members. */
+/** The error for a key listing while we still send plaintext to some members. */
 const KEYS_ARE_SECRET = "Keys are told only when all members encrypt";
 
 /** The method of the keyring that each query calls, and what the log says if it throws. */
@@ -71,7 +75,7 @@ export class KeyQueries {
   readonly #core: SerfCore;
   readonly #answers: Answers;
   readonly #saves: KeySaves;
-  /** The newest record of a change of the cluster's key. */
+  /** The newest key rotation record. */
   #record: RotationRecord | undefined;
 
   constructor(core: SerfCore, answers: Answers) {
@@ -164,9 +168,9 @@ export class KeyQueries {
   }
 
   /**
-   * Handles `_serf_key-habits`. Adopts the rotation record in the query if it is newer than ours.
-   * The answer has our record and the contents of our keyring file, so it waits until the driver
-   * has read that file.
+   * Handles `_serf_key-habits`. Adopts the rotation record in the query if it is newer than the
+   * local record. The response has our record and the contents of our keyring file, so it waits
+   * until the driver has read that file.
    */
   #tellHabits(query: QueryEvent): void {
     const bytes = this.#core.read(() => decodeKeyRequest(query.payload));
@@ -207,7 +211,9 @@ export class KeyQueries {
     this.#respond(query, { ...SUCCESS, message: encodeHabits(habits) });
   }
 
-  /** The members that have failed or left. The asker may have started later, and not know them. */
+  /**
+   * The members that have failed or left. The originator may have started later, and not know them.
+   */
   #awayMembers(): AwayMembers {
     const { roster, nowMs } = this.#core;
     const failed = [...roster.awaySince("failed")].slice(0, AWAY_NAMES_MAX);

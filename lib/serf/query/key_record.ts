@@ -1,16 +1,15 @@
 /**
- * What the members remember about a change of the cluster's key, so that any of them can finish
- * it.
+ * The key rotation state that all members store, so that any member can finish a rotation.
  *
  * The keyrings do not show the direction: while half of the members use one key and half
  * another, either could be the new one. So `serf keys -rotate` first gives every member a
  * record. It names keys by fingerprint, never by value. Of two records, the one with the higher
  * revision wins.
  *
- * The query `_serf_key-habits` carries the record. This file also encodes the answer, a member's
- * "key habits": a status report on how it stores and uses its keys. That word, and the names of the
- * fields, are part of the wire format. A member is "away" if it has failed, or has left recently
- * and so may return.
+ * The query `_serf_key-habits` carries the record. This file also encodes the response, a member's
+ * key capabilities: a status report on how it stores and uses its keys. The query name and the
+ * field names are part of the wire format. The `away` field lists temporarily absent members, which
+ * have failed, or have left recently and so may return.
  *
  * `lib/parts/keys/rotation.ts` decides which step of a rotation comes next.
  */
@@ -30,14 +29,14 @@ import {
 import { cutText } from "../../kit/short_text.ts";
 
 /**
- * The longest text in `KeyFile.trouble`, characters, so that an answer fits with the longest
+ * The longest text in `KeyFile.trouble`, characters, so that a response fits with the longest
  * record.
  */
 const TROUBLE_LENGTH_MAX = 128;
 
 /** Longest record, bytes. A keyring has few keys. */
 export const RECORD_BYTES_MAX = 640;
-/** Most keys that a record names; a keyring with more must be cleaned up first. */
+/** Maximum number of keys that a record names; a keyring with more must be cleaned up first. */
 export const OLD_KEYS_MAX = 16;
 
 const FINGERPRINT = { pattern: "^[0-9a-f]{16}$" };
@@ -53,11 +52,11 @@ export interface RotationRecord {
   readonly from: readonly string[];
   /** When the rotation began, ms since 1970, by the clock of the operator. */
   readonly startedMs: number;
-  /** How long after the start old keys stay installed for members that are away, ms. */
+  /** How long after the start old keys stay installed for temporarily absent members, ms. */
   readonly keepOldMs: number;
   /**
-   * How long after its leave a member counts as away, ms; `LEFT_LATELY_MS` if absent. Agents of
-   * earlier releases drop this field from their copy of the record.
+   * How long after its leave a member counts as temporarily absent, ms; `LEFT_LATELY_MS` if absent.
+   * Agents of earlier releases drop this field from their copy of the record.
    */
   readonly keepLeftMs?: number;
   readonly isDone: boolean;
@@ -86,7 +85,7 @@ const KEY_FILE = openObject({
 
 export type KeyFile = ValueOf<typeof KEY_FILE>;
 
-/** The failed and left members that a member knows, as many as fit into its answer. */
+/** The failed and left members that a member knows, as many as fit into its response. */
 const AWAY_MEMBERS = openObject({
   failed: list(text("Name"), "Members that have failed"),
   left: list(
@@ -100,7 +99,7 @@ const AWAY_MEMBERS = openObject({
 
 export type AwayMembers = ValueOf<typeof AWAY_MEMBERS>;
 
-/** A member's answer to `_serf_key-habits`: how it stores and uses its keys. */
+/** A member's response to `_serf_key-habits`: how it stores and uses its keys. */
 export interface KeyHabits {
   /** Whether it saves changed keys, so that they survive a restart. */
   readonly savesKeys: boolean;
@@ -113,13 +112,13 @@ export interface KeyHabits {
   readonly record: RotationRecord | undefined;
   /** Absent if it has no keyring file, or runs an earlier release that does not report the file. */
   readonly file: KeyFile | undefined;
-  /** Absent from earlier releases, and if not even one name fits into the answer. */
+  /** Absent from earlier releases, and if not even one name fits into the response. */
   readonly away?: AwayMembers;
 }
 
 /**
- * A record whose revision is more than this ahead of ours is ignored. Otherwise a single record
- * with the highest possible revision would block all later rotations.
+ * A record whose revision is more than this ahead of the local revision is ignored. Otherwise a
+ * single record with the highest possible revision would block all later rotations.
  */
 const REVISION_STEP_MAX = 1_000_000;
 

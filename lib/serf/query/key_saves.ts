@@ -2,12 +2,12 @@
  * Tracks what our keyring file contains, and the queries that wait for a save.
  *
  *     the keys change, or ──▶ saveKeyring ──▶ keyringSaved ──▶ answer the query
- *     somebody asks for them       ▲               │
+ *     a member queries them        ▲               │
  *                                  └──── 30 s ─────┘ failed
  *
  * A member whose file lacks the cluster's key is locked out at its next start. So we tell other
  * members which keys the file contains, not only that it exists. The driver reads the file for each
- * such query.
+ * key capabilities query.
  */
 
 import { equalBytes } from "../../kit/bytes.ts";
@@ -94,8 +94,8 @@ export class KeySaves {
       }
       this.#saved = keys;
     } else {
-      // If a save of unchanged keys fails, somebody else has changed the file, so we no longer know
-      // its keys.
+      // If a save of unchanged keys fails, another process has changed the file, so we no longer
+      // know its keys.
       if (isSame(keys, this.#saved ?? [])) this.#saved = [];
       if (!this.#retry.isSet) {
         this.#retry.set(this.#core.nowMs + RETRY_MS);

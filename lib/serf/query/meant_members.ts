@@ -1,15 +1,15 @@
 /**
- * Decides which members an operation on the cluster is meant for, although it cannot reach them.
+ * Decides which members are targets of a cluster-wide operation even though it cannot reach them.
  * Queries for results, rollouts, pushes and key rotations all use these rules.
  *
- * | A member that                                              | Is           |
- * | ---------------------------------------------------------- | ------------ |
- * | has failed                                                 | meant        |
- * | has left within the last hour, as for a reboot             | only named   |
- * | has left earlier, or was forced to leave                   | not meant    |
+ * | A member that                                              | Is                      |
+ * | ---------------------------------------------------------- | ----------------------- |
+ * | has failed                                                 | a target                |
+ * | has left within the last hour, as for a reboot             | only reported as absent |
+ * | has left earlier, or was forced to leave                   | not a target            |
  *
  * A restarted node lists the members of its snapshot once it has tried to rejoin
- * (`member/earlier.ts`). Until then they are *unmet*, and any filter for tags may mean them.
+ * (`member/earlier.ts`). Until then they are *unmet*, and any tag filter is assumed to match them.
  */
 
 import type { CompileExpression } from "../../kit/expression.ts";
@@ -19,7 +19,7 @@ import { LEFT_LATELY_MS } from "../limits.ts";
 import type { Roster } from "../member/roster.ts";
 import type { QueryParams } from "./running_query.ts";
 
-/** A roster, or an engine. */
+/** A member table, or an engine. */
 interface Members extends Pick<Roster, "member"> {
   awaySince(status: "left"): Iterable<[string, number]>;
 }
@@ -31,19 +31,19 @@ export function leftLately(members: Members, nowMs: number): string[] {
     .map(([name]) => name);
 }
 
-/** Of those, the members of the snapshot that are not listed yet. */
+/** The members in `recentlyLeft` that are known only from the snapshot and not listed yet. */
 export function unmetMembers(members: Members, nowMs: number): string[] {
   return leftLately(members, nowMs)
     .filter((name) => members.member(name) === undefined);
 }
 
-/** Whom a query for results is meant for. */
+/** The target members of a query for results. */
 export interface MeantMembers {
-  /** Each of them gets a result. A filter for nodes may name members that do not exist. */
+  /** The members that each get a result. A node filter may name members that do not exist. */
   readonly asked: readonly string[];
   /** See `unmetMembers`. */
   readonly unmet: ReadonlySet<string>;
-  /** The members that would be asked if they had not just left. */
+  /** The members that would be targets if they had not just left. */
   readonly left: readonly string[];
 }
 
@@ -53,7 +53,7 @@ export function namesMembers(params: QueryParams): boolean {
 }
 
 /**
- * Applies the filters of a query. A member that a filter names is asked even if it has left.
+ * Applies the filters of a query. A member that a filter names is a target even if it has left.
  *
  * @throws {SyntaxError} if an expression is malformed or too large
  * @throws {StateError} if an expression needs the compiler, and there is none

@@ -2,12 +2,12 @@
  * The queries that members send to each other and answer by themselves: what each costs a
  * member, what it changes there, and whether its sender must have the key.
  *
- * Without encryption a stranger can send any of them at any rate. So each is charged to a budget
- * (`lib/serf/query/answer.ts`). A query that changes something also needs proof that its sender has
- * the key, or a setting by which the user allows it to everybody.
+ * Without encryption an unknown peer can send any of them at any rate. So each is charged to a
+ * budget (`lib/serf/query/answer.ts`). A query that changes something also needs proof that its
+ * sender has the key, or a setting by which the user allows it for any sender.
  *
- * Not for: who may send them through the ports of an agent
- * (`lib/access/query_rights.ts`). Source of the names: serf `internal_query.go`.
+ * `lib/access/query_rights.ts` decides which clients may send them through an agent's ports. Source
+ * of the names: serf `internal_query.go`.
  */
 
 import type { InternalBudget } from "../../swim/transport/replies.ts";
@@ -19,20 +19,23 @@ export const INTERNAL_PREFIX = "_serf_";
 export const PING_QUERY = `${INTERNAL_PREFIX}ping`;
 /** Asks which member has a name. */
 export const CONFLICT_QUERY = `${INTERNAL_PREFIX}conflict`;
-/** Asks what a member saw of another one lately. Only our nodes answer. */
+/** Requests a member's recent observations of another member. Only this implementation responds. */
 export const WHY_QUERY = `${INTERNAL_PREFIX}why`;
-/** Asks how members handle their keys, and gives them the record of a change. Only ours answer. */
+/**
+ * Requests key capabilities, and distributes the rotation record. Only this implementation
+ * responds.
+ */
 export const KEY_HABITS_QUERY = `${INTERNAL_PREFIX}key-habits`;
 
-/** One of these queries. `deno task docs` writes a table of them. */
+/** The definition of a query between members. `deno task docs` writes a table of them. */
 export interface MemberQuery {
   /** Whether the sender must prove that it has the key of the cluster. */
   readonly needsKey: "never" | "to change" | "always";
-  /** Which budget pays for its answer. */
+  /** Which budget pays for its response. */
   readonly budget: InternalBudget;
-  /** The most that a member does for one of them, besides its answer. */
+  /** The maximum work that one query causes on a member, apart from the response. */
   readonly costs: string;
-  /** What may be different at the member afterwards. */
+  /** The state that the query may change on a member. */
   readonly changes: string;
   /** Whether members send it so often that it is neither logged nor passed to clients. */
   readonly isQuiet?: true;

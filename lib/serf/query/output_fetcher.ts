@@ -1,22 +1,23 @@
 /**
- * Fetches the outputs of results in pieces, as fast as the network carries them without a queue.
+ * Fetches the outputs of results in chunks, as fast as the network carries them without queueing
+ * delay.
  *
- * Pings share the link with these pieces. If they wait in a full queue, healthy members look
- * silent. TCP fills a queue until it overflows, so the *window*, the number of pieces that are
- * under way to us, follows the delay instead:
+ * Pings share the link with these chunks. If they wait in a full queue, healthy members appear
+ * unresponsive. TCP fills a queue until it overflows, so the *window*, the number of chunks that
+ * are in flight to us, follows the delay instead:
  *
- * | A piece                                                   | The window |
+ * | A chunk                                                   | The window |
  * | --------------------------------------------------------- | ---------- |
- * | comes within `QUEUE_MS_MAX` of its member's fastest piece | + 1/2      |
+ * | comes within `QUEUE_MS_MAX` of its member's fastest chunk | + 1/2      |
  * | comes later, so it has waited in a queue                  | - 1        |
  * | does not come within twice the recent round trips         | - 1/2      |
  *
  * All queries of a node share its link, and so its windows. There are two: members on the local
- * network have their own, because their speed says nothing about the link to the others. It is
- * open from the start.
+ * network have their own, because their speed says nothing about the link to the others. The local
+ * window starts at its maximum size.
  *
- * After a request without any answer, the next one to that member waits. That wait doubles, until a
- * piece arrives that was asked for only once.
+ * After a request without any response, the next request to that member waits. That wait doubles,
+ * until a chunk arrives that was requested only once.
  *
  * Source: LEDBAT (RFC 6817) for the delay; Karn's algorithm (RFC 6298, section 3) for the timer.
  */
@@ -26,38 +27,44 @@ import type { Timer } from "../../kit/deadlines.ts";
 import { PIECE_BYTES, PIECES_AT_ONCE_MAX } from "../../wire/query_results.ts";
 import type { SerfCore } from "../core.ts";
 
-/** Most output that all queries of a node are fetching at a time, bytes. */
+/** Maximum output that all queries of a node are fetching at a time, bytes. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
-/** The delay that our pieces may add to other traffic, ms. */
+/** The delay that our chunks may add to other traffic, ms. */
 const QUEUE_MS_MAX = 60;
-/** A member is on the local network if a piece has come within this time, ms. */
+/** A member is on the local network if a chunk has come within this time, ms. */
 const LOCAL_MS = 15;
-/** The smallest request, and window. A request costs a third of a piece. */
+/** The minimum request and window size, in chunks. A request costs a third as much as a chunk. */
 const BATCH = 4;
-/** The most pieces under way in both windows. This leaves room for pings in the socket's buffer. */
+/**
+ * Maximum number of chunks in flight in both windows. This leaves room for pings in the socket's
+ * buffer.
+ */
 const WINDOW_MAX = 64;
-/** The shortest wait for a piece, and the longest between two requests, ms. */
+/** The shortest wait for a chunk, and the longest between two requests, ms. */
 const TIMEOUT_MS_MIN = 100;
 const BACKOFF_MS_MAX = 2_000;
-/** The weight of a shorter round trip in the recent one. A longer one replaces it. */
+/**
+ * The smoothing weight of a round trip that is shorter than `recentMs`. A longer round trip
+ * replaces `recentMs`.
+ */
 const DECAY = 1 / 8;
 
 export interface FetchOptions {
   /** The size of the whole output. */
   readonly bytes: number;
-  /** Piece 0, which comes with the head of a result. */
+  /** Chunk 0, which comes with the head of a result. */
   readonly first: Uint8Array;
-  /** The most that the round trip of that piece can have taken, ms; `Infinity` if unknown. */
+  /** An upper bound on the round-trip time of chunk 0, ms; `Infinity` if unknown. */
   readonly firstMs: number;
-  /** Asks the member for pieces. */
+  /** Asks the member for chunks. */
   request(indexes: readonly number[]): void;
-  /** Called when all pieces are here. */
+  /** Called when all chunks are here. */
   onComplete(): void;
 }
 
 class Window {
   size = BATCH;
-  /** How many pieces are under way. */
+  /** How many chunks are in flight. */
   expected = 0;
   /** The fetches that send a request as soon as there is room, in order. */
   readonly due = new Set<Fetch>();
@@ -69,17 +76,17 @@ class Window {
 
 /** The output of one member, while it is being fetched. */
 export class Fetch {
-  /** By index; `undefined` for those that are missing. */
+  /** By index; `undefined` for missing chunks. */
   readonly pieces: (Uint8Array | undefined)[];
-  /** When each missing piece was asked for; `undefined` if that has happened more than once. */
+  /** When each missing chunk was requested; `undefined` if that has happened more than once. */
   readonly askedMs = new Map<number, number | undefined>();
-  /** The missing pieces of the last request. */
+  /** The missing chunks of the last request. */
   readonly expected = new Set<number>();
-  /** The window that they count against, until they are overdue. */
+  /** The window that the expected chunks count against, until they time out. */
   countedIn: Window | undefined;
-  /** The wait after the last request without an answer, ms. */
+  /** The wait after the last request without a response, ms. */
   backoffMs = 0;
-  /** Whether a piece has come since the last request. */
+  /** Whether a chunk has come since the last request. */
   isAnswered = false;
   fastestMs: number;
   recentMs = 0;
@@ -92,7 +99,7 @@ export class Fetch {
     this.fastestMs = options.firstMs;
     const count = Math.ceil(options.bytes / PIECE_BYTES);
     this.pieces = new Array(count).fill(undefined);
-    // A piece is a view into a packet, and is kept longer than that.
+    // A chunk is a view into a packet, and is kept longer than that.
     this.pieces[0] = copyBytes(options.first);
   }
 
@@ -100,7 +107,7 @@ export class Fetch {
     return [...this.pieces.keys()].filter((index) => !this.pieces[index]);
   }
 
-  /** The output up to the first missing piece. */
+  /** The output up to the first missing chunk. */
   get received(): Uint8Array {
     const pieces = this.pieces.slice(0, this.missing[0]);
     return concatBytes(pieces as Uint8Array[]);
@@ -119,7 +126,7 @@ export class OutputFetcher {
     this.#core = core;
   }
 
-  /** When the last new piece of any output came, ms. */
+  /** When the last new chunk of any output came, ms. */
   get progressMs(): number {
     return this.#progressMs;
   }
@@ -156,7 +163,7 @@ export class OutputFetcher {
     this.#heldBytes -= fetch.options.bytes;
   }
 
-  /** Handles a piece. One that is known, or has the wrong length, is ignored. */
+  /** Handles a chunk. A duplicate, or a chunk of the wrong length, is ignored. */
   handlePiece(fetch: Fetch, index: number, piece: Uint8Array): void {
     const { nowMs } = this.#core;
     const { options, pieces, askedMs, expected } = fetch;
@@ -213,7 +220,7 @@ export class OutputFetcher {
 
   /** Sends the requests that the windows have room for. Call this after each change. */
   proceed(): void {
-    // The pieces of our own output arrive while their request is being sent.
+    // The chunks of our own output arrive while their request is being sent.
     if (this.#isRequesting) return;
     this.#isRequesting = true;
     for (const window of [this.#far, this.#local]) {
@@ -223,7 +230,7 @@ export class OutputFetcher {
           WINDOW_MAX - this.#far.expected - this.#local.expected,
           PIECES_AT_ONCE_MAX,
         );
-        // A large window is filled with few large requests, which cost less processor time.
+        // A large window is filled with few large requests, which cost less CPU time.
         if (room < Math.max(BATCH, Math.floor(window.size / 4))) break;
         window.due.delete(fetch);
         this.#request(fetch, window, fetch.missing.slice(0, room));

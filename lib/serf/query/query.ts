@@ -1,20 +1,20 @@
 /**
- * The single entry point to everything about queries. It connects these mechanisms:
+ * The single entry point to query handling. It connects these mechanisms:
  *
  *     ask ──▶ RunningQueries ◀── responses ─────────────┐
  *      │                                                 │ to ourselves
  *      ├──▶ the "Query" queue (gossip), DirectQuery      │
  *      ▼                                                 │
- *     ArrivedQueries ──▶ Answers ──▶ datagrams to others ┘
+ *     ArrivedQueries ──▶ ReplySender ──▶ other members ──┘
  *      │      ▲
  *      │      └── queries of other members
  *      ├──▶ the application, which answers with `respond`
  *      └──▶ NameConflicts, KeyQueries (internal queries)
  *
- * In a query for results, a `ResultCollector` takes the responses, and `KeptResults` stands
- * between the application and `Answers`. `Confirmations` holds back the queries that may be old.
+ * In a query for results, a `ResultCollector` takes the responses, and `ResultStore` sits between
+ * the application and `ReplySender`. `QueryLeases` holds back the queries that may be old.
  *
- * A query of our own is also handled here, exactly like one of another member.
+ * A query of our own is also handled here, exactly like a query from another member.
  *
  * Source: serf `serf.go` (Query), `query.go`, `internal_query.go`.
  */
@@ -64,7 +64,7 @@ import {
 
 const NOT_JOINED = "This node has seeds, but has not met another member yet. " +
   "No query was sent";
-/** The note about a member that has just left. */
+/** The result that is reported for a member that has recently left. */
 const AWAY = {
   ...bareResult("no-answer", "the member has left"),
   isAway: true,
@@ -81,7 +81,7 @@ export class Queries {
   readonly #core: SerfCore;
   /** Lamport times of the application's running queries. */
   readonly #ltimes = new Map<OperationId, bigint>();
-  /** The collectors of those that ask for results. */
+  /** The collectors of the running queries for results. */
   readonly #collectors = new Map<OperationId, ResultCollector>();
   readonly #confirmations: Confirmations;
   readonly #fetcher: OutputFetcher;
@@ -143,7 +143,7 @@ export class Queries {
   /**
    * Notes that the queries which a peer knows may be older than our join.
    *
-   * @param queryLTime what its query clock shows
+   * @param queryLTime the value of the peer's query clock
    * @param isJoin whether we have asked for the state, and the peer did not list us as a member
    */
   stateArrived(queryLTime: bigint, isJoin: boolean): void {
@@ -171,7 +171,7 @@ export class Queries {
     return this.#arrived.handle(query, from);
   }
 
-  /** Handles an ack or an answer to one of our queries, a confirmation, or a request for one. */
+  /** Handles an ack or a response to one of our queries, a lease grant, or a lease request. */
   handleResponse(response: QueryResponse): void {
     if ((response.flags & ResponseFlag.confirmation) !== 0) {
       this.#confirmations.handleConfirmation(response);
@@ -184,9 +184,9 @@ export class Queries {
   }
 
   /**
-   * Answers a reminder of a query for results.
+   * Handles a retransmission request for a query for results.
    *
-   * @returns the query inside the reminder, if we may have missed it
+   * @returns the query embedded in the request, if we may have missed it
    */
   handleReminder(reminder: QueryMessage): QueryMessage | undefined {
     return this.#kept.handleReminder(reminder);
@@ -219,12 +219,12 @@ export class Queries {
     return this.#keyManager.start(params);
   }
 
-  /** Tells the asker how the handlers of a query are doing; see `SerfEngine.report`. */
+  /** Reports the progress of a query's handlers to the originator; see `SerfEngine.report`. */
   report(query: QueryEvent, progress: Progress): void {
     this.#kept.report(query, progress);
   }
 
-  /** Asks whether a handler that has waited may still begin; see `SerfEngine.confirmQuery`. */
+  /** Requests a lease for a handler that was queued; see `SerfEngine.confirmQuery`. */
   confirm(query: QueryEvent): OperationId {
     const core = this.#core;
     const operation = core.begin();
@@ -233,7 +233,7 @@ export class Queries {
     if (core.nowMs >= query.deadlineMs) end(false);
     else if (!this.#kept.needsLease(query)) end(true);
     else {
-      // Other handlers may wait for this one.
+      // Limit the wait, because other handlers may be queued behind this handler.
       const limitMs = core.nowMs + this.#running.timeoutMs(undefined);
       this.#confirmations.ask(query, {
         untilMs: Math.min(query.deadlineMs, limitMs),
@@ -248,7 +248,7 @@ export class Queries {
     return !this.#arrived.hasState && this.#isSearching();
   }
 
-  /** Asks the cluster; see `SerfEngine.query`. */
+  /** Sends a query to the cluster; see `SerfEngine.query`. */
   ask(params: QueryParams): OperationId {
     if (params.wantsResults) return this.#askForResults(params);
     const core = this.#core;
@@ -353,7 +353,7 @@ export class Queries {
   }
 
   /**
-   * Queues a query of our own before it is handled here, because our own answer may complete the
+   * Queues a query of our own before it is handled here, because our own response may complete the
    * query and withdraw it from the queue.
    */
   #send({ message, gossiped, broadcast, direct }: StartedQuery): void {

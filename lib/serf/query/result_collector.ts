@@ -1,36 +1,37 @@
 /**
- * The asker's side of a query for results. It produces exactly one result for each member that is
- * asked, and ends the query with the last one. `lib/wire/query_results.ts` has the messages.
+ * The originator's side of a query for results. It produces exactly one result for each target
+ * member, and ends the query with the last result. `lib/wire/query_results.ts` has the messages.
  *
- *     silent ──gets a lease──▶ received ──▶ running ──head──▶ fetching ──last piece──▶ result
- *        └──ack of an agent without results──▶ foreign ──its answer──▶ result
+ *     silent ──gets a lease──▶ received ──▶ running ──head──▶ fetching ──last chunk──▶ result
+ *        └──ack of an agent without results──▶ foreign ──its response──▶ result
  *
- * A member may skip phases. If it stops in one, we produce a substitute result. Our *patience* is
- * the timeout of the query, or Serf's default timeout if the caller gave none.
+ * A member may skip phases. If it stops in one, we produce a substitute result. The *response
+ * timeout* is the timeout of the query, or Serf's default timeout if the caller gave none.
  *
- * | Phase             | When                                        | Result       |
- * | ----------------- | ------------------------------------------- | ------------ |
- * | silent            | our patience is over                        | `no-answer`  |
- * | received, foreign | our patience is over                        | `unknown`    |
- * | running           | the end; an agent of 0.2.1 gets `timeout`   | `unknown`    |
- * | fetching          | the end, or the member fails or leaves      | `incomplete` |
- * | any other         | the member fails or leaves                  | `no-answer`  |
+ * | Phase             | When                                          | Result       |
+ * | ----------------- | --------------------------------------------- | ------------ |
+ * | silent            | the response timeout expires                  | `no-answer`  |
+ * | received, foreign | the response timeout expires                  | `unknown`    |
+ * | running           | the query ends; a 0.2.1 agent gets `timeout`  | `unknown`    |
+ * | fetching          | the query ends, or the member fails or leaves | `incomplete` |
+ * | any other         | the member fails or leaves                    | `no-answer`  |
  *
- * A member that fails may only be cut off. If it is running or fetching, or has got a lease, it has
- * `RETURN_MS` to come back.
+ * A member that fails may only be partitioned. If it is running or fetching, or has got a lease, it
+ * has `RETURN_MS` to come back.
  *
  * A member gets no lease after its result, and no substitute while its lease lasts. So no handler
  * begins after we have reported (`confirmation.ts`).
  *
- * At the deadline we *wrap up*: members report what their handlers have printed so far. The end
- * comes when nothing has arrived for `QUIET_MS`, and after `WRAP_UP_MS_MAX` at the latest.
+ * At the deadline the *final collection* begins: members report what their handlers have printed so
+ * far. The query ends when nothing has arrived for `QUIET_MS`, and after `WRAP_UP_MS_MAX` at the
+ * latest.
  *
- * We ask the members of `meant_members.ts`. Any other member that replies is added then, because
- * its tags are newer than those we know. We send reminders to members whose result is missing, and
- * `output_fetcher.ts` asks for the pieces of outputs.
+ * `meant_members.ts` selects the target members. Any other member that replies is added then,
+ * because its tags are newer than those we know. We send retransmission requests to members whose
+ * result is missing, and `output_fetcher.ts` requests the output chunks.
  *
  * Measured without leases, with a handler that prints one line: all results take 1.1 times as long
- * as all answers of a plain query.
+ * as all responses of a plain query.
  */
 
 import { EMPTY_BYTES } from "../../kit/bytes.ts";
@@ -64,20 +65,26 @@ import type { MeantMembers } from "./meant_members.ts";
 import type { Fetch, OutputFetcher } from "./output_fetcher.ts";
 import { SPARE_REPLIES } from "./running_query.ts";
 
-/** Most output of one query, besides the outputs that come in one packet, bytes. */
+/** Maximum total output of one query, excluding outputs that fit into one packet, bytes. */
 export const QUERY_BYTES_MAX = 16 * 1024 * 1024;
-/** Most reminders that wait for an answer. This leaves room for pings in the socket's buffer. */
+/**
+ * Maximum number of retransmission requests that wait for a response. This leaves room for pings in
+ * the socket's buffer.
+ */
 const REMINDED_MAX = 64;
-/** Longest pause between two reminders of a member, ms. */
+/** Longest pause between two retransmission requests to a member, ms. */
 const PAUSE_MS_MAX = 2_000;
 /**
- * This many reminders are sent without backoff, and we never give up on a silent member
- * earlier. If a fifth of all packets is lost, all of them fail once in 200,000 times.
+ * This many retransmission requests are sent without backoff, and we never give up on a silent
+ * member earlier. If a fifth of all packets is lost, all of them fail once in 200,000 times.
  */
 const QUICK_TRIES = 12;
-/** The `id` of every reminder. It cannot collide with that of a query, which has only 31 bits. */
+/**
+ * The `id` of every retransmission request. It cannot collide with that of a query, which has only
+ * 31 bits.
+ */
 const REMINDER_ID = 0x8000_0000;
-/** See above, ms. */
+/** The final collection ends when nothing has arrived for this long, ms. */
 const QUIET_MS = 2_000;
 export const WRAP_UP_MS_MAX = 30_000;
 const RETURN_MS = 60_000;
@@ -87,18 +94,18 @@ export interface CollectorOptions {
   readonly query: QueryMessage;
   /** How long handlers may take, ms. */
   readonly timeoutMs: number;
-  /** How long to wait for members that don't say that a handler runs, ms. */
+  /** How long to wait for members that do not report a running handler, ms. */
   readonly patienceMs: number;
   readonly fetcher: OutputFetcher;
-  /** The query as a reminder brings it to this member. */
+  /** The query to embed in a retransmission request to this member. */
   queryFor(name: string): QueryMessage;
-  /** Whether the query is for members with the present status of this member. */
+  /** Whether this member's current status matches the query's status filter. */
   isCounted(name: string): boolean;
-  /** Gets an ack for each member that is asked, and a response with its result. */
+  /** Gets an ack for each target member, and a response with its result. */
   reply(reply: QueryReply): void;
-  /** Delivers a reminder to this node without the network. */
+  /** Delivers a retransmission request to this node without the network. */
   remindSelf(reminder: QueryMessage): void;
-  /** Called when every member has a result, or the end has come. */
+  /** Called when every member has a result, or the final collection has ended. */
   onComplete(): void;
 }
 
@@ -113,16 +120,21 @@ type Phase =
 /** A member whose result is missing. */
 interface Awaited {
   readonly name: string;
-  /** Ends the wait for an answer, or the pause before the next reminder. */
+  /** Ends the wait for a response, or the pause before the next retransmission request. */
   readonly timer: Timer;
   phase: Phase;
-  /** Reminders since its last report. */
+  /** Retransmission requests since its last report. */
   tries: number;
-  /** Until when a handler may begin there without asking again, ms. */
+  /**
+   * When the member's lease expires, ms. Until then it may start a handler without another request.
+   */
   leasedUntilMs: number;
   /** When it got its first lease, ms. */
   firstLeaseMs?: number;
-  /** Its last known absence. This outlasts the member's removal from the list. */
+  /**
+   * The result to report if the member was last seen failed or left. It is kept after the member is
+   * reaped.
+   */
   absence?: WholeResult | undefined;
 }
 
@@ -130,19 +142,19 @@ export class ResultCollector {
   readonly #options: CollectorOptions;
   readonly #core: SerfCore;
   readonly #beganMs: number;
-  /** How long the answer to a reminder may take, ms. */
+  /** How long the response to a retransmission request may take, ms. */
   readonly #retryMs: number;
   readonly #asked = new Set<string>();
   readonly #awaited = new Map<string, Awaited>();
-  /** Members that get a reminder as soon as there is room, in order. */
+  /** Members that get a retransmission request as soon as the in-flight limit allows, in order. */
   readonly #due = new Set<Awaited>();
-  /** Members whose answer to a reminder we expect. */
+  /** Members with a retransmission request in flight. */
   readonly #reminded = new Set<Awaited>();
-  /** Fires at the deadline, and then at the end. */
+  /** Fires at the deadline, and then at the end of the final collection. */
   readonly #timer: Timer;
-  /** How old the query was when we began to wrap up, ms. */
+  /** How old the query was when the final collection began, ms. */
   #wrapUpAgeMs: number | undefined;
-  /** When the last head of a result came, or the wrap-up began. */
+  /** When the last result header arrived, or the final collection began. */
   #heardMs = -Infinity;
   #askedMax = 0;
   #fetchedBytes = 0;
@@ -161,7 +173,7 @@ export class ResultCollector {
   }
 
   /**
-   * Starts waiting for the members that are asked.
+   * Starts waiting for the target members.
    *
    * @returns whether a live member is among them; otherwise the query is already complete
    */
@@ -189,7 +201,7 @@ export class ResultCollector {
   }
 
   /**
-   * Decides whether handlers may begin at a member.
+   * Decides whether to grant a member a lease.
    *
    * @param untilMs when the lease would end
    */
@@ -198,7 +210,7 @@ export class ResultCollector {
     const member = this.#wrapUpAgeMs === undefined && this.#find(name);
     if (!member || member.phase.kind === "fetching") return false;
     if (this.#absence(name) !== undefined) return false;
-    // Otherwise a member that hears none of our leases would keep us waiting.
+    // Otherwise a member that receives none of our lease grants would keep us waiting.
     const isDeaf = member.phase.kind !== "running" &&
       member.tries >= 2 * QUICK_TRIES;
     if (isDeaf && this.#isPatienceOver) return false;
@@ -208,7 +220,7 @@ export class ResultCollector {
     return true;
   }
 
-  /** Handles an ack, an answer or a report. */
+  /** Handles an ack, a response or a report. */
   hear({ from, flags, payload }: QueryResponse): void {
     const member = this.#find(from);
     if (member === undefined) return;
@@ -226,7 +238,9 @@ export class ResultCollector {
     this.#proceed();
   }
 
-  /** Lets no more handlers begin, and asks the members for what they have so far. */
+  /**
+   * Starts the final collection: stops granting leases, and requests the members' output so far.
+   */
   wrapUp(): void {
     if (this.#wrapUpAgeMs !== undefined) return;
     const { nowMs } = this.#core;
@@ -279,13 +293,13 @@ export class ResultCollector {
     return this.#ageMs >= this.#options.patienceMs;
   }
 
-  /** The pause before the next reminder grows with the age of the query. */
+  /** The pause before the next retransmission request grows with the age of the query. */
   get #pauseMs(): number {
     if (this.#wrapUpAgeMs !== undefined) return this.#retryMs;
     return Math.max(this.#retryMs, Math.min(this.#ageMs / 4, PAUSE_MS_MAX));
   }
 
-  /** The member with this name, unless it has its result. An unexpected one is added. */
+  /** The member with this name, unless it has its result. An unexpected member is added. */
   #find(name: string): Awaited | undefined {
     const isNew = !this.#asked.has(name) && name.length <= NAME_LENGTH_MAX &&
       this.#asked.size < this.#askedMax;
@@ -332,7 +346,8 @@ export class ResultCollector {
         member.phase = { kind: isRunning ? "running" : "received" };
       }
       member.tries = 0;
-      // Agents of 0.2.1 have nothing more to say. Ours answer the last reminder with a head.
+      // A 0.2.1 agent sends nothing further. Later versions respond to the final retransmission
+      // request with a result header.
       const isLast = this.#wrapUpAgeMs !== undefined &&
         member.firstLeaseMs === undefined && member.name !== this.#core.name;
       if (isLast) this.#conclude(member, this.#substitute(member));
@@ -368,24 +383,25 @@ export class ResultCollector {
     }
     this.#fetchedBytes += bytes;
     member.phase = { kind: "fetching", head, fetch };
-    // It has its result, so no handler begins there any more.
+    // The member has its result, so it will not start another handler.
     member.leasedUntilMs = -Infinity;
     this.#pause(member);
   }
 
-  // --- Reminders --------------------------------------------------------------
+  // --- Retransmission requests ------------------------------------------------
 
   #onTimer(member: Awaited): void {
     const { name, phase: { kind }, tries, leasedUntilMs } = member;
     const isAtWork = kind === "running" || kind === "fetching";
-    // The member has answered the last reminder, or has ignored enough of them.
+    // The member has answered the last retransmission request, or has ignored enough of them.
     const hadItsChance = kind === "foreign" || tries >= QUICK_TRIES ||
       tries === 0 && kind === "received";
     const isAbsent = this.#noteAbsence(member) !== undefined;
     const mayHaveBegun = isAtWork || member.firstLeaseMs !== undefined;
     const isGivenUp = isAbsent && !(mayHaveBegun && this.#mayReturn(name)) ||
       !isAtWork && hadItsChance && this.#isPatienceOver;
-    // While results keep arriving, this one may be in the same queue. A reminder would double it.
+    // While results keep arriving, this result may be in the same queue. A retransmission request
+    // would duplicate it.
     const { nowMs } = this.#core;
     const mayBeQueued = nowMs < this.#heardMs + this.#retryMs / 2;
     const backsOff = mayBeQueued && kind !== "silent" ||
@@ -410,9 +426,12 @@ export class ResultCollector {
     this.#due.add(member);
   }
 
-  /** Sends the reminders that there is room for, and ends the query if it is complete. */
+  /**
+   * Sends the retransmission requests that the in-flight limit allows, and ends the query if it is
+   * complete.
+   */
   #proceed(): void {
-    // Our own reports arrive while their reminder is being sent.
+    // Our own reports arrive while their retransmission request is being sent.
     if (this.#isReminding) return;
     this.#isReminding = true;
     for (const member of this.#due) {
@@ -434,7 +453,7 @@ export class ResultCollector {
     const isSilent = member.phase.kind === "silent";
     const reminder: QueryMessage = {
       ...query,
-      // Agents that take it for a query would complain about an old time.
+      // Agents that treat this as an ordinary query would log a warning about an old Lamport time.
       ltime: queryClock.time > 0n ? queryClock.time - 1n : 0n,
       id: REMINDER_ID,
       filters: [encodeFilter({ kind: "node", nodes: [] })],
@@ -517,7 +536,7 @@ export class ResultCollector {
           "it has the query, but its agent reports only answers",
         );
       case "running": {
-        // Members say this of handlers that wait for their turn, too.
+        // Members also report queued handlers as running.
         if (firstLeaseMs !== undefined) {
           return bareResult(
             "unknown",

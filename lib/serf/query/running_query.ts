@@ -1,40 +1,40 @@
 /**
- * Queries that we have asked: what comes back to them, and when they end.
+ * Tracks the queries that this node originated: collects their replies, and decides when they end.
  *
  *     running --no member may still answer, or given up--> ended
  *        |                                                   |
  *        +--------------------- deadline --------------------+--> forgotten
  *
  * A query is identified by its Lamport time, and distinguished from the queries of other nodes by
- * its `id`. An ended query is kept until its deadline, so that late and relayed copies of answers
+ * its `id`. An ended query is kept until its deadline, so that late and relayed copies of responses
  * are dropped without a warning.
  *
  * ## When a query ends early
  *
- * A query ends as soon as no node can still answer. A member owes an answer, unless none is
- * expected (a ping), and an ack if acks were requested. These nodes owe something:
+ * A query ends as soon as no node can still answer. We expect a response, except to a ping, and an
+ * ack if acks were requested, from these nodes:
  *
- * - with a filter for nodes: exactly the nodes named, known to us or not
- * - without: ourselves, and every member that has neither failed nor left, as known when an
- *   answer arrives
+ * - with a node filter: exactly the nodes named, known to us or not
+ * - without: ourselves, and every member that has neither failed nor left, as known when a response
+ *   arrives
  *
- * Filters for tags don't excuse a member, because its tags may be newer than those we know. A
- * member that has acked but not answered keeps the query open, because its answer may be on the
- * way. If a member fails meanwhile, the query waits until something else arrives, or until the
- * deadline.
+ * We also wait for a member that a tag filter seems to exclude, because our copy of its tags may be
+ * stale. A member that has acked but not answered keeps the query open, because its response may be
+ * on the way. If a member fails meanwhile, the query waits until something else arrives, or until
+ * the deadline.
  *
- * By ending early we may miss the answer of a node that we don't know, or believe to have failed. A
- * query that ends early is no longer gossiped, so a member that joins a moment later does not
- * repeat a change of keys that is over.
+ * By ending early we may miss the response of a node that we don't know, or list as failed. A query
+ * that ends early is no longer gossiped, so a member that joins a moment later does not repeat a
+ * change of keys that is over.
  *
  * A query for results has its own rules, see `result_collector.ts`.
  *
  * ## Limits
  *
- * At most `QUERIES_MAX` queries are held. A new one replaces an ended one; if all are running,
- * it is refused. A query accepts as many acks and as many answers as there were members at its
+ * At most `QUERIES_MAX` queries are held. A new query replaces an ended query; if all are running,
+ * it is refused. A query accepts as many acks and as many responses as there were members at its
  * start, plus `SPARE_REPLIES` for those that join later. Replies from senders whose names are
- * longer than a member's can be are dropped.
+ * longer than the limit for member names are dropped.
  *
  * A query may have any number of names. If they do not fit into one message, each member gets its
  * own copy (`direct_query.ts`).
@@ -63,7 +63,7 @@ import { userMessage } from "../queues.ts";
 import { clockQueryOf, copyFor, DirectQuery } from "./direct_query.ts";
 import { recipientsOf } from "./recipients.ts";
 
-/** A question to the cluster. */
+/** The parameters of a query. */
 export interface QueryParams {
   readonly name: string;
   /** Absent or empty for none. */
@@ -72,7 +72,7 @@ export interface QueryParams {
   readonly filterNodes?: readonly string[];
   /**
    * Only members with one of these statuses are asked and counted; absent for all, and empty for
-   * none. The asking node applies this to its own list of members.
+   * none. The originator applies this to its own list of members.
    *
    * @internal
    */
@@ -89,7 +89,7 @@ export interface QueryParams {
    */
   readonly requestAck?: boolean;
   /**
-   * How many members relay a copy of each ack and answer, 0 to 255.
+   * How many members relay a copy of each ack and response, 0 to 255.
    *
    * @default {0}
    */
@@ -101,8 +101,8 @@ export interface QueryParams {
    */
   readonly timeoutMs?: number;
   /**
-   * Asks for one result from each member, and changes the replies: an ack says that the member
-   * is asked, and exactly one response follows it, with a payload for `decodeResult`.
+   * Asks for one result from each member, and changes the replies: an ack says that the member is a
+   * target, and exactly one response follows it, with a payload for `decodeResult`.
    *
    * @internal programs call `queryResults` of a node or a client
    */
@@ -122,14 +122,14 @@ export interface QueryParams {
   readonly areNodesMatched?: boolean | undefined;
 }
 
-/** Receives what comes back. `done` is called once, and last. */
+/** Receives the replies to a query. `done` is called once, and last. */
 export interface QuerySink {
   reply(reply: QueryReply): void;
   /** If present, gets every response as it arrives, duplicates included, instead of `reply`. */
   hear?(response: QueryResponse): void;
-  /** Whether handlers may begin at a member until this instant; yes unless given. */
+  /** Whether to grant a member a lease until this instant; true by default. */
   grant?(member: string, untilMs: number): boolean;
-  /** Whether the query may end although members still owe answers. */
+  /** Whether the query may end although responses are still outstanding. */
   isSatisfied?(): boolean;
   /** @param error why the query was interrupted; absent after a normal end */
   done(error?: string): void;
@@ -139,13 +139,13 @@ export interface QuerySink {
 export interface QueryRequest {
   readonly params: QueryParams;
   readonly sink: QuerySink;
-  /** Whether members send answers, and not only acks; yes unless given. */
+  /** Whether members send responses, and not only acks; true by default. */
   readonly hasAnswers?: boolean;
   /** Raises the default timeout to this, ms. */
   readonly timeoutMsMin?: number;
-  /** Whether it may end before its deadline, see above; yes unless given. */
+  /** Whether it may end before its deadline, see above; true by default. */
   readonly mayEndEarly?: boolean;
-  /** How long after the deadline replies are still taken, ms. */
+  /** How long after the deadline replies are still accepted, ms. */
   readonly overtimeMs?: number;
 }
 
@@ -163,7 +163,7 @@ export interface StartedQuery {
 }
 
 const QUERIES_MAX = 1_024;
-/** Acks and answers accepted beyond the number of members at the start. */
+/** Acks and responses accepted beyond the number of members at the start. */
 export const SPARE_REPLIES = 256;
 const PROTOCOL_MIN = 4;
 
@@ -193,7 +193,10 @@ export class RunningQueries {
     this.#core = core;
   }
 
-  /** Starts a query; see `SerfEngine.query`. Nothing comes back before it is handled. */
+  /**
+   * Starts a query; see `SerfEngine.query`. No reply arrives until the caller has dispatched the
+   * returned query.
+   */
   start(request: QueryRequest): StartedQuery {
     const core = this.#core;
     const { params, overtimeMs = 0 } = request;
@@ -250,7 +253,7 @@ export class RunningQueries {
     return new DirectQuery(core, message, names);
   }
 
-  /** Handles an ack or an answer, which may belong to no query of ours. */
+  /** Handles an ack or a response, which may not match any query that this node originated. */
   handleResponse(response: QueryResponse): void {
     const core = this.#core;
     const { ltime, id, from } = response;
@@ -284,7 +287,8 @@ export class RunningQueries {
   }
 
   /**
-   * Lets handlers of a query begin at a member, for as long as an ordinary query runs.
+   * Grants a member a lease to start the handlers of a query. It lasts at most the default query
+   * timeout.
    *
    * @returns `undefined` if the query is over, at least for this member
    */
@@ -391,7 +395,7 @@ export class RunningQueries {
     throw new StateError("Too many queries are running");
   }
 
-  /** Counts an ack or answer, and notes its sender if it is wanted. */
+  /** Counts an ack or response, and notes its sender if it is wanted. */
   #register(
     query: RunningQuery,
     from: string,
@@ -411,7 +415,7 @@ export class RunningQueries {
     return "new";
   }
 
-  /** Whether no node owes an ack or answer any more, or the sink has enough. */
+  /** Whether no ack or response is outstanding, or the sink is satisfied. */
   #isComplete(
     { request, recipients, ackedBy, answeredBy }: RunningQuery,
   ): boolean {
@@ -424,7 +428,7 @@ export class RunningQueries {
       (!hasAnswers || answeredBy.has(name));
     if (recipients !== undefined) return recipients.every(isDone);
     if (!isDone(this.#core.name)) return false;
-    // This cheap test settles all arrivals but the last ones.
+    // This cheap test avoids the loop for all but the last replies.
     const repliers = hasAnswers ? answeredBy : ackedBy;
     if (repliers.size < this.#core.roster.upCount) return false;
     for (const name of this.#core.roster.upNames()) {
@@ -436,7 +440,7 @@ export class RunningQueries {
   #end(query: RunningQuery, error?: string): void {
     if (query.hasEnded) return;
     query.hasEnded = true;
-    // To recognize late copies, the time and the number are enough.
+    // To recognize late copies, the Lamport time and `id` are enough.
     query.ackedBy.clear();
     query.answeredBy.clear();
     query.request.sink.done(error);

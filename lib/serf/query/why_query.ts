@@ -2,15 +2,15 @@
  * The internal query `_serf_why`, which asks each member what it has recently observed of one
  * member.
  *
- * Its payload is the name of that member; empty, it asks each about itself.
- * `facts/testimony.ts` has the answer, a list in JSON. Its last item has the wall clock of the
+ * Its payload is the name of that member; with an empty payload, each member reports on itself.
+ * `facts/testimony.ts` defines the response, a JSON array. Its last item has the wall clock of the
  * member, which earlier releases neither send nor read:
  *
  *     [1, 1, 3, ..., {"wallMs": 1798040000000}]
  *
- * That item may also have `notes`, a list of what the agent around the engine knows of the
- * subject, such as the verdict of its load balancer. They are not a query of their own, because
- * agents that do not know a query would run their users' handlers for it.
+ * That item may also have `notes`, a list of what the agent around the engine knows of the subject,
+ * such as its state in the load balancer. They are not a query of their own, because agents that do
+ * not know a query would run their users' handlers for it.
  */
 
 import {
@@ -24,9 +24,9 @@ import type { SerfCore } from "../core.ts";
 import type { Answers } from "./answer.ts";
 import type { InternalHandler } from "./member_queries.ts";
 
-/** Most bytes of notes. The rest of an answer is for the testimony. */
+/** Maximum number of bytes of notes. The rest of a response is for the observations. */
 const NOTES_BYTES_MAX = 400;
-/** What a relay message adds to an answer, without the name of the asker. */
+/** What a relay message adds to a response, without the name of the originator. */
 const RELAY_BYTES = 128;
 
 export function testimonyOf(
@@ -59,7 +59,7 @@ export function testimonyOf(
   );
 }
 
-/** The last item of an answer as JSON, after a comma; empty if there is nothing to add. */
+/** The last item of a response as JSON, after a comma; empty if there is nothing to add. */
 function lastItemOf(
   wallMs: number | undefined,
   notes: readonly unknown[],
@@ -84,20 +84,23 @@ function lastItemIn(answer: Uint8Array): Readonly<Record<string, unknown>> {
   }
 }
 
-/** The wall clock in an answer; `undefined` if it is absent or the answer is invalid. */
+/** The wall clock in a response; `undefined` if it is absent or the response is invalid. */
 export function wallMsIn(answer: Uint8Array): number | undefined {
   const { wallMs } = lastItemIn(answer);
   return Number.isSafeInteger(wallMs) ? wallMs as number : undefined;
 }
 
-/** The notes in an answer; empty if there are none. They come from a peer and are not validated. */
+/**
+ * The notes in a response; empty if there are none. They come from a peer and are not validated.
+ */
 export function notesIn(answer: Uint8Array): readonly unknown[] {
   const { notes } = lastItemIn(answer);
   return Array.isArray(notes) ? notes : [];
 }
 
 /**
- * Creates the handler of `_serf_why`. It sends no answer if the recording of facts is switched off.
+ * Creates the handler of `_serf_why`. It sends no response if the recording of facts is switched
+ * off.
  */
 export function whyHandler(core: SerfCore, answers: Answers): InternalHandler {
   return (query) => {

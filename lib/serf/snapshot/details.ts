@@ -7,13 +7,13 @@
  *     # left: web2 1767225600000
  *     # details: {"tags":{"role":"web"},"address":"10.0.0.6:7946"}
  *
- * HashiCorp's agent and our earlier releases take it for a comment. If they record a member again,
+ * HashiCorp's agent and our earlier releases treat it as a comment. If they record a member again,
  * no details follow, so outdated details are never used.
  */
 
 export const DETAILS_PREFIX = "# details: ";
 
-/** What a snapshot has about a member beside its name and address. */
+/** What a snapshot stores about a member in addition to its name and address. */
 export interface MemberDetails {
   /** Its last tags. */
   readonly tags: ReadonlyMap<string, string>;

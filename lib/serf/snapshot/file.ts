@@ -1,5 +1,5 @@
 /**
- * Reads a snapshot file: from any bytes to what a node needs to start again.
+ * Parses a snapshot file, even a damaged one, into the state that a node needs to restart.
  *
  * The file is text, one record per line, in the order of events:
  *
@@ -12,7 +12,7 @@
  *                            ignores the leave
  *     # failed: NAME ADDR    it failed, and may be found again; only we use this line,
  *                            to HashiCorp's Serf it is a comment
- *     # left: NAME TIME      it left then, ms since 1970, and may come back; also ours
+ *     # left: NAME TIME      it left then, ms since 1970, and may come back; also our extension
  *     # details: JSON        the tags of the member in the line before; see `details.ts`
  *     # ...                  comments, and `coordinate: ...`: ignored
  *
@@ -21,8 +21,8 @@
  * such a run is the beginning of a lost line; the text after it begins a new line. Byte-order
  * marks and CRLF, which editors leave, are skipped.
  *
- * Unusable lines are skipped, with a limited number of complaints. A complaint never shows such
- * a line: with a wrong path, it can be a key.
+ * Unusable lines are skipped, with a limited number of warnings. A warning never quotes the line:
+ * if the path is wrong, the line could contain a key.
  *
  * Source: serf `snapshot.go` (replay).
  */
@@ -57,13 +57,16 @@ const CLOCK_NAMES: readonly ClockName[] = ["clock", "eventClock", "queryClock"];
 export const LINE_BYTES_MAX = 2_048;
 /** Default number of members kept, as many as the SWIM layer keeps. */
 const MEMBERS_MAX = 65_536;
-/** Most failed members kept. One that answers is enough, and trying so many already takes hours. */
+/**
+ * Maximum number of failed members kept. One reachable member is enough to rejoin, and trying this
+ * many already takes hours.
+ */
 export const FAILED_MEMBERS_MAX = 1_024;
-/** Most members kept that have left. Only the latest ones matter. */
+/** Maximum number of left members kept. Only the most recent matter. */
 export const LEFT_MEMBERS_MAX = 64;
-/** Most members whose details are kept: as many as the three tables can hold. */
+/** Maximum number of members whose details are kept: as many as the three tables can hold. */
 export const DETAILS_MAX = MEMBERS_MAX + FAILED_MEMBERS_MAX + LEFT_MEMBERS_MAX;
-/** Most complaints in full; further ones are only counted. */
+/** Maximum number of warnings that are logged in full. Further warnings are only counted. */
 const COMPLAINTS_MAX = 64;
 const SHOWN_MAX = 256;
 const LTIME_MAX = 0xffff_ffff_ffff_ffffn;
@@ -77,7 +80,7 @@ const SPACE = 0x20;
 const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf] as const;
 const latin1 = new TextDecoder("latin1");
 
-/** The prefixes by which a snapshot is told from another file. */
+/** The prefixes that distinguish a snapshot from other files. */
 const RECORDS: readonly string[] = [
   ALIVE_PREFIX,
   NOT_ALIVE_PREFIX,
@@ -102,7 +105,7 @@ export interface RestoredSnapshot {
   readonly members: ReadonlyMap<string, string>;
   /** In the same form, members that had failed and were not forgotten. */
   readonly failed: ReadonlyMap<string, string>;
-  /** When members have left that may come back, ms since 1970; absent if there are none. */
+  /** The leave time of each member that may come back, ms since 1970; absent if there are none. */
   readonly left?: ReadonlyMap<string, number>;
   /** The tags of these members, as far as the file has them; absent if it has none. */
   readonly details?: ReadonlyMap<string, MemberDetails>;
@@ -110,9 +113,9 @@ export interface RestoredSnapshot {
   readonly clock: bigint;
   readonly eventClock: bigint;
   readonly queryClock: bigint;
-  /** What the query clock was before a leave has cleared it; absent if none has. */
+  /** The query clock before a leave reset it; absent if no leave did. */
   readonly queryClockAtLeave?: bigint;
-  /** Complaints for the log, in order. */
+  /** Log messages from parsing, in order. */
   readonly complaints: readonly SnapshotComplaint[];
   /** Whether something was cut out, so that the file should be rewritten. */
   readonly isDamaged: boolean;
@@ -134,7 +137,7 @@ export interface ReadSnapshotOptions {
   /** Whether a `leave` is ignored; otherwise it clears what came before. */
   readonly rejoinAfterLeave: boolean;
   /**
-   * Most members kept; beyond this, the one named longest ago is forgotten.
+   * Maximum number of members kept; beyond this, the least recently recorded member is forgotten.
    *
    * @default {65_536}
    */
@@ -160,12 +163,12 @@ export function isForeign(bytes: Uint8Array): boolean {
   return hasOtherText;
 }
 
-/** Of random bytes, a tenth are control characters. Text has next to none. */
+/** About a tenth of random bytes are control characters. Text has almost none. */
 const CONTROL_SHARE_MAX = 0.02;
 
 /**
- * Whether the bytes are text in a usual encoding: UTF-8, UTF-16, or one byte for each
- * character. Tells the file of a user from the garbage that a loss of power can leave.
+ * Whether the bytes are text in a usual encoding: UTF-8, UTF-16, or one byte for each character.
+ * Distinguishes a user's file from the garbage that a loss of power can leave.
  */
 export function isText(bytes: Uint8Array): boolean {
   const [first, second] = bytes;
@@ -220,7 +223,7 @@ export function readSnapshot(
   return reader.finish(completeBytes);
 }
 
-/** Where the text begins: behind a byte-order mark. */
+/** Where the text begins: after a byte-order mark. */
 function textStart(bytes: Uint8Array): number {
   const hasMark = BYTE_ORDER_MARK.every((byte, at) => bytes[at] === byte);
   return hasMark ? BYTE_ORDER_MARK.length : 0;
@@ -318,7 +321,7 @@ class Reader {
     } else if (line === LEAVE_LINE) {
       this.#readLeave();
     } else if (line.startsWith(FAILED_PREFIX)) {
-      // No complaint, because the line may be any comment.
+      // No warning, because the line may be any comment.
       const info = line.slice(FAILED_PREFIX.length);
       this.#readMember(info, this.#failed, FAILED_MEMBERS_MAX);
     } else if (line.startsWith(LEFT_PREFIX)) {

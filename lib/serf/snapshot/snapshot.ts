@@ -18,14 +18,14 @@
  *   500 ms of a change, so an idle node needs no timer for it.
  * - A failed member stays in the file until it is forgotten, so that a node that is stopped
  *   during an outage looks for it afterwards.
- * - So does the time at which a member has left. A change of the key must wait for such a member
- *   even if all others have been restarted since, and no longer list it.
- * - Each member has its tags in the file, so that a restarted node can select those that it has
+ * - So does the time at which a member has left. A key rotation must wait for that member even if
+ *   all others have been restarted since, and no longer list it.
+ * - Each member has its tags in the file, so that a restarted node can select members that it has
  *   not met again. A change of tags records the member again.
  * - A rewritten file means the same as before, even after a leave: it holds the earlier members
  *   and clocks, the leave, and then the clock.
- * - A restored clock that is too far ahead to be right is ignored: it was written during an
- *   attack, and would hide all later messages.
+ * - A restored clock that is too far ahead to be valid is ignored: it was written during an attack,
+ *   and would hide all later messages.
  * - A name with a line break or a NUL is not recorded, because its owner could write lines of
  *   its own into our file.
  *
@@ -79,7 +79,7 @@ const UNKNOWN_VERSIONS = {
   delegateCur: 0,
 } as const;
 
-/** A clock, and how far the file has followed it. */
+/** A Lamport clock, and the last time that was written to the file for it. */
 class RecordedClock {
   readonly clock: LamportClock;
   time: bigint;
@@ -122,7 +122,7 @@ export class Snapshot implements EarlierMembers {
   readonly #alive: Map<string, string>;
   /** The members that have failed according to the file, or had when we left. */
   readonly #failed: Map<string, string>;
-  /** When members have left that may come back, ms since 1970. */
+  /** The leave time of each member that may come back, ms since 1970. */
   readonly #left: Map<string, number>;
   readonly #details: Map<string, MemberDetails>;
   /** When we first saw an event, which is our own join. */
@@ -282,7 +282,7 @@ export class Snapshot implements EarlierMembers {
     if (isExpected && !this.#hasLeft) this.#recordGone(name);
   }
 
-  /** Replaces the file by a shorter one that means the same. */
+  /** Compacts the file: replaces it with a shorter, equivalent file. */
   rewrite(): void {
     const text = this.#contents();
     this.#bytes = this.#compactedBytes = utf8Bytes(text).length;
