@@ -220,7 +220,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Joins that wait": ["serf/member/join.ts WAITING_MAX"],
   "Packets handed": ["net/udp.ts SENDS_PENDING_MAX"],
   "Output of the agent": ["../cmd/output_queue.ts WAITING_CHARACTERS_MAX"],
-  "Clients of the control": ["control/limits.ts clientsMax"],
+  "Clients of the RPC": ["control/limits.ts clientsMax"],
   "An entry of the": ["log/log.ts ENTRY_LENGTH_MAX"],
   "Streams of one client": [
     "control/protocol.ts STREAMS_MAX",
@@ -230,7 +230,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "control/protocol.ts QUERIES_MAX",
     "control/protocol.ts WAITING_RECORDS_MAX",
   ],
-  "A request on the control port ": ["control/protocol.ts bytesMax"],
+  "A request on the RPC port ": ["control/protocol.ts bytesMax"],
   "A regular expression": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
   "A keyring file": ["access/keyring_file.ts FILE_BYTES_MAX"],
   "Events that wait for handlers": ["parts/handlers/lane.ts WAITING_HARD_MAX"],
@@ -241,17 +241,17 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "wire/query_results.ts RESULT_OUTPUT_BYTES_MAX",
     "wire/query_results.ts RESULT_STDERR_BYTES_MAX",
   ],
-  "Output of one such query;": [
+  "Total output of one `-results` query;": [
     "serf/query/result_collector.ts QUERY_BYTES_MAX",
     "serf/query/output_fetcher.ts HELD_BYTES_MAX",
   ],
-  "Confirmations of queries": ["serf/query/confirmation.ts WAITS_MAX"],
+  "Query leases": ["serf/query/confirmation.ts WAITS_MAX"],
   "Results that a member keeps": [
     "serf/query/kept_results.ts QUERIES_MAX",
     "serf/query/kept_results.ts BYTES_MAX",
   ],
   "A payload sent with": ["parts/pushed_files/limits.ts FILE_BYTES_MAX"],
-  "Such payloads that an agent": [
+  "File payloads that an agent": [
     "parts/pushed_files/limits.ts KEPT_BYTES_MAX",
   ],
   "Pushed files, and their": [
@@ -282,7 +282,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/member/pruned.ts PRUNED_MAX",
   ],
   "Peers that use another key": ["swim/transport/other_keys.ts PEERS_MAX"],
-  "What an agent has seen": [
+  "Recent event history": [
     "parts/journal/journal.ts RECENT_MAX",
     "parts/journal/journal.ts RECENT_LENGTH_MAX",
   ],
@@ -300,8 +300,8 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
 /** Rows whose numbers have no constant of their own, or share one with others. */
 const OTHER_LIMITS = [
   "Decompressed bytes of one packet",
-  "An answer of an agent",
-  "An answer without",
+  "A response from an agent",
+  "A response without",
   "Name, payload and filters",
   "Work for the filters",
 ];
