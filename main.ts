@@ -3,10 +3,10 @@
  * source and in every kind of executable.
  */
 
-import { keepDebuggerShut } from "./lib/platform/debugger_guard.ts";
+import { disableDebugger } from "./lib/platform/debugger_guard.ts";
 import { takeOverFromLauncher } from "./lib/platform/launcher.ts";
 
-keepDebuggerShut();
+disableDebugger();
 // Ignore SIGHUP for now: the agent has not read its settings yet, so it has nothing to reload. A
 // launcher blocks the signal until this point.
 if (Deno.args[0] === "agent" && Deno.build.os !== "windows") {

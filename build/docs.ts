@@ -126,7 +126,7 @@ function scopesFor(command: string): readonly Scope[] {
 }
 
 /** For docs/reference/access.md, from the requests to the RPC port. */
-export function rightsTable(): string {
+export function scopesTable(): string {
   const commands = [...COMMANDS.keys()].sort().flatMap((command) =>
     scopesFor(command)
       .map((scope) => ({ command, right: scope.replace(/:.*/, "") }))
@@ -195,7 +195,7 @@ export function withTable(
 if (import.meta.main) {
   const tables = [
     ["docs/reference/configuration.md", "Keys", settingsTable()],
-    ["docs/reference/access.md", "Scopes", rightsTable()],
+    ["docs/reference/access.md", "Scopes", scopesTable()],
     [
       "docs/internals/protocol/differences.md",
       "Queries between members",

@@ -13,7 +13,7 @@
  * A simulation has a large heap, and is slower with these flags than from
  * source. An executable of `deno compile` cannot choose its flags by command.
  */
-export const ENGINE_FLAGS = `--v8-flags=${
+export const V8_FLAGS = `--v8-flags=${
   [
     "--single-threaded-gc",
     "--max-semi-space-size=1",

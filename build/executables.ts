@@ -13,12 +13,12 @@ import { bundle, commitOf } from "./bundle.ts";
 import { denoFor, MissingDenoError } from "./deno_for.ts";
 import { compile, DownloadError, TARGETS } from "./native.ts";
 import { buildSelfExtracting } from "./self_extracting.ts";
-import { TrialError, tryExecutable } from "./trial.ts";
+import { smokeTest, SmokeTestError } from "./trial.ts";
 import { buildUnpacked } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
 /** The key of `TARGETS` for this machine. */
-export const HERE = [
+export const HOST_TARGET = [
   Deno.build.os === "darwin" ? "macos" : Deno.build.os,
   Deno.build.arch === "aarch64" ? "arm64" : "x64",
 ].join("-");
@@ -46,15 +46,15 @@ export type WantedKind = "compiled" | "self-extracting" | "any";
 export class Builder implements Disposable {
   readonly #scratch = Deno.makeTempDirSync({ prefix: "serf_build_" });
   readonly #say: (line: string) => void;
-  readonly #skipsTrial: boolean;
+  readonly #skipsSmokeTest: boolean;
   #bundled: Promise<string> | undefined;
 
   /** @param say gets the name and size of each file, and the reason for a fallback */
   constructor(
     say: (line: string) => void = console.info,
-    { skipsTrial = false }: { readonly skipsTrial?: boolean } = {},
+    { skipsSmokeTest = false }: { readonly skipsSmokeTest?: boolean } = {},
   ) {
-    this.#skipsTrial = skipsTrial;
+    this.#skipsSmokeTest = skipsSmokeTest;
     this.#say = say;
   }
 
@@ -67,14 +67,18 @@ export class Builder implements Disposable {
    * @throws {DownloadError} if a compiled file is wanted and its runtime cannot
    *   be downloaded
    * @throws {MissingDenoError} if npm cannot install Deno for another system
-   * @throws {TrialError} if the last kind of file that may be built does not work
+   * @throws {SmokeTestError} if the last kind of file that may be built does not work
    */
-  async build(output: string, kind: WantedKind, target = HERE): Promise<void> {
+  async build(
+    output: string,
+    kind: WantedKind,
+    target = HOST_TARGET,
+  ): Promise<void> {
     if (kind === "self-extracting") {
       return await this.#buildSelfExtracting(output, target);
     }
     const program = await this.#bundle();
-    const compilerTarget = target === HERE ? undefined : TARGETS[target];
+    const compilerTarget = target === HOST_TARGET ? undefined : TARGETS[target];
     try {
       await this.#replace(
         output,
@@ -85,7 +89,7 @@ export class Builder implements Disposable {
       if (kind === "compiled") throw error;
       if (error instanceof DownloadError) {
         this.#say(`${error.message}; building a self-extracting file instead`);
-      } else if (error instanceof TrialError) {
+      } else if (error instanceof SmokeTestError) {
         this.#say(`The file of deno compile does not work: ${error.message}`);
         this.#say("Building a self-extracting file instead");
       } else throw error;
@@ -107,7 +111,7 @@ export class Builder implements Disposable {
       try {
         await this.build(pathFor(target, prefix), kind, target);
       } catch (error) {
-        if (error instanceof TrialError) {
+        if (error instanceof SmokeTestError) {
           this.#say(`The file for ${target} does not work: ${error.message}`);
           reasons.set(target, "its file does not work");
         } else if (
@@ -132,7 +136,7 @@ export class Builder implements Disposable {
 
   async #buildSelfExtracting(output: string, target: string): Promise<void> {
     const program = await this.#bundle();
-    const runtime = target === HERE
+    const runtime = target === HOST_TARGET
       ? Deno.readFileSync(Deno.execPath())
       : await denoFor(target);
     await this.#replace(
@@ -161,8 +165,8 @@ export class Builder implements Disposable {
     try {
       const path = join(folder, basename(output));
       await make(path);
-      if (target === HERE && !this.#skipsTrial) {
-        verdict = await tryExecutable(resolve(path));
+      if (target === HOST_TARGET && !this.#skipsSmokeTest) {
+        verdict = await smokeTest(resolve(path));
       }
       Deno.renameSync(path, output);
     } finally {

@@ -13,7 +13,7 @@ import { dirname, join } from "node:path";
 import { booleanFlag, textFlag } from "../cmd/flags.ts";
 import { Builder, type WantedKind } from "./executables.ts";
 import { taskFlags } from "./task_flags.ts";
-import { TrialError } from "./trial.ts";
+import { SmokeTestError } from "./trial.ts";
 
 const SUFFIX = Deno.build.os === "windows" ? ".exe" : "";
 const DEFAULT = join(import.meta.dirname ?? "", `../dist/serf${SUFFIX}`);
@@ -53,7 +53,9 @@ if (flags.compiled) kind = "compiled";
 if (flags["self-extracting"]) kind = "self-extracting";
 
 console.info("Building takes about 20 seconds for each system");
-using builder = new Builder(console.info, { skipsTrial: flags["no-trial"] });
+using builder = new Builder(console.info, {
+  skipsSmokeTest: flags["no-trial"],
+});
 try {
   Deno.mkdirSync(dirname(output), { recursive: true });
   if (all) {
@@ -70,7 +72,7 @@ try {
   }
 } catch (error) {
   console.error(
-    error instanceof TrialError
+    error instanceof SmokeTestError
       ? `The new file does not work: ${error.message}\n` +
         `${output} was not written. To get the file all the same, add -no-trial`
       : (error as Error).message,

@@ -11,7 +11,7 @@
 
 import { dirname, join } from "node:path";
 import { ALL_FILES } from "./bundle.ts";
-import { ENGINE_FLAGS } from "./engine.ts";
+import { V8_FLAGS } from "./engine.ts";
 import { denoFlags } from "./permissions.ts";
 import { runDeno } from "./run_deno.ts";
 
@@ -55,7 +55,7 @@ export async function compile({ program, output, target, runtime }: {
       [
         ...["compile", "--no-check", "--no-code-cache"],
         ...denoFlags(),
-        ENGINE_FLAGS,
+        V8_FLAGS,
         `--include=${join(dirname(program), ALL_FILES)}`,
         ...(target === undefined ? [] : ["--target", target]),
         ...["--output", output, program],

@@ -9,9 +9,9 @@
  */
 
 import { join } from "node:path";
-import { STEERING_VARIABLES } from "../lib/platform/launcher.ts";
+import { DENO_CONTROL_VARIABLES } from "../lib/platform/launcher.ts";
 import { bundle, commitOf } from "./bundle.ts";
-import { CACHED_AGENT_FLAG, ENGINE_FLAGS } from "./engine.ts";
+import { CACHED_AGENT_FLAG, V8_FLAGS } from "./engine.ts";
 import { writeLibrary } from "./library.ts";
 import { denoFlags } from "./permissions.ts";
 import { startScript } from "./start_script.ts";
@@ -77,9 +77,9 @@ async function build(into: string): Promise<void> {
     join(program, "start.json"),
     JSON.stringify({
       flags: denoFlags(),
-      engine: ENGINE_FLAGS,
-      agentEngine: `${ENGINE_FLAGS},${CACHED_AGENT_FLAG}`,
-      variables: STEERING_VARIABLES,
+      engine: V8_FLAGS,
+      agentEngine: `${V8_FLAGS},${CACHED_AGENT_FLAG}`,
+      variables: DENO_CONTROL_VARIABLES,
     }),
   );
 }

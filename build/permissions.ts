@@ -15,9 +15,9 @@ import { LOCAL_CONFIG } from "../lib/agent/config/local_config.ts";
 import { POD_VARIABLES } from "../lib/agent/providers/kubernetes.ts";
 import { SERVICE_VARIABLES } from "../lib/agent/service_notify.ts";
 import {
+  DENO_CONTROL_VARIABLES,
   KEPT_PREFIX,
   LAUNCHER_VARIABLES,
-  STEERING_VARIABLES,
 } from "../lib/platform/launcher.ts";
 
 /** Variables that the commands read. Some are also removed, and TZ may be set. */
@@ -73,8 +73,8 @@ export function denoFlags(code?: string): readonly string[] {
     `--allow-env=${
       [
         ...READ_VARIABLES,
-        ...STEERING_VARIABLES,
-        ...STEERING_VARIABLES.map((name) => KEPT_PREFIX + name),
+        ...DENO_CONTROL_VARIABLES,
+        ...DENO_CONTROL_VARIABLES.map((name) => KEPT_PREFIX + name),
       ].join()
     }`,
     "--allow-sys",

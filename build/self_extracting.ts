@@ -6,7 +6,7 @@
 
 import { dirname, join } from "node:path";
 import { VERSION } from "../lib/kit/version.ts";
-import { CACHED_AGENT_FLAG, ENGINE_FLAGS } from "./engine.ts";
+import { CACHED_AGENT_FLAG, V8_FLAGS } from "./engine.ts";
 import { denoFlags } from "./permissions.ts";
 import { startScript } from "./start_script.ts";
 import { gzip, tar, type TarFile, textFile } from "./tar.ts";
@@ -38,7 +38,7 @@ export async function buildSelfExtracting(
     ...filesOf(dirname(program)),
   ];
   // The directory also gets compiled code, which V8 refuses if the flags have changed.
-  const engine = textFile("engine", `${ENGINE_FLAGS},${CACHED_AGENT_FLAG}`);
+  const engine = textFile("engine", `${V8_FLAGS},${CACHED_AGENT_FLAG}`);
   const values = {
     VERSION,
     TARGET: target.replace("-", " on "),

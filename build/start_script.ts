@@ -1,7 +1,7 @@
 /** Fills in the scripts that start the bundled program. */
 
 import { LIBC_PATHS } from "../lib/platform/libc.ts";
-import { CACHED_AGENT_FLAG, ENGINE_FLAGS } from "./engine.ts";
+import { CACHED_AGENT_FLAG, V8_FLAGS } from "./engine.ts";
 import { denoFlags } from "./permissions.ts";
 
 /** Parts that several scripts have. */
@@ -22,7 +22,7 @@ export function startScript(
   const all: Readonly<Record<string, string>> = {
     FLAGS: flags.join(" \\\n  "),
     LIBC: LIBC_PATHS.join(" "),
-    ENGINE: ENGINE_FLAGS,
+    ENGINE: V8_FLAGS,
     AGENT: CACHED_AGENT_FLAG,
     ...values,
   };

@@ -8,17 +8,17 @@ import { join } from "node:path";
 import { Agent } from "./journey/agent.ts";
 
 /** The executable does not work. The message says how, with the logs of its agents. */
-export class TrialError extends Error {
-  override name = "TrialError";
+export class SmokeTestError extends Error {
+  override name = "SmokeTestError";
 }
 
 /**
  * Tries an executable for this system, and leaves no process and no file behind.
  *
  * @returns a line for the user: that it works, or why this machine cannot tell
- * @throws {TrialError}
+ * @throws {SmokeTestError}
  */
-export async function tryExecutable(path: string): Promise<string> {
+export async function smokeTest(path: string): Promise<string> {
   const folder = Deno.makeTempDirSync({ prefix: "serf_trial_" });
   try {
     const obstacle = await obstacleIn(folder);
@@ -79,6 +79,8 @@ async function runTwoAgents(path: string, folder: string): Promise<void> {
     const logs = [one, two].filter(({ log }) => log !== "")
       .map(({ name, log }) => `Log of ${name}:\n${log.trimEnd()}`);
     const reason = (error as Error).message.trimEnd();
-    throw new TrialError([step, reason, ...logs].join("\n"), { cause: error });
+    throw new SmokeTestError([step, reason, ...logs].join("\n"), {
+      cause: error,
+    });
   }
 }

@@ -17,9 +17,9 @@
 
 import { join, resolve } from "node:path";
 import {
+  DENO_CONTROL_VARIABLES,
   KEPT_PREFIX,
   LAUNCHER_VARIABLES,
-  STEERING_VARIABLES,
 } from "../lib/platform/launcher.ts";
 import { ALL_FILES, bundle } from "./bundle.ts";
 import { readEmbedded } from "./embedded.ts";
@@ -67,7 +67,7 @@ export async function buildUnpacked(
 }
 
 function scriptOf(cache: string, command: readonly string[]): string {
-  const kept = STEERING_VARIABLES.map((name) =>
+  const kept = DENO_CONTROL_VARIABLES.map((name) =>
     `[ -z "\${${name}+x}" ] || export ${KEPT_PREFIX}${name}="$${name}"`
   );
   const { kind, program } = LAUNCHER_VARIABLES;

@@ -6,7 +6,7 @@
 import type { AgentCall } from "./command.ts";
 import type { FlagTable } from "./flags.ts";
 
-export interface Action<Table extends FlagTable> {
+export interface CommandAction<Table extends FlagTable> {
   /**
    * How many arguments may follow the name of the action. The default is none.
    */
@@ -35,7 +35,7 @@ export interface Action<Table extends FlagTable> {
 /** Returns a `run` function that dispatches on the first argument. */
 export function runByName<Table extends FlagTable>(
   command: string,
-  actions: Readonly<Record<string, Action<Table>>>,
+  actions: Readonly<Record<string, CommandAction<Table>>>,
 ): (call: AgentCall<Table>) => Promise<number> {
   return async (call) => {
     const [name = "", ...words] = call.positionals;
@@ -63,7 +63,7 @@ export function runByName<Table extends FlagTable>(
 export async function runAction<Table extends FlagTable>(
   call: AgentCall<Table>,
   shown: string,
-  action: Action<Table>,
+  action: CommandAction<Table>,
   words: readonly string[] = [],
 ): Promise<number> {
   const { words: [min, max] = [0, 0], takes, mayBeEmpty, flags = [] } = action;

@@ -217,7 +217,7 @@ function sourcesOf(
   ).map(({ text }) => text);
   const texts: Readonly<Record<string, unknown>> = values;
   const flags: Record<string, unknown> = {};
-  const flagMistakes: ConfigError[] = [];
+  const flagErrors: ConfigError[] = [];
   const warnings = wordAdvice(AGENT_FLAGS, args, given);
   for (const setting of SETTINGS) {
     const { name, kind, flagName } = setting;
@@ -240,7 +240,7 @@ function sourcesOf(
         : value;
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
-      flagMistakes.push(
+      flagErrors.push(
         kind === "map"
           ? new ConfigError(
             `${error.message}\n    did you mean -${flagName} KEY=VALUE?`,
@@ -265,7 +265,7 @@ function sourcesOf(
         : [];
     });
     if (essential !== undefined) {
-      flagMistakes.push(new ConfigError(refusalOf(essential)));
+      flagErrors.push(new ConfigError(refusalOf(essential)));
     } else if (accessControls.length === 0) warnings.push(warning);
     else {
       for (const { flag, name } of accessControls) {
@@ -273,7 +273,7 @@ function sourcesOf(
       }
     }
   }
-  return { paths, flags: { ...flags, warnings, unread }, flagMistakes };
+  return { paths, flags: { ...flags, warnings, unread }, flagErrors };
 }
 
 /**

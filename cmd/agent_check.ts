@@ -7,7 +7,10 @@
  * document with all findings.
  */
 
-import { checkConfiguration, type CheckReport } from "../lib/agent/check.ts";
+import {
+  checkConfiguration,
+  type ConfigCheckReport,
+} from "../lib/agent/check.ts";
 import { effectiveFile, effectiveText } from "../lib/agent/config/effective.ts";
 import type { GivenSources } from "../lib/agent/config/settings.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
@@ -75,13 +78,13 @@ function indented(lines: readonly string[]): string {
   return lines.map((line) => `    ${line}\n`).join("");
 }
 
-function messages({ notes, problems, merged }: CheckReport): string {
-  const verdict = problems.length === 0
+function messages({ notes, problems, merged }: ConfigCheckReport): string {
+  const conclusion = problems.length === 0
     ? `The configuration is valid${warningCount(notes)}`
     : merged === undefined
     ? "The configuration is not valid; there may be more errors in files that cannot be read"
     : "The configuration is not valid";
-  return [...notes, ...problems, verdict]
+  return [...notes, ...problems, conclusion]
     .map((message) => `==> ${message}\n`).join("");
 }
 

@@ -9,11 +9,11 @@ import {
   type CheckSpec,
   readCheck,
 } from "../lib/parts/checks/entry.ts";
-import type { CheckReport, Level } from "../lib/parts/checks/report.ts";
+import type { CheckReport, HealthLevel } from "../lib/parts/checks/report.ts";
 import * as requests from "../lib/parts/checks/requests.ts";
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
-import { type Action, runByName } from "./actions.ts";
+import { type CommandAction, runByName } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { addEntry, remove, writeEntry, WRITING } from "./entry_file.ts";
 import { listFlag, textFlag } from "./flags.ts";
@@ -47,7 +47,7 @@ const UNKNOWN = 3;
 
 type CheckCall = AgentCall<typeof FLAGS>;
 
-const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
+const ACTIONS: Readonly<Record<string, CommandAction<typeof FLAGS>>> = {
   list: { run: listChecks },
   run: { words: [0, 1], refusalCode: UNKNOWN, run: runChecks },
   pass: { words: [1, 2], mayBeEmpty: true, run: reporting("passing") },
@@ -104,7 +104,7 @@ async function listChecks(call: CheckCall): Promise<number> {
 /**
  * The exit code for each result, following the convention of Nagios plug-ins.
  */
-const CODES: Readonly<Record<Level, number>> = {
+const CODES: Readonly<Record<HealthLevel, number>> = {
   passing: 0,
   warning: 1,
   critical: 2,
@@ -132,7 +132,7 @@ function resultOf({ level, ...row }: CheckReport): CheckReport {
 }
 
 /** Returns the action that reports this state for a ttl check. */
-function reporting(state: Level): Action<typeof FLAGS>["run"] {
+function reporting(state: HealthLevel): CommandAction<typeof FLAGS>["run"] {
   return (call, name = "", output = "") =>
     call.withClient("Error reporting", async (client) => {
       await client.call(requests.reportCheck, { name, state, output });

@@ -63,7 +63,7 @@ export interface Command {
 }
 
 /** Maps the name of each command to a function that loads it. */
-export type Commands = ReadonlyMap<string, () => Promise<Command>>;
+export type CommandLoaders = ReadonlyMap<string, () => Promise<Command>>;
 
 /**
  * Parses a command's flags, and prints an error with the usage if they are
@@ -351,7 +351,7 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
    * Runs `work` with a countdown whose limit is the time of `queries`
    * cluster-wide queries in sequence, plus `pausesMs`.
    */
-  askMembers<Result>(
+  withQueryCountdown<Result>(
     client: RpcClient,
     work: () => Promise<Result>,
     { what = "Asking all members", queries = 1, pausesMs = 0 } = {},

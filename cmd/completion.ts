@@ -10,7 +10,7 @@
  */
 
 import { oneLine } from "../lib/kit/visible.ts";
-import { type Command, type Commands, failUsage } from "./command.ts";
+import { type Command, type CommandLoaders, failUsage } from "./command.ts";
 import { STATUSES } from "../lib/kit/selection.ts";
 import { shownFlag } from "./flags.ts";
 import { partsOfHelp } from "./help_text.ts";
@@ -48,7 +48,7 @@ export const SHELLS = { bash: bashScript, zsh: zshScript, fish: fishScript };
 
 type Shell = keyof typeof SHELLS;
 
-export const completionOf = (commands: Commands): Command => ({
+export const completionOf = (commands: CommandLoaders): Command => ({
   help: () => ({
     help: `completion bash|zsh|fish
       Prints a script for Tab completion: the shell then completes commands, flags
@@ -80,7 +80,7 @@ export const completionOf = (commands: Commands): Command => ({
 
 /** Loads all commands and extracts their completions from their help texts. */
 export async function knownCommands(
-  commands: Commands,
+  commands: CommandLoaders,
   environment: Environment,
 ): Promise<KnownCommand[]> {
   const names = [...commands.keys()].join(" ");

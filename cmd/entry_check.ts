@@ -6,7 +6,7 @@
  */
 
 import { configFiles, readConfigPaths } from "../lib/agent/config/files.ts";
-import { checkFilesApart } from "../lib/agent/config/shared_files.ts";
+import { checkPathConflicts } from "../lib/agent/config/shared_files.ts";
 import {
   DEFAULT_SETTINGS,
   type SettingsLayer,
@@ -54,5 +54,5 @@ async function checkPlugins(
   const { checkEntries } = await import("../lib/parts/plugins/entry.ts");
   const settings = Object.assign({}, DEFAULT_SETTINGS, ...layers);
   const plugins = await checkEntries(entries);
-  await checkFilesApart({ ...settings, plugins }, configPaths, layers);
+  await checkPathConflicts({ ...settings, plugins }, configPaths, layers);
 }

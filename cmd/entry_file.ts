@@ -25,8 +25,8 @@ import { utf8Bytes } from "../lib/kit/bytes.ts";
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { type Account, accountOf } from "../lib/net/become_user.ts";
 import { replaceFile } from "../lib/net/disk/atomic_file.ts";
-import { lockPathInFolder } from "../lib/net/disk/file_lock.ts";
-import { folderOf, pathIn } from "../lib/net/disk/paths.ts";
+import { lockPathInDirectory } from "../lib/net/disk/file_lock.ts";
+import { directoryOf, pathIn } from "../lib/net/disk/paths.ts";
 import { usingFile } from "../lib/net/system_error.ts";
 import { RpcErrorText } from "../lib/control/protocol.ts";
 import type { AgentCall, ClientOptions } from "./command.ts";
@@ -75,8 +75,8 @@ export async function addEntry(
   text: string,
 ): Promise<{ readonly path: string; readonly warnings: string }> {
   const { configPaths, uid, gid } = await reportOf(client);
-  const folder = await firstFolder(configPaths);
-  if (folder === undefined) {
+  const directory = await firstDirectory(configPaths);
+  if (directory === undefined) {
     throw new Error(
       "the agent reads no folder of configuration files; start it with " +
         "-config-dir=/etc/serf, or give the folder with -dir",
@@ -85,8 +85,8 @@ export async function addEntry(
   const agent = uid === undefined || gid === undefined
     ? undefined
     : { uid, gid };
-  await using _lock = await lockFolder(folder);
-  const path = pathIn(folder, file);
+  await using _lock = await lockDirectory(directory);
+  const path = pathIn(directory, file);
   await createEntry(path, text, configPaths, agent);
   const warnings = await reload(client, () => Deno.remove(path));
   return { path, warnings };
@@ -117,8 +117,8 @@ async function reload(
   }
 }
 
-function lockFolder(folder: string): Promise<CommandLock> {
-  return lockForCommand(lockPathInFolder(folder, "commands"), folder);
+function lockDirectory(directory: string): Promise<CommandLock> {
+  return lockForCommand(lockPathInDirectory(directory, "commands"), directory);
 }
 
 /**
@@ -128,13 +128,13 @@ function lockFolder(folder: string): Promise<CommandLock> {
  *   changed then
  */
 export async function writeEntry(
-  folder: string,
+  directory: string,
   file: string,
   text: string,
 ): Promise<string> {
-  await using _lock = await lockFolder(folder);
-  const path = pathIn(folder, file);
-  await createEntry(path, text, [folder]);
+  await using _lock = await lockDirectory(directory);
+  const path = pathIn(directory, file);
+  await createEntry(path, text, [directory]);
   return path;
 }
 
@@ -195,7 +195,7 @@ async function serviceAccount(): Promise<Account | undefined> {
   return undefined;
 }
 
-async function firstFolder(
+async function firstDirectory(
   paths: readonly string[],
 ): Promise<string | undefined> {
   for (const path of paths) {
@@ -222,7 +222,7 @@ export async function remove(
       json: { removed: name, file: path },
     });
   if (dir !== "") {
-    await using _lock = await lockFolder(dir);
+    await using _lock = await lockDirectory(dir);
     const path = await fileOf([dir], kind, name);
     await usingFile("remove", path, () => Deno.remove(path));
     return report(path, `. The agent ends the ${word} at a reload (SIGHUP).\n`);
@@ -230,9 +230,9 @@ export async function remove(
   return await call.withClient("Error removing", async (client) => {
     const { configPaths } = await reportOf(client);
     const [first] = configPaths;
-    await using _lock = first === undefined
-      ? undefined
-      : await lockFolder(await firstFolder(configPaths) ?? folderOf(first));
+    await using _lock = first === undefined ? undefined : await lockDirectory(
+      await firstDirectory(configPaths) ?? directoryOf(first),
+    );
     const path = await fileOf(configPaths, kind, name);
     const aside = `${path}.removed`;
     await usingFile("remove", path, () => Deno.rename(path, aside));

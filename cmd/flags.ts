@@ -8,7 +8,7 @@
  * Source: Go, package flag, `FlagSet.parseOne`; texts in `docs/internals/protocol/cli.md` 1.3.
  */
 
-import { meantDuration, parseDuration } from "../lib/kit/duration.ts";
+import { parseDuration, suggestDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { meantFlag, pastedMark, pastedQuote } from "./pasted.ts";
@@ -336,7 +336,7 @@ function readDuration(text: string, minMs: number): number {
 export function durationForm(text: string): string {
   const examples = /^\d{1,9}$/.test(text)
     ? `${text}s, ${text}m or ${text}h`
-    : meantDuration(text) ?? "30s";
+    : suggestDuration(text) ?? "30s";
   return `a time with its unit, such as ${examples}`;
 }
 

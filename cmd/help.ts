@@ -5,12 +5,12 @@
  * unknown name is reported like an unknown command.
  */
 
-import type { Command, Commands } from "./command.ts";
+import type { Command, CommandLoaders } from "./command.ts";
 import { CONNECTION } from "./connection.ts";
 import { renderHelp } from "./help_text.ts";
 import { OVERVIEW, synopses, unknownCommandText } from "./overview.ts";
 
-export const helpOf = (commands: Commands): Command => ({
+export const helpOf = (commands: CommandLoaders): Command => ({
   help: () => ({
     help: `help [command]
       Shows an overview of all commands, or the help of one. 'connection' explains

@@ -57,7 +57,7 @@ export const command: Command = agentCommand({
     try {
       provided = await call.countDown(
         { what: "Looking for addresses", limitMs: JOIN_MS_MAX },
-        () => askProviders(positionals, call.terminal),
+        () => resolveProviders(positionals, call.terminal),
       );
     } catch (error) {
       return call.fail(`${errorText}: ${(error as Error).message}`);
@@ -89,17 +89,19 @@ export const command: Command = agentCommand({
  * Resolves the seeds that name a provider, and returns their addresses without
  * duplicates.
  */
-async function askProviders(
+async function resolveProviders(
   seeds: readonly string[],
   terminal: Terminal,
 ): Promise<string[]> {
   const providers = seeds.filter((seed) => schemeOf(seed) !== undefined);
   if (providers.length === 0) return [];
-  const { askSeed } = await import("../lib/agent/providers/ask.ts");
+  const { resolveProviderSeed } = await import(
+    "../lib/agent/providers/ask.ts"
+  );
   const { signal } = new AbortController();
   const answers = await Promise.all(providers.map(async (seed) => {
     try {
-      return await askSeed(seed, {
+      return await resolveProviderSeed(seed, {
         defaultPort: DEFAULT_PORT,
         signal,
         warn: (text) => terminal.err(`${shownSeed(seed)}: ${text}\n`),

@@ -14,7 +14,7 @@ import {
   type StageSurvey,
   surveyStages,
 } from "../lib/parts/keys/operator/encryption.ts";
-import type { Stage } from "../lib/parts/keys/encryption_stages.ts";
+import type { EncryptionStage } from "../lib/parts/keys/encryption_stages.ts";
 import { SETTLE_MS } from "../lib/parts/keys/rotation.ts";
 import { renderColumns } from "./format.ts";
 import type { KeysCall } from "./keys.ts";
@@ -30,7 +30,7 @@ const ROUNDS = 8;
  * The progress message for the step to each stage. The names of the members
  * follow it.
  */
-const STEP_TEXTS: Readonly<Record<Stage, string>> = {
+const STEP_TEXTS: Readonly<Record<EncryptionStage, string>> = {
   plain: "",
   prepared: "Taking the key on",
   sending: "Sending encrypted from",
@@ -47,7 +47,7 @@ export async function encryptCluster(call: KeysCall): Promise<number> {
   return await call.withClient(
     FAILURE,
     (client) =>
-      call.askMembers(client, () => encrypt(call, client), {
+      call.withQueryCountdown(client, () => encrypt(call, client), {
         what: "Turning on encryption",
         queries: ROUNDS,
         pausesMs: SETTLE_MS,

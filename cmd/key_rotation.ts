@@ -8,7 +8,7 @@
 
 import { decodeBase64 } from "../lib/kit/base64.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
-import { savedText } from "../lib/kit/saved_text.ts";
+import { decodeTextFile } from "../lib/kit/saved_text.ts";
 import { shortList } from "../lib/kit/visible.ts";
 import { requireCluster } from "../lib/operator/members.ts";
 import {
@@ -16,7 +16,7 @@ import {
   planChange,
 } from "../lib/parts/keys/operator/key_change.ts";
 import {
-  KeyOperator,
+  KeyRotator,
   type KeySurvey,
   type RotationEnd,
 } from "../lib/parts/keys/operator/keys.ts";
@@ -79,11 +79,11 @@ export async function rotateKeys(call: KeysCall): Promise<number> {
   return await call.withClient(
     FAILURE,
     (client) =>
-      call.askMembers(
+      call.withQueryCountdown(
         client,
         async () => {
           await requireCluster(client);
-          return await rotate(call, new KeyOperator(client), task);
+          return await rotate(call, new KeyRotator(client), task);
         },
         { what: "Changing the key", queries: ROUNDS, pausesMs: SETTLE_MS },
       ),
@@ -99,7 +99,7 @@ export async function rotateKeys(call: KeysCall): Promise<number> {
 async function givenKey(text: string): Promise<string | undefined> {
   if (text === "") return undefined;
   const key = text === "-"
-    ? savedText(await new Response(Deno.stdin.readable).bytes()).trim()
+    ? decodeTextFile(await new Response(Deno.stdin.readable).bytes()).trim()
     : text;
   let bytes: Uint8Array;
   try {
@@ -115,18 +115,18 @@ async function givenKey(text: string): Promise<string | undefined> {
 
 async function rotate(
   call: KeysCall,
-  operator: KeyOperator,
+  keyClient: KeyRotator,
   task: KeyTask,
 ): Promise<number> {
-  let keys = await operator.survey();
+  let keys = await keyClient.survey();
   const mayShare = task.kind !== "new" && !call.values["dry-run"];
-  if (keys.unknown.size > 0 && mayShare && await operator.shareKeys(keys)) {
-    keys = await operator.survey();
+  if (keys.unknown.size > 0 && mayShare && await keyClient.shareKeys(keys)) {
+    keys = await keyClient.survey();
   }
   if (keys.unknown.size > 0) return failEarly(call, keys);
-  const record = await planChange(operator, task, keys);
+  const record = await planChange(keyClient, task, keys);
   if (call.values["dry-run"]) return preview(call, record, keys);
-  if (!await operator.note(record)) {
+  if (!await keyClient.publishRecord(record)) {
     throw new Error(
       "no member has kept the record of the change. They do only while they " +
         "refuse plaintext, see `serf keys -status`",
@@ -138,7 +138,7 @@ async function rotate(
     } to ${record.to} ` +
       `on ${countOf(keys.keyrings)}\n`,
   );
-  const end = await operator.run(
+  const end = await keyClient.run(
     record,
     (step, now) => call.progress(`==> ${stepText(step, now)}\n`),
   );
@@ -153,13 +153,14 @@ function report(
   call: KeysCall,
   { to, from }: RotationRecord,
   before: Keyrings,
-  { keys: { keyrings, habits, unreached }, stuck, replacedBy }: RotationEnd,
+  { keys: { keyrings, capabilities, unreached }, stuck, replacedBy }:
+    RotationEnd,
 ): number {
   const withoutFile = [...keyrings.keys()].filter((name) =>
-    !habits.get(name)?.file
+    !capabilities.get(name)?.file
   );
   const unsaved = withoutFile.filter((name) =>
-    habits.get(name)?.savesKeys === false
+    capabilities.get(name)?.savesKeys === false
   );
   const unseen = withoutFile.filter((name) => !unsaved.includes(name));
   const table = keyringsTable(before, keyrings);

@@ -8,11 +8,11 @@ import { oneLine, shortList } from "../lib/kit/visible.ts";
 import { surveyStages } from "../lib/parts/keys/operator/encryption.ts";
 import { NO_ANSWER } from "../lib/parts/keys/operator/keys.ts";
 import {
-  type Progress,
+  type EncryptionProgress,
+  type EncryptionStage,
   progressOf,
-  type Stage,
 } from "../lib/parts/keys/encryption_stages.ts";
-import type { KeyHabits } from "../lib/serf/query/key_record.ts";
+import type { KeyCapabilities } from "../lib/serf/query/key_record.ts";
 import type { AgentCall } from "./command.ts";
 import { renderColumns } from "./format.ts";
 
@@ -29,12 +29,17 @@ const HOW_TO_CONTINUE = "`serf keys -encrypt` takes it";
  */
 export async function showKeyStatus(call: AgentCall): Promise<number> {
   return await call.withClient("Error asking for keys", async (client) => {
-    const survey = await call.askMembers(client, () => surveyStages(client));
-    const { keyrings, habits, unknown, failed, left, record } = survey;
+    const survey = await call.withQueryCountdown(
+      client,
+      () => surveyStages(client),
+    );
+    const { keyrings, capabilities, unknown, failed, left, record } = survey;
     // These members did not answer, so we must not report them as having no
     // key.
     const silent = [...survey.members.keys()]
-      .filter((name) => unknown.get(name) === NO_ANSWER && !habits.has(name));
+      .filter((name) =>
+        unknown.get(name) === NO_ANSWER && !capabilities.has(name)
+      );
     const answering = [...survey.members].filter(([name]) =>
       !silent.includes(name)
     );
@@ -44,8 +49,8 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
       // Members do not list their keyring until the whole cluster encrypts.
       keys: keyrings.get(name) ?? (stage === "plain" ? [] : [key]),
       stage,
-      kept: isKept(habits.get(name)),
-      trouble: habits.get(name)?.file?.trouble ?? "",
+      kept: hasSavedKeys(capabilities.get(name)),
+      trouble: capabilities.get(name)?.file?.trouble ?? "",
     }));
     const byStage = progressOf(
       new Map(members.map(({ name, stage }) => [name, stage])),
@@ -116,24 +121,29 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
 }
 
 /** What a member sends and accepts at each stage. */
-const SENDS_AND_ACCEPTS: Readonly<Record<Stage, readonly string[]>> = {
-  plain: ["plaintext", "plaintext"],
-  prepared: ["plaintext", "both"],
-  sending: ["encrypted", "both"],
-  encrypted: ["encrypted", "encrypted"],
-};
+const SENDS_AND_ACCEPTS: Readonly<Record<EncryptionStage, readonly string[]>> =
+  {
+    plain: ["plaintext", "plaintext"],
+    prepared: ["plaintext", "both"],
+    sending: ["encrypted", "both"],
+    encrypted: ["encrypted", "encrypted"],
+  };
 
 /**
  * Whether the member has saved its keys in a file, or `null` if that is
  * unknown.
  */
-function isKept(habits: KeyHabits | undefined): boolean | null {
-  if (habits?.savesKeys === false) return false;
-  return habits?.file === undefined ? null : habits.file.trouble === "";
+function hasSavedKeys(
+  capabilities: KeyCapabilities | undefined,
+): boolean | null {
+  if (capabilities?.savesKeys === false) return false;
+  return capabilities?.file === undefined
+    ? null
+    : capabilities.file.trouble === "";
 }
 
 function progressText(
-  { stage, next, behind, apart }: Progress,
+  { stage, next, behind, apart }: EncryptionProgress,
   count: number,
 ): string {
   if (apart.length > 0) {

@@ -4,7 +4,7 @@ import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { visibleEntry } from "../lib/kit/visible.ts";
 import { KeyError } from "../lib/net/key_error.ts";
 import type { RpcKeyReport } from "../lib/control/protocol.ts";
-import { type Action, runAction } from "./actions.ts";
+import { type CommandAction, runAction } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { formatFlag, renderColumns } from "./format.ts";
 import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
@@ -83,7 +83,7 @@ const FLAGS = {
 export type KeysCall = AgentCall<typeof FLAGS>;
 
 /** The flags of which exactly one must be given. */
-const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
+const ACTIONS: Readonly<Record<string, CommandAction<typeof FLAGS>>> = {
   encrypt: {
     flags: ["encrypt", "dry-run"],
     run: async (call) =>

@@ -12,7 +12,7 @@
 import { errorDetails } from "../lib/kit/error_details.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { cutText } from "../lib/kit/short_text.ts";
-import type { Commands } from "./command.ts";
+import type { CommandLoaders } from "./command.ts";
 import { NotTextError, ProcessTerminal, type Terminal } from "./terminal.ts";
 import { useCoreTimers } from "../lib/platform/timers.ts";
 import { firstUncaught } from "../lib/platform/uncaught.ts";
@@ -21,7 +21,7 @@ import { firstUncaught } from "../lib/platform/uncaught.ts";
 const UNKNOWN_COMMAND_EXIT_CODE = 127;
 
 /** All commands in alphabetical order. Their summaries are in `overview.ts`. */
-export const COMMANDS: Commands = new Map(Object.entries({
+export const COMMANDS: CommandLoaders = new Map(Object.entries({
   "agent": async () => (await import("./agent.ts")).command,
   "check": async () => (await import("./check.ts")).command,
   "completion": async () =>

@@ -12,7 +12,7 @@ const USAGE = "Usage: serf [--version] [--help] <command> [<args>]\n";
 /** The width of the column with the names of the commands. */
 const NAME_WIDTH = 16;
 
-interface CommandRow {
+interface CommandSummary {
   /** What follows `serf` on the command line. */
   readonly call: string;
   /** What the command does. It completes the sentence "It ...". */
@@ -22,7 +22,7 @@ interface CommandRow {
 }
 
 /** The commands, grouped under the headings of `serf help`. */
-const GROUPS: Readonly<Record<string, readonly CommandRow[]>> = {
+const GROUPS: Readonly<Record<string, readonly CommandSummary[]>> = {
   "Run an agent": [
     {
       call: "agent",
@@ -251,7 +251,7 @@ const GROUPS: Readonly<Record<string, readonly CommandRow[]>> = {
 };
 
 /** Features that users look for as commands of their own. They are only suggested. */
-const FEATURES: readonly CommandRow[] = [
+const FEATURES: readonly CommandSummary[] = [
   {
     call: "agent -check",
     summary: "Checks the configuration of an agent, and shows it",
@@ -273,7 +273,7 @@ const FEATURES: readonly CommandRow[] = [
 const COMMANDS = Object.values(GROUPS).flat()
   .sort((a, b) => compareText(a.call, b.call));
 
-function renderRows(rows: readonly CommandRow[]): string {
+function renderRows(rows: readonly CommandSummary[]): string {
   return rows
     .map(({ call, summary }) => `    ${call.padEnd(NAME_WIDTH)}${summary}\n`)
     .join("");

@@ -3,7 +3,7 @@
  * cluster. The actions are implemented in `plugin/`.
  */
 
-import { type Action, runByName } from "./actions.ts";
+import { type CommandAction, runByName } from "./actions.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { FLAGS } from "./plugin/flags.ts";
 
@@ -11,7 +11,7 @@ const kinds = () => import("./plugin/kinds.ts");
 const files = () => import("./plugin/install.ts");
 const status = () => import("./plugin/status.ts");
 
-const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
+const ACTIONS: Readonly<Record<string, CommandAction<typeof FLAGS>>> = {
   list: {
     onlyReads: true,
     run: async (call) => (await kinds()).listKinds(call),

@@ -80,7 +80,7 @@ export const command: Command = agentCommand({
   async run(call) {
     const { terminal, values } = call;
     if (values.results) call.errorFields = { sent: false };
-    const { filtersOf, printWhyNobody, readTargets } = await import(
+    const { filtersOf, printNoMatchReason, readTargets } = await import(
       "./query_targets.ts"
     );
     const wanted = await readTargets(values, terminal);
@@ -122,14 +122,16 @@ export const command: Command = agentCommand({
         parsePairs(values.tag),
       );
       const targets = await filtersOf(wanted, client, terminal);
-      const explain = () => printWhyNobody(wanted, client, terminal);
+      const explain = () => printNoMatchReason(wanted, client, terminal);
       const timeoutMs = values.timeout;
       const options = { ...targets, payload, relayFactor, timeoutMs };
       if (values.results) {
-        const { askForResults } = await import("./query_results.ts");
+        const { runResultsQuery } = await import(
+          "./query_results.ts"
+        );
         const text = values.group ? "groups" : "rows";
         const layout = values.format === "json" ? "json" : text;
-        return await askForResults(
+        return await runResultsQuery(
           call,
           client,
           name,
@@ -138,11 +140,11 @@ export const command: Command = agentCommand({
           explain,
         );
       }
-      if (await selectsNobody(targets, client)) {
+      if (await matchesNoMember(targets, client)) {
         await explain();
         return call.fail("No member matches, so none was asked");
       }
-      const answers = new Answers(terminal, values.format === "json");
+      const answers = new ReplyPrinter(terminal, values.format === "json");
       const ask = async () => {
         const replies = await client.query(name, { ...options, acks });
         answers.printText(`Query '${name}' dispatched\n`);
@@ -162,7 +164,7 @@ export const command: Command = agentCommand({
 });
 
 /** Whether the name and status filters match no member. An ordinary query would not report that. */
-async function selectsNobody(
+async function matchesNoMember(
   { nodes, statuses }: QueryFilters,
   client: RpcClient,
 ): Promise<boolean> {
@@ -177,7 +179,7 @@ async function selectsNobody(
 const LINE_END = 0x0a;
 
 /** Shows acks and responses as they arrive, with totals, or as one document at the end. */
-export class Answers {
+export class ReplyPrinter {
   readonly #acks: string[] = [];
   readonly #answers = new Map<string, string>();
   #count = 0;

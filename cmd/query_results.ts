@@ -2,7 +2,7 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import {
-  RefusedError,
+  RpcRefusedError,
   UnsupportedCommandError,
 } from "../lib/api/rpc_caller.ts";
 import type { QueryResultsOptions } from "../lib/api/requests.ts";
@@ -27,7 +27,7 @@ const TIME_WIDTH_MIN = 5;
 const STATE_WIDTH = 11;
 const LIVE_TIME_WIDTH = 7;
 /** How long an interrupted command waits for the final collection of handler output, ms. */
-const WRAP_UP_MS = 3_000;
+const FINAL_COLLECTION_MS = 3_000;
 const DAY_MS = 86_400_000;
 
 /**
@@ -38,21 +38,21 @@ const DAY_MS = 86_400_000;
  *   shows equal results once, and `json` prints one JSON document.
  * @param onNoMatch called if the query has no target members
  */
-export async function askForResults(
+export async function runResultsQuery(
   call: Pick<AgentCall, "conclude" | "countDown" | "errorFields" | "terminal">,
   client: RpcClient,
   name: string,
   options: QueryResultsOptions,
   layout: "rows" | "groups" | "json",
-  onNobody: () => Promise<void>,
+  onNoMatch: () => Promise<void>,
 ): Promise<number> {
-  const wrapUp = new AbortController();
+  const finalCollection = new AbortController();
   const giveUp = new AbortController();
   let timer: ReturnType<typeof setTimeout> | undefined;
   const stopListening = call.terminal.onInterrupt(() => {
-    if (wrapUp.signal.aborted) return giveUp.abort();
-    wrapUp.abort();
-    timer = setTimeout(() => giveUp.abort(), WRAP_UP_MS);
+    if (finalCollection.signal.aborted) return giveUp.abort();
+    finalCollection.abort();
+    timer = setTimeout(() => giveUp.abort(), FINAL_COLLECTION_MS);
   }, { includesTermination: true });
   let isClosed = false;
   client.closed.then(() => isClosed = true).catch(reportError);
@@ -71,12 +71,12 @@ export async function askForResults(
         signal: giveUp.signal,
         onProgress: (members) => waiting = members,
         onResult: (result) => live?.print(result, waiting),
-      }, wrapUp.signal));
+      }, finalCollection.signal));
     const results = list.sorted();
     if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
       throw new Error("the agent has not said whom it has asked");
     }
-    if (results.length === 0) await onNobody();
+    if (results.length === 0) await onNoMatch();
     const render = layout === "groups" ? renderGroups : renderResults;
     return call.conclude({
       text: live?.rest(results, list.away) ??
@@ -84,7 +84,7 @@ export async function askForResults(
       json: listJson(list),
     }, haveAllSucceeded(results) ? undefined : summaryOf(results));
   } catch (error) {
-    const isRefused = error instanceof RefusedError ||
+    const isRefused = error instanceof RpcRefusedError ||
       error instanceof UnsupportedCommandError;
     call.errorFields = { sent: !isRefused };
     throw error;

@@ -2,7 +2,7 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import {
-  explainNobody,
+  explainEmptySelection,
   hasEmptyAlternative,
   resolveTargets,
 } from "../lib/control/where.ts";
@@ -63,12 +63,14 @@ export function filtersOf(
 }
 
 /** If `-where` selects no member, prints the reason. */
-export async function printWhyNobody(
+export async function printNoMatchReason(
   { where }: QueryTargets,
   client: RpcClient,
   terminal: Pick<Terminal, "err">,
 ): Promise<void> {
-  for (const text of await explainNobody(where, () => client.members())) {
+  for (
+    const text of await explainEmptySelection(where, () => client.members())
+  ) {
     terminal.err(`${text}\n`);
   }
 }

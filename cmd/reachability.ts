@@ -59,7 +59,7 @@ export const command: Command = agentCommand({
             if (reply.kind === "ack") countAck(reply.from);
           }
         };
-        const end = await call.askMembers(
+        const end = await call.withQueryCountdown(
           client,
           () => untilInterrupted(terminal, ask),
           { what: "Waiting for acks" },
@@ -72,7 +72,7 @@ export const command: Command = agentCommand({
       if (verbose) call.progress(timesText(queryMs, lastAckMs));
       const acks = [...from].sort(compareText);
       call.print({
-        text: verdictText({ live, acks, hasDuplicates }),
+        text: resultText({ live, acks, hasDuplicates }),
         json: {
           members: members.length,
           live: live.length,
@@ -102,7 +102,7 @@ export function timesText(queryMs: number, lastAckMs: number): string {
  * @param found the sorted names of the live members and of the members that
  *   acked
  */
-export function verdictText(
+export function resultText(
   { live, acks, hasDuplicates }: {
     readonly live: readonly string[];
     readonly acks: readonly string[];

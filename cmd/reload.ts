@@ -41,8 +41,8 @@ export const command: Command = agentCommand({
     if (pid < 0) return call.failUsage("-pid must be the number of a process.");
     const sendSignal = (reason: string): number => {
       try {
-        const stranger = whyNotAnAgent(pid);
-        if (stranger !== undefined) throw new Error(stranger);
+        const notAgentReason = whyNotAnAgent(pid);
+        if (notAgentReason !== undefined) throw new Error(notAgentReason);
         Deno.kill(pid, "SIGHUP");
       } catch (error) {
         const why = (error as Error).message;

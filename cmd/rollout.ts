@@ -12,7 +12,7 @@ import { oneLine, shortList } from "../lib/kit/visible.ts";
 import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import { batchSize } from "../lib/parts/rollout/waves.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
-import type { PushEnd } from "./config/push.ts";
+import type { PushOutcome } from "./config/push.ts";
 import { booleanFlag, durationFlag, integerFlag, textFlag } from "./flags.ts";
 import { ClientCluster } from "../lib/parts/rollout/operator/cluster.ts";
 import {
@@ -25,12 +25,12 @@ import {
   membersText,
   outputsText,
   reportJson,
+  runRollout,
   statusText,
-  steer,
 } from "./rollout_output.ts";
 import {
   missedMembers,
-  takeCensus,
+  takeMemberSnapshot,
 } from "../lib/parts/rollout/operator/away.ts";
 import {
   abortRollouts,
@@ -43,7 +43,7 @@ import {
   RolloutError,
   statusList,
 } from "../lib/parts/rollout/operator/state.ts";
-import type { Task } from "../lib/parts/rollout/operator/steering.ts";
+import type { RolloutTask } from "../lib/parts/rollout/operator/steering.ts";
 import { refuseEmpty } from "./empty_flags.ts";
 import { rolloutResults } from "./results_json.ts";
 import { checkPlanWhere, missedNames, readPlanWhere } from "./rollout_where.ts";
@@ -152,7 +152,7 @@ export const command: Command = agentCommand({
       return await call.withClient(
         errorText,
         (client) =>
-          call.askMembers(client, async () => {
+          call.withQueryCountdown(client, async () => {
             try {
               return await answer(call, client, name);
             } catch (error) {
@@ -235,10 +235,10 @@ async function usersOfPush(
 ): Promise<ReadonlySet<string> | undefined> {
   const pushedName = pushedNameOf(name);
   if (pushedName === undefined) return undefined;
-  const { trialMembers } = await import(
+  const { stagingMembers } = await import(
     "../lib/parts/pushed_files/operator/pushed_files.ts"
   );
-  return (await trialMembers(client, pushedName)).users;
+  return (await stagingMembers(client, pushedName)).users;
 }
 
 /** Starts or resumes a rollout, and prints its report. */
@@ -246,14 +246,14 @@ async function deploy(
   call: Call,
   client: RpcClient,
   name: string,
-  task: Task,
+  task: RolloutTask,
 ): Promise<number> {
-  let push: PushEnd | undefined;
+  let push: PushOutcome | undefined;
   const users = task.kind === "resume"
-    ? await call.askMembers(client, () => usersOfPush(client, name))
+    ? await call.withQueryCountdown(client, () => usersOfPush(client, name))
     : undefined;
   const cluster = new ClientCluster(client, name, users);
-  const { steering, error: reason } = await steer(
+  const { coordinator, error: reason } = await runRollout(
     call,
     cluster,
     task,
@@ -266,12 +266,12 @@ async function deploy(
     },
     call.values.force,
   );
-  const { rollout } = steering;
+  const { rollout } = coordinator;
   let error = reason === "Interrupted"
     ? "Interrupted. Members at work finish alone"
     : reason;
   if (rollout === undefined) return call.fail(error ?? "Nothing has begun");
-  const advice = error === undefined ? "" : adviceText(rollout, steering);
+  const advice = error === undefined ? "" : adviceText(rollout, coordinator);
   error ??= push?.error;
   // If the rollout has failed already, its report matters more than this list.
   const named = await missedNames(rollout, client).catch((cause) => {
@@ -282,20 +282,20 @@ async function deploy(
     error ??= `Not done at ${shortList([...named.keys()])}, which -where names`;
   }
   const absences = {
-    missed: new Map([...steering.missed, ...named]),
-    unconfirmed: steering.unconfirmed,
+    missed: new Map([...coordinator.missed, ...named]),
+    unconfirmed: coordinator.unconfirmed,
   };
   const outputs = await readOutputs(cluster, rollout);
   return call.conclude({
     text: outputsText(outputs) + (push?.text ?? "") +
-      `${error ?? doneText(steering)}: ${
+      `${error ?? doneText(coordinator)}: ${
         countsText(rollout.members, rollout.gone)
       }\n${absenceText(rollout, absences)}${advice}`,
     json: {
       ...reportJson(rollout, error, outputs),
       ...absenceJson(absences),
       results: push?.results ?? rolloutResults(rollout.members, outputs, named),
-      sent: steering.hasSent || push !== undefined,
+      sent: coordinator.hasSent || push !== undefined,
       ...(push && { push: push.json }),
     },
   }, error);
@@ -340,7 +340,10 @@ async function showStatus(
   const cluster = new ClientCluster(client, name, users);
   const rollout = await readRollout(cluster, found);
   const { plan, members } = rollout;
-  const missed = missedMembers(await takeCensus(cluster, plan.where), members);
+  const missed = missedMembers(
+    await takeMemberSnapshot(cluster, plan.where),
+    members,
+  );
   const absences = { missed, unconfirmed: new Map<string, string>() };
   const away = missed.size === 0 ? "" : `Away: ${statusList(missed)}\n`;
   const outputs = await readOutputs(cluster, rollout);

@@ -24,9 +24,9 @@ import {
   stopReason,
 } from "../lib/parts/rollout/operator/state.ts";
 import {
+  RolloutCoordinator,
   type RolloutScreen,
-  Steering,
-  type Task,
+  type RolloutTask,
 } from "../lib/parts/rollout/operator/steering.ts";
 import type {
   PrintedText,
@@ -50,16 +50,18 @@ type Outputs = ReadonlyMap<string, PrintedText>;
  * Runs a rollout until it ends, or until Ctrl-C or SIGTERM, and prints its
  * progress. It sets `sent` in the call's `errorFields`.
  *
- * @param conclude is called after the last wave; see `Steering.run`
+ * @param conclude is called after the last wave; see `RolloutCoordinator.run`
  * @returns the final state, and `error` if the rollout stopped early
  */
-export async function steer(
+export async function runRollout(
   call: AgentCall,
   cluster: RolloutCluster,
-  task: Task,
+  task: RolloutTask,
   conclude: (plan: RolloutPlan) => Promise<void>,
   isForced = false,
-): Promise<{ readonly steering: Steering; readonly error?: string }> {
+): Promise<
+  { readonly coordinator: RolloutCoordinator; readonly error?: string }
+> {
   const { terminal, values } = call;
   const screen = values.format === "text"
     ? new LiveScreen(terminal)
@@ -68,21 +70,25 @@ export async function steer(
     screen?.clearStatus();
     terminal.err(`Warning: ${oneLine(text)}.\n`);
   };
-  const steering = new Steering(cluster, { screen, warn, isForced });
+  const coordinator = new RolloutCoordinator(cluster, {
+    screen,
+    warn,
+    isForced,
+  });
   try {
     const end = await untilInterrupted(
       terminal,
-      () => steering.run(task, conclude),
+      () => coordinator.run(task, conclude),
       { includesTermination: true },
     );
-    if (end !== "interrupted") return { steering };
-    await steering.end();
-    return { steering, error: "Interrupted" };
+    if (end !== "interrupted") return { coordinator };
+    await coordinator.end();
+    return { coordinator, error: "Interrupted" };
   } catch (cause) {
     if (!(cause instanceof RolloutError)) throw cause;
-    return { steering, error: cause.message };
+    return { coordinator, error: cause.message };
   } finally {
-    if (steering.hasSent) call.errorFields = { sent: true };
+    if (coordinator.hasSent) call.errorFields = { sent: true };
   }
 }
 
@@ -216,7 +222,7 @@ export function membersText(members: Members): string {
  */
 export function adviceText(
   rollout: Rollout,
-  { late, needsForce, wasAborted }: Steering,
+  { late, needsForce, wasAborted }: RolloutCoordinator,
 ): string {
   if (wasAborted) return "";
   const name = oneLine(rollout.plan.name);
@@ -241,7 +247,7 @@ export function adviceText(
       : "");
 }
 
-type Absences = Pick<Steering, "missed" | "unconfirmed">;
+type Absences = Pick<RolloutCoordinator, "missed" | "unconfirmed">;
 
 /**
  * Returns "Done" for a completed rollout, and names any members that were

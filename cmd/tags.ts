@@ -48,7 +48,7 @@ export const command: Command = agentCommand({
         : undefined;
       const missing = deleted.filter((key) => self && !self.tags?.has(key));
       const role = self && isDraining
-        ? await drain?.roleThatNeeds(client, self.name)
+        ? await drain?.roleIfLastServer(client, self.name)
         : undefined;
       await client.changeTags({ set, delete: deleted });
       const warnings: string[] = [];

@@ -2,7 +2,10 @@
 
 import { oneLine, shortList, visibleEntry } from "../lib/kit/visible.ts";
 import type { RpcEventPage } from "../lib/control/protocol.ts";
-import { isInternalQuery, Story } from "../lib/parts/http/ui/story.js";
+import {
+  isInternalQuery,
+  TimelineFormatter,
+} from "../lib/parts/http/ui/story.js";
 import { agentCommand, type Command } from "./command.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
@@ -35,18 +38,18 @@ export const command: Command = agentCommand({
     }
     return await call.withClient("Error reading events", async (client) => {
       const records: TimelineRecord[] = [];
-      const story = new Story();
+      const formatter = new TimelineFormatter();
       let lost = 0;
       let retention: Pick<RpcEventPage, "inMemorySince"> = {};
       for await (const page of pagesOf(client, since)) {
         retention = page;
         lost += page.lost;
-        if (page.lost > 0) story.skip();
+        if (page.lost > 0) formatter.skip();
         for (const json of page.records) {
           const record = JSON.parse(json) as TimelineRecord;
           if (format === "json") records.push(record);
           else {
-            for (const line of timelineLines(record, story, internal)) {
+            for (const line of timelineLines(record, formatter, internal)) {
               call.terminal.out(`${line}\n`);
             }
           }
@@ -80,11 +83,11 @@ export interface TimelineRecord {
  */
 export function timelineLines(
   record: TimelineRecord,
-  story: Story,
+  formatter: TimelineFormatter,
   showsInternal = false,
 ): string[] {
   const type = String(record["type"]);
-  const texts = story.tell(type, record)
+  const texts = formatter.format(type, record)
     ?.map(({ names, text }) => `${shortList(names)} ${text}`) ??
     [whatHappened(type, record)];
   const isInternal = type === "query" && isInternalQuery(`${record["name"]}`);

@@ -14,7 +14,7 @@ import { pause } from "../lib/net/clock.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { integerFlag } from "./flags.ts";
 import { showLive } from "./top/live.ts";
-import { ClusterPoller, knowsRoles } from "./top/poller.ts";
+import { ClusterPoller, supportsRoles } from "./top/poller.ts";
 import { linesOf } from "./top/report.ts";
 import { whyText } from "./why.ts";
 
@@ -79,7 +79,7 @@ export const command: Command = agentCommand({
     };
     let hasRoles = true;
     const code = await call.withClient(ERROR_PREFIX, async (client) => {
-      hasRoles = await knowsRoles(client);
+      hasRoles = await supportsRoles(client);
       return hasRoles ? await show(client, true) : 0;
     });
     // An agent closes the connection after a request that it does not support.

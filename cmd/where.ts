@@ -6,8 +6,8 @@
 
 import {
   conditionsFrom,
-  emptyMistake,
-  syntaxMistake,
+  emptyValueProblem,
+  syntaxProblem,
 } from "../lib/kit/conditions.ts";
 import {
   type Condition,
@@ -47,9 +47,9 @@ export async function readWhere(
   );
   const compile = await compilerFor(conditions);
   for (const condition of conditions) {
-    const malformed = syntaxMistake(condition, compile);
+    const malformed = syntaxProblem(condition, compile);
     if (malformed) throw new FlagError(malformed.problem, malformed.remedy);
-    const empty = emptyMistake(condition, compile);
+    const empty = emptyValueProblem(condition, compile);
     if (empty !== undefined) {
       const problem = `-where ${empty.problem}`;
       if (runsHandlers || tagOf(condition.key) === undefined) {
@@ -72,14 +72,16 @@ export async function adviseOnSelection(
 ): Promise<void> {
   if (conditions.length === 0) return;
   const { knownOf } = await import("../lib/control/where.ts");
-  const { selectionWarnings, whyNobody } = await import(
+  const { selectionWarnings, emptySelectionReason } = await import(
     "../lib/kit/selection_advice.ts"
   );
   const known = await knownOf(members);
   for (const text of selectionWarnings(conditions, known)) {
     terminal.err(`Warning: ${text}\n`);
   }
-  for (const text of whyNobody(conditions, known)) terminal.err(`${text}\n`);
+  for (const text of emptySelectionReason(conditions, known)) {
+    terminal.err(`${text}\n`);
+  }
 }
 
 /** Warns of a key that is given twice to `-tag`, where the last value wins, as in HashiCorp's Serf. */

@@ -5,7 +5,7 @@
 import { RpcClient } from "../lib/api/rpc_client.ts";
 import { type CacheKind, Caches } from "./caches.ts";
 import { DemoCluster, type Slot } from "./cluster.ts";
-import { play } from "./play.ts";
+import { runDemo } from "./play.ts";
 import { until } from "./web_farm.ts";
 
 const KEYS = Array.from({ length: 2_000 }, (_, i) => `user:${i}`);
@@ -23,7 +23,7 @@ const SLOTS: Readonly<Record<string, string>> = {
 
 /** Runs the demonstration as a program. */
 export function demonstrateCaches(kind: CacheKind): Promise<void> {
-  return play(async ({ stage, use, say }) => {
+  return runDemo(async ({ stage, use, say }) => {
     const caches = use(new Caches(stage, kind));
     const entry = {
       use: "twemproxy",

@@ -2,7 +2,7 @@
 
 import { pause } from "../lib/net/clock.ts";
 import type { ProgramName } from "../test/tools/programs.ts";
-import type { Stage } from "./stage.ts";
+import type { DemoSandbox } from "./stage.ts";
 
 /** How to start a cache, and the commands of its protocol. */
 interface Protocol {
@@ -66,11 +66,11 @@ export class Caches implements AsyncDisposable {
   readonly listen: string;
   /** The next port is free, too. */
   readonly statsPort: number;
-  readonly #stage: Stage;
+  readonly #stage: DemoSandbox;
   readonly #protocol: Protocol;
 
   /** @param listen a path in the directory of the stage unless given */
-  constructor(stage: Stage, kind: CacheKind, listen?: string) {
+  constructor(stage: DemoSandbox, kind: CacheKind, listen?: string) {
     this.#stage = stage;
     this.#protocol = PROTOCOLS[kind];
     this.listen = listen ?? `${stage.folder}/cache.sock`;

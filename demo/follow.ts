@@ -8,12 +8,12 @@
 
 import { DemoCluster, type Slot } from "./cluster.ts";
 import { RpcClient } from "../lib/api/rpc_client.ts";
-import { play } from "./play.ts";
-import type { Stage } from "./stage.ts";
+import { runDemo } from "./play.ts";
+import type { DemoSandbox } from "./stage.ts";
 import { until } from "./web_farm.ts";
 
 /** Describes what a user should observe after an event. */
-export interface Sight {
+export interface Expectation {
   /** "dig finds n4". */
   readonly text: string;
   /** An error counts as "not yet". */
@@ -26,13 +26,13 @@ export interface Follower {
   /** Tags of a member besides `port`, which is the port of its HTTP API. */
   tagsOf?(name: string): Readonly<Record<string, string>>;
   /** After the start, with n1, n2 and n3. */
-  readonly start: Sight;
+  readonly start: Expectation;
   /** After n4 has joined. */
-  readonly join: Sight;
+  readonly join: Expectation;
   /** After n2 has left. */
-  readonly leave: Sight;
+  readonly leave: Expectation;
   /** After n3 was killed. */
-  readonly kill: Sight;
+  readonly kill: Expectation;
 }
 
 /**
@@ -41,13 +41,13 @@ export interface Follower {
  * @param prepare starts the other program
  */
 export function demonstrate(
-  prepare: (stage: Stage) => Follower | Promise<Follower>,
+  prepare: (stage: DemoSandbox) => Follower | Promise<Follower>,
 ): Promise<void> {
-  return play(async ({ stage, use, say }) => {
+  return runDemo(async ({ stage, use, say }) => {
     const follower = await prepare(stage);
     const cluster = clusterOf(stage, follower);
     use({ [Symbol.asyncDispose]: () => cluster.stop() });
-    const see = async (event: string, { text, isSeen }: Sight) => {
+    const see = async (event: string, { text, isSeen }: Expectation) => {
       say(event);
       const waitMs = await until(text, isSeen);
       say(`  ${text} (after ${(waitMs / 1_000).toFixed(1)} s)`);
@@ -66,7 +66,10 @@ export function demonstrate(
 }
 
 /** The agents, none of which runs yet. */
-function clusterOf(stage: Stage, { plugin, tagsOf }: Follower): DemoCluster {
+function clusterOf(
+  stage: DemoSandbox,
+  { plugin, tagsOf }: Follower,
+): DemoCluster {
   const plugins = stage.write(
     "plugins.json",
     JSON.stringify({ plugins: [plugin] }),

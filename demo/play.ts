@@ -1,9 +1,9 @@
 /** Runs a demonstration as a program. */
 
-import { MissingProgram, Stage } from "./stage.ts";
+import { DemoSandbox, MissingProgram } from "./stage.ts";
 
-export interface Scene {
-  readonly stage: Stage;
+export interface DemoContext {
+  readonly stage: DemoSandbox;
   /**
    * Registers a resource that is disposed of when the demo ends, even by a
    * signal, in reverse order.
@@ -16,8 +16,8 @@ export interface Scene {
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Runs a demo, and exits with 1 if a program is missing or a step fails. */
-export async function play(
-  act: (scene: Scene) => Promise<void>,
+export async function runDemo(
+  act: (scene: DemoContext) => Promise<void>,
 ): Promise<void> {
   const startMs = performance.now();
   const resources = new AsyncDisposableStack();
@@ -27,7 +27,7 @@ export async function play(
   };
   for (const signal of SIGNALS) Deno.addSignalListener(signal, end);
   try {
-    const stage = resources.use(new Stage());
+    const stage = resources.use(new DemoSandbox());
     await act({
       stage,
       use: (resource) => resources.use(resource),

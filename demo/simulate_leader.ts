@@ -37,7 +37,7 @@ const LOSS = 0.1;
 export type Rule = Pick<Leadership, "handle" | "leader">;
 
 /** How long each step took, virtual ms. */
-export type Story = ReadonlyMap<string, number>;
+export type Scenario = ReadonlyMap<string, number>;
 
 /**
  * Runs all steps with one seed.
@@ -45,7 +45,7 @@ export type Story = ReadonlyMap<string, number>;
  * @throws {Error} when members do not agree within the time that the protocol may
  * need
  */
-export function play(seed: number, makeRule: () => Rule): Story {
+export function play(seed: number, makeRule: () => Rule): Scenario {
   const cluster = new Cluster({ seed, link: { loss: LOSS } });
   const nodes = cluster.addNodes(NODES);
   // One program per node; a restarted node has forgotten everything.
@@ -59,7 +59,7 @@ export function play(seed: number, makeRule: () => Rule): Story {
     },
   });
 
-  const story = new Map<string, number>();
+  const scenario = new Map<string, number>();
   const limitMs = convergenceMs(cluster.configOf(cluster.node(0)), NODES);
   /** Runs a step, then waits until these nodes agree on their leader. */
   const part = (
@@ -80,7 +80,7 @@ export function play(seed: number, makeRule: () => Rule): Story {
         `Seed ${seed}, ${title}: ${leader} does not lead (${views.join(", ")})`,
       );
     }
-    story.set(title, cluster.nowMs - startMs);
+    scenario.set(title, cluster.nowMs - startMs);
   };
 
   const [n0, n1, ...others] = nodes as [SimNode, SimNode, ...SimNode[]];
@@ -100,19 +100,19 @@ export function play(seed: number, makeRule: () => Rule): Story {
     [others, "n2"],
   );
   part("it has healed", () => cluster.heal(), [nodes, "n0"]);
-  return story;
+  return scenario;
 }
 
 /** A line for each step: shortest, median and longest time, s. */
-export function table(stories: readonly Story[]): string[] {
+export function table(scenarios: readonly Scenario[]): string[] {
   const width = 32;
   const row = (title: string, cells: readonly string[]) =>
     title.padEnd(width) + cells.map((cell) => cell.padStart(9)).join("");
-  const titles = [...stories[0]?.keys() ?? []];
+  const titles = [...scenarios[0]?.keys() ?? []];
   return [
     row("", ["shortest", "median", "longest"]),
     ...titles.map((title) => {
-      const times = stories.map((story) => story.get(title) ?? 0)
+      const times = scenarios.map((scenario) => scenario.get(title) ?? 0)
         .sort((a, b) => a - b);
       const picks = [0, times.length >> 1, times.length - 1];
       return row(
@@ -131,12 +131,12 @@ if (import.meta.main) {
       } % of all packets lost.\nVirtual time until all agree, s:\n`,
   );
   try {
-    const stories = Array.from(
+    const scenarios = Array.from(
       { length: SEEDS },
       (_, seed) => play(seed, () => new Leadership()),
     );
-    console.info(table(stories).join("\n"));
-    const totalMs = stories.flatMap((story) => [...story.values()])
+    console.info(table(scenarios).join("\n"));
+    const totalMs = scenarios.flatMap((scenario) => [...scenario.values()])
       .reduce((sum, ms) => sum + ms, 0);
     const seconds = Math.round(totalMs / 1_000);
     console.info(`\nAll agreed each time, in ${seconds} s of virtual time.`);

@@ -59,7 +59,7 @@ function signal(child: Deno.ChildProcess, name: Deno.Signal): void {
   }
 }
 
-export class Stage implements AsyncDisposable {
+export class DemoSandbox implements AsyncDisposable {
   /** The path of the directory, with links resolved. */
   readonly folder: string = Deno.realPathSync(
     Deno.makeTempDirSync({ prefix: "serf_stage_" }),

@@ -73,7 +73,7 @@ export class Services implements Disposable {
   }
 }
 
-export interface Surroundings {
+export interface TourEnvironment {
   /** How the user types `serf` in the project's directory. */
   readonly serf: string;
   /** That directory, unless the user is in it. */
@@ -85,7 +85,7 @@ export interface Surroundings {
 /** The lines below the table: the dashboard, and three commands to copy. */
 export function renderTour(
   { rpcAddress, httpAddress }: { rpcAddress: string; httpAddress: string },
-  { serf, folder, addressVariable }: Surroundings,
+  { serf, folder, addressVariable }: TourEnvironment,
 ): string[] {
   const isDefault = rpcAddress === DEFAULT_RPC_ADDRESS && !addressVariable;
   const flag = isDefault ? "" : ` -rpc-addr=${rpcAddress}`;
@@ -99,7 +99,7 @@ export function renderTour(
 }
 
 /** Never names plain `serf`, which may be missing, or be HashiCorp's. */
-export function surroundings(): Surroundings {
+export function surroundings(): TourEnvironment {
   const isBuilt = serfCommand().length === 1;
   // `deno task` changes the directory, and keeps the user's in this variable.
   const userFolder = Deno.env.get("INIT_CWD") ?? Deno.cwd();

@@ -8,7 +8,7 @@
 import { RpcClient } from "../lib/api/rpc_client.ts";
 import { pause } from "../lib/net/clock.ts";
 import { DemoCluster, type Slot } from "./cluster.ts";
-import type { Stage } from "./stage.ts";
+import type { DemoSandbox } from "./stage.ts";
 
 /** How long anything may take, ms: a busy machine starts agents slowly. */
 const TIMEOUT_MS = 120_000;
@@ -30,7 +30,7 @@ export interface Machine {
 
 export class WebFarm implements AsyncDisposable {
   readonly machines = new Map<string, Machine>();
-  readonly #stage: Stage;
+  readonly #stage: DemoSandbox;
   readonly #cluster: DemoCluster;
   readonly #ports: ReadonlyMap<string, number>;
 
@@ -40,7 +40,7 @@ export class WebFarm implements AsyncDisposable {
    * @param runner what runs the command of its agent, such as `sudo -u serf`
    */
   constructor(
-    stage: Stage,
+    stage: DemoSandbox,
     names: readonly string[],
     plugin: Readonly<Record<string, unknown>>,
     runner: readonly string[] = [],

@@ -50,7 +50,7 @@ export function positiveNumber(name: string, text: string): number {
  *
  * @throws {RangeError} if there is no such item
  */
-export function withWord<Item extends { readonly name: string }>(
+export function filterByName<Item extends { readonly name: string }>(
   items: readonly Item[],
   word: string,
 ): Item[] {

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { tablesOf } from "../build/markdown.ts";
 import { ROOT, runTask } from "../test/tools/run.ts";
-import { PATIENCE_MS } from "../test/tools/until.ts";
+import { WAIT_TIMEOUT_MS } from "../test/tools/until.ts";
 
 function read(path: string): string {
   return Deno.readTextFileSync(join(ROOT, path));
@@ -74,7 +74,7 @@ Deno.test("each task of lab/ answers --help, and refuses wrong arguments with it
       await Promise.all(["--help", ...wrong].map(async (line) => {
         const { code, stdout, stderr } = await runTask(task, line.split(" "), {
           env: { NO_COLOR: "1" },
-          signal: AbortSignal.timeout(PATIENCE_MS),
+          signal: AbortSignal.timeout(WAIT_TIMEOUT_MS),
         });
         const said = `deno task ${task} ${line}: ${stdout}${stderr}`;
         assert.ok((stdout + stderr).includes(`Usage: deno task ${task}`), said);

@@ -88,7 +88,7 @@ const CLIENT_CODE: readonly (readonly [RegExp, readonly string[]])[] = [
     "lib/net/tls_client.ts",
     "lib/platform/",
   ]],
-  [/\b(fetchAlone|askDirectly)\(/, [
+  [/\b(fetchUnpooled|requestDirectly)\(/, [
     "lib/net/direct_http.ts",
     "lib/net/http_request.ts",
     "lib/net/tls_client.ts",

@@ -11,7 +11,7 @@
  */
 
 import {
-  RefusedError,
+  RpcRefusedError,
   UnsupportedCommandError,
 } from "../../lib/api/rpc_caller.ts";
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -19,13 +19,13 @@ import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
 import { oneLine, shortList } from "../../lib/kit/visible.ts";
 import {
-  awaitReturn,
+  awaitRollback,
   awaitUse,
-  isFine,
+  isUpToDate,
   planWaves,
   type PushedUse,
   readVersion,
-  trialMembers,
+  stagingMembers,
 } from "../../lib/parts/pushed_files/operator/pushed_files.ts";
 import { ClientCluster } from "../../lib/parts/rollout/operator/cluster.ts";
 import {
@@ -37,23 +37,23 @@ import {
   decodeFileReference,
   pushedNameOf,
 } from "../../lib/parts/pushed_files/file_reference.ts";
-import { NOT_TAKEN } from "../../lib/parts/pushed_files/pushed_status.ts";
+import { PUSH_NOT_ACCEPTED } from "../../lib/parts/pushed_files/pushed_status.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { batchSize } from "../../lib/parts/rollout/waves.ts";
 import type { AgentCall } from "../command.ts";
 import { copiesText, SENDING } from "../large_payload.ts";
 import { type ResultJson, rolloutResults } from "../results_json.ts";
-import { countsText, steer } from "../rollout_output.ts";
+import { countsText, runRollout } from "../rollout_output.ts";
 import type { PushCall } from "./push_flags.ts";
 import { awayText, nodesJson, nodesText, pushResults } from "./status.ts";
 
 /**
  * The longest time that members need to notice a stopped push and roll back.
  */
-const RETURN_MS = 20_000;
+const ROLLBACK_TIMEOUT_MS = 20_000;
 
 /** The outcome of a push. */
-export interface PushEnd {
+export interface PushOutcome {
   /** The text that remains to be printed after the line "Config pushed". */
   readonly text: string;
   readonly json: Readonly<Record<string, JsonValue>>;
@@ -114,7 +114,7 @@ export async function completeStagedPush(
   call: AgentCall,
   client: RpcClient,
   { name: event, payload, timeoutMs }: RolloutPlan,
-): Promise<PushEnd | undefined> {
+): Promise<PushOutcome | undefined> {
   const name = pushedNameOf(event);
   const reference = decodeFileReference(utf8Bytes(payload));
   if (name === undefined || reference === undefined) return undefined;
@@ -157,7 +157,7 @@ async function pushToAll(
   name: string,
   content: Uint8Array,
   { timeoutMs, displace }: PushOptions,
-): Promise<PushEnd> {
+): Promise<PushOutcome> {
   const beforePush = call.errorFields;
   call.errorFields = { sent: true };
   const copies = await call.countDown(
@@ -165,7 +165,8 @@ async function pushToAll(
     () => client.pushConfig(name, content, { displace }),
   ).catch((error) => {
     const isRefused = error instanceof UnsupportedCommandError ||
-      error instanceof RefusedError && !error.message.startsWith(NOT_TAKEN);
+      error instanceof RpcRefusedError &&
+        !error.message.startsWith(PUSH_NOT_ACCEPTED);
     if (isRefused) call.errorFields = beforePush;
     throw error;
   });
@@ -198,7 +199,7 @@ async function pushToAll(
       ...(successor !== undefined && { successor }),
     },
     results: pushResults(nodes),
-    ...((successor !== undefined || !nodes.every(isFine)) &&
+    ...((successor !== undefined || !nodes.every(isUpToDate)) &&
       { error: "Not all members use the file" }),
   };
 }
@@ -220,9 +221,9 @@ async function pushInWaves(
   push: () => Promise<number>,
 ): Promise<number> {
   const { canary, batch, settle: settleMs, timeout: timeoutMs } = call.values;
-  const { able, users } = await call.askMembers(
+  const { able, users } = await call.withQueryCountdown(
     client,
-    () => trialMembers(client, name),
+    () => stagingMembers(client, name),
   );
   if (canary !== "" && !able.has(canary)) {
     return call.fail(
@@ -250,7 +251,7 @@ async function pushInWaves(
   );
   let code = 1;
   let isPushing = false;
-  const { steering: { rollout, hasSent }, error } = await steer(
+  const { coordinator: { rollout, hasSent }, error } = await runRollout(
     call,
     new ClientCluster(client, plan.name, selected),
     { kind: "new", plan },
@@ -268,8 +269,12 @@ async function pushInWaves(
   const members = rollout?.members ?? new Map<string, MemberReport>();
   const late = hasSent
     ? await call.countDown(
-      { what: "Waiting for the members to go back", limitMs: RETURN_MS },
-      () => awaitReturn(client, name, [...members.keys()], RETURN_MS),
+      {
+        what: "Waiting for the members to go back",
+        limitMs: ROLLBACK_TIMEOUT_MS,
+      },
+      () =>
+        awaitRollback(client, name, [...members.keys()], ROLLBACK_TIMEOUT_MS),
     )
     : [];
   const result = late.length === 0

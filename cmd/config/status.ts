@@ -7,10 +7,10 @@ import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
 import { oneLine, shortList } from "../../lib/kit/visible.ts";
 import {
-  awayFileReceivers,
+  absentFileReceivers,
   fileReceivers,
   isAlive,
-  isFine,
+  isUpToDate,
   type NodeStatus,
   type PushedOverview,
   statusOf,
@@ -33,14 +33,14 @@ export async function showStatus(
   const [wanted] = call.positionals;
   const names = wanted === undefined ? [...known.keys()].sort() : [wanted];
   const all = await client.members();
-  const [members, away] = [all.filter(isAlive), awayFileReceivers(all)];
+  const [members, away] = [all.filter(isAlive), absentFileReceivers(all)];
   const statusFor = async (name: string) =>
     statusOf(
       name,
       members,
       await versionsAt(client, name, fileReceivers(members)),
     );
-  const configs = await call.askMembers(
+  const configs = await call.withQueryCountdown(
     client,
     () => Promise.all(names.map(statusFor)),
   );
@@ -58,7 +58,7 @@ export async function showStatus(
       away,
     },
   });
-  return configs.every(({ nodes }) => nodes.every(isFine)) ? code : 1;
+  return configs.every(({ nodes }) => nodes.every(isUpToDate)) ? code : 1;
 }
 
 export async function showVersions(
@@ -151,7 +151,7 @@ export function pushResults(nodes: readonly NodeStatus[]): ResultJson[] {
   return sortedResults(receivers.map((each) => {
     const { node, state, problem } = each;
     const text = nodeText(each);
-    if (isFine(each)) return resultOf(node, "ok", { output: text });
+    if (isUpToDate(each)) return resultOf(node, "ok", { output: text });
     const failure = state === "silent"
       ? "no-answer"
       : problem === undefined

@@ -20,7 +20,10 @@ import {
   checkOptions,
   type RawEntry,
 } from "../../lib/parts/plugins/entry.ts";
-import type { Finding, PluginKind } from "../../lib/parts/plugins/plugin.ts";
+import type {
+  InspectionFinding,
+  PluginKind,
+} from "../../lib/parts/plugins/plugin.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import type { RpcPlugin } from "../../lib/control/protocol.ts";
 import { addEntry, writeEntry, WRITING } from "../entry_file.ts";
@@ -119,14 +122,14 @@ async function rootAdvice(allLines: readonly string[]): Promise<string[]> {
 async function completed(
   kind: PluginKind,
   given: RawEntry,
-): Promise<{ entry: RawEntry; findings: readonly Finding[] }> {
+): Promise<{ entry: RawEntry; findings: readonly InspectionFinding[] }> {
   const options = checkOptions(kind, given, { isPartial: true });
   const findings = await kind.inspect?.(options) ?? [];
   const found = findings.flatMap((each) => Object.entries(each.options ?? {}));
   return { entry: new Map([...given, ...found]), findings };
 }
 
-function findingText({ isGood, text, advice }: Finding): string {
+function findingText({ isGood, text, advice }: InspectionFinding): string {
   const line = `${isGood ? "ok  " : "!!  "}${text}`;
   return advice === undefined ? line : `${line}\n    ${advice}`;
 }
@@ -143,7 +146,7 @@ export async function checkedEntry(entry: RawEntry): Promise<CheckedEntry> {
   const renderError = plugin.mode === "pushedFile"
     ? undefined
     : plugin.renderError;
-  const problem = renderError ?? checked.likelyMistakes[0];
+  const problem = renderError ?? checked.likelyErrors[0];
   if (problem === undefined) return checked;
   throw new SyntaxError(`${checked.name}: ${problem}`);
 }

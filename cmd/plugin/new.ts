@@ -30,8 +30,8 @@ export async function makeNew(call: PluginCall, name: string): Promise<number> {
     throw new Error(`'${name}' is no name for a file`);
   }
   const given = dir || ".";
-  const folder = await usingFile("open", given, () => Deno.realPath(given));
-  const path = pathIn(folder, isScript ? name : `${name}.liquid`);
+  const directory = await usingFile("open", given, () => Deno.realPath(given));
+  const path = pathIn(directory, isScript ? name : `${name}.liquid`);
   await usingFile(
     "open",
     path,
@@ -43,7 +43,7 @@ export async function makeNew(call: PluginCall, name: string): Promise<number> {
   );
   const options = isScript
     ? `-set=command=${path}`
-    : `-set=template=${path} -set=file=${pathIn(folder, name)}.conf`;
+    : `-set=template=${path} -set=file=${pathIn(directory, name)}.conf`;
   const kind = isScript ? "exec" : "template";
   const tryIt = `serf plugin render ${kind} ${options}`;
   const install = `serf plugin install ${kind} -name=${name} ${options}`;

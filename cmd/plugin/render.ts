@@ -11,8 +11,8 @@ import type { RawEntry } from "../../lib/parts/plugins/entry.ts";
 import { previewOf, readMemberList } from "../../lib/parts/plugins/preview.ts";
 import { KIND_NAMES, loadKind } from "../../lib/parts/plugins/registry.ts";
 import type { ListedMember } from "../../lib/views/member.ts";
-import { foreignBytes } from "../../lib/kit/foreign_text.ts";
-import { savedText, TextMistake } from "../../lib/kit/saved_text.ts";
+import { encodeLossless } from "../../lib/kit/foreign_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../lib/kit/saved_text.ts";
 import { readLimited } from "../../lib/net/disk/read_saved.ts";
 import type { PluginCall } from "./flags.ts";
 import { configuredEntry } from "../entry_file.ts";
@@ -61,7 +61,7 @@ async function show(
   if (!text.isWellFormed() && call.values.format === "text") {
     // The file contains lines that Serf did not write and that are not UTF-8. Print their
     // original bytes.
-    call.terminal.outBytes(foreignBytes(text));
+    call.terminal.outBytes(encodeLossless(text));
     return 0;
   }
   const { file = null } = checked.plugin;
@@ -77,9 +77,9 @@ export async function savedMembers(path: string): Promise<ListedMember[]> {
     mayBePipe: true,
   });
   try {
-    return readMemberList(savedText(bytes));
+    return readMemberList(decodeTextFile(bytes));
   } catch (cause) {
-    const reason = cause instanceof TextMistake
+    const reason = cause instanceof TextSyntaxError
       ? cause.textIn(path)
       : `${path}: ${(cause as Error).message}`;
     throw new Error(

@@ -1,7 +1,7 @@
 /** Prepares a poll for the live screen: one state for each member, and one line for each problem. */
 
 import { visibleLine } from "../../lib/kit/visible.ts";
-import { byStateAndName, placeOf } from "../../lib/parts/http/ui/states.js";
+import { byStateAndName, rankOf } from "../../lib/parts/http/ui/states.js";
 import type { RolesReport } from "../../lib/parts/why/roles.ts";
 import { isDraining } from "../../lib/views/member.ts";
 import {
@@ -10,9 +10,9 @@ import {
   type SummaryLevel,
 } from "../../lib/views/summary.ts";
 import { type Poll, stateOf } from "./poller.ts";
-import { activityText, VERDICTS } from "./report.ts";
+import { activityText, HEALTH_TEXTS } from "./report.ts";
 
-export interface Row {
+export interface MemberRow {
   /** The unescaped name, as the agent reports it. Show it with `plainText`. */
   readonly name: string;
   /** A state name from the table in `states.js`. */
@@ -24,29 +24,29 @@ export interface Row {
   readonly tags: readonly string[];
 }
 
-export interface Finding {
+export interface HealthFinding {
   readonly level: SummaryLevel;
   readonly text: string;
   /** Whether it is only a consequence of a role's problem. The overview leaves it out. */
   readonly isConsequence?: boolean;
 }
 
-export interface Cluster {
+export interface ClusterOverview {
   /** The agent's name, and the number of members in each state. */
   readonly counts: string;
   readonly activity: string;
   /** The overall health in one phrase; absent if the agent does not summarize roles. */
-  readonly verdict: string | undefined;
+  readonly healthText: string | undefined;
   /** Sorted by descending severity. Healthy roles come last. */
-  readonly findings: readonly Finding[];
+  readonly findings: readonly HealthFinding[];
   /** Sorted by state and name. */
-  readonly rows: readonly Row[];
+  readonly rows: readonly MemberRow[];
 }
 
 const SILENT_STATES: readonly string[] = ["failed", "unreachable", "left"];
 
-export function clusterOf({ frame, tags }: Poll): Cluster {
-  const rows = frame.members.map((member): Row => {
+export function clusterOf({ frame, tags }: Poll): ClusterOverview {
+  const rows = frame.members.map((member): MemberRow => {
     const { name, address, rtt_ms: rttMs } = member;
     const own = tags.get(name) ?? new Map<string, string>();
     const reported = stateOf(member);
@@ -63,12 +63,12 @@ export function clusterOf({ frame, tags }: Poll): Cluster {
     };
   }).sort(byStateAndName);
   const counts = [...Map.groupBy(rows, ({ state }) => state)]
-    .sort(([a], [b]) => placeOf(a) - placeOf(b))
+    .sort(([a], [b]) => rankOf(a) - rankOf(b))
     .map(([state, { length }]) => `${length} ${state}`);
   return {
     counts: `${frame.name}: ${counts.join(", ") || "no members"}`,
     activity: activityText(frame),
-    verdict: frame.health && VERDICTS[frame.health.level],
+    healthText: frame.health && HEALTH_TEXTS[frame.health.level],
     findings: frame.health === undefined ? [] : findingsOf(frame.health),
     rows,
   };
@@ -88,9 +88,9 @@ function stateByTags(tags: ReadonlyMap<string, string>): string {
   return /^(critical|warning):/.exec(tags.get("check") ?? "")?.[1] ?? "alive";
 }
 
-function findingsOf({ doubt, roles, plugins }: RolesReport): Finding[] {
-  const unwell = plugins.filter(({ level }) => level !== "ok");
-  const alike = Map.groupBy(unwell, ({ level, text }) => `${level} ${text}`);
+function findingsOf({ doubt, roles, plugins }: RolesReport): HealthFinding[] {
+  const unhealthy = plugins.filter(({ level }) => level !== "ok");
+  const alike = Map.groupBy(unhealthy, ({ level, text }) => `${level} ${text}`);
   const findings = [
     ...roles.map((role) => ({ level: role.level, text: roleText(role) })),
     ...[...alike.values()].map((group) => {

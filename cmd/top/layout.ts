@@ -14,7 +14,12 @@
  */
 
 import type { TerminalSize } from "../terminal.ts";
-import { type Cluster, type Finding, plainText, type Row } from "./cluster.ts";
+import {
+  type ClusterOverview,
+  type HealthFinding,
+  type MemberRow,
+  plainText,
+} from "./cluster.ts";
 import {
   listedRows,
   type Model,
@@ -100,7 +105,7 @@ function heightOf({ rows, hasKeys }: Display): number {
 }
 
 function headOf({ cluster, page }: Model, display: Display): string[] {
-  const { counts, activity, verdict, findings } = cluster;
+  const { counts, activity, healthText, findings } = cluster;
   const seconds = Math.floor(display.silentMs / 1_000);
   const isStale = display.silentMs >= STALE_MS;
   const status = isStale
@@ -108,7 +113,7 @@ function headOf({ cluster, page }: Model, display: Display): string[] {
     : [];
   const first = wrap(plainText(counts), widthIn(display)).slice(0, 2);
   if (page !== undefined) return [...first, ...status, ""];
-  if (!isStale && verdict !== undefined) status.push(verdict);
+  if (!isStale && healthText !== undefined) status.push(healthText);
   const linesMax = Math.max(1, Math.floor(display.rows * FINDINGS_SHARE));
   return [
     ...first,
@@ -120,7 +125,7 @@ function headOf({ cluster, page }: Model, display: Display): string[] {
 }
 
 function findingLines(
-  all: readonly Finding[],
+  all: readonly HealthFinding[],
   linesMax: number,
   display: Display,
 ): string[] {
@@ -142,18 +147,18 @@ function findingLines(
   ];
 }
 
-function findingText({ level, text }: Finding): string {
+function findingText({ level, text }: HealthFinding): string {
   return `${(level === "ok" ? level : level.toUpperCase()).padEnd(4)}  ${text}`;
 }
 
 /** The widths of the columns depend on all members, so that scrolling does not shift them. */
 function tableLines(
-  { rows: all }: Cluster,
-  shown: readonly Row[],
+  { rows: all }: ClusterOverview,
+  shown: readonly MemberRow[],
   selected: number | undefined,
   display: Display,
 ): string[] {
-  const titles: Row = {
+  const titles: MemberRow = {
     name: "NAME",
     state: "STATE",
     roundTrip: "ROUND TRIP",
@@ -184,7 +189,11 @@ function tableLines(
   });
 }
 
-function pageLines(page: Page, cluster: Cluster, display: Display): string[] {
+function pageLines(
+  page: Page,
+  cluster: ClusterOverview,
+  display: Display,
+): string[] {
   const lines = page.kind === "why"
     ? [
       ...memberLines(page.name, cluster),
@@ -192,13 +201,13 @@ function pageLines(page: Page, cluster: Cluster, display: Display): string[] {
       ...(page.text ?? "Asking the agent...").trimEnd().split("\n"),
     ]
     : [
-      cluster.verdict ?? "This agent does not report problems.",
+      cluster.healthText ?? "This agent does not report problems.",
       ...cluster.findings.map(findingText),
     ];
   return lines.flatMap((line) => wrap(plainText(line), widthIn(display)));
 }
 
-function memberLines(name: string, { rows }: Cluster): string[] {
+function memberLines(name: string, { rows }: ClusterOverview): string[] {
   const row = rows.find((each) => each.name === name);
   if (row === undefined) return [`${name} is no longer a member`];
   const tags = row.tags.length > 0 ? [`Tags: ${row.tags.join(" ")}`] : [];

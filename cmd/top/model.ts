@@ -1,6 +1,6 @@
 /** The state of the live screen, and how polls and keys change it. All functions are pure. */
 
-import type { Cluster, Row } from "./cluster.ts";
+import type { ClusterOverview, MemberRow } from "./cluster.ts";
 import { isCharacter, type Key } from "./keys.ts";
 
 /** A page of text that replaces the list of members. */
@@ -15,7 +15,7 @@ export type Page =
   };
 
 export interface Model {
-  readonly cluster: Cluster;
+  readonly cluster: ClusterOverview;
   readonly filter: string;
   /** Whether characters go into the filter. */
   readonly isTyping: boolean;
@@ -46,7 +46,7 @@ const ALIASES: Readonly<Record<string, Key>> = {
   G: "end",
 };
 
-export function initialModel(cluster: Cluster): Model {
+export function initialModel(cluster: ClusterOverview): Model {
   return {
     cluster,
     filter: "",
@@ -59,7 +59,7 @@ export function initialModel(cluster: Cluster): Model {
 }
 
 /** The rows in which each word of the filter occurs, in any case. */
-export function listedRows({ cluster, filter }: Model): readonly Row[] {
+export function listedRows({ cluster, filter }: Model): readonly MemberRow[] {
   const words = filter.toLowerCase().match(/\S+/g);
   if (words === null) return cluster.rows;
   return cluster.rows.filter(({ name, address, state, tags }) => {
@@ -79,15 +79,15 @@ export function selectedIndex(model: Model): number {
 /**
  * Applies a new poll. If the selected member is no longer listed, the row in its place is selected.
  */
-export function withCluster(model: Model, cluster: Cluster): Model {
+export function withCluster(model: Model, cluster: ClusterOverview): Model {
   const next = { ...model, cluster };
   const rows = listedRows(next);
   const { selected } = model;
   if (selected === undefined || rows.some(({ name }) => name === selected)) {
     return next;
   }
-  const heir = rows[selectedIndex(model)] ?? rows.at(-1);
-  return { ...next, selected: heir?.name };
+  const replacement = rows[selectedIndex(model)] ?? rows.at(-1);
+  return { ...next, selected: replacement?.name };
 }
 
 /** Applies the `why` response, unless the user has left that member's page. */

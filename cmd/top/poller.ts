@@ -9,7 +9,7 @@ import {
 } from "../../lib/coordinate/coordinate.ts";
 import { formatEndpoint, formatIp } from "../../lib/kit/address.ts";
 import { monotonicMs } from "../../lib/net/clock.ts";
-import { placeOf } from "../../lib/parts/http/ui/states.js";
+import { rankOf } from "../../lib/parts/http/ui/states.js";
 import { roles } from "../../lib/parts/why/requests.ts";
 import type { RolesReport } from "../../lib/parts/why/roles.ts";
 
@@ -17,10 +17,10 @@ import type { RolesReport } from "../../lib/parts/why/roles.ts";
  * The maximum number of coordinates that one poll fetches. The others keep
  * their last value.
  */
-const ASKED_MAX = 50;
+const COORDINATES_PER_POLL = 50;
 
 /** Whether the agent summarizes roles. HashiCorp's agents and our releases before 0.2.2 do not. */
-export async function knowsRoles(client: RpcClient): Promise<boolean> {
+export async function supportsRoles(client: RpcClient): Promise<boolean> {
   try {
     await client.call(roles);
     return true;
@@ -84,7 +84,7 @@ export class ClusterPoller {
     const stats = await this.client.stats();
     const name = stats.get("agent")?.get("name") ?? "";
     const figure = (key: string) => Number(stats.get("serf")?.get(key) ?? 0);
-    await this.#askCoordinates(name, members);
+    await this.#fetchCoordinates(name, members);
     const sample = {
       atMs: monotonicMs(),
       events: figure("event_time"),
@@ -116,16 +116,19 @@ export class ClusterPoller {
   }
 
   /**
-   * Fetches our own coordinate and those of the next `ASKED_MAX` members,
+   * Fetches our own coordinate and those of the next `COORDINATES_PER_POLL` members,
    * round-robin.
    */
-  async #askCoordinates(
+  async #fetchCoordinates(
     self: string,
     members: readonly Pick<RpcMember, "name" | "status">[],
   ): Promise<void> {
     const alive = members.filter(({ status }) => status === "alive");
     const first = this.#nextIndex % Math.max(1, alive.length);
-    const inTurn = [...alive.slice(first), ...alive].slice(0, ASKED_MAX);
+    const inTurn = [...alive.slice(first), ...alive].slice(
+      0,
+      COORDINATES_PER_POLL,
+    );
     this.#nextIndex = first + inTurn.length;
     for (const name of new Set([self, ...inTurn.map(({ name }) => name)])) {
       const coordinate = await this.client.coordinate(name);
@@ -150,7 +153,7 @@ type Row = Frame["members"][number];
 
 /** The released order of the report: by state, then by descending round trip time, then by name. */
 function byAttention(a: Row, b: Row): number {
-  return placeOf(stateOf(a)) - placeOf(stateOf(b)) ||
+  return rankOf(stateOf(a)) - rankOf(stateOf(b)) ||
     (b.rtt_ms ?? -1) - (a.rtt_ms ?? -1) || (a.name < b.name ? -1 : 1);
 }
 

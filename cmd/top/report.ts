@@ -8,7 +8,7 @@ import { type Frame, stateOf } from "./poller.ts";
 
 /** The maximum number of lines for roles and plug-ins. */
 const HEALTH_ROWS_MAX = 8;
-export const VERDICTS = {
+export const HEALTH_TEXTS = {
   ok: "All is well",
   note: "No faults, but see the notes",
   warn: "Needs attention",
@@ -32,7 +32,7 @@ function healthLines(health: RolesReport | undefined): string[] {
   const hidden = rows.length - HEALTH_ROWS_MAX;
   return [
     "",
-    VERDICTS[level] + (doubt === undefined ? "" : `. ${doubt}`),
+    HEALTH_TEXTS[level] + (doubt === undefined ? "" : `. ${doubt}`),
     ...rows.slice(0, HEALTH_ROWS_MAX).map(({ level, text }) =>
       `${(level === "ok" ? level : level.toUpperCase()).padEnd(4)}  ${
         oneLine(text)

@@ -1,7 +1,7 @@
 /** Demo: BIND serves DNS records for the cluster members. See README.md. */
 
 import { askDns } from "../ask_dns.ts";
-import { demonstrate, type Sight } from "../follow.ts";
+import { demonstrate, type Expectation } from "../follow.ts";
 import { prepareBind } from "./server.ts";
 
 const ZONE = "serf.example";
@@ -9,7 +9,7 @@ const ZONE = "serf.example";
 await demonstrate((stage) => {
   const { port, options, start } = prepareBind(stage, ZONE);
   start();
-  const finds = (words: string, answer: string): Sight => ({
+  const finds = (words: string, answer: string): Expectation => ({
     text: `dig ${words}: ${answer || "no answer"}`,
     isSeen: async () => await askDns(port, words) === answer,
   });

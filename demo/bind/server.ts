@@ -1,6 +1,6 @@
 /** BIND on ports of its own, with one zone, and `rndc` to control it. */
 
-import { pathOf, type Stage } from "../stage.ts";
+import { type DemoSandbox, pathOf } from "../stage.ts";
 
 export interface Bind {
   readonly port: number;
@@ -19,7 +19,7 @@ export interface Bind {
  * @param views if given, the first one has the file, and the others take the zone from it
  */
 export function prepareBind(
-  stage: Stage,
+  stage: DemoSandbox,
   zone: string,
   views: readonly string[] = [],
 ): Bind {

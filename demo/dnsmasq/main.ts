@@ -1,12 +1,12 @@
 /** Demo: dnsmasq serves DNS records for the cluster members. See README.md. */
 
 import { askDns } from "../ask_dns.ts";
-import { demonstrate, type Sight } from "../follow.ts";
+import { demonstrate, type Expectation } from "../follow.ts";
 import { startDnsmasq } from "./server.ts";
 
 await demonstrate((stage) => {
   const { port, options } = startDnsmasq(stage);
-  const finds = (name: string, address: string): Sight => ({
+  const finds = (name: string, address: string): Expectation => ({
     text: `dig ${name}.serf.example: ${address || "no answer"}`,
     isSeen: async () => await askDns(port, `${name}.serf.example`) === address,
   });

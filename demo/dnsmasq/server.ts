@@ -1,6 +1,6 @@
 /** dnsmasq on a port of its own, which answers for the members only. */
 
-import type { Stage } from "../stage.ts";
+import type { DemoSandbox } from "../stage.ts";
 
 export interface Dnsmasq {
   readonly port: number;
@@ -17,7 +17,7 @@ export interface Dnsmasq {
  * @param setting `addn-hosts` for one that reads the directory only when it gets SIGHUP
  */
 export function startDnsmasq(
-  stage: Stage,
+  stage: DemoSandbox,
   port = stage.takePort(),
   setting: "hostsdir" | "addn-hosts" = "hostsdir",
 ): Dnsmasq {

@@ -1,6 +1,6 @@
 /** The same machines with HashiCorp's agent, a handler script and an HAProxy of its own. */
 
-import type { Stage } from "../stage.ts";
+import type { DemoSandbox } from "../stage.ts";
 import { type Machine, until } from "../web_farm.ts";
 import { type Haproxy, startHaproxy, stateOf } from "./server.ts";
 
@@ -9,12 +9,12 @@ const RELOAD_AGAIN_MS = 10_000;
 
 export class HashicorpFarm {
   readonly haproxy: Haproxy;
-  readonly #stage: Stage;
+  readonly #stage: DemoSandbox;
   readonly #seed: string;
   readonly #agents = new Map<string, Deno.ChildProcess>();
 
   /** @throws {MissingProgram} if HashiCorp's agent is not installed */
-  constructor(stage: Stage) {
+  constructor(stage: DemoSandbox) {
     this.#stage = stage;
     this.haproxy = startHaproxy(stage, "other");
     const { file, process } = this.haproxy;

@@ -1,8 +1,8 @@
 /** Web servers come and go behind HAProxy, and no request fails. See README.md. */
 
 import { pause } from "../../lib/net/clock.ts";
-import { play } from "../play.ts";
-import { MissingProgram, type Stage } from "../stage.ts";
+import { runDemo } from "../play.ts";
+import { type DemoSandbox, MissingProgram } from "../stage.ts";
 import { Clients, type Machine, until, WebFarm } from "../web_farm.ts";
 import { HashicorpFarm } from "./hashicorp.ts";
 import { startHaproxy, stateOf } from "./server.ts";
@@ -10,7 +10,7 @@ import { startHaproxy, stateOf } from "./server.ts";
 const NAMES = ["web1", "web2", "web3", "web4", "web5", "web6"];
 const REQUESTS = 10_000;
 
-await play(async ({ stage, use, say }) => {
+await runDemo(async ({ stage, use, say }) => {
   const haproxy = startHaproxy(stage, "haproxy");
   const other = tryHashicorp(stage);
   const { file, socket } = haproxy;
@@ -81,7 +81,7 @@ How long HAProxy sends requests to web4 after the kill:
   if (count > 0) Deno.exitCode = 1;
 });
 
-function tryHashicorp(stage: Stage): HashicorpFarm | undefined {
+function tryHashicorp(stage: DemoSandbox): HashicorpFarm | undefined {
   try {
     return new HashicorpFarm(stage);
   } catch (error) {

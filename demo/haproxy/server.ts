@@ -1,6 +1,6 @@
 /** HAProxy as an ordinary user, with an empty backend "web". */
 
-import { pathOf, type Stage } from "../stage.ts";
+import { type DemoSandbox, pathOf } from "../stage.ts";
 
 export interface Haproxy {
   readonly url: string;
@@ -10,7 +10,7 @@ export interface Haproxy {
 }
 
 /** @param name tells several of them apart */
-export function startHaproxy(stage: Stage, name: string): Haproxy {
+export function startHaproxy(stage: DemoSandbox, name: string): Haproxy {
   const port = stage.takePort();
   const socket = `${stage.folder}/${name}.sock`;
   const file = stage.write(

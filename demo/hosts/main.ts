@@ -1,6 +1,6 @@
 /** Demo: programs resolve cluster members through the hosts file. See README.md. */
 
-import { demonstrate, type Sight } from "../follow.ts";
+import { demonstrate, type Expectation } from "../follow.ts";
 import { MissingProgram } from "../stage.ts";
 import { canLookUp, lookUp } from "./look_up.ts";
 
@@ -11,7 +11,7 @@ await demonstrate(async (stage) => {
       "This system does not let users mount files in a namespace of their own",
     );
   }
-  const finds = (name: string, address: string): Sight => ({
+  const finds = (name: string, address: string): Expectation => ({
     text: `getent hosts ${name}: ${address || "no answer"}`,
     isSeen: async () => await lookUp(file, name) === address,
   });

@@ -5,19 +5,19 @@
  * the hosts and for each kind of service.
  */
 
-import { pathOf, type Stage } from "../stage.ts";
+import { type DemoSandbox, pathOf } from "../stage.ts";
 
 const OBJECTS = `${import.meta.dirname}/objects.cfg`;
 
 export class Nagios {
-  readonly #stage: Stage;
+  readonly #stage: DemoSandbox;
   /** The main configuration. */
   readonly config: string;
   /** The file for the plug-in to write. */
   readonly file: string;
   readonly #alarms: string;
 
-  constructor(stage: Stage) {
+  constructor(stage: DemoSandbox) {
     this.#stage = stage;
     const { folder } = stage;
     for (const name of ["results", "nagios"]) stage.makeFolder(name);

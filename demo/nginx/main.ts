@@ -1,12 +1,12 @@
 /** Web servers come and go behind nginx, the last one too. See README.md. */
 
-import { play } from "../play.ts";
-import type { Stage } from "../stage.ts";
+import { runDemo } from "../play.ts";
+import type { DemoSandbox } from "../stage.ts";
 import { ask, Clients, until, WebFarm } from "../web_farm.ts";
 
 const NAMES = ["web1", "web2", "web3", "web4"];
 
-await play(async ({ stage, use, say }) => {
+await runDemo(async ({ stage, use, say }) => {
   const nginx = startNginx(stage);
   const farm = use(
     new WebFarm(stage, NAMES, {
@@ -68,7 +68,7 @@ interface Nginx {
 }
 
 /** nginx as an ordinary user, in a directory of its own. */
-function startNginx(stage: Stage): Nginx {
+function startNginx(stage: DemoSandbox): Nginx {
   const port = stage.takePort();
   const folder = stage.makeFolder("nginx");
   const file = stage.write(

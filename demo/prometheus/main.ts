@@ -1,6 +1,6 @@
 /** Prometheus scrapes the members of a cluster. See README.md. */
 
-import { demonstrate, type Sight } from "../follow.ts";
+import { demonstrate, type Expectation } from "../follow.ts";
 import { Prometheus } from "./server.ts";
 
 /** Selects all alerts that have fired in the last five minutes. */
@@ -8,7 +8,7 @@ const ALARMS = 'count_over_time(ALERTS{alertstate="firing"}[5m])';
 
 await demonstrate((stage) => {
   const prometheus = new Prometheus(stage);
-  const scrapes = (up: string): Sight => ({
+  const scrapes = (up: string): Expectation => ({
     text: `Prometheus gets numbers from ${up}`,
     isSeen: async () => `${await prometheus.instances("up == 1")}` === up,
   });

@@ -1,13 +1,13 @@
 /** Prometheus on a port of its own, which follows a file with targets. */
 
-import type { Stage } from "../stage.ts";
+import type { DemoSandbox } from "../stage.ts";
 
 export class Prometheus {
   readonly url: string;
   /** The file for the plug-in to write. */
   readonly file: string;
 
-  constructor(stage: Stage) {
+  constructor(stage: DemoSandbox) {
     const port = stage.takePort();
     this.url = `http://127.0.0.1:${port}`;
     this.file = `${stage.makeFolder("targets")}/members.json`;

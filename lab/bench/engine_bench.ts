@@ -3,7 +3,7 @@
  *
  * - Packets: the rate of one engine, including the wire layers but not the
  *   sockets. A node of a busy cluster receives tens of packets a second.
- * - Cluster: the real time of a whole simulated run (see `growthStory`), which
+ * - Cluster: the real time of a whole simulated run (see `growthScenario`), which
  *   limits the size of clusters in tests.
  *
  * Run with `deno task bench`.

@@ -11,7 +11,7 @@ import { Random } from "../../lib/kit/random.ts";
 import { serfConfig } from "../../lib/serf/config.ts";
 import { SerfEngine } from "../../lib/serf/engine.ts";
 import { Fingerprint } from "../../lib/sim/fingerprint.ts";
-import { growthStory } from "../sim/stories/stories.ts";
+import { growthScenario } from "../sim/stories/stories.ts";
 import { encodeCompound } from "../../lib/wire/compound.ts";
 import { encodeMessage, type NodeDescriptor } from "../../lib/wire/messages.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";
@@ -113,5 +113,5 @@ export function handlePackets({ engine, packets }: PacketWork): string {
 
 /** A whole cluster from its first start to its healing. */
 export function simulateCluster(nodes: number): string {
-  return growthStory({ seed: 1, nodes }).hash;
+  return growthScenario({ seed: 1, nodes }).hash;
 }

@@ -23,7 +23,7 @@
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { HERE } from "../../build/executables.ts";
+import { HOST_TARGET } from "../../build/executables.ts";
 import { buildSelfExtracting } from "../../build/self_extracting.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { freeAddress } from "../../test/tools/e2e/ports.ts";
@@ -90,7 +90,7 @@ async function buildEmpty(scratch: string): Promise<string> {
   await buildSelfExtracting({
     program,
     output,
-    target: HERE,
+    target: HOST_TARGET,
     runtime: Deno.readFileSync(Deno.execPath()),
   });
   return output;

@@ -27,13 +27,13 @@ const MEMBERS = 1_000;
 const CHANGES_PER_SECOND = 50;
 const SECONDS = 20;
 
-export type Unrest = "tags" | "leaves";
+export type Churn = "tags" | "leaves";
 
 export interface Load {
   readonly members: number;
   readonly changesPerSecond: number;
   readonly seconds: number;
-  readonly unrest: Unrest;
+  readonly unrest: Churn;
 }
 
 export interface Cost {
@@ -54,7 +54,7 @@ export async function measure(
   const indexes = new Map(members.map(({ name }, i) => [name, i]));
   const metrics = new Metrics();
   const views = new ViewDriver({
-    dial: () => Promise.resolve({ service: "accepted" }),
+    probe: () => Promise.resolve({ service: "accepted" }),
     rules: RULES,
     startedMs: monotonicMs(),
     metrics,

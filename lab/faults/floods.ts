@@ -16,18 +16,18 @@ import {
   requireHashicorp,
 } from "../../test/tools/e2e/harness.ts";
 import {
-  broken,
   type Figures,
   type Flood,
+  FloodCluster,
   FLOODS,
-  Siege,
-  together,
+  mergeFigures,
+  violatedGuarantees,
 } from "./siege.ts";
 import {
+  filterByName,
   positiveNumber,
   readArguments,
   wholeNumber,
-  withWord,
 } from "../arguments.ts";
 
 /** Until the victim has recovered; HashiCorp's agent may take a while. */
@@ -45,7 +45,7 @@ async function endure(
   options: { readonly seconds: number; readonly rounds: number },
 ): Promise<Row> {
   await using cluster = new Cluster();
-  await using siege = await Siege.begin(cluster, kind);
+  await using siege = await FloodCluster.begin(cluster, kind);
   const rounds: Figures[] = [];
   for (let i = 0; i < options.rounds; i++) {
     rounds.push(await siege.endure(flood, options.seconds));
@@ -60,7 +60,7 @@ async function endure(
       }
     }
   }
-  return { flood: flood.name, kind, figures: together(rounds) };
+  return { flood: flood.name, kind, figures: mergeFigures(rounds) };
 }
 
 const COLUMNS: readonly (readonly [string, (row: Row) => string])[] = [
@@ -122,7 +122,7 @@ if (import.meta.main) {
       },
     });
     return {
-      floods: withWord(FLOODS, values.only),
+      floods: filterByName(FLOODS, values.only),
       seconds: positiveNumber("--seconds", values.seconds),
       rounds: wholeNumber("--rounds", values.rounds),
     };
@@ -139,7 +139,7 @@ if (import.meta.main) {
   print(rows);
   for (const { flood, kind, figures } of rows) {
     if (kind !== "ours") continue;
-    for (const what of broken(figures)) {
+    for (const what of violatedGuarantees(figures)) {
       console.error(`broken under ${flood}: ${what}`);
       Deno.exitCode = 1;
     }

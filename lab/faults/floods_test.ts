@@ -10,7 +10,7 @@
 
 import assert from "node:assert/strict";
 import { testCluster } from "../../test/tools/e2e/harness.ts";
-import { broken, FLOODS, Siege } from "./siege.ts";
+import { FloodCluster, FLOODS, violatedGuarantees } from "./siege.ts";
 
 const SECONDS = 2;
 const RECOVERY_MS = 75_000;
@@ -28,13 +28,17 @@ const LOG_BYTES_MAX = 512 * 1_024;
 const LOGS_EACH_MESSAGE = ["acks"];
 
 testCluster("floods at an agent change nothing", async (cluster, step) => {
-  await using siege = await Siege.begin(cluster, "ours");
+  await using siege = await FloodCluster.begin(cluster, "ours");
   for (const flood of FLOODS) {
     await step(flood.name, async () => {
       const figures = await siege.endure(flood, SECONDS);
       await siege.recover(RECOVERY_MS);
       assert.deepEqual(
-        broken({ ...figures, probesInTime: figures.probes, failedJoins: 0 }),
+        violatedGuarantees({
+          ...figures,
+          probesInTime: figures.probes,
+          failedJoins: 0,
+        }),
         [],
       );
       assert.ok(figures.joins > figures.failedJoins, "a join works");

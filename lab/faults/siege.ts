@@ -212,7 +212,7 @@ class Probes implements Disposable {
   }
 }
 
-export class Siege implements AsyncDisposable {
+export class FloodCluster implements AsyncDisposable {
   readonly #cluster: Cluster;
   readonly #peers: readonly Agent[];
   readonly #failures: readonly EventLog[];
@@ -244,7 +244,7 @@ export class Siege implements AsyncDisposable {
    *
    * @param kind whose program the victim is
    */
-  static async begin(cluster: Cluster, kind: Kind): Promise<Siege> {
+  static async begin(cluster: Cluster, kind: Kind): Promise<FloodCluster> {
     const victim = await cluster.start({
       kind,
       name: VICTIM,
@@ -266,7 +266,7 @@ export class Siege implements AsyncDisposable {
     const failures = await Promise.all(
       peers.map((agent) => cluster.watch(agent, "member-failed")),
     );
-    return new Siege(cluster, victim, peers, failures);
+    return new FloodCluster(cluster, victim, peers, failures);
   }
 
   /** Lets a flood go on for so long; returns what was seen meanwhile. */
@@ -433,7 +433,7 @@ const PROBES_IN_TIME_MIN = 0.95;
 const MORE_MEMORY_MB_MAX = 300;
 
 /** Returns the guarantees that were violated. */
-export function broken(figures: Figures): string[] {
+export function violatedGuarantees(figures: Figures): string[] {
   const { probes, probesInTime, failures, failedJoins, joins } = figures;
   const said: string[] = [];
   if (probesInTime < probes * PROBES_IN_TIME_MIN) {
@@ -448,7 +448,7 @@ export function broken(figures: Figures): string[] {
 }
 
 /** Merges the figures of several rounds. */
-export function together(rounds: readonly Figures[]): Figures {
+export function mergeFigures(rounds: readonly Figures[]): Figures {
   const whole = nothingSeen();
   for (const round of rounds) {
     for (const name of Object.keys(whole) as (keyof Figures)[]) {

@@ -33,7 +33,7 @@ import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { comesTrue, pause } from "../../test/tools/until.ts";
 import { childrenOf, markOf } from "./soak_children.ts";
 import { Features } from "./soak_features.ts";
-import { Troubles } from "./soak_troubles.ts";
+import { FailingWorkload } from "./soak_troubles.ts";
 import { positiveNumber, readArguments, wholeNumber } from "../arguments.ts";
 
 const EVENT_EVERY_MS = 500;
@@ -114,7 +114,7 @@ class Soak {
     this.#cluster = cluster;
   }
 
-  async start(agents: number, troubles: Troubles): Promise<void> {
+  async start(agents: number, troubles: FailingWorkload): Promise<void> {
     const encrypt = randomKey(32);
     const join: string[] = [];
     for (let i = 0; i < agents; i++) {
@@ -397,7 +397,7 @@ if (import.meta.main) {
       minutes: positiveNumber("--minutes", values.minutes),
     };
   });
-  await using troubles = new Troubles();
+  await using troubles = new FailingWorkload();
   await using cluster = new Cluster();
   await using soak = new Soak(cluster);
   console.log(`${agents} agents, ${minutes} minutes`);

@@ -12,7 +12,7 @@ import type { CheckReport } from "../../lib/parts/checks/report.ts";
 import type { HttpMemberList } from "../../lib/views/member_json.ts";
 import { type Cluster } from "../../test/tools/e2e/harness.ts";
 import { untilTrue } from "../../test/tools/until.ts";
-import type { Troubles } from "./soak_troubles.ts";
+import type { FailingWorkload } from "./soak_troubles.ts";
 
 const METRICS_EVERY_MS = 5_000;
 const CHECK_INTERVAL = "5s";
@@ -26,14 +26,14 @@ export class Features {
   readonly #url: string;
   readonly #files: Readonly<Record<"hosts" | "handled" | "healthy", string>>;
   readonly #eventLog: string;
-  readonly #troubles: Troubles;
+  readonly #troubles: FailingWorkload;
   readonly #closing = new AbortController();
   /** What clients of the HTTP port have complained about. */
   readonly #complaints: string[] = [];
   readonly #answers = { metrics: 0, members: 0 };
   #lastStreamed: unknown;
 
-  constructor(cluster: Cluster, agent: string, troubles: Troubles) {
+  constructor(cluster: Cluster, agent: string, troubles: FailingWorkload) {
     this.#troubles = troubles;
     const file = (name: string) => cluster.writeFile(`${agent}/${name}`, "");
     const address = cluster.takeAddress().text;

@@ -24,7 +24,7 @@ export interface TroubledCheck {
   readonly level: "passing" | "critical";
 }
 
-export class Troubles implements AsyncDisposable {
+export class FailingWorkload implements AsyncDisposable {
   readonly checks: readonly TroubledCheck[];
   /** Entries for a configuration file. */
   readonly plugins: readonly object[] = [false, true].map((stays) => ({

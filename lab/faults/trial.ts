@@ -16,7 +16,7 @@ const EVENT_EVERY_MS = 500;
 const LOOK_EVERY_MS = 250;
 
 /** A fault to inject into a six-member cluster. */
-export interface Ordeal {
+export interface LinkFault {
   readonly name: string;
   /** Begins it. Disposing of the result ends it. */
   readonly begin?: (lan: Lan) => Fault;
@@ -24,7 +24,7 @@ export interface Ordeal {
   readonly kills?: boolean;
 }
 
-export const ORDEALS: readonly Ordeal[] = [
+export const LINK_FAULTS: readonly LinkFault[] = [
   { name: "none" },
   { name: "25 % of packets lost", begin: (lan) => lan.faults("loss 25%") },
   {
@@ -79,9 +79,9 @@ export interface Outcome {
 }
 
 /** Injects a fault into a healthy cluster for the given duration. */
-export async function endure(
+export async function measureFault(
   lan: Lan,
-  { begin, kills = false }: Ordeal,
+  { begin, kills = false }: LinkFault,
   faultMs: number,
 ): Promise<Outcome> {
   const victim = kills ? lan.hosts.at(-1) : undefined;

@@ -2,19 +2,19 @@
 
 import assert from "node:assert/strict";
 import { testLan } from "../../test/tools/faults/lan.ts";
-import { endure, type Ordeal, ORDEALS } from "./trial.ts";
+import { LINK_FAULTS, type LinkFault, measureFault } from "./trial.ts";
 
 testLan("a trial counts the events that a cut keeps from a member", [
   { kind: "ours", name: "a1" },
   { kind: "hashicorp", name: "b1" },
 ], async (lan) => {
-  const { begin } = ORDEALS.find(({ name }) =>
+  const { begin } = LINK_FAULTS.find(({ name }) =>
     name === "one member cut off"
-  ) as Ordeal;
+  ) as LinkFault;
   assert.ok(begin !== undefined);
   // The cut outlasts the trial, so that no event can come late.
   using _cut = begin(lan);
-  const outcome = await endure(lan, { name: "none" }, 1_000);
+  const outcome = await measureFault(lan, { name: "none" }, 1_000);
   const { deliveries, lost, repeated, pairs } = outcome;
   assert.deepEqual([repeated, pairs], [0, 2]);
   assert.deepEqual(Object.keys(lost), ["a1", "b1"]);

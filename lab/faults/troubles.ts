@@ -23,7 +23,7 @@ import {
   type Web,
   WebSite,
 } from "../../test/tools/e2e/web_site.ts";
-import { PATIENCE_MS } from "../../test/tools/until.ts";
+import { WAIT_TIMEOUT_MS } from "../../test/tools/until.ts";
 import { readArguments } from "../arguments.ts";
 
 const INSIDE = "SERF_TROUBLES_INSIDE";
@@ -31,14 +31,14 @@ const INSIDE = "SERF_TROUBLES_INSIDE";
 const WATCH_MS = 6_000;
 const DRAIN_WAIT_MS = 1_000;
 
-interface Scene {
+interface Scenario {
   readonly cluster: Cluster;
   readonly site: WebSite;
   readonly webs: readonly [Web, Web, Web];
   readonly db: Agent;
 }
 
-type Situation = (scene: Scene) => unknown;
+type Situation = (scene: Scenario) => unknown;
 
 const CALM: Readonly<Record<string, Situation>> = {
   "healthy": () => {},
@@ -87,7 +87,7 @@ const TROUBLES: Readonly<Record<string, Situation>> = {
 };
 
 /** A rollout with drains, in which each service is down for long enough to fail all checks. */
-async function deploy({ cluster, site, webs }: Scene): Promise<void> {
+async function deploy({ cluster, site, webs }: Scenario): Promise<void> {
   const restart = async ({ agent, server }: Web) => {
     await cluster.eventually(
       `${agent.name} drains`,
@@ -144,7 +144,7 @@ async function play(
   });
   const viewport = { width: 1280, height: 800 };
   const page = await browser.newPage({ viewport, colorScheme: "light" });
-  page.setDefaultTimeout(PATIENCE_MS);
+  page.setDefaultTimeout(WAIT_TIMEOUT_MS);
   await page.goto(`http://${site.http}/ui/`);
   await page.getByText("All is well: 5 members").waitFor();
   const look = async (): Promise<readonly Cell[]> => {

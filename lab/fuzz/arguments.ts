@@ -1,10 +1,10 @@
 /** The arguments that both fuzzers take. */
 
 import {
+  filterByName,
   positionals,
   readArguments,
   wholeNumber,
-  withWord,
 } from "../arguments.ts";
 
 export function fuzzArguments<Target extends { readonly name: string }>(
@@ -26,7 +26,7 @@ export function fuzzArguments<Target extends { readonly name: string }>(
     return {
       seed: wholeNumber("SEED", seed, 0),
       inputs: wholeNumber("INPUTS", inputs),
-      targets: withWord(all, word),
+      targets: filterByName(all, word),
     };
   });
 }

@@ -123,7 +123,7 @@ function feed(
  *
  * @returns how much it has counted as refused
  */
-function feedStranger(
+function feedUnknownPeer(
   input: (engine: SerfEngine) => void,
   mayLeave: readonly Output["kind"][],
 ): number {
@@ -199,7 +199,7 @@ export const ENGINE_TARGETS: readonly FuzzTarget[] = [
     name: "SerfEngine, packets, stranger",
     seeds: packetSeeds,
     run: (bytes) =>
-      assert.equal(feedStranger(packet(bytes), ["log"]), 1, "it is counted"),
+      assert.equal(feedUnknownPeer(packet(bytes), ["log"]), 1, "it is counted"),
   },
   {
     name: "SerfEngine, streams, plain",
@@ -218,7 +218,7 @@ export const ENGINE_TARGETS: readonly FuzzTarget[] = [
     seeds: streamSeeds,
     run(bytes) {
       // One that ends before it has begun is passed over in silence.
-      const count = feedStranger(stream(bytes), ["log", "write", "close"]);
+      const count = feedUnknownPeer(stream(bytes), ["log", "write", "close"]);
       if (count > 0) throw refused();
     },
   },

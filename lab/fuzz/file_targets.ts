@@ -6,7 +6,7 @@ import {
   encodeKeyringFile,
 } from "../../lib/access/keyring_file.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
-import { savedText, TextMistake } from "../../lib/kit/saved_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../lib/kit/saved_text.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
 import type { FuzzTarget } from "./target.ts";
 
@@ -25,14 +25,14 @@ export const FILE_TARGETS: readonly FuzzTarget[] = [
     run(bytes) {
       let keys: Uint8Array[];
       try {
-        keys = decodeKeyringFile(savedText(bytes));
+        keys = decodeKeyringFile(decodeTextFile(bytes));
       } catch (error) {
         // The refusal of a file, in place of that of a message.
-        if (!(error instanceof TextMistake)) throw error;
+        if (!(error instanceof TextSyntaxError)) throw error;
         throw new WireError("badValue", error.message, { cause: error });
       }
       assert.deepEqual(
-        decodeKeyringFile(savedText(encodeKeyringFile(keys))),
+        decodeKeyringFile(decodeTextFile(encodeKeyringFile(keys))),
         keys,
       );
     },

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { refuseForeignPages } from "../../lib/parts/http/browser_guard.ts";
 import { parseHead } from "../../lib/parts/http/head.ts";
-import { Problem } from "../../lib/parts/http/problem.ts";
+import { HttpProblem } from "../../lib/parts/http/problem.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
 import type { FuzzTarget } from "./target.ts";
@@ -37,7 +37,7 @@ export const HTTP_TARGETS: readonly FuzzTarget[] = [
           onGone: () => {},
         }, HOSTS);
       } catch (error) {
-        if (!(error instanceof Problem)) throw error;
+        if (!(error instanceof HttpProblem)) throw error;
         throw new WireError("badValue", error.message);
       }
     },

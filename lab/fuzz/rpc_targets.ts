@@ -32,9 +32,9 @@ import * as requests from "../../lib/control/requests.ts";
 import {
   decodeEvent,
   decodeLine,
-  encodeAnswer,
   encodeEvent,
   encodeLine,
+  encodeRpcResponse,
 } from "../../lib/control/records.ts";
 
 const MEMBERS = [
@@ -117,20 +117,23 @@ function clientSeeds(): Uint8Array[] {
   ]]);
   const ok = { error: "" };
   return [
-    encodeAnswer(1n, ok),
-    encodeAnswer(1n, { error: "Authentication required" }),
-    encodeAnswer(2n, {
+    encodeRpcResponse(1n, ok),
+    encodeRpcResponse(1n, { error: "Authentication required" }),
+    encodeRpcResponse(2n, {
       error: "1 error occurred",
       body: answerOf(requests.join, 0),
     }),
-    encodeAnswer(3n, { error: "", body: answerOf(requests.members, MEMBERS) }),
-    encodeAnswer(4n, { error: "", body: answerOf(requests.stats, stats) }),
+    encodeRpcResponse(3n, {
+      error: "",
+      body: answerOf(requests.members, MEMBERS),
+    }),
+    encodeRpcResponse(4n, { error: "", body: answerOf(requests.stats, stats) }),
     concatBytes([
-      encodeAnswer(5n, ok),
+      encodeRpcResponse(5n, ok),
       encodeLine(5n, "2026/11/20 [INFO] x"),
     ]),
     concatBytes([
-      encodeAnswer(5n, ok),
+      encodeRpcResponse(5n, ok),
       encodeEvent(5n, { type: "member-leave", members: MEMBERS }),
       encodeEvent(5n, {
         type: "user",
@@ -140,15 +143,15 @@ function clientSeeds(): Uint8Array[] {
         coalesce: false,
       }),
     ]),
-    encodeAnswer(6n, {
+    encodeRpcResponse(6n, {
       error: "",
       body: answerOf(requests.getCoordinate, PLACE),
     }),
-    encodeAnswer(6n, {
+    encodeRpcResponse(6n, {
       error: "",
       body: answerOf(requests.getCoordinate, undefined),
     }),
-    encodeAnswer(7n, {
+    encodeRpcResponse(7n, {
       error: "1/2 nodes reported failure",
       body: answerOf(requests.listKeys, {
         messages: new Map([["n1", "no"]]),

@@ -9,15 +9,15 @@ import { peelLabel } from "../../lib/wire/label.ts";
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
 import { PACKET_BYTES_MAX, PacketCodec } from "../../lib/wire/packet.ts";
 import {
-  type Confirmation,
-  decodeConfirmation,
-  decodeReminder,
+  decodeLeaseMessage,
   decodeReport,
-  encodeConfirmation,
-  encodeReminder,
+  decodeRetransmissionRequest,
+  encodeLeaseMessage,
   encodeReport,
-  type Reminder,
-  type Report,
+  encodeRetransmissionRequest,
+  type LeaseMessage,
+  type ResultReport,
+  type RetransmissionRequest,
 } from "../../lib/wire/query_results.ts";
 import {
   decodeConflictResponse,
@@ -158,7 +158,7 @@ function decoder(
 }
 
 /** HashiCorp's agents send none of these, so there are no recorded ones. */
-const REPORT: Report = {
+const REPORT: ResultReport = {
   index: 0,
   piece: Uint8Array.of(1, 2, 3),
   head: {
@@ -171,14 +171,14 @@ const REPORT: Report = {
     ms: 31,
   },
 };
-const REMINDER: Reminder = {
+const REMINDER: RetransmissionRequest = {
   ltime: 7n,
   id: 9,
   pieces: [1, 2],
   query: Uint8Array.of(4),
   ageMs: 250,
 };
-const CONFIRMATION: Confirmation = {
+const CONFIRMATION: LeaseMessage = {
   nonce: 5,
   sentMs: 1_000,
   isRelayed: false,
@@ -317,11 +317,15 @@ export const WIRE_TARGETS: readonly FuzzTarget[] = [
   ),
   decoder("decodeReport", () => [encodeReport(REPORT)], decodeReport),
   decoder(
-    "decodeConfirmation",
-    () => [encodeConfirmation(CONFIRMATION)],
-    decodeConfirmation,
+    "decodeLeaseMessage",
+    () => [encodeLeaseMessage(CONFIRMATION)],
+    decodeLeaseMessage,
   ),
-  decoder("decodeReminder", () => [encodeReminder(REMINDER)], decodeReminder),
+  decoder(
+    "decodeRetransmissionRequest",
+    () => [encodeRetransmissionRequest(REMINDER)],
+    decodeRetransmissionRequest,
+  ),
   decoder(
     "decodePingPayload",
     () => recordedEntries(/^(capture_)?ping_/, 8),

@@ -25,7 +25,7 @@ type Job =
   | Setup & { readonly plan: Plan }
   | Setup & { readonly older: readonly string[] };
 
-export interface Played {
+export interface RunResult {
   readonly history: History;
   /** Programs that have ended by themselves. */
   readonly failures: readonly string[];
@@ -37,8 +37,8 @@ export function whatIsMissing(): string | undefined {
 }
 
 /** @throws {Error} if the site does not start */
-export function playInSandbox(plan: Plan, setup: Setup): Promise<Played> {
-  return inSandbox({ ...setup, plan }) as Promise<Played>;
+export function playInSandbox(plan: Plan, setup: Setup): Promise<RunResult> {
+  return inSandbox({ ...setup, plan }) as Promise<RunResult>;
 }
 
 /**
@@ -58,7 +58,7 @@ async function inSandbox(job: Job): Promise<unknown> {
   throw new Error(`The run has failed, see ${job.logFolder}`);
 }
 
-async function perform(job: Job): Promise<Played | string> {
+async function perform(job: Job): Promise<RunResult | string> {
   const { serf, logFolder } = job;
   if ("older" in job) {
     const site = await Site.start({ serf: job.older, settings: {}, logFolder });

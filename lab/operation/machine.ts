@@ -29,7 +29,7 @@ const SERVICE_MS = 20;
 const START_MS_MAX = 60_000;
 const ANSWER_MS_MAX = 5_000;
 /** After this time, the operator interrupts a command. */
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 export interface MachineOptions {
   readonly network: Network;
@@ -279,7 +279,7 @@ export class Machine {
       through: this.#namespace.enter,
     });
     this.#commands.add(command);
-    const timer = setTimeout(() => command.signal("SIGKILL"), PATIENCE_MS);
+    const timer = setTimeout(() => command.signal("SIGKILL"), TIMEOUT_MS);
     await command.exited;
     clearTimeout(timer);
     this.#commands.delete(command);

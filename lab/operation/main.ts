@@ -13,7 +13,7 @@ import { KINDS, parsePlan, type Plan, planOf, planText } from "./plan.ts";
 import { type Violation, violationsIn, violationText } from "./promises.ts";
 import { measureInSandbox, playInSandbox, whatIsMissing } from "./job.ts";
 import { shrink } from "./shrink.ts";
-import { happenedIn, storyOf } from "./story.ts";
+import { happenedIn, timelineOf } from "./story.ts";
 import { readArguments, wholeNumber } from "../arguments.ts";
 
 const HELP = `Usage: deno task operation [options]
@@ -124,7 +124,7 @@ function logFolderOf({ logs }: Options, name: string): string {
 async function run(plan: Plan, logFolder: string): Promise<{
   readonly violations: readonly Violation[];
   readonly notes: readonly string[];
-  readonly story: string;
+  readonly timeline: string;
   readonly happened: readonly string[];
 }> {
   const { history, failures } = await playInSandbox(plan, {
@@ -132,8 +132,8 @@ async function run(plan: Plan, logFolder: string): Promise<{
     logFolder,
   });
   const violations = violationsIn(history);
-  const story = `${planText(plan)}\n\n${storyOf(history, violations)}`;
-  Deno.writeTextFileSync(`${logFolder}/story.txt`, story);
+  const timeline = `${planText(plan)}\n\n${timelineOf(history, violations)}`;
+  Deno.writeTextFileSync(`${logFolder}/story.txt`, timeline);
   Deno.writeTextFileSync(`${logFolder}/history.json`, JSON.stringify(history));
   const stalledMs = history.stalls
     .reduce((sum, { fromMs, untilMs }) => sum + untilMs - fromMs, 0);
@@ -143,7 +143,7 @@ async function run(plan: Plan, logFolder: string): Promise<{
       timeText(stalledMs)
     }, which made the graces longer`,
   ];
-  return { violations, notes, story, happened: happenedIn(plan, history) };
+  return { violations, notes, timeline, happened: happenedIn(plan, history) };
 }
 
 /** The first violation of each rule, and how many others there are. */
@@ -250,14 +250,14 @@ async function main(options: Options): Promise<number> {
     return 0;
   }
   if (options.replay === undefined) return await sweep(options);
-  const { story, notes, violations } = await run(
+  const { timeline, notes, violations } = await run(
     options.replay,
     logFolderOf(options, "replay"),
   );
   const verdict = violations.length === 0
     ? ["All promises kept"]
     : summaryOf(violations);
-  console.log([story, ...notes, ...verdict].join("\n"));
+  console.log([timeline, ...notes, ...verdict].join("\n"));
   return violations.length === 0 ? 0 : 1;
 }
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { parsePlan } from "./plan.ts";
 import { violationsIn } from "./promises.ts";
 import { playInSandbox, whatIsMissing } from "./job.ts";
-import { storyOf } from "./story.ts";
+import { timelineOf } from "./story.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
 import { SERF } from "../../test/tools/serf.ts";
 
@@ -31,7 +31,7 @@ Deno.test({
     const setup = { serf: SERF, logFolder: logs.path };
     const { history, failures } = await playInSandbox(PLAN, setup);
     const violations = violationsIn(history);
-    const story = storyOf(history, violations);
+    const story = timelineOf(history, violations);
     assert.equal(violations.length, 0, story);
     assert.deepEqual(failures, [], story);
     // On an overloaded machine, a command may run out of time and say so.

@@ -336,22 +336,26 @@ export function parsePlan(text: string): Plan {
 }
 
 function parseStep(text: string): Step {
-  const mistake = (why: string) =>
+  const syntaxError = (why: string) =>
     new SyntaxError(`Cannot read the step "${text}": ${why}`);
   const nameIn = (word: string): Name => {
     if (isName(word)) return word;
-    throw mistake(`the machines are ${MACHINES.join(", ")}`);
+    throw syntaxError(`the machines are ${MACHINES.join(", ")}`);
   };
   const [, atS, word, names = "", via, forS, flags] = STEP.exec(text) ?? [];
-  if (atS === undefined) throw mistake(`write it like "5s crash w1 for 10s"`);
+  if (atS === undefined) {
+    throw syntaxError(`write it like "5s crash w1 for 10s"`);
+  }
   const kind = KINDS.find((each) => each === word);
-  if (kind === undefined) throw mistake(`the kinds are ${KINDS.join(", ")}`);
+  if (kind === undefined) {
+    throw syntaxError(`the kinds are ${KINDS.join(", ")}`);
+  }
   if (forS === undefined && LASTING.includes(kind)) {
-    throw mistake(`it needs an end, such as "for 10s"`);
+    throw syntaxError(`it needs an end, such as "for 10s"`);
   }
   const machines = names.split(",").map(nameIn);
   if (OF_SERVERS.includes(kind) && !machines.every(isServer)) {
-    throw mistake(`the servers are ${SERVERS.join(", ")}`);
+    throw syntaxError(`the servers are ${SERVERS.join(", ")}`);
   }
   return {
     atS: Number(atS),

@@ -22,11 +22,11 @@ import {
   certainDrains,
   drainingRollouts,
   excusedSpans,
+  extendThrough,
   faultsOf,
   GRACE_MS,
   noticedSpans,
   possibleDrains,
-  through,
   unfitSpans,
 } from "./truth.ts";
 
@@ -235,7 +235,7 @@ function checkDeploys(history: History): Violation[] {
 function checkDrains(history: History, list: List): Violation[] {
   return SERVERS.flatMap((server) =>
     certainDrains(history, server).flatMap(({ fromMs, untilMs }) => {
-      const knownMs = through(
+      const knownMs = extendThrough(
         { fromMs, untilMs: fromMs + GRACE_MS.gossip },
         blindSpans(history, server, list),
       ).untilMs;

@@ -5,7 +5,7 @@ import type { Plan } from "./plan.ts";
 import { type Violation, violationText } from "./promises.ts";
 
 /** Troubles, commands with their output, changes of lists and violations, by time. */
-export function storyOf(
+export function timelineOf(
   { troubles, stalls, commands, deploys, badInstalls, lists }: History,
   violations: readonly Violation[],
 ): string {

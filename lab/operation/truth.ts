@@ -192,7 +192,7 @@ export function blindSpans(
 }
 
 /** Extends a span to the end of all blind spans that continue it. */
-export function through(span: Span, blind: readonly Span[]): Span {
+export function extendThrough(span: Span, blind: readonly Span[]): Span {
   let { untilMs } = span;
   for (const next of blind.toSorted((a, b) => a.fromMs - b.fromMs)) {
     if (next.fromMs <= untilMs) untilMs = Math.max(untilMs, next.untilMs);
@@ -233,8 +233,9 @@ export function noticedSpans(
     each.kind === kind && each.machines.includes(server)
   )
     .map(({ fromMs, untilMs }) => ({
-      fromMs: through({ fromMs, untilMs: fromMs + GRACE_MS.detection }, blind)
-        .untilMs,
+      fromMs:
+        extendThrough({ fromMs, untilMs: fromMs + GRACE_MS.detection }, blind)
+          .untilMs,
       untilMs,
     }));
 }
@@ -250,7 +251,7 @@ function lossesOf(
   loss: Loss,
 ): Span[] {
   const noticed = ({ fromMs }: Span, afterMs: number, source: Name) =>
-    through(
+    extendThrough(
       { fromMs, untilMs: fromMs + afterMs },
       blindSpans(history, source, list),
     );
@@ -299,7 +300,9 @@ export function excusedSpans(
     .flatMap((other) =>
       excuses.flatMap((loss) => lossesOf(history, other, list, loss))
     );
-  const unlucky = [...blind, ...rollouts].map((span) => through(span, blind))
+  const unlucky = [...blind, ...rollouts].map((span) =>
+    extendThrough(span, blind)
+  )
     .flatMap((absence) =>
       losses.filter((loss) => overlap(loss, absence)).map((loss) => ({
         fromMs: Math.max(loss.fromMs, absence.fromMs),
@@ -315,7 +318,7 @@ export function excusedSpans(
       losses.filter((loss) => overlap(loss, withGrace(backup)))
     );
   return [
-    ...unfit.map((span) => through(span, blind)),
+    ...unfit.map((span) => extendThrough(span, blind)),
     ...unlucky,
     ...standingBy,
   ];

@@ -1,6 +1,6 @@
-import type { Mistake } from "./mistake.ts";
+import type { Mutation } from "./mistake.ts";
 
-export const AGENT_MISTAKES: readonly Mistake[] = [{
+export const AGENT_MUTATIONS: readonly Mutation[] = [{
   effect: "the SRV target for a missing service is resolved as a host",
   file: "lib/agent/providers/dns.ts",
   right: `target !== "."`,
@@ -45,7 +45,7 @@ export const AGENT_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "after a crash, scripts get events again that they have handled",
   file: "lib/parts/handlers/resumed_handlers.ts",
-  right: "if (isWanted) await this.#save(bookmark, handler);",
+  right: "if (isWanted) await this.#save(cursorFile, handler);",
   wrong: "",
   tests: ["test/agent/handlers/resumed_handlers_test.ts"],
 }, {

@@ -1,6 +1,6 @@
-import type { Mistake } from "./mistake.ts";
+import type { Mutation } from "./mistake.ts";
 
-export const CMD_MISTAKES: readonly Mistake[] = [
+export const CMD_MUTATIONS: readonly Mutation[] = [
   {
     effect: "serf tags -format=json lists a tag as deleted that was set again",
     file: "cmd/tags.ts",

@@ -4,9 +4,9 @@
  * `lab/sim/planted_mistakes.ts` has others, which the rules of the simulator must catch.
  */
 
-import type { Mistake } from "./mistake.ts";
+import type { Mutation } from "./mistake.ts";
 
-const MEMBERS: readonly Mistake[] = [
+const MEMBERS: readonly Mutation[] = [
   {
     effect: "a node that lost its address moves to one that no member reaches",
     file: "lib/serf/member/address_watch.ts",
@@ -34,15 +34,15 @@ const MEMBERS: readonly Mistake[] = [
     effect: "a stranger with another cluster name runs our events",
     file: "lib/swim/engine.ts",
     right:
-      "if (this.#additions.guard.refusesPacket(clusterMark, from)) return;",
+      "if (this.#extensions.guard.refusesPacket(clusterMark, from)) return;",
     wrong: "",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {
     effect: "a firewall that refuses for three seconds fails a live member",
     file: "lib/swim/crashes/crash_evidence.ts",
-    right: "const { refusals, hasLostWatch } = found;",
-    wrong: "const { refusals } = found, hasLostWatch = true;",
+    right: "const { refusals, hasLostWatch } = state;",
+    wrong: "const { refusals } = state, hasLostWatch = true;",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {
@@ -55,7 +55,7 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "an inquiry loses its timer, and a crash is noticed seconds later",
     file: "lib/swim/crashes/crash_evidence.ts",
-    right: "if (!inquiry.timer.isSet) inquiry.timer.set(countsFromMs);",
+    right: "if (!check.timer.isSet) check.timer.set(countsFromMs);",
     wrong: "",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
@@ -99,7 +99,7 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a member whose leave was lost is shown as failed for good",
     file: "lib/serf/push_pull.ts",
-    right: "leftMembers: this.#core.roster.leftNames(),",
+    right: "leftMembers: this.#core.memberTable.leftNames(),",
     wrong: "leftMembers: [],",
     tests: ["test/serf/engine_test.ts"],
   },
@@ -126,7 +126,7 @@ const MEMBERS: readonly Mistake[] = [
   },
 ];
 
-const EVENTS: readonly Mistake[] = [
+const EVENTS: readonly Mutation[] = [
   {
     effect: "handlers get each coalesced deploy, not only the newest",
     file: "lib/serf/coalesce.ts",
@@ -186,7 +186,7 @@ const EVENTS: readonly Mistake[] = [
   {
     effect: "a node that came during a cut misses the events of the other side",
     file: "lib/serf/old_events/past.ts",
-    right: "sentMs !== undefined && sentMs > boundary.atMs",
+    right: "sentMs !== undefined && sentMs > cutoff.atMs",
     wrong: "false",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
@@ -221,13 +221,13 @@ const EVENTS: readonly Mistake[] = [
   },
 ];
 
-const QUERIES: readonly Mistake[] = [
+const QUERIES: readonly Mutation[] = [
   {
     effect: "a query with `-tag` is answered by all members",
     file: "lib/serf/query/arrival.ts",
-    right: `const verdict = evaluateFilters(query.filters, core, test);`,
+    right: `const decision = evaluateFilters(query.filters, core, test);`,
     wrong:
-      `const verdict = evaluateFilters(query.filters.slice(0, 0), core, test);`,
+      `const decision = evaluateFilters(query.filters.slice(0, 0), core, test);`,
     tests: ["test/serf/query/arrival_test.ts"],
   },
   {
@@ -254,8 +254,8 @@ const QUERIES: readonly Mistake[] = [
   {
     effect: "answers with `-relay-factor` only come straight",
     file: "lib/serf/query/answer.ts",
-    right: "core.roster.size < relayFactor + 1",
-    wrong: "core.roster.size > relayFactor + 1",
+    right: "core.memberTable.size < relayFactor + 1",
+    wrong: "core.memberTable.size > relayFactor + 1",
     tests: ["test/serf/query/answer_test.ts"],
   },
   {
@@ -288,7 +288,7 @@ const QUERIES: readonly Mistake[] = [
   },
 ];
 
-const SNAPSHOTS: readonly Mistake[] = [
+const SNAPSHOTS: readonly Mutation[] = [
   {
     effect: "an agent that left joins its old cluster when it starts again",
     file: "lib/serf/snapshot/file.ts",
@@ -299,8 +299,8 @@ const SNAPSHOTS: readonly Mistake[] = [
   {
     effect: "an agent that crashed runs its last events again",
     file: "lib/serf/snapshot/snapshot.ts",
-    right: "core.past.restored(nextLTime(this.#eventClock.time));",
-    wrong: "core.past.restored(0n);",
+    right: "core.oldEventFilter.restored(nextLTime(this.#eventClock.time));",
+    wrong: "core.oldEventFilter.restored(0n);",
     tests: ["test/serf/snapshot/rejoin_test.ts"],
   },
   {
@@ -334,7 +334,7 @@ const SNAPSHOTS: readonly Mistake[] = [
   },
 ];
 
-const SWIM: readonly Mistake[] = [
+const SWIM: readonly Mutation[] = [
   {
     effect: "a paused member loses its traffic, because the check never dials",
     file: "lib/swim/silence/silence_evidence.ts",
@@ -418,7 +418,7 @@ const SWIM: readonly Mistake[] = [
   },
 ];
 
-const WIRE: readonly Mistake[] = [
+const WIRE: readonly Mutation[] = [
   {
     effect: "an agent with a key accepts plaintext",
     file: "lib/wire/packet.ts",
@@ -457,7 +457,7 @@ const WIRE: readonly Mistake[] = [
 ];
 
 /** What only whole simulated clusters show, some of them after hours. */
-const STORIES: readonly Mistake[] = [
+const SCENARIOS: readonly Mutation[] = [
   {
     effect: "a leave from a busy cluster ends with a timeout",
     file: "lib/serf/member/leave.ts",
@@ -468,7 +468,7 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "all members try to reach a failed one at each interval",
     file: "lib/serf/member/finder.ts",
-    right: "failed.length / Math.max(1, roster.upCount)",
+    right: "failed.length / Math.max(1, memberTable.upCount)",
     wrong: "failed.length",
     tests: ["lab/sim/stories/day_test.ts"],
   },
@@ -496,8 +496,8 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "`serf query -relay-factor` gets no more answers on a bad network",
     file: "lib/serf/query/answer.ts",
-    right: "core.roster.pickRelays(copies)",
-    wrong: "core.roster.pickRelays(0 * copies)",
+    right: "core.memberTable.pickRelays(copies)",
+    wrong: "core.memberTable.pickRelays(0 * copies)",
     tests: ["lab/sim/stories/query_test.ts"],
   },
   {
@@ -510,7 +510,7 @@ const STORIES: readonly Mistake[] = [
 ];
 
 /** Lists that programs follow, in half an hour of faults. */
-const VIEWS: readonly Mistake[] = [
+const VIEWS: readonly Mutation[] = [
   {
     effect: "a load balancer loses most of its servers within seconds",
     file: "lib/views/traffic.ts",
@@ -521,26 +521,26 @@ const VIEWS: readonly Mistake[] = [
   {
     effect: "an agent that is cut off believes that all others have failed",
     file: "lib/views/engine.ts",
-    right: "return alive >= ALONE_MEMBERS_MIN",
-    wrong: "return -alive >= ALONE_MEMBERS_MIN",
+    right: "return alive >= ISOLATION_MEMBERS_MIN",
+    wrong: "return -alive >= ISOLATION_MEMBERS_MIN",
     tests: ["lab/traffic/traffic_test.ts"],
   },
   {
     effect: "a stranger at the address of a lost server gets its traffic",
     file: "lib/views/dials.ts",
-    right: 'BREAK_DIALS ? "silent" : "broken"',
-    wrong: 'BREAK_DIALS ? "silent" : "silent"',
+    right: 'BROKEN_AFTER_FAILURES ? "silent" : "broken"',
+    wrong: 'BROKEN_AFTER_FAILURES ? "silent" : "silent"',
     tests: ["lab/traffic/traffic_test.ts"],
   },
 ];
 
-export const ENGINE_MISTAKES: readonly Mistake[] = [
+export const ENGINE_MUTATIONS: readonly Mutation[] = [
   ...MEMBERS,
   ...EVENTS,
   ...QUERIES,
   ...SNAPSHOTS,
   ...SWIM,
   ...WIRE,
-  ...STORIES,
+  ...SCENARIOS,
   ...VIEWS,
 ];

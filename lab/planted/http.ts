@@ -1,6 +1,6 @@
-import type { Mistake } from "./mistake.ts";
+import type { Mutation } from "./mistake.ts";
 
-export const HTTP_MISTAKES: readonly Mistake[] = [
+export const HTTP_MUTATIONS: readonly Mutation[] = [
   {
     effect: "a role that is down raises only the alert for a degraded role",
     file: "lib/parts/http/routes/metrics.ts",
@@ -18,7 +18,7 @@ export const HTTP_MISTAKES: readonly Mistake[] = [
   {
     effect: "any token can send any event",
     file: "lib/parts/http/app.ts",
-    right: "    this.#requireRights(caller, scopes, request);\n",
+    right: "    this.#requireScopes(caller, scopes, request);\n",
     wrong: "",
     tests: ["test/access/who_may_test.ts"],
   },
@@ -39,8 +39,8 @@ export const HTTP_MISTAKES: readonly Mistake[] = [
   {
     effect: "a misspelled parameter is ignored",
     file: "lib/parts/http/app.ts",
-    right: "if (mistake !== undefined) throw new Problem(400, `Parameter",
-    wrong: "if (false) throw new Problem(400, `Parameter",
+    right: "if (mistake !== undefined) throw new HttpProblem(400, `Parameter",
+    wrong: "if (false) throw new HttpProblem(400, `Parameter",
     tests: ["test/http/app_test.ts"],
   },
   {

@@ -14,14 +14,14 @@
 import { join } from "node:path";
 import { run } from "../../test/tools/run.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
-import { planted, type RoomName, ROOMS } from "./rooms.ts";
-import type { Mistake } from "./mistake.ts";
+import { applyMutation, type LayerName, LAYERS } from "./rooms.ts";
+import type { Mutation } from "./mistake.ts";
 import { readArguments } from "../arguments.ts";
 
-const MISTAKE_FLAG = "-only=";
-const USAGE = `Usage: deno task planted [ROOM...] [${MISTAKE_FLAG}TEXT]
+const MUTATION_FLAG = "-only=";
+const USAGE = `Usage: deno task planted [ROOM...] [${MUTATION_FLAG}TEXT]
 
-The rooms are ${Object.keys(ROOMS).join(", ")}.`;
+The rooms are ${Object.keys(LAYERS).join(", ")}.`;
 /** Tests that wait for ever because of a mutation have found it. */
 const LIMIT_MS = 600_000;
 
@@ -49,10 +49,10 @@ async function doesPass(
 }
 
 /** Whether a test fails with the mutation. */
-async function isFound(folder: string, mistake: Mistake): Promise<boolean> {
+async function isFound(folder: string, mistake: Mutation): Promise<boolean> {
   const path = join(folder, mistake.file);
   const text = Deno.readTextFileSync(path);
-  Deno.writeTextFileSync(path, planted(text, mistake));
+  Deno.writeTextFileSync(path, applyMutation(text, mistake));
   try {
     return !await doesPass(folder, mistake.tests);
   } finally {
@@ -61,15 +61,15 @@ async function isFound(folder: string, mistake: Mistake): Promise<boolean> {
 }
 
 /** @throws {RangeError} for an unknown layer, and if no mutation is left */
-function choose(args: string[]): { room: string; mistake: Mistake }[] {
-  const only = args.find((arg) => arg.startsWith(MISTAKE_FLAG))
-    ?.slice(MISTAKE_FLAG.length) ?? "";
-  const named = args.filter((arg) => !arg.startsWith(MISTAKE_FLAG));
-  const rooms = named.length === 0 ? Object.keys(ROOMS) : named;
-  const unknown = rooms.find((room) => !Object.hasOwn(ROOMS, room));
+function choose(args: string[]): { room: string; mistake: Mutation }[] {
+  const only = args.find((arg) => arg.startsWith(MUTATION_FLAG))
+    ?.slice(MUTATION_FLAG.length) ?? "";
+  const named = args.filter((arg) => !arg.startsWith(MUTATION_FLAG));
+  const layers = named.length === 0 ? Object.keys(LAYERS) : named;
+  const unknown = layers.find((room) => !Object.hasOwn(LAYERS, room));
   if (unknown !== undefined) throw new RangeError(`No room "${unknown}"`);
-  const chosen = (rooms as RoomName[]).flatMap((room) =>
-    ROOMS[room].filter(({ effect }) => effect.includes(only))
+  const chosen = (layers as LayerName[]).flatMap((room) =>
+    LAYERS[room].filter(({ effect }) => effect.includes(only))
       .map((mistake) => ({ room, mistake }))
   );
   if (chosen.length > 0) return chosen;

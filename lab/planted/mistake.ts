@@ -1,5 +1,5 @@
 /** A mutation: a deliberate bug in the program that a test must catch. */
-export interface Mistake {
+export interface Mutation {
   /** What a user would see. */
   readonly effect: string;
   readonly file: string;

@@ -1,11 +1,11 @@
-import type { Mistake } from "./mistake.ts";
+import type { Mutation } from "./mistake.ts";
 
 const DRIVER = "lib/net/driver.ts";
 const STORE = "lib/net/disk/snapshot_store.ts";
 const CLIENT_CONNECTION = "lib/control/port/connection.ts";
 
 /** In sockets and files, the port for clients, and the embedded node. */
-export const NET_MISTAKES: readonly Mistake[] = [{
+export const NET_MUTATIONS: readonly Mutation[] = [{
   effect: "a join fails although one of its addresses has answered",
   file: DRIVER,
   right: "if (contacted > 0 || addresses.length === 0) return contacted;",

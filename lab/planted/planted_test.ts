@@ -5,14 +5,14 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { lacks, lacksAbility } from "../../test/tools/programs.ts";
 import { ROOT, runTask } from "../../test/tools/run.ts";
-import { planted, ROOMS } from "./rooms.ts";
+import { applyMutation, LAYERS } from "./rooms.ts";
 
-for (const [room, mistakes] of Object.entries(ROOMS)) {
+for (const [room, mistakes] of Object.entries(LAYERS)) {
   Deno.test(`the planted mistakes of ${room} have their places`, () => {
     assert.ok(mistakes.length >= 5);
     for (const mistake of mistakes) {
       const text = Deno.readTextFileSync(join(ROOT, mistake.file));
-      assert.notEqual(planted(text, mistake), text);
+      assert.notEqual(applyMutation(text, mistake), text);
       for (const path of mistake.tests) Deno.statSync(join(ROOT, path));
     }
   });

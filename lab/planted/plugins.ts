@@ -1,6 +1,6 @@
-import type { Mistake } from "./mistake.ts";
+import type { Mutation } from "./mistake.ts";
 
-export const PLUGINS_MISTAKES: readonly Mistake[] = [
+export const PLUGINS_MUTATIONS: readonly Mutation[] = [
   {
     effect: "a file that the other program refuses is left in its place",
     file: "lib/parts/plugins/cycle.ts",

@@ -1,32 +1,35 @@
 /** All mutations, grouped by layer. */
 
-import { AGENT_MISTAKES } from "./agent.ts";
-import { CMD_MISTAKES } from "./cmd.ts";
-import { ENGINE_MISTAKES } from "./engines.ts";
-import { HTTP_MISTAKES } from "./http.ts";
-import type { Mistake } from "./mistake.ts";
-import { NET_MISTAKES } from "./net.ts";
-import { PLUGINS_MISTAKES } from "./plugins.ts";
-import { SETTINGS_MISTAKES } from "./settings.ts";
+import { AGENT_MUTATIONS } from "./agent.ts";
+import { CMD_MUTATIONS } from "./cmd.ts";
+import { ENGINE_MUTATIONS } from "./engines.ts";
+import { HTTP_MUTATIONS } from "./http.ts";
+import type { Mutation } from "./mistake.ts";
+import { NET_MUTATIONS } from "./net.ts";
+import { PLUGINS_MUTATIONS } from "./plugins.ts";
+import { SETTINGS_MUTATIONS } from "./settings.ts";
 
-export const ROOMS = {
-  agent: AGENT_MISTAKES,
-  cmd: CMD_MISTAKES,
-  engines: ENGINE_MISTAKES,
-  http: HTTP_MISTAKES,
-  net: NET_MISTAKES,
-  plugins: PLUGINS_MISTAKES,
-  settings: SETTINGS_MISTAKES,
-} as const satisfies Record<string, readonly Mistake[]>;
+export const LAYERS = {
+  agent: AGENT_MUTATIONS,
+  cmd: CMD_MUTATIONS,
+  engines: ENGINE_MUTATIONS,
+  http: HTTP_MUTATIONS,
+  net: NET_MUTATIONS,
+  plugins: PLUGINS_MUTATIONS,
+  settings: SETTINGS_MUTATIONS,
+} as const satisfies Record<string, readonly Mutation[]>;
 
-export type RoomName = keyof typeof ROOMS;
+export type LayerName = keyof typeof LAYERS;
 
 /**
  * Returns the file's contents with the mutation applied.
  *
  * @throws {Error} if the file does not have the right text exactly once
  */
-export function planted(text: string, { file, right, wrong }: Mistake): string {
+export function applyMutation(
+  text: string,
+  { file, right, wrong }: Mutation,
+): string {
   const parts = text.split(right);
   if (parts.length !== 2) {
     throw new Error(`${file} has ${parts.length - 1} times: ${right}`);

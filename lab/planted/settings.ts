@@ -1,10 +1,10 @@
-import type { Mistake } from "./mistake.ts";
+import type { Mutation } from "./mistake.ts";
 
 const HANDLERS = "lib/parts/handlers/event_handlers.ts";
 const SIGNALS = "lib/agent/signals.ts";
 
 /** In the settings of an agent, its life, its scripts, and what it keeps. */
-export const SETTINGS_MISTAKES: readonly Mistake[] = [{
+export const SETTINGS_MUTATIONS: readonly Mutation[] = [{
   effect: "tags of a later file replace those of an earlier one",
   file: "lib/agent/config/layers.ts",
   right: "if (!isCollected(kind)) return value;",
@@ -20,7 +20,7 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a reload lets everybody in while the new token waits for a restart",
   file: "lib/agent/reload.ts",
-  right: "complain(accessUnchangedText(accessSettings));",
+  right: "reportProblem(accessUnchangedText(accessSettings));",
   wrong: "",
   tests: ["test/agent/reload_test.ts"],
 }, {

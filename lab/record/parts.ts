@@ -10,10 +10,10 @@
  */
 
 import type { Table } from "../../build/markdown.ts";
-import { columns, rows, rowsWith, turned } from "./tables.ts";
+import { columns, rows, rowsWith, transpose } from "./tables.ts";
 
 /** A measurement, which fills the slot of the same name in the page. */
-export interface Part {
+export interface RecordPart {
   readonly commands: readonly string[];
   /** The commands at their smallest size, for `-quick`. Absent if they have only one size. */
   readonly quick?: readonly string[];
@@ -84,7 +84,7 @@ function lastValues(table: Table): Table {
 }
 
 /** By the name of the slot. Simulations run first, side by side; then the others, in order. */
-export const PARTS: Readonly<Record<string, Part>> = {
+export const PARTS: Readonly<Record<string, RecordPart>> = {
   scale: {
     commands: [
       "deno task sim --story scale --seed 1 --nodes 30",
@@ -93,7 +93,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     quick: ["deno task sim --story scale --seed 1 --nodes 10-20"],
     minutes: 3.5,
     show: ([sizes = []]) => [
-      turned(lastValues(columns(sizes, {
+      transpose(lastValues(columns(sizes, {
         "nodes": "Members",
         "event 50 / 99 / 100 %": "An event has reached all members",
         "event in a busy cluster": "The next event has reached all members",

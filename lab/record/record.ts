@@ -9,12 +9,12 @@
 import { join } from "node:path";
 import { tablesOf } from "../../build/markdown.ts";
 import { OtherWork } from "../bench/machine.ts";
-import type { Part } from "./parts.ts";
+import type { RecordPart } from "./parts.ts";
 
 /** A machine is not calm if other work takes more processors than this. */
 const OTHER_CORES_MAX = 0.1;
 
-export type Parts = Readonly<Record<string, Part>>;
+export type Parts = Readonly<Record<string, RecordPart>>;
 
 /** The content of the file of a finished part. */
 export interface Result {
@@ -95,7 +95,7 @@ export async function measure(options: RecordOptions): Promise<string[]> {
  */
 async function measurePart(
   name: string,
-  part: Part,
+  part: RecordPart,
   options: RecordOptions,
 ): Promise<boolean> {
   const { folder, report, signal } = options;
@@ -133,7 +133,7 @@ export function resultOf(folder: string, name: string): Result | undefined {
 
 /** @throws {Error} if a command fails, or if the commands print no table with figures */
 async function runCommands(
-  part: Part,
+  part: RecordPart,
   options: RecordOptions,
 ): Promise<Result> {
   const { commit, machine, isQuick } = options;

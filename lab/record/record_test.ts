@@ -6,10 +6,10 @@ import { untilTrue } from "../../test/tools/until.ts";
 import { ROWS } from "../bench/cluster/results.ts";
 import { CIRCUMSTANCES, fill } from "./fill.ts";
 import { filled, slotsOf, textIn } from "./pages.ts";
-import { type Part, PARTS } from "./parts.ts";
+import { PARTS, type RecordPart } from "./parts.ts";
 import { measure, resultOf } from "./record.ts";
 import { SUMMARIES, type Summary } from "./summaries.ts";
-import { columns, rows, rowsWith, turned } from "./tables.ts";
+import { columns, rows, rowsWith, transpose } from "./tables.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 /** So long that the formatter breaks the line with it. */
@@ -44,7 +44,7 @@ The end.
 `;
 
 /** A part that prints the text of a file. */
-function printing(path: string): Part {
+function printing(path: string): RecordPart {
   const commands = [`deno run -A ${path}`];
   return { commands, minutes: 1 };
 }
@@ -217,7 +217,7 @@ Deno.test("tablesOf() joins tables with the same header", () => {
   assert.deepEqual(tablesOf("nothing"), []);
 });
 
-Deno.test("columns() picks and renames, turned() swaps rows and columns", () => {
+Deno.test("columns() picks and renames, transpose() swaps rows and columns", () => {
   const table = [["a", "b", "c"], ["1", "2", "3"]];
   assert.deepEqual(columns(table, { c: "C", a: "A" }), [["C", "A"], [
     "3",
@@ -226,7 +226,7 @@ Deno.test("columns() picks and renames, turned() swaps rows and columns", () => 
   assert.throws(() => columns(table, { d: "D" }), {
     message: 'No row or column is called "d"',
   });
-  assert.deepEqual(turned(table), [["a", "1"], ["b", "2"], ["c", "3"]]);
+  assert.deepEqual(transpose(table), [["a", "1"], ["b", "2"], ["c", "3"]]);
 });
 
 Deno.test("rowsWith() leaves out the other rows", () => {

@@ -29,7 +29,7 @@ export function columns(
   table: Table,
   titles: Readonly<Record<string, string>>,
 ): Table {
-  return turned(
+  return transpose(
     Object.entries(titles).map((
       [old, title],
     ) => [title, ...column(table, old)]),
@@ -47,7 +47,7 @@ export function rows(
   titles: Readonly<Record<string, string>>,
 ): Table {
   const [header = []] = table;
-  return [header, ...turned(columns(turned(table), titles))];
+  return [header, ...transpose(columns(transpose(table), titles))];
 }
 
 /**
@@ -61,7 +61,7 @@ export function rowsWith(table: Table, title: string, cell: string): Table {
 }
 
 /** Swaps rows and columns. */
-export function turned(table: Table): Table {
+export function transpose(table: Table): Table {
   return (table[0] ?? []).map((_, index) =>
     table.map((row) => row[index] ?? "")
   );

@@ -1,6 +1,6 @@
 /** A made-up cluster in three cities, for pictures of the dashboard. */
 
-import type { HttpTarget } from "../../lib/parts/http/endpoint.ts";
+import type { HttpPortAgent } from "../../lib/parts/http/endpoint.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
@@ -107,10 +107,16 @@ function historyOf(members: readonly ViewMember[]): [number, SerfEvent][] {
 }
 
 /** The agent `web-1` of this cluster. `emitHistory` sends its past events. */
-export function exampleCluster(): { target: HttpTarget; emitHistory(): void } {
+export function exampleCluster(): {
+  target: HttpPortAgent;
+  emitHistory(): void;
+} {
   const nowMs = Date.now();
   const members: ViewMember[] = [];
-  const coordinates = new Map<string, ReturnType<HttpTarget["coordinate"]>>();
+  const coordinates = new Map<
+    string,
+    ReturnType<HttpPortAgent["coordinate"]>
+  >();
   for (const { dc, vec, names } of CITIES) {
     for (const name of names) {
       const n = members.length + 1;

@@ -9,7 +9,7 @@
 import { join } from "node:path";
 import { servePort } from "../../test/tools/http_port.ts";
 import { openBrowser } from "../../test/tools/browser.ts";
-import { PATIENCE_MS } from "../../test/tools/until.ts";
+import { WAIT_TIMEOUT_MS } from "../../test/tools/until.ts";
 import { exampleCluster } from "./example_cluster.ts";
 import { positionals, readArguments } from "../arguments.ts";
 
@@ -31,7 +31,7 @@ await using browser = await openBrowser();
 for (const { name, width, height, colorScheme } of PICTURES) {
   const viewport = { width, height };
   const page = await browser.newPage({ viewport, colorScheme });
-  page.setDefaultTimeout(PATIENCE_MS);
+  page.setDefaultTimeout(WAIT_TIMEOUT_MS);
   await page.goto(`${port.url}/ui/`);
   await page.getByText("Round trip times").waitFor({ state: "attached" });
   await page.locator("#problems").getByText("web", { exact: true }).waitFor();

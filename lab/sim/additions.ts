@@ -22,7 +22,7 @@ function textOf({ summary }: Row, figure: number): string {
  * @param only selects the rows whose title contains this
  * @returns whether each extension has shown a gain
  */
-export function runAdditions(only = ""): boolean {
+export function runExtensions(only = ""): boolean {
   const rows = ROWS.filter(({ title }) => title.includes(only));
   const useless = new Set(rows.map(({ title }) => title));
   printTableHead(["Addition", "Measure", "Of", "Runs", "With", "Without"]);

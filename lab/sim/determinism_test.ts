@@ -4,15 +4,15 @@ import assert from "node:assert/strict";
 import { Checkers } from "../../lib/sim/check/checkers.ts";
 import { Cluster } from "../../lib/sim/cluster.ts";
 import { startPlan } from "../../lib/sim/runs/simulate.ts";
-import { faultStory } from "./stories/stories.ts";
+import { faultScenario } from "./stories/stories.ts";
 import { Views } from "../../lib/sim/check/views.ts";
 
 Deno.test("simulate() gives the same hash for the same seed, with all faults, and no other one", () => {
   const hashes = new Set<string>();
   for (let seed = 1; seed <= 4; seed++) {
     const options = { seed, nodes: 6, minutes: 1 };
-    const report = faultStory(options);
-    assert.deepEqual(faultStory(options), report);
+    const report = faultScenario(options);
+    assert.deepEqual(faultScenario(options), report);
     hashes.add(report.hash);
   }
   assert.equal(hashes.size, 4);

@@ -14,7 +14,7 @@ import {
   type FaultClass,
   noFaultCounts,
 } from "../../lib/sim/faults.ts";
-import { faultStory, nodesOfSeed } from "./stories/stories.ts";
+import { faultScenario, nodesOfSeed } from "./stories/stories.ts";
 import { addFaultCounts, SweepTotals } from "./stories/sweep.ts";
 import { replayCommand } from "./replay.ts";
 
@@ -25,7 +25,7 @@ Deno.test(`${SEEDS} seeds of mixed faults break no rule and end in agreement`, (
   const totals = new SweepTotals();
   for (let seed = 1; seed <= SEEDS; seed++) {
     const nodes = nodesOfSeed(seed);
-    const report = faultStory({ seed, nodes, minutes: MINUTES });
+    const report = faultScenario({ seed, nodes, minutes: MINUTES });
     assert.deepEqual(
       report.violations,
       [],
@@ -51,7 +51,7 @@ Deno.test("each class of faults alone breaks no rule", () => {
     const mask = new Set(needed === undefined ? [fault] : [needed, fault]);
     for (let seed = 1; seed <= 10 && faults[fault] === 0; seed++) {
       const nodes = nodesOfSeed(seed);
-      const report = faultStory({ seed, nodes, minutes: MINUTES, mask });
+      const report = faultScenario({ seed, nodes, minutes: MINUTES, mask });
       const without = [...ALL_FAULTS].filter((other) => !mask.has(other));
       assert.deepEqual(
         report.violations,

@@ -7,7 +7,7 @@
  */
 
 import assert from "node:assert/strict";
-import { growthStory } from "./stories/stories.ts";
+import { growthScenario } from "./stories/stories.ts";
 
 const NODES = 100;
 /**
@@ -17,7 +17,7 @@ const NODES = 100;
 const FORMED_MS = 10_000;
 
 Deno.test(`${NODES} nodes join, spread an event, lose a tenth, are cut in half and heal`, () => {
-  const { violations, chapters } = growthStory({ seed: 1, nodes: NODES });
+  const { violations, chapters } = growthScenario({ seed: 1, nodes: NODES });
   const replay = `replay: deno task sim --nodes ${NODES}`;
   assert.deepEqual(violations, [], replay);
   for (const { name, tookMs, falseFailures } of chapters) {

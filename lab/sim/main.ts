@@ -35,23 +35,23 @@ import {
   type FaultClass,
   type FaultMask,
 } from "../../lib/sim/faults.ts";
-import { DAY_NODES, dayStory } from "./stories/day.ts";
+import { DAY_NODES, dayScenario } from "./stories/day.ts";
 import { Journal } from "../../lib/sim/runs/journal.ts";
 import type { SwimConfig } from "../../lib/swim/config.ts";
-import { partitionStory } from "./stories/partition.ts";
-import { queryStory } from "./stories/query.ts";
+import { partitionScenario } from "./stories/partition.ts";
+import { queryScenario } from "./stories/query.ts";
 import {
-  type Chapter,
-  faultStory,
-  growthStory,
-  lossStory,
+  faultScenario,
+  growthScenario,
+  lossScenario,
   MEMBERLIST_TIMING,
   nodesOfSeed,
-  type StoryReport,
+  type Phase,
+  type ScenarioReport,
 } from "./stories/stories.ts";
 import { ROWS } from "./stories/additions/table.ts";
 import { SweepTotals } from "./stories/sweep.ts";
-import { runAdditions } from "./additions.ts";
+import { runExtensions } from "./additions.ts";
 import { runFar } from "./far.ts";
 import { runSilence } from "./silence.ts";
 import { runStability } from "./stability.ts";
@@ -66,9 +66,9 @@ import {
 } from "./measurements.ts";
 import { runLifeguard } from "./lifeguard_tables.ts";
 import {
-  printChapter,
-  printChapterHead,
   printFaults,
+  printPhase,
+  printPhaseHead,
   printRun,
   printRunHead,
   printTallies,
@@ -131,7 +131,7 @@ interface SimArgs {
   /** Share of packets lost, 0 to 1. */
   readonly loss: number | undefined;
   readonly mask: FaultMask;
-  readonly story: StoryName | undefined;
+  readonly story: ScenarioName | undefined;
   readonly only: string | undefined;
   readonly slows: readonly number[] | undefined;
   /** Settings of all engines. */
@@ -143,7 +143,7 @@ interface NodeRange {
   readonly to: number;
 }
 
-const STORIES = [
+const SCENARIOS = [
   "queries",
   "day",
   "partition",
@@ -160,7 +160,7 @@ const STORIES = [
   "stability",
   "why",
 ] as const;
-type StoryName = typeof STORIES[number];
+type ScenarioName = typeof SCENARIOS[number];
 
 /** @throws {SyntaxError} when an option makes no sense */
 function readArgs(args: string[]): SimArgs {
@@ -195,7 +195,7 @@ function readArgs(args: string[]): SimArgs {
     minutes: readNumber("minutes", values.minutes),
     loss: loss === undefined ? undefined : loss / 100,
     mask: readMask(values.without),
-    story: readStory(values.story),
+    story: readScenario(values.story),
     only: values.only,
     slows: values.slow?.split(",").map((number) =>
       readNumber("slow", number) as number
@@ -245,11 +245,11 @@ function readMask(without: string | undefined): FaultMask {
   return mask;
 }
 
-function readStory(text: string | undefined): StoryName | undefined {
+function readScenario(text: string | undefined): ScenarioName | undefined {
   if (text === undefined) return undefined;
-  const story = STORIES.find((name) => name === text);
+  const story = SCENARIOS.find((name) => name === text);
   if (story === undefined) {
-    throw new SyntaxError(`No story "${text}", only ${STORIES.join(", ")}`);
+    throw new SyntaxError(`No story "${text}", only ${SCENARIOS.join(", ")}`);
   }
   return story;
 }
@@ -270,7 +270,7 @@ function runSweep(args: SimArgs): boolean {
   for (let seed = args.seed; seed < args.seed + seeds; seed++) {
     const nodes = nodesFor(args, seed);
     const settings = { swim: args.swim };
-    const report = faultStory({ seed, nodes, minutes, mask, settings });
+    const report = faultScenario({ seed, nodes, minutes, mask, settings });
     totals.add(report, nodes);
     progress.end();
     if (isListed) printRun(report, nodes);
@@ -298,7 +298,7 @@ function nodesFor({ nodes }: SimArgs, seed: number): number {
 function runReplay(args: SimArgs): boolean {
   const { minutes = 2, mask, seed } = args;
   const nodes = nodesFor(args, seed);
-  const report = faultStory({
+  const report = faultScenario({
     seed,
     nodes,
     minutes,
@@ -315,25 +315,25 @@ function runReplay(args: SimArgs): boolean {
 }
 
 /** @returns whether no rule was broken */
-function runStory(
+function runScenario(
   seed: number,
   nodes: number,
   tell: (
     options: {
       seed: number;
       nodes: number;
-      onChapter: (chapter: Chapter) => void;
+      onPhase: (chapter: Phase) => void;
     },
-  ) => StoryReport,
+  ) => ScenarioReport,
 ): boolean {
   const startedMs = performance.now();
-  let chapterMs = startedMs;
-  const onChapter = (chapter: Chapter) => {
-    printChapter(chapter, performance.now() - chapterMs);
-    chapterMs = performance.now();
+  let phaseMs = startedMs;
+  const onPhase = (chapter: Phase) => {
+    printPhase(chapter, performance.now() - phaseMs);
+    phaseMs = performance.now();
   };
-  printChapterHead();
-  const report = tell({ seed, nodes, onChapter });
+  printPhaseHead();
+  const report = tell({ seed, nodes, onPhase });
   printFaults(report.faults);
   console.log(
     `\nseed ${seed}, ${nodes} nodes, hash ${report.hash}: ` +
@@ -345,14 +345,14 @@ function runStory(
 }
 
 /** @returns whether no rule was broken */
-function runClusterStory(args: SimArgs, nodes: number): boolean {
+function runClusterScenario(args: SimArgs, nodes: number): boolean {
   const { seed: first, seeds, loss, minutes = 10, swim } = args;
   if (loss !== undefined && seeds > 1) return runLosses(args, loss, nodes);
-  return runStory(first, nodes, (options) => {
+  return runScenario(first, nodes, (options) => {
     const all = { ...options, settings: { swim } };
     return loss === undefined
-      ? growthStory(all)
-      : lossStory({ ...all, loss, minutes });
+      ? growthScenario(all)
+      : lossScenario({ ...all, loss, minutes });
   });
 }
 
@@ -367,7 +367,7 @@ function runLosses(args: SimArgs, loss: number, nodes: number): boolean {
   for (let seed = first; seed < first + seeds; seed++) {
     const startedMs = performance.now();
     const settings = { swim };
-    const report = lossStory({ seed, nodes, loss, minutes, settings });
+    const report = lossScenario({ seed, nodes, loss, minutes, settings });
     const deaths = report.chapters.reduce(
       (sum, { falseFailures }) => sum + falseFailures,
       0,
@@ -384,15 +384,15 @@ function runLosses(args: SimArgs, loss: number, nodes: number): boolean {
 }
 
 /** @returns whether no rule was broken */
-function runNamedStory(args: SimArgs, story: StoryName): boolean {
+function runNamedScenario(args: SimArgs, story: ScenarioName): boolean {
   const { seed } = args;
   switch (story) {
     case "queries": {
       const { loss = 0.1 } = args;
       const nodes = args.nodes?.to ?? 1_000;
-      return runStory(seed, nodes, (options) => {
+      return runScenario(seed, nodes, (options) => {
         const relayFactors = [0, 3];
-        const report = queryStory({
+        const report = queryScenario({
           ...options,
           loss,
           relayFactors,
@@ -404,8 +404,8 @@ function runNamedStory(args: SimArgs, story: StoryName): boolean {
       });
     }
     case "day":
-      return runStory(seed, DAY_NODES, ({ nodes: _, ...options }) => {
-        const report = dayStory(options);
+      return runScenario(seed, DAY_NODES, ({ nodes: _, ...options }) => {
+        const report = dayScenario(options);
         for (const { subject, made, expected } of report.tries) {
           console.log(
             `${subject}: ${made} tries, expected ${expected.toFixed(0)}`,
@@ -420,10 +420,10 @@ function runNamedStory(args: SimArgs, story: StoryName): boolean {
         console.log(
           `\n${minority} of ${nodes} nodes are cut off for two hours`,
         );
-        return runStory(
+        return runScenario(
           seed,
           nodes,
-          (options) => partitionStory({ ...options, minority, hours: 2 }),
+          (options) => partitionScenario({ ...options, minority, hours: 2 }),
         );
       }).every((isGood) => isGood);
     }
@@ -450,7 +450,7 @@ function runNamedStory(args: SimArgs, story: StoryName): boolean {
     case "far":
       return runFar(seed);
     case "additions":
-      return runAdditions(args.only);
+      return runExtensions(args.only);
     case "crowd":
       return runCrowd({ seed, nodes: args.nodes?.to ?? 1_000 });
     case "crashes": {
@@ -487,10 +487,10 @@ function runNamedStory(args: SimArgs, story: StoryName): boolean {
 /** @returns whether no rule was broken */
 function run(args: SimArgs): boolean {
   const { loss, story, replays } = args;
-  if (story !== undefined) return runNamedStory(args, story);
+  if (story !== undefined) return runNamedScenario(args, story);
   const nodes = args.nodes?.to ?? 0;
   if (loss !== undefined || nodes > SMALL_CLUSTER) {
-    return runClusterStory(args, nodes === 0 ? 100 : nodes);
+    return runClusterScenario(args, nodes === 0 ? 100 : nodes);
   }
   return replays ? runReplay(args) : runSweep(args);
 }

@@ -22,8 +22,8 @@ import { type GossipModel, modelMs } from "../../lib/sim/runs/gossip_model.ts";
 import { percentile } from "./stories/lifeguard.ts";
 import { timeCrashes } from "./stories/crash.ts";
 import { Crowd, measureCrowd } from "./stories/crowd.ts";
-import { timeNews } from "./stories/news.ts";
-import { UNGUARDED, viewStory } from "./stories/views.ts";
+import { measureEventLatency } from "./stories/news.ts";
+import { UNGUARDED, viewScenario } from "./stories/views.ts";
 import { PROFILES } from "../../lib/swim/config.ts";
 import { milliseconds, printTable, ProgressLine, seconds } from "./printing.ts";
 
@@ -304,7 +304,7 @@ export function runStorm(
     STORM_LOSSES.map((loss) => {
       const what = `${nodes} nodes, ${100 * loss} % of packets lost`;
       progress.at(what, done++ / steps);
-      const times = timeNews({ seed, nodes, loss, ...STORM });
+      const times = measureEventLatency({ seed, nodes, loss, ...STORM });
       isGood &&= times.missed === 0 && times.falseFailures === 0;
       return [
         nodes,
@@ -360,7 +360,7 @@ export function runViews(
     let longestMs = 0;
     for (let seed = first; seed < first + seeds; seed++) {
       progress.at(`${name}, seed ${seed}`, done++ / (2 * seeds));
-      const report = viewStory({ seed, nodes: nodesOf(seed), planted });
+      const report = viewScenario({ seed, nodes: nodesOf(seed), planted });
       for (const key of Object.keys(sums) as (keyof typeof sums)[]) {
         sums[key] += report.counts[key];
       }

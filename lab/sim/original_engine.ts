@@ -51,13 +51,13 @@ function userEventIn(part: Uint8Array): UserEventMessage | undefined {
 }
 
 /** The timing of memberlist: nothing ahead of the rounds, and only probes find crashes. */
-export function originalConfig(config: SerfConfig): SerfConfig {
+export function upstreamConfig(config: SerfConfig): SerfConfig {
   const limits = { ...SWIM_LIMITS, news: { perSecond: 0, burst: 0 } };
   return { ...config, swim: { ...config.swim, limits, crashEvidence: false } };
 }
 
 /** Whether a node of a mixed cluster follows upstream's rules: every second one does. */
-export function isOriginal({ name }: { readonly name: string }): boolean {
+export function isUpstream({ name }: { readonly name: string }): boolean {
   return Number(name.slice(1)) % 2 === 1;
 }
 
@@ -70,12 +70,12 @@ export function mixedEngines(
   makeOurs: EngineFactory = (config, seeds) => new SerfEngine(config, seeds),
 ): EngineFactory {
   return (config, seeds) =>
-    isOriginal(config.swim)
-      ? new OriginalEngine(originalConfig(config), seeds)
+    isUpstream(config.swim)
+      ? new UpstreamEngine(upstreamConfig(config), seeds)
       : makeOurs(config, seeds);
 }
 
-export class OriginalEngine extends SerfEngine {
+export class UpstreamEngine extends SerfEngine {
   readonly #config: SerfConfig;
   readonly #random: EngineSeeds["random"];
   readonly #codec: PacketCodec;

@@ -30,7 +30,7 @@ import { WireError } from "../../lib/wire/wire_error.ts";
 import { push, sealStream } from "../../test/tools/wire/whole.ts";
 
 /** A deliberate bug to inject into an engine. */
-export interface Mistake {
+export interface EngineMutation {
   /** Changes a received message; `undefined` drops it. */
   message?(message: Message, self: string): Message | undefined;
   /** Changes a received push/pull. */
@@ -45,7 +45,7 @@ export interface Mistake {
    * A dial that is not answered within this time, ms, counts as refused, and a watch connection as
    * closed.
    */
-  readonly dialPatienceMs?: number;
+  readonly dialTimeoutMs?: number;
   /** Sends each user message that it hears back to the sender. */
   readonly echoes?: boolean;
   /**
@@ -57,8 +57,10 @@ export interface Mistake {
 }
 
 /** Creates engines that each have their own instance of a mutation. */
-export function planted(makeMistake: () => Mistake): EngineFactory {
-  return (config, seeds) => new PlantedEngine(config, seeds, makeMistake());
+export function mutantEngines(
+  makeMutation: () => EngineMutation,
+): EngineFactory {
+  return (config, seeds) => new MutantEngine(config, seeds, makeMutation());
 }
 
 /** Row of a table in which the last word counts. */
@@ -73,9 +75,9 @@ function withState(row: SwimMember, state: SwimMember["state"]): SwimMember {
   return Object.create(row, { state: { value: state } });
 }
 
-class PlantedEngine implements SimEngine {
+class MutantEngine implements SimEngine {
   readonly #engine: SerfEngine;
-  readonly #mistake: Mistake;
+  readonly #mistake: EngineMutation;
   readonly #codecConfig: CodecConfig;
   readonly #codec: PacketCodec;
   readonly #self: string;
@@ -92,7 +94,7 @@ class PlantedEngine implements SimEngine {
   /** The state that others claimed for us. */
   #accusation: "suspect" | "dead" | undefined;
 
-  constructor(config: SerfConfig, seeds: EngineSeeds, mistake: Mistake) {
+  constructor(config: SerfConfig, seeds: EngineSeeds, mistake: EngineMutation) {
     this.#engine = new SerfEngine(mistake.config?.(config) ?? config, seeds);
     this.#mistake = mistake;
     this.#self = config.swim.name;
@@ -190,9 +192,9 @@ class PlantedEngine implements SimEngine {
 
   handleTimeout(nowMs: number): void {
     this.#nowMs = nowMs;
-    const { dialPatienceMs = Infinity } = this.#mistake;
+    const { dialTimeoutMs = Infinity } = this.#mistake;
     for (const [id, sinceMs] of this.#dials) {
-      if (nowMs - sinceMs < dialPatienceMs) continue;
+      if (nowMs - sinceMs < dialTimeoutMs) continue;
       this.#dials.delete(id);
       for (const line of this.#readers.keys()) {
         if (!this.#engine.swim.isLine(line)) continue;
@@ -206,10 +208,10 @@ class PlantedEngine implements SimEngine {
 
   nextDeadlineMs(): number | undefined {
     const ownMs = this.#engine.nextDeadlineMs();
-    const { dialPatienceMs } = this.#mistake;
-    if (dialPatienceMs === undefined || this.#dials.size === 0) return ownMs;
+    const { dialTimeoutMs } = this.#mistake;
+    if (dialTimeoutMs === undefined || this.#dials.size === 0) return ownMs;
     const [firstMs] = this.#dials.values();
-    return Math.min(ownMs ?? Infinity, (firstMs as number) + dialPatienceMs);
+    return Math.min(ownMs ?? Infinity, (firstMs as number) + dialTimeoutMs);
   }
 
   get swim(): SimEngine["swim"] {

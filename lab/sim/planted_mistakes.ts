@@ -6,20 +6,20 @@
 import type { SerfConfig } from "../../lib/serf/config.ts";
 import type { Output } from "../../lib/serf/output.ts";
 import type { SimSettings } from "../../lib/sim/cluster.ts";
-import type { Mistake } from "./planted_engine.ts";
+import type { EngineMutation } from "./planted_engine.ts";
 
-export interface PlantedMistake {
+export interface MutationCase {
   /** What an engine with this mutation does. */
   readonly what: string;
   readonly rule: string;
   /** Makes the mutation of one engine. */
-  readonly make: () => Mistake;
+  readonly make: () => EngineMutation;
   readonly settings?: SimSettings;
   /** Whether every second node of the cluster follows HashiCorp's rules. */
   readonly isMixed?: boolean;
 }
 
-export const PLANTED_MISTAKES: readonly PlantedMistake[] = [
+export const MUTATION_CASES: readonly MutationCase[] = [
   {
     what: "never takes back a death",
     rule: "agreement",
@@ -210,7 +210,7 @@ export const PLANTED_MISTAKES: readonly PlantedMistake[] = [
 ];
 
 /** Delivers every second user event before the one that came first. */
-function swapsEvents(): Mistake {
+function swapsEvents(): EngineMutation {
   let kept: Output | undefined;
   return {
     output: (output) => {
@@ -225,7 +225,7 @@ function swapsEvents(): Mistake {
 }
 
 /** Ignores all alive messages about a member that it has reported as failed. */
-function neverTakesBack(): Mistake {
+function neverTakesBack(): EngineMutation {
   const dead = new Set<string>();
   return {
     output: (output) => {

@@ -11,19 +11,19 @@ import { simulate } from "../../lib/sim/runs/simulate.ts";
 import { encodeCompound } from "../../lib/wire/compound.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";
 import { codecConfig } from "../../test/tools/wire/vectors.ts";
-import { isOriginal, mixedEngines } from "./original_engine.ts";
+import { isUpstream, mixedEngines } from "./original_engine.ts";
 import {
   faultRun,
-  lossStory,
+  lossScenario,
   nodesOfSeed,
-  type StoryReport,
+  type ScenarioReport,
 } from "./stories/stories.ts";
-import { blink, knocksWhenAccused } from "./stories/crash.ts";
-import { packetsAfterNews } from "./stories/news.ts";
-import { ALIKE, MIXED, reversedPairs } from "./stories/order.ts";
+import { dialRateWhenAccused, failuresInBriefOutage } from "./stories/crash.ts";
+import { packetsAfterEvents } from "./stories/news.ts";
+import { MIXED, reversedPairs, SAME_LENGTH } from "./stories/order.ts";
 import { restartsByEvent } from "./stories/restarts.ts";
-import { type Mistake, planted } from "./planted_engine.ts";
-import { PLANTED_MISTAKES, type PlantedMistake } from "./planted_mistakes.ts";
+import { type EngineMutation, mutantEngines } from "./planted_engine.ts";
+import { MUTATION_CASES, type MutationCase } from "./planted_mistakes.ts";
 
 const SEEDS_MAX = 30;
 /** How many runs show that the wrapper is innocent. */
@@ -35,14 +35,14 @@ const INNOCENT_SEEDS = 5;
  */
 function brokenRules(
   { make, settings, isMixed }: Pick<
-    PlantedMistake,
+    MutationCase,
     "make" | "settings" | "isMixed"
   >,
   wanted?: string,
   seedsMax = SEEDS_MAX,
 ): Set<string> {
   const rules = new Set<string>();
-  const makeEngine = planted(make);
+  const makeEngine = mutantEngines(make);
   for (let seed = 1; seed <= seedsMax; seed++) {
     const run = faultRun({
       seed,
@@ -53,7 +53,7 @@ function brokenRules(
     });
     const { keys: _, ...unencrypted } = run;
     const report = simulate(
-      isMixed ? { ...unencrypted, isForeign: isOriginal } : run,
+      isMixed ? { ...unencrypted, isForeign: isUpstream } : run,
     );
     for (const { rule } of report.violations) rules.add(rule);
     if (wanted !== undefined && rules.has(wanted)) break;
@@ -62,22 +62,20 @@ function brokenRules(
 }
 
 /** Live, reachable nodes that were called failed. */
-function deaths({ chapters }: StoryReport): number {
+function deaths({ chapters }: ScenarioReport): number {
   return chapters.reduce((sum, { falseFailures }) => sum + falseFailures, 0);
 }
 
 Deno.test("the wrapper itself breaks no rule", () => {
   const make = () => ({});
-  const [settings = {}] = PLANTED_MISTAKES.flatMap((each) =>
-    each.settings ?? []
-  );
+  const [settings = {}] = MUTATION_CASES.flatMap((each) => each.settings ?? []);
   for (const innocent of [{ make, settings }, { make, isMixed: true }]) {
     const rules = brokenRules(innocent, undefined, INNOCENT_SEEDS);
     assert.deepEqual(rules, new Set());
   }
 });
 
-for (const mistake of PLANTED_MISTAKES) {
+for (const mistake of MUTATION_CASES) {
   const { what, rule } = mistake;
   Deno.test(`an engine that ${what} is caught by "${rule}"`, () => {
     const rules = brokenRules(mistake, rule);
@@ -86,7 +84,7 @@ for (const mistake of PLANTED_MISTAKES) {
 }
 
 Deno.test("an engine that does not refute is caught: live nodes are called dead on a bad network", () => {
-  const mistake: Mistake = {
+  const mistake: EngineMutation = {
     message: (message, self) =>
       (message.kind === "suspect" || message.kind === "dead") &&
         message.node === self
@@ -98,40 +96,42 @@ Deno.test("an engine that does not refute is caught: live nodes are called dead 
     }),
   };
   const options = { seed: 1, nodes: 40, loss: 0.2, minutes: 3 };
-  assert.equal(deaths(lossStory(options)), 0);
+  assert.equal(deaths(lossScenario(options)), 0);
   assert.ok(
-    deaths(lossStory({ ...options, makeEngine: planted(() => mistake) })) > 10,
+    deaths(
+      lossScenario({ ...options, makeEngine: mutantEngines(() => mistake) }),
+    ) > 10,
   );
 });
 
 Deno.test("an engine that takes silence for evidence is caught: members that are cut off for 3 s die", () => {
   const options = { seed: 1, nodes: 30 };
-  assert.equal(blink(options), 0);
-  const makeEngine = planted(() => ({
-    dialPatienceMs: 50,
+  assert.equal(failuresInBriefOutage(options), 0);
+  const makeEngine = mutantEngines(() => ({
+    dialTimeoutMs: 50,
     // Otherwise a neighbour whose line is still open would save the member.
     message: (message) =>
       message.kind === "indirectPing" && message.watched ? undefined : message,
   }));
-  const deaths = blink({ ...options, makeEngine });
+  const deaths = failuresInBriefOutage({ ...options, makeEngine });
   assert.ok(deaths > 10, `${deaths}`);
 });
 
 Deno.test("an engine that verifies without limits is caught: forged suspicions make it knock", () => {
   const options = { seed: 1, nodes: 20 };
-  const usual = knocksWhenAccused(options);
+  const usual = dialRateWhenAccused(options);
   assert.ok(usual > 0 && usual < 5, `${usual} a second`);
   const settings = { swim: { limits: NO_SWIM_LIMITS } };
-  const unlimited = knocksWhenAccused({ ...options, settings });
+  const unlimited = dialRateWhenAccused({ ...options, settings });
   assert.ok(unlimited > 3 * usual, `${unlimited} instead of ${usual} a second`);
 });
 
 Deno.test("an engine that sends news on forever, or back to its sender, is caught: its cluster never becomes quiet", () => {
   const options = { seed: 1, nodes: 3 };
   // A ping and an ack per second.
-  const usual = packetsAfterNews(options);
+  const usual = packetsAfterEvents(options);
   assert.ok(usual < 3, `${usual} packets per second`);
-  const mistakes: Mistake[] = [
+  const mistakes: EngineMutation[] = [
     {
       config: (config) => {
         const profile = { ...config.swim.profile, retransmitMult: Infinity };
@@ -141,33 +141,33 @@ Deno.test("an engine that sends news on forever, or back to its sender, is caugh
     { echoes: true },
   ];
   for (const mistake of mistakes) {
-    const packets = packetsAfterNews({
+    const packets = packetsAfterEvents({
       ...options,
-      makeEngine: planted(() => mistake),
+      makeEngine: mutantEngines(() => mistake),
     });
     assert.ok(packets > 4 * usual, `${packets} packets per second`);
   }
 });
 
 Deno.test("an engine that gossips events in the wrong order is caught: HashiCorp's agents reverse pairs", () => {
-  const options = { kinds: MIXED, names: ALIKE, loss: 0 };
+  const options = { kinds: MIXED, names: SAME_LENGTH, loss: 0 };
   assert.equal(reversedPairs(options).theirs, 0);
   const codec = new PacketCodec(codecConfig());
-  const mistake: Mistake = {
+  const mistake: EngineMutation = {
     output: (output) => {
       if (output.kind !== "packet") return [output];
       const { parts } = codec.open(output.bytes);
       return [{ ...output, bytes: encodeCompound(parts.toReversed()) }];
     },
   };
-  const makeOurs = planted(() => mistake);
+  const makeOurs = mutantEngines(() => mistake);
   const { theirs } = reversedPairs({ ...options, makeOurs });
   assert.ok(theirs > 0.1, `${theirs}`);
 });
 
 Deno.test("an engine that notes an event after it has told it is caught: the event ends the agent again and again", () => {
   assert.equal(restartsByEvent({ seed: 1 }), 1);
-  const makeEngine = planted(() => {
+  const makeEngine = mutantEngines(() => {
     let notes: Output[] = [];
     return {
       output: (output) => {

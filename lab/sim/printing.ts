@@ -5,7 +5,7 @@ import type { Violation } from "../../lib/sim/check/violation.ts";
 import { FAULT_CLASSES, type FaultCounts } from "../../lib/sim/faults.ts";
 import { missChance, type QueryTally } from "./stories/query.ts";
 import type { SimulationReport } from "../../lib/sim/runs/simulate.ts";
-import type { Chapter } from "./stories/stories.ts";
+import type { Phase } from "./stories/stories.ts";
 import type { SweepTotals } from "./stories/sweep.ts";
 
 export function printRunHead(): void {
@@ -83,7 +83,7 @@ traffic per node          ${totals.packetsPerNode.toFixed(1)} packets/s, ${
   );
 }
 
-export function printChapterHead(): void {
+export function printPhaseHead(): void {
   printTableHead([
     "chapter",
     "virtual time",
@@ -94,7 +94,7 @@ export function printChapterHead(): void {
   ]);
 }
 
-export function printChapter(chapter: Chapter, realMs: number): void {
+export function printPhase(chapter: Phase, realMs: number): void {
   const { name, tookMs, packetsPerNode, bytesPerNode, falseFailures } = chapter;
   // A rate over a few milliseconds means nothing.
   const rate = (text: string) => tookMs && tookMs < 1_000 ? "" : text;

@@ -4,10 +4,11 @@
  * may be of release 0.2.1.
  */
 
+import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import type { Selector } from "../../lib/kit/selection.ts";
-import { DIAL_TIMEOUT_MS } from "../../lib/views/dial_port.ts";
-import type { Dial, Replies } from "../../lib/views/dials.ts";
+import { PORT_PROBE_TIMEOUT_MS } from "../../lib/views/dial_port.ts";
+import type { PortProbe, PortReplies } from "../../lib/views/dials.ts";
 import type { ViewEngine } from "../../lib/views/engine.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
 import type { Published } from "../../lib/views/published.ts";
@@ -23,7 +24,7 @@ export type Views =
   & typeof import("../../lib/views/published.ts")
   & typeof import("../../lib/views/servers_memory.ts")
   & typeof import("../../lib/views/traffic.ts")
-  /** The name of `withKept` in 0.2.1. */
+  /** The name of `withRetained` in 0.2.1. */
   & { withLastServers?(published: Published): readonly ViewMember[] };
 
 /** @param checkout a directory with the sources; this one if absent */
@@ -31,18 +32,47 @@ export async function loadViews(checkout?: string): Promise<Views> {
   const root = checkout === undefined
     ? new URL("../../", import.meta.url)
     : pathToFileURL(`${checkout}/`);
+  const hasOldNames = !existsSync(new URL("lib/views/servers_memory.ts", root));
   const files = [
     "agent_views",
     "engine",
     "member",
     "published",
-    "servers_memory",
+    hasOldNames ? "servers_memory" : "server_store",
     "traffic",
   ];
   const modules = files.map((file) =>
     import(new URL(`lib/views/${file}.ts`, root).href)
   );
-  return Object.assign({}, ...await Promise.all(modules));
+  const views = Object.assign({}, ...await Promise.all(modules));
+  if (hasOldNames) {
+    addAliases(views, {
+      ServerStore: "ServersMemory",
+      servicePortAt: "offerAt",
+      withRetained: "withKept",
+    });
+    addAliases(views.ViewEngine.prototype, {
+      handleProbeResults: "handleDials",
+      memberStates: "census",
+      nextProbeMs: "nextDialMs",
+      takeProbes: "takeDials",
+    });
+  }
+  return views;
+}
+
+/** Makes the members of release 0.2.2 and earlier available under their current names. */
+function addAliases(
+  target: object,
+  oldNames: Readonly<Record<string, string>>,
+): void {
+  for (const [name, oldName] of Object.entries(oldNames)) {
+    Object.defineProperty(target, name, {
+      get(): unknown {
+        return this[oldName];
+      },
+    });
+  }
 }
 
 const WEB: Selector = {
@@ -69,7 +99,7 @@ export class Balancer {
   #published: Published | undefined;
   #dials: {
     readonly endMs: number;
-    readonly result: readonly [Dial, Replies];
+    readonly result: readonly [PortProbe, PortReplies];
   }[] = [];
   /** The live members in its snapshot; 0 before the first start. */
   #aliveBefore = 0;
@@ -87,7 +117,7 @@ export class Balancer {
     const engine = this.#agent?.engine;
     return Math.min(
       engine?.nextDeadlineMs() ?? Infinity,
-      engine?.nextDialMs ?? Infinity,
+      engine?.nextProbeMs ?? Infinity,
       ...this.#dials.map(({ endMs }) => endMs),
     );
   }
@@ -98,8 +128,8 @@ export class Balancer {
   }
 
   async startOrStop(nowMs: number): Promise<void> {
-    const { ViewEngine, ServersMemory, expectedMembers } = this.#views;
-    const census = this.#agent?.engine.census;
+    const { ViewEngine, ServerStore, expectedMembers } = this.#views;
+    const census = this.#agent?.engine.memberStates;
     const expect = expectedMembers(
       { alive: this.#aliveBefore, hasSeeds: true },
       RULES,
@@ -108,7 +138,7 @@ export class Balancer {
     // The file has the time of its writing by the real clock.
     const epochMs = Date.now() + (census ? -nowMs : -this.#stoppedMs);
     const wallMs = (ms: number) => epochMs + ms;
-    const memory = new ServersMemory({
+    const memory = new ServerStore({
       path: this.#serversPath,
       rules,
       wallMs,
@@ -141,7 +171,7 @@ export class Balancer {
   step(reports: readonly Report[], nowMs: number): void {
     if (this.#agent === undefined) return;
     const { engine, list } = this.#agent;
-    const canDial = "takeDials" in (engine as object);
+    const canDial = engine.takeProbes !== undefined;
     if (canDial) engine.handleSilence(this.#gossip.hearsNobody(nowMs), nowMs);
     if (reports.length > 0) {
       engine.handleMembers(
@@ -151,19 +181,21 @@ export class Balancer {
     }
     const ended = this.#dials.filter(({ endMs }) => endMs <= nowMs);
     this.#dials = this.#dials.filter(({ endMs }) => endMs > nowMs);
-    if (canDial) engine.handleDials(ended.map(({ result }) => result), nowMs);
+    if (canDial) {
+      engine.handleProbeResults(ended.map(({ result }) => result), nowMs);
+    }
     engine.handleTimeout(nowMs);
-    for (const dial of canDial ? engine.takeDials(nowMs) : []) {
+    for (const dial of canDial ? engine.takeProbes(nowMs) : []) {
       this.#dial(dial, nowMs);
     }
     this.#read(list.published);
   }
 
-  #dial(dial: Dial, nowMs: number): void {
+  #dial(dial: PortProbe, nowMs: number): void {
     const service = dial.service && this.#world.reply(dial.service);
     const gossip = dial.gossip && this.#world.reply(dial.gossip);
     const endMs = nowMs +
-      ((service ?? gossip) === "none" ? DIAL_TIMEOUT_MS : ROUND_TRIP_MS);
+      ((service ?? gossip) === "none" ? PORT_PROBE_TIMEOUT_MS : ROUND_TRIP_MS);
     this.#dials.push({ endMs, result: [dial, { service, gossip }] });
     this.dialCount++;
     if (service !== "accepted") return;
@@ -175,9 +207,13 @@ export class Balancer {
   #read(published: Published): void {
     if (published === this.#published || published.held?.by === "cold") return;
     this.#published = published;
-    const { withKept, withLastServers = withKept, trafficOf, offerAt } =
-      this.#views;
-    const active = trafficOf(withLastServers(published), offerAt(""))
+    const {
+      withRetained,
+      withLastServers = withRetained,
+      trafficOf,
+      servicePortAt,
+    } = this.#views;
+    const active = trafficOf(withLastServers(published), servicePortAt(""))
       .filter(({ state }) => state === "active");
     this.servers = active.map(({ member }) => member);
     for (const { member, obstacle } of active) {

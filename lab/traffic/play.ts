@@ -46,11 +46,11 @@ export async function play(
   const harm: Harm = { dead: 0, wrong: 0, sick: 0, short: 0, none: 0 };
   const endMs = endS * 1_000;
   for (let nowMs = 0; nowMs < endMs;) {
-    const hasNews = nowMs === 0 ||
+    const hasUpdate = nowMs === 0 ||
       nowMs >= Math.min(world.nextMs, gossip.nextMs);
-    if (hasNews) world.advanceTo(nowMs);
+    if (hasUpdate) world.advanceTo(nowMs);
     if (balancer.isOutOfStep) await balancer.startOrStop(nowMs);
-    balancer.step(hasNews ? gossip.observe(nowMs) : [], nowMs);
+    balancer.step(hasUpdate ? gossip.observe(nowMs) : [], nowMs);
     const nextMs = Math.max(
       nowMs + 1,
       Math.min(world.nextMs, gossip.nextMs, balancer.nextMs, endMs),

@@ -6,7 +6,7 @@
 
 import { Random } from "../../lib/kit/random.ts";
 import type { HostPort } from "../../lib/kit/address.ts";
-import type { Reply } from "../../lib/views/dials.ts";
+import type { PortReply } from "../../lib/views/dials.ts";
 
 export const GOSSIP_PORT = 7946;
 export const SERVICE_PORT = 8080;
@@ -239,7 +239,7 @@ export class World {
   }
 
   /** The result of a port probe by the balancer's agent. */
-  reply({ host, port }: HostPort): Reply {
+  reply({ host, port }: HostPort): PortReply {
     const owner = this.#owners.get(host);
     if (owner === undefined || this.hasCut(owner, "all")) return "none";
     if (port === GOSSIP_PORT) {

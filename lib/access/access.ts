@@ -17,23 +17,23 @@ import {
   type AccessControl,
   type Author,
   type Caller,
-  type Holder,
-  NO_RIGHTS,
+  NO_PERMISSIONS,
+  type Permissions,
   PROXY_PREFIX,
   type Refusal,
-  type Rights,
   type Scope,
+  type TokenHolder,
 } from "./rights.ts";
-import type { TokenBook, TokenEntry } from "./token_book.ts";
+import type { TokenEntry, TokenRegistry } from "./token_book.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { quoteText } from "../kit/quote.ts";
 import { shortText } from "../kit/short_text.ts";
 import { ipOfEndpoint } from "../kit/source.ts";
 import { wallMs } from "../net/clock.ts";
 import { RPC_METRICS, type RpcMetrics } from "../net/metrics.ts";
-import { ClientLines } from "../control/port/client_lines.ts";
+import { ClientLogLimiter } from "../control/port/client_lines.ts";
 import { UNIX_SCHEME } from "../net/endpoint.ts";
-import { TokenTurns } from "../control/port/token_turns.ts";
+import { AuthRateLimiter } from "../control/port/token_turns.ts";
 import {
   holderOf,
   holderWithoutToken,
@@ -45,7 +45,7 @@ import { RPC_LIMITS, type RpcLimits } from "../control/limits.ts";
 import type { RpcAccess } from "../control/port/answers.ts";
 import type { AgentLog } from "../log/log.ts";
 import { reachOfHost } from "./open_ports.ts";
-import { setupText, starting } from "../net/start_error.ts";
+import { runStartupStep, setupText } from "../net/start_error.ts";
 
 /**
  * The longest wait for an expiry before the wall clock is read again. A timer
@@ -56,7 +56,7 @@ const CLOCK_CHECK_MS = 60_000;
 const CHANGE_LENGTH_MAX = 256;
 
 /** The permissions of HTTP clients on other machines, if the agent has no tokens. */
-const READER: Rights = {
+const READ_ONLY: Permissions = {
   allows: (scope) => scope === "read" || scope === "stream",
 };
 
@@ -66,19 +66,19 @@ interface AccessSettings {
 }
 
 export class AgentAccess implements AccessControl, RpcAccess {
-  readonly turns: TokenTurns;
+  readonly turns: AuthRateLimiter;
 
   #settings: AccessSettings = { rpcAuth: "", tokensFile: "" };
   /**
    * It is created for the first tokens file and never replaced, because the
    * permissions of connected clients refer to it.
    */
-  #book: TokenBook | undefined;
+  #registry: TokenRegistry | undefined;
   /** The active tokens, kept to detect a change. */
   #entries: readonly TokenEntry[] = [];
   readonly #log: AgentLog;
   readonly #counts: RpcMetrics;
-  readonly #lines: ClientLines;
+  readonly #lines: ClientLogLimiter;
   readonly #listeners = new Set<() => void>();
   #expiry: ReturnType<typeof setTimeout> | undefined;
 
@@ -94,7 +94,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     limits: RpcLimits = RPC_LIMITS,
   ): Promise<AgentAccess> {
     const access = new AgentAccess(log, metrics, limits);
-    const replace = await starting(
+    const replace = await runStartupStep(
       "tokensFile",
       setupText(""),
       () => access.read(settings),
@@ -104,10 +104,10 @@ export class AgentAccess implements AccessControl, RpcAccess {
   }
 
   private constructor(log: AgentLog, metrics: Metrics, limits: RpcLimits) {
-    this.turns = new TokenTurns(limits);
+    this.turns = new AuthRateLimiter(limits);
     this.#log = log;
     this.#counts = metrics.of(RPC_METRICS);
-    this.#lines = new ClientLines(log, this.#counts.unloggedLines, limits);
+    this.#lines = new ClientLogLimiter(log, this.#counts.unloggedLines, limits);
   }
 
   get authKey(): string {
@@ -115,8 +115,8 @@ export class AgentAccess implements AccessControl, RpcAccess {
   }
 
   /** The tokens of the tokens file; `undefined` if no file is configured. */
-  get tokens(): TokenBook | undefined {
-    return this.#settings.tokensFile === "" ? undefined : this.#book;
+  get tokens(): TokenRegistry | undefined {
+    return this.#settings.tokensFile === "" ? undefined : this.#registry;
   }
 
   /**
@@ -132,19 +132,19 @@ export class AgentAccess implements AccessControl, RpcAccess {
     if (tokensFile !== "") {
       const { readTokensFile } = await import("./access_file.ts");
       entries = await readTokensFile(tokensFile);
-      const { TokenBook } = await import("./token_book.ts");
-      this.#book ??= new TokenBook(wallMs);
+      const { TokenRegistry } = await import("./token_book.ts");
+      this.#registry ??= new TokenRegistry(wallMs);
     }
     return () => {
       const before = JSON.stringify(this.#entries);
       this.#settings = settings;
       this.#entries = entries;
-      this.#book?.replace(entries);
+      this.#registry?.replace(entries);
       if (tokensFile !== "") {
         const text = `agent: Using ${entries.length} tokens of ${tokensFile}`;
         this.#log.log("INFO", text);
       }
-      this.#onRightsLost();
+      this.#onPermissionsLost();
       return JSON.stringify(entries) !== before;
     };
   }
@@ -171,7 +171,10 @@ export class AgentAccess implements AccessControl, RpcAccess {
 
   refuse(author: Author, what: string): void {
     this.#counts.denials.add();
-    this.#lines.complain("WARN", `${changeText(author, what)} result=refused`);
+    this.#lines.logProblem(
+      "WARN",
+      `${changeText(author, what)} result=refused`,
+    );
   }
 
   subscribe(listener: () => void): () => void {
@@ -185,15 +188,18 @@ export class AgentAccess implements AccessControl, RpcAccess {
     this.#lines.close();
   }
 
-  #holderWithoutToken(isLocal: boolean): Holder {
-    const { rights = NO_RIGHTS } = holderWithoutToken(this) ?? {};
+  #holderWithoutToken(isLocal: boolean): TokenHolder {
+    const { rights = NO_PERMISSIONS } = holderWithoutToken(this) ?? {};
     if (isLocal) return { name: NO_TOKEN, rights };
-    const current = () => isOpenToAll(this) ? READER : rights;
+    const current = () => isOpenToAll(this) ? READ_ONLY : rights;
     const allows = (scope: Scope) => current().allows(scope);
     return { name: NO_TOKEN, rights: { allows } };
   }
 
-  #holderWhenAllowed(token: string, from: string): Promise<Holder | Refusal> {
+  #holderWhenAllowed(
+    token: string,
+    from: string,
+  ): Promise<TokenHolder | Refusal> {
     // All clients of a proxy share the budget of the proxy's own address.
     const source = sourceOf(from.replace(PROXY_PREFIX, ""));
     return new Promise((resolve) => {
@@ -207,18 +213,18 @@ export class AgentAccess implements AccessControl, RpcAccess {
     });
   }
 
-  #compare(token: string, from: string, source: string): Holder | Refusal {
+  #compare(token: string, from: string, source: string): TokenHolder | Refusal {
     const found = holderOf(token, this);
     if (typeof found !== "string") return found;
     this.#counts.wrongTokens.add();
     this.turns.onWrong(source);
     const what = found === "expired" ? "Expired" : "Wrong";
-    this.#lines.complain("WARN", `agent.access: ${what} token of ${from}`);
+    this.#lines.logProblem("WARN", `agent.access: ${what} token of ${from}`);
     return { refused: found };
   }
 
   /** Notifies the subscribers now, and again when the next token expires. */
-  #onRightsLost(): void {
+  #onPermissionsLost(): void {
     for (const listener of this.#listeners) listener();
     this.#awaitExpiry();
   }
@@ -231,7 +237,8 @@ export class AgentAccess implements AccessControl, RpcAccess {
     const expiresMs = this.tokens?.nextExpiryMs ?? Infinity;
     const waitMs = Math.min(expiresMs - wallMs(), CLOCK_CHECK_MS);
     this.#expiry = setTimeout(
-      () => wallMs() < expiresMs ? this.#awaitExpiry() : this.#onRightsLost(),
+      () =>
+        wallMs() < expiresMs ? this.#awaitExpiry() : this.#onPermissionsLost(),
       Math.max(0, waitMs),
     );
   }

@@ -20,17 +20,17 @@ import { ANONYMOUS, type TokenEntry } from "./token_book.ts";
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import {
   isMap,
+  jsonErrorAt,
   type JsonRead,
-  mistakeAt,
   readJson,
   refuseRepeats,
 } from "../kit/json_reader.ts";
 import { renderJson } from "../kit/json_writer.ts";
 import { nearest } from "../kit/nearest.ts";
 import { quoteText } from "../kit/quote.ts";
-import { TextMistake } from "../kit/saved_text.ts";
+import { TextSyntaxError } from "../kit/saved_text.ts";
 import { replaceFile } from "../net/disk/atomic_file.ts";
-import { readSaved } from "../net/disk/read_saved.ts";
+import { readUserFile } from "../net/disk/read_saved.ts";
 import { refuseNewer } from "../net/disk/stored_format.ts";
 import { fileErrorText } from "../net/system_error.ts";
 
@@ -61,11 +61,11 @@ const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/;
  */
 export async function readTokensFile(path: string): Promise<TokenEntry[]> {
   try {
-    const text = await readSaved(path, { bytesMax: FILE_BYTES_MAX });
+    const text = await readUserFile(path, { bytesMax: FILE_BYTES_MAX });
     refuseNewer(path, text);
     return decodeTokens(text);
   } catch (cause) {
-    const reason = cause instanceof TextMistake
+    const reason = cause instanceof TextSyntaxError
       ? cause.textIn(path)
       : (cause as Error).message;
     throw new Error(`Failed to read tokens file: ${reason}`, {
@@ -121,7 +121,7 @@ function refuseUnreadable(count: number, contents: Uint8Array): void {
   decodeTokens(utf8Text(contents));
 }
 
-class TokenMistake extends Error {
+class InvalidTokenError extends Error {
   /** `key` is the JSON key that caused the error, or empty if no single key did. */
   constructor(message: string, readonly key = "") {
     super(message);
@@ -131,7 +131,7 @@ class TokenMistake extends Error {
 /**
  * Parses the text of a tokens file.
  *
- * @throws {TextMistake} if the text is not JSON, or a token is invalid
+ * @throws {TextSyntaxError} if the text is not JSON, or a token is invalid
  */
 export function decodeTokens(text: string): TokenEntry[] {
   const document = readJson(text);
@@ -140,12 +140,12 @@ export function decodeTokens(text: string): TokenEntry[] {
   if (!Array.isArray(list)) {
     const form =
       "begin with [ and put each token into { }; `serf token` does so";
-    throw mistakeAt(document, [], "not a list of tokens: [{...}, ...]", form);
+    throw jsonErrorAt(document, [], "not a list of tokens: [{...}, ...]", form);
   }
   if (list.length > TOKENS_MAX) {
     const message = `${list.length} tokens, at most ${TOKENS_MAX}`;
     const remedy = "remove those from here on";
-    throw mistakeAt(document, [TOKENS_MAX], message, remedy);
+    throw jsonErrorAt(document, [TOKENS_MAX], message, remedy);
   }
   const seen = new Set<string>();
   return list.map((item: JsonRead, index) => {
@@ -153,16 +153,18 @@ export function decodeTokens(text: string): TokenEntry[] {
       const entry = decodeToken(item);
       for (const part of [entry.name, entry.digest?.toHex()]) {
         if (part === undefined) continue;
-        if (seen.has(part)) throw new TokenMistake(`${part} is there twice`);
+        if (seen.has(part)) {
+          throw new InvalidTokenError(`${part} is there twice`);
+        }
         seen.add(part);
       }
       return entry;
     } catch (error) {
       const { message } = error as Error;
       // Any other error comes from `checkScopePattern`.
-      const key = error instanceof TokenMistake ? error.key : "allow";
+      const key = error instanceof InvalidTokenError ? error.key : "allow";
       const path = [index, key];
-      throw mistakeAt(document, path, `token ${index + 1}: ${message}`, "");
+      throw jsonErrorAt(document, path, `token ${index + 1}: ${message}`, "");
     }
   });
 }
@@ -188,25 +190,27 @@ export function timeText(ms: number): string {
  */
 export function checkTokenName(name: string): void {
   if (NAME.test(name) && name !== RESERVED_NAME) return;
-  throw new TokenMistake(
+  throw new InvalidTokenError(
     `the name ${quoteText(name)} must have 1 to 64 letters, digits, '_', '-' ` +
       `and '.', begin with a letter or digit, and not be ${RESERVED_NAME}`,
   );
 }
 
 function decodeToken(item: JsonRead): TokenEntry {
-  if (!isMap(item)) throw new TokenMistake("not an object");
+  if (!isMap(item)) throw new InvalidTokenError("not an object");
   for (const key of item.keys()) {
     if (KEYS.includes(key)) continue;
-    const meant = nearest(key, KEYS);
-    throw new TokenMistake(
+    const suggestion = nearest(key, KEYS);
+    throw new InvalidTokenError(
       `unknown key ${quoteText(key)}` +
-        (meant === undefined ? "" : `; did you mean '${meant}'?`),
+        (suggestion === undefined ? "" : `; did you mean '${suggestion}'?`),
       key,
     );
   }
   const name = item.get("name");
-  if (typeof name !== "string") throw new TokenMistake("'name' is missing");
+  if (typeof name !== "string") {
+    throw new InvalidTokenError("'name' is missing");
+  }
   checkTokenName(name);
   return {
     name,
@@ -225,7 +229,7 @@ function decodeDigest(
   if (!isAnonymous && typeof value === "string" && SHA256.test(value)) {
     return Uint8Array.fromHex(value);
   }
-  throw new TokenMistake(
+  throw new InvalidTokenError(
     isAnonymous
       ? `'${ANONYMOUS}' is for clients without a token, so it has no 'sha256'`
       : "'sha256' must be the hash of the token, 64 hexadecimal digits",
@@ -235,14 +239,14 @@ function decodeDigest(
 
 function decodeAllow(value: JsonRead | undefined): string[] {
   if (!Array.isArray(value)) {
-    throw new TokenMistake(
+    throw new InvalidTokenError(
       "'allow' must be a list of scopes: [\"read\"]",
       "allow",
     );
   }
   return value.map((pattern: JsonRead) => {
     if (typeof pattern !== "string") {
-      throw new TokenMistake("a scope in 'allow' is not a text", "allow");
+      throw new InvalidTokenError("a scope in 'allow' is not a text", "allow");
     }
     checkScopePattern(pattern);
     return pattern;
@@ -257,7 +261,7 @@ function decodeTime(value: JsonRead | undefined): number {
     // moves into March.
     if (!Number.isNaN(ms) && timeText(ms) === value) return ms;
   }
-  throw new TokenMistake(
+  throw new InvalidTokenError(
     "'expires' must be a time in UTC, such as \"2027-01-31T00:00:00Z\"",
     "expires",
   );

@@ -10,7 +10,7 @@
  *     TOKEN=k3y notify                     ...
  */
 
-import type { Rights } from "./rights.ts";
+import type { Permissions } from "./rights.ts";
 
 /**
  * Splits a command line into the program, if it begins with one, and the
@@ -18,12 +18,12 @@ import type { Rights } from "./rights.ts";
  */
 const COMMAND = /^\s*(?:([\w./+-]+)(?=\s|$))?\s*(.*)$/s;
 /** Matches the names of metrics that end in a command line. */
-const MEASURED = /^agent\.invoke\.(.*)$/s;
+const HANDLER_METRIC = /^agent\.invoke\.(.*)$/s;
 
 type Sections = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** A command line as this caller may see it. */
-export function shownCommand(commandLine: string, rights: Rights): string {
+export function shownCommand(commandLine: string, rights: Permissions): string {
   return rights.allows("admin") ? commandLine : publicCommand(commandLine);
 }
 
@@ -32,25 +32,25 @@ function publicCommand(commandLine: string): string {
   return rest === "" ? program : `${program} ...`.trimStart();
 }
 
-export function shownMetricName(name: string, rights: Rights): string {
+export function shownMetricName(name: string, rights: Permissions): string {
   return rights.allows("admin") ? name : publicMetricName(name);
 }
 
 /** The metric name with any command arguments hidden, so that any client may see it. */
 export function publicMetricName(name: string): string {
-  const [, commandLine] = MEASURED.exec(name) ?? [];
+  const [, commandLine] = HANDLER_METRIC.exec(name) ?? [];
   return commandLine === undefined
     ? name
     : `agent.invoke.${publicCommand(commandLine)}`;
 }
 
-export function shownCommandSeed(seed: string, rights: Rights): string {
+export function shownCommandSeed(seed: string, rights: Permissions): string {
   return seed.startsWith("exec:")
     ? `exec:${shownCommand(seed.slice(5), rights)}`
     : seed;
 }
 
-export function shownStats(stats: Sections, rights: Rights): Sections {
+export function shownStats(stats: Sections, rights: Permissions): Sections {
   const handlers = stats.get("event_handlers");
   if (handlers === undefined) return stats;
   const shown = [...handlers].map(([event, commandLine]) =>

@@ -27,9 +27,9 @@ import {
 } from "./keyring_file.ts";
 import type { AgentLog } from "../log/log.ts";
 import {
+  runStartupStep,
   SettingError,
   setupText,
-  starting,
   startText,
 } from "../net/start_error.ts";
 
@@ -58,13 +58,13 @@ export async function openKeyring(
 ): Promise<Keyring | undefined> {
   const { encryptKey, keyringFile } = settings;
   if (keyringFile === "") {
-    return encryptKey && await starting(
+    return encryptKey && await runStartupStep(
       "encryptKey",
       startText("Failed to create memberlist: "),
       () => makeKeyring([encryptKey]),
     );
   }
-  const keys = await starting("keyringFile", setupText(""), () => {
+  const keys = await runStartupStep("keyringFile", setupText(""), () => {
     if (encryptKey === undefined) return readKeyringFile(keyringFile);
     throw new SettingError(
       "Encryption key not allowed while using a keyring",
@@ -74,7 +74,7 @@ export async function openKeyring(
       },
     );
   });
-  const keyring = await starting(
+  const keyring = await runStartupStep(
     "keyringFile",
     setupText("Failed to restore keyring: "),
     () => makeKeyring(keys),

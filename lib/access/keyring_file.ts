@@ -14,17 +14,17 @@ import { decodeBase64 } from "../kit/base64.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 import {
   type JsonDocument,
+  jsonErrorAt,
   type JsonRead,
-  mistakeAt,
   readJson,
   wrongTypeText,
 } from "../kit/json_reader.ts";
 import { renderJson } from "../kit/json_writer.ts";
-import { inOneLine, TextMistake } from "../kit/saved_text.ts";
+import { inOneLine, TextSyntaxError } from "../kit/saved_text.ts";
 import { replaceFile, writeAll } from "../net/disk/atomic_file.ts";
 import { inheritOwner } from "../net/disk/path_info.ts";
-import { folderOf } from "../net/disk/paths.ts";
-import { readSaved } from "../net/disk/read_saved.ts";
+import { directoryOf } from "../net/disk/paths.ts";
+import { readUserFile } from "../net/disk/read_saved.ts";
 import { usingFile } from "../net/system_error.ts";
 import { checkKeySize } from "../wire/seal_size.ts";
 
@@ -48,11 +48,11 @@ export async function readKeyringFile(path: string): Promise<Uint8Array[]> {
   await usingFile("stat", path, () => Deno.stat(path), KeyringFileError);
   try {
     return decodeKeyringFile(
-      await readSaved(path, { bytesMax: FILE_BYTES_MAX }),
+      await readUserFile(path, { bytesMax: FILE_BYTES_MAX }),
     );
   } catch (cause) {
     throw new KeyringFileError(
-      cause instanceof TextMistake
+      cause instanceof TextSyntaxError
         ? cause.textIn(path)
         : `Failed to read keyring file: ${(cause as Error).message}`,
       { cause },
@@ -98,7 +98,7 @@ export async function createKeyringFile(
     const options = { write: true, createNew: true, mode: MODE };
     using file = await Deno.open(path, options);
     await writeAll(file, encodeKeyringFile(keys));
-    const { uid, gid } = await Deno.stat(folderOf(path));
+    const { uid, gid } = await Deno.stat(directoryOf(path));
     // This fails unless we are root, but then the file already has the correct owner.
     await Deno.chown(path, uid, gid).catch(() => {});
   }, KeyringFileError);
@@ -135,7 +135,7 @@ export function encodeKeyringFile(keys: readonly Uint8Array[]): Uint8Array {
  * Parses the text of a keyring file.
  *
  * @returns at least one key
- * @throws {TextMistake} with the same message as HashiCorp's agent
+ * @throws {TextSyntaxError} with the same message as HashiCorp's agent
  */
 export function decodeKeyringFile(text: string): Uint8Array[] {
   const document = readList(text);
@@ -147,7 +147,7 @@ export function decodeKeyringFile(text: string): Uint8Array[] {
         return step(item, i);
       } catch (error) {
         const { message } = error as Error;
-        throw mistakeAt(document, [i], what + message, remedyOf(item));
+        throw jsonErrorAt(document, [i], what + message, remedyOf(item));
       }
     });
   const keys = each("Failed to decode key from keyring: ", (item) => {
@@ -157,13 +157,13 @@ export function decodeKeyringFile(text: string): Uint8Array[] {
     checkKeySize(keys[i] as Uint8Array, i === 0);
   });
   if (keys.length > 0) return keys;
-  throw new TextMistake("Keyring file contains no keys", 1, 1, LIST);
+  throw new TextSyntaxError("Keyring file contains no keys", 1, 1, LIST);
 }
 
 /**
  * Parses the JSON of a keyring file.
  *
- * @throws {TextMistake} unless it is a list of strings, or `null`
+ * @throws {TextSyntaxError} unless it is a list of strings, or `null`
  */
 function readList(text: string): JsonDocument {
   const failed = "Failed to decode keyring file: ";
@@ -172,19 +172,19 @@ function readList(text: string): JsonDocument {
     const { value } = document;
     if (value === null) return document;
     if (!Array.isArray(value)) {
-      throw mistakeAt(document, [], wrongTypeText(value, "[]string"), LIST);
+      throw jsonErrorAt(document, [], wrongTypeText(value, "[]string"), LIST);
     }
     const wrong = value.findIndex((item) =>
       item !== null && typeof item !== "string"
     );
     if (wrong < 0) return document;
     const reason = wrongTypeText(value[wrong] as JsonRead, "string");
-    throw mistakeAt(document, [wrong], reason, KEY);
+    throw jsonErrorAt(document, [wrong], reason, KEY);
   } catch (error) {
-    if (!(error instanceof TextMistake)) throw error;
+    if (!(error instanceof TextSyntaxError)) throw error;
     const { message, line, column, remedy } = error;
     const isKeyAlone = /^\s*[\w+/]{22,}={0,2}\s*$/.test(text);
-    throw new TextMistake(
+    throw new TextSyntaxError(
       failed + message,
       line,
       column,

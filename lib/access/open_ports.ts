@@ -41,7 +41,7 @@ const REACH_TEXTS = {
 export type Reach = keyof typeof REACH_TEXTS;
 
 /** Describes an RPC port. `tokens` describes its tokens, and is empty if it has none. */
-export async function controlPort(
+export async function describeRpcPort(
   name: string,
   title: string,
   address: string,
@@ -75,7 +75,7 @@ export function portRows(
 }
 
 /** Whether other machines can connect. */
-export function isBeyond(reach: Reach): boolean {
+export function isExposed(reach: Reach): boolean {
   return reach === "one address" || reach === "all addresses";
 }
 

@@ -27,7 +27,7 @@ export type Scope =
   | `rollout:${string}`
   | `tags:${string}`;
 
-export interface Rights {
+export interface Permissions {
   /**
    * Whether a request with this scope is allowed now. Streams must check again
    * when `AccessControl.subscribe` reports a change.
@@ -41,17 +41,17 @@ export interface Rights {
 }
 
 /** The permissions of `rpc_auth`, which allow everything. */
-export const ALL_RIGHTS: Rights = { allows: () => true };
-export const NO_RIGHTS: Rights = { allows: () => false };
+export const ALL_PERMISSIONS: Permissions = { allows: () => true };
+export const NO_PERMISSIONS: Permissions = { allows: () => false };
 
 /** A client as its token identifies it. */
-export interface Holder {
+export interface TokenHolder {
   /** The name of the token; `-` for a client without one. */
   readonly name: string;
-  readonly rights: Rights;
+  readonly rights: Permissions;
 }
 
-export interface Caller extends Holder {
+export interface Caller extends TokenHolder {
   /** `ip:port`, or `unix:///path` for a Unix socket. */
   readonly from: string;
   /** Whether the request came from this machine: loopback or a Unix socket. */

@@ -70,12 +70,12 @@ export function checkScopePattern(pattern: string): void {
     throw new SyntaxError(`the scope '${kind}' has no name: '${pattern}'`);
   }
   const known = [...plain, ...NAMED_KINDS.map((each) => `${each}:*`)];
-  const meant = nearest(pattern, known);
+  const suggestion = nearest(pattern, known);
   throw new SyntaxError(
     `unknown scope '${pattern}'; ` +
-      (meant === undefined
+      (suggestion === undefined
         ? `there are ${known.join(", ")}`
-        : `did you mean '${meant}'?`),
+        : `did you mean '${suggestion}'?`),
   );
 }
 

@@ -10,7 +10,7 @@
  */
 
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import type { Holder, Rights, Scope } from "./rights.ts";
+import type { Permissions, Scope, TokenHolder } from "./rights.ts";
 import { coversScope } from "./scope_patterns.ts";
 
 /** The name of the entry for clients without a token. */
@@ -39,7 +39,7 @@ export function digestOf(token: string): Uint8Array {
   return createHash("sha256").update(token).digest();
 }
 
-export class TokenBook {
+export class TokenRegistry {
   /**
    * The entries by their hash in hexadecimal. `ANONYMOUS` has the empty key.
    */
@@ -57,8 +57,8 @@ export class TokenBook {
   }
 
   /** The permissions of clients without a token; `undefined` if they have none. */
-  get anonymous(): Rights | undefined {
-    return this.#isValid("") ? this.#rightsOf("") : undefined;
+  get anonymous(): Permissions | undefined {
+    return this.#isValid("") ? this.#permissionsOf("") : undefined;
   }
 
   replace(entries: readonly TokenEntry[]): void {
@@ -71,7 +71,7 @@ export class TokenBook {
    * Finds the holder of a token. Its running time reveals nothing about the
    * stored hashes.
    */
-  find(token: string): Holder | "expired" | "wrong" {
+  find(token: string): TokenHolder | "expired" | "wrong" {
     const wanted = digestOf(token);
     // `filter` compares all entries, while `find` would stop at a match.
     const [found] = [...this.#entries.values()].filter(({ digest }) =>
@@ -80,10 +80,10 @@ export class TokenBook {
     if (found === undefined) return "wrong";
     const id = idOf(found.digest);
     if (!this.#isValid(id)) return "expired";
-    return { name: found.name, rights: this.#rightsOf(id) };
+    return { name: found.name, rights: this.#permissionsOf(id) };
   }
 
-  #rightsOf(id: string): Rights {
+  #permissionsOf(id: string): Permissions {
     const endOf = () =>
       this.#isValid(id)
         ? undefined

@@ -71,17 +71,17 @@ export class AgentEvents {
   }
 
   handle(event: SerfEvent): void {
-    const isTaken = event.type === "query" && this.#takes(event);
-    if (isTaken && isQuiet(event.name)) return;
+    const isForPart = event.type === "query" && this.#enqueueForPart(event);
+    if (isForPart && isQuiet(event.name)) return;
     // Commands send many queries to parts, and each part logs what it does in response.
     this.#agent.log(
-      isTaken ? "DEBUG" : "INFO",
+      isForPart ? "DEBUG" : "INFO",
       `agent: Received event: ${eventText(event)}`,
     );
     const { exchange, handlers, journal } = this.#agent;
-    if (!isTaken && !exchange?.takes(event)) handlers.handle(event);
+    if (!isForPart && !exchange?.interceptEvent(event)) handlers.handle(event);
     journal.addEvent(event);
-    for (const line of this.#addresses.see(event)) {
+    for (const line of this.#addresses.handleEvent(event)) {
       this.#agent.log("WARN", `agent: ${line}`);
     }
     for (const listener of this.#listeners) listener(event);
@@ -92,7 +92,7 @@ export class AgentEvents {
    *
    * @returns whether there is such a part; handlers then do not see the query
    */
-  #takes(query: QueryEvent): boolean {
+  #enqueueForPart(query: QueryEvent): boolean {
     const { name } = query;
     const source = this.#parts.answererFor(name);
     if (source === undefined) return false;

@@ -17,7 +17,7 @@ import type { Keyring } from "../wire/keyring.ts";
 import type { AgentContext } from "../parts/context.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineProblems, fixedTags } from "./config/engine_config.ts";
-import { checkRoomForDrain, OwnDrain } from "./tags/own_drain.ts";
+import { checkDrainTagFits, OwnDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { OpenParts } from "./open_parts.ts";
 import { openKeyring, readKeyRecord } from "../access/keyring.ts";
@@ -79,7 +79,7 @@ export async function openFiles(
   const ownsTags = settings.tagsFile !== "" &&
     await locks.claim(settings.tagsFile) === undefined;
   const tagsFile = ownsTags ? settings.tagsFile : "";
-  await checkRoomForDrain(
+  await checkDrainTagFits(
     { ...settings, tagsFile },
     new Map([...configured, ...fixed]),
   );

@@ -1,6 +1,6 @@
 /** The interface from an agent to the process in which it runs. See `running_process.ts`. */
 
-import type { Rights } from "../access/rights.ts";
+import type { Permissions } from "../access/rights.ts";
 import {
   RpcErrorText,
   type RpcMetricsReport,
@@ -18,7 +18,7 @@ export interface AgentProcess {
   /** The warnings about the settings in effect, as of the last start or reload. */
   readonly warnings: readonly string[];
   /** The metrics of the last minute. Names that the caller has no permission to see are masked. */
-  recentMetrics(rights?: Rights): RpcMetricsReport;
+  recentMetrics(rights?: Permissions): RpcMetricsReport;
   /** The state of each seed; `undefined` until the agent begins to join. */
   reportSeeds(): Promise<RpcSeedsReport | undefined>;
   /**

@@ -11,7 +11,7 @@
  * loadKeyringFile), `serf.go` (Create).
  */
 
-import { folderOf } from "../net/disk/paths.ts";
+import { directoryOf } from "../net/disk/paths.ts";
 import { metaOf } from "../serf/member/tags.ts";
 import { decodeBase64 } from "../kit/base64.ts";
 import type { LogLevel } from "../kit/log.ts";
@@ -38,19 +38,23 @@ import {
   SETTINGS,
   type SettingsLayer,
 } from "./config/table.ts";
-import { checkFilesApart } from "./config/shared_files.ts";
-import { checkControlPort } from "../control/control_port.ts";
-import { isOfPartThatIsOff, mistakesIn, partsOf } from "./config/parts.ts";
+import { checkPathConflicts } from "./config/shared_files.ts";
+import { checkRpcPort } from "../control/control_port.ts";
+import {
+  belongsToDisabledPart,
+  partsOf,
+  validationErrorsOf,
+} from "./config/parts.ts";
 import { openKeyring } from "../access/keyring.ts";
-import { checkRoomForDrain } from "./tags/own_drain.ts";
+import { checkDrainTagFits } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { AgentLog } from "../log/log.ts";
 import {
   AgentStartError,
   bindText,
   type ConfigError,
+  runStartupStep,
   SettingError,
-  starting,
   startText,
 } from "../net/start_error.ts";
 import { allWarnings } from "./warnings.ts";
@@ -58,7 +62,7 @@ import { allWarnings } from "./warnings.ts";
 /** The maximum number of errors listed. A file that is not a configuration may have thousands. */
 const PROBLEMS_MAX = 40;
 
-export interface CheckReport {
+export interface ConfigCheckReport {
   /** Errors that a start would fail with, as it would print them. */
   readonly problems: readonly string[];
   /** The messages that a start would print, the warnings, and notes on ignored settings. */
@@ -69,19 +73,19 @@ export interface CheckReport {
 }
 
 export async function checkConfiguration(
-  { paths, localConfig, flags, flagMistakes, world }: GivenSources,
-): Promise<CheckReport> {
+  { paths, localConfig, flags, flagErrors, world }: GivenSources,
+): Promise<ConfigCheckReport> {
   const notes: string[] = [];
-  const mistakes: SettingError[] = [...flagMistakes];
+  const errors: SettingError[] = [...flagErrors];
   const layers: SettingsLayer[] = [];
   let isUnreadable = false;
   for await (const file of configFiles(paths, { localConfig })) {
     layers.push(file.layer);
-    if (file.error !== undefined) mistakes.push(file.error);
+    if (file.error !== undefined) errors.push(file.error);
     isUnreadable ||= file.isUnreadable;
   }
   layers.push(flags);
-  mistakes.push(...lostGuards(layers));
+  errors.push(...lostGuards(layers));
   const noted = { ...world, say: (message: string) => notes.push(message) };
   const found: SettingError[] = [];
   const add = (error: SettingError) => {
@@ -91,7 +95,7 @@ export async function checkConfiguration(
   const settled = await resolveSettings(merged, noted, add);
   if (settled !== undefined) {
     try {
-      await checkFilesApart(settled, paths, layers);
+      await checkPathConflicts(settled, paths, layers);
     } catch (error) {
       add(error as ConfigError);
     }
@@ -102,16 +106,19 @@ export async function checkConfiguration(
       if (level === "WARN") logged.push(text.replace(/^agent: /, ""));
     },
   };
-  found.push(...engineProblems(merged), ...await outsideProblems(merged, log));
-  mistakes.push(
+  found.push(
+    ...engineProblems(merged),
+    ...await environmentProblems(merged, log),
+  );
+  errors.push(
     ...(isUnreadable
       ? found.filter((error) => isCertain(error, merged, layers))
       : found),
   );
-  const problems = mistakes.slice(0, PROBLEMS_MAX)
+  const problems = errors.slice(0, PROBLEMS_MAX)
     .map((error) => explainError(error, layers));
-  if (mistakes.length > PROBLEMS_MAX) {
-    problems.push(`There are ${mistakes.length - PROBLEMS_MAX} more mistakes`);
+  if (errors.length > PROBLEMS_MAX) {
+    problems.push(`There are ${errors.length - PROBLEMS_MAX} more mistakes`);
   }
   const warn = (warnings: readonly string[]) =>
     warnings.map((warning) => `Warning: ${warning}`);
@@ -123,7 +130,7 @@ export async function checkConfiguration(
     };
   }
   notes.push(
-    ...warn([...logged, ...await missingFolders(merged)]),
+    ...warn([...logged, ...await missingDirectories(merged)]),
     ...warn(await allWarnings(merged, layers)),
   );
   for (const { name, key, isIgnored, effect } of SETTINGS) {
@@ -151,7 +158,7 @@ function isCertain(
   if (setting === undefined || originsOf(setting.name, layers).length === 0) {
     return false;
   }
-  return !isOfPartThatIsOff(setting.name, merged);
+  return !belongsToDisabledPart(setting.name, merged);
 }
 
 /**
@@ -159,7 +166,7 @@ function isCertain(
  *
  * @param log gets the warnings that a start would log
  */
-export async function outsideProblems(
+export async function environmentProblems(
   merged: MergedSettings,
   log: Pick<AgentLog, "log"> = { log() {} },
 ): Promise<readonly SettingError[]> {
@@ -170,24 +177,26 @@ export async function outsideProblems(
     const isKnown = problems.some(({ message }) => message === error.message);
     if (!isKnown) problems.push(error);
   };
-  await starting("tagsFile", startText(""), async () => {
+  await runStartupStep("tagsFile", startText(""), async () => {
     const own = await openTags(merged, log);
     const tags = new Map([...own, ...fixedTags(merged)]);
     if (own !== merged.tags) metaOf(tags, merged.protocolVersion);
-    await checkRoomForDrain(merged, tags);
+    await checkDrainTagFits(merged, tags);
   }).catch(add);
   await openKeyring({ ...merged, encryptKey: keyOf(merged) }, { log() {} })
     .catch(add);
-  await starting("bind", bindText(""), async () => {
+  await runStartupStep("bind", bindText(""), async () => {
     const { bind, interfaceName } = merged;
     // `resolveSettings` has already reported an invalid address or interface.
     const at = await resolveBindAddress(bind, DEFAULT_BIND_PORT)
       .catch(() => undefined);
     if (at !== undefined && interfaceName === "") checkBind(at);
   }).catch(add);
-  await checkControlPort(merged.rpcAddr).catch(add);
+  await checkRpcPort(merged.rpcAddr).catch(add);
   for (const part of await partsOf(merged, { areReadFirst: false })) {
-    for await (const mistake of mistakesIn(part, merged)) add(mistake);
+    for await (const validationError of validationErrorsOf(part, merged)) {
+      add(validationError);
+    }
   }
   await checkSeedFiles(merged, log).catch(add);
   return problems;
@@ -205,7 +214,7 @@ async function checkSeedFiles(
 ): Promise<void> {
   const isFile = (seed: string) => schemeOf(seed) === "file";
   if (![...startJoin, ...retryJoin].some(isFile)) return;
-  const { askSeed } = await import("./providers/ask.ts");
+  const { resolveProviderSeed } = await import("./providers/ask.ts");
   const { signal } = new AbortController();
   const warnings: string[] = [];
   const failureOf = async (seed: string): Promise<string | undefined> => {
@@ -214,7 +223,7 @@ async function checkSeedFiles(
     const warn = (text: string) => {
       warnings.push(`Seeds ${from}: ${text}`);
     };
-    return await askSeed(seed, { defaultPort: 0, signal, warn })
+    return await resolveProviderSeed(seed, { defaultPort: 0, signal, warn })
       .then(() => undefined, ({ message }) => `No seeds ${from}: ${message}`);
   };
   const atStart = await Promise.all(startJoin.map(failureOf));
@@ -239,7 +248,7 @@ function keyOf({ encryptKey }: MergedSettings): Uint8Array | undefined {
 }
 
 /** Warns of missing directories that a service manager usually creates just before the start. */
-async function missingFolders(merged: MergedSettings): Promise<string[]> {
+async function missingDirectories(merged: MergedSettings): Promise<string[]> {
   const files = [
     ...SETTINGS.filter(({ lock }) => lock?.kind === "file"),
     ...SETTINGS.filter(({ name }) => name === "tagsFile"),
@@ -248,12 +257,12 @@ async function missingFolders(merged: MergedSettings): Promise<string[]> {
   const needed = new Map<string, string[]>();
   for (const { name, label } of files) {
     const path = String(merged[name]).replace(UNIX_SCHEME, "");
-    const folder = folderOf(path);
-    if (!isMadeByService(path) || !await isMissing(folder)) continue;
-    needed.set(folder, [...needed.get(folder) ?? [], label]);
+    const directory = directoryOf(path);
+    if (!isMadeByService(path) || !await isMissing(directory)) continue;
+    needed.set(directory, [...needed.get(directory) ?? [], label]);
   }
-  return [...needed].map(([folder, keys]) =>
-    `The directory ${folder} of '${keys.join("' and '")}' does not exist; ` +
+  return [...needed].map(([directory, keys]) =>
+    `The directory ${directory} of '${keys.join("' and '")}' does not exist; ` +
     "create it before the start, unless the service does (StateDirectory= of systemd)"
   );
 }

@@ -59,7 +59,7 @@ export class AgentConsole {
   }
 
   /** Prints an error. Like HashiCorp's agent, it uses standard output. */
-  complain(message: string): void {
+  sayError(message: string): void {
     this.#out("ERR", message, `==> ${message}\n`);
   }
 

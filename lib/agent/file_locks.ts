@@ -22,7 +22,7 @@ import {
   holderOf,
   isLockedDirectly,
   type Lock,
-  lockPathInFolder,
+  lockPathInDirectory,
   lockPathOfFile,
   type LockResult,
   takeLock,
@@ -37,7 +37,7 @@ const RELEASE_WAIT_MS = 2_000;
 const POLL_INTERVAL_MS = 50;
 /** Time between two checks that the agent still has its locks, ms. */
 const RENEW_EVERY_MS = 1_000;
-const FOLDER_MODE = 0o700;
+const DIRECTORY_MODE = 0o700;
 
 export class FileLocks implements FileClaims, AsyncDisposable {
   readonly #nodeName: string;
@@ -74,15 +74,15 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   async takeAll(): Promise<void> {
     const targets = await this.#exclusivePaths();
     for (const target of targets) {
-      const { setting, path, lockPath, isFolder } = target;
-      if (isFolder) {
+      const { setting, path, lockPath, isDirectory } = target;
+      if (isDirectory) {
         // If this fails, the part that opens the directory reports the reason.
-        await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE })
+        await Deno.mkdir(path, { recursive: true, mode: DIRECTORY_MODE })
           .catch(() => {});
       }
       const result = await this.#take(lockPath, lockPath, RELEASE_WAIT_MS);
       let holder = result.is === "held" ? result.holder : undefined;
-      if (!isFolder) holder ??= await legacyHolderOf(path);
+      if (!isDirectory) holder ??= await legacyHolderOf(path);
       if (holder !== undefined) {
         throw new AgentStartError(setupText(inUseText(path, holder)), {
           setting,
@@ -162,11 +162,11 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   async #renew(targets: readonly ExclusivePath[]): Promise<void> {
     while (await pause(RENEW_EVERY_MS, this.#released.signal)) {
       for (const target of targets) {
-        const { path, lockPath, isFolder } = target;
+        const { path, lockPath, isDirectory } = target;
         if (await this.#held.get(lockPath)?.isAt(lockPath)) continue;
-        if (isFolder) {
+        if (isDirectory) {
           // The directory may still exist. If it cannot be created, the failed lock is reported.
-          await Deno.mkdir(path, { mode: FOLDER_MODE }).catch(() => {});
+          await Deno.mkdir(path, { mode: DIRECTORY_MODE }).catch(() => {});
         }
         this.#report(target, await this.#take(lockPath, lockPath, 0));
       }
@@ -191,11 +191,11 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   #exclusivePaths(): Promise<readonly ExclusivePath[]> {
     const exclusive = this.#paths.filter(({ lock }) => lock.kind !== "shared");
     return Promise.all(exclusive.map(async ({ setting, path, lock }) => {
-      const isFolder = lock.kind === "folder";
-      const lockPath = isFolder
-        ? lockPathInFolder(path, lock.name)
+      const isDirectory = lock.kind === "folder";
+      const lockPath = isDirectory
+        ? lockPathInDirectory(path, lock.name)
         : await lockPathOfFile(path);
-      return { setting, path, lockPath, isFolder };
+      return { setting, path, lockPath, isDirectory };
     }));
   }
 }
@@ -222,7 +222,7 @@ interface ExclusivePath {
   readonly setting: string;
   readonly path: string;
   readonly lockPath: string;
-  readonly isFolder: boolean;
+  readonly isDirectory: boolean;
 }
 
 /**

@@ -24,7 +24,7 @@ import { formatEndpoint } from "../kit/address.ts";
 import { formatDuration } from "../kit/duration.ts";
 import { type Pause, pause } from "../net/clock.ts";
 import { retryWhileRefused } from "../net/retry_refused.ts";
-import { SeedBook } from "../net/seed_book.ts";
+import { SeedRegistry } from "../net/seed_book.ts";
 import { shownSeed } from "../net/seed_scheme.ts";
 import { isSystemError } from "../net/system_error.ts";
 import type { RpcSeedsReport } from "../control/protocol.ts";
@@ -65,7 +65,7 @@ export class Joining {
   readonly #signal: AbortSignal;
   readonly #pause: Pause;
   #settings: JoinSettings;
-  #book: SeedBook;
+  #seedRegistry: SeedRegistry;
   /** Aborted when a reload replaces the settings, which stops the work that began with them. */
   #replaced = new AbortController();
   /** Whether the node has been given the seeds, which happens after the first join. */
@@ -82,7 +82,7 @@ export class Joining {
     this.#settings = settings;
     this.#signal = signal;
     this.#pause = wait;
-    this.#book = this.#openBook();
+    this.#seedRegistry = this.#openSeedRegistry();
   }
 
   /**
@@ -94,27 +94,29 @@ export class Joining {
     this.#replaced.abort();
     this.#replaced = new AbortController();
     this.#settings = next;
-    this.#book = this.#openBook();
+    this.#seedRegistry = this.#openSeedRegistry();
     // This is needed even without new seeds, because the node must forget the old ones.
     this.#lookForSeeds();
   }
 
   /** Begins to resolve the seeds to addresses, and to watch for missing members. */
-  #openBook(): SeedBook {
+  #openSeedRegistry(): SeedRegistry {
     const agent = this.#agent;
     const settings = this.#settings;
     const signal = AbortSignal.any([this.#signal, this.#replaced.signal]);
     if (settings.expect > 0) {
       watchExpected(agent, settings.expect, signal).catch(reportError);
     }
-    return new SeedBook({
+    return new SeedRegistry({
       seeds: [...settings.startJoin, ...settings.retryJoin],
       intervalMs: settings.retryIntervalMs,
       defaultPort: agent.bound.port,
       signal,
       askProvider: async (seed, options) => {
-        const { askSeed } = await import("./providers/ask.ts");
-        return await askSeed(seed, options);
+        const { resolveProviderSeed } = await import(
+          "./providers/ask.ts"
+        );
+        return await resolveProviderSeed(seed, options);
       },
       isAlone: () => agent.aliveCount <= 1,
       healthyAddresses: () => {
@@ -141,10 +143,10 @@ export class Joining {
     if (startJoin.length === 0) return true;
     console.say(`Joining cluster...(replay: ${replayOnJoin})`);
     try {
-      await this.#book.ready;
-      const addresses = this.#book.addressesOf(startJoin);
+      await this.#seedRegistry.ready;
+      const addresses = this.#seedRegistry.addressesOf(startJoin);
       if (addresses.length === 0) {
-        const errors = this.#book.seeds
+        const errors = this.#seedRegistry.seeds
           .filter(({ text }) => startJoin.includes(text))
           .map(({ text, error }) =>
             `No seeds from '${shownSeed(text)}': ${error}`
@@ -161,7 +163,7 @@ export class Joining {
       console.sayDetail(joinedText(this.#agent, contacted));
       return true;
     } catch (error) {
-      console.complain((error as Error).message);
+      console.sayError((error as Error).message);
       return false;
     }
   }
@@ -183,11 +185,11 @@ export class Joining {
 
   #lookForSeeds(): void {
     const { retryIntervalMs, replayOnJoin, expect } = this.#settings;
-    this.#agent.setSeeds(this.#book.targets, {
+    this.#agent.setSeeds(this.#seedRegistry.targets, {
       intervalMs: retryIntervalMs,
       ignoreOld: !replayOnJoin,
       expect,
-      isIncomplete: this.#book.isIncomplete,
+      isIncomplete: this.#seedRegistry.isIncomplete,
     });
   }
 
@@ -203,8 +205,8 @@ export class Joining {
       const { retryJoin, retryIntervalMs, retryMaxAttempts } = this.#settings;
       const { replayOnJoin: replay } = this.#settings;
       if (retryJoin.length === 0) return "joined";
-      await this.#book.ready;
-      const addresses = this.#book.addressesOf(retryJoin, PROVIDED_MAX);
+      await this.#seedRegistry.ready;
+      const addresses = this.#seedRegistry.addressesOf(retryJoin, PROVIDED_MAX);
       if (addresses.length === 0) {
         await this.#pause(PROVIDER_PAUSE_MS, this.#signal);
         continue;
@@ -227,17 +229,17 @@ export class Joining {
         const wait = formatDuration(retryIntervalMs);
         agent.log("WARN", `agent: Join failed: ${reason}, retrying in ${wait}`);
       }
-      await this.#waitForTry();
+      await this.#waitForRetry();
     }
     return "stopped";
   }
 
   /** Waits for the retry interval, or until a member at one of the seeds joins. */
-  async #waitForTry(): Promise<void> {
+  async #waitForRetry(): Promise<void> {
     const found = new AbortController();
     const unsubscribe = this.#agent.subscribeEvents((event) => {
       if (event.type !== "member-join") return;
-      const seeds = this.#book.targets.map(({ address }) => address);
+      const seeds = this.#seedRegistry.targets.map(({ address }) => address);
       const isSeed = ({ ip, port }: Member) =>
         seeds.includes(formatEndpoint(ip, port));
       if (event.members.some(isSeed)) {
@@ -252,7 +254,7 @@ export class Joining {
   /** Reports each seed, its addresses and the members at them, for `serf seeds`. */
   async report(): Promise<RpcSeedsReport> {
     // This waits, because a seed that has not been resolved yet would seem to have no error.
-    await this.#book.complete;
+    await this.#seedRegistry.complete;
     const members = new Map(
       this.#agent.members().map((
         member,
@@ -261,7 +263,7 @@ export class Joining {
     return {
       expected: this.#settings.expect,
       alive: this.#agent.aliveCount,
-      seeds: this.#book.seeds.map(({ text, error, targets }) => ({
+      seeds: this.#seedRegistry.seeds.map(({ text, error, targets }) => ({
         seed: shownSeed(text),
         error,
         places: targets.map(({ address }) => {

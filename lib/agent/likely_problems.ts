@@ -5,7 +5,7 @@
  */
 
 import { checkReplaceable, isMadeByService } from "../net/disk/usable.ts";
-import { addressMistake, addressWarning } from "../net/seed_address.ts";
+import { addressProblem, addressWarning } from "../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../net/seed_scheme.ts";
 import { hasUsableSeed } from "./config/settings.ts";
 import { systemErrorText } from "../net/system_error.ts";
@@ -126,10 +126,10 @@ function seedWarnings(settings: MergedSettings): string[] {
     return [...new Set(settings[name])].flatMap((seed) => {
       if (seed === "") return `'${key}' has an empty address`;
       if (schemeOf(seed) !== undefined) return [];
-      const mistake = canJoin ? addressMistake(seed) : undefined;
-      const warning = mistake === undefined
+      const syntaxError = canJoin ? addressProblem(seed) : undefined;
+      const warning = syntaxError === undefined
         ? addressWarning(seed)
-        : `'${shownSeed(seed)}' ${mistake.what}; ${mistake.remedy}`;
+        : `'${shownSeed(seed)}' ${syntaxError.what}; ${syntaxError.remedy}`;
       return warning === undefined ? [] : `'${key}': ${warning}`;
     });
   });
@@ -143,7 +143,7 @@ async function writeProblem(
   path: string,
 ): Promise<string | undefined> {
   try {
-    await checkReplaceable(path, { needsFolder: false });
+    await checkReplaceable(path, { needsDirectory: false });
     return undefined;
   } catch (error) {
     const isLater = error instanceof Deno.errors.NotFound &&

@@ -13,22 +13,27 @@
  * a part that they open meanwhile has the old settings, and gets the new ones at the reload's end.
  */
 
-import type { Asker } from "../control/port/answers.ts";
+import type { RequestContext } from "../control/port/answers.ts";
 import { defined } from "../kit/assert.ts";
 import { pause } from "../net/clock.ts";
 import type { OpenServices, StageContexts } from "../parts/context.ts";
 import type { PartAnswers, PartName } from "../parts/list.ts";
-import type { Answerer, OpenPart, Stage, StartUpRow } from "../parts/part.ts";
+import type {
+  Answerer,
+  OpenPart,
+  StartUpRow,
+  StartupStage,
+} from "../parts/part.ts";
 import { reportError } from "../platform/mod.ts";
 import type { PlainSettings } from "./config/agent_settings.ts";
 import {
   declarationOf,
   isOn,
   loadPart,
-  mistakesIn,
   openPart,
   PART_NAMES,
   type PartSettings,
+  validationErrorsOf,
 } from "./config/parts.ts";
 import {
   changedSettings,
@@ -95,7 +100,7 @@ export class OpenParts {
    * discards these functions after a successful start
    * @throws {SettingError} for the first part that cannot be opened
    */
-  async open<At extends Stage>(
+  async open<At extends StartupStage>(
     stage: At,
     context: StageContexts[At],
     settings: At extends "agent" | "events" ? PartSettings : PlainSettings,
@@ -119,7 +124,9 @@ export class OpenParts {
    */
   async openConfigured(): Promise<void> {
     for (const { name, settings } of this.#slots.values()) {
-      if (isOnDemand(name) && isOn(name, settings)) await this.#need(name);
+      if (isOnDemand(name) && isOn(name, settings)) {
+        await this.#ensureOpen(name);
+      }
     }
   }
 
@@ -129,7 +136,7 @@ export class OpenParts {
   }
 
   /** Closes all parts of a stage at the same time. They begin to close before this returns. */
-  async close(stage: Stage): Promise<void> {
+  async close(stage: StartupStage): Promise<void> {
     const slots = [...this.#slots.values()]
       .filter(({ name }) => declarationOf(name).stage === stage);
     await Promise.all(slots.map(closeSlot));
@@ -159,7 +166,7 @@ export class OpenParts {
     return async () => {
       // Queries may still be waiting when the agent ends.
       if (slot.isClosed) return () => {};
-      const part = await this.#need(slot.name);
+      const part = await this.#ensureOpen(slot.name);
       return await part.answerer?.() ?? (() => {});
     };
   }
@@ -175,10 +182,10 @@ export class OpenParts {
       const { requests = {} } = declarationOf(name);
       return Object.keys(requests).map((request) => [
         request,
-        (args: unknown, asker: Asker) => {
+        (args: unknown, caller: RequestContext) => {
           const answer = ({ answers }: OpenPart<PlainSettings>) =>
-            defined(answers?.[request], request)(args, asker);
-          if (isOnDemand(name)) return this.#need(name).then(answer);
+            defined(answers?.[request], request)(args, caller);
+          if (isOnDemand(name)) return this.#ensureOpen(name).then(answer);
           const part = this.#slots.get(name)?.part;
           if (part !== undefined) return answer(part);
           const { refusal } = declarationOf(name);
@@ -202,7 +209,7 @@ export class OpenParts {
   }
 
   /** Returns a part, and opens it first if it is not open. */
-  async #need(name: PartName): Promise<OpenPart<PlainSettings>> {
+  async #ensureOpen(name: PartName): Promise<OpenPart<PlainSettings>> {
     const slot = this.#slots.get(name);
     if (slot === undefined || slot.isClosed) {
       throw new Error("The agent has shut down");
@@ -233,7 +240,7 @@ export class OpenParts {
       // A port that stays open is not checked: its validators would find its address in use.
       if ((isReopened || isOnDemand(name)) && isOn(name, next)) {
         const part = await loadPart(name);
-        for await (const mistake of mistakesIn(part, next)) throw mistake;
+        for await (const error of validationErrorsOf(part, next)) throw error;
       }
       if (isReopened) continue;
       const { part } = slot;

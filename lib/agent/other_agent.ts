@@ -8,7 +8,7 @@
  */
 
 import { fileNameOf } from "../net/disk/paths.ts";
-import { askSystemTool } from "../platform/children.ts";
+import { runSystemTool } from "../platform/children.ts";
 import { readSystemFile } from "../platform/mod.ts";
 
 /** The usual names of an agent's process. A renamed executable has a different name. */
@@ -30,9 +30,9 @@ export function whyNotAnAgent(pid: number): string | undefined {
   const name = readSystemFile(`/proc/${pid}/comm`)?.trim() || program;
   const at = words.indexOf("agent");
   const ownName = Deno.execPath().replace(/.*\//, "");
-  const isOurs = PROGRAM.test(name) ||
+  const isSerfProgram = PROGRAM.test(name) ||
     [ownName, ownName.slice(0, NAME_LENGTH_MAX)].includes(name);
-  const isAgent = isOurs &&
+  const isAgent = isSerfProgram &&
     (at === 1 || SCRIPT.test(words[at - 1] ?? ""));
   return isAgent ? undefined : `It is '${program}', and no agent`;
 }
@@ -41,7 +41,7 @@ export function whyNotAnAgent(pid: number): string | undefined {
 function commandLineOf(pid: number): readonly string[] {
   const text = Deno.build.os === "linux"
     ? readSystemFile(`/proc/${pid}/cmdline`)?.replaceAll("\0", "\n")
-    : askSystemTool("ps", ["-o", "args=", "-p", `${pid}`])?.replaceAll(
+    : runSystemTool("ps", ["-o", "args=", "-p", `${pid}`])?.replaceAll(
       " ",
       "\n",
     );

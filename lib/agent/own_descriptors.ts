@@ -123,12 +123,12 @@ export class OwnDescriptors {
     ) {
       const count = Math.min(BATCH_SIZE, limit - first);
       // Each struct pollfd has the descriptor, 16 bits of `events` and 16 bits of `revents`.
-      const asked = new Int32Array(2 * count);
-      for (let i = 0; i < count; i++) asked[2 * i] = first + i;
-      this.#libc.symbols.poll(asked, BigInt(count), 0);
+      const pollFds = new Int32Array(2 * count);
+      for (let i = 0; i < count; i++) pollFds[2 * i] = first + i;
+      this.#libc.symbols.poll(pollFds, BigInt(count), 0);
       for (let i = 0; i < count; i++) {
-        const answer = (asked[2 * i + 1] ?? 0) >>> 16;
-        if ((answer & POLLNVAL) === 0) found.push(first + i);
+        const revents = (pollFds[2 * i + 1] ?? 0) >>> 16;
+        if ((revents & POLLNVAL) === 0) found.push(first + i);
       }
     }
     return found;

@@ -106,7 +106,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   } catch (error) {
     if (!(error instanceof SettingError)) throw error;
     console.open(sources.isJson);
-    console.complain(explainError(error, sources.layers));
+    console.sayError(explainError(error, sources.layers));
     return 1;
   } finally {
     await resources.init?.endOthers();

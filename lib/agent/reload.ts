@@ -1,7 +1,7 @@
 /**
  * Reads the settings again while the agent runs.
  *
- * Each setting says whether a reload applies it (`SettingRow.appliedBy`). The reload names the
+ * Each setting says whether a reload applies it (`SettingDefinition.appliedBy`). The reload names the
  * changed settings that need a restart. If one of these settings controls access to the agent, the
  * reload counts as failed, since the operator may have meant to withdraw access. If the settings
  * are invalid or cannot be read in time, nothing changes.
@@ -129,7 +129,7 @@ export class Reloader {
   ): Promise<RpcReloadReport> {
     const target = this.#target;
     const problems: string[] = [];
-    const complain = (text: string) => {
+    const reportProblem = (text: string) => {
       target.say(text);
       problems.push(text);
     };
@@ -151,7 +151,7 @@ export class Reloader {
       throw error;
     }
     const next = this.#applicableNow(given);
-    const changed = await this.#apply(next, applies, complain);
+    const changed = await this.#apply(next, applies, reportProblem);
     // The next reload need not wait for the tags. Other members may take seconds to confirm them,
     // and changes of tags have their own queue.
     endTurn();
@@ -159,7 +159,7 @@ export class Reloader {
       await target.setTags(next.tags);
     } catch (error) {
       changed.delete("tags");
-      complain(`Failed to update tags: ${(error as Error).message}`);
+      reportProblem(`Failed to update tags: ${(error as Error).message}`);
     }
     const kept = changedSettings(next, given);
     const needRestart = SETTINGS.filter((setting) =>
@@ -173,7 +173,7 @@ export class Reloader {
       limitsAccess
     );
     if (accessSettings.length > 0) {
-      complain(accessUnchangedText(accessSettings));
+      reportProblem(accessUnchangedText(accessSettings));
     }
     return {
       changed: labelsOf(SETTINGS.filter(({ name }) => changed.has(name))),
@@ -197,7 +197,7 @@ export class Reloader {
   async #apply(
     next: MergedSettings,
     applies: readonly ApplySettings[],
-    complain: (text: string) => void,
+    reportProblem: (text: string) => void,
   ): Promise<Set<SettingName>> {
     const before = this.#current;
     const open = this.#parts.closeChanged(
@@ -206,7 +206,7 @@ export class Reloader {
     );
     const changedFiles = applies.flatMap((apply) => apply());
     this.#current = next;
-    for (const problem of await open()) complain(problem);
+    for (const problem of await open()) reportProblem(problem);
     this.#current = { ...next, ...this.#parts.settings };
     return new Set([
       ...changedSettings(before, this.#current),

@@ -2,7 +2,7 @@
 
 import { shownMetricName } from "../access/command_line.ts";
 import { portRows } from "../access/open_ports.ts";
-import { ALL_RIGHTS, type Rights } from "../access/rights.ts";
+import { ALL_PERMISSIONS, type Permissions } from "../access/rights.ts";
 import {
   RpcErrorText,
   type RpcMetricsReport,
@@ -73,7 +73,7 @@ export class RunningProcess implements AgentProcess {
     return this.#warnings;
   }
 
-  recentMetrics(rights: Rights = ALL_RIGHTS): RpcMetricsReport {
+  recentMetrics(rights: Permissions = ALL_PERMISSIONS): RpcMetricsReport {
     const { telemetry } = this.#options;
     return telemetry.report((name) => shownMetricName(name, rights));
   }

@@ -11,9 +11,9 @@ import { SECRET_NAME } from "../kit/secret_text.ts";
 import { modeOf } from "../net/disk/path_info.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
 import {
-  controlPort,
+  describeRpcPort,
   type GossipPort,
-  isBeyond,
+  isExposed,
   KEY_HOLDERS,
   type OpenPort,
   type Reach,
@@ -47,7 +47,7 @@ export async function securityWarnings(
 ): Promise<string[]> {
   const ports = await openPortsOf({ merged, layers });
   const warnings = ports.flatMap(({ reach, danger }) =>
-    danger !== undefined && isBeyond(reach) ? [danger] : []
+    danger !== undefined && isExposed(reach) ? [danger] : []
   );
   const files = new Map<string, string>();
   for (const layer of layers) {
@@ -105,7 +105,7 @@ export async function openPortsOf(
   const tokens = tokensText({ merged, layers });
   const gossip = await gossipPortOf(merged);
   const forClients = [
-    await controlPort("rpc", "control port", merged.rpcAddr, tokens),
+    await describeRpcPort("rpc", "control port", merged.rpcAddr, tokens),
   ];
   const forMembers: OpenPort[] = [];
   for (const { port, memberPort } of await partsOf(merged)) {

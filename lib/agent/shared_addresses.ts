@@ -31,7 +31,7 @@ export class SharedAddresses {
    * @returns a warning for the log for each address that is newly found to be
    *   shared
    */
-  see(event: SerfEvent): string[] {
+  handleEvent(event: SerfEvent): string[] {
     if (!isMemberEvent(event)) return [];
     const { type, members } = event;
     if (type === "member-join" || type === "member-update") {

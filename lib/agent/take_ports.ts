@@ -9,15 +9,19 @@
 import { BindError, bindSockets, type SocketPair } from "../net/bind.ts";
 import { checkFree } from "../net/listen_check.ts";
 import { resolveEndpoint } from "../net/listener.ts";
-import { checkControlPortFree } from "../control/control_port.ts";
-import { AgentStartError, bindText, starting } from "../net/start_error.ts";
+import { checkRpcPortFree } from "../control/control_port.ts";
+import {
+  AgentStartError,
+  bindText,
+  runStartupStep,
+} from "../net/start_error.ts";
 import type { AgentSettings, PlainSettings } from "./config/agent_settings.ts";
 import {
   declarationOf,
   isOn,
   loadPart,
-  mistakesIn,
   PART_NAMES,
+  validationErrorsOf,
 } from "./config/parts.ts";
 import type { FileLocks } from "./file_locks.ts";
 
@@ -77,16 +81,16 @@ async function bindNode(
  * @throws {SettingError} the error that opening the first unusable port would throw
  */
 async function checkPortsFree(settings: PlainSettings): Promise<void> {
-  await checkControlPortFree(settings.rpcAddr);
+  await checkRpcPortFree(settings.rpcAddr);
   for (const name of PART_NAMES.filter((name) => isOn(name, settings))) {
     const part = await loadPart(name);
     if (part.port === undefined) continue;
-    for await (const mistake of mistakesIn(part, settings)) throw mistake;
+    for await (const error of validationErrorsOf(part, settings)) throw error;
     const { address } = await part.port(settings, "");
     const at = await resolveEndpoint(address.replace(HTTP_SCHEME, ""))
       .catch(() => undefined);
     if (at === undefined) continue;
     const { mainSetting = name } = declarationOf(name);
-    await starting(mainSetting, part.failure ?? "", () => checkFree(at));
+    await runStartupStep(mainSetting, part.failure ?? "", () => checkFree(at));
   }
 }

@@ -7,7 +7,7 @@
  * `queryResults` filter.
  */
 
-import { nearMissesIn, type Warn } from "./near_misses.ts";
+import { findMisspelledOptions, type WarningSink } from "./near_misses.ts";
 
 /**
  * Validates one argument. Returns what is wrong with the value, or `undefined`.
@@ -15,10 +15,10 @@ import { nearMissesIn, type Warn } from "./near_misses.ts";
  * @param name the argument's name, for the message
  * @param warn receives warnings about values that are suspicious, but allowed
  */
-export type Kind = (
+export type ArgumentValidator = (
   value: unknown,
   name: string,
-  warn?: Warn,
+  warn?: WarningSink,
 ) => string | undefined;
 
 /**
@@ -26,7 +26,10 @@ export type Kind = (
  *
  * @param what completes the message "NAME must be ..."
  */
-function kind(what: string, isRight: (value: unknown) => boolean): Kind {
+function kind(
+  what: string,
+  isRight: (value: unknown) => boolean,
+): ArgumentValidator {
   return (value, name) =>
     isRight(value)
       ? undefined
@@ -42,49 +45,49 @@ function described(value: unknown): string {
     : `an object of class ${value.constructor?.name ?? "null"}`;
 }
 
-function typed(what: string, type: string): Kind {
+function typed(what: string, type: string): ArgumentValidator {
   // deno-lint-ignore valid-typeof
   return kind(what, (value) => typeof value === type);
 }
 
 const isBytes = (value: unknown) => value instanceof Uint8Array;
 
-const text: Kind = typed("a text", "string");
-const flag: Kind = typed("true or false", "boolean");
-const number: Kind = typed("a number", "number");
-const bigint: Kind = typed("a bigint", "bigint");
-const callback: Kind = typed("a function", "function");
-const payload: Kind = kind(
+const text: ArgumentValidator = typed("a text", "string");
+const flag: ArgumentValidator = typed("true or false", "boolean");
+const number: ArgumentValidator = typed("a number", "number");
+const bigint: ArgumentValidator = typed("a bigint", "bigint");
+const callback: ArgumentValidator = typed("a function", "function");
+const payload: ArgumentValidator = kind(
   "a text or a Uint8Array",
   (value) => typeof value === "string" || isBytes(value),
 );
-const signal: Kind = kind(
+const signal: ArgumentValidator = kind(
   "an AbortSignal",
   (value) => value instanceof AbortSignal,
 );
-const pattern: Kind = kind(
+const pattern: ArgumentValidator = kind(
   "a text or a RegExp",
   (value) => typeof value === "string" || value instanceof RegExp,
 );
 
 /** Accepts every value. It is for values that are checked elsewhere. */
-const anything: Kind = (): undefined => undefined;
+const anything: ArgumentValidator = (): undefined => undefined;
 
 /** Refuses an option that belongs to another form of the call, and would be ignored here. */
-const absent: Kind = kind(
+const absent: ArgumentValidator = kind(
   "left out",
   (value) => value === undefined,
 );
 
 /** Accepts one of these strings. */
-function word(words: readonly string[]): Kind {
+function word(words: readonly string[]): ArgumentValidator {
   return kind(
     `one of ${words.join(", ")}`,
     (value) => words.includes(value as string),
   );
 }
 
-function list(item: Kind): Kind {
+function list(item: ArgumentValidator): ArgumentValidator {
   return (value, name) =>
     Array.isArray(value)
       ? first(value.map((each, i) => item(each, `${name}[${i}]`)))
@@ -92,7 +95,7 @@ function list(item: Kind): Kind {
 }
 
 /** Accepts an object or a `Map` whose values all pass the `item` validator. */
-function record(item: Kind): Kind {
+function record(item: ArgumentValidator): ArgumentValidator {
   return (value, name) => {
     const isMap = value instanceof Map;
     if (!isMap && !isObject(value)) {
@@ -108,7 +111,12 @@ function record(item: Kind): Kind {
 }
 
 /** The options that turn on encryption or authentication. */
-const GUARDS: readonly string[] = ["encryptKey", "authKey", "token", "ca"];
+const SECURITY_OPTIONS: readonly string[] = [
+  "encryptKey",
+  "authKey",
+  "token",
+  "ca",
+];
 
 /**
  * Accepts an options object, and searches its unknown fields for misspelled options.
@@ -118,21 +126,21 @@ const GUARDS: readonly string[] = ["encryptKey", "authKey", "token", "ca"];
  * @param filters the fields without which more members would be affected
  */
 function options(
-  fields: Readonly<Record<string, Kind>>,
-  needed: Readonly<Record<string, Kind>> = {},
+  fields: Readonly<Record<string, ArgumentValidator>>,
+  needed: Readonly<Record<string, ArgumentValidator>> = {},
   filters: readonly string[] = [],
-): Kind {
+): ArgumentValidator {
   const kinds = { ...needed, ...fields };
   const names = Object.keys(kinds).filter((key) => kinds[key] !== absent);
   const known = openOptions(fields, needed);
   return (value, name, warn) => {
     const problem = known(value, name, warn);
     if (problem !== undefined || !isObject(value)) return problem;
-    for (const { field, meant } of nearMissesIn(value, names)) {
+    for (const { field, meant } of findMisspelledOptions(value, names)) {
       const advice = `${name}.${field} is unknown. Did you mean "${meant}"?`;
       const given = value[field];
       // A field such as `tokens: 5` cannot have been meant as the token.
-      const losesGuard = GUARDS.includes(meant) && given !== "" &&
+      const losesGuard = SECURITY_OPTIONS.includes(meant) && given !== "" &&
         kinds[meant]?.(given, name) === undefined;
       if (losesGuard || filters.includes(meant)) return advice;
       warn?.(advice);
@@ -143,9 +151,9 @@ function options(
 
 /** Like `options`, but ignores unknown fields without a warning. */
 function openOptions(
-  fields: Readonly<Record<string, Kind>>,
-  needed: Readonly<Record<string, Kind>> = {},
-): Kind {
+  fields: Readonly<Record<string, ArgumentValidator>>,
+  needed: Readonly<Record<string, ArgumentValidator>> = {},
+): ArgumentValidator {
   return (value, name, warn) =>
     isObject(value)
       ? first([
@@ -159,18 +167,20 @@ function openOptions(
       : kind("an object", () => false)(value, name);
 }
 
-function optional(inner: Kind): Kind {
+function optional(inner: ArgumentValidator): ArgumentValidator {
   return (value, name, warn) =>
     value === undefined ? undefined : inner(value, name, warn);
 }
 
 /** An object with options, which may be left out as a whole. */
-function maybe(fields: Readonly<Record<string, Kind>>): Kind {
+function maybe(
+  fields: Readonly<Record<string, ArgumentValidator>>,
+): ArgumentValidator {
   return optional(options(fields));
 }
 
 /** Accepts a value that passes any of these validators. Otherwise it reports the last error. */
-function either(...kinds: readonly Kind[]): Kind {
+function either(...kinds: readonly ArgumentValidator[]): ArgumentValidator {
   return (value, name, warn) => {
     const problems = kinds.map((each) => each(value, name, warn));
     return problems.includes(undefined) ? undefined : problems.at(-1);
@@ -225,8 +235,8 @@ export const QUERY_OPTIONS = {
 
 /** The options of `queryResults`. They lack `acks`, because members always ack such a query. */
 export function resultsOptions(
-  more: Readonly<Record<string, Kind>> = {},
-): Kind {
+  more: Readonly<Record<string, ArgumentValidator>> = {},
+): ArgumentValidator {
   const fields = { ...QUERY_OPTIONS, acks: absent, onAway: callback, ...more };
   return optional(options(fields, {}, ["where", "nodes", "tags"]));
 }

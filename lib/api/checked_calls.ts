@@ -8,11 +8,11 @@
  * The commands of `serf` need no such checks, because their types are checked when they are built.
  */
 
-import type { Kind } from "./argument_kinds.ts";
-import { type Warn, warnOnce } from "./near_misses.ts";
+import type { ArgumentValidator } from "./argument_kinds.ts";
+import { type WarningSink, warnOnce } from "./near_misses.ts";
 
 /** The arguments of a method, by name and in order. */
-export type Parameters = Readonly<Record<string, Kind>>;
+export type Parameters = Readonly<Record<string, ArgumentValidator>>;
 
 /**
  * Checks the given arguments of one call against the method's parameters.
@@ -24,19 +24,20 @@ export function checkArguments(
   method: string,
   given: readonly unknown[],
   parameters: Parameters,
-  warn?: Warn,
+  warn?: WarningSink,
 ): void {
-  const warnHere: Warn = (text) => warnOnce(`${method}(): ${text}`, warn);
+  const warnHere: WarningSink = (text) =>
+    warnOnce(`${method}(): ${text}`, warn);
   const problem = Object.entries(parameters)
     .map(([name, check], i) => check(given[i], name, warnHere))
     .find((each) => each !== undefined);
   if (problem !== undefined) throw new TypeError(`${method}(): ${problem}`);
 }
 
-const warnByObject = new WeakMap<object, Warn>();
+const warnByObject = new WeakMap<object, WarningSink>();
 
 /** Sends the warnings about calls of an object's methods to a log. */
-export function sendWarnings(object: object, warn: Warn): void {
+export function sendWarnings(object: object, warn: WarningSink): void {
   warnByObject.set(object, warn);
 }
 

@@ -156,9 +156,9 @@ export class RpcClient extends Requests {
     query: string | RpcQueryOptions,
     more?: QueryOptions | RpcQueryListener,
   ): Promise<QueryReplies | void> {
-    const isEarlier = typeof query !== "string";
-    checkArguments("query", [query, more], isEarlier ? EARLIER_QUERY : QUERY);
-    if (!isEarlier) {
+    const isLegacy = typeof query !== "string";
+    checkArguments("query", [query, more], isLegacy ? LEGACY_QUERY : QUERY);
+    if (!isLegacy) {
       return await super.query(query, more as QueryOptions | undefined);
     }
     const listener = more as RpcQueryListener;
@@ -209,7 +209,7 @@ const QUERY = {
     onReply: is.absent,
   }),
 };
-const EARLIER_FIELDS = is.options({
+const LEGACY_FIELDS = is.options({
   payload: is.payload,
   filterNodes: is.list(is.text),
   filterTags: is.record(is.text),
@@ -217,8 +217,8 @@ const EARLIER_FIELDS = is.options({
   relayFactor: is.number,
   timeoutMs: is.number,
 }, { name: is.text });
-const EARLIER_QUERY = {
-  query: EARLIER_FIELDS,
+const LEGACY_QUERY = {
+  query: LEGACY_FIELDS,
   listener: is.openOptions({ onStart: is.callback }, { onReply: is.callback }),
 };
 
@@ -227,7 +227,7 @@ checkCalls(RpcClient, {
   ...COMMON_CALLS,
   collectResults: {
     ...COMMON_CALLS.queryResults,
-    wrapUpSignal: is.optional(is.signal),
+    finishSignal: is.optional(is.signal),
   },
   call: { request: is.openOptions({}, { command: is.text }) },
   members: {
@@ -260,7 +260,7 @@ checkCalls(RpcClient, {
   },
   stream: { filter: is.text, onEvent: is.callback },
   monitor: { level: is.text, onLine: is.callback },
-  queryAll: { query: EARLIER_FIELDS },
+  queryAll: { query: LEGACY_FIELDS },
   respond: { id: is.bigint, payload: is.payload },
   stop: { seq: is.bigint },
   forceLeaveAll: {

@@ -13,7 +13,7 @@ import type { Obstacles } from "../serf/engine.ts";
 const SEARCH_MS = 5_000;
 
 /** Reports a problem to the program's `onLog`, or else to standard error. */
-export type Complain = (
+export type ReportProblem = (
   text: string,
   level?: LogLevel,
   error?: unknown,
@@ -24,7 +24,7 @@ export type Complain = (
  *
  * @returns a function that performs the check; call it about once a second
  */
-export function watchLoneliness(parts: {
+export function watchIsolation(parts: {
   readonly name: string;
   /** The address of a node with our name, if any, and the errors of joins to seeds. */
   obstacles(): Obstacles;
@@ -33,17 +33,17 @@ export function watchLoneliness(parts: {
   /** Why seeds could not be looked up. */
   lookupErrors(): readonly string[];
   /** Receives each message once. */
-  readonly complain: Complain;
+  readonly complain: ReportProblem;
 }): (nowMs: number) => void {
-  let reportedNamesake: string | undefined;
+  let reportedConflict: string | undefined;
   /** When to report unresponsive seeds, ms; `Infinity` once that time has passed. */
   let silentMs: number | undefined;
   return (nowMs) => {
     const { namesake, seedErrors } = parts.obstacles();
-    if (namesake !== undefined && namesake !== reportedNamesake) {
-      parts.complain(namesakeText(parts.name, namesake));
+    if (namesake !== undefined && namesake !== reportedConflict) {
+      parts.complain(nameConflictText(parts.name, namesake));
     }
-    reportedNamesake = namesake;
+    reportedConflict = namesake;
     silentMs ??= nowMs + SEARCH_MS;
     if (nowMs < silentMs) return;
     silentMs = Infinity;
@@ -54,7 +54,7 @@ export function watchLoneliness(parts: {
   };
 }
 
-export function namesakeText(name: string, address: string): string {
+export function nameConflictText(name: string, address: string): string {
   return `The node at ${address} is called "${name}" as well. ` +
     "Give each node a name of its own";
 }

@@ -13,7 +13,7 @@ const COMPARED_LENGTH_MIN = 4;
 /** A process gets at most this many different warnings. */
 const WARNINGS_MAX = 64;
 
-export interface NearMiss {
+export interface MisspelledOption {
   readonly field: string;
   /** The option that was probably meant. */
   readonly meant: string;
@@ -23,23 +23,23 @@ export interface NearMiss {
  * The own fields of a plain object that look like an option which it lacks. Instances of
  * classes are skipped, because they usually have fields for other purposes.
  */
-export function nearMissesIn(
+export function findMisspelledOptions(
   object: Readonly<Record<string, unknown>>,
   options: readonly string[],
-): NearMiss[] {
+): MisspelledOption[] {
   const prototype = Object.getPrototypeOf(object);
   if (prototype !== Object.prototype && prototype !== null) return [];
   const unknown = Object.keys(object).filter((key) => !options.includes(key));
   return unknown.flatMap((field) => {
     const absent = options.filter((option) => object[option] === undefined);
-    const meant = meantOption(field, absent);
+    const meant = closestOption(field, absent);
     const isMiss = meant !== undefined && object[field] !== undefined;
     return isMiss ? [{ field, meant }] : [];
   });
 }
 
 /** Finds `encryptKey` for `encrypt_key`, `encryptionKey` and `encrypt`. */
-function meantOption(
+function closestOption(
   field: string,
   options: readonly string[],
 ): string | undefined {
@@ -51,12 +51,15 @@ function meantOption(
     nearest(word, long) ?? long.find(isBegun);
 }
 
-export type Warn = (text: string) => void;
+export type WarningSink = (text: string) => void;
 
 const givenWarnings = new Set<string>();
 
 /** Emits each warning once, because a program may make the same call in a loop. */
-export function warnOnce(text: string, warn: Warn = console.error): void {
+export function warnOnce(
+  text: string,
+  warn: WarningSink = console.error,
+): void {
   if (givenWarnings.has(text) || givenWarnings.size >= WARNINGS_MAX) return;
   givenWarnings.add(text);
   warn(text);

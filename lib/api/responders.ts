@@ -24,7 +24,7 @@ export type Responder = (
 ) => Payload | undefined | Promise<Payload | undefined>;
 
 /** Reports a query's progress to a sender that wants results; see `SerfEngine.report`. */
-export type Report = (progress: Progress) => void;
+export type ReportProgress = (progress: Progress) => void;
 
 export const NO_RESPONDER: Outcome = { state: "no-handler" };
 
@@ -66,7 +66,7 @@ export class Responders {
    *
    * @param report given if the sender wants results
    */
-  handle(query: ReceivedQuery, report?: Report): void {
+  handle(query: ReceivedQuery, report?: ReportProgress): void {
     const entry = this.#byName.get(query.name);
     if (entry === undefined) {
       report?.(NO_RESPONDER);
@@ -88,7 +88,7 @@ export class Responders {
   async #answer(
     query: ReceivedQuery,
     responder: Responder,
-    report: Report | undefined,
+    report: ReportProgress | undefined,
   ): Promise<void> {
     this.#running++;
     try {

@@ -26,7 +26,7 @@ export class UnsupportedCommandError extends Error {
 }
 
 /** The agent refused a request. */
-export class RefusedError extends Error {
+export class RpcRefusedError extends Error {
   /** @param body the body that the agent sent with the error, such as a key report */
   constructor(message: string, readonly body: Uint8Array | undefined) {
     super(message);
@@ -64,7 +64,7 @@ export class RpcCaller {
    * Sends a request and waits for the response, without a time limit.
    *
    * @throws {UnsupportedCommandError}
-   * @throws {RefusedError} with the agent's error message
+   * @throws {RpcRefusedError} with the agent's error message
    * @throws {Error} `client closed` when the connection ends before the
    * response
    */
@@ -155,7 +155,7 @@ export class RpcCaller {
     if (error === "") call?.resolve(body);
     else if (error === RpcErrorText.unsupportedCommand) {
       call?.reject(new UnsupportedCommandError(error));
-    } else call?.reject(new RefusedError(error, body));
+    } else call?.reject(new RpcRefusedError(error, body));
   }
 
   #end(error: Error): void {

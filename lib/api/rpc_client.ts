@@ -48,7 +48,7 @@ import {
   textMap,
 } from "./requests.ts";
 import { type RpcEvent, rpcEvent, type RpcEventsOptions } from "./rpc_event.ts";
-import { RefusedError, RpcCaller } from "./rpc_caller.ts";
+import { RpcCaller, RpcRefusedError } from "./rpc_caller.ts";
 import { Subscription } from "./subscription.ts";
 
 export { KeyError } from "../net/key_error.ts";
@@ -381,14 +381,14 @@ export class RpcClient {
     options: QueryOptions = {},
   ): Promise<QueryReplies> {
     if (options.where === undefined) {
-      return await this.#ask(requests.query, name, options);
+      return await this.#sendQuery(requests.query, name, options);
     }
     // Copy before the first `await`, because the caller may then reuse its array.
     const payload = options.payload && payloadBytes(options.payload);
     const resolved = await this.#resolve({ ...options, payload }, false);
     return resolved.nodes?.length === 0
       ? noReplies()
-      : await this.#ask(requests.query, name, resolved);
+      : await this.#sendQuery(requests.query, name, resolved);
   }
 
   /**
@@ -417,18 +417,18 @@ export class RpcClient {
   async collectResults(
     name: string,
     options: QueryResultsOptions,
-    wrapUpSignal?: AbortSignal,
+    finishSignal?: AbortSignal,
   ): Promise<ResultList> {
     // Copy before the first `await`, because the caller may then reuse its array.
     const payload = options.payload && payloadBytes(options.payload);
     // Loaded here, because few clients ask for results.
     const { collectResults } = await import("./query_results.ts");
-    const stops = [options.signal ?? [], wrapUpSignal ?? []].flat();
+    const stops = [options.signal ?? [], finishSignal ?? []].flat();
     const resolved = await this.#resolve({ ...options, payload }, true);
     const list = await collectResults(
       resolved,
       () =>
-        this.#ask(
+        this.#sendQuery(
           requests.queryResults,
           name,
           resolved,
@@ -437,8 +437,8 @@ export class RpcClient {
     );
     const isStopped = stops.some(({ aborted }) => aborted);
     if (options.where && !isStopped && list.sorted().length === 0) {
-      const { warnOfNobody } = await import("./where.ts");
-      await warnOfNobody(options.where, () => this.members());
+      const { warnOfEmptySelection } = await import("./where.ts");
+      await warnOfEmptySelection(options.where, () => this.members());
     }
     return list;
   }
@@ -454,7 +454,7 @@ export class RpcClient {
     return await resolveWhere(options, wantsResults, () => this.members());
   }
 
-  async #ask(
+  async #sendQuery(
     request: typeof requests.queryResults,
     name: string,
     options: QueryOptions,
@@ -716,7 +716,7 @@ export class RpcClient {
     try {
       return await this.#caller.call(request, args);
     } catch (cause) {
-      if (!(cause instanceof RefusedError)) throw cause;
+      if (!(cause instanceof RpcRefusedError)) throw cause;
       const report = decodeBody(
         defined(request.answer, "the report of keys"),
         cause.body,

@@ -21,9 +21,9 @@ import type { Keyring } from "../wire/keyring.ts";
 import { BindError } from "../net/bind.ts";
 import type { DriverConfig } from "../net/driver.ts";
 import { checkArguments } from "./checked_calls.ts";
-import { is, type Kind } from "./argument_kinds.ts";
+import { type ArgumentValidator, is } from "./argument_kinds.ts";
 import { type EncryptKey, loadKeyring } from "./keyring_loader.ts";
-import type { Warn } from "./near_misses.ts";
+import type { WarningSink } from "./near_misses.ts";
 import { type TextMap, textMap } from "./requests.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
 import { schemeOf } from "../net/seed_scheme.ts";
@@ -179,7 +179,7 @@ export interface SnapshotOptions {
  * Checks only the names of an object's fields. `resolveOptions` and the engine check the
  * values.
  */
-function named(names: readonly string[]): Kind {
+function named(names: readonly string[]): ArgumentValidator {
   return is.options(
     Object.fromEntries(names.map((name) => [name, is.anything])),
   );
@@ -314,7 +314,7 @@ export function logSink(
 }
 
 /** Sends warnings about arguments to `onLog`, or else to standard error. */
-export function warningSink(options: SerfNodeOptions): Warn {
+export function warningSink(options: SerfNodeOptions): WarningSink {
   return (text) => {
     if (typeof options.onLog !== "function") console.error(text);
     else logSink(options)("WARN", `serf: ${text}`);

@@ -2,7 +2,7 @@
 
 import {
   checkResultFilters,
-  explainNobody,
+  explainEmptySelection,
   type ListMembers,
   resolveTargets,
   selectWhere,
@@ -64,10 +64,10 @@ export async function resolveWhere<Options extends QueryOptions>(
 }
 
 /** Reports each reason why the conditions select no member as a warning, once. */
-export async function warnOfNobody(
+export async function warnOfEmptySelection(
   where: TextMap,
   listMembers: ListMembers,
 ): Promise<void> {
-  const reasons = await explainNobody(conditionsIn(where), listMembers);
+  const reasons = await explainEmptySelection(conditionsIn(where), listMembers);
   for (const text of reasons) warnOnce(text);
 }

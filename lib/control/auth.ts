@@ -1,13 +1,17 @@
 /**
  * Finds the holder of a token, for every port of the agent.
  *
- * The agent's tokens may change at a reload. The `Rights` that these functions
+ * The agent's tokens may change at a reload. The `Permissions` that these functions
  * return follow such changes: they are always the permissions that the client
  * would get if it connected now.
  */
 
-import { ALL_RIGHTS, type Holder, type Rights } from "../access/rights.ts";
-import type { TokenBook } from "../access/token_book.ts";
+import {
+  ALL_PERMISSIONS,
+  type Permissions,
+  type TokenHolder,
+} from "../access/rights.ts";
+import type { TokenRegistry } from "../access/token_book.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 
 /** The name of clients without a token. */
@@ -23,7 +27,7 @@ export interface KnownTokens {
   /** The token that allows everything (`rpc_auth`); empty if there is none. */
   readonly authKey: string;
   /** The tokens of the tokens file, which have their own permissions. */
-  readonly tokens?: Pick<TokenBook, "anonymous" | "find"> | undefined;
+  readonly tokens?: Pick<TokenRegistry, "anonymous" | "find"> | undefined;
 }
 
 /** Whether the agent has no tokens, so that every client may do everything. */
@@ -32,7 +36,7 @@ export function isOpenToAll({ authKey, tokens }: KnownTokens): boolean {
 }
 
 /** Returns permissions that are looked up again for each request. */
-function currentRights(find: () => Rights | undefined): Rights {
+function currentPermissions(find: () => Permissions | undefined): Permissions {
   return { allows: (scope) => find()?.allows(scope) ?? false };
 }
 
@@ -40,23 +44,26 @@ function currentRights(find: () => Rights | undefined): Rights {
  * The holder for clients without a token; `undefined` if they may do nothing at
  * present.
  */
-export function holderWithoutToken(known: KnownTokens): Holder | undefined {
-  const find = () => isOpenToAll(known) ? ALL_RIGHTS : known.tokens?.anonymous;
-  return find() && { name: NO_TOKEN, rights: currentRights(find) };
+export function holderWithoutToken(
+  known: KnownTokens,
+): TokenHolder | undefined {
+  const find = () =>
+    isOpenToAll(known) ? ALL_PERMISSIONS : known.tokens?.anonymous;
+  return find() && { name: NO_TOKEN, rights: currentPermissions(find) };
 }
 
 export function holderOf(
   token: string,
   known: KnownTokens,
-): Holder | "expired" | "wrong" {
+): TokenHolder | "expired" | "wrong" {
   const { authKey } = known;
   // If the agent has no tokens, the empty token is correct, as in HashiCorp's
   // Serf.
   const hasOwner = () =>
     known.authKey === authKey && (authKey !== "" || isOpenToAll(known));
   if (hasOwner() && isSameSecret(token, authKey)) {
-    const find = () => hasOwner() ? ALL_RIGHTS : undefined;
-    return { name: OWNER, rights: currentRights(find) };
+    const find = () => hasOwner() ? ALL_PERMISSIONS : undefined;
+    return { name: OWNER, rights: currentPermissions(find) };
   }
   return known.tokens?.find(token) ?? "wrong";
 }
@@ -67,7 +74,7 @@ export function holderOf(
  * its guesses are not limited.
  */
 export function hasFullAccess(
-  { name, rights }: Holder,
+  { name, rights }: TokenHolder,
   known: KnownTokens,
 ): boolean {
   return rights.allows("admin") && (name === OWNER || isOpenToAll(known));

@@ -23,8 +23,8 @@
  */
 
 import { concatBytes, EMPTY_BYTES } from "../kit/bytes.ts";
-import { RESPONSE_LIMITS, RpcErrorText, ValueCutter } from "./protocol.ts";
-import { ANSWER_HEADER, REQUEST_HEADER } from "./records.ts";
+import { MsgpackFramer, RESPONSE_LIMITS, RpcErrorText } from "./protocol.ts";
+import { REQUEST_HEADER, RESPONSE_HEADER } from "./records.ts";
 import {
   type AnyRequest,
   decodeBody,
@@ -49,7 +49,7 @@ export interface ClientOutput {
 }
 
 export class ClientSession {
-  readonly #cutter = new ValueCutter(RESPONSE_LIMITS);
+  readonly #framer = new MsgpackFramer(RESPONSE_LIMITS);
   readonly #waiting = new Map<bigint, AnyRequest>();
   readonly #streams = new Set<bigint>();
   readonly #outputs: ClientOutput[] = [];
@@ -86,8 +86,8 @@ export class ClientSession {
    *   unusable, but earlier outputs remain valid
    */
   handleBytes(bytes: Uint8Array): void {
-    this.#cutter.push(bytes);
-    for (let value; (value = this.#cutter.next()) !== undefined;) {
+    this.#framer.push(bytes);
+    for (let value; (value = this.#framer.next()) !== undefined;) {
       const begun = this.#begun;
       this.#begun = undefined;
       if (begun === undefined) this.#onHeader(value);
@@ -100,7 +100,7 @@ export class ClientSession {
   }
 
   #onHeader(value: Uint8Array): void {
-    const { seq, error } = decodeBody(ANSWER_HEADER, value);
+    const { seq, error } = decodeBody(RESPONSE_HEADER, value);
     if (seq === undefined) return;
     const request = this.#waiting.get(seq);
     if (request === undefined) {

@@ -21,7 +21,7 @@
  */
 
 import { ipOfEndpoint, sourceOfIp } from "../kit/source.ts";
-import type { Fit } from "../net/connection_budget.ts";
+import type { ScaleLimit } from "../net/connection_budget.ts";
 import { UNIX_SCHEME } from "../net/endpoint.ts";
 import type { RpcLimits } from "./limits.ts";
 
@@ -45,16 +45,16 @@ type Admission<T> =
 
 type SlotLimits = Pick<
   RpcLimits,
-  "clientsMax" | "strangersMax" | "strangersPerSourceMax"
+  "clientsMax" | "unauthenticatedMax" | "unauthenticatedPerSourceMax"
 >;
 
 export class ClientSlots<T> {
   readonly #limits: SlotLimits;
-  readonly #fit: Fit;
+  readonly #fit: ScaleLimit;
   readonly #admitted = new Set<T>();
   readonly #sources = new Map<T, string>();
   /** The unauthenticated clients of each source, oldest first. No set is empty. */
-  readonly #strangers = new Map<string, Set<T>>();
+  readonly #unauthenticated = new Map<string, Set<T>>();
   /** Unauthenticated clients that cannot be evicted. */
   readonly #held = new Set<T>();
 
@@ -63,7 +63,7 @@ export class ClientSlots<T> {
    *
    * @param fit lowers the limits if the process may open only a few files
    */
-  constructor(limits: SlotLimits, fit: Fit = (usualMax) => usualMax) {
+  constructor(limits: SlotLimits, fit: ScaleLimit = (usualMax) => usualMax) {
     this.#limits = limits;
     this.#fit = fit;
   }
@@ -88,14 +88,17 @@ export class ClientSlots<T> {
    * @param source clients with the same source share a limit
    */
   allocate(client: T, source: string): Admission<T> {
-    const { clientsMax, strangersMax, strangersPerSourceMax } = this.#limits;
-    const own = this.#strangers.get(source) ?? new Set<T>();
-    const isShareUsed = own.size >= this.#fit(strangersPerSourceMax);
+    const { clientsMax, unauthenticatedMax, unauthenticatedPerSourceMax } =
+      this.#limits;
+    const own = this.#unauthenticated.get(source) ?? new Set<T>();
+    const isShareUsed = own.size >= this.#fit(unauthenticatedPerSourceMax);
     const isFull = this.size >= this.#fit(clientsMax) ||
-      this.#sources.size >= this.#fit(strangersMax);
+      this.#sources.size >= this.#fit(unauthenticatedMax);
     let evicted: T | undefined;
     if (isShareUsed || isFull) {
-      evicted = this.#oldestOf(isShareUsed ? [own] : this.#strangers.values());
+      evicted = this.#oldestOf(
+        isShareUsed ? [own] : this.#unauthenticated.values(),
+      );
       if (evicted === undefined) return { kind: "refused" };
       this.remove(evicted);
     }
@@ -127,15 +130,15 @@ export class ClientSlots<T> {
     this.#held.delete(client);
     const source = this.#sources.get(client) ?? "";
     this.#sources.delete(client);
-    const others = this.#strangers.get(source);
+    const others = this.#unauthenticated.get(source);
     others?.delete(client);
-    if (others?.size === 0) this.#strangers.delete(source);
+    if (others?.size === 0) this.#unauthenticated.delete(source);
   }
 
   #add(client: T, source: string): void {
     this.#sources.set(client, source);
-    const others = this.#strangers.get(source) ?? new Set();
-    this.#strangers.set(source, others.add(client));
+    const others = this.#unauthenticated.get(source) ?? new Set();
+    this.#unauthenticated.set(source, others.add(client));
   }
 
   /** The oldest evictable client of the source with the most unauthenticated clients. */

@@ -25,11 +25,11 @@ export interface IncomingRequest {
 }
 
 /** Requests by their command on the wire. */
-export type Commands = ReadonlyMap<string, Omit<IncomingRequest, "args">>;
+export type RpcCommands = ReadonlyMap<string, Omit<IncomingRequest, "args">>;
 
 export function commandsOf(
   requests: Readonly<Record<string, AnyRequest>>,
-): Commands {
+): RpcCommands {
   return new Map(
     Object.entries(requests).map(([name, request]) =>
       [request.command, { name, request }] as const
@@ -38,4 +38,4 @@ export function commandsOf(
 }
 
 /** The commands that every agent answers. */
-export const CORE_COMMANDS: Commands = commandsOf(requests);
+export const CORE_COMMANDS: RpcCommands = commandsOf(requests);

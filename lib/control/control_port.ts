@@ -5,7 +5,7 @@ import { removeDeadSocket, resolveEndpoint } from "../net/listener.ts";
 import type { RpcTarget } from "./port/answers.ts";
 import { RpcServer } from "./port/server.ts";
 import { checkFree, checkListen, listenFailure } from "../net/listen_check.ts";
-import { startErrorOf, starting } from "../net/start_error.ts";
+import { runStartupStep, startErrorOf } from "../net/start_error.ts";
 
 const FAILURE = "Error starting RPC listener: ";
 
@@ -15,11 +15,11 @@ const FAILURE = "Error starting RPC listener: ";
  *
  * @throws {AgentStartError} if the port cannot be opened
  */
-export async function openControlPort(
+export async function openRpcPort(
   address: string,
   target: RpcTarget,
 ): Promise<RpcServer> {
-  const at = await controlEndpoint(address);
+  const at = await resolveRpcAddress(address);
   try {
     if ("path" in at) await removeDeadSocket(at.path);
     return new RpcServer({ target, at });
@@ -35,9 +35,9 @@ export async function openControlPort(
  *
  * @throws {AgentStartError} if it could not
  */
-export async function checkControlPort(address: string): Promise<void> {
-  const at = await controlEndpoint(address);
-  await starting("rpcAddr", FAILURE, () => checkListen(at));
+export async function checkRpcPort(address: string): Promise<void> {
+  const at = await resolveRpcAddress(address);
+  await runStartupStep("rpcAddr", FAILURE, () => checkListen(at));
 }
 
 /**
@@ -45,9 +45,9 @@ export async function checkControlPort(address: string): Promise<void> {
  *
  * @throws {AgentStartError} if it could not
  */
-export async function checkControlPortFree(address: string): Promise<void> {
-  const at = await controlEndpoint(address);
-  await starting("rpcAddr", FAILURE, () => checkFree(at));
+export async function checkRpcPortFree(address: string): Promise<void> {
+  const at = await resolveRpcAddress(address);
+  await runStartupStep("rpcAddr", FAILURE, () => checkFree(at));
 }
 
 /**
@@ -55,8 +55,8 @@ export async function checkControlPortFree(address: string): Promise<void> {
  *
  * @throws {AgentStartError} if the address is invalid
  */
-function controlEndpoint(address: string): Promise<RpcEndpoint> {
-  return starting(
+function resolveRpcAddress(address: string): Promise<RpcEndpoint> {
+  return runStartupStep(
     "rpcAddr",
     `${FAILURE}listen tcp: `,
     () => resolveEndpoint(address),

@@ -13,22 +13,22 @@ export const RPC_LIMITS = {
    * milliseconds, so hundreds mean an attack, or many programs that start
    * together. Each may take 20 KiB of memory.
    */
-  strangersMax: 768,
+  unauthenticatedMax: 768,
   /**
    * This lets 500 programs of one machine connect together, but not fill all
    * slots.
    */
-  strangersPerSourceMax: 512,
+  unauthenticatedPerSourceMax: 512,
   /**
    * How long a client may take to authenticate. It is enough for an overloaded
    * machine.
    */
-  introductionMs: 30_000,
+  authTimeoutMs: 30_000,
   /**
    * The maximum number of requests before authentication; more close the
    * connection. A client needs two.
    */
-  strangerRequestsMax: 32,
+  unauthenticatedRequestsMax: 32,
   /** The maximum number of wrong tokens on one connection; the last one closes it. */
   wrongTokensMax: 3,
   /**
@@ -52,7 +52,7 @@ export const RPC_LIMITS = {
    */
   acceptedLines: { perSecond: 10, burst: 1_024 },
   /** The rate of log lines about errors caused by unauthenticated clients. */
-  complaintLines: { perSecond: 10, burst: 100 },
+  errorLines: { perSecond: 10, burst: 100 },
 };
 
 export type RpcLimits = Readonly<typeof RPC_LIMITS>;

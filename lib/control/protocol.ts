@@ -31,7 +31,7 @@ export const REQUEST_LIMITS: ScanLimits = {
  * The size limits for a client that has not authenticated, and only needs to
  * send a handshake and a token.
  */
-export const STRANGER_LIMITS: ScanLimits = {
+export const UNAUTHENTICATED_LIMITS: ScanLimits = {
   bytesMax: 16_384,
   valuesMax: 1_024,
 };
@@ -410,7 +410,7 @@ const INITIAL_BYTES = 4_096;
 const KEPT_BYTES_MAX = 65_536;
 
 /** Cuts a stream of bytes, which may be split in any way, into msgpack values. */
-export class ValueCutter {
+export class MsgpackFramer {
   #scanner: MsgpackScanner;
   #buffer = new Uint8Array(INITIAL_BYTES);
   #start = 0;

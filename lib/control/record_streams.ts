@@ -27,10 +27,10 @@ export const WRITE_BYTES = 32_768;
  * The kind of the first record of a write, for the log line about a failed
  * write.
  */
-export type RecordWord = "event" | "log" | "ack" | "response" | "query end";
+export type RecordKind = "event" | "log" | "ack" | "response" | "query end";
 
 export interface RecordWrite {
-  readonly word: RecordWord;
+  readonly word: RecordKind;
   readonly records: readonly Uint8Array[];
 }
 
@@ -43,7 +43,7 @@ interface Content<Item> {
    * their number.
    */
   readonly isLossless?: true;
-  wordOf(item: Item): RecordWord;
+  wordOf(item: Item): RecordKind;
   encode(seq: bigint, item: Item): Uint8Array;
 }
 

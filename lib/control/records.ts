@@ -53,7 +53,7 @@ export const REQUEST_HEADER = struct({
  * The header of every response and record. If `seq` is absent, the value was
  * not a header.
  */
-export const ANSWER_HEADER = struct({
+export const RESPONSE_HEADER = struct({
   seq: ["Seq", nilable(u64)],
   /** The error text; empty on success. */
   error: ["Error", lossyStr],
@@ -84,19 +84,22 @@ export function only<T>(key: string, type: Type<T>): Type<T> {
 }
 
 /** Encodes a header, followed by `body` if there is one. */
-export function encodeAnswer(
+export function encodeRpcResponse(
   seq: bigint,
   { error, body = EMPTY_BYTES }: {
     readonly error: string;
     readonly body?: Uint8Array;
   },
 ): Uint8Array {
-  return concatBytes([encode(ANSWER_HEADER, { seq, error }), body], transient);
+  return concatBytes(
+    [encode(RESPONSE_HEADER, { seq, error }), body],
+    transient,
+  );
 }
 
 /** Encodes a record of a stream with its header. */
 function encodeRecord<T>(seq: bigint, type: Type<T>, value: T): Uint8Array {
-  return encodeAnswer(seq, { error: "", body: encode(type, value) });
+  return encodeRpcResponse(seq, { error: "", body: encode(type, value) });
 }
 
 const TYPE = only("Event", str);

@@ -4,7 +4,7 @@
  * the line in the audit log.
  */
 
-import type { Rights, Scope } from "../access/rights.ts";
+import type { Permissions, Scope } from "../access/rights.ts";
 import type { Type } from "../wire/record.ts";
 import { RpcWriter } from "./writer.ts";
 
@@ -13,7 +13,7 @@ import { RpcWriter } from "./writer.ts";
  *
  * @typeParam Args what the client sends; `void` for nothing
  */
-export interface Declaration<Args, Answer> {
+export interface RequestDefinition<Args, Answer> {
   readonly args?: Type<Args>;
   readonly answer?: Type<Answer>;
   /**
@@ -40,7 +40,7 @@ export interface Declaration<Args, Answer> {
   readonly closesPort?: boolean;
 }
 
-export interface Request<Args, Answer> extends Declaration<Args, Answer> {
+export interface Request<Args, Answer> extends RequestDefinition<Args, Answer> {
   /** The name of the command on the wire. */
   readonly command: string;
 }
@@ -55,9 +55,9 @@ export type AnswerOf<R> = R extends Request<infer _, infer Answer> ? Answer
 
 export function request<Args = void, Answer = void>(
   command: string,
-  declaration: Declaration<Args, Answer>,
+  definition: RequestDefinition<Args, Answer>,
 ): Request<Args, Answer> {
-  return { command, ...declaration };
+  return { command, ...definition };
 }
 
 /** The scopes that a request needs; empty if every client may send it. */
@@ -73,7 +73,7 @@ export function scopesOf<Args>(
 export function missingScope<Args>(
   request: Request<Args, unknown>,
   args: Args,
-  rights: Rights,
+  rights: Permissions,
 ): Scope | undefined {
   return scopesOf(request, args).find((scope) => !rights.allows(scope));
 }
@@ -91,7 +91,7 @@ const NIL = Uint8Array.of(0xc0);
 /**
  * Decodes a body.
  *
- * @param body a complete value from a `ValueCutter`; nil or `undefined` gives
+ * @param body a complete value from a `MsgpackFramer`; nil or `undefined` gives
  *   the type's empty value
  * @throws {WireError} if the body has another type
  */

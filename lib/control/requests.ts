@@ -453,7 +453,7 @@ export const tags = request("tags", {
 });
 
 /** A tag that is both deleted and set is set. */
-export type TagChanges = ArgsOf<typeof tags>;
+export type RpcTagChanges = ArgsOf<typeof tags>;
 
 const sections: Type<RpcStats> = map(lossyStr, map(lossyStr, lossyStr));
 

@@ -32,7 +32,11 @@
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/internals/protocol/rpc.md` 3 to 6.
  */
 
-import { type Holder, NO_RIGHTS, type Scope } from "../access/rights.ts";
+import {
+  NO_PERMISSIONS,
+  type Scope,
+  type TokenHolder,
+} from "../access/rights.ts";
 import { assert } from "../kit/assert.ts";
 import { concatBytes } from "../kit/bytes.ts";
 import { type LogLevel, parseLogLevel } from "../kit/log.ts";
@@ -47,29 +51,29 @@ import {
   NO_TOKEN,
 } from "./auth.ts";
 import {
-  type Commands,
   CORE_COMMANDS,
   type IncomingRequest,
   type Requests,
+  type RpcCommands,
   type SessionRequests,
 } from "./commands.ts";
 import { parseEventFilters } from "./event_filter.ts";
 import { RPC_LIMITS, type RpcLimits } from "./limits.ts";
 import {
+  MsgpackFramer,
   QUERIES_MAX,
   REQUEST_LIMITS,
   RESULT_QUERIES_MAX,
   RPC_VERSION,
   RpcErrorText,
-  STRANGER_LIMITS,
-  ValueCutter,
+  UNAUTHENTICATED_LIMITS,
 } from "./protocol.ts";
 import {
   type QueryStream,
   RecordStreams,
   WRITE_BYTES,
 } from "./record_streams.ts";
-import { encodeAnswer, REQUEST_HEADER } from "./records.ts";
+import { encodeRpcResponse, REQUEST_HEADER } from "./records.ts";
 import {
   type AnyRequest,
   type ArgsOf,
@@ -79,17 +83,24 @@ import {
   scopesOf,
 } from "./request.ts";
 import * as requests from "./requests.ts";
-import type { Answer, SessionOutput, SessionWrite } from "./session_output.ts";
+import type {
+  RpcResponse,
+  SessionOutput,
+  SessionWrite,
+} from "./session_output.ts";
 
 export interface SessionOptions {
   readonly known: KnownTokens;
   /** The client's address as the log names it, `ip:port`. */
   readonly peer: string;
   /** The commands that the agent answers; the default is `CORE_COMMANDS`. */
-  readonly commands?: Commands;
+  readonly commands?: RpcCommands;
   /** Counts requests, beginning with the handshake. */
   readonly requestCount?: Counter;
-  readonly limits?: Pick<RpcLimits, "strangerRequestsMax" | "wrongTokensMax">;
+  readonly limits?: Pick<
+    RpcLimits,
+    "unauthenticatedRequestsMax" | "wrongTokensMax"
+  >;
   /** Limits how often tokens can be tried. */
   readonly guard?: {
     /** Whether a token of this client may be compared now. */
@@ -100,7 +111,7 @@ export interface SessionOptions {
 
 type Access = "new" | "shaken" | "open";
 
-type OwnAnswers = {
+type SessionHandlers = {
   readonly [Name in SessionRequests]: (args: ArgsOf<Requests[Name]>) => void;
 };
 
@@ -114,16 +125,16 @@ type Reading =
 
 export class ServerSession {
   readonly streams: RecordStreams;
-  #holder: Holder = { name: NO_TOKEN, rights: NO_RIGHTS };
+  #holder: TokenHolder = { name: NO_TOKEN, rights: NO_PERMISSIONS };
   #responseBytes = 0;
 
-  readonly #cutter = new ValueCutter(STRANGER_LIMITS);
+  readonly #framer = new MsgpackFramer(UNAUTHENTICATED_LIMITS);
   #refusal: string | undefined;
   #access: Access = "new";
   #reading: Reading = { kind: "header" };
   /** The last header. `seq` is chosen by the client and repeated in every response. */
   #header = { command: "", seq: 0n };
-  #strangerRequests = 0;
+  #unauthenticatedRequests = 0;
   #wrongTokens = 0;
   /**
    * Whether a query has begun, but its request is not answered yet. Its records
@@ -133,7 +144,7 @@ export class ServerSession {
   readonly #outputs: SessionOutput[] = [];
   /** The headers and bodies that wait to be written, in order. */
   readonly #responses: Uint8Array[] = [];
-  readonly #answers: OwnAnswers = {
+  readonly #handlers: SessionHandlers = {
     handshake: ({ version }) => this.#respond(this.#shakeHands(version)),
     auth: ({ key }) => this.#onToken(key),
     stream: ({ filter }) => this.#respond(this.#openStream(filter)),
@@ -147,7 +158,7 @@ export class ServerSession {
   }
 
   /** The name and the permissions of the client's token. */
-  get holder(): Holder {
+  get holder(): TokenHolder {
     return this.#holder;
   }
 
@@ -180,16 +191,16 @@ export class ServerSession {
   /**
    * Makes the session answer the first request with this error, and then close.
    */
-  turnAway(error: string): void {
+  rejectClient(error: string): void {
     this.#refusal = error;
   }
 
   /** Handles bytes from the client, split in any way. */
   handleBytes(bytes: Uint8Array): void {
     if (this.isClosed) return;
-    this.#cutter.push(bytes);
+    this.#framer.push(bytes);
     if (this.isTokenHeld) {
-      if (this.#cutter.heldBytes <= STRANGER_LIMITS.bytesMax) return;
+      if (this.#framer.heldBytes <= UNAUTHENTICATED_LIMITS.bytesMax) return;
       this.#logRequestError("too many bytes before the answer to auth");
       this.#close();
     }
@@ -206,7 +217,7 @@ export class ServerSession {
     // A client that closes before it has read the last replies to a query causes a reset.
     const isUsual = reason === undefined ||
       reason === "connection reset by peer";
-    if (kind === "header" && (!isUsual || this.#cutter.heldBytes > 0)) {
+    if (kind === "header" && (!isUsual || this.#framer.heldBytes > 0)) {
       this.#logHeaderError(reason ?? "unexpected EOF");
     } else if (kind === "body") {
       this.#logRequestError(`decode failed: ${reason ?? "EOF"}`);
@@ -221,7 +232,7 @@ export class ServerSession {
    * instead of a body. A reload is the exception, because the reload itself may
    * have revoked the token.
    */
-  answer(answer: Answer): void {
+  answer(answer: RpcResponse): void {
     if (this.isClosed) return;
     assert(this.#reading.kind === "performing", "a request is being performed");
     const { request, args } = this.#reading.asked;
@@ -241,7 +252,7 @@ export class ServerSession {
    *
    * @returns true if the request must not be carried out
    */
-  refuseIfRightIsLost(): boolean {
+  refuseIfPermissionLost(): boolean {
     if (this.#reading.kind !== "performing") return true;
     if (!this.#refuseUnlessAllowed(this.#reading.asked)) return false;
     this.#reading = { kind: "header" };
@@ -275,7 +286,9 @@ export class ServerSession {
     if (this.#reading.kind !== "heldToken") return;
     this.#respond(RpcErrorText.tooManyTokens);
     const { peer } = this.options;
-    this.#complain(`Too many tokens wait to be compared, refused: ${peer}`);
+    this.#logClientError(
+      `Too many tokens wait to be compared, refused: ${peer}`,
+    );
     this.#close();
   }
 
@@ -288,7 +301,7 @@ export class ServerSession {
   }
 
   /** Ends the connection if it has a stream that its token no longer allows. */
-  reviewRights(): void {
+  recheckPermissions(): void {
     const { rights } = this.#holder;
     const isAllowed =
       (!this.streams.hasEventStreams || rights.allows("stream")) &&
@@ -329,7 +342,7 @@ export class ServerSession {
     while (this.wantsBytes) {
       let value: Uint8Array | undefined;
       try {
-        value = this.#cutter.next();
+        value = this.#framer.next();
         if (value === undefined) return;
         if (this.#reading.kind === "body") {
           const { of } = this.#reading;
@@ -362,13 +375,15 @@ export class ServerSession {
     const known = commands.get(command);
     const hasBody = known?.request.args !== undefined;
     const isRequest = this.#access !== "new" || command === "handshake";
-    if (!this.isOpen) this.#strangerRequests++;
+    if (!this.isOpen) this.#unauthenticatedRequests++;
     if (isRequest && this.#refusal === undefined) requestCount?.add();
     if (this.#refusal !== undefined) {
       this.#respond(this.#refusal);
       this.#close();
-    } else if (this.#strangerRequests > limits.strangerRequestsMax) {
-      this.#complain(
+    } else if (
+      this.#unauthenticatedRequests > limits.unauthenticatedRequestsMax
+    ) {
+      this.#logClientError(
         `Too many requests before the client was let in, closed: ${peer}`,
       );
       this.#close();
@@ -379,7 +394,7 @@ export class ServerSession {
     } else if (
       this.#access === "shaken" && command !== "handshake" && command !== "auth"
     ) {
-      this.#complain("Client sending commands before auth");
+      this.#logClientError("Client sending commands before auth");
       this.#respond(RpcErrorText.authRequired);
       if (hasBody) this.#reading = { kind: "droppedBody" };
     } else if (known === undefined) {
@@ -396,7 +411,7 @@ export class ServerSession {
   #onRequest(asked: IncomingRequest): void {
     this.#reading = { kind: "header" };
     if (this.#refuseUnlessAllowed(asked)) return;
-    const answer = this.#answers[asked.name as keyof OwnAnswers];
+    const answer = this.#handlers[asked.name as keyof SessionHandlers];
     if (answer !== undefined) {
       answer(asked.args as never);
       return;
@@ -449,7 +464,7 @@ export class ServerSession {
     const why = rights.end === undefined ? "" : ` any more: it ${rights.end}`;
     const error = `${RpcErrorText.notAllowed} '${scope}'${why}`;
     // For some requests, Go's client reads a body even after a refusal.
-    this.#queue({ error, ...emptyAnswer(request) });
+    this.#queue({ error, ...emptyResponse(request) });
   }
 
   #onToken(key: string): void {
@@ -477,7 +492,7 @@ export class ServerSession {
     const isLast = this.#wrongTokens >= limits.wrongTokensMax;
     const end = isLast ? `, closed after ${this.#wrongTokens}` : "";
     const what = holder === "expired" ? "Expired" : "Wrong";
-    this.#complain(`${what} token of ${peer}${end}`);
+    this.#logClientError(`${what} token of ${peer}${end}`);
     if (isLast) this.#close();
   }
 
@@ -489,11 +504,11 @@ export class ServerSession {
     return this.isOpen && hasFullAccess(this.#holder, this.options.known);
   }
 
-  #open(holder: Holder): void {
+  #open(holder: TokenHolder): void {
     if (!this.isOpen) this.#outputs.push({ kind: "open" });
     this.#access = "open";
     this.#holder = holder;
-    this.#cutter.setLimits(REQUEST_LIMITS);
+    this.#framer.setLimits(REQUEST_LIMITS);
   }
 
   #openStream(filterText: string): string {
@@ -541,9 +556,9 @@ export class ServerSession {
     this.#queue({ error });
   }
 
-  #queue({ error, body = [] }: Answer): void {
+  #queue({ error, body = [] }: RpcResponse): void {
     const parts = [
-      encodeAnswer(this.#header.seq, { error }),
+      encodeRpcResponse(this.#header.seq, { error }),
       ...body instanceof Uint8Array ? [body] : body,
     ];
     this.#responses.push(...parts);
@@ -551,14 +566,14 @@ export class ServerSession {
   }
 
   #logHeaderError(reason: string): void {
-    this.#complain(`failed to decode request header: ${reason}`, "ERR");
+    this.#logClientError(`failed to decode request header: ${reason}`, "ERR");
   }
 
   #logRequestError(reason: string): void {
-    this.#complain(`Failed to evaluate request: ${reason}`, "ERR");
+    this.#logClientError(`Failed to evaluate request: ${reason}`, "ERR");
   }
 
-  #complain(text: string, level: LogLevel = "WARN"): void {
+  #logClientError(text: string, level: LogLevel = "WARN"): void {
     this.#log(level, text, true);
   }
 
@@ -577,6 +592,8 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
  * A response's body with all fields empty, if the request has a body in its
  * response.
  */
-export function emptyAnswer({ answer }: AnyRequest): Pick<Answer, "body"> {
+export function emptyResponse(
+  { answer }: AnyRequest,
+): Pick<RpcResponse, "body"> {
   return answer ? { body: encode(answer, decodeBody(answer)) } : {};
 }

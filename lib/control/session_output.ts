@@ -2,7 +2,7 @@
 
 import type { LogLevel } from "../kit/log.ts";
 import type { IncomingRequest } from "./commands.ts";
-import type { RecordWord } from "./record_streams.ts";
+import type { RecordKind } from "./record_streams.ts";
 
 /** What the driver must do, in order. */
 export type SessionOutput =
@@ -32,7 +32,7 @@ export type SessionOutput =
   /** Close the connection once the responses have been sent. */
   | { readonly kind: "close" };
 
-export interface Answer {
+export interface RpcResponse {
   readonly error: string;
   /**
    * The encoded body. A long body is in several parts, which are written one
@@ -46,6 +46,6 @@ export interface SessionWrite {
    * What the bytes are: responses to requests, or records beginning with this
    * kind.
    */
-  readonly of: "answer" | RecordWord;
+  readonly of: "answer" | RecordKind;
   readonly bytes: Uint8Array;
 }

@@ -3,7 +3,7 @@
  * regular expression compiler, and lists the members, only when the conditions need them.
  */
 
-import { emptyMatchOf, requireClearConditions } from "../kit/conditions.ts";
+import { emptyMatchOf, validateConditions } from "../kit/conditions.ts";
 import {
   type CompileExpression,
   isPlainExpression,
@@ -23,11 +23,11 @@ import {
   selectMembers,
 } from "../kit/selection.ts";
 import {
-  type Known,
+  emptySelectionReason,
   mayTakeUntagged,
   requireExclusions,
+  type SelectionContext,
   selectionWarnings,
-  whyNobody,
 } from "../kit/selection_advice.ts";
 import { isTokenRefusal } from "./protocol.ts";
 
@@ -41,7 +41,9 @@ export async function compilerFor(
 }
 
 /** Prepares members for the functions of `lib/kit/selection_advice.ts`. */
-export async function knownOf(members: readonly Selectable[]): Promise<Known> {
+export async function knownOf(
+  members: readonly Selectable[],
+): Promise<SelectionContext> {
   return { members, compile: await compiler() };
 }
 
@@ -71,7 +73,7 @@ export async function resolveTargets(
   const { where } = targets;
   const need = needForMembers(targets);
   const compile = need === "none" ? await compilerFor(where) : await compiler();
-  requireClearConditions(where, compile);
+  validateConditions(where, compile);
   const hasDoubt = where.some((each) => mayTakeUntagged(each, compile));
   const members = need === "required"
     ? await listMembers()
@@ -86,10 +88,10 @@ export async function resolveTargets(
 /** Works like `resolveTargets`, for a caller that has the members and the compiler at hand. */
 export function checkedFilters(
   targets: QueryTargets,
-  known: Known,
+  known: SelectionContext,
   warn: (text: string) => void,
 ): QueryFilters {
-  requireClearConditions(targets.where, known.compile);
+  validateConditions(targets.where, known.compile);
   requireExclusions(targets.where, known);
   for (const text of selectionWarnings(targets.where, known)) warn(text);
   return queryFilters(targets, known.members, known.compile);
@@ -126,13 +128,15 @@ export async function hasEmptyAlternative(
 }
 
 /** Explains why the conditions select no members; empty if the client may not list members. */
-export async function explainNobody(
+export async function explainEmptySelection(
   conditions: readonly Condition[],
   listMembers: ListMembers,
 ): Promise<string[]> {
   if (conditions.length === 0) return [];
   const members = await unlessRefused(listMembers);
-  return members ? whyNobody(conditions, await knownOf(members)) : [];
+  return members
+    ? emptySelectionReason(conditions, await knownOf(members))
+    : [];
 }
 
 /** Returns `undefined` if the client's token lacks the `read` scope. */

@@ -77,12 +77,12 @@ const KEPT_SHARE = 0.8;
  * @param member its name, and the addresses (`ip:port` or `ip`) that belong to no other member
  * @param originator the name of the querying node if the query is about this node, else empty
  */
-export function testify(
+export function collectObservations(
   recorded: FactRing | undefined,
   member: { readonly name: string; readonly addresses: readonly string[] },
   seen: Pick<Testimony, "state" | "live" | "known">,
   nowMs: number,
-  asker = "",
+  originator = "",
 ): Testimony {
   const facts: TimedFact[] = [];
   const back: TimedFact[] = [];
@@ -97,7 +97,9 @@ export function testify(
       if (facts.length < FACTS_MAX) facts.push(timed(fact, nowMs));
       continue;
     }
-    if (asker !== "" && fact.who === asker && back.length < BACK_MAX) {
+    if (
+      originator !== "" && fact.who === originator && back.length < BACK_MAX
+    ) {
       back.push(timed(fact, nowMs));
     }
     const isLoss = fact.kind === Kind.failed || fact.kind === Kind.silent;
@@ -139,13 +141,13 @@ function timed(fact: Fact, nowMs: number): TimedFact {
  * @param fits whether an answer of these bytes can be sent
  * @returns `undefined` if not even the shortest encoding fits
  */
-export function encodeTestimony(
-  testimony: Testimony,
+export function encodeObservations(
+  observations: Testimony,
   fits: (bytes: Uint8Array) => boolean,
 ): Uint8Array | undefined {
-  let { facts, lost, back } = testimony;
+  let { facts, lost, back } = observations;
   while (true) {
-    const bytes = encode({ ...testimony, facts, lost, back });
+    const bytes = encode({ ...observations, facts, lost, back });
     if (fits(bytes)) return bytes;
     if (facts.length + lost.length + back.length === 0) return undefined;
     facts = newest(facts);
@@ -159,8 +161,8 @@ function newest<T>(items: readonly T[]): readonly T[] {
 }
 
 /** Encodes observations as a JSON array, whose first element is the version of the format. */
-function encode(testimony: Testimony): Uint8Array {
-  const { state, live, known, facts, tallies, lost, back } = testimony;
+function encode(observations: Testimony): Uint8Array {
+  const { state, live, known, facts, tallies, lost, back } = observations;
   return utf8Bytes(JSON.stringify([
     1,
     STATES.indexOf(state),
@@ -184,7 +186,7 @@ function encodeFact(fact: TimedFact): (number | string)[] {
  *
  * @returns `undefined` if the encoding is invalid; facts of unknown kinds are left out
  */
-export function decodeTestimony(bytes: Uint8Array): Testimony | undefined {
+export function decodeObservations(bytes: Uint8Array): Testimony | undefined {
   let value: unknown;
   try {
     value = parseJson(utf8Text(bytes));

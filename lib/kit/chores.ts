@@ -11,14 +11,14 @@
 import type { Deadlines } from "./deadlines.ts";
 import type { Moment } from "./engine_core.ts";
 
-export type Chore<Result = void> = Generator<number, Result, unknown>;
+export type IncrementalTask<Result = void> = Generator<number, Result, unknown>;
 
 /** The cost of merging a new member, and of merging an unchanged member. */
-export const NEW_MEMBER = 1_024;
-export const KNOWN_MEMBER = 64;
+export const NEW_MEMBER_COST = 1_024;
+export const KNOWN_MEMBER_COST = 64;
 
 /** The cost of one slice. It takes about 10 ms if all members are new to us. */
-const PIECE = 128 * NEW_MEMBER;
+const SLICE_COST = 128 * NEW_MEMBER_COST;
 /**
  * The pause between two slices, ms. A shorter one is over before the outputs of a slice have been
  * handled, and the runtime then hardly reads its sockets.
@@ -31,16 +31,18 @@ const PAUSE_MS = 5;
 const WAITING_MAX = 16;
 
 /** Runs a task to completion without a pause. */
-export function atOnce<Result>(chore: Chore<Result>): Result {
+export function runToCompletion<Result>(
+  current: IncrementalTask<Result>,
+): Result {
   while (true) {
-    const { done, value } = chore.next();
+    const { done, value } = current.next();
     if (done) return value;
   }
 }
 
-export class Chores {
+export class TaskRunner {
   readonly #deadlines: Deadlines;
-  readonly #waiting: Chore<unknown>[] = [];
+  readonly #waiting: IncrementalTask<unknown>[] = [];
   readonly #moment: Moment;
 
   constructor(deadlines: Deadlines, moment: Moment) {
@@ -57,16 +59,16 @@ export class Chores {
    * Queues a task. If no other is queued, its first slice runs before this returns, so a short task
    * is then complete. A task may start other tasks, which run after it.
    */
-  start(chore: Chore<unknown>): void {
-    this.#waiting.push(chore);
+  start(current: IncrementalTask<unknown>): void {
+    this.#waiting.push(current);
     if (this.#waiting.length === 1) this.#work();
   }
 
   /** Calls a function when all tasks that were started before have ended. */
-  follow(task: () => void): void {
-    this.start(function* (): Chore {
+  afterPending(callback: () => void): void {
+    this.start(function* (): IncrementalTask {
       yield 0;
-      task();
+      callback();
     }());
   }
 
@@ -76,13 +78,13 @@ export class Chores {
    * @throws the error of a task. That task is dropped, and the others continue after a pause
    */
   #work(): void {
-    let left = PIECE;
-    for (let chore; (chore = this.#waiting[0]) !== undefined;) {
+    let left = SLICE_COST;
+    for (let current; (current = this.#waiting[0]) !== undefined;) {
       if (left <= 0 && this.#waiting.length <= WAITING_MAX) {
         return this.#pause();
       }
       try {
-        const { done, value } = chore.next();
+        const { done, value } = current.next();
         if (done) this.#waiting.shift();
         else left -= value;
       } catch (error) {

@@ -89,7 +89,7 @@ export function emptyMatchOf(
 }
 
 /** A condition that is almost certainly unintended, and how to correct it. */
-export interface Mistake {
+export interface ConditionProblem {
   readonly problem: string;
   /** One sentence; empty if there is nothing to suggest. */
   readonly remedy: string;
@@ -100,10 +100,10 @@ export interface Mistake {
  *
  * @throws {SyntaxError} if the expression is malformed
  */
-export function emptyMistake(
+export function emptyValueProblem(
   condition: Condition,
   compile: CompileExpression | undefined,
-): Mistake | undefined {
+): ConditionProblem | undefined {
   const { key, expression } = condition;
   if (isLongList(condition)) return undefined;
   const isTag = tagOf(key) !== undefined;
@@ -127,10 +127,10 @@ export function emptyMistake(
 }
 
 /** Finds a malformed expression, or an unknown status. */
-export function syntaxMistake(
+export function syntaxProblem(
   condition: Condition,
   compile: CompileExpression | undefined,
-): Mistake | undefined {
+): ConditionProblem | undefined {
   const { key, expression } = condition;
   const wrong = key === "status" && !expression.includes("(")
     ? expression.split("|").find((word) =>
@@ -168,7 +168,7 @@ export function syntaxMistake(
  * @throws {SyntaxError} if an expression is malformed, or all of them are too large together
  * @throws {RangeError} for an empty value or alternative, with the corrected condition
  */
-export function requireClearConditions(
+export function validateConditions(
   conditions: readonly Condition[],
   compile: CompileExpression | undefined,
 ): void {
@@ -178,10 +178,10 @@ export function requireClearConditions(
     const isCompiled = !isPlainExpression(expression) && !isLongList(condition);
     sizeLeft -= isCompiled ? expressionSize(expression) : 1;
     if (sizeLeft < 0) throw new SyntaxError("The conditions are too large");
-    const malformed = syntaxMistake(condition, compile);
-    if (malformed) throw new SyntaxError(mistakeText(malformed));
-    const empty = emptyMistake(condition, compile);
-    if (empty) throw new RangeError(mistakeText(empty));
+    const malformed = syntaxProblem(condition, compile);
+    if (malformed) throw new SyntaxError(conditionProblemText(malformed));
+    const empty = emptyValueProblem(condition, compile);
+    if (empty) throw new RangeError(conditionProblemText(empty));
   }
 }
 
@@ -189,6 +189,8 @@ export function requireClearConditions(
  * Formats an error and its suggested fix as one message, for callers without a separate line of
  * advice.
  */
-export function mistakeText({ problem, remedy }: Mistake): string {
+export function conditionProblemText(
+  { problem, remedy }: ConditionProblem,
+): string {
   return remedy === "" ? problem : `${problem}. ${remedy.replace(/\.$/, "")}`;
 }

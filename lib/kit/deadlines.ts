@@ -16,9 +16,9 @@
  */
 
 /** The callback that runs when a timer fires. */
-export type Task = (nowMs: number) => void;
+export type TimerCallback = (nowMs: number) => void;
 
-export interface Timer<T = Task> {
+export interface Timer<T = TimerCallback> {
   /** When it fires; `Infinity` unless it is set. */
   readonly atMs: number;
   readonly value: T;
@@ -70,7 +70,7 @@ class Entry<T> implements Timer<T> {
   }
 }
 
-export class Deadlines<T = Task> {
+export class Deadlines<T = TimerCallback> {
   readonly #heap = new Heap<T>();
 
   /** How many timers are set. */

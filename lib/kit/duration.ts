@@ -82,7 +82,7 @@ const UNIT_WORDS: readonly (readonly [form: RegExp, unit: string])[] = [
  * Suggests Go's notation for a misspelled duration: `5s` for `5 s`, `5S` or `5 sec`, `48h` for
  * `2d`.
  */
-export function meantDuration(text: string): string | undefined {
+export function suggestDuration(text: string): string | undefined {
   const form = /^\s*(\d{1,9})\s*([a-z]+)\.?\s*$/i;
   const [, digits = "", word = ""] = form.exec(text) ?? [];
   const [, unit] = UNIT_WORDS.find(([unitForm]) => unitForm.test(word)) ?? [];

@@ -19,7 +19,7 @@ const ESCAPE = 0xdc00;
 const REPLACEMENT = "\ufffd";
 
 /** Decodes UTF-8, and keeps invalid bytes as lone surrogates. A byte-order mark is kept too. */
-export function foreignText(bytes: Uint8Array): string {
+export function decodeLossless(bytes: Uint8Array): string {
   const whole = utf8Text(bytes);
   if (!whole.includes(REPLACEMENT)) return whole;
   let text = "";
@@ -31,8 +31,8 @@ export function foreignText(bytes: Uint8Array): string {
   return text;
 }
 
-/** The reverse of `foreignText`. The text may have been edited in between. */
-export function foreignBytes(text: string): Uint8Array {
+/** The reverse of `decodeLossless`. The text may have been edited in between. */
+export function encodeLossless(text: string): Uint8Array {
   if (text.isWellFormed()) return utf8Bytes(text);
   return concatBytes(
     text.split(/([\udc80-\udcff]+)/u).map((part, i) =>
@@ -51,9 +51,9 @@ function lineText(line: Uint8Array): string {
     const first = line[at] as number;
     const length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
     const character = utf8Text(line.subarray(at, at + length));
-    const isRight = !character.includes(REPLACEMENT);
-    text += isRight ? character : String.fromCharCode(ESCAPE + first);
-    at += isRight ? length : 1;
+    const isValid = !character.includes(REPLACEMENT);
+    text += isValid ? character : String.fromCharCode(ESCAPE + first);
+    at += isValid ? length : 1;
   }
   return text;
 }

@@ -13,7 +13,7 @@ import { utf8Bytes } from "./bytes.ts";
 import { jsonRemedy } from "./json_remedy.ts";
 import { renderJson, sortedEntries } from "./json_writer.ts";
 import { quoteText } from "./quote.ts";
-import { TextMistake } from "./saved_text.ts";
+import { TextSyntaxError } from "./saved_text.ts";
 
 /** A parsed value. If a key is repeated, the last one counts. */
 export type JsonRead =
@@ -61,7 +61,7 @@ const DEPTH_MAX = 1_000;
 /**
  * Reads the first value of a text.
  *
- * @throws {TextMistake} with Go's wording: `EOF` if there is no value
+ * @throws {TextSyntaxError} with Go's wording: `EOF` if there is no value
  */
 export function readFirstJson(text: string): JsonDocument {
   return new Reader(text).first();
@@ -70,7 +70,7 @@ export function readFirstJson(text: string): JsonDocument {
 /**
  * Reads a text that must be a single value.
  *
- * @throws {TextMistake} with Go's wording, which differ if the value is missing or incomplete
+ * @throws {TextSyntaxError} with Go's wording, which differ if the value is missing or incomplete
  */
 export function readJson(text: string): JsonDocument {
   return new Reader(text).whole();
@@ -79,12 +79,12 @@ export function readJson(text: string): JsonDocument {
 /**
  * Refuses a document with a repeated key, because one of its values would be lost.
  *
- * @throws {TextMistake} for the first such key
+ * @throws {TextSyntaxError} for the first such key
  */
 export function refuseRepeats({ repeats: [repeat] }: JsonDocument): void {
   if (repeat === undefined) return;
   const { key, ignored, last } = repeat;
-  throw new TextMistake(
+  throw new TextSyntaxError(
     `the key ${quoteText(key)} stands twice`,
     last.line,
     last.column,
@@ -97,14 +97,14 @@ export function refuseRepeats({ repeats: [repeat] }: JsonDocument): void {
  *
  * @param path leads to the value. If the value is missing, the error points to its parent
  */
-export function mistakeAt(
+export function jsonErrorAt(
   { positions }: JsonDocument,
   path: JsonPath,
   message: string,
   remedy: string,
-): TextMistake {
+): TextSyntaxError {
   const { line, column } = positions.of(path);
-  return new TextMistake(message, line, column, remedy);
+  return new TextSyntaxError(message, line, column, remedy);
 }
 
 /** Go's error text for a value of the wrong type. */
@@ -223,7 +223,7 @@ class Reader {
 
   first(): JsonDocument {
     this.#skipSpace();
-    if (this.#char === "") this.#complain("EOF", this.#remedy(""));
+    if (this.#char === "") this.#throwError("EOF", this.#remedy(""));
     return this.#document();
   }
 
@@ -260,7 +260,7 @@ class Reader {
   #nested(close: string, context: string, readItem: () => void): void {
     this.#opened.push(this.#at);
     if (this.#opened.length > DEPTH_MAX) {
-      this.#complain("exceeded max depth", "too many brackets are open");
+      this.#throwError("exceeded max depth", "too many brackets are open");
     }
     this.#at++;
     this.#skipSpace();
@@ -358,7 +358,7 @@ class Reader {
     const raw = this.#text.slice(start, this.#at);
     const value = Number(raw);
     if (!Number.isFinite(value)) {
-      this.#complain(
+      this.#throwError(
         `json: cannot unmarshal number ${raw} into Go value of type float64`,
         "the number is too large",
       );
@@ -402,8 +402,8 @@ class Reader {
   }
 
   #fail(context: string): never {
-    if (this.#char === "") this.#complain(this.#endText, this.#remedy(""));
-    this.#complain(
+    if (this.#char === "") this.#throwError(this.#endText, this.#remedy(""));
+    this.#throwError(
       `invalid character ${quoteByte(this.#char)} ${context}`,
       this.#remedy(context),
     );
@@ -419,9 +419,9 @@ class Reader {
     });
   }
 
-  #complain(message: string, remedy: string): never {
+  #throwError(message: string, remedy: string): never {
     const { line, column } = this.#positions.at(this.#at);
-    throw new TextMistake(message, line, column, remedy);
+    throw new TextSyntaxError(message, line, column, remedy);
   }
 }
 

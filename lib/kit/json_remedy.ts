@@ -5,7 +5,7 @@
  */
 
 /** Where the parser has stopped, and what it expected there. */
-export interface JsonMistake {
+export interface JsonParseFailure {
   readonly text: string;
   /** Index of the unexpected character. */
   readonly at: number;
@@ -19,14 +19,14 @@ export interface JsonMistake {
   readonly lastText: string;
 }
 
-const WORD_MARKS = /[\u00ab\u00bb\u201c-\u201f\u2033]/;
-const SINGLE_MARKS = /['`\u00b4\u2018-\u201b\u2032]/;
+const SMART_QUOTES = /[\u00ab\u00bb\u201c-\u201f\u2033]/;
+const SINGLE_QUOTES = /['`\u00b4\u2018-\u201b\u2032]/;
 const INVISIBLE =
   /[\u00a0\u00ad\u2000-\u200f\u2028-\u202f\u205f-\u2064\u3000\ufeff]/;
 const LITERAL = /^(true|false|null|none|nil|yes|no|on|off)\b/i;
 
 const IN_QUOTES = "put the text between double quotes";
-const WORD_MARK =
+const SMART_QUOTE_ADVICE =
   'a quotation mark of a word processor or web page; type " instead';
 
 /**
@@ -34,9 +34,9 @@ const WORD_MARK =
  *
  * @returns the advice, as the end of a sentence
  */
-export function jsonRemedy(mistake: JsonMistake): string {
-  const { text, at, context, opened } = mistake;
-  if (context === "") return ofEnd(mistake);
+export function jsonRemedy(failure: JsonParseFailure): string {
+  const { text, at, context, opened } = failure;
+  if (context === "") return ofEnd(failure);
   if (text.startsWith("```", at)) {
     return "this line is from the page that the text was copied from; remove it";
   }
@@ -44,13 +44,13 @@ export function jsonRemedy(mistake: JsonMistake): string {
   return (isInText ? undefined : ofCharacter(text.charAt(at))) ??
     (opened.length === 0 && context !== AFTER_ALL
       ? "this is no JSON, which begins with { or ["
-      : REMEDIES[context]?.(mistake)) ??
+      : REMEDIES[context]?.(failure)) ??
     (context.endsWith("numeric literal")
       ? `this is no complete number; ${IN_QUOTES}`
       : `only true, false and null stand without quotes; ${IN_QUOTES}`);
 }
 
-function ofEnd({ text, opened }: JsonMistake): string {
+function ofEnd({ text, opened }: JsonParseFailure): string {
   if (text.trim() === "") return "the file is empty";
   const start = opened.at(-1);
   if (start === undefined) return "the text ends too early";
@@ -62,8 +62,8 @@ function ofEnd({ text, opened }: JsonMistake): string {
 
 /** Advice for characters that are invalid anywhere outside a string. */
 function ofCharacter(char: string): string | undefined {
-  if (WORD_MARKS.test(char)) return WORD_MARK;
-  if (SINGLE_MARKS.test(char)) {
+  if (SMART_QUOTES.test(char)) return SMART_QUOTE_ADVICE;
+  if (SINGLE_QUOTES.test(char)) {
     return 'JSON has no single quotes; type " instead';
   }
   if (INVISIBLE.test(char)) {
@@ -77,28 +77,32 @@ function ofCharacter(char: string): string | undefined {
 const AFTER_ALL = "after top-level value";
 
 /** The advice for each of Go's descriptions of what the parser expected. */
-const REMEDIES: Readonly<Record<string, (mistake: JsonMistake) => string>> = {
+const REMEDIES: Readonly<
+  Record<string, (failure: JsonParseFailure) => string>
+> = {
   "in string literal": ({ text, at, opened }) => {
     const char = text.charAt(at);
     if (char === "\t") return "a tab in a text is written \\t";
     if (char !== "\n") return "an invisible character; delete it";
-    return WORD_MARKS.test(text.slice(opened.at(-1), at))
-      ? `this text ends with ${WORD_MARK}`
+    return SMART_QUOTES.test(text.slice(opened.at(-1), at))
+      ? `this text ends with ${SMART_QUOTE_ADVICE}`
       : "the quotation mark at the end of this text is missing";
   },
   "in string escape code": () =>
     "a backslash is written twice: C:\\\\serf\\\\keys",
   "in \\u hexadecimal character escape": () =>
     "a backslash is written twice: C:\\\\users",
-  "looking for beginning of object key string": (mistake) => {
-    const char = mistake.text.charAt(mistake.at);
+  "looking for beginning of object key string": (failure) => {
+    const char = failure.text.charAt(failure.at);
     return char === "}" || char === ","
-      ? surplusComma(mistake)
+      ? surplusComma(failure)
       : "a key stands between double quotes";
   },
   "after object key": ({ text, at, lastText }) => {
     const char = text.charAt(at);
-    if (WORD_MARKS.test(lastText)) return `the key ends with ${WORD_MARK}`;
+    if (SMART_QUOTES.test(lastText)) {
+      return `the key ends with ${SMART_QUOTE_ADVICE}`;
+    }
     if (char === "=") return "write a colon instead of =";
     return char === "," || char === "}"
       ? 'this key has no value; write "KEY": VALUE'
@@ -108,13 +112,13 @@ const REMEDIES: Readonly<Record<string, (mistake: JsonMistake) => string>> = {
   "after array element": afterValue,
   [AFTER_ALL]: () =>
     "the text should end before it: there is a bracket too many, or a second text",
-  "looking for beginning of value": (mistake) => {
-    const { text, at } = mistake;
+  "looking for beginning of value": (failure) => {
+    const { text, at } = failure;
     const char = text.charAt(at);
     if (",]}".includes(char)) {
       return text.charAt(previous(text, at)) === ":"
         ? "the value is missing"
-        : surplusComma(mistake);
+        : surplusComma(failure);
     }
     if (LITERAL.test(text.slice(at, at + 6))) {
       return "write true, false or null, in small letters";
@@ -123,7 +127,7 @@ const REMEDIES: Readonly<Record<string, (mistake: JsonMistake) => string>> = {
   },
 };
 
-function afterValue({ text, at, opened, lastText }: JsonMistake): string {
+function afterValue({ text, at, opened, lastText }: JsonParseFailure): string {
   const char = text.charAt(at);
   const before = text.charAt(at - 1);
   if ("]}".includes(char)) {
@@ -134,8 +138,8 @@ function afterValue({ text, at, opened, lastText }: JsonMistake): string {
   }
   if (char === ":") return "only an object has keys, and it stands in { }";
   if (char === ";") return "write a comma";
-  if (before === '"' && WORD_MARKS.test(lastText)) {
-    return `the text before it ends with ${WORD_MARK}`;
+  if (before === '"' && SMART_QUOTES.test(lastText)) {
+    return `the text before it ends with ${SMART_QUOTE_ADVICE}`;
   }
   if (before === '"' && char !== '"') {
     return 'a quotation mark inside of a text is written \\"; ' +
@@ -146,7 +150,7 @@ function afterValue({ text, at, opened, lastText }: JsonMistake): string {
   return `a comma is missing after the value in line ${line}`;
 }
 
-function surplusComma({ text, at }: JsonMistake): string {
+function surplusComma({ text, at }: JsonParseFailure): string {
   const comma = previous(text, at);
   return text.charAt(comma) === ","
     ? `a comma too many in line ${lineAt(text, comma)}`

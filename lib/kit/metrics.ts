@@ -61,7 +61,7 @@ export const FAMILY_NAMES_MAX = 256;
 export const FAMILY_NAME_LENGTH_MAX = 128;
 
 /** The listeners of a node's metrics. All its instruments share this list. */
-export class Audience {
+export class ListenerList {
   listeners: readonly MetricListener[] = [];
 
   report(metric: Metric, value: number): void {
@@ -72,12 +72,12 @@ export class Audience {
 
 /** Counts events, or an amount that only grows. */
 export class Counter {
-  readonly #audience: Audience;
+  readonly #listenerList: ListenerList;
   /** The sum since the start. */
   value = 0;
 
-  constructor(readonly metric: Metric, audience: Audience) {
-    this.#audience = audience;
+  constructor(readonly metric: Metric, audience: ListenerList) {
+    this.#listenerList = audience;
   }
 
   /**
@@ -87,17 +87,17 @@ export class Counter {
    */
   add(n = 1): void {
     this.value += n;
-    this.#audience.report(this.metric, n);
+    this.#listenerList.report(this.metric, n);
   }
 }
 
 /** A value that goes up and down. */
 export class Gauge {
-  readonly #audience: Audience;
+  readonly #listenerList: ListenerList;
   #value = 0;
 
-  constructor(readonly metric: Metric, audience: Audience) {
-    this.#audience = audience;
+  constructor(readonly metric: Metric, audience: ListenerList) {
+    this.#listenerList = audience;
   }
 
   /** The value set last; 0 before that. */
@@ -107,13 +107,13 @@ export class Gauge {
 
   set(value: number): void {
     this.#value = value;
-    this.#audience.report(this.metric, value);
+    this.#listenerList.report(this.metric, value);
   }
 }
 
 /** Summarizes single values, such as durations, lengths and depths. */
 export class Sample implements SampleSummary {
-  readonly #audience: Audience;
+  readonly #listenerList: ListenerList;
   count = 0;
   sum = 0;
   min = 0;
@@ -121,8 +121,8 @@ export class Sample implements SampleSummary {
   sumOfSquares = 0;
   last = 0;
 
-  constructor(readonly metric: Metric, audience: Audience) {
-    this.#audience = audience;
+  constructor(readonly metric: Metric, audience: ListenerList) {
+    this.#listenerList = audience;
   }
 
   /** Adds one value, in the metric's unit. */
@@ -133,7 +133,7 @@ export class Sample implements SampleSummary {
     this.sum += value;
     this.sumOfSquares += value * value;
     this.last = value;
-    this.#audience.report(this.metric, value);
+    this.#listenerList.report(this.metric, value);
   }
 }
 
@@ -147,13 +147,13 @@ export class Sample implements SampleSummary {
  */
 export class CounterFamily {
   readonly total: Counter;
-  readonly #audience: Audience;
+  readonly #listenerList: ListenerList;
   #parts: Map<string, Counter> | undefined;
   #other: Counter | undefined;
 
-  constructor(metric: Metric, audience: Audience) {
+  constructor(metric: Metric, audience: ListenerList) {
     this.total = new Counter(metric, audience);
-    this.#audience = audience;
+    this.#listenerList = audience;
   }
 
   add(part: string): void {
@@ -182,7 +182,7 @@ export class CounterFamily {
   }
 
   #make(name: string): Counter {
-    return new Counter({ ...this.total.metric, name }, this.#audience);
+    return new Counter({ ...this.total.metric, name }, this.#listenerList);
   }
 }
 
@@ -239,13 +239,13 @@ export function family(name: string, meaning: string): Definition<"family"> {
 /** A node's instruments for one `MetricSet`, in the same order. */
 class InstrumentSet {
   readonly #set: MetricSet;
-  readonly #audience: Audience;
+  readonly #listenerList: ListenerList;
   /** `undefined` until first used. */
   readonly #instruments: (Instrument | undefined)[];
 
-  constructor(set: MetricSet, audience: Audience) {
+  constructor(set: MetricSet, audience: ListenerList) {
     this.#set = set;
-    this.#audience = audience;
+    this.#listenerList = audience;
     this.#instruments = set.definitions.map(() => undefined);
   }
 
@@ -270,7 +270,7 @@ class InstrumentSet {
 
   #make(index: number): Instrument {
     const { instrument, metric } = this.#set.definitions[index] as Definition;
-    return new INSTRUMENTS[instrument](metric, this.#audience);
+    return new INSTRUMENTS[instrument](metric, this.#listenerList);
   }
 }
 
@@ -302,7 +302,7 @@ export class MetricSet<D extends Definitions = Definitions> {
 
 /** All metrics of one node. */
 export class Metrics {
-  readonly #audience = new Audience();
+  readonly #listenerList = new ListenerList();
   readonly #sets = new Map<MetricSet, InstrumentSet>();
   /** Metrics that were requested by name and are in no set. */
   #named: Map<string, Instrument<MetricKind>> | undefined;
@@ -316,7 +316,7 @@ export class Metrics {
     const set = definitions as MetricSet;
     let instruments = this.#sets.get(set);
     if (instruments === undefined) {
-      instruments = new set.Instruments(set, this.#audience);
+      instruments = new set.Instruments(set, this.#listenerList);
       this.#sets.set(set, instruments);
     }
     // It has a getter for each key of the definitions.
@@ -360,7 +360,7 @@ export class Metrics {
   subscribe(listener: MetricListener): () => void {
     // Wrap the listener, so that two subscriptions of the same function can be ended separately.
     const entry: MetricListener = (metric, value) => listener(metric, value);
-    const audience = this.#audience;
+    const audience = this.#listenerList;
     audience.listeners = [...audience.listeners, entry];
     return () => {
       const { listeners } = audience;
@@ -375,7 +375,10 @@ export class Metrics {
     found ??= this.#named?.get(name);
     if (found === undefined) {
       const metric: Metric = { kind, name, unit: "", meaning: "" };
-      const made = new INSTRUMENTS[kind as MetricKind](metric, this.#audience);
+      const made = new INSTRUMENTS[kind as MetricKind](
+        metric,
+        this.#listenerList,
+      );
       this.#named ??= new Map();
       this.#named.set(name, made);
       found = made;

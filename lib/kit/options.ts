@@ -130,10 +130,10 @@ export function readOptions(
   const keys = [...Object.keys(table), ...otherKeys];
   for (const key of given.keys()) {
     if (keys.includes(key)) continue;
-    const meant = nearest(key, keys);
+    const closest = nearest(key, keys);
     throw new SyntaxError(
       `${owner} has no option "${key}"` +
-        (meant === undefined ? "" : `; did you mean "${meant}"?`),
+        (closest === undefined ? "" : `; did you mean "${closest}"?`),
     );
   }
   const options: Record<string, OptionValue> = {};
@@ -167,8 +167,8 @@ function readOption(
   { type }: OptionSpec,
   value: JsonRead,
 ): OptionValue {
-  const [wanted, isRight] = TYPES[type];
-  if (!isRight(value)) throw new SyntaxError(`"${key}" must be ${wanted}`);
+  const [wanted, isValid] = TYPES[type];
+  if (!isValid(value)) throw new SyntaxError(`"${key}" must be ${wanted}`);
   if (type === "duration") return parseDuration(value as string);
   // These may be written as numbers.
   if (type === "port" || type === "range") return `${value}`;

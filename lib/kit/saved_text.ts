@@ -14,8 +14,8 @@
 import { utf8Bytes, utf8Text } from "./bytes.ts";
 
 /** A syntax error in user-written text, with its position. */
-export class TextMistake extends SyntaxError {
-  override name = "TextMistake";
+export class TextSyntaxError extends SyntaxError {
+  override name = "TextSyntaxError";
 
   /**
    * @param message describes the error; it never contains a secret
@@ -51,9 +51,9 @@ export function inOneLine(text: string): string {
 /**
  * Decodes a text file, and converts CRLF to line feeds.
  *
- * @throws {TextMistake} for the first byte that belongs to another encoding
+ * @throws {TextSyntaxError} for the first byte that belongs to another encoding
  */
-export function savedText(bytes: Uint8Array): string {
+export function decodeTextFile(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);
   try {
     // Leaves out a byte-order mark.
@@ -62,7 +62,7 @@ export function savedText(bytes: Uint8Array): string {
   } catch {
     if (encoding !== "utf-8") {
       const remedy = "save the file as UTF-8";
-      throw new TextMistake("text in damaged UTF-16", 1, 1, remedy);
+      throw new TextSyntaxError("text in damaged UTF-16", 1, 1, remedy);
     }
     throw invalidByte(bytes);
   }
@@ -76,7 +76,7 @@ export function encodingOf([first, second]: Uint8Array): string {
   return first === 0 && second ? "utf-16be" : "utf-8";
 }
 
-function invalidByte(bytes: Uint8Array): TextMistake {
+function invalidByte(bytes: Uint8Array): TextSyntaxError {
   const text = utf8Text(bytes);
   let end = text.indexOf("\ufffd");
   let at = utf8Bytes(text.slice(0, end)).length;
@@ -88,7 +88,7 @@ function invalidByte(bytes: Uint8Array): TextMistake {
   }
   const lines = text.slice(0, end).split("\n");
   const byte = (bytes[at] as number).toString(16).toUpperCase();
-  return new TextMistake(
+  return new TextSyntaxError(
     "text that is not UTF-8",
     lines.length,
     (lines.at(-1) as string).length + 1,

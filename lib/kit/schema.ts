@@ -197,7 +197,7 @@ export function decodeJson<T>(
   try {
     const written = typeof source === "string" ? source : utf8Text(source);
     const value = parseJson(written);
-    return mistakeIn(json, value) === undefined ? value : undefined;
+    return schemaErrorIn(json, value) === undefined ? value : undefined;
   } catch {
     return undefined;
   }
@@ -209,22 +209,22 @@ export function decodeJson<T>(
  * @param where the path of the value, such as `tags.role`; empty for the root
  * @returns `undefined` if the value is valid
  */
-export function mistakeIn(
+export function schemaErrorIn(
   schema: JsonSchema,
   value: unknown,
   where = "",
 ): string | undefined {
   const type = typeOf(value);
   const allowed = [schema.type].flat();
-  const isRight = allowed.includes(type) ||
+  const isValid = allowed.includes(type) ||
     (type === "integer" && allowed.includes("number"));
-  if (!isRight) {
+  if (!isValid) {
     const subject = where === "" ? "The body" : where;
     const wanted = allowed.map((each) => TYPE_TEXTS[each]).join(" or ");
     return `${subject} must be ${wanted}, not ${TYPE_TEXTS[type]}`;
   }
   if (value === null) return undefined;
-  if (typeof value === "string") return mistakeInText(schema, value, where);
+  if (typeof value === "string") return stringErrorIn(schema, value, where);
   if (typeof value === "number") {
     const { minimum = -Infinity, maximum = Infinity } = schema;
     return value >= minimum && value <= maximum
@@ -238,17 +238,17 @@ export function mistakeIn(
     }
     for (const [index, item] of value.entries()) {
       const itemPath = `${where}[${index}]`;
-      const mistake = mistakeIn(schema.items as JsonSchema, item, itemPath);
-      if (mistake !== undefined) return mistake;
+      const error = schemaErrorIn(schema.items as JsonSchema, item, itemPath);
+      if (error !== undefined) return error;
     }
     return undefined;
   }
   return typeof value === "object"
-    ? mistakeInObject(schema, value as object, where)
+    ? objectErrorIn(schema, value as object, where)
     : undefined;
 }
 
-function mistakeInText(
+function stringErrorIn(
   schema: JsonSchema,
   value: string,
   where: string,
@@ -266,7 +266,7 @@ function mistakeInText(
     : `${where} must be ${orList(schema.enum)}`;
 }
 
-function mistakeInObject(
+function objectErrorIn(
   schema: JsonSchema,
   value: object,
   where: string,
@@ -285,16 +285,16 @@ function mistakeInObject(
       const there = Object.keys(properties);
       return `${prefix}${name} is unknown; ${suggestion(name, there)}`;
     }
-    const mistake = mistakeIn(known, item, `${prefix}${name}`);
-    if (mistake !== undefined) return mistake;
+    const error = schemaErrorIn(known, item, `${prefix}${name}`);
+    if (error !== undefined) return error;
   }
   return undefined;
 }
 
 /** The end of an error message about an unknown name: the closest match, or all known names. */
 export function suggestion(name: string, known: readonly string[]): string {
-  const meant = nearest(name, known);
-  if (meant !== undefined) return `did you mean ${meant}?`;
+  const closest = nearest(name, known);
+  if (closest !== undefined) return `did you mean ${closest}?`;
   return known.length === 0
     ? "none is needed"
     : `known are ${known.join(", ")}`;

@@ -38,7 +38,7 @@ const TOO_LARGE = "error parsing regexp: expression too large";
  * The largest total size of the expressions in a long-lived selection, in units of
  * `expressionSize`. It costs a few milliseconds per member at worst.
  */
-const KEPT_SIZE_MAX = 512;
+const LONG_LIVED_SIZE_MAX = 512;
 
 /**
  * Maximum work for filtering a list, in the same units: a few seconds at worst. Enough to match
@@ -46,7 +46,7 @@ const KEPT_SIZE_MAX = 512;
  */
 const WORK_MAX = 524_288;
 
-/** The longest list of names that is compiled, in characters; it fits `KEPT_SIZE_MAX`. */
+/** The longest list of names that is compiled, in characters; it fits `LONG_LIVED_SIZE_MAX`. */
 const LIST_LENGTH_MAX = 500;
 
 export const TAG_PREFIX = "tag.";
@@ -205,7 +205,7 @@ export function compileSelection(
   selection: Selection,
   compile: CompileExpression | undefined,
 ): Selector {
-  const matcherOf = matcherMaker(compile, KEPT_SIZE_MAX, "whole");
+  const matcherOf = matcherMaker(compile, LONG_LIVED_SIZE_MAX, "whole");
   return selectorOf(selection, matcherOf);
 }
 

@@ -2,9 +2,9 @@
 
 import {
   conditionOf,
+  conditionProblemText,
   conditionText,
   emptyMatchOf,
-  mistakeText,
 } from "./conditions.ts";
 import { type CompileExpression, literalExpression } from "./expression.ts";
 import { nearest } from "./nearest.ts";
@@ -18,7 +18,7 @@ import {
 import { oneLine, shortList } from "./visible.ts";
 
 /** The members that an agent knows, and a compiler for any expression. */
-export interface Known {
+export interface SelectionContext {
   readonly members: readonly Selectable[];
   readonly compile: CompileExpression;
 }
@@ -26,7 +26,7 @@ export interface Known {
 /**
  * Syntax that users carry over from other tools, each with a function that corrects the expression.
  */
-const HABITS: readonly (readonly [
+const CORRECTIONS: readonly (readonly [
   reason: string,
   correct: (expression: string) => string,
 ])[] = [
@@ -40,14 +40,14 @@ const HABITS: readonly (readonly [
 const NAME_WORDS = ["node", "host", "hostname", "member"];
 
 /** Returns the reasons why no member fulfils the conditions; none if a member does. */
-export function whyNobody(
+export function emptySelectionReason(
   conditions: readonly Condition[],
-  known: Known,
+  known: SelectionContext,
 ): string[] {
-  const selectsNobody = (some: readonly Condition[]) =>
+  const selectsNone = (some: readonly Condition[]) =>
     selectMembers(known.members, some, known.compile).length === 0;
-  if (conditions.length === 0 || !selectsNobody(conditions)) return [];
-  const reasons = conditions.filter((each) => selectsNobody([each]))
+  if (conditions.length === 0 || !selectsNone(conditions)) return [];
+  const reasons = conditions.filter((each) => selectsNone([each]))
     .map((each) =>
       each.isNegated
         ? `'${conditionText(each)}' excludes every member.`
@@ -62,7 +62,7 @@ export function whyNobody(
 /** Warns of `.*` that selects members without the tag, and of `!=` that is probably misspelled. */
 export function selectionWarnings(
   conditions: readonly Condition[],
-  known: Known,
+  known: SelectionContext,
 ): string[] {
   const selected = selectMembers(known.members, conditions, known.compile);
   return conditions.flatMap((condition) => {
@@ -101,29 +101,29 @@ export function mayTakeUntagged(
  */
 export function requireExclusions(
   conditions: readonly Condition[],
-  known: Known,
+  known: SelectionContext,
 ): void {
   for (const condition of conditions) {
     if (!condition.isNegated || matchesSome(condition, known)) continue;
     const remedy = correctionOf(condition, known);
     if (remedy === undefined) continue;
     const problem = `${conditionText(condition)} excludes no member`;
-    throw new RangeError(mistakeText({ problem, remedy }));
+    throw new RangeError(conditionProblemText({ problem, remedy }));
   }
 }
 
 /** Says why the expression of a condition matches no member. */
-function noMatchReason(condition: Condition, known: Known): string {
+function noMatchReason(condition: Condition, known: SelectionContext): string {
   const correction = correctionOf(condition, known);
   if (correction !== undefined) return correction;
   const { key } = condition;
   if (isUnknownTag(key, known)) {
     const tag = tagOf(key) ?? "";
     const tags = known.members.flatMap(({ tags }) => [...tags?.keys() ?? []]);
-    const meant = nearest(tag, new Set([...tags, "name", "status"]));
+    const closest = nearest(tag, new Set([...tags, "name", "status"]));
     return oneLine(
       `The tag '${tag}' is not set on any member.` +
-        (meant === undefined ? "" : ` Did you mean '${meant}'?`),
+        (closest === undefined ? "" : ` Did you mean '${closest}'?`),
     );
   }
   const values = new Set(known.members.map((each) => valueOf(each, key)));
@@ -133,9 +133,12 @@ function noMatchReason(condition: Condition, known: Known): string {
 }
 
 /** Tries common corrections, and describes the first that makes the expression match a member. */
-function correctionOf(condition: Condition, known: Known): string | undefined {
+function correctionOf(
+  condition: Condition,
+  known: SelectionContext,
+): string | undefined {
   const tag = tagOf(condition.key) ?? "";
-  const candidates = HABITS.map(([reason, correct]) => (
+  const candidates = CORRECTIONS.map(([reason, correct]) => (
     { reason, ...condition, expression: correct(condition.expression) }
   ));
   if (isUnknownTag(condition.key, known)) {
@@ -151,7 +154,7 @@ function correctionOf(condition: Condition, known: Known): string | undefined {
 }
 
 /** Whether the expression matches a member's value, even if the condition is negated. */
-function matchesSome(condition: Condition, known: Known): boolean {
+function matchesSome(condition: Condition, known: SelectionContext): boolean {
   const positive = { ...condition, isNegated: false };
   try {
     return selectMembers(known.members, [positive], known.compile).length > 0;
@@ -162,7 +165,7 @@ function matchesSome(condition: Condition, known: Known): boolean {
   }
 }
 
-function isUnknownTag(key: string, { members }: Known): boolean {
+function isUnknownTag(key: string, { members }: SelectionContext): boolean {
   const tag = tagOf(key);
   return tag !== undefined && !members.some(({ tags }) => tags?.has(tag));
 }

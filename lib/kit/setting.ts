@@ -24,7 +24,7 @@ export interface PlainValues {
 }
 
 /** @typeParam Values the available kinds, and their types */
-export type SettingRow<Values = PlainValues> =
+export type SettingDefinition<Values = PlainValues> =
   & {
     readonly [Kind in keyof Values]: {
       readonly kind: Kind;
@@ -118,28 +118,30 @@ export type PathLock =
 export const PATH = "a path";
 
 /** The definition of an engine setting, which must have a default. */
-export type EngineRow = SettingRow & { readonly default: unknown };
+export type EngineSettingDefinition = SettingDefinition & {
+  readonly default: unknown;
+};
 
-type EngineRows = Readonly<Record<string, EngineRow>>;
+type EngineSettingTable = Readonly<Record<string, EngineSettingDefinition>>;
 
 export type ValuesOf<
-  Rows extends Readonly<Record<string, { readonly kind: keyof Values }>>,
+  Definitions extends Readonly<Record<string, { readonly kind: keyof Values }>>,
   Values = PlainValues,
-> = { readonly [Name in keyof Rows]: Values[Rows[Name]["kind"]] };
+> = { readonly [Name in keyof Definitions]: Values[Definitions[Name]["kind"]] };
 
-export function defaultsOf<Rows extends EngineRows>(
-  rows: Rows,
-): ValuesOf<Rows> {
-  const named = Object.entries(rows);
-  const entries = named.map(([name, row]) => [name, row.default]);
+export function defaultsOf<Definitions extends EngineSettingTable>(
+  definitions: Definitions,
+): ValuesOf<Definitions> {
+  const named = Object.entries(definitions);
+  const entries = named.map(([name, definition]) => [name, definition.default]);
   return Object.fromEntries(entries);
 }
 
 /** Returns only the values of the given settings. */
-export function pickValues<Rows extends EngineRows>(
-  rows: Rows,
-  values: ValuesOf<Rows>,
-): ValuesOf<Rows> {
-  const entries = Object.keys(rows).map((name) => [name, values[name]]);
+export function pickValues<Definitions extends EngineSettingTable>(
+  definitions: Definitions,
+  values: ValuesOf<Definitions>,
+): ValuesOf<Definitions> {
+  const entries = Object.keys(definitions).map((name) => [name, values[name]]);
   return Object.fromEntries(entries);
 }

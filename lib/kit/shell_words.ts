@@ -17,7 +17,7 @@ export interface ShellWords {
 }
 
 /** One token: white space, a quoted string, an escaped character, or any other character. */
-const PIECES = /([ \t]+)|\\\n|\\([^])|'([^']*)'|"((?:[^"\\]|\\[^])*)"|([^])/g;
+const TOKENS = /([ \t]+)|\\\n|\\([^])|'([^']*)'|"((?:[^"\\]|\\[^])*)"|([^])/g;
 /**
  * Shell metacharacters: `OPERATOR` wherever it is unquoted, `WORD_OPERATOR` only at the start of a
  * word.
@@ -30,8 +30,8 @@ export function shellWords(text: string): ShellWords {
   const words: string[] = [];
   let word: string | undefined;
   let shellChar: string | undefined;
-  for (const piece of text.matchAll(PIECES)) {
-    const [, gap, escaped, single, double, plain] = piece;
+  for (const token of text.matchAll(TOKENS)) {
+    const [, gap, escaped, single, double, plain] = token;
     if (gap !== undefined) {
       if (word !== undefined) words.push(word);
       word = undefined;

@@ -6,12 +6,12 @@
  */
 
 /** Longest chunk; a longer one is cut in half. */
-const PIECE_MAX = 64;
+const CHUNK_MAX = 64;
 
 export class SortedList<T> {
   readonly #isBefore: (a: T, b: T) => boolean;
   /** No chunk is empty, unless it is the only chunk. */
-  readonly #pieces: T[][] = [[]];
+  readonly #chunks: T[][] = [[]];
 
   /** @param isBefore a total order: no two items are equal */
   constructor(isBefore: (a: T, b: T) => boolean) {
@@ -19,39 +19,39 @@ export class SortedList<T> {
   }
 
   get first(): T | undefined {
-    return this.#pieces[0]?.[0];
+    return this.#chunks[0]?.[0];
   }
 
   get last(): T | undefined {
-    return this.#pieces.at(-1)?.at(-1);
+    return this.#chunks.at(-1)?.at(-1);
   }
 
   add(item: T): void {
-    const at = this.#pieceOf(item);
-    const piece = this.#pieces[at] as T[];
-    let index = piece.push(item) - 1;
-    for (; index > 0 && this.#isBefore(item, piece[index - 1] as T); index--) {
-      piece[index] = piece[index - 1] as T;
+    const at = this.#chunkOf(item);
+    const chunk = this.#chunks[at] as T[];
+    let index = chunk.push(item) - 1;
+    for (; index > 0 && this.#isBefore(item, chunk[index - 1] as T); index--) {
+      chunk[index] = chunk[index - 1] as T;
     }
-    piece[index] = item;
-    if (piece.length <= PIECE_MAX) return;
-    this.#pieces.splice(at + 1, 0, piece.splice(PIECE_MAX / 2));
+    chunk[index] = item;
+    if (chunk.length <= CHUNK_MAX) return;
+    this.#chunks.splice(at + 1, 0, chunk.splice(CHUNK_MAX / 2));
   }
 
   /** Removes an item that is in the list. */
   delete(item: T): void {
-    const at = this.#pieceOf(item);
-    const piece = this.#pieces[at] as T[];
+    const at = this.#chunkOf(item);
+    const chunk = this.#chunks[at] as T[];
     for (
-      let index = piece.lastIndexOf(item) + 1;
-      index < piece.length;
+      let index = chunk.lastIndexOf(item) + 1;
+      index < chunk.length;
       index++
     ) {
-      piece[index - 1] = piece[index] as T;
+      chunk[index - 1] = chunk[index] as T;
     }
-    piece.pop();
-    if (piece.length > 0 || this.#pieces.length === 1) return;
-    this.#pieces.splice(at, 1);
+    chunk.pop();
+    if (chunk.length > 0 || this.#chunks.length === 1) return;
+    this.#chunks.splice(at, 1);
   }
 
   /**
@@ -60,21 +60,21 @@ export class SortedList<T> {
    * @param accepts if it accepts an item, it must also accept all items before it
    */
   findLast(accepts: (item: T) => boolean): T | undefined {
-    const pieces = this.#pieces;
-    const at = pieces.length === 1
+    const chunks = this.#chunks;
+    const at = chunks.length === 1
       ? 0
-      : countWhile(pieces, (piece) => accepts(piece[0] as T)) - 1;
-    const piece = pieces[Math.max(at, 0)] as T[];
-    const count = countWhile(piece, accepts);
-    return count === 0 ? undefined : piece[count - 1];
+      : countWhile(chunks, (chunk) => accepts(chunk[0] as T)) - 1;
+    const chunk = chunks[Math.max(at, 0)] as T[];
+    const count = countWhile(chunk, accepts);
+    return count === 0 ? undefined : chunk[count - 1];
   }
 
   /** The chunk in which an item is, or belongs. */
-  #pieceOf(item: T): number {
-    const pieces = this.#pieces;
-    if (pieces.length === 1) return 0;
-    const hasBegun = (piece: T[]) => !this.#isBefore(item, piece[0] as T);
-    return Math.max(countWhile(pieces, hasBegun) - 1, 0);
+  #chunkOf(item: T): number {
+    const chunks = this.#chunks;
+    if (chunks.length === 1) return 0;
+    const hasBegun = (chunk: T[]) => !this.#isBefore(item, chunk[0] as T);
+    return Math.max(countWhile(chunks, hasBegun) - 1, 0);
   }
 }
 

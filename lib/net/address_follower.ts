@@ -57,7 +57,7 @@ export class AddressFollower {
     // address to test.
     const hasMembers = !this.#hasConfiguredAddress && engine.hasOthers;
     const { isAnswered } = engine.swim;
-    const step = this.#watch.look({ current, isAnswered, hasMembers }, nowMs);
+    const step = this.#watch.check({ current, isAnswered, hasMembers }, nowMs);
     if (step === undefined) return;
     switch (step.kind) {
       case "lost":
@@ -108,7 +108,7 @@ export class AddressFollower {
       : {};
     await sockets.closeExtra();
     const reached = hosts.filter((_, index) => isReached[index]);
-    const move = this.#watch.tried(reached, monotonicMs());
+    const move = this.#watch.finishTest(reached, monotonicMs());
     if (move !== undefined && this.#isAlive) this.#move(move);
   }
 

@@ -26,7 +26,7 @@ export async function becomeUser(name: string): Promise<void> {
     throw new Error("Windows cannot run a program as another user");
   }
   const [own, { uid: user, gid: group }] = await Promise.all([
-    askId("-u"),
+    runIdCommand("-u"),
     accountOf(name),
   ]);
   if (own === user) return;
@@ -49,18 +49,21 @@ export interface Account {
  * @throws {Error} if there is no such user
  */
 export async function accountOf(name: string): Promise<Account> {
-  const [uid, gid] = await Promise.all([askId("-u", name), askId("-g", name)]);
+  const [uid, gid] = await Promise.all([
+    runIdCommand("-u", name),
+    runIdCommand("-g", name),
+  ]);
   return { uid, gid };
 }
 
 /** Runs the program `id`, which also knows the users of directory services such as LDAP. */
-async function askId(...args: readonly string[]): Promise<number> {
+async function runIdCommand(...args: readonly string[]): Promise<number> {
   const { end, output, isCut, errorOutput = EMPTY_BYTES } = await runProgram(
     { path: "id", args },
     { env: { LC_ALL: "C" }, isErrorApart: true },
   );
   const text = utf8Text(output).trim();
   if (!isCut && /^\d+$/.test(text)) return Number(text);
-  const complaint = utf8Text(errorOutput).trim().replace(/^\S*id: /, "");
-  throw new Error(complaint || (failureText(end) ?? "id gives no number"));
+  const errorText = utf8Text(errorOutput).trim().replace(/^\S*id: /, "");
+  throw new Error(errorText || (failureText(end) ?? "id gives no number"));
 }

@@ -25,7 +25,7 @@ const TABLE_MIN = 8;
 export const GOSSIP_STREAMS_MAX = 784;
 
 /** Scales a port's default limit of connections down to what the budget allows at present. */
-export type Fit = (usualMax: number) => number;
+export type ScaleLimit = (usualMax: number) => number;
 
 export class ConnectionBudget {
   #forGossip = GOSSIP_STREAMS_MAX;
@@ -57,7 +57,7 @@ export class ConnectionBudget {
    *
    * @returns a function to call at each use, because ports that open later lower the share
    */
-  claim(port: string, connectionsMax: number): Fit {
+  claim(port: string, connectionsMax: number): ScaleLimit {
     this.#claims.set(port, connectionsMax);
     return (usualMax) => scaled(usualMax, this.#forOthers / this.#claimed);
   }

@@ -11,7 +11,7 @@ import { concatBytes, EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
 import type { Conn } from "../platform/contract.ts";
 import { connectTcp } from "../platform/mod.ts";
 import { closeQuietly, writeAll } from "./conn.ts";
-import type { HttpAnswer, HttpOptions } from "./http_options.ts";
+import type { HttpGetResponse, HttpOptions } from "./http_options.ts";
 import { relayed } from "./relay.ts";
 import { connectTls } from "./tls_client.ts";
 
@@ -25,10 +25,10 @@ const LATIN_1 = new TextDecoder("latin1");
  *
  * @throws {Error} if no response arrives, or the signal is aborted
  */
-export async function askDirectly(
+export async function requestDirectly(
   url: URL,
   options: HttpOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpGetResponse> {
   const { signal } = options;
   const headers = new Map([
     ["host", url.host],
@@ -43,7 +43,7 @@ export async function askDirectly(
   try {
     signal.throwIfAborted();
     await writeAll(conn, requestFor(url, headers));
-    return await readAnswer(conn, options);
+    return await readResponse(conn, options);
   } finally {
     signal.removeEventListener("abort", close);
     close();
@@ -85,10 +85,10 @@ function withoutBrackets(host: string): string {
 }
 
 /** Reads until the response is complete, the connection ends, or `bytesMax` is reached. */
-async function readAnswer(
+async function readResponse(
   conn: Conn,
   { signal, bytesMax }: HttpOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpGetResponse> {
   const buffer = new Uint8Array(16_384);
   let bytes = EMPTY_BYTES;
   while (true) {
@@ -102,7 +102,7 @@ async function readAnswer(
       : bytes.length === bytesMax
       ? "full"
       : "open";
-    const answer = answerIn(bytes, input);
+    const answer = parseResponse(bytes, input);
     if (answer !== undefined) return answer;
   }
 }
@@ -122,10 +122,10 @@ function endWithoutNotice(error: Error): null {
  * @param input whether more bytes may follow, the server has closed, or our limit is reached
  * @returns `undefined` if more bytes are needed; if none can follow, the incomplete response
  */
-function answerIn(
+function parseResponse(
   bytes: Uint8Array,
   input: "open" | "closed" | "full",
-): HttpAnswer | undefined {
+): HttpGetResponse | undefined {
   const isEnd = input !== "open";
   const text = LATIN_1.decode(bytes) + (isEnd ? "\r\n\r\n" : "");
   const [head, statusText = "", lines = ""] = HEAD.exec(text) ?? [];

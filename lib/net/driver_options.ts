@@ -85,7 +85,7 @@ export interface QueryListener {
   onReply(reply: QueryReply): void;
   onDone(): void;
   /** Aborting this signal ends a query for results early, as if its deadline had passed. */
-  readonly wrapUpSignal?: AbortSignal;
+  readonly finishSignal?: AbortSignal;
 }
 
 /** No address could be contacted. The message is a list in Go's format. */

@@ -15,7 +15,7 @@ export interface HttpOptions {
   readonly direct?: { readonly verifiesTls: boolean };
 }
 
-export interface HttpAnswer {
+export interface HttpGetResponse {
   readonly status: number;
   /** The status line without the protocol, such as `503 Service Unavailable`. */
   readonly statusText: string;

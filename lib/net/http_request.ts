@@ -20,9 +20,9 @@
  */
 
 import { concatBytes } from "../kit/bytes.ts";
-import { askDirectly } from "./direct_http.ts";
-import type { HttpAnswer, HttpOptions } from "./http_options.ts";
-import { fetchAlone } from "./tls_client.ts";
+import { requestDirectly } from "./direct_http.ts";
+import type { HttpGetResponse, HttpOptions } from "./http_options.ts";
+import { fetchUnpooled } from "./tls_client.ts";
 
 /**
  * Sends a GET request. An error status such as 500 is returned, not thrown.
@@ -32,23 +32,23 @@ import { fetchAlone } from "./tls_client.ts";
 export async function httpGet(
   url: string,
   options: HttpOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpGetResponse> {
   if (options.direct !== undefined) {
-    return await askDirectly(new URL(url), options);
+    return await requestDirectly(new URL(url), options);
   }
   try {
-    return await fetchAnswer(url, options);
+    return await fetchResponse(url, options);
   } catch (error) {
     throw new Error(rootOf(error), { cause: error });
   }
 }
 
-async function fetchAnswer(
+async function fetchResponse(
   url: string,
   { signal, bytesMax, ca, headers = [] }: HttpOptions,
-): Promise<HttpAnswer> {
+): Promise<HttpGetResponse> {
   const init = { signal, headers: headers.map((header) => [...header]) };
-  const response = await fetchAlone(url, init as RequestInit, ca);
+  const response = await fetchUnpooled(url, init as RequestInit, ca);
   const parts: Uint8Array[] = [];
   let length = 0;
   for await (const part of response.body ?? []) {

@@ -7,7 +7,7 @@
 
 import type { HostPort } from "../kit/address.ts";
 import { bindError } from "./bind.ts";
-import { folderOf } from "./disk/paths.ts";
+import { directoryOf } from "./disk/paths.ts";
 import { checkWritable, isMadeByService } from "./disk/usable.ts";
 import type { RpcEndpoint } from "./endpoint.ts";
 import { listenHostOf } from "./system_address.ts";
@@ -105,7 +105,7 @@ async function checkSocket(path: string): Promise<void> {
     throw new Deno.errors.AddrInUse("address already in use");
   }
   try {
-    await checkWritable(folderOf(path));
+    await checkWritable(directoryOf(path));
   } catch (error) {
     const isCreatedLater = error instanceof Deno.errors.NotFound &&
       isMadeByService(path);

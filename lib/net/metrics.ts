@@ -51,7 +51,7 @@ export const RPC_METRICS = new MetricSet({
     "agent.ipc.evicted",
     "Clients closed for newcomers before they had introduced themselves. If above 0, a program opens connections and sends nothing",
   ),
-  lateIntroductions: counter(
+  authTimeouts: counter(
     "agent.ipc.timeout",
     "Clients closed because they did not introduce themselves in time, with a handshake and the token",
   ),

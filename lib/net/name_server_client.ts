@@ -30,21 +30,21 @@ const TCP_MS = 3_000;
  * @param questions a few hundred at most, because all are sent at once
  * @returns the answers in the same order; `undefined` for those that never came
  */
-export async function askNameServer(
+export async function queryNameServer(
   server: HostPort,
   questions: readonly DnsQuestion[],
 ): Promise<readonly (DnsResponse | undefined)[]> {
-  const answers = await askOverUdp(server, questions);
+  const answers = await queryOverUdp(server, questions);
   return await Promise.all(
     answers.map((answer, i) =>
       answer?.isTruncated
-        ? askOverTcp(server, questions[i] as DnsQuestion)
+        ? queryOverTcp(server, questions[i] as DnsQuestion)
         : answer
     ),
   );
 }
 
-async function askOverUdp(
+async function queryOverUdp(
   server: HostPort,
   questions: readonly DnsQuestion[],
 ): Promise<readonly (DnsResponse | undefined)[]> {
@@ -75,7 +75,7 @@ async function askOverUdp(
   return questions.map((_, id) => answers.get(id));
 }
 
-async function askOverTcp(
+async function queryOverTcp(
   { host, port }: HostPort,
   question: DnsQuestion,
 ): Promise<DnsResponse | undefined> {

@@ -15,11 +15,11 @@ import { yieldToSockets } from "./turns.ts";
 
 const FORMAT = "deflate-raw";
 /** Compressing this many bytes, or unpacking an eighth of them, takes about a millisecond. */
-const PIECE_BYTES = 65_536;
+const CHUNK_BYTES = 65_536;
 /** Largest unpacked size of a line. A line that exceeds it counts as damaged. */
 const BYTES_MAX = 67_108_864;
 /** A group of lines is packed when it reaches this many characters. */
-const GROUP_LENGTH = PIECE_BYTES;
+const GROUP_LENGTH = CHUNK_BYTES;
 /**
  * The maximum number of records in a packed line, so that all of them fit into one page of
  * `readEvents`.
@@ -37,8 +37,8 @@ const PACKED =
 export async function packLines(lines: string): Promise<string> {
   const [head] = HEAD.exec(lines) ?? [];
   if (head === undefined) return lines;
-  const pieces = piecesOf(utf8Bytes(lines), PIECE_BYTES);
-  const bytes = await through(new CompressionStream(FORMAT), pieces);
+  const chunks = chunksOf(utf8Bytes(lines), CHUNK_BYTES);
+  const bytes = await through(new CompressionStream(FORMAT), chunks);
   const count = lines.split("\n").length - 1;
   const text = count === 1 ? "1 record" : `${count} records`;
   return `${head}"packed","text":"${text}","data":"${bytes.toBase64()}"}\n`;
@@ -124,8 +124,8 @@ export function isWholeRecord(json: string): boolean {
 
 async function linesIn(data: string): Promise<string[]> {
   try {
-    const pieces = piecesOf(base64Bytes(data), PIECE_BYTES / 8);
-    const bytes = await through(new DecompressionStream(FORMAT), pieces);
+    const chunks = chunksOf(base64Bytes(data), CHUNK_BYTES / 8);
+    const bytes = await through(new DecompressionStream(FORMAT), chunks);
     return utf8Text(bytes).trimEnd().split("\n");
   } catch {
     return [];
@@ -135,11 +135,11 @@ async function linesIn(data: string): Promise<string[]> {
 /** Pipes the chunks through the stream, and returns its whole output. */
 async function through(
   stream: CompressionStream | DecompressionStream,
-  pieces: AsyncIterable<Uint8Array<ArrayBuffer>>,
+  chunks: AsyncIterable<Uint8Array<ArrayBuffer>>,
 ): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let length = 0;
-  for await (const part of ReadableStream.from(pieces).pipeThrough(stream)) {
+  for await (const part of ReadableStream.from(chunks).pipeThrough(stream)) {
     parts.push(part);
     length += part.length;
     if (length > BYTES_MAX) throw new RangeError("The lines are too long");
@@ -147,7 +147,7 @@ async function through(
   return concatBytes(parts);
 }
 
-async function* piecesOf(
+async function* chunksOf(
   bytes: Uint8Array,
   size: number,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>> {

@@ -9,7 +9,7 @@
  */
 
 import { utf8Text } from "../kit/bytes.ts";
-import { savedText } from "../kit/saved_text.ts";
+import { decodeTextFile } from "../kit/saved_text.ts";
 import { readLimited } from "./disk/read_saved.ts";
 
 /** A certificate, or the key that belongs to one. */
@@ -110,7 +110,7 @@ export async function readPem(
 function textOf(bytes: Uint8Array): string {
   let text: string;
   try {
-    text = savedText(bytes);
+    text = decodeTextFile(bytes);
   } catch {
     text = utf8Text(bytes);
   }

@@ -24,7 +24,11 @@ import { formatDuration } from "../kit/duration.ts";
 import { startChild } from "../platform/children.ts";
 import { monotonicMs } from "./clock.ts";
 import { fileNameOf, pathIn } from "./disk/paths.ts";
-import { feedProgram, type Leftovers, ProgramOutput } from "./program_io.ts";
+import {
+  type BackgroundJobs,
+  feedProgram,
+  ProgramOutput,
+} from "./program_io.ts";
 import { systemErrorText } from "./system_error.ts";
 
 const IS_WINDOWS = Deno.build.os === "windows";
@@ -36,7 +40,7 @@ export interface CommandLine {
   /** Whether Windows passes the arguments on as they are, without quoting them. */
   readonly isVerbatim?: boolean;
   /** Where a program that is named without a directory may be, if it is not in `PATH`. */
-  readonly otherFolders?: readonly string[];
+  readonly fallbackDirectories?: readonly string[];
 }
 
 /** A program and its arguments. No shell reads them, so nothing in them is special. */
@@ -61,7 +65,7 @@ export function shellLine(
     : { path: "/bin/sh", args: ["-c", script] };
 }
 
-export interface Killing {
+export interface KillResult {
   /** Why it could not be killed; absent if it was. */
   readonly killError?: string;
 }
@@ -80,8 +84,8 @@ export type ProcessEnd =
 
 export type ProgramEnd =
   | ProcessEnd
-  | { readonly kind: "timedOut"; readonly afterMs: number } & Killing
-  | { readonly kind: "killed" } & Killing
+  | { readonly kind: "timedOut"; readonly afterMs: number } & KillResult
+  | { readonly kind: "killed" } & KillResult
   | { readonly kind: "notStarted"; readonly error: ProgramStartError }
   | { readonly kind: "abandoned" };
 
@@ -135,7 +139,7 @@ export class Program {
   }
 
   /** Sends SIGTERM to the program alone, which may pass it on to its children. */
-  askToEnd(): void {
+  terminate(): void {
     try {
       this.#child.kill("SIGTERM");
     } catch {
@@ -144,7 +148,7 @@ export class Program {
   }
 
   /** Kills the program and its children. It is not an error if they have already exited. */
-  kill(): Killing {
+  kill(): KillResult {
     try {
       killGroup(this.#child.pid);
       return {};
@@ -179,7 +183,7 @@ export interface RunOptions {
   /** Whether standard error goes into `errorOutput` instead of `output`. */
   readonly isErrorApart?: boolean;
   /** Takes over output pipes that a background job holds open; without it, we close them. */
-  readonly leftovers?: Leftovers;
+  readonly leftovers?: BackgroundJobs;
   /**
    * If set, a job in `leftovers` is killed when the program's timeout expires, and this is called.
    * Otherwise the job keeps running, as a daemon started by a command should.
@@ -291,7 +295,7 @@ export function failureText(end: ProgramEnd): string | undefined {
   }
 }
 
-function killingText({ killError }: Killing): string {
+function killingText({ killError }: KillResult): string {
   return killError === undefined
     ? "its process group was killed"
     : `its process group could not be killed: ${killError}`;
@@ -299,7 +303,7 @@ function killingText({ killError }: Killing): string {
 
 /** @throws {ProgramStartError} */
 function start(
-  { path, args, isVerbatim = false, otherFolders = [] }: CommandLine,
+  { path, args, isVerbatim = false, fallbackDirectories = [] }: CommandLine,
   { env = {}, stdin, stderr, mayBeKilled }: StartOptions,
 ): Deno.ChildProcess {
   const options: Deno.CommandOptions = {
@@ -312,9 +316,14 @@ function start(
     // Windows finds the children of a process without a group.
     detached: mayBeKilled && !IS_WINDOWS,
   };
-  const others = fileNameOf(path) === path ? otherFolders : [];
+  const others = fileNameOf(path) === path ? fallbackDirectories : [];
   let cause: unknown;
-  for (const each of [path, ...others.map((folder) => pathIn(folder, path))]) {
+  for (
+    const each of [
+      path,
+      ...others.map((directory) => pathIn(directory, path)),
+    ]
+  ) {
     try {
       return startChild(each, options);
     } catch (error) {

@@ -33,7 +33,7 @@ const STEPS_MAX = 20;
  * Pipes kept open for jobs of ended programs. A handler that leaves a job at every event would
  * otherwise use up the descriptors of the agent, 1,024 by default.
  */
-const LEFTOVERS_MAX = 64;
+const BACKGROUND_JOBS_MAX = 64;
 
 type Pipe = ReadableStream<Uint8Array>;
 
@@ -163,7 +163,7 @@ export function feedProgram(
 }
 
 /** A background job that is still running after its program has exited. */
-export interface Leftover {
+export interface BackgroundJob {
   readonly output: ProgramOutput;
   /** Kills the job, if its handler has a timeout. */
   readonly killer?: {
@@ -173,8 +173,8 @@ export interface Leftover {
 }
 
 /** The pipes that jobs of ended programs hold open. */
-export class Leftovers {
-  readonly #held = new Map<Leftover, () => void>();
+export class BackgroundJobs {
+  readonly #held = new Map<BackgroundJob, () => void>();
 
   get size(): number {
     return this.#held.size;
@@ -186,7 +186,7 @@ export class Leftovers {
    * A job with a `killer` is killed when its timeout expires, or when its pipe is closed to make
    * room: without the pipe, we could not know later that it is still the same job.
    */
-  hold(leftover: Leftover): void {
+  hold(leftover: BackgroundJob): void {
     const { output, killer } = leftover;
     const timer = killer && setTimeout(() => {
       release();
@@ -200,7 +200,7 @@ export class Leftovers {
     this.#held.set(leftover, release);
     output.closed.then(release).catch(reportError);
     for (const [oldest, releaseOldest] of this.#held) {
-      if (this.#held.size <= LEFTOVERS_MAX) break;
+      if (this.#held.size <= BACKGROUND_JOBS_MAX) break;
       releaseOldest();
       oldest.killer?.kill();
     }

@@ -18,7 +18,7 @@ const PORT_MAX = 65_535;
 const HEADING = /^(ip_?)?address(es)?$/i;
 const FORMS = "write HOST, HOST:PORT or [IPV6]:PORT";
 
-export interface AddressMistake {
+export interface AddressProblem {
   /** The part of the message after the address, such as `is a URL`. */
   readonly what: string;
   /** What the user should write instead. */
@@ -30,15 +30,15 @@ export interface AddressMistake {
  *
  * @returns `undefined` for a string that may be an address
  */
-export function addressMistake(text: string): AddressMistake | undefined {
+export function addressProblem(text: string): AddressProblem | undefined {
   if (text.length > CHARS_MAX) {
     return { what: "is too long for an address", remedy: FORMS };
   }
   if (text.includes("://")) return { what: "is a URL", remedy: FORMS };
   const scheme = /^(\w+):\//.exec(text)?.[1];
-  const meant = scheme && nearest(scheme, SCHEMES);
-  if (meant) {
-    return { what: "is no address", remedy: `did you mean ${meant}:?` };
+  const suggestion = scheme && nearest(scheme, SCHEMES);
+  if (suggestion) {
+    return { what: "is no address", remedy: `did you mean ${suggestion}:?` };
   }
   const slash = text.indexOf("/");
   if (slash === 0) {
@@ -53,16 +53,16 @@ export function addressMistake(text: string): AddressMistake | undefined {
     return { what: "is a network", remedy: "write the address of a member" };
   }
   const parts = endpoint.split(/[\s,;]+/).filter((part) => part !== "");
-  if (parts.length > 1 && parts.every((part) => !addressMistake(part))) {
+  if (parts.length > 1 && parts.every((part) => !addressProblem(part))) {
     return { what: "has several addresses", remedy: "write each by itself" };
   }
   return parseIp(endpoint) === undefined
-    ? endpointMistake(endpoint)
+    ? endpointProblem(endpoint)
     : undefined;
 }
 
 /** Checks `HOST`, `HOST:PORT` or `[IPV6]:PORT`. The caller has ruled out a bare IP address. */
-function endpointMistake(text: string): AddressMistake | undefined {
+function endpointProblem(text: string): AddressProblem | undefined {
   const colon = text.lastIndexOf(":");
   const before = text.slice(0, colon);
   if (parseIp(before)?.length === 16) {

@@ -34,7 +34,7 @@ import { schemeOf, shownSeed } from "./seed_scheme.ts";
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 5 * 60_000;
 /** About this many members of a healthy cluster look up a seed in each interval. */
-const ASKERS_PER_INTERVAL = 32;
+const LOOKUPS_PER_INTERVAL = 32;
 /** Longest time between two look-ups in a healthy cluster, ms, unless the interval is longer. */
 const HEALTHY_MS_MAX = 30 * 60_000;
 
@@ -64,7 +64,7 @@ class Seed {
   }
 }
 
-export interface SeedBookOptions {
+export interface SeedRegistryOptions {
   readonly seeds: Iterable<string>;
   /** Time between successful look-ups, ms. */
   readonly intervalMs: number;
@@ -99,16 +99,16 @@ export interface SeedBookOptions {
   readonly pause?: Pause;
 }
 
-export class SeedBook {
+export class SeedRegistry {
   readonly #seeds: readonly Seed[];
   /** Fulfilled when each provider has answered or failed once. */
   readonly ready: Promise<unknown>;
   /** Fulfilled when each seed has been looked up once. */
   readonly complete: Promise<unknown>;
-  readonly #options: SeedBookOptions;
+  readonly #options: SeedRegistryOptions;
   readonly #random = seededRandom();
 
-  constructor(options: SeedBookOptions) {
+  constructor(options: SeedRegistryOptions) {
     this.#options = options;
     this.#seeds = [...new Set(options.seeds)].map((text) => new Seed(text));
     const lookups = this.#seeds.map((seed) => this.#refresh(seed));
@@ -152,7 +152,7 @@ export class SeedBook {
   /** Looks a seed up now, and schedules the next look-up unless the seed is a fixed IP address. */
   async #refresh(seed: Seed): Promise<void> {
     const { intervalMs, signal } = this.#options;
-    if (seed.isProvider) await this.#ask(seed);
+    if (seed.isProvider) await this.#queryProvider(seed);
     const canChange = await this.#resolve(seed) || seed.isProvider;
     if (signal.aborted) return;
     seed.liveTargets = undefined;
@@ -163,11 +163,11 @@ export class SeedBook {
     const retryMs = RETRY_MS_MIN * 2 ** Math.min(seed.misses, 30);
     seed.misses = isEnough ? 0 : seed.misses + 1;
     const waitMs = isEnough ? intervalMs : Math.min(retryMs, longestMs);
-    this.#askAgain(seed, waitMs).catch(reportError);
+    this.#scheduleRefresh(seed, waitMs).catch(reportError);
   }
 
   /** Looks a seed up after a wait, or after several of them while the cluster is healthy. */
-  async #askAgain(seed: Seed, waitMs: number): Promise<void> {
+  async #scheduleRefresh(seed: Seed, waitMs: number): Promise<void> {
     const { healthyAddresses, signal, pause: wait = pause } = this.#options;
     // Members that start together must not all repeat the look-up in the same interval.
     const share = withJitter(1, this.#random);
@@ -180,7 +180,7 @@ export class SeedBook {
       const isHealthy = seed.error === "" &&
         live.length > seed.targets.length / 2;
       const turns = Math.min(
-        share * alive.size / ASKERS_PER_INTERVAL,
+        share * alive.size / LOOKUPS_PER_INTERVAL,
         HEALTHY_MS_MAX / waitMs,
       );
       if (!isHealthy || turn + 1 > turns) return this.#refresh(seed);
@@ -190,7 +190,7 @@ export class SeedBook {
   }
 
   /** Asks the seed's provider. After a failure, the seed keeps its old addresses. */
-  async #ask(seed: Seed): Promise<void> {
+  async #queryProvider(seed: Seed): Promise<void> {
     const { askProvider, defaultPort, signal, log } = this.#options;
     const shown = shownSeed(seed.text);
     const wasDown = seed.isDown;

@@ -66,7 +66,7 @@ export function startErrorOf(
  *
  * @throws {AgentStartError} as `startErrorOf` makes it
  */
-export async function starting<T>(
+export async function runStartupStep<T>(
   setting: string,
   failure: string,
   step: () => T | Promise<T>,

@@ -10,7 +10,7 @@ import { systemMessage } from "../platform/mod.ts";
 import { formatEndpoint } from "../kit/address.ts";
 
 /** Go's error messages on Linux. Source: strerror(3) of glibc. */
-const WORDS: Readonly<Record<string, string>> = {
+const GO_MESSAGES: Readonly<Record<string, string>> = {
   EACCES: "permission denied",
   EADDRINUSE: "address already in use",
   EADDRNOTAVAIL: "cannot assign requested address",
@@ -94,7 +94,7 @@ export function systemErrorText(error: unknown): string {
     return error instanceof Error ? error.message : String(error);
   }
   const { code = "" } = Object(error) as { readonly code?: string };
-  return WORDS[code] ??
+  return GO_MESSAGES[code] ??
     words.slice(0, 1).toLowerCase() + words.slice(1).replace(/\.$/, "");
 }
 

@@ -70,7 +70,7 @@ export async function connectTls(
  *
  * @param ca further certificates of authorities, in PEM
  */
-export function fetchAlone(
+export function fetchUnpooled(
   url: string,
   init: RequestInit,
   ca?: string,

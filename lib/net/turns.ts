@@ -21,7 +21,7 @@ const TURN_MS = 5;
  * After this many microtasks, a chunk has either finished or is waiting for I/O. The answer to
  * a request takes about ten.
  */
-const MICROTASKS_PER_PIECE = 16;
+const MICROTASKS_PER_CHUNK = 16;
 
 /** Functions that resume waiting jobs, by source. The source that has waited longest is first. */
 const waiting = new Map<string, (() => void)[]>();
@@ -70,7 +70,7 @@ async function work(): Promise<void> {
     // Move the source to the end of the map. This loop also visits entries that are added.
     waiting.delete(source);
     if (jobs.length > 0) waiting.set(source, jobs);
-    for (let step = 0; step < MICROTASKS_PER_PIECE; step++) await undefined;
+    for (let step = 0; step < MICROTASKS_PER_CHUNK; step++) await undefined;
   }
   isWorking = false;
 }

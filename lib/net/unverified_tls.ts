@@ -39,9 +39,9 @@ export async function connectTrusted(
   const conn = await opened(socket, "secureConnect", signal);
   try {
     const certificate = socket.getPeerX509Certificate();
-    const mistake = mistakeIn(certificate, name, trusted);
-    if (mistake === undefined) return conn;
-    throw new Error(`invalid peer certificate: ${mistake}`);
+    const reason = rejectionReason(certificate, name, trusted);
+    if (reason === undefined) return conn;
+    throw new Error(`invalid peer certificate: ${reason}`);
   } catch (error) {
     conn.close();
     throw error;
@@ -65,7 +65,7 @@ const CERTIFICATES =
   /-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----/g;
 
 /** Returns why the certificate is not accepted, or `undefined` if it is. */
-function mistakeIn(
+function rejectionReason(
   certificate: X509Certificate | undefined,
   name: string,
   trusted: string,

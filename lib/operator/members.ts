@@ -12,8 +12,8 @@ import {
 import type { Member } from "../serf/member/member.ts";
 import {
   ALONE_SECTION,
-  MET_NOBODY,
   MISSING_SECTION,
+  NO_PEERS_YET,
   REMEMBERED_SECTION,
 } from "../parts/away.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
@@ -102,7 +102,7 @@ export async function requireCluster(
   client: Pick<RpcClient, "stats">,
 ): Promise<void> {
   if (!(await client.stats()).has(ALONE_SECTION)) return;
-  throw new Error(`${MET_NOBODY}. Nothing was changed`);
+  throw new Error(`${NO_PEERS_YET}. Nothing was changed`);
 }
 
 /** Returns the names of the members that only the agent's snapshot knows; see `missingSection`. */

@@ -13,10 +13,10 @@
 
 import { groupsOf, NAMES_BYTES } from "../kit/name_groups.ts";
 import type { QueryReply } from "../serf/output.ts";
-import type { Question } from "./questions.ts";
+import type { QueryDefinition } from "./questions.ts";
 
 /** The options of `RpcClient.query` that `queryMembers` uses. */
-export interface QuestionOptions {
+export interface QuerySendOptions {
   readonly payload: Uint8Array;
   readonly timeoutMs: number;
   readonly acks?: boolean;
@@ -30,11 +30,11 @@ export interface QuestionOptions {
 export interface QuerySender {
   query(
     name: string,
-    options: QuestionOptions,
+    options: QuerySendOptions,
   ): Promise<AsyncIterable<QueryReply>>;
 }
 
-export interface AskOptions {
+export interface MemberQueryOptions {
   /** Names of the members that must answer. The wait ends as soon as all of them have. */
   readonly of: readonly string[];
   /** Sends one query to all members instead: always, or if the names need several groups. */
@@ -45,7 +45,7 @@ export interface AskOptions {
   readonly timeoutMs?: number;
 }
 
-export interface Answers<Answer> {
+export interface MemberResponses<Answer> {
   /** The members that have acknowledged the query. */
   readonly acks: ReadonlySet<string>;
   readonly answers: ReadonlyMap<string, Answer>;
@@ -56,26 +56,26 @@ export interface Answers<Answer> {
  *
  * @param request the content of the query, which `definition` encodes
  */
-export async function ask<Asked, Answer>(
+export async function queryMembers<Payload, Answer>(
   client: QuerySender,
-  question: Question<Asked, Answer>,
-  asked: Asked,
-  { of, toAll, rounds = 1, timeoutMs = 0 }: AskOptions,
-): Promise<Answers<Answer>> {
-  const { name, tags, bytesMax = 0 } = question;
-  const payload = question.encode(asked);
+  definition: QueryDefinition<Payload, Answer>,
+  request: Payload,
+  { of, toAll, rounds = 1, timeoutMs = 0 }: MemberQueryOptions,
+): Promise<MemberResponses<Answer>> {
+  const { name, tags, bytesMax = 0 } = definition;
+  const payload = definition.encode(request);
   const nameBytesMax = NAMES_BYTES - Math.max(payload.length, bytesMax);
   const acks = new Set<string>();
   const answers = new Map<string, Answer>();
 
-  const askGroup = async (names: readonly string[], isForAll: boolean) => {
+  const queryGroup = async (names: readonly string[], isForAll: boolean) => {
     const awaited = new Set(names);
     const replies = await client.query(name, {
       payload,
       timeoutMs,
-      ...(question.acks && { acks: true }),
-      ...(question.isReliable && { isReliable: true }),
-      ...(question.relays && { relayFactor: question.relays }),
+      ...(definition.acks && { acks: true }),
+      ...(definition.isReliable && { isReliable: true }),
+      ...(definition.relays && { relayFactor: definition.relays }),
       ...(isForAll ? tags && { tags } : { nodes: names }),
     });
     for await (const reply of replies) {
@@ -83,7 +83,7 @@ export async function ask<Asked, Answer>(
         acks.add(reply.from);
         continue;
       }
-      const answer = question.decode(reply.payload);
+      const answer = definition.decode(reply.payload);
       if (answer !== undefined) answers.set(reply.from, answer);
       awaited.delete(reply.from);
       if (awaited.size === 0) break;
@@ -96,8 +96,8 @@ export async function ask<Asked, Answer>(
     const isForAll = toAll === "always" ||
       toAll === "ifMany" && groups.length > 1;
     await (isForAll
-      ? askGroup(silent, true)
-      : Promise.all(groups.map((names) => askGroup(names, false))));
+      ? queryGroup(silent, true)
+      : Promise.all(groups.map((names) => queryGroup(names, false))));
     silent = of.filter((name) => !answers.has(name));
     if (silent.length === 0) break;
   }

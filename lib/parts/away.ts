@@ -18,7 +18,7 @@ export const REMEMBERED_SECTION = "remembered";
  * The section that is present while the agent has seeds, but has not reached another member yet.
  */
 export const ALONE_SECTION = "alone";
-export const MET_NOBODY =
+export const NO_PEERS_YET =
   "This node has seeds, but has not met another member yet";
 
 /**

@@ -8,7 +8,7 @@ import {
   checkCertificate,
 } from "../net/certificate.ts";
 import { type PemKind, readPem } from "../net/pem.ts";
-import { SettingError, setupText, starting } from "../net/start_error.ts";
+import { runStartupStep, SettingError, setupText } from "../net/start_error.ts";
 
 const CERTIFICATES =
   /^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/gm;
@@ -151,7 +151,7 @@ export class AgentCertificate implements CertificateSource {
 
   /** @throws {AgentStartError} if the files cannot be used */
   static async open(files: CertificateFiles): Promise<AgentCertificate> {
-    const certificate = await starting(
+    const certificate = await runStartupStep(
       "tlsCertFile",
       setupText(""),
       () => readCertificate(files),

@@ -11,7 +11,7 @@ import type { AgentProcess } from "../agent/agent_process.ts";
 import type { AgentSettings } from "../agent/config/agent_settings.ts";
 import type { FileLocks } from "../agent/file_locks.ts";
 import type { OwnTags } from "../agent/tags/own_tags.ts";
-import type { Answers, RpcTarget } from "../control/port/answers.ts";
+import type { RpcHandlers, RpcTarget } from "../control/port/answers.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { LoggedProblem } from "../log/recent_problems.ts";
 import type { SnapshotStore } from "../net/disk/snapshot_store.ts";
@@ -77,7 +77,7 @@ export interface AgentContext extends PartAgent, RpcTarget {
   readonly locks: FileLocks;
   readonly process: AgentProcess;
   /** A handler for each client request, whether the agent or a part implements it. */
-  readonly answers: Answers & PartAnswers;
+  readonly answers: RpcHandlers & PartAnswers;
   /** The latest lines of the log at this level. */
   recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
   /**

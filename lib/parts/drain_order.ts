@@ -4,7 +4,7 @@
  */
 
 import type { RpcStats } from "../control/protocol.ts";
-import type { TagChanges } from "../control/requests.ts";
+import type { RpcTagChanges } from "../control/requests.ts";
 import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
 import { oneLine } from "../kit/visible.ts";
 import {
@@ -13,7 +13,7 @@ import {
   type ViewMember,
   viewMemberOf,
 } from "../views/member.ts";
-import { ask, type QuerySender } from "./ask.ts";
+import { queryMembers, type QuerySender } from "./ask.ts";
 import { DRAIN, DRAIN_NOTE } from "./questions.ts";
 import {
   DRAIN_DONE,
@@ -33,7 +33,7 @@ const REPORT_MS_MAX = 2_000;
 export interface DrainClient extends QuerySender {
   stats(): Promise<RpcStats>;
   members(): Promise<readonly ListedMember[]>;
-  changeTags(changes: TagChanges): Promise<void>;
+  changeTags(changes: RpcTagChanges): Promise<void>;
 }
 
 /** Another member has not confirmed a change of its drain. */
@@ -47,7 +47,7 @@ export class DrainError extends Error {
   }
 }
 
-export interface DrainOrder {
+export interface DrainRequest {
   /** The member to drain. The default is the member of the agent that the client talks to. */
   readonly node: string | undefined;
   readonly isDraining: boolean;
@@ -72,13 +72,13 @@ export interface DrainOutcome {
  */
 export async function drain(
   client: DrainClient,
-  order: DrainOrder,
+  order: DrainRequest,
 ): Promise<DrainOutcome> {
   const { isDraining, reason } = order;
   const stats = await client.stats();
   const own = stats.get("agent")?.get("name") ?? "";
   const node = order.node ?? own;
-  const role = isDraining ? await roleThatNeeds(client, node) : undefined;
+  const role = isDraining ? await roleIfLastServer(client, node) : undefined;
   const critical = isDraining ? [] : await criticalChecks(client, node);
   const report = node === own
     ? await drainOwn(client, order, stats.get("tags")?.has(DRAIN_REASON_TAG))
@@ -108,7 +108,7 @@ export async function warningsBefore(
   isDraining: boolean,
 ): Promise<string[]> {
   if (isDraining) {
-    const role = await roleThatNeeds(client, node);
+    const role = await roleIfLastServer(client, node);
     return role === undefined ? [] : [lastServerWarning(node, role, "before")];
   }
   const critical = await criticalChecks(client, node);
@@ -157,7 +157,7 @@ function criticalWarning(node: string, checks: readonly string[]): string {
 }
 
 /** Returns a member's role if the member is the last server of that role that gets traffic. */
-export async function roleThatNeeds(
+export async function roleIfLastServer(
   client: DrainClient,
   node: string,
 ): Promise<string | undefined> {
@@ -226,7 +226,7 @@ export function drainWarnings(
  */
 async function drainOwn(
   client: DrainClient,
-  { isDraining, reason }: DrainOrder,
+  { isDraining, reason }: DrainRequest,
   hasReason = false,
 ): Promise<DrainReport | undefined> {
   const { set, delete: deleted } = drainChanges(isDraining, reason);
@@ -239,11 +239,16 @@ async function drainOwn(
 async function drainOther(
   client: DrainClient,
   node: string,
-  { isDraining, reason }: DrainOrder,
+  { isDraining, reason }: DrainRequest,
 ): Promise<DrainReport | undefined> {
   const of = [node];
   const options = { of, timeoutMs: DRAIN_MS_MAX };
-  const { acks, answers } = await ask(client, DRAIN, isDraining, options);
+  const { acks, answers } = await queryMembers(
+    client,
+    DRAIN,
+    isDraining,
+    options,
+  );
   const answer = answers.get(node);
   if (answer === undefined) {
     if (acks.has(node)) {
@@ -260,7 +265,8 @@ async function drainOther(
   }
   try {
     const briefly = { of, rounds: 2, timeoutMs: REPORT_MS_MAX };
-    return (await ask(client, DRAIN_NOTE, reason, briefly)).answers.get(node);
+    return (await queryMembers(client, DRAIN_NOTE, reason, briefly)).answers
+      .get(node);
   } catch {
     // The drain has succeeded. An agent of an earlier release may refuse this query because of the
     // token's scopes.

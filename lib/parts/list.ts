@@ -3,7 +3,7 @@
  * derived from `PARTS`. `lib/README.md` lists the documentation and tests that a new part needs.
  */
 
-import type { AnswersTo } from "../control/port/answers.ts";
+import type { RpcHandlersFor } from "../control/port/answers.ts";
 import { checks } from "./checks/part.ts";
 import { discovery } from "./discovery/part.ts";
 import { dns } from "./dns/part.ts";
@@ -67,7 +67,7 @@ function joined<
 }
 
 /** The settings that parts declare. */
-export const PART_ROWS = joined("settings");
+export const PART_SETTINGS = joined("settings");
 export const PART_OUTER_KEYS = joined("outerKeys");
 /** The client requests that parts handle. */
 export const PART_REQUESTS = joined("requests");
@@ -76,4 +76,4 @@ export const PART_REQUESTS = joined("requests");
 export type ParsedSettings = AllOf<Awaited<ReturnType<FieldOf<"parse">>>>;
 
 /** A function for each of `PART_REQUESTS`. */
-export type PartAnswers = AnswersTo<typeof PART_REQUESTS>;
+export type PartAnswers = RpcHandlersFor<typeof PART_REQUESTS>;

@@ -30,15 +30,15 @@
 import type { HostPort } from "../kit/address.ts";
 import type { LogLevel } from "../kit/log.ts";
 import type { Metrics } from "../kit/metrics.ts";
-import type { PlainValues, SettingRow } from "../kit/setting.ts";
+import type { PlainValues, SettingDefinition } from "../kit/setting.ts";
 import type { AgentLog } from "../log/log.ts";
 import type { NodeDriver } from "../net/driver.ts";
 import type { SettingError } from "../net/start_error.ts";
 import type { QueryEvent } from "../serf/event.ts";
 import type { AgentQueryName } from "../serf/query/member_queries.ts";
-import type { AnswersTo } from "../control/port/answers.ts";
+import type { RpcHandlersFor } from "../control/port/answers.ts";
 import type { AnyRequest } from "../control/request.ts";
-import type { TagChanges } from "../control/requests.ts";
+import type { RpcTagChanges } from "../control/requests.ts";
 import type { GossipPort, OpenPort } from "../access/open_ports.ts";
 import type { ViewSource } from "../views/published.ts";
 import type { Keyring } from "../wire/keyring.ts";
@@ -48,7 +48,7 @@ import type { HandlerEntry } from "./handlers/spec.ts";
  * The startup stages at which parts open, in this order. The parts of one stage open in the order
  * of `list.ts`.
  */
-export type Stage =
+export type StartupStage =
   /** The log and the metrics exist, and nothing else. These parts close last. */
   | "process"
   /** The settings are valid, and no port is bound yet. */
@@ -80,7 +80,7 @@ export interface KindValues extends PlainValues {
  * @typeParam Parsed the settings after `parse`
  */
 export interface Part<Settings = never, Parsed = never> {
-  readonly stage: Stage;
+  readonly stage: StartupStage;
   /**
    * - `always`: in every agent.
    * - `ifSet`: only if `mainSetting` is set, which must be marked `reopening` or `restart`.
@@ -93,7 +93,7 @@ export interface Part<Settings = never, Parsed = never> {
    * error from `open` is attributed to it, unless the error names another setting.
    */
   readonly mainSetting?: string;
-  readonly settings?: Readonly<Record<string, SettingRow<KindValues>>>;
+  readonly settings?: Readonly<Record<string, SettingDefinition<KindValues>>>;
   /**
    * The setting after which `serf agent -check` lists this part's settings. By default they follow
    * the log settings.
@@ -108,13 +108,16 @@ export interface Part<Settings = never, Parsed = never> {
    */
   readonly dropInvalid?: (
     settings: Settings,
-    report: (mistake: SettingError) => void,
+    report: (error: SettingError) => void,
   ) => object;
   /**
    * Checks the constraints between the part's settings when the configuration files are merged,
    * even if the part is disabled.
    */
-  readonly checkRules?: (settings: Settings, machine: Machine) => BrokenRules;
+  readonly checkRules?: (
+    settings: Settings,
+    machine: Machine,
+  ) => RuleViolations;
   /**
    * Parses settings before a start or a reload. The part gets the returned values in their place.
    *
@@ -143,7 +146,7 @@ export interface Part<Settings = never, Parsed = never> {
   /** Loads the part's HTTP endpoints; see `PartEndpoints` in `http/api.ts`. */
   endpoints?(): Promise<object>;
   /** Whether its validators run while the configuration is read, before any part opens. */
-  readonly isReadFirst?: boolean;
+  readonly isValidatedFirst?: boolean;
   load(): Promise<{ readonly part: object }>;
 }
 
@@ -152,9 +155,9 @@ export interface Machine {
   hasInterface(name: string): boolean;
 }
 
-export interface BrokenRules {
+export interface RuleViolations {
   /** Validation errors, which prevent the agent from starting. */
-  readonly mistakes?: readonly SettingError[];
+  readonly errors?: readonly SettingError[];
   /** Printed before the agent starts. Each is a sentence without its period. */
   readonly warnings?: readonly string[];
 }
@@ -175,7 +178,7 @@ export interface WrittenFile {
    *
    * @param setting the setting that names that file; `undefined` for a configuration file
    */
-  mayProvide(reader: string | undefined): boolean;
+  mayProvide(setting: string | undefined): boolean;
 }
 
 /** The code of a part (steps 2 to 4). */
@@ -186,7 +189,7 @@ export interface LoadedPart<Settings, Context = PartAgent, Service = unknown> {
    * For each setting, a function that throws if a start would fail because of that setting.
    * `serf agent -check` calls them too, so they must change nothing.
    */
-  readonly readers?: {
+  readonly validators?: {
     readonly [Name in keyof Settings]?: (settings: Settings) => unknown;
   };
   /**
@@ -236,7 +239,7 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
    */
   whyNotes?(subject: string): readonly unknown[];
   /** A function for each of its `requests`. */
-  readonly answers?: AnswersTo<Requests>;
+  readonly answers?: RpcHandlersFor<Requests>;
   /** Returns a responder for the pending `queries`. It may read files first. Never throws. */
   answerer?(): Answerer | Promise<Answerer>;
   /**
@@ -295,7 +298,7 @@ export interface PartAgent extends PortAgent {
   /** The tags of the agent's own member. A change resolves when another member has received it. */
   readonly tags: {
     /** @throws {Error} with a message for the user */
-    change(changes: TagChanges): Promise<void>;
+    change(changes: RpcTagChanges): Promise<void>;
     /** Replaces the tags that parts publish, in addition to the user's tags. */
     publish(choice: TagChoice): Promise<void>;
   };

@@ -12,9 +12,9 @@ import type { AgentQueryName } from "../serf/query/member_queries.ts";
 import {
   decodeStepAnswer,
   encodeStep,
-  type Step,
   STEP_BYTES_MAX,
   type StepAnswer,
+  type StepRequest,
 } from "./keys/steps.ts";
 import {
   decodePushedStatus,
@@ -29,10 +29,10 @@ import {
   type RolloutRequest,
 } from "./rollout/messages.ts";
 
-export interface Question<Asked, Answer> {
+export interface QueryDefinition<Payload, Answer> {
   /** The name of the query. */
   readonly name: string;
-  encode(asked: Asked): Uint8Array;
+  encode(request: Payload): Uint8Array;
   /** Returns `undefined` for a payload that is not a valid response to this query. */
   decode(payload: Uint8Array): Answer | undefined;
   /**
@@ -54,12 +54,13 @@ export interface Question<Asked, Answer> {
 }
 
 /** The definition of a query whose name is reserved by agents. */
-export interface AgentQuestion<Asked, Answer> extends Question<Asked, Answer> {
+export interface AgentQueryDefinition<Payload, Answer>
+  extends QueryDefinition<Payload, Answer> {
   readonly name: AgentQueryName;
 }
 
 /** Asks which version of a pushed file a member has. */
-export const PUSHED: AgentQuestion<string, PushedStatus> = {
+export const PUSHED: AgentQueryDefinition<string, PushedStatus> = {
   name: "serf-config",
   encode: utf8Bytes,
   decode: decodePushedStatus,
@@ -67,7 +68,7 @@ export const PUSHED: AgentQuestion<string, PushedStatus> = {
 };
 
 /** Drains a member, or ends its drain. The answer is `DRAIN_DONE`, or the reason for a refusal. */
-export const DRAIN: AgentQuestion<boolean, string> = {
+export const DRAIN: AgentQueryDefinition<boolean, string> = {
   name: "serf-drain",
   encode: (isDraining) => utf8Bytes(isDraining ? "yes" : ""),
   decode: utf8Text,
@@ -80,7 +81,7 @@ export const DRAIN: AgentQuestion<boolean, string> = {
  * separate query, because earlier releases treat any `DRAIN` payload other than "yes" as the end of
  * the drain.
  */
-export const DRAIN_NOTE: AgentQuestion<string, DrainReport> = {
+export const DRAIN_NOTE: AgentQueryDefinition<string, DrainReport> = {
   name: "serf-drain-note",
   encode: utf8Bytes,
   decode: decodeDrainReport,
@@ -88,7 +89,7 @@ export const DRAIN_NOTE: AgentQuestion<string, DrainReport> = {
 };
 
 /** Requests a member's encryption stage, or moves the member to the next stage. */
-export const STEP: AgentQuestion<Step, StepAnswer> = {
+export const STEP: AgentQueryDefinition<StepRequest, StepAnswer> = {
   name: "serf-encrypt",
   encode: encodeStep,
   decode: decodeStepAnswer,
@@ -96,7 +97,7 @@ export const STEP: AgentQuestion<Step, StepAnswer> = {
 };
 
 /** Tells a member its next step in a rollout, or asks for its progress. */
-export const ROLLOUT: AgentQuestion<RolloutRequest, RolloutAnswer> = {
+export const ROLLOUT: AgentQueryDefinition<RolloutRequest, RolloutAnswer> = {
   name: "serf-rollout",
   encode: encodeMessage,
   decode: decodeAnswer,

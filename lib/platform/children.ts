@@ -32,7 +32,7 @@ export function startChild(
  *
  * @returns its standard output; `undefined` if it cannot be run
  */
-export function askSystemTool(
+export function runSystemTool(
   path: string,
   args: readonly string[],
 ): string | undefined {

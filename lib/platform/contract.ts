@@ -71,7 +71,7 @@ export interface FileInfo {
   readonly ino: number | null;
 }
 
-export interface OpenOptions {
+export interface OpenFileOptions {
   readonly read?: boolean;
   readonly write?: boolean;
   readonly append?: boolean;
@@ -158,7 +158,7 @@ export interface Platform {
   windowsPaths(): PathRules | undefined;
   /** Whether a lock on a file keeps all other handles from reading it, as on Windows. */
   hasMandatoryLocks(): boolean;
-  openFile(path: string, options: OpenOptions): Promise<OpenFile>;
+  openFile(path: string, options: OpenFileOptions): Promise<OpenFile>;
   readFile(path: string): Promise<Uint8Array>;
   /** Returns the text of a symbolic link. */
   readLink(path: string): Promise<string>;
@@ -167,7 +167,7 @@ export interface Platform {
   removeFile(path: string): Promise<void>;
   stat(path: string): Promise<FileInfo>;
   /** Creates an empty file with a new name, and returns its path. */
-  makeTempFile(folder: string, prefix: string): Promise<string>;
+  makeTempFile(directory: string, prefix: string): Promise<string>;
 
   /** Reports a bug as an uncaught error, which ends the process unless the program handles it. */
   reportError(error: unknown): void;

@@ -48,7 +48,7 @@ export let debuggerGuardError: string | undefined;
 export let isDebuggerClosing = false;
 
 /** Makes SIGUSR1 harmless. Call it once, before anything else. Never throws. */
-export function keepDebuggerShut(): void {
+export function disableDebugger(): void {
   if (Deno.build.os === "windows") return;
   try {
     const { signal, abs } = openLibc(SYMBOLS).symbols;

@@ -1,6 +1,6 @@
 /** The library's platform when it runs on Deno; `contract.ts` has the docs. */
 
-import { askSystemTool } from "./children.ts";
+import { runSystemTool } from "./children.ts";
 import type {
   Conn,
   LocalAddress,
@@ -187,7 +187,7 @@ export function readSystemFile(
       texts.push(Deno.readTextFileSync(path));
     } catch (error) {
       if (error instanceof Deno.errors.NotCapable) {
-        return askSystemTool("cat", paths);
+        return runSystemTool("cat", paths);
       }
     }
   }
@@ -209,8 +209,11 @@ export function systemMessage(error: unknown): string | undefined {
 export const { readFile, readLink, realPath, rename, stat } = Deno;
 export const { open: openFile, remove: removeFile } = Deno;
 
-export function makeTempFile(folder: string, prefix: string): Promise<string> {
-  return Deno.makeTempFile({ dir: folder, prefix });
+export function makeTempFile(
+  directory: string,
+  prefix: string,
+): Promise<string> {
+  return Deno.makeTempFile({ dir: directory, prefix });
 }
 
 export function windowsPaths(): PathRules | undefined {

@@ -9,7 +9,7 @@ import { debuggerGuardError, SIGUSR1 } from "./debugger_guard.ts";
 import { openLibc } from "./libc.ts";
 
 /** The variables with which a launcher controls Deno. Child processes must not see its values. */
-export const STEERING_VARIABLES = [
+export const DENO_CONTROL_VARIABLES = [
   "DENO_DIR",
   "DENO_DISABLE_NODE_SHIM",
   "DENO_NO_UPDATE_CHECK",
@@ -97,7 +97,7 @@ function returnToDirectory(descriptor: number): void {
 /** Restores the environment from before the launcher. */
 export function restoreEnvironment(): void {
   for (const name of Object.values(LAUNCHER_VARIABLES)) Deno.env.delete(name);
-  for (const name of STEERING_VARIABLES) {
+  for (const name of DENO_CONTROL_VARIABLES) {
     const kept = Deno.env.get(KEPT_PREFIX + name);
     Deno.env.delete(KEPT_PREFIX + name);
     if (kept === undefined) Deno.env.delete(name);

@@ -114,10 +114,10 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   /**
    * Registers a request, which must end with `finish`.
    *
-   * @param ifCutShort the result that goes with the error if a shutdown interrupts the request
+   * @param ifInterrupted the result that goes with the error if a shutdown interrupts the request
    */
-  begin(ifCutShort: Result = {}): OperationId {
-    this.#operations.set(++this.#lastOperation, ifCutShort);
+  begin(ifInterrupted: Result = {}): OperationId {
+    this.#operations.set(++this.#lastOperation, ifInterrupted);
     return this.#lastOperation;
   }
 

@@ -4,7 +4,7 @@
  */
 
 import type { RotationRecord } from "./query/key_record.ts";
-import { defaultsOf, type EngineRow } from "../kit/setting.ts";
+import { defaultsOf, type EngineSettingDefinition } from "../kit/setting.ts";
 import {
   NAME_LENGTH_MAX,
   type RequiredSwimConfig,
@@ -328,7 +328,7 @@ export const SERF_SETTINGS = {
     limitsAccess: true,
     appliedBy: "restart",
   },
-} satisfies Partial<Record<keyof SerfConfig, EngineRow>>;
+} satisfies Partial<Record<keyof SerfConfig, EngineSettingDefinition>>;
 
 const DEFAULTS = defaultsOf(SERF_SETTINGS);
 

@@ -11,8 +11,8 @@ import type { Keyring } from "../wire/keyring.ts";
 import { SerfBase } from "./base.ts";
 import type { SerfConfig } from "./config.ts";
 import { Coordinates } from "./coordinates.ts";
-import { type KnownEntry, Roster } from "./member/roster.ts";
-import { Past } from "./old_events/past.ts";
+import { type KnownEntry, MemberTable } from "./member/roster.ts";
+import { OldEventFilter } from "./old_events/past.ts";
 import { Queues } from "./queues.ts";
 import { UserEvents } from "./user_events.ts";
 
@@ -46,10 +46,10 @@ export interface SerfSeeds extends EngineSeeds {
 export class SerfCore extends SerfBase {
   readonly dependencies: SerfSeeds;
   readonly coordinates = new Coordinates(this);
-  readonly roster: Roster;
+  readonly memberTable: MemberTable;
   readonly swim: SwimEngine;
   readonly queues: Queues;
-  readonly past: Past;
+  readonly oldEventFilter: OldEventFilter;
   readonly userEvents: UserEvents;
   /** See `SerfEngine.setWhyNotes`. */
   whyNotes: ((subject: string) => readonly unknown[]) | undefined;
@@ -66,13 +66,25 @@ export class SerfCore extends SerfBase {
   ) {
     super(config, dependencies.random, metrics);
     this.dependencies = dependencies;
-    this.roster = new Roster(this, this.coordinates, dependencies.formedRows);
+    this.memberTable = new MemberTable(
+      this,
+      this.coordinates,
+      dependencies.formedRows,
+    );
     this.swim = makeSwim(this.moment);
     this.queues = new Queues(this, this.swim.broadcastBytesMax);
     const exchange = () => this.swim.wantPushPull("gap");
-    this.past = new Past(this, dependencies.formedRows !== undefined);
+    this.oldEventFilter = new OldEventFilter(
+      this,
+      dependencies.formedRows !== undefined,
+    );
     const sendsLinks = !dependencies.without?.has("eventLinks");
-    this.userEvents = new UserEvents(this, this.past, exchange, sendsLinks);
+    this.userEvents = new UserEvents(
+      this,
+      this.oldEventFilter,
+      exchange,
+      sendsLinks,
+    );
   }
 
   /** Our keys; `undefined` when we have none, and do not encrypt. */

@@ -41,7 +41,7 @@ import { type Member, unknownSelf } from "./member/member.ts";
 import type { Progress } from "./query/kept_results.ts";
 import type { KeyRequestParams } from "./query/key_manager.ts";
 import type { QueryParams } from "./query/running_query.ts";
-import { testimonyOf } from "./query/why_query.ts";
+import { observationsOf } from "./query/why_query.ts";
 
 export { type SerfSeeds, type SerfState, StateError } from "./core.ts";
 export type { Obstacles, SeedOptions } from "./member/finder.ts";
@@ -223,9 +223,9 @@ export class SerfEngine implements Engine<Output> {
     options: { readonly ignoreOld: boolean; readonly areSeeds?: boolean },
     nowMs: number,
   ): OperationId {
-    const { joins, finder } = this.#node;
+    const { joins, autoJoiner } = this.#node;
     const checked = options.areSeeds
-      ? targets.map((target) => finder.firstJoinTarget(target))
+      ? targets.map((target) => autoJoiner.firstJoinTarget(target))
       : targets;
     return this.#at(nowMs, () => joins.start(checked, options.ignoreOld));
   }
@@ -243,7 +243,7 @@ export class SerfEngine implements Engine<Output> {
     nowMs: number,
   ): void {
     this.#core.moment.nowMs = nowMs;
-    this.#node.finder.setSeeds(seeds, options);
+    this.#node.autoJoiner.setSeeds(seeds, options);
   }
 
   /**
@@ -258,7 +258,7 @@ export class SerfEngine implements Engine<Output> {
     nowMs: number,
   ): void {
     const { ignoreOld } = options;
-    this.#at(nowMs, () => this.#node.finder.discovered(address, ignoreOld));
+    this.#at(nowMs, () => this.#node.autoJoiner.discovered(address, ignoreOld));
   }
 
   /**
@@ -283,7 +283,7 @@ export class SerfEngine implements Engine<Output> {
 
   /** Whether we know another member that has not left; it may have failed. */
   get hasOthers(): boolean {
-    const { upCount, failedCount } = this.#core.roster;
+    const { upCount, failedCount } = this.#core.memberTable;
     return upCount + failedCount > 1;
   }
 
@@ -300,7 +300,7 @@ export class SerfEngine implements Engine<Output> {
       const operation = core.begin();
       core.swim.tryAddresses(
         addresses.map(copyBytes),
-        core.roster.failedTargets().map(({ name = "", address }) => ({
+        core.memberTable.failedTargets().map(({ name = "", address }) => ({
           name,
           address,
         })),
@@ -320,16 +320,16 @@ export class SerfEngine implements Engine<Output> {
     if (this.#core.state !== "alive") return;
     this.#at(nowMs, () => {
       const { config, swim } = this.#core;
-      const { departures, finder, intents } = this.#node;
+      const { departures, autoJoiner, intents } = this.#node;
       // Raise our incarnation first: members that have declared us dead would ignore our leave.
       swim.updateMeta(config.broadcastTimeoutMs);
       swim.setAddress(copyBytes(address));
       departures.leaveAndReturn(() => {
-        swim.comeBack();
+        swim.announceReturn();
         intents.announceJoin();
-        finder.advance();
+        autoJoiner.advance();
         // If the machine had no address for a long time, we list all other members as failed.
-        finder.reconnect();
+        autoJoiner.reconnect();
       });
     });
   }
@@ -402,7 +402,7 @@ export class SerfEngine implements Engine<Output> {
    * begin, and members report what they have so far. Does nothing for other queries.
    */
   wrapUpQuery(operation: OperationId, nowMs: number): void {
-    this.#at(nowMs, () => this.#node.queries.wrapUp(operation));
+    this.#at(nowMs, () => this.#node.queries.startFinalCollection(operation));
   }
 
   /**
@@ -414,7 +414,11 @@ export class SerfEngine implements Engine<Output> {
    */
   confirmQuery(query: QueryEvent, nowMs: number): OperationId {
     const { queries } = this.#node;
-    return this.#request("run a query", nowMs, () => queries.confirm(query));
+    return this.#request(
+      "run a query",
+      nowMs,
+      () => queries.requestLease(query),
+    );
   }
 
   /**
@@ -466,9 +470,9 @@ export class SerfEngine implements Engine<Output> {
       const operation = core.begin();
       const end = (trial?: TrialResult) =>
         core.finish(operation, trial && { trial });
-      const node = core.roster.entry(name)?.node;
+      const node = core.memberTable.entry(name)?.node;
       if (node === undefined) end();
-      else core.swim.startTrial(node, end);
+      else core.swim.startConnectivityTest(node, end);
       return operation;
     });
   }
@@ -557,7 +561,7 @@ export class SerfEngine implements Engine<Output> {
   /** The known reasons why this node may have failed to find its cluster. */
   get obstacles(): Obstacles {
     const { namesake } = this.#node.queries;
-    return { namesake, seedErrors: this.#node.finder.seedErrors };
+    return { namesake, seedErrors: this.#node.autoJoiner.seedErrors };
   }
 
   /** Throws what `setTags` would throw, and changes nothing. */
@@ -588,17 +592,17 @@ export class SerfEngine implements Engine<Output> {
 
   /** Members of every status, sorted by name. The array belongs to the caller. */
   members(): Member[] {
-    return [...this.#core.roster.members()];
+    return [...this.#core.memberTable.members()];
   }
 
   /** Like `members`, but without a copy: the array stays the same until a member changes. */
   get memberList(): readonly Member[] {
-    return this.#core.roster.members();
+    return this.#core.memberTable.members();
   }
 
   /** A counter that grows whenever the result of `members` changes. */
   get memberChanges(): number {
-    return this.#core.roster.changes;
+    return this.#core.memberTable.changes;
   }
 
   /**
@@ -606,30 +610,30 @@ export class SerfEngine implements Engine<Output> {
    * included. They are collected from the first call on.
    */
   takeChangedMembers(): ReadonlySet<string> {
-    return this.#core.roster.takeChanged();
+    return this.#core.memberTable.takeChanged();
   }
 
   /** The member with that name, whatever its status. */
   member(name: string): Member | undefined {
-    return this.#core.roster.member(name);
+    return this.#core.memberTable.member(name);
   }
 
   /** Like `member`, but without the members known only from the snapshot, which cause no events. */
   metMember(name: string): Member | undefined {
-    const { roster } = this.#core;
-    return roster.has(name) ? roster.member(name) : undefined;
+    const { memberTable } = this.#core;
+    return memberTable.has(name) ? memberTable.member(name) : undefined;
   }
 
   /**
    * The failed or left members that may come back, each with the time when it failed or left, ms.
    */
   awaySince(status: "failed" | "left"): Iterable<[string, number]> {
-    return this.#core.roster.awaySince(status);
+    return this.#core.memberTable.awaySince(status);
   }
 
   /** How long ago a member failed or left, ms; `undefined` if it has not. */
   goneForMs(name: string, nowMs: number): number | undefined {
-    return this.#core.roster.goneForMs(name, nowMs);
+    return this.#core.memberTable.goneForMs(name, nowMs);
   }
 
   /**
@@ -637,19 +641,19 @@ export class SerfEngine implements Engine<Output> {
    * status that is older than our join, the time when we learned of it.
    */
   statusMs(name: string): number | undefined {
-    return this.#core.roster.entry(name)?.statusMs;
+    return this.#core.memberTable.entry(name)?.statusMs;
   }
 
   /** Whether a member was removed by an operator rather than reaped after a timeout. */
   isPruned(name: string): boolean {
-    return this.#core.roster.isPruned(name);
+    return this.#core.memberTable.isPruned(name);
   }
 
   /** Whether recent gossip reported an unknown member as left or pruned. */
   departureOf(name: string): "left" | "pruned" | undefined {
-    const { roster } = this.#core;
-    const intent = roster.intents.get(name);
-    if (roster.isPruned(name) || intent?.isPrune) return "pruned";
+    const { memberTable } = this.#core;
+    const intent = memberTable.intents.get(name);
+    if (memberTable.isPruned(name) || intent?.isPrune) return "pruned";
     return intent === undefined || intent.type === "join" ? undefined : "left";
   }
 
@@ -661,7 +665,7 @@ export class SerfEngine implements Engine<Output> {
   /** The local member. Its status is `none` before `start`, and after it was reaped. */
   localMember(): Member {
     const { config, name } = this.#core;
-    return this.#core.roster.member(name) ??
+    return this.#core.memberTable.member(name) ??
       unknownSelf(config.swim, this.#node.tags.meta);
   }
 
@@ -686,7 +690,7 @@ export class SerfEngine implements Engine<Output> {
 
   /** Our recent observations of one member, as we would answer a `_serf_why` query. */
   testimony(name: string, nowMs: number): Testimony {
-    return testimonyOf(this.#core.swim, name, nowMs);
+    return observationsOf(this.#core.swim, name, nowMs);
   }
 
   /**
@@ -705,11 +709,11 @@ export class SerfEngine implements Engine<Output> {
    */
   stats(): Map<string, string> {
     const core = this.#core;
-    const { coordinates, keyring, queues, roster, swim } = core;
+    const { coordinates, keyring, queues, memberTable, swim } = core;
     const stats = new Map([
-      ["members", `${roster.size}`],
-      ["failed", `${roster.failedCount}`],
-      ["left", `${roster.leftCount}`],
+      ["members", `${memberTable.size}`],
+      ["failed", `${memberTable.failedCount}`],
+      ["left", `${memberTable.leftCount}`],
       ["health_score", `${swim.healthScore}`],
       ["member_time", `${core.clock.time}`],
       ["event_time", `${core.eventClock.time}`],

@@ -53,7 +53,7 @@ function receive(body: Uint8Array): Received {
 /** Recently decoded gossip: each message arrives many times. All engines of a process share it. */
 const gossip = new Memo(receive, { slots: 1_024, bytesMax: 640 });
 
-function passedOn(received: Received): Uint8Array {
+function rebroadcastBytes(received: Received): Uint8Array {
   return received.copy ??= userMessage(received.body);
 }
 
@@ -61,7 +61,7 @@ function passedOn(received: Received): Uint8Array {
  * Whether a new message may be rebroadcast. A message with the highest Lamport time makes clocks
  * wrap, so it would look new at each arrival and circulate for ever.
  */
-function mayPassOn({ ltime }: { readonly ltime: bigint }): boolean {
+function mayRebroadcast({ ltime }: { readonly ltime: bigint }): boolean {
   return ltime !== LAST_LTIME;
 }
 
@@ -113,8 +113,8 @@ export class Inbox {
         return this.#onLeave(message, received);
       case "join": {
         const { node, ltime } = message;
-        const isNew = this.#core.roster.joinIntent(node, ltime);
-        return this.#passOn("Intent", isNew, message, received, from);
+        const isNew = this.#core.memberTable.joinIntent(node, ltime);
+        return this.#rebroadcast("Intent", isNew, message, received, from);
       }
       case "userEvent": {
         const { swim, userEvents } = this.#core;
@@ -122,11 +122,11 @@ export class Inbox {
           message,
           swim.inputWaitedMs > 0,
         );
-        return this.#passOn("Event", isFresh, message, received, from);
+        return this.#rebroadcast("Event", isFresh, message, received, from);
       }
       case "query":
         if ((message.flags & QueryFlag.reminder) !== 0) {
-          return this.#onReminder(message, from);
+          return this.#onRetransmissionRequest(message, from);
         }
         this.#packetQueries.push({ query: message, received, from });
         return;
@@ -151,7 +151,7 @@ export class Inbox {
       .sort((a, b) => Number(a.query.ltime - b.query.ltime));
     for (const { query, received, from } of arrived) {
       const isNew = this.#queries.handleQuery(query, from);
-      this.#passOn("Query", isNew, query, received, from);
+      this.#rebroadcast("Query", isNew, query, received, from);
     }
     return true;
   }
@@ -173,25 +173,25 @@ export class Inbox {
    * If a retransmission request carries a query that we missed, handles that query as if gossip had
    * brought it.
    */
-  #onReminder(reminder: QueryMessage, from: string): void {
-    const missed = this.#queries.handleReminder(reminder);
+  #onRetransmissionRequest(request: QueryMessage, from: string): void {
+    const missed = this.#queries.handleRetransmissionRequest(request);
     if (missed !== undefined) this.handle(encodeSerfMessage(missed), from);
   }
 
   #onLeave(intent: LeaveIntent, received: Received): void {
-    const { roster, queues } = this.#core;
-    const verdict = roster.leaveIntent(intent);
-    if (verdict === "new" && mayPassOn(intent)) {
-      queues.putLeave("others", passedOn(received));
+    const { memberTable, queues } = this.#core;
+    const decision = memberTable.leaveIntent(intent);
+    if (decision === "new" && mayRebroadcast(intent)) {
+      queues.putLeave("others", rebroadcastBytes(received));
     }
-    if (verdict === "refute") this.#intents.refuteLeave();
+    if (decision === "refute") this.#intents.refuteLeave();
   }
 
   /**
    * Queues a new message for gossip. For a message that is already queued, notes who else has it,
    * which can end its retransmission early.
    */
-  #passOn(
+  #rebroadcast(
     queue: QueueName,
     isNew: boolean,
     message: Extract<SerfMessage, { kind: "join" | "userEvent" | "query" }>,
@@ -199,8 +199,8 @@ export class Inbox {
     from: string,
   ): void {
     const { queues, swim } = this.#core;
-    if (isNew && !mayPassOn(message)) return;
-    const bytes = passedOn(received);
+    if (isNew && !mayRebroadcast(message)) return;
+    const bytes = rebroadcastBytes(received);
     const key = received.key ??= keyOfMessage(bytes);
     if (isNew && swim.hasGossipTargets) {
       if (message.kind === "query") {

@@ -45,4 +45,4 @@ export const SERF_LIMITS: SerfLimits = {
  * as temporarily absent for this long. An hour is enough for a reboot or an upgrade, and a cluster
  * that has scaled down does not wait for a whole day.
  */
-export const LEFT_LATELY_MS = 3_600_000;
+export const RECENTLY_LEFT_MS = 3_600_000;

@@ -10,7 +10,7 @@
 
 import { FactKind } from "../facts/kinds.ts";
 import { concatBytes } from "../kit/bytes.ts";
-import type { Chore } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/chores.ts";
 import type { Timer } from "../kit/deadlines.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { transient } from "../kit/small_bytes.ts";
@@ -18,18 +18,18 @@ import { SwimEngine } from "../swim/engine.ts";
 import type { EngineHost } from "../swim/additions.ts";
 import type { SwimOutput } from "../swim/output.ts";
 import { clusterMarkOf } from "../wire/cluster_mark.ts";
-import { echoes, marksPackets } from "../wire/serf_messages.ts";
+import { hasRingForwarding, marksPackets } from "../wire/serf_messages.ts";
 import type { SerfConfig } from "./config.ts";
 import { SerfCore, type SerfSeeds } from "./core.ts";
 import { Inbox } from "./inbox.ts";
 import { clusterProblem } from "./member/cluster_name.ts";
-import { Finder } from "./member/finder.ts";
+import { AutoJoiner } from "./member/finder.ts";
 import { Joins } from "./member/join.ts";
 import { Departures } from "./member/leave.ts";
 import { nameMismatch } from "./member/name_mismatch.ts";
 import { nodeNameProblem } from "./member/node_name.ts";
 import { OwnIntents } from "./member/own_intent.ts";
-import { OwnTags } from "./member/tags.ts";
+import { AnnouncedTags } from "./member/tags.ts";
 import { OwnEvents } from "./old_events/own_events.ts";
 import { PushPulls } from "./push_pull.ts";
 import { Queries } from "./query/query.ts";
@@ -41,13 +41,13 @@ const QUEUE_CHECK_INTERVAL_MS = 30_000;
 
 export class Node {
   readonly core: SerfCore;
-  readonly tags: OwnTags;
+  readonly tags: AnnouncedTags;
   readonly intents: OwnIntents;
   readonly ownEvents: OwnEvents;
   readonly queries: Queries;
   readonly joins: Joins;
   readonly departures: Departures;
-  readonly finder: Finder;
+  readonly autoJoiner: AutoJoiner;
   readonly snapshot: Snapshot | undefined;
   readonly #pushPulls: PushPulls;
   readonly #inbox: Inbox;
@@ -68,36 +68,46 @@ export class Node {
         ),
     );
     this.core = core;
-    this.tags = new OwnTags(core);
+    this.tags = new AnnouncedTags(core);
     this.ownEvents = new OwnEvents(core);
     this.intents = new OwnIntents(core);
     const onNameLost = () => {
       this.shutdown();
       core.emit({ kind: "stopped" });
     };
-    this.queries = new Queries(core, onNameLost, () => this.finder.isSearching);
+    this.queries = new Queries(
+      core,
+      onNameLost,
+      () => this.autoJoiner.isSearching,
+    );
     this.#pushPulls = new PushPulls(core, this.ownEvents, this.queries);
     this.#inbox = new Inbox(core, this.queries, this.intents);
     this.joins = new Joins(core, this.intents);
     this.departures = new Departures(core, this.intents);
     this.snapshot = config.snapshot &&
       new Snapshot(core, config.snapshot, this.queries);
-    this.finder = new Finder(core, this.joins, this.snapshot);
+    this.autoJoiner = new AutoJoiner(core, this.joins, this.snapshot);
     this.#reconnect = core.deadlines.add(Infinity, () => {
-      this.finder.reconnect();
+      this.autoJoiner.reconnect();
       this.planReconnect();
     });
   }
 
   start(): void {
-    const { config, name, queues, roster, swim, nowMs } = this.core;
-    const hasMemory = (config.snapshot?.restored.clock ?? 0n) > 0n;
-    swim.facts?.add(FactKind.started, nowMs, name, "", Number(hasMemory));
-    this.core.past.started();
+    const { config, name, queues, memberTable, swim, nowMs } = this.core;
+    const hasSnapshotClock = (config.snapshot?.restored.clock ?? 0n) > 0n;
+    swim.facts?.add(
+      FactKind.started,
+      nowMs,
+      name,
+      "",
+      Number(hasSnapshotClock),
+    );
+    this.core.oldEventFilter.started();
     this.queries.start();
     swim.start();
     if (config.reapIntervalMs > 0) {
-      this.#repeat(config.reapIntervalMs, () => roster.reap());
+      this.#repeat(config.reapIntervalMs, () => memberTable.reap());
     }
     this.planReconnect();
     this.#repeat(QUEUE_CHECK_INTERVAL_MS, () => {
@@ -105,7 +115,7 @@ export class Node {
       swim.sampleQueue();
     });
     this.settle();
-    this.finder.start();
+    this.autoJoiner.start();
     this.settle();
   }
 
@@ -150,7 +160,7 @@ export class Node {
   #host(config: SerfConfig): EngineHost {
     return {
       nodeMeta: () => this.tags.meta,
-      echoes: ({ meta }) => echoes(meta),
+      forwardsOnRing: ({ meta }) => hasRingForwarding(meta),
       hasBroadcasts: () => this.core.queues.backlog.size > 0,
       hasFresh: (origin) => this.core.queues.backlog[origin] > 0,
       hasFreshPriority: () => this.core.queues.hasFreshPriority,
@@ -165,8 +175,8 @@ export class Node {
         const digest = this.core.userEvents.digest.encode();
         return concatBytes([coordinate, digest], transient);
       },
-      hasLeft: (name) => this.core.roster.entry(name)?.status === "left",
-      isPruned: (name) => this.core.roster.isPruned(name),
+      hasLeft: (name) => this.core.memberTable.entry(name)?.status === "left",
+      isPruned: (name) => this.core.memberTable.isPruned(name),
       clusterMark: clusterMarkOf(config.clusterName),
       marksPackets: ({ meta }) => marksPackets(meta),
       refuseCluster: (nodes) => clusterProblem(nodes, config.clusterName),
@@ -180,16 +190,18 @@ export class Node {
   #handleOutput(event: SwimOutput): void {
     switch (event.kind) {
       case "memberJoin":
-        if (event.member.name !== this.core.name) this.core.past.met();
-        return this.core.roster.joined(event.member.node);
+        if (event.member.name !== this.core.name) {
+          this.core.oldEventFilter.met();
+        }
+        return this.core.memberTable.joined(event.member.node);
       case "memberLeave":
-        return this.core.roster.gone(event.member.name, event.hasLeft);
+        return this.core.memberTable.gone(event.member.name, event.hasLeft);
       case "memberUpdate":
-        return this.core.roster.updated(event.member.node);
+        return this.core.memberTable.updated(event.member.node);
       case "memberAddressForm":
-        return this.core.roster.replaceNode(event.member.node);
+        return this.core.memberTable.replaceNode(event.member.node);
       case "reachability":
-        return this.core.roster.touch(event.name);
+        return this.core.memberTable.touch(event.name);
       case "conflict":
         return this.queries.handleConflict(
           event.existing,
@@ -198,10 +210,10 @@ export class Node {
       case "hostMessage":
         return this.#inbox.handle(event.body, event.from);
       case "remoteState":
-        return this.core.swim.startChore(this.#mergeState(event));
+        return this.core.swim.startTask(this.#mergeState(event));
       case "pingCompleted":
         // A member that we have erased may still be probed for a while.
-        if (this.core.roster.has(event.member.name)) {
+        if (this.core.memberTable.has(event.member.name)) {
           this.core.coordinates.pingCompleted(event.member.name, event);
         }
         if (this.core.userEvents.digest.isDifferent(event.payload)) {
@@ -231,14 +243,16 @@ export class Node {
     this.#reconnect.set(atMs);
   }
 
-  *#mergeState(event: Extract<SwimOutput, { kind: "remoteState" }>): Chore {
+  *#mergeState(
+    event: Extract<SwimOutput, { kind: "remoteState" }>,
+  ): IncrementalTask {
     const { body, states, isReply } = event;
     const ignoreOld = this.joins.ignoresOld(event);
     const exchange = { isReply, states, ignoreOld };
     const mustRefute = yield* this.#pushPulls.merge(body, exchange);
-    this.snapshot?.ignoreBefore(this.core.past.boundaryTime);
-    const { roster } = this.core;
-    if (roster.aliveCount > 1) roster.listEarlierMembers();
+    this.snapshot?.ignoreBefore(this.core.oldEventFilter.cutoffTime);
+    const { memberTable } = this.core;
+    if (memberTable.aliveCount > 1) memberTable.listSnapshotMembers();
     if (mustRefute) this.intents.announceJoin();
   }
 }

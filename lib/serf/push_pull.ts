@@ -12,7 +12,7 @@
  * Source: serf `delegate.go` (LocalState, MergeRemoteState).
  */
 
-import { type Chore, KNOWN_MEMBER } from "../kit/chores.ts";
+import { type IncrementalTask, KNOWN_MEMBER_COST } from "../kit/chores.ts";
 import {
   decodePushPull,
   encodePushPull,
@@ -67,12 +67,12 @@ export class PushPulls {
    */
   localState(request?: readonly NodeState[]): Uint8Array {
     const { waiting } = this.#ownEvents;
-    const isWithheld = waiting.length > 0 && !this.#comesToUs(request);
+    const isWithheld = waiting.length > 0 && !this.#isJoiningUs(request);
     const { clock, eventClock, queryClock } = this.#core;
     return encodePushPull({
       ltime: clock.time,
-      statusLTimes: this.#core.roster.statusLTimes(),
-      leftMembers: this.#core.roster.leftNames(),
+      statusLTimes: this.#core.memberTable.statusLTimes(),
+      leftMembers: this.#core.memberTable.leftNames(),
       eventLTime: eventClock.time,
       events: this.#core.userEvents.groups(isWithheld ? waiting : []),
       queryLTime: queryClock.time,
@@ -84,7 +84,7 @@ export class PushPulls {
    *
    * @returns whether another member wrongly lists this node as leaving
    */
-  *merge(body: Uint8Array, exchange: Exchange): Chore<boolean> {
+  *merge(body: Uint8Array, exchange: Exchange): IncrementalTask<boolean> {
     const { isReply, states } = exchange;
     const remote = yield* this.#decode(body);
     if (remote === undefined) return false;
@@ -103,23 +103,23 @@ export class PushPulls {
   }
 
   /** Whether the peer began the push/pull and does not know us yet, so that it is joining us. */
-  #comesToUs(request: readonly NodeState[] | undefined): boolean {
+  #isJoiningUs(request: readonly NodeState[] | undefined): boolean {
     const { name } = this.#core;
     return request?.every(({ node }) => node.name !== name) ?? false;
   }
 
   #mergeEvents(remote: SerfPushPull, exchange: Exchange): void {
     const core = this.#core;
-    const { name, past, userEvents, eventClock } = core;
+    const { name, oldEventFilter, userEvents, eventClock } = core;
     const { eventLTime, statusLTimes, leftMembers } = remote;
     const { ignoreOld, isReply, states } = exchange;
     const isMember = statusLTimes.has(name) && !leftMembers.includes(name);
-    past.stateArrived({ eventLTime, ignoreOld, isMember });
+    oldEventFilter.stateArrived({ eventLTime, ignoreOld, isMember });
     // A node that is still alone has joined itself.
-    if (core.roster.size > 1) {
+    if (core.memberTable.size > 1) {
       this.#queries.stateArrived(remote.queryLTime, isReply && !isMember);
     }
-    this.#ownEvents.stateArrived(!isReply && this.#comesToUs(states));
+    this.#ownEvents.stateArrived(!isReply && this.#isJoiningUs(states));
     // If the state waited while our process was paused, its event ages are too small. Leave the
     // events to the next push/pull.
     if (core.swim.inputWaitedMs > 0) return;
@@ -137,7 +137,7 @@ export class PushPulls {
   }
 
   /** @returns `undefined` if the state cannot be decoded, which is logged */
-  *#decode(body: Uint8Array): Chore<SerfPushPull | undefined> {
+  *#decode(body: Uint8Array): IncrementalTask<SerfPushPull | undefined> {
     try {
       return yield* decodePushPull(body);
     } catch (error) {
@@ -170,8 +170,8 @@ export class PushPulls {
     { statusLTimes }: SerfPushPull,
     states: readonly NodeState[],
   ): void {
-    const { queues, roster } = this.#core;
-    if (!roster.hasPruned) return;
+    const { queues, memberTable } = this.#core;
+    if (!memberTable.hasPruned) return;
     let left = PRUNE_REPEATS_MAX;
     const alive = new Set<string>();
     for (const { node, state } of states) {
@@ -180,7 +180,7 @@ export class PushPulls {
     for (const [node, ltime] of statusLTimes) {
       const intent = alive.has(node)
         ? undefined
-        : roster.missedPrune(node, ltime);
+        : memberTable.missedPrune(node, ltime);
       if (intent === undefined || --left < 0) continue;
       queues.putLeave("others", userMessage(encodeSerfMessage(intent)));
     }
@@ -197,7 +197,7 @@ export class PushPulls {
   *#mergeMembers(
     remote: SerfPushPull,
     rechecks: LeaveIntent[],
-  ): Chore<boolean> {
+  ): IncrementalTask<boolean> {
     const { statusLTimes, leftMembers } = remote;
     let mustRefute = false;
     const core = this.#core;
@@ -205,22 +205,22 @@ export class PushPulls {
     const isRefused = (ltime: bigint) =>
       core.refusesTime(core.clock, ltime, what);
     for (const node of leftMembers) {
-      yield KNOWN_MEMBER;
+      yield KNOWN_MEMBER_COST;
       const ltime = nextLTime(statusLTimes.get(node) ?? 0n);
       if (isRefused(ltime)) continue;
-      const verdict = core.roster.leftElsewhere(node, ltime);
-      if (verdict === "refute") mustRefute = true;
-      const needsRecheck = verdict === "new" &&
-        core.roster.member(node)?.status === "leaving";
+      const decision = core.memberTable.leftElsewhere(node, ltime);
+      if (decision === "refute") mustRefute = true;
+      const needsRecheck = decision === "new" &&
+        core.memberTable.member(node)?.status === "leaving";
       if (needsRecheck && rechecks.length < RECHECKS_MAX) {
         rechecks.push({ kind: "leave", ltime, node, prune: false });
       }
     }
     const hasLeft = new Set(leftMembers);
     for (const [node, ltime] of statusLTimes) {
-      yield KNOWN_MEMBER / 4;
+      yield KNOWN_MEMBER_COST / 4;
       if (hasLeft.has(node) || isRefused(ltime)) continue;
-      core.roster.joinIntent(node, ltime);
+      core.memberTable.joinIntent(node, ltime);
     }
     return mustRefute;
   }

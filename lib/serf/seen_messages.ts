@@ -46,7 +46,7 @@ export class SeenMessages<T> {
   isNew({ ltime, name }: Message, key: Key): boolean {
     const { clock, nouns: [noun] } = this.#options;
     clock.witness(ltime);
-    this.#followClock();
+    this.#handleClockWrap();
     if (ltime >= this.#buffer.firstTime(clock.time)) {
       return !this.#buffer.has(ltime, key);
     }
@@ -94,7 +94,7 @@ export class SeenMessages<T> {
   }
 
   /** After a wrap of the clock, the remembered times have no meaning. */
-  #followClock(): void {
+  #handleClockWrap(): void {
     const { wraps } = this.#options.clock;
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;

@@ -29,7 +29,7 @@ import {
   type FaultCounts,
 } from "./faults.ts";
 import { deriveSeed, Fingerprint } from "./fingerprint.ts";
-import { type FormedSeeds, formedSeeds } from "./formed.ts";
+import { type FormedTables, formedTables } from "./formed.ts";
 import { rotateKeys } from "./key_operator.ts";
 import { Machines } from "./machines.ts";
 import { MemberPool } from "./member_pool.ts";
@@ -37,9 +37,9 @@ import { type Bridge, Network } from "./network.ts";
 import { SimNode } from "./node.ts";
 import type { SimEngine } from "./sim_engine.ts";
 import {
+  foreignNodeConfig,
   makeSeed,
   reuseAddress,
-  strangerConfig,
   withdrawSeed,
 } from "./strangers.ts";
 
@@ -86,8 +86,8 @@ export class Cluster {
   readonly #pool = new MemberPool();
   readonly #byAddress = new Map<string, SimNode>();
   readonly #byName = new Map<string, SimNode>();
-  #formed: FormedSeeds | undefined;
-  #strangerCount = 0;
+  #formed: FormedTables | undefined;
+  #foreignNodeCount = 0;
 
   constructor(options: ClusterOptions) {
     this.#options = options;
@@ -137,7 +137,7 @@ export class Cluster {
         ...(node.keyring && { keyring: node.keyring }),
       },
     });
-    return node.stranger ? strangerConfig(config, node.stranger) : config;
+    return node.stranger ? foreignNodeConfig(config, node.stranger) : config;
   }
 
   // --- Nodes ----------------------------------------------------------------
@@ -197,8 +197,8 @@ export class Cluster {
     const keys = node.savedKeys ?? this.#options.keys;
     node.keyring = keys && new Keyring(keys);
     const make = (node.stranger ? undefined : this.#options.makeEngine) ??
-      ((config, seeds) => new SerfEngine(config, seeds));
-    const engine = make(this.configOf(node), this.#seedsOf(node));
+      ((config, dependencies) => new SerfEngine(config, dependencies));
+    const engine = make(this.configOf(node), this.#dependenciesOf(node));
     this.#driver.start(node, engine);
     if (via.length > 0) this.#agents.join(node, via);
   }
@@ -209,11 +209,11 @@ export class Cluster {
    */
   startFormed(nodes: readonly SimNode[]): void {
     const described = this.#describe(nodes);
-    const seeds = formedSeeds(described);
+    const dependencies = formedTables(described);
     const members = described.map((node) => memberOf(node, "alive"));
     const event = { type: "member-join" as const, members };
     for (const node of nodes) {
-      this.#formed = seeds();
+      this.#formed = dependencies();
       this.start(node);
       this.#formed = undefined;
       if (node.stranger !== undefined) continue;
@@ -231,7 +231,7 @@ export class Cluster {
     members: readonly Pick<SimNode, "name" | "addr">[],
   ): SimNode[] {
     const nodes = members.map(({ name, addr }) => {
-      const index = this.nodes.length + this.#strangerCount++;
+      const index = this.nodes.length + this.#foreignNodeCount++;
       const node = new SimNode(index, name, addr, PORT);
       node.stranger = kind;
       this.network.addNode();
@@ -247,7 +247,10 @@ export class Cluster {
     const [first] = nodes;
     if (first === undefined) return [];
     // They differ only in name and address.
-    const engine = new SerfEngine(this.configOf(first), this.#seedsOf(first));
+    const engine = new SerfEngine(
+      this.configOf(first),
+      this.#dependenciesOf(first),
+    );
     engine.start(0);
     const own = defined(engine.swim.member(first.name), "our own record").node;
     const { meta, vsn } = own;
@@ -257,7 +260,7 @@ export class Cluster {
   }
 
   /** The random sources and shared tables for the engine of the node's current process. */
-  #seedsOf(node: SimNode): SerfSeeds {
+  #dependenciesOf(node: SimNode): SerfSeeds {
     const { seed } = this.#options;
     const nonces = new Random(deriveSeed(seed, node.index, node.life, 1));
     return {

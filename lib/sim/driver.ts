@@ -20,7 +20,7 @@ import { addEvent, type Fingerprint } from "./fingerprint.ts";
 import type { Network } from "./network.ts";
 import type { NodeInput, SimNode } from "./node.ts";
 import type { SimEngine } from "./sim_engine.ts";
-import { Streams } from "./streams.ts";
+import { SimStreams } from "./streams.ts";
 
 /** More timeouts than this of one node at one instant mean an endless loop. */
 const TIMEOUTS_AT_ONCE_MAX = 10_000;
@@ -39,7 +39,7 @@ export class SimDriver {
   readonly #cluster: DrivenCluster;
   readonly #nodesByAddress: ReadonlyMap<string, SimNode>;
   readonly #answer: ClusterOptions["answer"];
-  readonly #streams: Streams;
+  readonly #streams: SimStreams;
   /** The latest timeout, and how many its node has had at that instant. */
   #latest = { node: undefined as SimNode | undefined, atMs: 0, count: 0 };
 
@@ -55,7 +55,7 @@ export class SimDriver {
     this.#cluster = cluster;
     this.#nodesByAddress = nodesByAddress;
     this.#answer = answer;
-    this.#streams = new Streams(
+    this.#streams = new SimStreams(
       this.#cluster.clock,
       this.#cluster.network,
       (input, node) => this.#offer(input, node),

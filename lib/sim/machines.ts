@@ -42,7 +42,7 @@ interface Follower {
   readonly engine: SerfEngine;
   readonly watch: AddressWatch;
   current: string;
-  trial?: {
+  connectivityTest?: {
     readonly operation: OperationId;
     readonly hosts: readonly string[];
   };
@@ -81,9 +81,11 @@ export class Machines implements ClusterObserver {
   onDone(node: SimNode, { operation, isReached = [] }: OperationResult): void {
     const follower = this.#followers.get(node);
     if (follower?.engine !== node.engine) return;
-    if (follower?.trial?.operation !== operation) return;
-    const reached = follower.trial.hosts.filter((_, index) => isReached[index]);
-    const move = follower.watch.tried(reached, this.#clockMs(node));
+    if (follower?.connectivityTest?.operation !== operation) return;
+    const reached = follower.connectivityTest.hosts.filter((_, index) =>
+      isReached[index]
+    );
+    const move = follower.watch.finishTest(reached, this.#clockMs(node));
     if (move) this.#cluster.after(0, () => this.#move(node, follower, move));
   }
 
@@ -107,7 +109,7 @@ export class Machines implements ClusterObserver {
     this.#cluster.after(CHECK_INTERVAL_MS, () => this.#check(node, follower));
     if (!node.isServing || engine.state !== "alive") return;
     const { hasOthers: hasMembers, swim: { isAnswered } } = engine;
-    const step = watch.look(
+    const step = watch.check(
       { current, isAnswered, hasMembers },
       this.#clockMs(node),
     );
@@ -115,7 +117,7 @@ export class Machines implements ClusterObserver {
     if (step?.kind !== "try") return;
     this.#cluster.call(node, (_, nowMs) => {
       const operation = engine.tryAddresses(step.hosts.map(bytesOf), nowMs);
-      follower.trial = { operation, hosts: step.hosts };
+      follower.connectivityTest = { operation, hosts: step.hosts };
     });
   }
 

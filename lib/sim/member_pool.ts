@@ -4,12 +4,12 @@
  * name. See `SharedMembers` for how an engine's table uses it.
  */
 
-import { Descriptor, type Member } from "../swim/protocol/member.ts";
+import { Descriptor, type SwimRecord } from "../swim/protocol/member.ts";
 import type { NodeDescriptor } from "../wire/messages.ts";
 
 export class MemberPool {
   readonly #byName = new Map<string, Descriptor>();
-  readonly #records = new Map<string, Member>();
+  readonly #records = new Map<string, SwimRecord>();
 
   /** Returns the shared descriptor that equals the given description, and creates it if needed. */
   intern(node: NodeDescriptor, port = node.port): Descriptor {
@@ -21,7 +21,7 @@ export class MemberPool {
   }
 
   /** Returns a shared, frozen record that equals the record of a member that was just added. */
-  share(record: Member): Member {
+  share(record: SwimRecord): SwimRecord {
     const known = this.#records.get(record.name);
     const isSame = known?.node === record.node &&
       known.incarnation === record.incarnation;

@@ -49,7 +49,7 @@ export interface Traffic {
 }
 
 /** A stream with its two ends. Only `Streams` (`streams.ts`) changes it. */
-export class Connection {
+export class SimConnection {
   readonly dialer: StreamEnd;
   readonly acceptor: StreamEnd;
   /** The dialed address. The acceptor may have moved since. */
@@ -80,7 +80,7 @@ export class StreamEnd {
   /** Latest scheduled arrival, ms. No later chunk may arrive earlier. */
   latestMs = 0;
 
-  constructor(readonly node: SimNode, readonly connection: Connection) {}
+  constructor(readonly node: SimNode, readonly connection: SimConnection) {}
 
   get other(): StreamEnd {
     const { dialer, acceptor } = this.connection;

@@ -57,7 +57,7 @@ export interface SimEngine extends
 /** Makes the engine of a node, each time the node starts. */
 export type EngineFactory = (
   config: SerfConfig,
-  seeds: EngineSeeds,
+  dependencies: EngineSeeds,
 ) => SimEngine;
 
 /** The members of an engine, except members known only from its snapshot. */

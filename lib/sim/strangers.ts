@@ -30,19 +30,19 @@ interface Cluster {
 }
 
 /** Every foreign node has this tag, and its event has this name. */
-export const STRANGER = "stranger";
+export const FOREIGN_MARKER = "stranger";
 
 const SEED_OPTIONS = { intervalMs: 2_000, ignoreOld: true };
 /** How long a seed is listed, ms. The first dial to it is then under way. */
 const LISTED_MS = 1_000;
 
 /** Derives a foreign node's configuration from the configuration of a regular node. */
-export function strangerConfig(
+export function foreignNodeConfig(
   config: SerfConfig,
   kind: StrangerKind,
 ): SerfConfig {
   const clusterName = kind === "unnamed" ? "" : "other";
-  const tags = new Map([[STRANGER, ""]]);
+  const tags = new Map([[FOREIGN_MARKER, ""]]);
   if (clusterName !== "") tags.set(CLUSTER_TAG, clusterName);
   const profile = { ...config.swim.profile, probeIntervalMs: 0 };
   const swim = { ...config.swim, profile, crashEvidence: false };
@@ -62,7 +62,7 @@ export function withdrawSeed(cluster: Cluster, node: SimNode): void {
     if (node.life !== life || !node.isUp) return;
     cluster.faults.seedWithdrawal++;
     setSeeds(cluster, node, []);
-    moveIn(cluster, addr, STRANGER, "unnamed");
+    startForeignClusterAt(cluster, addr, FOREIGN_MARKER, "unnamed");
   });
 }
 
@@ -99,8 +99,8 @@ export function reuseAddress(
     return;
   }
   cluster.faults.addressReuse++;
-  const name = kind === "namesake" && isNamed ? node.name : STRANGER;
-  moveIn(cluster, addr, name, kind);
+  const name = kind === "namesake" && isNamed ? node.name : FOREIGN_MARKER;
+  startForeignClusterAt(cluster, addr, name, kind);
 }
 
 /** Whether all other nodes are up, and list a node as left. */
@@ -114,7 +114,7 @@ function isLeftEverywhere(cluster: Cluster, node: SimNode): boolean {
 }
 
 /** Starts a foreign cluster of two nodes, one of them at this address, and has it send an event. */
-function moveIn(
+function startForeignClusterAt(
   cluster: Cluster,
   addr: Uint8Array,
   name: string,
@@ -124,10 +124,10 @@ function moveIn(
   const peerAddr = Uint8Array.of(net + 128, ...host);
   const [first] = cluster.startStrangers(kind, [
     { name, addr },
-    { name: `${STRANGER}-peer`, addr: peerAddr },
+    { name: `${FOREIGN_MARKER}-peer`, addr: peerAddr },
   ]);
   cluster.call(first as SimNode, (engine, nowMs) => {
-    engine.userEvent(STRANGER, EMPTY_BYTES, { coalesce: false }, nowMs);
+    engine.userEvent(FOREIGN_MARKER, EMPTY_BYTES, { coalesce: false }, nowMs);
   });
 }
 

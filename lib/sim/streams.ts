@@ -23,8 +23,8 @@ import type { StreamId } from "../swim/output.ts";
 import type { VirtualClock } from "./clock.ts";
 import type { Network } from "./network.ts";
 import {
-  Connection,
   type NodeInput,
+  SimConnection,
   type SimNode,
   type StreamEnd,
 } from "./node.ts";
@@ -41,7 +41,7 @@ const EPHEMERAL_PORTS = 28_232;
 /** Tells the engine at the end of a stream what has happened to it. */
 type Arrival = (engine: SimEngine, id: StreamId, clockMs: number) => void;
 
-export class Streams {
+export class SimStreams {
   readonly #clock: VirtualClock<() => void>;
   readonly #network: Network;
   readonly #offer: (input: NodeInput, node: SimNode) => void;
@@ -67,7 +67,7 @@ export class Streams {
     const breakBytes = network.streamBreakBytes(node.index);
     // If no node has the address, the dialer stands in for the acceptor, which is never used.
     const acceptor = to ?? node;
-    const connection = new Connection(node, acceptor, breakBytes);
+    const connection = new SimConnection(node, acceptor, breakBytes);
     const { dialer } = connection;
     dialer.startedMs = this.#clock.nowMs;
     this.#open(dialer);
@@ -94,10 +94,10 @@ export class Streams {
       const passing = Math.min(length, connection.bytesLeft);
       connection.bytesLeft -= passing;
       if (passing > 0) {
-        const piece = bytes.slice(start, start + passing);
+        const chunk = bytes.slice(start, start + passing);
         this.#send(
           other,
-          (engine, id, clockMs) => engine.handleStreamData(id, piece, clockMs),
+          (engine, id, clockMs) => engine.handleStreamData(id, chunk, clockMs),
         );
       }
       if (passing < length) this.#break(connection);
@@ -207,7 +207,7 @@ export class Streams {
     end.node.connections.delete(end);
   }
 
-  #break(connection: Connection): void {
+  #break(connection: SimConnection): void {
     this.#network.counts.streamBreak++;
     this.#sendEnd(connection.dialer);
     this.#sendEnd(connection.acceptor);

@@ -18,7 +18,7 @@ import {
   type ClusterNameHost,
 } from "./cluster_name/cluster_guard.ts";
 import { pushesEagerly } from "./config.ts";
-import { CrashEvidence } from "./crashes/crash_evidence.ts";
+import { CrashDetector } from "./crashes/crash_evidence.ts";
 import { WatchConnections } from "./crashes/watch_connections.ts";
 import { EagerPush, type EagerPushHost } from "./eager_push/eager_push.ts";
 import {
@@ -31,11 +31,11 @@ import type { Claims } from "./protocol/claims.ts";
 import type { SwimCore } from "./protocol/core.ts";
 import type { Gossiper } from "./protocol/gossip.ts";
 import type { GossipTargets, Hooks } from "./protocol/hooks.ts";
-import type { Descriptor, Member } from "./protocol/member.ts";
+import type { Descriptor, SwimRecord } from "./protocol/member.ts";
 import type { ProbeReport } from "./protocol/probe_report.ts";
 import type { PushPullStreams } from "./protocol/push_pull_streams.ts";
 import { AddressForm } from "./refutation/address_form.ts";
-import { remindSuspect } from "./refutation/reminders.ts";
+import { resendSuspicion } from "./refutation/reminders.ts";
 import { ReportedDeaths } from "./refutation/reported_deaths.ts";
 import {
   RestartedMembers,
@@ -45,7 +45,7 @@ import { answerStaleClaim } from "./refutation/stale_claims.ts";
 import { HashRing } from "./ring/hash_ring.ts";
 import { RingProbes } from "./ring/ring_probes.ts";
 import { RoundTrips } from "./round_trips/round_trips.ts";
-import { SilenceEvidence } from "./silence/silence_evidence.ts";
+import { UnreachabilityDetector } from "./silence/silence_evidence.ts";
 import type { Streams } from "./transport/streams.ts";
 
 /**
@@ -53,7 +53,7 @@ import type { Streams } from "./transport/streams.ts";
  * unreachability detection have settings instead. `eventLinks` belongs to the Serf layer. `all`
  * stands for every extension in this file, and leaves the protocol with `PLAIN_SWIM`.
  */
-export type Addition =
+export type Extension =
   | "all"
   | "eagerPush"
   | "neighbours"
@@ -72,7 +72,7 @@ export type Addition =
 export interface EngineHost
   extends SwimHost, EagerPushHost, ClusterNameHost, RestartsHost {
   /** Whether a member announces that it forwards new broadcasts at once, see `hash_ring.ts`. */
-  echoes(node: NodeDescriptor): boolean;
+  forwardsOnRing(node: NodeDescriptor): boolean;
 }
 
 /** The mechanisms of the protocol that extensions call. */
@@ -85,18 +85,18 @@ export interface Protocol {
   readonly streams: Streams;
 }
 
-export class Additions implements Hooks {
+export class Extensions implements Hooks {
   readonly pauses = new OwnPauses();
   readonly guard: ClusterGuard;
   readonly eagerPush: EagerPush | undefined;
-  readonly crashes: CrashEvidence;
+  readonly crashes: CrashDetector;
   readonly watches: WatchConnections;
-  readonly silence: SilenceEvidence;
+  readonly unreachability: UnreachabilityDetector;
   readonly extraPushPulls: ExtraPushPulls;
   readonly sendsFreshBroadcasts: boolean;
   readonly #core: SwimCore;
   readonly #host: EngineHost;
-  readonly #has: (addition: Addition) => boolean;
+  readonly #has: (extension: Extension) => boolean;
   readonly #ring: HashRing;
   readonly #ringProbes: RingProbes;
   readonly #roundTrips: RoundTrips;
@@ -109,9 +109,9 @@ export class Additions implements Hooks {
     host: EngineHost,
     without?: ReadonlySet<string>,
   ) {
-    const has = this.#has = (addition: Addition) =>
-      !without?.has(addition) && !without?.has("all");
-    const ring = this.#ring = new HashRing((node) => host.echoes(node));
+    const has = this.#has = (extension: Extension) =>
+      !without?.has(extension) && !without?.has("all");
+    const ring = this.#ring = new HashRing((node) => host.forwardsOnRing(node));
     for (const { node } of core.members.all()) ring.add(node);
     const roundTrips = this.#roundTrips = new RoundTrips(
       core,
@@ -133,7 +133,7 @@ export class Additions implements Hooks {
         hasImplicitAcks: has("implicitAcks"),
       })
       : undefined;
-    this.crashes = new CrashEvidence(core, {
+    this.crashes = new CrashDetector(core, {
       claims,
       streams,
       report,
@@ -152,7 +152,7 @@ export class Additions implements Hooks {
       roundTrips,
     );
     const hasJustPaused = () => this.pauses.waitedMs(core.nowMs) > 0;
-    this.silence = new SilenceEvidence(
+    this.unreachability = new UnreachabilityDetector(
       core,
       claims,
       streams,
@@ -161,8 +161,9 @@ export class Additions implements Hooks {
     );
     this.extraPushPulls = new ExtraPushPulls(core, pushPulls, has);
     this.#addressForm = new AddressForm(core, claims, {
-      isOurs: (node) => host.echoes(node),
-      prompt: (node, incarnation) => this.#restarts?.prompt(node, incarnation),
+      runsOurAgent: (node) => host.forwardsOnRing(node),
+      requestRefutation: (node, incarnation) =>
+        this.#restarts?.requestRefutation(node, incarnation),
       wantPushPull: (address) =>
         this.extraPushPulls.wantPushPull("addressForm", address),
     });
@@ -173,7 +174,7 @@ export class Additions implements Hooks {
   afterInput(): void {
     this.eagerPush?.wake();
     this.watches.wake();
-    this.silence.wake();
+    this.unreachability.wake();
   }
 
   // --- The table --------------------------------------------------------------
@@ -184,23 +185,23 @@ export class Additions implements Hooks {
   ): void {
     this.#ring.update(before, after);
     if (before && !after) this.#roundTrips.forget(before.name);
-    if (after && !before) this.silence.planMeasuring();
+    if (after && !before) this.unreachability.planMeasuring();
   }
 
-  onForgotten(member: Member): void {
+  onForgotten(member: SwimRecord): void {
     this.#restarts?.forgotten(member);
   }
 
   // --- Probes -----------------------------------------------------------------
 
-  onProbeTurn(): Member | undefined {
-    this.#restarts?.promptDeadMember();
+  onProbeTurn(): SwimRecord | undefined {
+    this.#restarts?.contactDeadMember();
     // Without the setting, the timing of probes is memberlist's.
     const isOn = this.#core.config.crashEvidence && this.#has("ringProbes");
     return isOn ? this.#ringProbes.nextTarget() : undefined;
   }
 
-  ackWaitMs({ name }: Member): number {
+  ackWaitMs({ name }: SwimRecord): number {
     return this.#core.config.crashEvidence
       ? this.#roundTrips.waitMs(name)
       : Infinity;
@@ -215,7 +216,7 @@ export class Additions implements Hooks {
   }
 
   accusation(claim: Suspect, isMachineSilent: boolean | undefined): Suspect {
-    return this.silence.accusation(claim, isMachineSilent);
+    return this.unreachability.accusation(claim, isMachineSilent);
   }
 
   // --- Claims -----------------------------------------------------------------
@@ -229,7 +230,7 @@ export class Additions implements Hooks {
   }
 
   onStaleClaim(
-    member: Member,
+    member: SwimRecord,
     claim: Alive | Suspect | Dead,
     from?: string,
   ): void {
@@ -240,19 +241,19 @@ export class Additions implements Hooks {
     }
   }
 
-  onAccused(member: Member, claim: Suspect): void {
-    this.silence.accused(member, claim);
+  onAccused(member: SwimRecord, claim: Suspect): void {
+    this.unreachability.accused(member, claim);
   }
 
-  onOwnSuspicion(member: Member): void {
-    if (this.#has("reminders")) remindSuspect(this.#core, member);
+  onOwnSuspicion(member: SwimRecord): void {
+    if (this.#has("reminders")) resendSuspicion(this.#core, member);
   }
 
-  onSuspicionEnd(member: Member): void {
-    this.silence.unmark(member);
+  onSuspicionEnd(member: SwimRecord): void {
+    this.unreachability.unmark(member);
   }
 
-  postponesDeath(member: Member, claim: Dead): boolean {
+  postponesDeath(member: SwimRecord, claim: Dead): boolean {
     return this.#has("reportedDeaths") &&
       this.#reportedDeaths.postpones(member, claim);
   }
@@ -275,12 +276,12 @@ export class Additions implements Hooks {
 
   onMemberMerged(
     remote: NodeState,
-    stateBefore: Member["state"] | undefined,
+    stateBefore: SwimRecord["state"] | undefined,
     isReply: boolean,
   ): void {
     this.#restarts?.merged(remote, stateBefore);
     if (isReply && this.#core.isSelf(remote.node.name)) {
-      this.extraPushPulls.heardOfSelf(remote);
+      this.extraPushPulls.checkOwnEntry(remote);
     }
   }
 

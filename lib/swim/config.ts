@@ -5,7 +5,7 @@
  */
 
 import type { LogLevel } from "../kit/log.ts";
-import { defaultsOf, type EngineRow } from "../kit/setting.ts";
+import { defaultsOf, type EngineSettingDefinition } from "../kit/setting.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import { SWIM_LIMITS, type SwimLimits } from "./limits.ts";
 
@@ -281,7 +281,7 @@ export const SWIM_SETTINGS = {
       "Encrypts outgoing gossip if there is a key. Set it to false only while a running cluster turns on encryption",
     appliedBy: "reload",
   },
-} satisfies Partial<Record<keyof SwimConfig, EngineRow>>;
+} satisfies Partial<Record<keyof SwimConfig, EngineSettingDefinition>>;
 
 const DEFAULTS = defaultsOf(SWIM_SETTINGS);
 

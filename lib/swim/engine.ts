@@ -10,7 +10,7 @@
 import { FactKind } from "../facts/kinds.ts";
 import type { FactRing } from "../facts/fact_ring.ts";
 import { assert, unreachable } from "../kit/assert.ts";
-import type { Chore } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/chores.ts";
 import type { Engine } from "../kit/engine.ts";
 import type { Moment } from "../kit/engine_core.ts";
 import type { Counter, Metrics } from "../kit/metrics.ts";
@@ -23,12 +23,12 @@ import {
   type Suspect,
 } from "../wire/messages.ts";
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
-import { Additions, type EngineHost } from "./additions.ts";
+import { type EngineHost, Extensions } from "./additions.ts";
 import type { PushPullReason } from "./extra_push_pulls/extra_push_pulls.ts";
 import { ProbeReport } from "./protocol/probe_report.ts";
 import {
-  AddressTrial,
-  type AddressTrialListener,
+  AddressTest,
+  type AddressTestListener,
 } from "./trials/address_trial.ts";
 import { Claims, decodePart } from "./protocol/claims.ts";
 import type { SwimConfig } from "./config.ts";
@@ -49,7 +49,10 @@ import { Relays } from "./protocol/relays.ts";
 import type { HostReply, NamedAddress } from "./transport/replies.ts";
 import type { RingSides } from "./ring/hash_ring.ts";
 import { Streams } from "./transport/streams.ts";
-import { type TrialListener, Trials } from "./trials/trial.ts";
+import {
+  type ConnectivityTestListener,
+  ConnectivityTests,
+} from "./trials/trial.ts";
 
 export type { EngineSeeds } from "./protocol/core.ts";
 export type { SwimView } from "./engine_view.ts";
@@ -71,7 +74,7 @@ const QUIET_PROBES = 3;
 
 export class SwimEngine implements Engine<SwimOutput>, SwimView {
   /** When a packet last had a message from our cluster, ms. */
-  #heardMs = -Infinity;
+  #lastReceivedMs = -Infinity;
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #gossiper: Gossiper;
@@ -79,9 +82,9 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   readonly #relays: Relays;
   readonly #streams: Streams;
   readonly #pushPulls: PushPullStreams;
-  readonly #additions: Additions;
+  readonly #extensions: Extensions;
   readonly #receipts: Receipts;
-  readonly #trials: Trials;
+  readonly #connectivityTests: ConnectivityTests;
   readonly facts: FactRing | undefined;
   readonly metrics: SwimMetrics;
   readonly #packetsReceived: Counter;
@@ -99,11 +102,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const claims = new Claims(core);
     const streams = new Streams(core, {
       onDial: (member, outcome) =>
-        this.#additions.crashes.dialEnded(member, outcome),
+        this.#extensions.crashes.dialEnded(member, outcome),
       onKeepOpen: (stream, ping) =>
-        this.#additions.watches.accept(stream, ping),
+        this.#extensions.watches.accept(stream, ping),
       acceptsUnmarked: (message) =>
-        this.#additions.guard.accepts(message, false),
+        this.#extensions.guard.accepts(message, false),
       onState: (stream, state, from) =>
         this.#pushPulls.answer(stream, state, from),
     });
@@ -111,7 +114,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const pushPulls = new PushPullStreams(core, claims, streams);
     const report = new ProbeReport(core);
     const protocol = { core, claims, gossiper, pushPulls, report, streams };
-    this.#additions = new Additions(protocol, host, dependencies.without);
+    this.#extensions = new Extensions(protocol, host, dependencies.without);
     this.#core = core;
     this.facts = core.facts;
     this.metrics = core.metrics;
@@ -121,7 +124,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#gossiper = gossiper;
     this.#streams = streams;
     this.#pushPulls = pushPulls;
-    this.#trials = new Trials(core, streams);
+    this.#connectivityTests = new ConnectivityTests(core, streams);
     this.#prober = new Prober(core, claims, streams, report);
     this.#relays = new Relays(core);
     this.#receipts = new Receipts(core);
@@ -140,7 +143,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   /** Stops without announcing a leave. Later inputs are ignored. */
   shutdown(): void {
     this.#isRunning = false;
-    this.#additions.watches.close();
+    this.#extensions.watches.close();
     this.#streams.closeAll();
     this.#core.deadlines.close();
   }
@@ -157,7 +160,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     core.replies.beginPacket();
     try {
       const { parts, errors, clusterMark } = core.codec.open(bytes);
-      if (this.#additions.guard.refusesPacket(clusterMark, from)) return;
+      if (this.#extensions.guard.refusesPacket(clusterMark, from)) return;
       const isMarked = clusterMark !== undefined;
       core.otherKeys.recordKey(from, core.codec.otherKey);
       for (const error of errors) this.#refuse(error, from);
@@ -246,7 +249,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /**
    * Changes the address that we announce, and to which acks are sent. Members learn of it when the
-   * caller leaves and then calls `comeBack`. Without the leave, they would see a live member at two
+   * caller leaves and then calls `announceReturn`. Without the leave, they would see a live member at two
    * addresses, which is a name conflict.
    */
   setAddress(advertiseAddr: Uint8Array): void {
@@ -261,23 +264,23 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   tryAddresses(
     addrs: readonly Uint8Array[],
     failed: readonly NamedAddress[],
-    onEnd: AddressTrialListener,
+    onEnd: AddressTestListener,
   ): void {
     const core = this.#core;
     const live = core.members.pick(ADDRESS_HELPERS, ({ isLive }) => isLive);
     const others = [...failed];
     core.random.shuffle(others);
     const helpers = [...live, ...others].slice(0, ADDRESS_HELPERS);
-    new AddressTrial(core, helpers, addrs, onEnd);
+    new AddressTest(core, helpers, addrs, onEnd);
   }
 
   /** Announces us again after a leave, at our new address. */
-  comeBack(): void {
+  announceReturn(): void {
     this.#core.endLeave();
     this.#claims.announce();
     // The connections of the old address would look open for ever, and hide a neighbour's crash.
-    this.#additions.watches.close();
-    this.#additions.extraPushPulls.moved();
+    this.#extensions.watches.close();
+    this.#extensions.extraPushPulls.moved();
     this.#afterInput();
   }
 
@@ -297,7 +300,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
    */
   wantPushPull(reason: PushPullReason, address?: string): void {
     if (this.#isRunning) {
-      this.#additions.extraPushPulls.wantPushPull(reason, address);
+      this.#extensions.extraPushPulls.wantPushPull(reason, address);
     }
   }
 
@@ -316,22 +319,25 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   /** Tests whether short packets, long packets and streams reach a node; see `trial.ts`. */
-  startTrial(node: NodeDescriptor, onEnd: TrialListener): void {
-    this.#trials.start(node, onEnd);
+  startConnectivityTest(
+    node: NodeDescriptor,
+    onEnd: ConnectivityTestListener,
+  ): void {
+    this.#connectivityTests.start(node, onEnd);
   }
 
   /** Runs an incremental task of the layer above, in the same queue as the engine's own. */
-  startChore(chore: Chore): void {
-    this.#core.chores.start(chore);
+  startTask(task: IncrementalTask): void {
+    this.#core.tasks.start(task);
   }
 
   get hasChores(): boolean {
-    return this.#core.chores.isBusy;
+    return this.#core.tasks.isBusy;
   }
 
   /** Calls the function when the incremental tasks started so far have finished. */
-  afterChores(callback: () => void): void {
-    this.#core.chores.follow(callback);
+  afterTasks(callback: () => void): void {
+    this.#core.tasks.afterPending(callback);
   }
 
   /**
@@ -347,12 +353,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   wakeGossip(): void {
     if (!this.#isRunning) return;
     this.#gossiper.wake();
-    this.#additions.eagerPush?.wake();
+    this.#extensions.eagerPush?.wake();
   }
 
   /** Starts unreachability detection for suspects; see `silence_evidence.ts`. */
   watchReachability(): void {
-    this.#additions.silence.watch();
+    this.#extensions.unreachability.watch();
   }
 
   // --- Views ----------------------------------------------------------------
@@ -368,7 +374,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /** Returns on which sides of the hash ring the member at this address is our neighbour, or 0. */
   sidesOf(address: string): RingSides {
-    return this.#additions.eagerPush?.sidesOf(address) ?? 0;
+    return this.#extensions.eagerPush?.sidesOf(address) ?? 0;
   }
 
   members(): readonly SwimMember[] {
@@ -399,7 +405,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   hearsNobody(nowMs: number): boolean {
     const { probeIntervalMs } = this.#core.config.profile;
     return this.suspectCount > 0 &&
-      nowMs - this.#heardMs > QUIET_PROBES * probeIntervalMs;
+      nowMs - this.#lastReceivedMs > QUIET_PROBES * probeIntervalMs;
   }
 
   get encryptionRules(): Readonly<EncryptionRules> {
@@ -435,11 +441,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   stalledInquiries(): string[] {
-    return this.#additions.crashes.stalled();
+    return this.#extensions.crashes.stalled();
   }
 
   isUnreachable(name: string): boolean {
-    return this.#additions.silence.marks.has(name);
+    return this.#extensions.unreachability.marks.has(name);
   }
 
   isOnProbation(): boolean {
@@ -447,12 +453,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   unreachableNames(): string[] {
-    return [...this.#additions.silence.marks];
+    return [...this.#extensions.unreachability.marks];
   }
 
   /** How long the current input may have waited while our process was paused, ms; usually 0. */
   get inputWaitedMs(): number {
-    return this.#additions.pauses.waitedMs(this.#core.nowMs);
+    return this.#extensions.pauses.waitedMs(this.#core.nowMs);
   }
 
   /** Records the current depth of the broadcast queue as a metric. */
@@ -470,23 +476,23 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       this.#refuse(error, from);
       return;
     }
-    if (!this.#additions.guard.accepts(message, isMarked)) {
+    if (!this.#extensions.guard.accepts(message, isMarked)) {
       // After a restart our table is empty, so the accuser may still be a member of our cluster.
       if (message.kind === "suspect" || message.kind === "dead") {
         this.#noteAccuser(message, from);
       }
       return;
     }
-    this.#heardMs = this.#core.nowMs;
+    this.#lastReceivedMs = this.#core.nowMs;
     if (this.#isFarAhead(message)) return;
     switch (message.kind) {
       case "ping":
         if (this.#prober.ping(message, from)) {
-          this.#additions.extraPushPulls.heardFrom(message.sourceNode, from);
+          this.#extensions.extraPushPulls.heardFrom(message.sourceNode, from);
         }
         return;
       case "indirectPing":
-        if (message.watched) this.#additions.watches.answer(message, from);
+        if (message.watched) this.#extensions.watches.answer(message, from);
         else this.#relays.ping(message, from);
         return;
       case "ack":
@@ -498,7 +504,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       case "suspect":
         this.#noteAccuser(message, from);
         if (this.#claims.suspect(message, from)) {
-          this.#additions.crashes.verify(message.node);
+          this.#extensions.crashes.verify(message.node);
         }
         return;
       case "alive":
@@ -521,7 +527,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   /** A node that accuses us knows us, perhaps from before our restart. We may not know it yet. */
   #noteAccuser(claim: Suspect | Dead, from: string): void {
     if (!this.#core.isSelf(claim.node)) return;
-    this.#additions.extraPushPulls.heardFrom(claim.from, from);
+    this.#extensions.extraPushPulls.heardFrom(claim.from, from);
   }
 
   /** Returns whether the message is a claim with an implausible incarnation, and logs it if so. */
@@ -537,7 +543,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     for (const end of this.#core.departures.drainFinished()) end();
     for (const end of this.#core.broadcasts.drainFinished()) end();
     this.#gossiper.wake();
-    this.#additions.afterInput();
+    this.#extensions.afterInput();
   }
 
   /** Records a fact if our timers are late, because the process was paused or is overloaded. */
@@ -549,7 +555,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   #detectPause(): void {
-    this.#additions.pauses.detect(this.#core.nowMs, this.#overdueMs());
+    this.#extensions.pauses.detect(this.#core.nowMs, this.#overdueMs());
   }
 
   /** How long ago the earliest timer should have fired, ms; negative if it is not due yet. */

@@ -151,7 +151,7 @@ export const SWIM_LIMITS: SwimLimits = {
  * suspicion, and a check costs the suspect at most 15 pings and 14 dials. The burst covers a fifth
  * of a cluster of a thousand members.
  */
-export const SILENCE_CHECKS: ReplyRates = {
+export const UNREACHABILITY_CHECKS: ReplyRates = {
   perDestination: { perSecond: 0.5, burst: 3 },
   overAll: { perSecond: 20, burst: 256 },
 };

@@ -14,7 +14,7 @@ import type { RestoredSnapshot } from "../serf/snapshot/file.ts";
 import type { Selection } from "../kit/selection.ts";
 import type {
   LiveView,
-  OpenOptions,
+  OpenViewOptions,
   TrafficStatus,
   ViewSource,
 } from "./published.ts";
@@ -77,7 +77,10 @@ export class AgentViews implements ViewSource {
    * @throws {SyntaxError} if the selection is invalid
    * @throws {Error} after `close`
    */
-  async open(selection: Selection, options?: OpenOptions): Promise<LiveView> {
+  async open(
+    selection: Selection,
+    options?: OpenViewOptions,
+  ): Promise<LiveView> {
     this.#loading ??= this.#load();
     const driver = await this.#loading;
     if (this.#isClosed) throw new Error("The agent has shut down");
@@ -107,8 +110,8 @@ export class AgentViews implements ViewSource {
   }
 
   /** Evicts a member from all server lists. Call this when an operator has removed the member. */
-  async giveUp(name: string): Promise<void> {
-    (await this.#loading)?.giveUp(name);
+  async evict(name: string): Promise<void> {
+    (await this.#loading)?.evict(name);
   }
 
   /** Applies these settings to all views from now on. */
@@ -142,7 +145,7 @@ export class AgentViews implements ViewSource {
       isUnreachable: (name) => swim.isUnreachable(name),
       hearsNobody: (nowMs) => swim.hearsNobody(nowMs),
       isMerging: () => swim.hasChores,
-      dial: dialPorts,
+      probe: dialPorts,
       log: (level, text) => this.#host.log(level, text),
     });
     node.watchMembers((names) => driver.membersChanged(names));

@@ -6,7 +6,7 @@
  *
  * - `Outage`: when the member stopped accepting traffic, and whether its ports still respond. A
  *   server list can retain an unhealthy member only while it has this record. An outage expires
- *   after `views.hold`; `stopped.ts` decides when it is deleted.
+ *   after `views.hold`; `inOutage.ts` decides when it is deleted.
  * - `FailureRecord`: the member's recent failures, for flap damping (`flaps.ts`).
  *
  * A member is "known" while it is in the node's member table. A "forgotten" member is no longer in
@@ -14,13 +14,13 @@
  */
 
 import { Deadlines, type Timer } from "../kit/deadlines.ts";
-import { type LossRecord, recordAfter } from "./flaps.ts";
+import { type FailureRecord, recordAfter } from "./flaps.ts";
 import {
   acceptsLessTraffic,
   acceptsTraffic,
-  isLost,
-  seenStopOf,
-  type Stop,
+  isAgentDown,
+  observedOutageOf,
+  type Outage,
   type ViewMember,
 } from "./member.ts";
 import type { ViewSettings } from "./settings.ts";
@@ -29,28 +29,28 @@ import type { ViewSettings } from "./settings.ts";
 export const FORGOTTEN_MAX = 1_024;
 
 /** The immutable state of one member, with its failure history. */
-export interface CensusEntry extends LossRecord {
+export interface MemberStateEntry extends FailureRecord {
   /**
    * The member as the node reports it, if it failed while this agent was isolated. The views ignore
    * that failure, so `view` still holds the state from before it.
    */
-  readonly unbelieved?: ViewMember;
+  readonly ignoredFailure?: ViewMember;
 }
 
-export class Census {
-  readonly #entries = new Map<string, CensusEntry>();
+export class MemberStates {
+  readonly #entries = new Map<string, MemberStateEntry>();
   readonly #forgotten = new Map<string, ViewMember>();
-  readonly #stopped = new Map<string, StoppedMember>();
+  readonly #inOutage = new Map<string, MemberInOutage>();
   /** The start times of the outages that have not expired, earliest first. */
-  readonly #stopTimes = new Deadlines<string>();
+  readonly #outageStarts = new Deadlines<string>();
   /** The entries of `#outageStarts`, by member name. */
-  readonly #stopTimeOf = new Map<string, Timer<string>>();
+  readonly #outageStartOf = new Map<string, Timer<string>>();
   /** The known members that an operator has released from the server lists, until they recover. */
   readonly #released = new Set<string>();
   /** Maps the name of each changed member to whether it is new or its tags may have changed. */
   #changes = new Map<string, boolean>();
   /** When this agent became isolated and began to ignore failures; `undefined` if it is not. */
-  aloneSinceMs: number | undefined;
+  isolatedSinceMs: number | undefined;
 
   /**
    * Starts with no members.
@@ -63,7 +63,7 @@ export class Census {
   ) {}
 
   /** The members in the node's member table, by name. */
-  get entries(): ReadonlyMap<string, CensusEntry> {
+  get entries(): ReadonlyMap<string, MemberStateEntry> {
     return this.#entries;
   }
 
@@ -76,18 +76,18 @@ export class Census {
   }
 
   /** The known and forgotten members that are in an outage. */
-  get stopped(): StoppedMember[] {
-    return [...this.#stopped.values()];
+  get inOutage(): MemberInOutage[] {
+    return [...this.#inOutage.values()];
   }
 
   /** When the next outage expires; `Infinity` if none will. */
-  get nextOverdueMs(): number {
-    return (this.#stopTimes.nextMs() ?? Infinity) + this.rules.viewHoldMs;
+  get nextExpiryMs(): number {
+    return (this.#outageStarts.nextMs() ?? Infinity) + this.rules.viewHoldMs;
   }
 
   /** Whether any member has an expired outage. */
-  get isAnyOverdue(): boolean {
-    return this.#stopped.size > this.#stopTimes.size;
+  get isAnyExpired(): boolean {
+    return this.#inOutage.size > this.#outageStarts.size;
   }
 
   /** A known or forgotten member. */
@@ -104,28 +104,29 @@ export class Census {
   /** Counts the known members with one of these statuses. Ignored failures count as `failed`. */
   count(...statuses: ViewMember["status"][]): number {
     return this.#entries.values().reduce(
-      (sum, { view, unbelieved = view }) =>
-        sum + Number(statuses.includes(unbelieved.status)),
+      (sum, { view, ignoredFailure = view }) =>
+        sum + Number(statuses.includes(ignoredFailure.status)),
       0,
     );
   }
 
   /** Records the new state of a known member, and updates its outage and failure history. */
-  apply(member: ViewMember, nowMs: number): CensusEntry {
+  apply(member: ViewMember, nowMs: number): MemberStateEntry {
     const forgotten = this.#forgotten.get(member.name);
     const known = this.#entries.get(member.name) ??
       (forgotten && { view: forgotten });
-    const seen = known && stopAfter(known.view, member, this.rules, nowMs);
-    if (seen !== undefined || isWorking(member)) {
+    const observed = known &&
+      outageAfter(known.view, member, this.rules, nowMs);
+    if (observed !== undefined || isFullyServing(member)) {
       this.#released.delete(member.name);
     }
     // A released member gets no record for its critical check, because the traffic policy could
     // then choose it again as a last resort.
-    const stop = seen ??
+    const outage = observed ??
       (this.#released.has(member.name)
         ? undefined
-        : unseenStopOf(member, this.rules, nowMs));
-    const view = stop === undefined ? member : { ...member, stop };
+        : unobservedOutageOf(member, this.rules, nowMs));
+    const view = outage === undefined ? member : { ...member, outage };
     const entry = known
       ? recordAfter(known, view, this.rules, nowMs)
       : { view };
@@ -133,7 +134,7 @@ export class Census {
     return entry;
   }
 
-  setEntry(entry: CensusEntry): void {
+  setEntry(entry: MemberStateEntry): void {
     const { name, tags } = entry.view;
     const hasNewTags = this.#entries.get(name)?.view.tags !== tags;
     this.#forgotten.delete(name);
@@ -149,29 +150,29 @@ export class Census {
     const { name } = member;
     this.#entries.delete(name);
     this.#released.delete(name);
-    if (seenStopOf(member) === undefined) this.#forgotten.delete(name);
+    if (observedOutageOf(member) === undefined) this.#forgotten.delete(name);
     else this.#forgotten.set(name, member);
     this.#changed(name, true);
     if (this.#forgotten.size <= FORGOTTEN_MAX) return;
     const [oldest] = this.#forgotten.values();
-    if (oldest !== undefined) this.setStop(oldest.name, undefined);
+    if (oldest !== undefined) this.setOutage(oldest.name, undefined);
   }
 
   /** Prevents a new outage record for an unhealthy known member until it has recovered. */
   markReleased(name: string): void {
     const member = this.#entries.get(name)?.view;
-    if (member && !isWorking(member)) this.#released.add(name);
+    if (member && !isFullyServing(member)) this.#released.add(name);
   }
 
   /**
    * Replaces a member's outage record, if it has one. Passing `undefined` evicts the member, so
    * that no server list retains it.
    */
-  setStop(name: string, stop: Stop | undefined): void {
+  setOutage(name: string, outage: Outage | undefined): void {
     const member = this.member(name);
-    if (member?.stop === undefined) return;
+    if (member?.outage === undefined) return;
     const entry = this.#entries.get(name);
-    const view = { ...member, stop };
+    const view = { ...member, outage };
     if (entry === undefined) this.forget(view);
     else this.setEntry({ ...entry, view });
   }
@@ -189,17 +190,20 @@ export class Census {
   #changed(name: string, hasNewTags: boolean): void {
     this.#changes.set(name, hasNewTags || this.#changes.get(name) === true);
     const member = this.member(name);
-    if (member?.stop === undefined) this.#stopped.delete(name);
-    else this.#stopped.set(name, member as StoppedMember);
-    this.#stopTimeOf.get(name)?.close();
-    if (member?.stop?.isOverdue === false) {
-      this.#stopTimeOf.set(name, this.#stopTimes.add(member.stop.atMs, name));
-    } else this.#stopTimeOf.delete(name);
+    if (member?.outage === undefined) this.#inOutage.delete(name);
+    else this.#inOutage.set(name, member as MemberInOutage);
+    this.#outageStartOf.get(name)?.close();
+    if (member?.outage?.isExpired === false) {
+      this.#outageStartOf.set(
+        name,
+        this.#outageStarts.add(member.outage.atMs, name),
+      );
+    } else this.#outageStartOf.delete(name);
   }
 }
 
-export interface StoppedMember extends ViewMember {
-  readonly stop: Stop;
+export interface MemberInOutage extends ViewMember {
+  readonly outage: Outage;
 }
 
 /**
@@ -208,33 +212,33 @@ export interface StoppedMember extends ViewMember {
  * @returns a new record if an outage starts, the existing record (possibly with its port states
  *   reset) if the outage continues, and otherwise `undefined`
  */
-function stopAfter(
+function outageAfter(
   before: ViewMember,
   after: ViewMember,
   rules: ViewSettings,
   nowMs: number,
-): Stop | undefined {
+): Outage | undefined {
   const hasWeight = after.service.weight > 0;
   // An outage starts when a member that was serving stops accepting traffic for any of its
   // services. Its start time decides how long lists retain the member, so further changes to a
   // member that already accepts no traffic must not restart it.
-  const hasStopped = before.service.weight > 0 && acceptsTraffic(before) &&
+  const startsOutage = before.service.weight > 0 && acceptsTraffic(before) &&
     (!hasWeight || acceptsLessTraffic(before, after));
-  if (hasStopped) {
-    return { atMs: nowMs, isOverdue: false, port: "unprobed", rules };
+  if (startsOutage) {
+    return { atMs: nowMs, isExpired: false, port: "unprobed", rules };
   }
   // A full recovery ends the outage. An unhealthy member without a record was evicted or never seen
   // healthy, and must not gain a priority tier from this change.
-  if (isWorking(after) || before.stop === undefined) return undefined;
+  if (isFullyServing(after) || before.outage === undefined) return undefined;
   // A member that was never seen healthy can get traffic only while its agent is up.
-  if (before.stop.isUnseen && isLost(after)) return undefined;
+  if (before.outage.isUnseen && isAgentDown(after)) return undefined;
   // The outage continues. Earlier probe results are stale if the agent is back or the ports have
   // changed. They must be reset, because a `broken` port is never probed again.
-  const isBack = isLost(before) && !isLost(after);
+  const isBack = isAgentDown(before) && !isAgentDown(after);
   const hasMoved = portsText(before) !== portsText(after);
   return isBack || hasMoved
-    ? { ...before.stop, port: "unprobed", otherPorts: undefined }
-    : before.stop;
+    ? { ...before.outage, port: "unprobed", otherPorts: undefined }
+    : before.outage;
 }
 
 /**
@@ -242,20 +246,20 @@ function stopAfter(
  * record of; `undefined` for any other member. With this record its ports are probed, so that point
  * 3 of the traffic policy can use it as a last resort.
  */
-function unseenStopOf(
+function unobservedOutageOf(
   member: ViewMember,
   rules: ViewSettings,
   nowMs: number,
-): Stop | undefined {
+): Outage | undefined {
   const isCritical = member.service.checks.values()
     .some(({ state }) => state === "critical");
-  return isCritical && !isLost(member)
-    ? { atMs: nowMs, isUnseen: true, isOverdue: true, port: "unprobed", rules }
+  return isCritical && !isAgentDown(member)
+    ? { atMs: nowMs, isUnseen: true, isExpired: true, port: "unprobed", rules }
     : undefined;
 }
 
 /** Whether a member has a positive weight and accepts traffic for all its services. */
-function isWorking(member: ViewMember): boolean {
+function isFullyServing(member: ViewMember): boolean {
   const { weight, checks } = member.service;
   return weight > 0 && acceptsTraffic(member) &&
     checks.keys().every((name) => acceptsTraffic(member, name));

@@ -5,31 +5,31 @@ import { pause } from "../net/clock.ts";
 import { closeQuietly } from "../net/conn.ts";
 import { isShortage, isSystemError } from "../net/system_error.ts";
 import { connectTcp } from "../platform/mod.ts";
-import type { Dial, Replies, Reply } from "./dials.ts";
+import type { PortProbe, PortReplies, PortReply } from "./dials.ts";
 
 /** Long enough for a distant member, and for a second SYN, which Linux sends after 1 s. */
-export const DIAL_TIMEOUT_MS = 1_200;
+export const PORT_PROBE_TIMEOUT_MS = 1_200;
 /** The gossip port is probed only if the service has not replied by then. */
 const HEAD_START_MS = 200;
 /** The reason for aborting a probe. Without one, each abort creates an error with a stack trace. */
 const ENDED = new Error("The dial has ended");
 
-/** Ends within `DIAL_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */
+/** Ends within `PORT_PROBE_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */
 export async function dialPorts(
-  { service, gossip }: Dial,
+  { service, gossip }: PortProbe,
   closed: AbortSignal,
-): Promise<Replies> {
+): Promise<PortReplies> {
   const ended = new AbortController();
   const { signal } = ended;
   const end = () => ended.abort(ENDED);
   closed.addEventListener("abort", end);
-  const timer = setTimeout(end, DIAL_TIMEOUT_MS);
-  const dialService = async (to: HostPort): Promise<Reply> => {
+  const timer = setTimeout(end, PORT_PROBE_TIMEOUT_MS);
+  const dialService = async (to: HostPort): Promise<PortReply> => {
     const reply = await replyOf(to, signal);
     if (reply !== "none") end();
     return reply;
   };
-  const dialGossip = async (to: HostPort): Promise<Reply> => {
+  const dialGossip = async (to: HostPort): Promise<PortReply> => {
     if (service !== undefined) await pause(HEAD_START_MS, signal);
     return await replyOf(to, signal);
   };
@@ -45,7 +45,7 @@ export async function dialPorts(
 async function replyOf(
   { host, port }: HostPort,
   signal: AbortSignal,
-): Promise<Reply> {
+): Promise<PortReply> {
   try {
     closeQuietly(await connectTcp({ hostname: host, port }, signal));
     return "accepted";

@@ -20,19 +20,19 @@
 import { type HostPort, parseIp } from "../kit/address.ts";
 import { Deadlines, type Timer } from "../kit/deadlines.ts";
 import {
-  isLost,
+  isAgentDown,
   ownHealthOf,
   type PortState,
   portStateOf,
   type ViewMember,
 } from "./member.ts";
 import { NAMED_PORTS } from "./published.ts";
-import { type Offer, offerAt } from "./traffic.ts";
+import { type ServicePort, servicePortAt } from "./traffic.ts";
 
 /** The maximum number of concurrent probes. Further probes are queued. */
-export const DIALS_MAX = 32;
+export const PORT_PROBES_MAX = 32;
 /** The number of consecutive failed probes after which a port is `broken`. */
-const BREAK_DIALS = 3;
+const BROKEN_AFTER_FAILURES = 3;
 /**
  * The maximum number of ports of one member whose backoff is remembered while no list uses them.
  */
@@ -49,7 +49,7 @@ const SPREAD_MS_PER_MEMBER = 1;
 /** After an accepted connection, the next probe waits for this fraction of the outage's age. */
 const BACKOFF = 1 / 8;
 
-export interface Dial {
+export interface PortProbe {
   readonly name: string;
   /** The port that the result is about; absent for a member without the `port` tag. */
   readonly port?: number | undefined;
@@ -60,24 +60,24 @@ export interface Dial {
 }
 
 /** `unknown` is a local error, such as too many open files. */
-export type Reply = "accepted" | "refused" | "none" | "unknown";
+export type PortReply = "accepted" | "refused" | "none" | "unknown";
 
 /** The replies to a `PortProbe`; absent for a port that was not probed. */
-export interface Replies {
-  readonly service?: Reply | undefined;
-  readonly gossip?: Reply | undefined;
+export interface PortReplies {
+  readonly service?: PortReply | undefined;
+  readonly gossip?: PortReply | undefined;
 }
 
 interface Target {
-  readonly dial: Dial;
+  readonly probe: PortProbe;
   /** When the member's outage began. */
-  readonly stoppedMs: number;
+  readonly outageStartMs: number;
   dueMs: number;
   failures: number;
   hasResult: boolean;
 }
 
-export class Dials {
+export class PortProbeScheduler {
   /**
    * The targets of each member. A target that no list needs stays here, so that a subscriber that
    * reopens its view does not restart the backoff.
@@ -86,7 +86,7 @@ export class Dials {
   /** The targets that a list needs now, each with a timer at its `dueMs`. */
   readonly #wanted = new Map<Target, Timer<Target>>();
   readonly #timers = new Deadlines<Target>();
-  readonly #running = new Set<Dial>();
+  readonly #running = new Set<PortProbe>();
   readonly #phase: number;
   readonly #clusterSize: () => number;
 
@@ -98,12 +98,12 @@ export class Dials {
 
   /** When the next probe is due; `Infinity` if none is waiting, or too many are running. */
   get nextMs(): number {
-    if (this.#running.size >= DIALS_MAX) return Infinity;
+    if (this.#running.size >= PORT_PROBES_MAX) return Infinity;
     return this.#timers.nextMs() ?? Infinity;
   }
 
   /** Whether the state of a port is unknown or outdated, and its probe has not finished. */
-  get isAnyUntried(): boolean {
+  get isAnyUnprobed(): boolean {
     return this.#wanted.keys().some(({ hasResult }) => !hasResult);
   }
 
@@ -123,20 +123,20 @@ export class Dials {
     for (const target of known) this.#wanted.get(target)?.close();
     const wasWanted = known.filter((each) => this.#wanted.delete(each));
     this.#targets.delete(name);
-    if (member?.stop === undefined) return;
-    const stoppedMs = member.stop.atMs;
+    if (member?.outage === undefined) return;
+    const outageStartMs = member.outage.atMs;
     const dueMs = nowMs +
       this.#phase * SPREAD_MS_PER_MEMBER * this.#clusterSize();
-    const valid = known.filter(({ dial, stoppedMs: ms }) =>
-      ms === stoppedMs &&
-      JSON.stringify(dial) === JSON.stringify(dialOf(member, dial.port))
+    const valid = known.filter(({ probe, outageStartMs: ms }) =>
+      ms === outageStartMs &&
+      JSON.stringify(probe) === JSON.stringify(probeOf(member, probe.port))
     );
-    const wanted = portsToDial(member, ports).flatMap((port): Target[] => {
-      const target = valid.find(({ dial }) => dial.port === port);
+    const wanted = portsToProbe(member, ports).flatMap((port): Target[] => {
+      const target = valid.find(({ probe }) => probe.port === port);
       if (target !== undefined) return [target];
-      const dial = dialOf(member, port);
-      return dial
-        ? [{ dial, stoppedMs, dueMs, failures: 0, hasResult: false }]
+      const probe = probeOf(member, port);
+      return probe
+        ? [{ probe, outageStartMs, dueMs, failures: 0, hasResult: false }]
         : [];
     });
     for (const target of wanted) {
@@ -150,33 +150,37 @@ export class Dials {
   }
 
   /** Returns the probes to start now, the longest waiting first. Pass each result to `end`. */
-  take(nowMs: number): Dial[] {
-    const due: Dial[] = [];
-    while (this.#running.size < DIALS_MAX) {
+  take(nowMs: number): PortProbe[] {
+    const due: PortProbe[] = [];
+    while (this.#running.size < PORT_PROBES_MAX) {
       const target = this.#timers.takeDue(nowMs);
       if (target === undefined) break;
       target.dueMs = Infinity;
-      this.#running.add(target.dial);
-      due.push(target.dial);
+      this.#running.add(target.probe);
+      due.push(target.probe);
     }
     return due;
   }
 
   /** Returns the new state of the port; `undefined` if the probe is inconclusive or outdated. */
-  end(dial: Dial, replies: Replies, nowMs: number): PortState | undefined {
-    this.#running.delete(dial);
-    const target = this.#targets.get(dial.name)?.find((each) =>
-      each.dial === dial
+  end(
+    probe: PortProbe,
+    replies: PortReplies,
+    nowMs: number,
+  ): PortState | undefined {
+    this.#running.delete(probe);
+    const target = this.#targets.get(probe.name)?.find((each) =>
+      each.probe === probe
     );
     if (target === undefined) return undefined;
-    const answers = isAnswer(replies);
-    const isFailure = answers === false && dial.gossip !== undefined;
+    const answers = mayStillServe(replies);
+    const isFailure = answers === false && probe.gossip !== undefined;
     const periodMs = Math.max(
       PERIOD_MIN_MS,
       PERIOD_MS_PER_MEMBER * this.#clusterSize(),
     );
     const backoffMs = replies.service === "accepted"
-      ? BACKOFF * (nowMs - target.stoppedMs)
+      ? BACKOFF * (nowMs - target.outageStartMs)
       : 0;
     target.dueMs = nowMs +
       (isFailure ? RETRY_MS : Math.max(periodMs, Math.ceil(backoffMs)));
@@ -185,48 +189,48 @@ export class Dials {
     if (answers === undefined) return undefined;
     target.failures = isFailure ? target.failures + 1 : 0;
     if (answers) return "answers";
-    return target.failures < BREAK_DIALS ? "silent" : "broken";
+    return target.failures < BROKEN_AFTER_FAILURES ? "silent" : "broken";
   }
 }
 
 /**
  * The ports in use at which the member is not healthy; `undefined` stands for a missing `port` tag.
  */
-function portsToDial(
+function portsToProbe(
   member: ViewMember,
   ports: readonly string[],
 ): (number | undefined)[] {
   const { isDraining, weight, ports: named } = member.service;
   if (isDraining || weight === 0) return [];
-  const offers = ports.flatMap((each): Offer[] =>
+  const servicePorts = ports.flatMap((each): ServicePort[] =>
     each === NAMED_PORTS
       ? [...named].map(([service, port]) => ({ service, port }))
-      : [offerAt(each)(member)]
+      : [servicePortAt(each)(member)]
   ).filter(({ service, port }) =>
     (port !== undefined || service === "") &&
-    (isLost(member) || ownHealthOf(member, service).state === "critical")
+    (isAgentDown(member) || ownHealthOf(member, service).state === "critical")
   );
-  return [...new Set(offers.map(({ port }) => port))];
+  return [...new Set(servicePorts.map(({ port }) => port))];
 }
 
 /** What to probe for a port of a member; `undefined` if no result could change a list. */
-function dialOf(
+function probeOf(
   member: ViewMember,
   port: number | undefined,
-): Dial | undefined {
+): PortProbe | undefined {
   const { name, service: { address } } = member;
   if (portStateOf(member, port) === "broken") return undefined;
   const service = port !== undefined && parseIp(address) !== undefined
     ? { host: address, port }
     : undefined;
-  const gossip = isLost(member)
+  const gossip = isAgentDown(member)
     ? { host: member.ip, port: member.port }
     : undefined;
   return service || gossip ? { name, port, service, gossip } : undefined;
 }
 
 /** Whether the replies mean that the member may still serve; `undefined` if inconclusive. */
-function isAnswer({ service, gossip }: Replies): boolean | undefined {
+function mayStillServe({ service, gossip }: PortReplies): boolean | undefined {
   if (service === "accepted") return true;
   if (service === "refused") return false;
   if (service === "unknown" || gossip === "unknown") return undefined;

@@ -16,33 +16,37 @@
  * the API), it ignores failures. In both phases it neither probes ports nor evicts members.
  *
  * After each call, the driver must read what the lists publish, and read `nextDeadlineMs` and
- * `nextDialMs` again.
+ * `nextProbeMs` again.
  */
 
 import type { Timed } from "../kit/engine.ts";
 import type { Selector } from "../kit/selection.ts";
-import { Census } from "./census.ts";
-import { type Dial, Dials, type Replies } from "./dials.ts";
+import { MemberStates } from "./census.ts";
 import {
-  isLost,
+  type PortProbe,
+  PortProbeScheduler,
+  type PortReplies,
+} from "./dials.ts";
+import {
+  isAgentDown,
+  observedOutageOf,
   portStateOf,
   roleOfMember,
-  seenStopOf,
   type ViewMember,
 } from "./member.ts";
 import type { Held } from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
 import { StableList } from "./stable_list.ts";
 import {
-  giveUp,
-  giveUpDisplaced,
-  giveUpOutlived,
-  giveUpOverdue,
-  markOverdue,
+  evict,
+  evictDisplaced,
+  evictExpired,
+  evictOlderOutages,
+  markExpired,
 } from "./stopped.ts";
 
 /** In a cluster of two, neither member can tell which of them is isolated. */
-const ALONE_MEMBERS_MIN = 3;
+const ISOLATION_MEMBERS_MIN = 3;
 
 export interface ViewEngineOptions {
   readonly rules: ViewSettings;
@@ -65,17 +69,17 @@ export type MemberChange = readonly [
 ];
 
 export class ViewEngine implements Timed {
-  readonly census: Census;
+  readonly memberStates: MemberStates;
   readonly #startedMs: number;
   readonly #lists = new Set<StableList>();
   /** The ports that are probed for each list. */
   readonly #ports = new Map<StableList, readonly string[]>();
-  readonly #dials: Dials;
+  readonly #probes: PortProbeScheduler;
   #isSilent = false;
   /** Why nothing is published yet; `undefined` once the agent has joined the cluster. */
   #cold: Held | undefined;
   /** When the expected number of members was reached. */
-  #metMs: number | undefined;
+  #expectReachedMs: number | undefined;
   #openMs = Infinity;
   readonly #isPruned: (name: string) => boolean;
   /**
@@ -87,8 +91,11 @@ export class ViewEngine implements Timed {
   constructor(
     { rules, startedMs, wallMs, isPruned, phase = 0 }: ViewEngineOptions,
   ) {
-    this.census = new Census(rules, wallMs);
-    this.#dials = new Dials(() => this.census.entries.size, phase);
+    this.memberStates = new MemberStates(rules, wallMs);
+    this.#probes = new PortProbeScheduler(
+      () => this.memberStates.entries.size,
+      phase,
+    );
     this.#startedMs = startedMs;
     this.#isPruned = isPruned ?? (() => false);
     this.#cold = {
@@ -105,8 +112,9 @@ export class ViewEngine implements Timed {
    */
   restore(members: readonly ViewMember[]): void {
     if (members.length === 0) return;
-    for (const member of members) this.census.forget(member);
-    this.#restoredUntilMs = this.#startedMs + this.census.rules.viewHoldMs;
+    for (const member of members) this.memberStates.forget(member);
+    this.#restoredUntilMs = this.#startedMs +
+      this.memberStates.rules.viewHoldMs;
   }
 
   /**
@@ -119,144 +127,156 @@ export class ViewEngine implements Timed {
     changed: Iterable<MemberChange>,
     nowMs: number,
   ): readonly ViewMember[] {
-    const { census } = this;
+    const { memberStates } = this;
     const changes = [...changed];
-    const isFirst = census.entries.size === 0;
-    if (this.#isCutOffBy(changes)) census.aloneSinceMs ??= nowMs;
+    const isFirst = memberStates.entries.size === 0;
+    if (this.#isCutOffBy(changes)) memberStates.isolatedSinceMs ??= nowMs;
     const forcedOut: string[] = [];
     const retagged: (readonly [ViewMember, untilMs: number])[] = [];
     const flapping: ViewMember[] = [];
     for (const [name, member] of changes) {
-      const known = census.entries.get(name);
+      const known = memberStates.entries.get(name);
       if (member === undefined) {
         if (known === undefined) continue;
-        const { view } = known.unbelieved
-          ? census.apply(known.unbelieved, census.aloneSinceMs ?? nowMs)
+        const { view } = known.ignoredFailure
+          ? memberStates.apply(
+            known.ignoredFailure,
+            memberStates.isolatedSinceMs ?? nowMs,
+          )
           : known;
-        census.forget(view);
+        memberStates.forget(view);
         if (this.#isPruned(name)) forcedOut.push(name);
         continue;
       }
-      if (known && this.#isUnbelievable(known.view, member)) {
-        census.setEntry({ ...known, unbelieved: member });
+      if (known && this.#shouldIgnoreFailure(known.view, member)) {
+        memberStates.setEntry({ ...known, ignoredFailure: member });
         continue;
       }
       // A failed member cannot leave by itself, so an operator has forced it out.
-      const before = known?.unbelieved ?? known?.view;
+      const before = known?.ignoredFailure ?? known?.view;
       if (member.status === "left" && before?.status === "failed") {
         forcedOut.push(name);
       }
       if (known && roleOfMember(known.view) !== roleOfMember(member)) {
-        retagged.push([known.view, seenStopOf(known.view)?.atMs ?? nowMs]);
+        retagged.push([
+          known.view,
+          observedOutageOf(known.view)?.atMs ?? nowMs,
+        ]);
       }
-      const { lost } = census.apply(member, nowMs).flaps ?? {};
-      if (lost?.flapping !== known?.flaps?.lost.flapping && lost?.flapping) {
-        flapping.push(lost);
+      const { failedState } = memberStates.apply(member, nowMs).flaps ?? {};
+      if (
+        failedState?.flapping !== known?.flaps?.failedState.flapping &&
+        failedState?.flapping
+      ) {
+        flapping.push(failedState);
       }
     }
-    this.#endAloneIfHeard(nowMs);
-    giveUpOutlived(census, retagged);
-    giveUpDisplaced(census);
-    this.giveUp(forcedOut, nowMs);
+    this.#endIsolationIfReconnected(nowMs);
+    evictOlderOutages(memberStates, retagged);
+    evictDisplaced(memberStates);
+    this.evict(forcedOut, nowMs);
     if (this.#cold === undefined || changes.length === 0) return flapping;
     this.#scheduleOpening(nowMs);
     // If enough members are known in the very first call, there is no reason to
     // wait for more.
-    if (isFirst && this.#metMs !== undefined) this.#openLists(nowMs);
+    if (isFirst && this.#expectReachedMs !== undefined) this.#openLists(nowMs);
     return flapping;
   }
 
   // --- Isolation ------------------------------------------------------------------
 
   /** Whether the driver must keep calling `handleSilence`, even if no member changes. */
-  get hearsNobody(): boolean {
-    return this.#isSilent || this.census.aloneSinceMs !== undefined;
+  get isIsolated(): boolean {
+    return this.#isSilent || this.memberStates.isolatedSinceMs !== undefined;
   }
 
   /** Records whether the node has received no message from any member for a while. */
   handleSilence(isSilent: boolean, nowMs: number): void {
-    this.#isSilent = isSilent && this.#mayBeAlone;
-    this.#endAloneIfHeard(nowMs);
+    this.#isSilent = isSilent && this.#detectsIsolation;
+    this.#endIsolationIfReconnected(nowMs);
     this.#update(nowMs);
   }
 
-  get #mayBeAlone(): boolean {
-    return this.census.rules.viewAlonePercent < 100;
+  get #detectsIsolation(): boolean {
+    return this.memberStates.rules.viewAlonePercent < 100;
   }
 
   /** Whether members fail in these changes while the agent has contact with no other member. */
   #isCutOffBy(changes: readonly MemberChange[]): boolean {
-    const { census } = this;
+    const { memberStates } = this;
     const failures =
       changes.filter(([name, member]) =>
         member?.status === "failed" &&
-        census.entries.get(name)?.view.status === "alive"
+        memberStates.entries.get(name)?.view.status === "alive"
       ).length;
-    if (failures === 0 || !this.#mayBeAlone) return false;
-    const alive = census.count("alive");
-    return alive >= ALONE_MEMBERS_MIN &&
+    if (failures === 0 || !this.#detectsIsolation) return false;
+    const alive = memberStates.count("alive");
+    return alive >= ISOLATION_MEMBERS_MIN &&
       (this.#isSilent || alive - failures === 1);
   }
 
-  #isUnbelievable(before: ViewMember, after: ViewMember): boolean {
-    return this.census.aloneSinceMs !== undefined && !isLost(before) &&
+  #shouldIgnoreFailure(before: ViewMember, after: ViewMember): boolean {
+    return this.memberStates.isolatedSinceMs !== undefined &&
+      !isAgentDown(before) &&
       !before.service.isDraining && after.status === "failed";
   }
 
-  #endAloneIfHeard(nowMs: number): void {
-    const { census } = this;
-    if (census.aloneSinceMs === undefined) return;
-    const isAlone = this.#isSilent || census.count("alive") <= 1;
-    if (isAlone && this.#mayBeAlone) return;
-    census.aloneSinceMs = undefined;
-    markOverdue(census, nowMs);
-    for (const { unbelieved } of census.entries.values()) {
-      if (unbelieved !== undefined) census.apply(unbelieved, nowMs);
+  #endIsolationIfReconnected(nowMs: number): void {
+    const { memberStates } = this;
+    if (memberStates.isolatedSinceMs === undefined) return;
+    const isIsolated = this.#isSilent || memberStates.count("alive") <= 1;
+    if (isIsolated && this.#detectsIsolation) return;
+    memberStates.isolatedSinceMs = undefined;
+    markExpired(memberStates, nowMs);
+    for (const { ignoredFailure } of memberStates.entries.values()) {
+      if (ignoredFailure !== undefined) {
+        memberStates.apply(ignoredFailure, nowMs);
+      }
     }
   }
 
   // --- Port probes ----------------------------------------------------------------
 
   get #isFollowing(): boolean {
-    return this.#cold === undefined && !this.hearsNobody;
+    return this.#cold === undefined && !this.isIsolated;
   }
 
   /** When `takeProbes` next returns a probe; `Infinity` if none is scheduled. */
-  get nextDialMs(): number {
-    return this.#isFollowing ? this.#dials.nextMs : Infinity;
+  get nextProbeMs(): number {
+    return this.#isFollowing ? this.#probes.nextMs : Infinity;
   }
 
   /** Whether any port is still waiting for the result of its first probe. */
-  get isAnyUntried(): boolean {
-    return this.#isFollowing && this.#dials.isAnyUntried;
+  get isAnyUnprobed(): boolean {
+    return this.#isFollowing && this.#probes.isAnyUnprobed;
   }
 
   /** The probes to start now. Pass each to `handleProbeResults` when it has ended. */
-  takeDials(nowMs: number): readonly Dial[] {
-    return this.#isFollowing ? this.#dials.take(nowMs) : [];
+  takeProbes(nowMs: number): readonly PortProbe[] {
+    return this.#isFollowing ? this.#probes.take(nowMs) : [];
   }
 
-  handleDials(
-    ended: readonly (readonly [Dial, Replies])[],
+  handleProbeResults(
+    ended: readonly (readonly [PortProbe, PortReplies])[],
     nowMs: number,
   ): void {
-    for (const [dial, replies] of ended) {
-      const state = this.#dials.end(
-        dial,
+    for (const [probe, replies] of ended) {
+      const state = this.#probes.end(
+        probe,
         this.#isFollowing ? replies : { service: "unknown" },
         nowMs,
       );
-      const member = this.census.member(dial.name);
-      if (member?.stop === undefined || state === undefined) continue;
-      if (state === portStateOf(member, dial.port)) continue;
-      const { stop, service } = member;
-      this.census.setStop(
-        dial.name,
-        dial.port === undefined || dial.port === service.port
-          ? { ...stop, port: state }
+      const member = this.memberStates.member(probe.name);
+      if (member?.outage === undefined || state === undefined) continue;
+      if (state === portStateOf(member, probe.port)) continue;
+      const { outage, service } = member;
+      this.memberStates.setOutage(
+        probe.name,
+        probe.port === undefined || probe.port === service.port
+          ? { ...outage, port: state }
           : {
-            ...stop,
-            otherPorts: new Map(stop.otherPorts).set(dial.port, state),
+            ...outage,
+            otherPorts: new Map(outage.otherPorts).set(probe.port, state),
           },
       );
     }
@@ -267,30 +287,32 @@ export class ViewEngine implements Timed {
   usePorts(list: StableList, ports: readonly string[], nowMs: number): void {
     if (ports.length === 0) this.#ports.delete(list);
     else this.#ports.set(list, ports);
-    for (const { name } of this.census.stopped) this.#planDials(name, nowMs);
+    for (const { name } of this.memberStates.inOutage) {
+      this.#planProbes(name, nowMs);
+    }
   }
 
   /** Probes a member only on the ports of the lists that select it. */
-  #planDials(name: string, nowMs: number): void {
-    const { census } = this;
-    const member = census.rules.viewPortProbes
-      ? census.member(name)
+  #planProbes(name: string, nowMs: number): void {
+    const { memberStates } = this;
+    const member = memberStates.rules.viewPortProbes
+      ? memberStates.member(name)
       : undefined;
-    const ports = member?.stop === undefined
+    const ports = member?.outage === undefined
       ? []
       : [...this.#ports].flatMap(([list, ports]) =>
         list.selects(name) ? ports : []
       );
-    this.#dials.follow(name, member, ports, nowMs);
+    this.#probes.follow(name, member, ports, nowMs);
   }
 
   // --- Operators ------------------------------------------------------------------
 
   /** Evicts members that an operator has removed. They need not be in the node's member table. */
-  giveUp(names: readonly string[], nowMs: number): void {
-    giveUp(
-      this.census,
-      names.flatMap((name) => this.census.member(name) ?? []),
+  evict(names: readonly string[], nowMs: number): void {
+    evict(
+      this.memberStates,
+      names.flatMap((name) => this.memberStates.member(name) ?? []),
     );
     this.#update(nowMs);
   }
@@ -301,36 +323,36 @@ export class ViewEngine implements Timed {
    * @returns the names of the members that lists could have retained until now
    */
   release(list: StableList, nowMs: number): string[] {
-    const { census } = this;
-    const names = census.all().map(({ name }) => name).filter((name) =>
+    const { memberStates } = this;
+    const names = memberStates.all().map(({ name }) => name).filter((name) =>
       list.selects(name)
     );
     for (const name of names) {
-      const known = census.entries.get(name);
-      const entry = known?.unbelieved
-        ? census.apply(known.unbelieved, nowMs)
+      const known = memberStates.entries.get(name);
+      const entry = known?.ignoredFailure
+        ? memberStates.apply(known.ignoredFailure, nowMs)
         : known;
-      census.markReleased(name);
+      memberStates.markReleased(name);
       if (entry?.flaps === undefined) continue;
-      census.setEntry({
+      memberStates.setEntry({
         ...entry,
-        flaps: { ...entry.flaps, isForgiven: true },
+        flaps: { ...entry.flaps, isWaitWaived: true },
       });
     }
-    const stopped = names.filter((name) => census.member(name)?.stop);
-    this.giveUp(stopped, nowMs);
+    const inOutage = names.filter((name) => memberStates.member(name)?.outage);
+    this.evict(inOutage, nowMs);
     list.open(nowMs);
     for (const each of this.#lists) each.publish(nowMs);
-    return stopped;
+    return inOutage;
   }
 
   /** Call this after the settings have changed, and then call `handleTimeout`. */
   rulesChanged(nowMs: number): void {
-    const { census } = this;
-    for (const { name, stop } of census.stopped) {
-      const isOverdue = stop.isUnseen ||
-        nowMs >= stop.atMs + census.rules.viewHoldMs;
-      census.setStop(name, { ...stop, isOverdue });
+    const { memberStates } = this;
+    for (const { name, outage } of memberStates.inOutage) {
+      const isExpired = outage.isUnseen ||
+        nowMs >= outage.atMs + memberStates.rules.viewHoldMs;
+      memberStates.setOutage(name, { ...outage, isExpired });
     }
     this.#update(nowMs);
     if (this.#cold !== undefined) this.#scheduleOpening(nowMs);
@@ -340,9 +362,9 @@ export class ViewEngine implements Timed {
 
   /** Propagates the changed member states to the lists and the probe scheduler. */
   #update(nowMs: number): void {
-    const changes = this.census.takeChanges();
+    const changes = this.memberStates.takeChanges();
     for (const list of this.#lists) list.update(changes, nowMs);
-    for (const name of changes.keys()) this.#planDials(name, nowMs);
+    for (const name of changes.keys()) this.#planProbes(name, nowMs);
   }
 
   /**
@@ -350,20 +372,20 @@ export class ViewEngine implements Timed {
    * period, because more members may be about to join.
    */
   #scheduleOpening(nowMs: number): void {
-    const { rules } = this.census;
-    const metCount = this.census.count("alive", "leaving", "left");
+    const { rules } = this.memberStates;
+    const metCount = this.memberStates.count("alive", "leaving", "left");
     // After `viewHoldMs` any other member is enough. An agent that has seen no other member stays
     // cold, however long it waits.
     this.#openMs = metCount > 1 ? this.#startedMs + rules.viewHoldMs : Infinity;
     if (metCount < rules.expect) {
-      this.#metMs = undefined;
+      this.#expectReachedMs = undefined;
       return;
     }
-    this.#metMs ??= nowMs;
+    this.#expectReachedMs ??= nowMs;
     this.#openMs = Math.min(
       this.#openMs,
       nowMs + rules.viewWaitMinMs,
-      this.#metMs + rules.viewWaitMaxMs,
+      this.#expectReachedMs + rules.viewWaitMaxMs,
     );
   }
 
@@ -384,13 +406,15 @@ export class ViewEngine implements Timed {
     if (nowMs >= (this.#restoredUntilMs ?? Infinity)) {
       this.#restoredUntilMs = undefined;
     }
-    if (this.census.aloneSinceMs === undefined) markOverdue(this.census, nowMs);
+    if (this.memberStates.isolatedSinceMs === undefined) {
+      markExpired(this.memberStates, nowMs);
+    }
     this.#update(nowMs);
     for (const list of this.#lists) list.handleTimeout(nowMs);
     if (!this.#isFollowing || this.#restoredUntilMs !== undefined) return;
-    giveUpOverdue(
-      this.census,
-      (name) => this.#lists.values().some((list) => list.keeps(name)),
+    evictExpired(
+      this.memberStates,
+      (name) => this.#lists.values().some((list) => list.retains(name)),
     );
     this.#update(nowMs);
   }
@@ -404,8 +428,8 @@ export class ViewEngine implements Timed {
     let nextMs = Math.min(
       this.#cold === undefined ? Infinity : this.#openMs,
       this.#restoredUntilMs ?? Infinity,
-      this.census.aloneSinceMs === undefined
-        ? this.census.nextOverdueMs
+      this.memberStates.isolatedSinceMs === undefined
+        ? this.memberStates.nextExpiryMs
         : Infinity,
     );
     for (const list of this.#lists) {
@@ -422,7 +446,13 @@ export class ViewEngine implements Timed {
    */
   open(selector: Selector, epoch: string, nowMs: number): StableList {
     const cold = this.#cold;
-    const list = new StableList(this.census, selector, epoch, cold, nowMs);
+    const list = new StableList(
+      this.memberStates,
+      selector,
+      epoch,
+      cold,
+      nowMs,
+    );
     this.#lists.add(list);
     this.usePorts(list, [""], nowMs);
     return list;

@@ -25,21 +25,21 @@ import { acceptsLessTraffic, isLeaving, type ViewMember } from "./member.ts";
 import type { ViewSettings } from "./settings.ts";
 
 /** A member with the history of its failures. */
-export interface LossRecord {
+export interface FailureRecord {
   readonly view: ViewMember;
   /** The ongoing failure; absent while the member accepts as much traffic as before. */
-  readonly loss?: Loss;
+  readonly failure?: Failure;
   /** Absent if the member has never failed, or has left since. */
   readonly flaps?: Flaps;
 }
 
-interface Loss {
+interface Failure {
   readonly before: ViewMember;
 }
 
 interface Flaps {
   /** The latest failures, at most `viewFlapFailures` of them. */
-  readonly losses: readonly {
+  readonly failures: readonly {
     readonly atMs: number;
     /** Whether the member stayed alive, and only a check failed. */
     readonly isByCheck: boolean;
@@ -49,43 +49,48 @@ interface Flaps {
   /** When it became healthy again; `Infinity` while the failure lasts. */
   readonly healthySinceMs: number;
   /** The member's state at its last failure. Views show this state while they exclude it. */
-  readonly lost: ViewMember;
+  readonly failedState: ViewMember;
   /** Set by a release or a drain. The member need not wait, unless it fails again. */
-  readonly isForgiven?: true;
+  readonly isWaitWaived?: true;
 }
 
 /** The record of a member after a change. */
 export function recordAfter(
-  known: LossRecord,
+  known: FailureRecord,
   view: ViewMember,
   rules: ViewSettings,
   nowMs: number,
-): LossRecord {
+): FailureRecord {
   if (isLeaving(view)) return { view };
-  const loss = lossOf(known, view);
-  const counted = flapsOf(known, view, loss, rules, nowMs);
+  const failure = failureOf(known, view);
+  const counted = flapsOf(known, view, failure, rules, nowMs);
   const flaps: Flaps | undefined = counted && view.service.isDraining
-    ? { ...counted, isForgiven: true }
+    ? { ...counted, isWaitWaived: true }
     : counted;
-  return { view, ...(loss && { loss }), ...(flaps && { flaps }) };
+  return { view, ...(failure && { failure }), ...(flaps && { flaps }) };
 }
 
-function lossOf(known: LossRecord, view: ViewMember): Loss | undefined {
-  const isLossSince = (before: ViewMember) =>
+function failureOf(
+  known: FailureRecord,
+  view: ViewMember,
+): Failure | undefined {
+  const isFailureSince = (before: ViewMember) =>
     !view.service.isDraining && acceptsLessTraffic(before, view);
-  if (isLossSince(known.view)) return { before: known.view };
-  return known.loss && isLossSince(known.loss.before) ? known.loss : undefined;
+  if (isFailureSince(known.view)) return { before: known.view };
+  return known.failure && isFailureSince(known.failure.before)
+    ? known.failure
+    : undefined;
 }
 
 function flapsOf(
-  known: LossRecord,
+  known: FailureRecord,
   view: ViewMember,
-  loss: Loss | undefined,
+  failure: Failure | undefined,
   rules: ViewSettings,
   nowMs: number,
 ): Flaps | undefined {
   const { flaps } = known;
-  if (loss === undefined) {
+  if (failure === undefined) {
     return flaps?.healthySinceMs === Infinity
       ? { ...flaps, healthySinceMs: nowMs }
       : flaps;
@@ -94,23 +99,23 @@ function flapsOf(
   // A failure that began as unreachability has not been counted as a flap yet.
   const isCounted = !known.view.isUnreachable ||
     flaps?.healthySinceMs === Infinity;
-  if (loss === known.loss && flaps !== undefined && isCounted) {
-    return { ...flaps, lost: lostView(view, flaps, flaps, rules) };
+  if (failure === known.failure && flaps !== undefined && isCounted) {
+    return { ...flaps, failedState: failedView(view, flaps, flaps, rules) };
   }
   const { viewFlapFailures, viewFlapWindowMs } = rules;
   if (viewFlapFailures === 0) return undefined;
-  const losses = [
-    ...flaps?.losses.filter(({ atMs }) => atMs > nowMs - viewFlapWindowMs) ??
+  const failures = [
+    ...flaps?.failures.filter(({ atMs }) => atMs > nowMs - viewFlapWindowMs) ??
       [],
     { atMs: nowMs, isByCheck: view.status === "alive" },
   ].slice(-viewFlapFailures);
   // A member that was flapping recently flaps again after a single failure.
   const wasFlapping = flaps !== undefined &&
     stableAtMs(flaps) > nowMs - viewFlapWindowMs;
-  const isFlapping = wasFlapping || losses.length === viewFlapFailures;
+  const isFlapping = wasFlapping || failures.length === viewFlapFailures;
   const waitMs = isFlapping ? nextWaitMs(flaps, rules, nowMs) : 0;
-  const lost = lostView(view, { losses, waitMs }, flaps, rules);
-  return { losses, waitMs, healthySinceMs: Infinity, lost };
+  const failedState = failedView(view, { failures, waitMs }, flaps, rules);
+  return { failures, waitMs, healthySinceMs: Infinity, failedState };
 }
 
 /**
@@ -132,18 +137,18 @@ function nextWaitMs(
  * How views show a failed member, with the reason if it flaps. The object is reused while nothing
  * visible changes, because lists compare members by identity.
  */
-function lostView(
+function failedView(
   view: ViewMember,
-  { losses, waitMs }: Pick<Flaps, "losses" | "waitMs">,
+  { failures, waitMs }: Pick<Flaps, "failures" | "waitMs">,
   flaps: Flaps | undefined,
   { viewFlapFailures, viewFlapWindowMs }: ViewSettings,
 ): ViewMember {
   if (waitMs === 0) return view;
   const isSame = waitMs === flaps?.waitMs &&
-    appearanceOf(flaps.lost) === appearanceOf(view);
-  if (isSame) return flaps.lost;
+    appearanceOf(flaps.failedState) === appearanceOf(view);
+  if (isSame) return flaps.failedState;
   const isFirst = flaps === undefined || flaps.waitMs === 0;
-  const counted = isFirst ? losses : losses.slice(-1);
+  const counted = isFirst ? failures : failures.slice(-1);
   const what = counted.every(({ isByCheck }) => isByCheck)
     ? "failed its checks"
     : counted.some(({ isByCheck }) => isByCheck)
@@ -171,8 +176,8 @@ function stableAtMs({ waitMs, healthySinceMs }: Flaps): number {
 }
 
 /** Until when a member must wait because it flaps; `-Infinity` if it need not. */
-export function waitsUntilMs({ flaps }: LossRecord): number {
-  return flaps === undefined || flaps.isForgiven
+export function waitsUntilMs({ flaps }: FailureRecord): number {
+  return flaps === undefined || flaps.isWaitWaived
     ? -Infinity
     : stableAtMs(flaps);
 }

@@ -6,44 +6,49 @@
  * sample of it (`sample.ts`).
  */
 
-import type { CensusEntry } from "./census.ts";
+import type { MemberStateEntry } from "./census.ts";
 import { waitsUntilMs } from "./flaps.ts";
 import { roleOfMember, type ViewMember } from "./member.ts";
 import { byName } from "./published.ts";
-import { hasStopped, sampleOf } from "./sample.ts";
-import { judgedMember, shownMember, withTrafficFlag } from "./shown.ts";
-import { isKept, offerAt, type Traffic, trafficOf } from "./traffic.ts";
+import { isRetainable, sampleOf } from "./sample.ts";
+import { policyInputOf, shownMember, withTrafficFlag } from "./shown.ts";
+import {
+  isRetained,
+  servicePortAt,
+  type TrafficDecision,
+  trafficOf,
+} from "./traffic.ts";
 
 /** A member with its traffic decision. */
-export interface Judged {
-  readonly entry: CensusEntry;
+export interface EvaluatedMember {
+  readonly entry: MemberStateEntry;
   /** The decision within its role. */
-  readonly traffic: Traffic;
+  readonly traffic: TrafficDecision;
   /** The member for `Published.current`. */
   readonly current: ViewMember;
   /** The member for `Published.members`, unless the view shows it as healthy. */
   readonly shown: ViewMember;
 }
 
-export interface Judgement {
+export interface Evaluation {
   /** Sorted by name. */
-  readonly all: readonly Judged[];
+  readonly all: readonly EvaluatedMember[];
   /** The members that are retained when the whole view is treated as one server list, by name. */
-  readonly keptByWhole: ReadonlyMap<string, Traffic>;
+  readonly retainedByView: ReadonlyMap<string, TrafficDecision>;
   /** When the next flapping member may return; `Infinity` if none waits. */
   readonly returnMs: number;
 }
 
 /** Holds the latest values of a member, so that a change does not disturb the order. */
 interface Slot {
-  entry: CensusEntry;
+  entry: MemberStateEntry;
   /** The member as it is passed to the traffic policy. */
   member: ViewMember;
   /** Absent until it is first evaluated. */
-  judged?: Judged;
+  evaluated?: EvaluatedMember;
 }
 
-export class JudgedMembers {
+export class EvaluatedMembers {
   readonly #slots = new Map<string, Slot>();
   readonly #roles = new Map<string, Set<Slot>>();
   /** The roles whose decisions `evaluate` must recompute. */
@@ -51,15 +56,15 @@ export class JudgedMembers {
   /** The slots by name; `undefined` after a member was added or removed. */
   #sorted: readonly Slot[] | undefined;
 
-  get(name: string): CensusEntry | undefined {
+  get(name: string): MemberStateEntry | undefined {
     return this.#slots.get(name)?.entry;
   }
 
-  get entries(): CensusEntry[] {
+  get entries(): MemberStateEntry[] {
     return [...this.#slots.values()].map(({ entry }) => entry);
   }
 
-  set(entry: CensusEntry): void {
+  set(entry: MemberStateEntry): void {
     const { view } = entry;
     let slot = this.#slots.get(view.name);
     if (slot === undefined) {
@@ -91,14 +96,14 @@ export class JudgedMembers {
   }
 
   /** Brings all decisions up to date. */
-  judge(nowMs: number): Judgement {
+  evaluate(nowMs: number): Evaluation {
     const roles = this.#outdated.add("");
     this.#outdated = new Set();
     let returnMs = Infinity;
     for (const role of roles) {
       const slots = [...this.#roles.get(role) ?? []];
       for (const slot of slots) {
-        slot.member = judgedMember(slot.entry, nowMs);
+        slot.member = policyInputOf(slot.entry, nowMs);
         const untilMs = waitsUntilMs(slot.entry);
         if (untilMs <= nowMs) continue;
         // A flap wait will end without any member change, so evaluate this role again.
@@ -106,19 +111,23 @@ export class JudgedMembers {
         returnMs = Math.min(returnMs, untilMs);
       }
       if (role === "") continue;
-      this.#record(slots, trafficOf(slots.map(memberOf), offerAt("")), nowMs);
+      this.#record(
+        slots,
+        trafficOf(slots.map(memberOf), servicePortAt("")),
+        nowMs,
+      );
     }
     const sorted = this.#sorted ??= [...this.#slots.values()]
       .sort((a, b) => byName(a.member, b.member));
     const roleless = [...this.#roles.get("") ?? []];
     const sample = sampleOf(sorted.map(memberOf), roleless.map(memberOf));
     if (roleless.length > 0) this.#record(roleless, trafficOf(sample), nowMs);
-    const kept = sample.some(hasStopped)
-      ? trafficOf(sample, offerAt("")).filter(isKept)
+    const retained = sample.some(isRetainable)
+      ? trafficOf(sample, servicePortAt("")).filter(isRetained)
       : [];
     return {
-      all: sorted.map(({ judged }) => judged as Judged),
-      keptByWhole: new Map(kept.map((each) => [each.member.name, each])),
+      all: sorted.map(({ evaluated }) => evaluated as EvaluatedMember),
+      retainedByView: new Map(retained.map((each) => [each.member.name, each])),
       returnMs,
     };
   }
@@ -126,16 +135,16 @@ export class JudgedMembers {
   /** @param decisions starts with the decisions about these slots, in the same order */
   #record(
     slots: readonly Slot[],
-    decisions: readonly Traffic[],
+    decisions: readonly TrafficDecision[],
     nowMs: number,
   ): void {
     slots.forEach((slot, i) => {
       const { entry } = slot;
-      const traffic = decisions[i] as Traffic;
-      slot.judged = {
+      const traffic = decisions[i] as TrafficDecision;
+      slot.evaluated = {
         entry,
         traffic,
-        current: withTrafficFlag(entry.unbelieved ?? entry.view, traffic),
+        current: withTrafficFlag(entry.ignoredFailure ?? entry.view, traffic),
         shown: shownMember(entry, traffic, { isShownHealthy: false, nowMs }),
       };
     });

@@ -31,7 +31,7 @@ export interface ViewMember extends Member {
    * The current outage. Absent if the member is healthy or was evicted (`stopped.ts`), or if its
    * agent is down and it was never seen healthy.
    */
-  readonly stop?: Stop | undefined;
+  readonly outage?: Outage | undefined;
   /** Set if it is alive, but its machine does not answer. */
   readonly isUnreachable?: true;
   /** Set if a view retains it, and therefore shows it as if it were healthy. */
@@ -44,7 +44,7 @@ export interface ViewMember extends Member {
   /**
    * The member's state at its last failure, if it has recovered but is waiting out flap damping.
    */
-  readonly lastLoss?: ViewMember;
+  readonly lastFailure?: ViewMember;
   /**
    * Set if it flaps, and is therefore shown as it was at its last failure. The text is
    * human-readable: "failed 3 times within 10 min, and stays out until it has been healthy for 1
@@ -57,7 +57,7 @@ export interface ViewMember extends Member {
  * The record of a member that has stopped accepting traffic for at least one service, for any
  * reason: its agent is down, a check is critical, it is drained, or its weight became 0.
  */
-export interface Stop {
+export interface Outage {
   /** When the outage began, on the monotonic clock. */
   readonly atMs: number;
   /**
@@ -67,7 +67,7 @@ export interface Stop {
    */
   readonly isUnseen?: true;
   /** Whether `views.hold` has passed since `atMs`. */
-  readonly isOverdue: boolean;
+  readonly isExpired: boolean;
   /** The probe state of the port in the `port` tag, or of the machine if there is no such tag. */
   readonly port: PortState;
   /** The states of other ports that lists use, by number. Read them with `portStateOf`. */
@@ -88,22 +88,22 @@ export type PortState = "unprobed" | "answers" | "silent" | "broken";
  * @param port the `port` tag if absent
  */
 export function portStateOf(
-  { service, stop }: Pick<ViewMember, "service" | "stop">,
+  { service, outage }: Pick<ViewMember, "service" | "outage">,
   port = service.port,
 ): PortState {
-  if (!stop?.rules.viewPortProbes) return "unprobed";
+  if (!outage?.rules.viewPortProbes) return "unprobed";
   return port === undefined || port === service.port
-    ? stop.port
-    : stop.otherPorts?.get(port) ?? "unprobed";
+    ? outage.port
+    : outage.otherPorts?.get(port) ?? "unprobed";
 }
 
 /** The member's outage record, but only if this agent saw the member healthy before the outage. */
-export function seenStopOf({ stop }: ViewMember): Stop | undefined {
-  return stop?.isUnseen ? undefined : stop;
+export function observedOutageOf({ outage }: ViewMember): Outage | undefined {
+  return outage?.isUnseen ? undefined : outage;
 }
 
 /** A port counts as responsive until a probe shows otherwise. */
-export function countsAsAnswering(state: PortState): boolean {
+export function countsAsResponsive(state: PortState): boolean {
   return state === "answers" || state === "unprobed";
 }
 
@@ -222,7 +222,7 @@ export function roleOfMember({ tags }: Pick<Member, "tags">): string {
 }
 
 /** Whether the agent of a member has failed, is unreachable, is leaving or has left. */
-export function isLost({ status, isUnreachable }: ViewMember): boolean {
+export function isAgentDown({ status, isUnreachable }: ViewMember): boolean {
   return status !== "alive" || isUnreachable === true;
 }
 
@@ -234,7 +234,7 @@ export function isLeaving({ status }: ViewMember): boolean {
  * A copy of a member as if it were working: alive, reachable and without
  * failing checks.
  */
-export function asWorking(
+export function asHealthy(
   { isUnreachable: _, ...member }: ViewMember,
 ): ViewMember {
   const tags = new Map([...member.tags].filter(([tag]) => !isCheckTag(tag)));
@@ -251,7 +251,7 @@ function serviceOf({ ip, tags }: Member): Service {
   }
   const weight = readNumber(tags.get("weight"));
   return {
-    address: isAddress(address) ? usualForm(address) : ip,
+    address: isAddress(address) ? canonicalAddress(address) : ip,
     port: readNumber(tags.get("port")) || undefined,
     ports: ports.length === 0 ? NO_PORTS : new Map(ports),
     weight: weight >= 0 ? weight : 1,
@@ -318,7 +318,7 @@ export function ownHealthOf({ service }: ViewMember, name = ""): Health {
  * Normalizes an IP address. Other programs show `FD00::0:2` as `fd00::2`, and plug-ins compare the
  * two strings.
  */
-function usualForm(address: string): string {
+function canonicalAddress(address: string): string {
   const ip = parseIp(address);
   return ip === undefined ? address : formatIp(ip);
 }

@@ -11,7 +11,7 @@ import type { Member } from "../serf/member/member.ts";
 import type { MemberChange, ViewEngine } from "./engine.ts";
 import {
   acceptsTraffic,
-  asWorking,
+  asHealthy,
   isDraining,
   type ViewMember,
   viewMember,
@@ -29,26 +29,26 @@ export interface PastEvent extends MemberEvent {
  * Replays the events about members that have had an outage; if there are none, it does nothing.
  * Call it before the engine gets the current members for the first time.
  */
-export function replayPast(
+export function replayEvents(
   engine: ViewEngine,
   present: readonly MemberChange[],
   events: readonly PastEvent[],
 ): void {
   const known = new Map(present);
-  const lost = new Set(
+  const affected = new Set(
     events.flatMap(({ members }) => members).filter((member) => {
       const current = known.get(member.name);
       return current !== undefined &&
-        (hasStopped(member) || hasStopped(current));
+        (isUnhealthy(member) || isUnhealthy(current));
     }).map(({ name }) => name),
   );
   const [first] = events;
-  if (first === undefined || lost.size === 0) return;
+  if (first === undefined || affected.size === 0) return;
   const steps = events.map(({ type, atMs, members }) => ({
     type,
     atMs,
-    members: members.filter(({ name }) => lost.has(name))
-      .map((member) => viewMember(member, engine.census.wallMs(atMs))),
+    members: members.filter(({ name }) => affected.has(name))
+      .map((member) => viewMember(member, engine.memberStates.wallMs(atMs))),
   }));
   const before = new Map<string, ViewMember>();
   for (const { type, members } of steps) {
@@ -56,7 +56,7 @@ export function replayPast(
       if (before.has(member.name)) continue;
       const isNew = type === "member-join";
       // We assume that the member was healthy before the first event about it.
-      before.set(member.name, isNew ? member : asWorking(member));
+      before.set(member.name, isNew ? member : asHealthy(member));
     }
   }
   engine.handleMembers(
@@ -68,7 +68,7 @@ export function replayPast(
   }
 }
 
-function hasStopped(member: Member): boolean {
+function isUnhealthy(member: Member): boolean {
   return member.status !== "alive" ||
     !isDraining(member.tags) &&
       !acceptsTraffic(viewMember(member, 0));

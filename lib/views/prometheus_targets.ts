@@ -10,7 +10,7 @@
 
 import { formatEndpoint } from "../kit/address.ts";
 import type { ViewMember } from "./member.ts";
-import { offerAt } from "./traffic.ts";
+import { servicePortAt } from "./traffic.ts";
 
 export interface PrometheusTarget {
   readonly targets: readonly [string];
@@ -28,7 +28,7 @@ export function targetsOf(
 ): PrometheusTarget[] {
   return members.flatMap((each): PrometheusTarget[] => {
     const { service } = each;
-    const number = offerAt(port ?? "")(each).port;
+    const number = servicePortAt(port ?? "")(each).port;
     if (each.status === "left" || number === undefined) return [];
     return [{
       targets: [formatEndpoint(service.address, number)],

@@ -47,11 +47,11 @@ export interface Published {
    * The retained members, which get traffic although unhealthy, if the whole view is one server
    * list. They are here even if a selection by status leaves them out of `members`.
    */
-  readonly kept: readonly ViewMember[];
+  readonly retained: readonly ViewMember[];
   /**
    * Which servers the view or its roles retain, why, and until when; empty if none are retained.
    */
-  readonly keptText: string;
+  readonly retainedText: string;
   /**
    * Members that are neither in the node's member table nor in `members`. A subscriber that builds
    * several lists from one view adds them, because one of those lists may need them as its
@@ -62,12 +62,12 @@ export interface Published {
 }
 
 /** The members for a subscriber that builds one server list from its view, sorted by name. */
-export function withKept(
-  { members, kept }: Published,
+export function withRetained(
+  { members, retained }: Published,
 ): readonly ViewMember[] {
-  if (kept.length === 0) return members;
+  if (retained.length === 0) return members;
   const names = new Set(members.map(({ name }) => name));
-  const missing = kept.filter(({ name }) => !names.has(name));
+  const missing = retained.filter(({ name }) => !names.has(name));
   return [...members, ...missing].sort(byName);
 }
 
@@ -87,7 +87,7 @@ export function byName(a: ViewMember, b: ViewMember): number {
 }
 
 /** A member that has changed is in both arrays, with its old and its new state. */
-export interface Difference {
+export interface MemberListDiff {
   readonly removed: readonly ViewMember[];
   readonly added: readonly ViewMember[];
 }
@@ -99,7 +99,7 @@ export interface Difference {
 export function differenceOf(
   before: readonly ViewMember[],
   after: readonly ViewMember[],
-): Difference {
+): MemberListDiff {
   const removed: ViewMember[] = [];
   const added: ViewMember[] = [];
   let i = 0;
@@ -122,9 +122,9 @@ export function differenceOf(
 }
 
 /** A subscriber that builds one server list from its view. */
-export interface ListReader {
+export interface ListSubscriber {
   /**
-   * The subscriber's `port` option (see `offerAt`); `undefined` if it passes on
+   * The subscriber's `port` option (see `servicePortAt`); `undefined` if it passes on
    * only addresses.
    */
   readonly port: string | undefined;
@@ -144,7 +144,7 @@ export interface TrafficStatus {
    */
   readonly isUnseen?: true;
   /** Why and until when it gets traffic in spite of the obstacle: `because ..., until ...`. */
-  readonly kept?: string;
+  readonly retained?: string;
   /** Set if its agent is down, but the last probe of its service port succeeded. */
   readonly portAnswers?: true;
   /** The live member that has taken over this member's address, if this member's agent is down. */
@@ -168,7 +168,10 @@ export interface LiveView {
    *
    * @param subscriber if absent, each role counts as a separate list
    */
-  trafficStatusOf(name: string, reader?: ListReader): TrafficStatus | undefined;
+  trafficStatusOf(
+    name: string,
+    subscriber?: ListSubscriber,
+  ): TrafficStatus | undefined;
   /**
    * Evicts the selected members that are unhealthy, and readmits flapping members, in all views of
    * the agent. A cold view starts publishing.
@@ -177,21 +180,21 @@ export interface LiveView {
   close(): void;
 }
 
-export interface OpenOptions {
+export interface OpenViewOptions {
   /**
    * Whether a status that no member can have gives an empty list instead of an
    * error.
    */
   readonly takesAnyStatus?: boolean;
   /**
-   * The ports that are probed for this subscriber, each as for `offerAt`, or `NAMED_PORTS`. The
+   * The ports that are probed for this subscriber, each as for `servicePortAt`, or `NAMED_PORTS`. The
    * default is the `port` tag, which `held` and `gets_work` refer to. A subscriber that builds no
    * server list passes none.
    */
   readonly ports?: readonly string[];
 }
 
-/** In `OpenOptions.ports`, stands for every `port.NAME` tag. */
+/** In `OpenViewOptions.ports`, stands for every `port.NAME` tag. */
 export const NAMED_PORTS = "*";
 
 /** Where subscribers get their views. The agent has it as `agent.views`. */
@@ -201,5 +204,5 @@ export interface ViewSource {
    *
    * @throws {SyntaxError} if an expression is malformed or too large
    */
-  open(selection: Selection, options?: OpenOptions): Promise<LiveView>;
+  open(selection: Selection, options?: OpenViewOptions): Promise<LiveView>;
 }

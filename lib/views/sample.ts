@@ -6,7 +6,7 @@
  * servers do not change the decisions about the other servers.
  */
 
-import { acceptsTraffic, type Stop, type ViewMember } from "./member.ts";
+import { acceptsTraffic, type Outage, type ViewMember } from "./member.ts";
 
 /**
  * Returns a subset of a list for which `trafficOf` decides as it does for the whole list, both
@@ -19,39 +19,41 @@ export function sampleOf(
   members: readonly ViewMember[],
   wanted: readonly ViewMember[] = [],
 ): ViewMember[] {
-  const stopped = members.filter(hasStopped);
+  const inOutage = members.filter(isRetainable);
   const needsPort = members.some(({ service }) => service.port !== undefined);
   const start: ViewMember[] = [];
-  let missing = healthyNeededFor(stopped);
+  let missing = healthyNeededFor(inOutage);
   for (const member of members) {
     if (missing <= 0) break;
     start.push(member);
     if (isRegularAndHealthy(member, needsPort)) missing--;
   }
-  return [...new Set([...wanted, ...start, ...stopped])];
+  return [...new Set([...wanted, ...start, ...inOutage])];
 }
 
 /** Whether a member is in an outage or in flap damping, so that a server list could retain it. */
-export function hasStopped(member: ViewMember): boolean {
-  const { stop, lastLoss } = member.real ?? member;
-  return stop !== undefined || lastLoss !== undefined;
+export function isRetainable(member: ViewMember): boolean {
+  const { outage, lastFailure } = member.real ?? member;
+  return outage !== undefined || lastFailure !== undefined;
 }
 
 function isRegularAndHealthy(member: ViewMember, needsPort: boolean): boolean {
   const real = member.real ?? member;
   const { weight, isBackup, port } = real.service;
-  return !hasStopped(real) && acceptsTraffic(real) && weight > 0 && !isBackup &&
+  return !isRetainable(real) && acceptsTraffic(real) && weight > 0 &&
+    !isBackup &&
     (port !== undefined || !needsPort);
 }
 
 /** How many healthy servers make these servers less than `views.shrink_percent` of the list. */
-function healthyNeededFor(stopped: readonly ViewMember[]): number {
-  const rules = stopped.map(stopOf).find((stop) => stop !== undefined)?.rules;
+function healthyNeededFor(inOutage: readonly ViewMember[]): number {
+  const rules = inOutage.map(outageOf).find((outage) => outage !== undefined)
+    ?.rules;
   const percent = rules?.viewShrinkPercent ?? 100;
-  return 1 + stopped.length * (100 - percent) / percent;
+  return 1 + inOutage.length * (100 - percent) / percent;
 }
 
-function stopOf(member: ViewMember): Stop | undefined {
-  const { stop, lastLoss } = member.real ?? member;
-  return stop ?? lastLoss?.stop;
+function outageOf(member: ViewMember): Outage | undefined {
+  const { outage, lastFailure } = member.real ?? member;
+  return outage ?? lastFailure?.outage;
 }

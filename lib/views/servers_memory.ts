@@ -24,11 +24,11 @@ import { WakeUp } from "../net/wake_up.ts";
 import { FORGOTTEN_MAX } from "./census.ts";
 import {
   acceptsTraffic,
+  isAgentDown,
   isLeaving,
-  isLost,
+  observedOutageOf,
+  type Outage,
   roleOfMember,
-  seenStopOf,
-  type Stop,
   type ViewMember,
   viewMemberOf,
 } from "./member.ts";
@@ -52,9 +52,9 @@ interface StoredMember {
   readonly broken_ports?: readonly number[];
 }
 
-export interface ServersMemoryOptions {
+export interface ServerStoreOptions {
   readonly path: string;
-  readonly rules: Stop["rules"];
+  readonly rules: Outage["rules"];
   /** Returns all members that the views know, including forgotten ones. */
   members(): readonly ViewMember[];
   /** Converts an instant of the monotonic clock to the wall clock. */
@@ -62,8 +62,8 @@ export interface ServersMemoryOptions {
   warn(text: string): void;
 }
 
-export class ServersMemory {
-  readonly #options: ServersMemoryOptions;
+export class ServerStore {
+  readonly #options: ServerStoreOptions;
   readonly #wakeUp = new WakeUp(() => this.#save());
   #isWaiting = false;
   #isClosed = false;
@@ -75,7 +75,7 @@ export class ServersMemory {
   #saved: string | undefined;
   #hasFailed = false;
 
-  constructor(options: ServersMemoryOptions) {
+  constructor(options: ServerStoreOptions) {
     this.#options = options;
   }
 
@@ -152,9 +152,9 @@ function storedOf(
   members: readonly ViewMember[],
   wallMs: (nowMs: number) => number,
 ): StoredMember[] {
-  const workedMs = ({ stop }: ViewMember) => stop?.atMs ?? Number.MAX_VALUE;
+  const workedMs = ({ outage }: ViewMember) => outage?.atMs ?? Number.MAX_VALUE;
   const servers = members.filter((each) =>
-    acceptsTraffic(each) || seenStopOf(each) !== undefined
+    acceptsTraffic(each) || observedOutageOf(each) !== undefined
   )
     .sort((a, b) => workedMs(b) - workedMs(a));
   return [...Map.groupBy(servers, roleOfMember).values()]
@@ -165,17 +165,17 @@ function storedOf(
       addr: member.ip,
       port: member.port,
       tags: [...member.tags],
-      ...(member.stop && { stopped: wallMs(member.stop.atMs) }),
-      ...(isLost(member) && !isLeaving(member) && { failed: true }),
-      ...(member.stop?.port === "broken" && { broken: true }),
+      ...(member.outage && { stopped: wallMs(member.outage.atMs) }),
+      ...(isAgentDown(member) && !isLeaving(member) && { failed: true }),
+      ...(member.outage?.port === "broken" && { broken: true }),
       ...brokenPortsOf(member),
     }));
 }
 
 function brokenPortsOf(
-  { stop }: ViewMember,
+  { outage }: ViewMember,
 ): Pick<StoredMember, "broken_ports"> {
-  const ports = [...stop?.otherPorts ?? []]
+  const ports = [...outage?.otherPorts ?? []]
     .filter(([, state]) => state === "broken").map(([port]) => port);
   return ports.length === 0 ? {} : { broken_ports: ports };
 }
@@ -184,7 +184,7 @@ function brokenPortsOf(
 function decodeServers(
   text: string,
   startedMs: number,
-  { wallMs, rules }: ServersMemoryOptions,
+  { wallMs, rules }: ServerStoreOptions,
 ): ViewMember[] | undefined {
   let file: unknown;
   try {
@@ -202,9 +202,9 @@ function decodeServers(
       // The wall clock may be behind after a reboot.
       const agoMs = Math.max(wallMs(startedMs), saved) - (stopped ?? Infinity);
       const atMs = startedMs - Math.max(0, agoMs);
-      const stop: Stop = {
+      const outage: Outage = {
         atMs,
-        isOverdue: false,
+        isExpired: false,
         port: broken === true ? "broken" : "unprobed",
         ...(broken_ports && {
           otherPorts: new Map(broken_ports.map((port) => [port, "broken"])),
@@ -219,7 +219,7 @@ function decodeServers(
         status: failed === true || stopped === undefined ? "failed" : "left",
         tags: new Map(tags),
       };
-      return { ...viewMemberOf(listed, wallMs(atMs)), stop };
+      return { ...viewMemberOf(listed, wallMs(atMs)), outage };
     },
   );
 }

@@ -2,7 +2,7 @@
  * The settings that decide when views follow the cluster and when they wait.
  */
 
-import type { SettingRow, ValuesOf } from "../kit/setting.ts";
+import type { SettingDefinition, ValuesOf } from "../kit/setting.ts";
 
 const DURATION = { kind: "duration", min: 1, appliedBy: "reload" } as const;
 const PERCENT = {
@@ -92,6 +92,6 @@ export const VIEW_SETTINGS = {
     600_000,
     "Longest time that a flapping member must stay healthy",
   ),
-} satisfies Readonly<Record<string, SettingRow>>;
+} satisfies Readonly<Record<string, SettingDefinition>>;
 
 export type ViewSettings = ValuesOf<typeof VIEW_SETTINGS>;

@@ -12,25 +12,32 @@
  * copy is made only once.
  */
 
-import type { CensusEntry } from "./census.ts";
+import type { MemberStateEntry } from "./census.ts";
 import { waitsUntilMs } from "./flaps.ts";
 import {
   acceptsLessTraffic,
   acceptsTraffic,
-  asWorking,
+  asHealthy,
+  isAgentDown,
   isLeaving,
-  isLost,
   type ViewMember,
 } from "./member.ts";
-import { isKept, type Traffic } from "./traffic.ts";
+import { isRetained, type TrafficDecision } from "./traffic.ts";
 
 /** The member as it is passed to the traffic policy, with its last failure during flap damping. */
-export function judgedMember(entry: CensusEntry, nowMs: number): ViewMember {
+export function policyInputOf(
+  entry: MemberStateEntry,
+  nowMs: number,
+): ViewMember {
   const { view, flaps } = entry;
   const isWaiting = flaps !== undefined && waitsUntilMs(entry) > nowMs &&
-    acceptsLessTraffic(view, flaps.lost);
+    acceptsLessTraffic(view, flaps.failedState);
   return isWaiting
-    ? copyOf(entry, "waiting", () => ({ ...view, lastLoss: flaps.lost }))
+    ? copyOf(
+      entry,
+      "waiting",
+      () => ({ ...view, lastFailure: flaps.failedState }),
+    )
     : view;
 }
 
@@ -39,41 +46,44 @@ export function judgedMember(entry: CensusEntry, nowMs: number): ViewMember {
  * last indefinitely, the view does so only if the view has no healthy member at all, because
  * monitoring systems read views too.
  */
-export function isHeld(traffic: Traffic, hasViewHealthy: boolean): boolean {
+export function isHeld(
+  traffic: TrafficDecision,
+  hasViewHealthy: boolean,
+): boolean {
   const { member, need, obstacle } = traffic;
-  if (!isKept(traffic) || obstacle === "flapping" || isLeaving(member)) {
+  if (!isRetained(traffic) || obstacle === "flapping" || isLeaving(member)) {
     return false;
   }
-  return isLost(member)
+  return isAgentDown(member)
     ? need === "tooFewHealthy" || !hasViewHealthy
-    : !member.stop?.isOverdue;
+    : !member.outage?.isExpired;
 }
 
 /** The member for `Published.members`. */
 export function shownMember(
-  entry: CensusEntry,
-  traffic: Traffic,
+  entry: MemberStateEntry,
+  traffic: TrafficDecision,
   { isShownHealthy, nowMs }: {
     readonly isShownHealthy: boolean;
     readonly nowMs: number;
   },
 ): ViewMember {
-  const { view, loss, flaps, unbelieved } = entry;
+  const { view, failure, flaps, ignoredFailure } = entry;
   const { member: real, state, obstacle } = traffic;
   if (isShownHealthy) {
-    const { sinceMs } = loss?.before ?? view;
+    const { sinceMs } = failure?.before ?? view;
     return copyOf(
       real,
       "held",
-      () => ({ ...asWorking(view), sinceMs, isHeld: true, real }),
+      () => ({ ...asHealthy(view), sinceMs, isHeld: true, real }),
     );
   }
   const isFlapping = flaps !== undefined && waitsUntilMs(entry) > nowMs &&
-    (loss !== undefined || real.lastLoss !== undefined);
+    (failure !== undefined || real.lastFailure !== undefined);
   const shown = isFlapping && !(obstacle === "flapping" && state === "active")
-    ? copyOf(real, "flapping", () => ({ ...flaps.lost, real }))
-    : unbelieved !== undefined
-    ? copyOf(real, "unbelieved", () => ({ ...real, isHeld: true }))
+    ? copyOf(real, "flapping", () => ({ ...flaps.failedState, real }))
+    : ignoredFailure !== undefined
+    ? copyOf(real, "ignoredFailure", () => ({ ...real, isHeld: true }))
     : real;
   return withTrafficFlag(shown, traffic);
 }
@@ -84,7 +94,7 @@ export function shownMember(
  */
 export function withTrafficFlag(
   member: ViewMember,
-  { state }: Traffic,
+  { state }: TrafficDecision,
 ): ViewMember {
   const getsTraffic = state === "active";
   if (getsTraffic === acceptsTraffic(member)) return member;
@@ -109,7 +119,7 @@ const VISIBLE = [
   "getsTraffic",
 ] as const;
 
-type CopyKind = "waiting" | "held" | "flapping" | "unbelieved" | "flagged";
+type CopyKind = "waiting" | "held" | "flapping" | "ignoredFailure" | "flagged";
 
 const copies = new WeakMap<object, Partial<Record<CopyKind, ViewMember>>>();
 

@@ -24,67 +24,67 @@
  */
 
 import type { Selector } from "../kit/selection.ts";
-import type { Census, CensusEntry } from "./census.ts";
+import type { MemberStateEntry, MemberStates } from "./census.ts";
 import { waitsUntilMs } from "./flaps.ts";
-import { JudgedMembers, type Judgement } from "./judged_members.ts";
+import { EvaluatedMembers, type Evaluation } from "./judged_members.ts";
 import {
   acceptsLessTraffic,
-  countsAsAnswering,
-  isLost,
+  countsAsResponsive,
+  isAgentDown,
+  observedOutageOf,
   portStateOf,
-  seenStopOf,
   type ViewMember,
 } from "./member.ts";
 import {
   byName,
   type Held,
-  type ListReader,
+  type ListSubscriber,
   type Published,
   type TrafficStatus,
 } from "./published.ts";
-import { isHeld, judgedMember, looksSame, shownMember } from "./shown.ts";
+import { isHeld, looksSame, policyInputOf, shownMember } from "./shown.ts";
 import { addressOwnersOf } from "./stopped.ts";
 import {
-  isKept,
-  offerAt,
-  type Traffic,
+  isRetained,
+  servicePortAt,
   trafficByRole,
+  type TrafficDecision,
   trafficOf,
 } from "./traffic.ts";
 import {
-  ALONE_REASON,
-  keptReason,
-  keptText,
+  ISOLATED_REASON,
+  retainedText,
+  retentionReason,
   shrinkHoldOf,
 } from "./traffic_text.ts";
 
-const LIST_NAMES = ["members", "current", "kept", "forgotten"] as const;
+const LIST_NAMES = ["members", "current", "retained", "forgotten"] as const;
 type Content = Omit<Published, "index">;
 
 /** A selected member. */
-interface Entry extends CensusEntry {
+interface Entry extends MemberStateEntry {
   readonly isForgotten?: true;
 }
 
 const EMPTY: Content = {
   members: [],
   current: [],
-  kept: [],
-  keptText: "",
+  retained: [],
+  retainedText: "",
   forgotten: [],
   held: undefined,
 };
 
 export class StableList {
-  readonly #census: Census;
+  readonly #memberStates: MemberStates;
   readonly #selector: Selector;
   readonly #epoch: string;
   /** The selected members, known or forgotten. */
-  readonly #selected = new JudgedMembers();
+  readonly #selected = new EvaluatedMembers();
   /** The last published entry, if any, of each member that has changed since. */
   readonly #unpublished = new Map<string, Entry | undefined>();
   /** The names of the members that were retained in the last publication. */
-  #keptNames: ReadonlySet<string> = new Set();
+  #retainedNames: ReadonlySet<string> = new Set();
   #cold: Held | undefined;
   #published: Published = { ...EMPTY, index: "" };
   #version = 0;
@@ -96,17 +96,17 @@ export class StableList {
 
   /** Builds the list from member states that are already up to date. */
   constructor(
-    census: Census,
+    memberStates: MemberStates,
     selector: Selector,
     epoch: string,
     cold: Held | undefined,
     nowMs: number,
   ) {
-    this.#census = census;
+    this.#memberStates = memberStates;
     this.#selector = selector;
     this.#epoch = epoch;
     this.#cold = cold;
-    for (const member of census.all()) {
+    for (const member of memberStates.all()) {
       if (selector.hasNameAndTags(member)) {
         this.#selected.set(this.#entryOf(member.name));
       }
@@ -125,25 +125,29 @@ export class StableList {
   }
 
   /** Whether the whole list, or the list of its role, retains an unhealthy member. */
-  keeps(name: string): boolean {
-    return this.#keptNames.has(name);
+  retains(name: string): boolean {
+    return this.#retainedNames.has(name);
   }
 
   /** Implements `LiveView.trafficStatusOf`. */
   trafficStatusOf(
     name: string,
     nowMs: number,
-    reader?: ListReader,
+    subscriber?: ListSubscriber,
   ): TrafficStatus | undefined {
     const members = this.#selected.entries.map((entry) =>
-      judgedMember(entry, nowMs)
+      policyInputOf(entry, nowMs)
     );
-    const traffic = reader === undefined ? trafficByRole(members) : trafficOf(
-      members,
-      reader.port === undefined ? undefined : offerAt(reader.port),
-    );
+    const traffic = subscriber === undefined
+      ? trafficByRole(members)
+      : trafficOf(
+        members,
+        subscriber.port === undefined
+          ? undefined
+          : servicePortAt(subscriber.port),
+      );
     const own = traffic.find(({ member }) => member.name === name);
-    return own && statusOf(own, this.#entryOf(name), this.#census, nowMs);
+    return own && statusOf(own, this.#entryOf(name), this.#memberStates, nowMs);
   }
 
   /**
@@ -165,7 +169,7 @@ export class StableList {
     let hasChanged = false;
     let isUrgent = false;
     for (const [name, hasNewTags] of changes) {
-      const member = this.#census.member(name);
+      const member = this.#memberStates.member(name);
       const published: Entry | undefined =
         (this.#unpublished.has(name) ? this.#unpublished : this.#selected).get(
           name,
@@ -182,12 +186,12 @@ export class StableList {
       hasChanged = true;
       isUrgent ||= published !== undefined &&
         (!isSelected ||
-          !published.isForgotten && !this.#census.entries.has(name) ||
+          !published.isForgotten && !this.#memberStates.entries.has(name) ||
           isWorse(
-            published.unbelieved ?? published.view,
+            published.ignoredFailure ?? published.view,
             this.#entryOf(name),
           ) ||
-          this.keeps(name) &&
+          this.retains(name) &&
             hasLostPort(published.view, member as ViewMember));
     }
     if (isUrgent) this.publish(nowMs);
@@ -207,7 +211,7 @@ export class StableList {
   }
 
   #schedule(nowMs: number): void {
-    const { viewWaitMinMs, viewWaitMaxMs } = this.#census.rules;
+    const { viewWaitMinMs, viewWaitMaxMs } = this.#memberStates.rules;
     this.#changedMs ??= nowMs;
     this.#dueMs = Math.min(
       nowMs + viewWaitMinMs,
@@ -216,20 +220,20 @@ export class StableList {
   }
 
   #entryOf(name: string): Entry {
-    const { entries, forgotten } = this.#census;
+    const { entries, forgotten } = this.#memberStates;
     return entries.get(name) ??
       { view: forgotten.get(name) as ViewMember, isForgotten: true };
   }
 
   /** Publishes all changes now. */
   publish(nowMs: number): void {
-    const judgement = this.#selected.judge(nowMs);
+    const evaluation = this.#selected.evaluate(nowMs);
     this.#unpublished.clear();
     this.#changedMs = undefined;
     this.#dueMs = Infinity;
-    this.#returnMs = judgement.returnMs;
+    this.#returnMs = evaluation.returnMs;
     const last = this.#published;
-    const next = { ...this.#contentOf(judgement, nowMs) };
+    const next = { ...this.#contentOf(evaluation, nowMs) };
     // An unchanged list keeps its array, so that subscribers can compare by identity.
     for (const name of LIST_NAMES) {
       if (isSameList(next[name], last[name])) next[name] = last[name];
@@ -238,18 +242,19 @@ export class StableList {
       next.current = next.members;
     }
     const looksUnchanged = this.#version > 0 && next.held === last.held &&
-      (["members", "current", "kept"] as const).every((name) =>
+      (["members", "current", "retained"] as const).every((name) =>
         isSameList(next[name], last[name], looksSame)
       );
-    const isUnchanged = looksUnchanged && next.keptText === last.keptText &&
+    const isUnchanged = looksUnchanged &&
+      next.retainedText === last.retainedText &&
       LIST_NAMES.every((name) => next[name] === last[name]);
     if (isUnchanged) return;
     if (!looksUnchanged) this.#version++;
     this.#published = { ...next, index: `${this.#epoch}-${this.#version}` };
   }
 
-  #contentOf({ all, keptByWhole }: Judgement, nowMs: number): Content {
-    const { forgotten, wallMs } = this.#census;
+  #contentOf({ all, retainedByView }: Evaluation, nowMs: number): Content {
+    const { forgotten, wallMs } = this.#memberStates;
     const isKnown = ({ name }: ViewMember) =>
       forgotten.size === 0 || !forgotten.has(name);
     const current = this.#listOf(
@@ -259,50 +264,58 @@ export class StableList {
       return { ...EMPTY, current, held: this.#cold };
     }
 
-    const keptByRole = all.filter(({ traffic }) => isKept(traffic));
-    const kept = new Map(keptByWhole);
-    for (const { traffic } of keptByRole) {
-      kept.set(traffic.member.name, traffic);
+    const retainedByRole = all.filter(({ traffic }) => isRetained(traffic));
+    const retained = new Map(retainedByView);
+    for (const { traffic } of retainedByRole) {
+      retained.set(traffic.member.name, traffic);
     }
-    this.#keptNames = new Set(kept.keys());
-    const keptInOrder = [...kept.values()]
+    this.#retainedNames = new Set(retained.keys());
+    const retainedInOrder = [...retained.values()]
       .sort((a, b) => byName(a.member, b.member));
-    const hasHealthy = all.some(({ traffic }) => traffic.grade === "A");
+    const hasHealthy = all.some(({ traffic }) => traffic.tier === "A");
     const held = new Set(
-      keptByRole.filter(({ traffic }) => isHeld(traffic, hasHealthy)),
+      retainedByRole.filter(({ traffic }) => isHeld(traffic, hasHealthy)),
     );
     const shown = all.map((each) =>
       held.size > 0 && held.has(each)
         ? shownMember(each.entry, each.traffic, { isShownHealthy: true, nowMs })
         : each.shown
     );
-    const hasKept = keptByWhole.size > 0 && this.#selector.hasStatus("alive");
-    const isKeptByWhole = ({ name }: ViewMember) =>
-      hasKept && keptByWhole.has(name);
+    const hasRetained = retainedByView.size > 0 &&
+      this.#selector.hasStatus("alive");
+    const isRetainedByView = ({ name }: ViewMember) =>
+      hasRetained && retainedByView.has(name);
     const isMember = (each: ViewMember) =>
-      isKnown(each) || each.isHeld || isKeptByWhole(each);
-    const isAlone = all.some(({ entry }) => entry.unbelieved !== undefined);
+      isKnown(each) || each.isHeld || isRetainedByView(each);
+    const isIsolated = all.some(({ entry }) =>
+      entry.ignoredFailure !== undefined
+    );
     return {
       members: this.#listOf(shown.filter(isMember)),
       current,
-      kept: shown.filter(isKeptByWhole),
-      keptText: isAlone ? ALONE_TEXT : keptText(keptInOrder, wallMs),
+      retained: shown.filter(isRetainedByView),
+      retainedText: isIsolated
+        ? ISOLATED_TEXT
+        : retainedText(retainedInOrder, wallMs),
       forgotten: shown.filter((each) => !isMember(each)),
-      held: this.#heldOf(isAlone, [...held].map(({ traffic }) => traffic)),
+      held: this.#heldOf(isIsolated, [...held].map(({ traffic }) => traffic)),
     };
   }
 
   /** Describes the hold. The same object is returned while the hold is unchanged. */
-  #heldOf(isAlone: boolean, held: readonly Traffic[]): Held | undefined {
-    if (!isAlone && held.length === 0) return undefined;
-    const { wallMs, aloneSinceMs = 0 } = this.#census;
+  #heldOf(
+    isIsolated: boolean,
+    held: readonly TrafficDecision[],
+  ): Held | undefined {
+    if (!isIsolated && held.length === 0) return undefined;
+    const { wallMs, isolatedSinceMs = 0 } = this.#memberStates;
     const last = this.#published.held;
-    const next: Held = isAlone
+    const next: Held = isIsolated
       ? {
         by: "alone",
-        sinceMs: wallMs(aloneSinceMs),
+        sinceMs: wallMs(isolatedSinceMs),
         untilMs: undefined,
-        text: ALONE_TEXT,
+        text: ISOLATED_TEXT,
       }
       : shrinkHoldOf(held, wallMs);
     if (last === undefined || last.by === "cold") return next;
@@ -317,63 +330,67 @@ export class StableList {
 }
 
 /** It names no members, because `/readyz` shows it to unauthenticated clients. */
-const ALONE_TEXT = `keeps all its servers ${ALONE_REASON}`;
+const ISOLATED_TEXT = `keeps all its servers ${ISOLATED_REASON}`;
 
 /** Whether a member's outage has begun or expired, or it was evicted, since it was published. */
 function isWorse(
   published: ViewMember,
-  { view, unbelieved = view }: CensusEntry,
+  { view, ignoredFailure = view }: MemberStateEntry,
 ): boolean {
-  const { status, stop } = unbelieved;
-  if (acceptsLessTraffic(published, unbelieved)) return true;
+  const { status, outage } = ignoredFailure;
+  if (acceptsLessTraffic(published, ignoredFailure)) return true;
   if (status !== "alive" && status !== published.status) return true;
-  if (published.stop === undefined || published.stop === stop) return false;
-  return stop === undefined
-    ? published.tags === view.tags && isLost(published) === isLost(view)
-    : stop.isOverdue && !published.stop.isOverdue;
+  if (published.outage === undefined || published.outage === outage) {
+    return false;
+  }
+  return outage === undefined
+    ? published.tags === view.tags &&
+      isAgentDown(published) === isAgentDown(view)
+    : outage.isExpired && !published.outage.isExpired;
 }
 
 /** Whether a port of a member has stopped answering since it was published. */
 function hasLostPort(published: ViewMember, member: ViewMember): boolean {
-  return [undefined, ...member.stop?.otherPorts?.keys() ?? []].some((port) =>
-    countsAsAnswering(portStateOf(published, port)) &&
-    !countsAsAnswering(portStateOf(member, port))
+  return [undefined, ...member.outage?.otherPorts?.keys() ?? []].some((port) =>
+    countsAsResponsive(portStateOf(published, port)) &&
+    !countsAsResponsive(portStateOf(member, port))
   );
 }
 
 function statusOf(
-  traffic: Traffic,
-  entry: CensusEntry,
-  census: Census,
+  traffic: TrafficDecision,
+  entry: MemberStateEntry,
+  memberStates: MemberStates,
   nowMs: number,
 ): TrafficStatus {
   const { member, state } = traffic;
   const getsTraffic = state === "active";
-  const isUnbelieved = entry.unbelieved !== undefined;
-  const obstacle = isUnbelieved
+  const isFailureIgnored = entry.ignoredFailure !== undefined;
+  const obstacle = isFailureIgnored
     ? "gone"
     : state === "standby"
     ? state
     : traffic.obstacle;
-  const kept = getsTraffic && isUnbelieved
-    ? ALONE_REASON
-    : isKept(traffic) && keptReason(traffic, census.wallMs);
+  const retained = getsTraffic && isFailureIgnored
+    ? ISOLATED_REASON
+    : isRetained(traffic) && retentionReason(traffic, memberStates.wallMs);
   const returnsMs = waitsUntilMs(entry);
-  const flapping = returnsMs > nowMs && entry.flaps?.lost.flapping;
-  const addressOwner = addressOwnersOf([member], census).get(member);
-  const isUnseen = obstacle === "check" && !entry.loss && !seenStopOf(member);
-  const portAnswers = isLost(member) && traffic.port !== undefined &&
+  const flapping = returnsMs > nowMs && entry.flaps?.failedState.flapping;
+  const addressOwner = addressOwnersOf([member], memberStates).get(member);
+  const isUnseen = obstacle === "check" && !entry.failure &&
+    !observedOutageOf(member);
+  const portAnswers = isAgentDown(member) && traffic.port !== undefined &&
     portStateOf(member, traffic.port) === "answers";
   return {
     getsTraffic,
     ...(portAnswers && { portAnswers }),
     ...(obstacle !== undefined && { obstacle }),
     ...(isUnseen && { isUnseen }),
-    ...(kept && { kept }),
+    ...(retained && { retained }),
     ...(addressOwner !== undefined && { addressOwner }),
     ...(flapping && { flapping }),
     ...(flapping && returnsMs < Infinity &&
-      { returnsMs: census.wallMs(returnsMs) }),
+      { returnsMs: memberStates.wallMs(returnsMs) }),
   };
 }
 

@@ -8,22 +8,24 @@
  *                   └── forced out, released, or a live member has its address ─────┘
  */
 
-import type { Census } from "./census.ts";
+import type { MemberStates } from "./census.ts";
 import {
-  countsAsAnswering,
+  countsAsResponsive,
+  isAgentDown,
   isLeaving,
-  isLost,
   portStateOf,
   roleOfMember,
   type ViewMember,
 } from "./member.ts";
-import { isKept, trafficByRole } from "./traffic.ts";
+import { isRetained, trafficByRole } from "./traffic.ts";
 
-export function markOverdue(census: Census, nowMs: number): void {
-  if (nowMs < census.nextOverdueMs) return;
-  for (const { name, stop } of census.stopped) {
-    if (stop.isOverdue || nowMs < stop.atMs + census.rules.viewHoldMs) continue;
-    census.setStop(name, { ...stop, isOverdue: true });
+export function markExpired(memberStates: MemberStates, nowMs: number): void {
+  if (nowMs < memberStates.nextExpiryMs) return;
+  for (const { name, outage } of memberStates.inOutage) {
+    if (
+      outage.isExpired || nowMs < outage.atMs + memberStates.rules.viewHoldMs
+    ) continue;
+    memberStates.setOutage(name, { ...outage, isExpired: true });
   }
 }
 
@@ -31,22 +33,24 @@ export function markOverdue(census: Census, nowMs: number): void {
  * Evicts members whose agent is down and whose outage has expired, unless their role or a view
  * retains them.
  */
-export function giveUpOverdue(
-  census: Census,
-  isKeptByView: (name: string) => boolean,
+export function evictExpired(
+  memberStates: MemberStates,
+  isRetainedByView: (name: string) => boolean,
 ): void {
-  if (!census.isAnyOverdue) return;
-  const overdue = census.stopped.filter((each) =>
-    each.stop.isOverdue && isLost(each) && !isKeptByView(each.name)
+  if (!memberStates.isAnyExpired) return;
+  const expired = memberStates.inOutage.filter((each) =>
+    each.outage.isExpired && isAgentDown(each) && !isRetainedByView(each.name)
   );
-  if (overdue.length === 0) return;
-  const roles = new Set(overdue.map(roleOfMember));
+  if (expired.length === 0) return;
+  const roles = new Set(expired.map(roleOfMember));
   roles.delete("");
-  const members = census.all().filter((each) => roles.has(roleOfMember(each)));
-  const kept = new Set(
-    trafficByRole(members).filter(isKept).map(({ member }) => member),
+  const members = memberStates.all().filter((each) =>
+    roles.has(roleOfMember(each))
   );
-  giveUp(census, overdue.filter((each) => !kept.has(each)));
+  const retained = new Set(
+    trafficByRole(members).filter(isRetained).map(({ member }) => member),
+  );
+  evict(memberStates, expired.filter((each) => !retained.has(each)));
 }
 
 /**
@@ -54,36 +58,43 @@ export function giveUpOverdue(
  */
 export function addressOwnersOf(
   members: readonly ViewMember[],
-  { entries }: Census,
+  { entries }: MemberStates,
 ): ReadonlyMap<ViewMember, string> {
-  const lostByIp = Map.groupBy(members.filter(isLost), ({ ip }) => ip);
+  const downByIp = Map.groupBy(members.filter(isAgentDown), ({ ip }) => ip);
   const owners = new Map<ViewMember, string>();
-  if (lostByIp.size === 0) return owners;
+  if (downByIp.size === 0) return owners;
   for (const { view } of entries.values()) {
-    if (isLost(view)) continue;
-    for (const lost of lostByIp.get(view.ip) ?? []) {
-      if (lost.port === view.port) owners.set(lost, view.name);
+    if (isAgentDown(view)) continue;
+    for (const down of downByIp.get(view.ip) ?? []) {
+      if (down.port === view.port) owners.set(down, view.name);
     }
   }
   return owners;
 }
 
 /** Evicts the members whose agent is down and whose address a live member has taken over. */
-export function giveUpDisplaced(census: Census): void {
-  giveUp(census, [...addressOwnersOf(census.stopped, census).keys()]);
+export function evictDisplaced(memberStates: MemberStates): void {
+  evict(memberStates, [
+    ...addressOwnersOf(memberStates.inOutage, memberStates).keys(),
+  ]);
 }
 
 /**
  * Evicts these members, and members of their roles with much older outages (`evictOlderOutages`).
  */
-export function giveUp(census: Census, members: readonly ViewMember[]): void {
-  giveUpOutlived(
-    census,
+export function evict(
+  memberStates: MemberStates,
+  members: readonly ViewMember[],
+): void {
+  evictOlderOutages(
+    memberStates,
     members.flatMap((each) =>
-      each.stop && !each.stop.isUnseen ? [[each, each.stop.atMs] as const] : []
+      each.outage && !each.outage.isUnseen
+        ? [[each, each.outage.atMs] as const]
+        : []
     ),
   );
-  for (const { name } of members) census.setStop(name, undefined);
+  for (const { name } of members) memberStates.setOutage(name, undefined);
 }
 
 /**
@@ -93,8 +104,8 @@ export function giveUp(census: Census, members: readonly ViewMember[]): void {
  *
  * @param gone each member with the time until which it was healthy
  */
-export function giveUpOutlived(
-  census: Census,
+export function evictOlderOutages(
+  memberStates: MemberStates,
   gone: readonly (readonly [ViewMember, untilMs: number])[],
 ): void {
   if (gone.length === 0) return;
@@ -103,12 +114,14 @@ export function giveUpOutlived(
     const role = roleOfMember(member);
     lastMs.set(role, Math.max(lastMs.get(role) ?? -Infinity, untilMs));
   }
-  for (const member of census.stopped) {
-    const { name, stop } = member;
+  for (const member of memberStates.inOutage) {
+    const { name, outage } = member;
     const fromMs = (lastMs.get(roleOfMember(member)) ?? -Infinity) -
-      census.rules.viewShrinkWindowMs;
-    const mayHaveGrade = !isLost(member) ||
-      !isLeaving(member) && countsAsAnswering(portStateOf(member));
-    if (!mayHaveGrade && stop.atMs < fromMs) census.setStop(name, undefined);
+      memberStates.rules.viewShrinkWindowMs;
+    const mayHaveTier = !isAgentDown(member) ||
+      !isLeaving(member) && countsAsResponsive(portStateOf(member));
+    if (!mayHaveTier && outage.atMs < fromMs) {
+      memberStates.setOutage(name, undefined);
+    }
   }
 }

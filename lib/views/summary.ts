@@ -31,10 +31,15 @@ import {
   differenceOf,
   type Published,
   withForgotten,
-  withKept,
+  withRetained,
 } from "./published.ts";
 import { sampleOf } from "./sample.ts";
-import { isKept, offerAt, type Traffic, trafficOf } from "./traffic.ts";
+import {
+  isRetained,
+  servicePortAt,
+  type TrafficDecision,
+  trafficOf,
+} from "./traffic.ts";
 
 /** How bad a state is. Only `warn` and `fail` are reasons for an alarm. */
 export type SummaryLevel = "ok" | "note" | "warn" | "fail";
@@ -148,7 +153,7 @@ interface Server extends Omit<ServerRemark, "state"> {
   readonly state: State | undefined;
   /** The checks that the state is about; empty for other states. */
   readonly checks: string;
-  readonly isKept: boolean;
+  readonly isRetained: boolean;
 }
 
 /** The last summary of each role, with all values that it was made from. */
@@ -193,7 +198,7 @@ export function roleSummaries(
       inputs.every((each, i) => each === known.inputs[i]);
     const summary = isSame
       ? known.summary
-      : roleSummary(role, trafficOf(list, offerAt("")), facts);
+      : roleSummary(role, trafficOf(list, servicePortAt("")), facts);
     cache.set(role, { inputs, summary });
     return summary ?? [];
   }).sort((a, b) =>
@@ -205,7 +210,7 @@ export function roleSummaries(
 /** @returns `undefined` for a role that is no longer shown */
 function roleSummary(
   role: string,
-  traffic: readonly Traffic[],
+  traffic: readonly TrafficDecision[],
   { currentOf, down, damped }: {
     readonly currentOf: CurrentOf;
     readonly down: ReadonlySet<string>;
@@ -218,7 +223,7 @@ function roleSummary(
       : each
   );
   const isRetired = traffic.every(({ member }) =>
-    isLeaving(member) && !hasJustStopped(member)
+    isLeaving(member) && !hasRecentOutage(member)
   );
   if (isRetired || servers.length === 0) return undefined;
   const summary = summarize(servers);
@@ -238,10 +243,10 @@ export function listSummary(
   port: string,
   down: ReadonlySet<string>,
 ): ServersSummary & { readonly roles: readonly string[] } {
-  const members = withKept(published);
-  const traffic = trafficOf(members, offerAt(port)).map((
+  const members = withRetained(published);
+  const traffic = trafficOf(members, servicePortAt(port)).map((
     each,
-  ): Traffic =>
+  ): TrafficDecision =>
     // The traffic policy ignores ports if no member has one, but a balancer cannot.
     each.port === undefined && each.state !== "out"
       ? { ...each, state: "out", obstacle: "port" }
@@ -287,8 +292,8 @@ function currentIn(
   return (member) => differing.has(member) ? byName.get(member.name) : member;
 }
 
-function hasJustStopped({ stop }: ViewMember): boolean {
-  return stop !== undefined && !stop.isOverdue;
+function hasRecentOutage({ outage }: ViewMember): boolean {
+  return outage !== undefined && !outage.isExpired;
 }
 
 /**
@@ -297,7 +302,7 @@ function hasJustStopped({ stop }: ViewMember): boolean {
  * @param service the only service whose checks count; the main service if it is absent
  */
 function serversOf(
-  traffic: readonly Traffic[],
+  traffic: readonly TrafficDecision[],
   currentOf: CurrentOf,
   down: ReadonlySet<string>,
   service?: string,
@@ -309,7 +314,7 @@ function serversOf(
     const member = current ?? each.member.real ?? each.member;
     const isActive = each.state === "active";
     const isPast = current === undefined ||
-      isLeaving(member) && !hasJustStopped(member);
+      isLeaving(member) && !hasRecentOutage(member);
     if (isPast && !isActive) return [];
     const health = healthIn(member, service);
     const state = stateOf(member, each, health.state, down.has(name));
@@ -319,8 +324,8 @@ function serversOf(
       state,
       gets_traffic: getsTraffic,
       checks: state === health.state ? health.checks.join(", ") : "",
-      isKept: getsTraffic && !isHealthy(state) &&
-        (isKept(each) || state === "failed"),
+      isRetained: getsTraffic && !isHealthy(state) &&
+        (isRetained(each) || state === "failed"),
     }];
   });
 }
@@ -338,7 +343,7 @@ function healthIn(member: ViewMember, service: string | undefined) {
 
 function stateOf(
   member: ViewMember,
-  { obstacle, state }: Traffic,
+  { obstacle, state }: TrafficDecision,
   health: string,
   isDown: boolean,
 ): State | undefined {
@@ -370,7 +375,7 @@ function summarize(all: readonly Server[]): ServersSummary {
     servers: count((each) => each.state !== "left" || each.gets_traffic),
     serving: count((each) => each.gets_traffic),
     healthy: count(({ state }) => isHealthy(state)),
-    kept: count((each) => each.isKept),
+    kept: count((each) => each.isRetained),
   };
   const special = SERVER_STATES.flatMap((state) =>
     all.filter((each) => each.state === state).map((each) => (
@@ -378,8 +383,10 @@ function summarize(all: readonly Server[]): ServersSummary {
     ))
   );
   const worst = worstLevel(special.map(({ state }) => STATES[state][0]));
-  const mustKeep = all.some((each) => each.isKept && each.state !== "left");
-  const level = worst === "warn" && (counts.healthy === 0 || mustKeep)
+  const mustRetain = all.some((each) =>
+    each.isRetained && each.state !== "left"
+  );
+  const level = worst === "warn" && (counts.healthy === 0 || mustRetain)
     ? "fail"
     : worstLevel([worst, counts.healthy === 0 ? "note" : "ok"]);
   const groups = Map.groupBy(special, (each) => `${each.state} ${each.checks}`);

@@ -32,14 +32,14 @@
 
 import {
   acceptsTraffic,
-  countsAsAnswering,
+  countsAsResponsive,
+  isAgentDown,
   isLeaving,
-  isLost,
+  observedOutageOf,
+  type Outage,
   ownHealthOf,
   portStateOf,
   roleOfMember,
-  seenStopOf,
-  type Stop,
   type ViewMember,
 } from "./member.ts";
 
@@ -55,13 +55,13 @@ export type Obstacle =
   | "weight"
   | "flapping";
 
-export type Grade = "A" | "B" | "C";
+export type PriorityTier = "A" | "B" | "C";
 
 /** Why a server list retains a server in spite of an obstacle. */
-export type Need = "tooFewHealthy" | "noneHealthy" | "lastServer";
+export type RetentionCause = "tooFewHealthy" | "noneHealthy" | "lastServer";
 
 /** The service of a member that a subscriber is interested in. */
-export interface Offer {
+export interface ServicePort {
   /**
    * The NAME of a `port.NAME` tag, whose checks then count too; "" for the member
    * as a whole.
@@ -71,7 +71,7 @@ export interface Offer {
 }
 
 /** The decision about one member of a list, with its reasons. */
-export interface Traffic {
+export interface TrafficDecision {
   readonly member: ViewMember;
   /**
    * `standby` is a backup that is not needed now. Programs that support backups
@@ -80,9 +80,9 @@ export interface Traffic {
   readonly state: "active" | "standby" | "out";
   /** `undefined` for a healthy server. */
   readonly obstacle: Obstacle | undefined;
-  readonly grade: Grade | undefined;
+  readonly tier: PriorityTier | undefined;
   /** Set if it is active in spite of its obstacle. */
-  readonly need: Need | undefined;
+  readonly need: RetentionCause | undefined;
   /**
    * The service port; `undefined` if the member has none, or the subscriber does
    * not use ports.
@@ -99,63 +99,65 @@ interface Candidate {
   readonly isAllowed: boolean;
   readonly isBackup: boolean;
   readonly isCritical: boolean;
-  readonly isLost: boolean;
+  readonly isAgentDown: boolean;
   readonly hasLeft: boolean;
   /** Absent unless it was seen healthy before the outage. */
-  readonly stop: Stop | undefined;
+  readonly outage: Outage | undefined;
   /** Whether it has an outage record of any kind, and the list's port counts as responsive. */
   readonly answers: boolean;
-  grade: Grade | undefined;
+  tier: PriorityTier | undefined;
   isActive: boolean;
 }
 
-const ADDRESS_ONLY: Offer = { service: "", port: undefined };
-const GRADES: readonly Grade[] = ["A", "B", "C"];
+const ADDRESS_ONLY: ServicePort = { service: "", port: undefined };
+const TIERS: readonly PriorityTier[] = ["A", "B", "C"];
 
 /**
  * Decides which of a group of interchangeable members get traffic.
  *
  * @param members the members, in any status
- * @param offerOf returns a member's service and port; omit it for a subscriber that
+ * @param servicePortOf returns a member's service and port; omit it for a subscriber that
  *   passes on only addresses
  * @returns an entry for each member, in the same order
  */
 export function trafficOf(
   members: readonly ViewMember[],
-  offerOf: (member: ViewMember) => Offer = () => ADDRESS_ONLY,
-): Traffic[] {
-  const offers = members.map(offerOf);
-  const needsPort = offers.some(({ port }) => port !== undefined);
+  servicePortOf: (member: ViewMember) => ServicePort = () => ADDRESS_ONLY,
+): TrafficDecision[] {
+  const servicePorts = members.map(servicePortOf);
+  const needsPort = servicePorts.some(({ port }) => port !== undefined);
   const all = members.map((member, i) =>
-    candidateOf(member, offers[i] as Offer, needsPort)
+    candidateOf(member, servicePorts[i] as ServicePort, needsPort)
   );
   const allowed = all.filter(({ isAllowed }) => isAllowed);
-  const isAnyHealthy = allowed.some((each) => !each.isLost && !each.isCritical);
+  const isAnyHealthy = allowed.some((each) =>
+    !each.isAgentDown && !each.isCritical
+  );
   // Drained members count here. Otherwise draining the last server would bring back members whose
   // outages began long ago.
   const lastMs = isAnyHealthy ? undefined : all.reduce(
-    (ms, { stop }) => Math.max(ms, stop?.atMs ?? -Infinity),
+    (ms, { outage }) => Math.max(ms, outage?.atMs ?? -Infinity),
     -Infinity,
   );
   const liveMs = allowed.reduce(
-    (ms, { isLost, answers, stop }) =>
-      !isLost && answers ? Math.max(ms, stop?.atMs ?? ms) : ms,
+    (ms, { isAgentDown, answers, outage }) =>
+      !isAgentDown && answers ? Math.max(ms, outage?.atMs ?? ms) : ms,
     -Infinity,
   );
-  for (const each of allowed) each.grade = gradeOf(each, lastMs, liveMs);
+  for (const each of allowed) each.tier = tierOf(each, lastMs, liveMs);
   const { chosen, need } = choose(allowed, lastMs);
   for (const each of chosen) each.isActive = true;
-  return all.map((each): Traffic => {
-    const { member, obstacle, grade, port, isActive } = each;
-    const standsBy = each.isBackup && grade === "A";
+  return all.map((each): TrafficDecision => {
+    const { member, obstacle, tier, port, isActive } = each;
+    const standsBy = each.isBackup && tier === "A";
     const state = isActive ? "active" : standsBy ? "standby" : "out";
-    const isKept = isActive && obstacle !== undefined;
+    const isRetained = isActive && obstacle !== undefined;
     return {
       member,
       state,
       obstacle,
-      grade,
-      need: isKept ? need : undefined,
+      tier,
+      need: isRetained ? need : undefined,
       port,
     };
   });
@@ -167,19 +169,19 @@ export function trafficOf(
  * @param lastMs when the most recent outage began; `undefined` while any server is healthy
  * @param liveMs when the most recent outage of a live server with a responsive port began
  */
-function gradeOf(
-  { obstacle, isCritical, hasLeft, stop, answers }: Candidate,
+function tierOf(
+  { obstacle, isCritical, hasLeft, outage, answers }: Candidate,
   lastMs: number | undefined,
   liveMs: number,
-): Grade | undefined {
+): PriorityTier | undefined {
   if (obstacle === undefined) return "A";
   if (obstacle === "flapping") return "B";
-  if (stop === undefined || !answers) return undefined;
-  if (hasLeft && stop.atMs < liveMs) return undefined;
-  const { viewHoldMs, viewShrinkWindowMs } = stop.rules;
+  if (outage === undefined || !answers) return undefined;
+  if (hasLeft && outage.atMs < liveMs) return undefined;
+  const { viewHoldMs, viewShrinkWindowMs } = outage.rules;
   const isInTime = lastMs === undefined
-    ? !hasLeft && !stop.isOverdue
-    : stop.atMs >= lastMs - (hasLeft ? viewShrinkWindowMs : viewHoldMs);
+    ? !hasLeft && !outage.isExpired
+    : outage.atMs >= lastMs - (hasLeft ? viewShrinkWindowMs : viewHoldMs);
   if (!isInTime) return undefined;
   return isCritical ? "C" : "B";
 }
@@ -188,40 +190,41 @@ function gradeOf(
 function choose(
   allowed: readonly Candidate[],
   lastMs: number | undefined,
-): { readonly chosen: readonly Candidate[]; readonly need: Need } {
-  const best = GRADES.find((grade) =>
-    allowed.some((each) => each.grade === grade)
-  );
+): { readonly chosen: readonly Candidate[]; readonly need: RetentionCause } {
+  const best = TIERS.find((tier) => allowed.some((each) => each.tier === tier));
   if (best !== undefined) {
     const need = lastMs === undefined ? "tooFewHealthy" : "noneHealthy";
     const isBackup = !allowed.some((each) =>
-      each.grade === best && !each.isBackup
+      each.tier === best && !each.isBackup
     );
-    const graded = allowed.filter((each) =>
-      each.grade !== undefined && each.isBackup === isBackup
+    const tiered = allowed.filter((each) =>
+      each.tier !== undefined && each.isBackup === isBackup
     );
-    return { chosen: bestGrades(graded), need };
+    return { chosen: bestTiers(tiered), need };
   }
-  const live = allowed.filter(({ isLost, answers }) => !isLost && answers);
+  const live = allowed.filter(({ isAgentDown, answers }) =>
+    !isAgentDown && answers
+  );
   if (live.length > 0) {
     return { chosen: regularFirst(live), need: "noneHealthy" };
   }
-  const last = allowed.filter(({ stop, hasLeft }) =>
-    stop !== undefined && !(hasLeft && stop.isOverdue) &&
-    stop.atMs >= (lastMs ?? Infinity) - stop.rules.viewShrinkWindowMs
+  const last = allowed.filter(({ outage, hasLeft }) =>
+    outage !== undefined && !(hasLeft && outage.isExpired) &&
+    outage.atMs >= (lastMs ?? Infinity) - outage.rules.viewShrinkWindowMs
   );
   return { chosen: regularFirst(last), need: "lastServer" };
 }
 
 /** Adds tiers, best first, until at most `views.shrink_percent` of the servers are excluded. */
-function bestGrades(graded: readonly Candidate[]): readonly Candidate[] {
+function bestTiers(tiered: readonly Candidate[]): readonly Candidate[] {
   // Every server below tier A has an outage record, and all records share the same settings.
-  const rules = graded.find(({ stop }) => stop !== undefined)?.stop?.rules;
-  const leftOutMax = graded.length * (rules?.viewShrinkPercent ?? 100) / 100;
+  const rules = tiered.find(({ outage }) => outage !== undefined)?.outage
+    ?.rules;
+  const leftOutMax = tiered.length * (rules?.viewShrinkPercent ?? 100) / 100;
   let chosen: readonly Candidate[] = [];
-  for (const grade of GRADES) {
-    chosen = chosen.concat(graded.filter((each) => each.grade === grade));
-    if (chosen.length > 0 && graded.length - chosen.length <= leftOutMax) break;
+  for (const tier of TIERS) {
+    chosen = chosen.concat(tiered.filter((each) => each.tier === tier));
+    if (chosen.length > 0 && tiered.length - chosen.length <= leftOutMax) break;
   }
   return chosen;
 }
@@ -233,16 +236,16 @@ function regularFirst(servers: readonly Candidate[]): readonly Candidate[] {
 
 function candidateOf(
   member: ViewMember,
-  { service, port }: Offer,
+  { service, port }: ServicePort,
   needsPort: boolean,
 ): Candidate {
   const real = member.real ?? member;
   const { isDraining, isBackup, weight } = real.service;
   const isCritical = ownHealthOf(real, service).state === "critical";
   const lacksPort = needsPort && port === undefined;
-  const { lastLoss } = real;
-  const isFlapping = lastLoss !== undefined &&
-    !acceptsTraffic(lastLoss, service);
+  const { lastFailure } = real;
+  const isFlapping = lastFailure !== undefined &&
+    !acceptsTraffic(lastFailure, service);
   return {
     member,
     port,
@@ -251,13 +254,15 @@ function candidateOf(
     isAllowed: !isDraining && !lacksPort && weight > 0,
     isBackup,
     isCritical,
-    isLost: isLost(real),
+    isAgentDown: isAgentDown(real),
     hasLeft: isLeaving(real),
     // A member without a port was never a server of this list.
-    stop: lacksPort ? undefined : seenStopOf(real) ?? lastLoss?.stop,
-    answers: (real.stop ?? lastLoss?.stop) !== undefined &&
-      countsAsAnswering(portStateOf(real, port)),
-    grade: undefined,
+    outage: lacksPort
+      ? undefined
+      : observedOutageOf(real) ?? lastFailure?.outage,
+    answers: (real.outage ?? lastFailure?.outage) !== undefined &&
+      countsAsResponsive(portStateOf(real, port)),
+    tier: undefined,
     isActive: false,
   };
 }
@@ -276,17 +281,19 @@ function obstacleOf(
 }
 
 /** Whether a member gets traffic although it is not healthy. */
-export function isKept({ need }: Traffic): boolean {
+export function isRetained({ need }: TrafficDecision): boolean {
   return need !== undefined;
 }
 
 /**
- * Turns a subscriber's `port` option into the function `offerOf` for `trafficOf`.
+ * Turns a subscriber's `port` option into the function `servicePortOf` for `trafficOf`.
  *
  * @param port a number for all members, the NAME of a `port.NAME` tag, or ""
  *   for the `port` tag
  */
-export function offerAt(port: string): (member: ViewMember) => Offer {
+export function servicePortAt(
+  port: string,
+): (member: ViewMember) => ServicePort {
   if (port === "") {
     return ({ service }) => ({ service: "", port: service.port });
   }
@@ -300,7 +307,9 @@ export function offerAt(port: string): (member: ViewMember) => Offer {
  *
  * @returns an entry for each member, in the same order
  */
-export function trafficByRole(members: readonly ViewMember[]): Traffic[] {
+export function trafficByRole(
+  members: readonly ViewMember[],
+): TrafficDecision[] {
   const roles = members.map(roleOfMember);
   const lists = Map.groupBy(members, (_, i) => roles[i] as string);
   const whole = lists.delete("") ? trafficOf(members) : [];
@@ -309,9 +318,9 @@ export function trafficByRole(members: readonly ViewMember[]): Traffic[] {
   const entries = new Map(
     [...lists].map((
       [role, list],
-    ) => [role, trafficOf(list, offerAt("")).values()]),
+    ) => [role, trafficOf(list, servicePortAt("")).values()]),
   );
   return roles.map((role, i) =>
-    (entries.get(role)?.next().value ?? whole[i]) as Traffic
+    (entries.get(role)?.next().value ?? whole[i]) as TrafficDecision
   );
 }

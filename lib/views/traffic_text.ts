@@ -10,10 +10,10 @@ import { DRAIN_REASON_BYTES_MAX, failedRolloutIn } from "../kit/drain_tags.ts";
 import { cutText, shortText } from "../kit/short_text.ts";
 import { oneLine } from "../kit/visible.ts";
 import { quoteText } from "../kit/quote.ts";
-import { isLeaving, isLost, portStateOf } from "./member.ts";
+import { isAgentDown, isLeaving, portStateOf } from "./member.ts";
 import { timeText } from "./member_json.ts";
 import type { Held, Published, TrafficStatus } from "./published.ts";
-import type { Traffic } from "./traffic.ts";
+import type { TrafficDecision } from "./traffic.ts";
 
 /**
  * Why a member gets no traffic, or gets traffic in spite of a problem. The
@@ -27,7 +27,7 @@ export type WorkCause =
   | "flaps";
 
 /** A cause with the detail for its sentence in `lib/parts/why/words.ts`. */
-export interface TrafficVerdict {
+export interface TrafficExplanation {
   readonly cause: WorkCause;
   readonly isCertain: boolean;
   readonly detail: string;
@@ -56,8 +56,8 @@ export interface FailingCheck {
 
 /** A `TrafficStatus` with human-readable details. */
 export interface DescribedTraffic
-  extends Omit<TrafficStatus, "returnsMs" | "kept"> {
-  readonly kept?: string | undefined;
+  extends Omit<TrafficStatus, "returnsMs" | "retained"> {
+  readonly retained?: string | undefined;
   /** When the flapping member returns, such as `14:02 UTC`; absent if that is unknown. */
   readonly until?: string | undefined;
   /** Since when it has been drained; absent if the agent does not remember. */
@@ -107,12 +107,12 @@ const MAYBE_HELD =
 export function explainTraffic({ check, traffic }: {
   readonly check: FailingCheck | undefined;
   readonly traffic: DescribedTraffic | undefined;
-}): TrafficVerdict | undefined {
+}): TrafficExplanation | undefined {
   const verdict = (
     cause: WorkCause,
     detail: string,
     isCertain = true,
-  ): TrafficVerdict => ({
+  ): TrafficExplanation => ({
     cause,
     detail,
     isCertain,
@@ -137,8 +137,8 @@ export function explainTraffic({ check, traffic }: {
   const flapping = flappingText(traffic);
   if (check?.isCritical) {
     const text = checkText(check);
-    if (traffic?.kept !== undefined) {
-      return verdict("held", `${text}. Lists keep it ${traffic.kept}`);
+    if (traffic?.retained !== undefined) {
+      return verdict("held", `${text}. Lists keep it ${traffic.retained}`);
     }
     const what = check.service ? ` for ${check.service}` : "";
     const detail = `gets no traffic${what}: ${text}`;
@@ -166,18 +166,18 @@ export function trafficText(traffic: DescribedTraffic): string {
     return "it gets no traffic: it is unreachable, because its machine stopped answering";
   }
   if (!traffic.getsTraffic) return "others give it no traffic";
-  return traffic.kept === undefined
+  return traffic.retained === undefined
     ? "it gets traffic"
-    : `it still gets traffic ${traffic.kept}`;
+    : `it still gets traffic ${traffic.retained}`;
 }
 
 export function trafficReport(
   traffic: DescribedTraffic,
   cause: string,
 ): WorkReport {
-  const { getsTraffic, lists, kept } = traffic;
+  const { getsTraffic, lists, retained } = traffic;
   const isInVerdict = cause === "held" || cause === "replaced" ||
-    kept === undefined && unusedText(traffic) === undefined &&
+    retained === undefined && unusedText(traffic) === undefined &&
       traffic.obstacle !== "unreachable" && cause !== "remembered";
   const listText = lists.length === 1
     ? `plug-in ${lists[0]} has it in its list`
@@ -194,7 +194,7 @@ export function trafficReport(
 }
 
 /** Why an isolated agent retains a failed member. */
-export const ALONE_REASON =
+export const ISOLATED_REASON =
   "because this agent hears no other member, until it hears one";
 
 /**
@@ -203,46 +203,46 @@ export const ALONE_REASON =
  *
  * @param wallMs converts an instant of the monotonic clock to the wall clock
  */
-export function keptReason(
-  traffic: Traffic,
+export function retentionReason(
+  traffic: TrafficDecision,
   wallMs: (nowMs: number) => number,
 ): string {
-  const endMs = keptUntilMs(traffic);
+  const endMs = retainedUntilMs(traffic);
   const isNone = traffic.need !== "tooFewHealthy";
   const need = isNone ? "no server is healthy" : "too few servers are healthy";
   const end = endMs !== undefined
     ? `${timeText(wallMs(endMs)).slice(11, 19)} UTC at the latest`
-    : isNone && !hasGradeBesideHealthy(traffic)
+    : isNone && !keepsTierIfAnyRecovers(traffic)
     ? "one is healthy"
     : "enough are healthy";
   return `because ${need} (${stateText(traffic)}), until ${end}`;
 }
 
 /** Whether a retained server would stay in its tier if another server became healthy now. */
-function hasGradeBesideHealthy({ member, grade }: Traffic): boolean {
+function keepsTierIfAnyRecovers({ member, tier }: TrafficDecision): boolean {
   const real = member.real ?? member;
-  return grade !== undefined && !isLeaving(real) && !real.stop?.isOverdue;
+  return tier !== undefined && !isLeaving(real) && !real.outage?.isExpired;
 }
 
 /** When the retention of a server times out; `undefined` if it has no time limit. */
-export function keptUntilMs(
-  { member, need, obstacle }: Traffic,
+export function retainedUntilMs(
+  { member, need, obstacle }: TrafficDecision,
 ): number | undefined {
   const real = member.real ?? member;
   const hasEnd = need === "tooFewHealthy"
     ? obstacle !== "flapping"
     : need === "lastServer" && isLeaving(real);
-  return hasEnd && real.stop
-    ? real.stop.atMs + real.stop.rules.viewHoldMs
+  return hasEnd && real.outage
+    ? real.outage.atMs + real.outage.rules.viewHoldMs
     : undefined;
 }
 
-function stateText({ member, need, obstacle, port }: Traffic): string {
+function stateText({ member, need, obstacle, port }: TrafficDecision): string {
   if (obstacle === "flapping") return "flapping";
   const real = member.real ?? member;
   const state = isLeaving(real)
     ? "agent left"
-    : isLost(real)
+    : isAgentDown(real)
     ? "agent lost"
     : "check critical";
   if (need === "lastServer") return `${state}, stopped last`;
@@ -255,17 +255,20 @@ function stateText({ member, need, obstacle, port }: Traffic): string {
  * Names the retained servers with their reasons: `keeps "a", "b" because ...`. Servers in the same
  * state share the reason of the server that is retained longest.
  */
-export function keptText(
-  kept: readonly Traffic[],
+export function retainedText(
+  retained: readonly TrafficDecision[],
   wallMs: (nowMs: number) => number,
 ): string {
-  const groups = Map.groupBy(kept, (each) => `${each.need} ${stateText(each)}`);
+  const groups = Map.groupBy(
+    retained,
+    (each) => `${each.need} ${stateText(each)}`,
+  );
   return [...groups.values()].map((group) => {
     const last = group.reduce((a, b) =>
-      (keptUntilMs(b) ?? 0) > (keptUntilMs(a) ?? 0) ? b : a
+      (retainedUntilMs(b) ?? 0) > (retainedUntilMs(a) ?? 0) ? b : a
     );
     const names = group.map(({ member }) => member.name);
-    return `keeps ${namesText(names)} ${keptReason(last, wallMs)}`;
+    return `keeps ${namesText(names)} ${retentionReason(last, wallMs)}`;
   }).sort().join("; ");
 }
 
@@ -275,20 +278,23 @@ export function keptText(
  * @param held at least one server
  */
 export function shrinkHoldOf(
-  held: readonly Traffic[],
+  held: readonly TrafficDecision[],
   wallMs: (nowMs: number) => number,
 ): Held {
-  const stops = held.flatMap(({ member }) => member.stop ?? []);
-  const lastMs = stops.reduce((ms, { atMs }) => Math.max(ms, atMs), -Infinity);
-  const holdMs = stops[0]?.rules.viewHoldMs ?? 0;
+  const outages = held.flatMap(({ member }) => member.outage ?? []);
+  const lastMs = outages.reduce(
+    (ms, { atMs }) => Math.max(ms, atMs),
+    -Infinity,
+  );
+  const holdMs = outages[0]?.rules.viewHoldMs ?? 0;
   const hasEnd = held.every((each) =>
-    keptUntilMs(each) !== undefined || !isLost(each.member)
+    retainedUntilMs(each) !== undefined || !isAgentDown(each.member)
   );
   return {
     by: "shrink",
     sinceMs: wallMs(lastMs),
     untilMs: hasEnd ? wallMs(lastMs + holdMs) : undefined,
-    text: keptText(held, wallMs),
+    text: retainedText(held, wallMs),
   };
 }
 
@@ -311,12 +317,14 @@ export const FORCE_LEAVE_ADVICE =
  * @returns `undefined` if all servers of the view are healthy
  */
 export function lastingProblemOf(
-  { held, keptText }: Published,
+  { held, retainedText }: Published,
 ): string | undefined {
   if (held?.by === "cold") {
     return `still shows no members, and its readers keep what they have: ${held.text}. \`serf doctor\` looks for the cause`;
   }
-  return keptText === "" ? undefined : `${keptText}. ${FORCE_LEAVE_ADVICE}`;
+  return retainedText === ""
+    ? undefined
+    : `${retainedText}. ${FORCE_LEAVE_ADVICE}`;
 }
 
 function unusedText(
@@ -339,10 +347,10 @@ export function checkText(
   { name, isCritical, output, since, heldUntil }: FailingCheck,
 ): string {
   if (heldUntil !== undefined) {
-    const [as, kept] = isCritical
+    const [as, retained] = isCritical
       ? ["failed", "failing"]
       : ["a warning", "warning"];
-    return `its check ${name}, which passes now, counts as ${as} until ${heldUntil}, because it kept ${kept}`;
+    return `its check ${name}, which passes now, counts as ${as} until ${heldUntil}, because it kept ${retained}`;
   }
   const firstLine = cutText(output.split("\n")[0] ?? "", OUTPUT_CHARS);
   return `its check ${name} has ${isCritical ? "failed" : "warned"}` +

@@ -8,7 +8,7 @@
 export const PORT_LINGER_MS = 30_000;
 
 export class UsedPorts {
-  readonly #uses = new Map<string, { readers: number; untilMs: number }>();
+  readonly #uses = new Map<string, { subscribers: number; untilMs: number }>();
 
   constructor(readonly lingerMs: number = PORT_LINGER_MS) {}
 
@@ -20,7 +20,8 @@ export class UsedPorts {
   /** When the next unused port expires; `Infinity` if every port has a subscriber. */
   get nextMs(): number {
     return this.#uses.values().reduce(
-      (ms, { readers, untilMs }) => readers > 0 ? ms : Math.min(ms, untilMs),
+      (ms, { subscribers, untilMs }) =>
+        subscribers > 0 ? ms : Math.min(ms, untilMs),
       Infinity,
     );
   }
@@ -29,8 +30,8 @@ export class UsedPorts {
   add(ports: readonly string[]): boolean {
     const { size } = this.#uses;
     for (const port of ports) {
-      const readers = (this.#uses.get(port)?.readers ?? 0) + 1;
-      this.#uses.set(port, { readers, untilMs: Infinity });
+      const subscribers = (this.#uses.get(port)?.subscribers ?? 0) + 1;
+      this.#uses.set(port, { subscribers, untilMs: Infinity });
     }
     return this.#uses.size > size;
   }
@@ -38,16 +39,16 @@ export class UsedPorts {
   /** Removes a subscriber that was added with these ports. */
   remove(ports: readonly string[], nowMs: number): void {
     for (const port of ports) {
-      const readers = (this.#uses.get(port)?.readers ?? 1) - 1;
-      this.#uses.set(port, { readers, untilMs: nowMs + this.lingerMs });
+      const subscribers = (this.#uses.get(port)?.subscribers ?? 1) - 1;
+      this.#uses.set(port, { subscribers, untilMs: nowMs + this.lingerMs });
     }
   }
 
   /** Drops the unused ports whose linger time has passed, and returns whether there were any. */
   expire(nowMs: number): boolean {
     const { size } = this.#uses;
-    for (const [port, { readers, untilMs }] of this.#uses) {
-      if (readers === 0 && untilMs <= nowMs) this.#uses.delete(port);
+    for (const [port, { subscribers, untilMs }] of this.#uses) {
+      if (subscribers === 0 && untilMs <= nowMs) this.#uses.delete(port);
     }
     return this.#uses.size < size;
   }

@@ -23,12 +23,12 @@ import { newRunId, seededRandom } from "../net/entropy.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import type { SerfView } from "../serf/engine.ts";
 import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
-import { DIAL_TIMEOUT_MS } from "./dial_port.ts";
-import type { Dial, Replies } from "./dials.ts";
+import { PORT_PROBE_TIMEOUT_MS } from "./dial_port.ts";
+import type { PortProbe, PortReplies } from "./dials.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
 import { type ViewMember, viewMember } from "./member.ts";
 import { VIEW_METRICS } from "./metrics.ts";
-import { type PastEvent, replayPast } from "./past.ts";
+import { type PastEvent, replayEvents } from "./past.ts";
 import {
   compileSelection,
   needsCompiler,
@@ -39,12 +39,12 @@ import {
 import type {
   Held,
   LiveView,
-  OpenOptions,
+  OpenViewOptions,
   Published,
   ViewSource,
 } from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
-import { ServersMemory } from "./servers_memory.ts";
+import { ServerStore } from "./servers_memory.ts";
 import type { StableList } from "./stable_list.ts";
 import { lastingProblemOf, namesText } from "./traffic_text.ts";
 import { UsedPorts } from "./used_ports.ts";
@@ -116,7 +116,7 @@ export interface ViewDriverOptions {
   /** Whether the node may be in the middle of a large push/pull. */
   isMerging?(): boolean;
   /** Runs a port probe. It never rejects. */
-  dial(dial: Dial, closed: AbortSignal): Promise<Replies>;
+  probe(probe: PortProbe, closed: AbortSignal): Promise<PortReplies>;
   /**
    * The file that keeps the servers across a restart; absent if the agent has
    * no snapshot.
@@ -134,7 +134,7 @@ type Listener = Parameters<LiveView["subscribe"]>[0];
 interface SharedView {
   readonly label: string;
   readonly list: StableList;
-  readonly readers: Set<Set<Listener>>;
+  readonly subscribers: Set<Set<Listener>>;
   readonly ports: UsedPorts;
   notified: Published;
   /**
@@ -147,7 +147,7 @@ interface SharedView {
 export class ViewDriver implements ViewSource {
   readonly #options: ViewDriverOptions;
   readonly #engine: ViewEngine;
-  readonly #memory: ServersMemory | undefined;
+  readonly #store: ServerStore | undefined;
   /** The views by the key of their selection, the most recently opened last. */
   readonly #views = new Map<string, SharedView>();
   readonly #openedLines = new Budget(LOG_RATE);
@@ -178,7 +178,7 @@ export class ViewDriver implements ViewSource {
   #isRestored = false;
   readonly #closed = new AbortController();
   /** The probes that have ended since the last refresh. */
-  #dialed: (readonly [Dial, Replies])[] = [];
+  #finishedProbes: (readonly [PortProbe, PortReplies])[] = [];
 
   constructor(options: ViewDriverOptions) {
     this.#options = options;
@@ -190,9 +190,9 @@ export class ViewDriver implements ViewSource {
       isPruned: (name) => options.engine.isPruned(name),
     });
     const { serversPath: path, log } = options;
-    this.#memory = path === undefined ? undefined : new ServersMemory({
+    this.#store = path === undefined ? undefined : new ServerStore({
       path,
-      members: () => this.#engine.census.all(),
+      members: () => this.#engine.memberStates.all(),
       rules: options.rules,
       wallMs: this.#wallMs,
       warn: (text) => log("WARN", `agent: ${text}`),
@@ -201,21 +201,21 @@ export class ViewDriver implements ViewSource {
 
   /** See `MemberStates.forgotten`. */
   get forgotten(): ReadonlyMap<string, ViewMember> {
-    return this.#engine.census.forgotten;
+    return this.#engine.memberStates.forgotten;
   }
 
   async close(): Promise<void> {
     this.#closed.abort();
     this.#wakeUp.set();
     this.#views.clear();
-    await this.#memory?.close();
+    await this.#store?.close();
   }
 
   /** Evicts a member that an operator has removed. It need not be in the node's member table. */
-  giveUp(name: string): void {
+  evict(name: string): void {
     if (this.#closed.signal.aborted || this.#refreshedMs === -Infinity) return;
     this.#refresh();
-    this.#engine.giveUp([name], monotonicMs());
+    this.#engine.evict([name], monotonicMs());
     this.#publish();
   }
 
@@ -239,7 +239,7 @@ export class ViewDriver implements ViewSource {
 
   async open(
     selection: Selection,
-    { takesAnyStatus = false, ports = [""] }: OpenOptions = {},
+    { takesAnyStatus = false, ports = [""] }: OpenViewOptions = {},
   ): Promise<LiveView> {
     const compile = needsCompiler(selection)
       ? (await import("../kit/re2.ts")).compileExpression
@@ -263,16 +263,16 @@ export class ViewDriver implements ViewSource {
       view = {
         label: labelOf(selection),
         list,
-        readers: new Set(),
+        subscribers: new Set(),
         ports: new UsedPorts(this.#options.portLingerMs),
         notified,
         remindMs: Infinity,
       };
       const isLogged = this.#openedLines.take(1, nowMs);
       this.#noteHold(view, undefined, isLogged);
-      this.#memory?.saveSoon();
+      this.#store?.saveSoon();
     }
-    const reader = this.#readerOf(view, ports);
+    const subscriber = this.#subscriberOf(view, ports);
     const hasNewPorts = view.ports.add(ports);
     if (isNew || hasNewPorts) {
       this.#engine.usePorts(view.list, view.ports.all, monotonicMs());
@@ -280,18 +280,19 @@ export class ViewDriver implements ViewSource {
     this.#views.set(key, view);
     this.#closeIdle();
     this.#publish();
-    if (hasNewPorts) await this.#firstDials(view);
-    return reader;
+    if (hasNewPorts) await this.#awaitFirstProbes(view);
+    return subscriber;
   }
 
   /**
    * Waits for the probes that a new subscriber has started. Otherwise a subscriber that reads only
    * once would get servers that have been dead for minutes.
    */
-  async #firstDials({ list }: SharedView): Promise<void> {
-    const hasWaited = this.#engine.isAnyUntried;
-    const endMs = monotonicMs() + DIAL_TIMEOUT_MS + 2 * REFRESH_INTERVAL_MS;
-    while (this.#engine.isAnyUntried && monotonicMs() < endMs) {
+  async #awaitFirstProbes({ list }: SharedView): Promise<void> {
+    const hasWaited = this.#engine.isAnyUnprobed;
+    const endMs = monotonicMs() + PORT_PROBE_TIMEOUT_MS +
+      2 * REFRESH_INTERVAL_MS;
+    while (this.#engine.isAnyUnprobed && monotonicMs() < endMs) {
       if (!await pause(4 * GATHER_MS, this.#closed.signal)) return;
     }
     // Results that are not urgent would otherwise come too late for this subscriber.
@@ -307,8 +308,8 @@ export class ViewDriver implements ViewSource {
     const { startedMs, rules } = this.#options;
     // After that time, the members of the previous run have either returned or
     // are gone permanently.
-    if (this.#memory && monotonicMs() < startedMs + rules.viewHoldMs) {
-      this.#engine.restore(await this.#memory.read(startedMs));
+    if (this.#store && monotonicMs() < startedMs + rules.viewHoldMs) {
+      this.#engine.restore(await this.#store.read(startedMs));
     }
     this.#isRestored = true;
     let count = 0;
@@ -321,9 +322,9 @@ export class ViewDriver implements ViewSource {
     await yieldToSockets();
   }
 
-  #readerOf(view: SharedView, ports: readonly string[]): LiveView {
+  #subscriberOf(view: SharedView, ports: readonly string[]): LiveView {
     const own = new Set<Listener>();
-    view.readers.add(own);
+    view.subscribers.add(own);
     return {
       get published() {
         return view.list.published;
@@ -348,10 +349,10 @@ export class ViewDriver implements ViewSource {
         }
         this.#publish();
       },
-      trafficStatusOf: (name, reader) =>
-        view.list.trafficStatusOf(name, monotonicMs(), reader),
+      trafficStatusOf: (name, subscriber) =>
+        view.list.trafficStatusOf(name, monotonicMs(), subscriber),
       close: () => {
-        if (!view.readers.delete(own)) return;
+        if (!view.subscribers.delete(own)) return;
         view.ports.remove(ports, monotonicMs());
         this.#arm();
       },
@@ -363,9 +364,9 @@ export class ViewDriver implements ViewSource {
    * have no subscribers.
    */
   #closeIdle(): void {
-    for (const [key, { readers, list }] of this.#views) {
+    for (const [key, { subscribers, list }] of this.#views) {
       if (this.#views.size <= VIEWS_MAX) return;
-      if (readers.size > 0) continue;
+      if (subscribers.size > 0) continue;
       this.#views.delete(key);
       this.#engine.close(list, monotonicMs());
     }
@@ -422,7 +423,7 @@ export class ViewDriver implements ViewSource {
       if (this.#refreshedMs === -Infinity) {
         // The agent may be isolated now, but that must not apply to the replayed failures.
         this.#engine.handleSilence(false, nowMs);
-        replayPast(this.#engine, changes, this.#pastEvents(nowMs));
+        replayEvents(this.#engine, changes, this.#pastEvents(nowMs));
       }
       this.#refreshedMs = nowMs;
       const flappers = this.#engine.handleMembers(changes, nowMs);
@@ -430,8 +431,8 @@ export class ViewDriver implements ViewSource {
         this.#options.log("WARN", `agent: ${quoteText(name)} ${flapping}`);
       }
     }
-    if (this.#dialed.length > 0) {
-      this.#engine.handleDials(this.#dialed.splice(0), nowMs);
+    if (this.#finishedProbes.length > 0) {
+      this.#engine.handleProbeResults(this.#finishedProbes.splice(0), nowMs);
       this.#refreshedMs = nowMs;
     }
     if (this.#options.isMerging?.()) this.#engine.postpone(nowMs);
@@ -439,17 +440,17 @@ export class ViewDriver implements ViewSource {
     for (const { list, ports } of this.#views.values()) {
       if (ports.expire(nowMs)) this.#engine.usePorts(list, ports.all, nowMs);
     }
-    for (const dial of this.#engine.takeDials(nowMs)) {
-      this.#dial(dial).catch(reportError);
+    for (const probe of this.#engine.takeProbes(nowMs)) {
+      this.#probe(probe).catch(reportError);
     }
     this.#publish();
   }
 
-  async #dial(dial: Dial): Promise<void> {
+  async #probe(probe: PortProbe): Promise<void> {
     const { signal } = this.#closed;
     if (signal.aborted) return;
-    const replies = await this.#options.dial(dial, signal);
-    if (this.#dialed.push([dial, replies]) === 1) this.#arm();
+    const replies = await this.#options.probe(probe, signal);
+    if (this.#finishedProbes.push([probe, replies]) === 1) this.#arm();
   }
 
   /**
@@ -487,13 +488,13 @@ export class ViewDriver implements ViewSource {
   #publish(): void {
     const { open, held, changes } = this.#options.metrics.of(VIEW_METRICS);
     for (const view of this.#views.values()) {
-      const { list: { published }, readers, notified } = view;
+      const { list: { published }, subscribers, notified } = view;
       if (published === notified) continue;
       changes.add();
-      this.#memory?.saveSoon();
+      this.#store?.saveSoon();
       view.notified = published;
       this.#noteHold(view, notified.held, true);
-      for (const call of [...readers].flatMap((each) => [...each])) {
+      for (const call of [...subscribers].flatMap((each) => [...each])) {
         try {
           call(published);
         } catch (error) {
@@ -511,7 +512,7 @@ export class ViewDriver implements ViewSource {
   }
 
   #noteHold(
-    { label, notified: { held, keptText } }: SharedView,
+    { label, notified: { held, retainedText } }: SharedView,
     before: Held | undefined,
     isLogged: boolean,
   ): void {
@@ -524,7 +525,7 @@ export class ViewDriver implements ViewSource {
     if (!isLogged) return;
     const name = `agent: View of ${label}`;
     if (held === undefined) {
-      log("INFO", `${name} ${keptText || "shows the members as they are"}`);
+      log("INFO", `${name} ${retainedText || "shows the members as they are"}`);
     } else if (isHolding) {
       log("WARN", `${name} ${held.text}`);
     } else {
@@ -538,7 +539,7 @@ export class ViewDriver implements ViewSource {
    */
   #remind(view: SharedView): void {
     const nowMs = monotonicMs();
-    const text = view.readers.size > 0
+    const text = view.subscribers.size > 0
       ? lastingProblemOf(view.notified)
       : undefined;
     if (text === undefined) view.remindMs = Infinity;
@@ -552,7 +553,7 @@ export class ViewDriver implements ViewSource {
 
   #arm(): void {
     if (this.#closed.signal.aborted) return;
-    const refreshMs = this.#changed.size + this.#dialed.length > 0
+    const refreshMs = this.#changed.size + this.#finishedProbes.length > 0
       ? Math.max(
         this.#refreshedMs + REFRESH_INTERVAL_MS,
         this.#changedMs + GATHER_MS,
@@ -560,9 +561,9 @@ export class ViewDriver implements ViewSource {
       : Infinity;
     const dueMs = Math.min(
       this.#engine.nextDeadlineMs() ?? Infinity,
-      this.#engine.nextDialMs,
+      this.#engine.nextProbeMs,
       // Poll while isolated, because messages can resume without any member changing.
-      this.#engine.hearsNobody ? monotonicMs() + LISTEN_INTERVAL_MS : Infinity,
+      this.#engine.isIsolated ? monotonicMs() + LISTEN_INTERVAL_MS : Infinity,
     );
     const viewsMs = this.#views.values().reduce(
       (ms, { remindMs, ports }) => Math.min(ms, remindMs, ports.nextMs),

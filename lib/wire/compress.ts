@@ -5,7 +5,7 @@
  * Source: memberlist `util.go`, `compressPayload` and `decompressPayload`.
  */
 
-import { atOnce, type Chore } from "../kit/chores.ts";
+import { type IncrementalTask, runToCompletion } from "../kit/chores.ts";
 import { encodeStruct } from "./message_codec.ts";
 import { lzwDecode, lzwEncode } from "./lzw.ts";
 import { MessageType } from "./messages.ts";
@@ -20,14 +20,14 @@ const COMPRESS = struct({ algorithm: ["Algo", u8], buffer: ["Buf", bytes] });
 const OVERHEAD_BYTES_MIN = 1 + 1 + 5 + 1 + 4 + 1;
 
 /** Compresses a message, even if that makes it longer. */
-export function* compress(message: Uint8Array): Chore<Uint8Array> {
+export function* compress(message: Uint8Array): IncrementalTask<Uint8Array> {
   return compressMessage((yield* lzwEncode(message)) as Uint8Array);
 }
 
 /** Compresses a message; returns `undefined` if that does not make it shorter. */
 export function compressIfShorter(message: Uint8Array): Uint8Array | undefined {
   const lengthMax = message.length - OVERHEAD_BYTES_MIN - 1;
-  const buffer = atOnce(lzwEncode(message, lengthMax));
+  const buffer = runToCompletion(lzwEncode(message, lengthMax));
   if (buffer === undefined) return undefined;
   const compressed = compressMessage(buffer);
   return compressed.length < message.length ? compressed : undefined;
@@ -48,7 +48,7 @@ function compressMessage(buffer: Uint8Array): Uint8Array {
 export function* decompress(
   message: Uint8Array,
   lengthMax: number,
-): Chore<Uint8Array> {
+): IncrementalTask<Uint8Array> {
   const { algorithm, buffer } = decode(COMPRESS, message, 1);
   if (algorithm !== LZW) {
     throw new WireError(

@@ -12,7 +12,7 @@
  */
 
 import { release, resized } from "../kit/bytes.ts";
-import type { Chore } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/chores.ts";
 import { transient } from "../kit/small_bytes.ts";
 import { WireError } from "./wire_error.ts";
 
@@ -88,7 +88,7 @@ class CodeWriter {
 export function* lzwEncode(
   input: Uint8Array,
   lengthMax: number = Infinity,
-): Chore<Uint8Array | undefined> {
+): IncrementalTask<Uint8Array | undefined> {
   const output = input.length <= SHORT_BYTES
     ? scratch
     : new Uint8Array(encodedLengthMax(input.length));
@@ -222,7 +222,7 @@ const entryLengths = new Uint16Array(CODE_LIMIT + 1);
 export function* lzwDecode(
   input: Uint8Array,
   lengthMax: number,
-): Chore<Uint8Array> {
+): IncrementalTask<Uint8Array> {
   const codes = new CodeReader(input);
   let output = transient.take(Math.min(lengthMax, 4 * input.length + 64));
   let length = 0;

@@ -12,7 +12,7 @@
  */
 
 import { EMPTY_BYTES, unshared, utf8Bytes } from "../kit/bytes.ts";
-import { atOnce } from "../kit/chores.ts";
+import { runToCompletion } from "../kit/chores.ts";
 import { transient } from "../kit/small_bytes.ts";
 import {
   addClusterMark,
@@ -278,7 +278,7 @@ class PacketContents {
     const lengthMax = Math.min(PACKET_BYTES_MAX, this.#bytesLeft);
     // After a failure, we don't know how much was decompressed.
     this.#bytesLeft -= lengthMax;
-    const inner = atOnce(decompress(message, lengthMax));
+    const inner = runToCompletion(decompress(message, lengthMax));
     this.#bytesLeft += lengthMax - inner.length;
     return inner;
   }

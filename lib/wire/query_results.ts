@@ -42,11 +42,11 @@ export const RESULT_OUTPUT_BYTES_MAX = 65_536;
 /** The same for standard error. */
 export const RESULT_STDERR_BYTES_MAX = 8_192;
 /** Bytes of output in one report. With the longest head and a long name, it fits into a packet. */
-export const PIECE_BYTES = 768;
+export const RESULT_CHUNK_BYTES = 768;
 /** Maximum number of chunks in one retransmission request. */
-export const PIECES_AT_ONCE_MAX = 16;
+export const CHUNKS_AT_ONCE_MAX = 16;
 /** Set in the `id` of lease messages, so that no agent mistakes them for ordinary responses. */
-export const CONFIRMATION_ID_BIT = 0x8000_0000;
+export const LEASE_ID_BIT = 0x8000_0000;
 
 export const RESULT_STATES: readonly ResultState[] = [
   "ok",
@@ -116,9 +116,9 @@ const REPORT = struct({
   index: ["Index", u16],
   piece: ["Piece", bytesOrNil],
 }, { head: ["Head", HEAD], isRunning: ["Running", bool] });
-export type Report = Of<typeof REPORT>;
+export type ResultReport = Of<typeof REPORT>;
 
-const REMINDER = struct({
+const RETRANSMISSION_REQUEST = struct({
   /** `ltime` and `id` identify the query that the request is about. */
   ltime: ["LTime", u64],
   id: ["ID", u32],
@@ -132,13 +132,13 @@ const REMINDER = struct({
   /** Whether the query is over, so that the member should report what it has so far. */
   isLast: ["Last", bool],
 });
-export type Reminder = Of<typeof REMINDER>;
+export type RetransmissionRequest = Of<typeof RETRANSMISSION_REQUEST>;
 
 /**
  * A lease request or response. The response repeats the fields of the request, and grants a lease
  * unless the query is over.
  */
-const CONFIRMATION = struct({
+const LEASE_MESSAGE = struct({
   nonce: ["Nonce", u32],
   /** When the request was sent, ms on the clock of the member. */
   sentMs: ["Sent", f64],
@@ -156,7 +156,7 @@ const CONFIRMATION = struct({
     }),
   ],
 });
-export type Confirmation = Of<typeof CONFIRMATION>;
+export type LeaseMessage = Of<typeof LEASE_MESSAGE>;
 
 /** The result of one member, as the engine emits it and the RPC port sends it. */
 const RESULT = struct({
@@ -191,32 +191,40 @@ export function bareResult(state: ResultState, error: string): WholeResult {
 /** The first byte of each of these payloads. */
 const VERSION = 1;
 
-export function encodeReport(report: Report): Uint8Array {
+export function encodeReport(report: ResultReport): Uint8Array {
   return encodeStruct(VERSION, REPORT, report);
 }
 
 /** @throws {WireError} if the bytes are not a valid report */
-export function decodeReport(bytes: Uint8Array): Report {
+export function decodeReport(bytes: Uint8Array): ResultReport {
   return decodeStruct(REPORT, bytes, "Failed to decode report of a result");
 }
 
-export function encodeReminder(reminder: Reminder): Uint8Array {
-  return encodeStruct(VERSION, REMINDER, reminder);
+export function encodeRetransmissionRequest(
+  request: RetransmissionRequest,
+): Uint8Array {
+  return encodeStruct(VERSION, RETRANSMISSION_REQUEST, request);
 }
 
 /** @throws {WireError} if the bytes are not a valid retransmission request */
-export function decodeReminder(bytes: Uint8Array): Reminder {
-  return decodeStruct(REMINDER, bytes, "Failed to decode reminder of a query");
+export function decodeRetransmissionRequest(
+  bytes: Uint8Array,
+): RetransmissionRequest {
+  return decodeStruct(
+    RETRANSMISSION_REQUEST,
+    bytes,
+    "Failed to decode reminder of a query",
+  );
 }
 
-export function encodeConfirmation(confirmation: Confirmation): Uint8Array {
-  return encodeStruct(VERSION, CONFIRMATION, confirmation);
+export function encodeLeaseMessage(message: LeaseMessage): Uint8Array {
+  return encodeStruct(VERSION, LEASE_MESSAGE, message);
 }
 
 /** @throws {WireError} if the bytes are not a valid lease request or response */
-export function decodeConfirmation(bytes: Uint8Array): Confirmation {
+export function decodeLeaseMessage(bytes: Uint8Array): LeaseMessage {
   const context = "Failed to decode confirmation of a query";
-  return decodeStruct(CONFIRMATION, bytes, context);
+  return decodeStruct(LEASE_MESSAGE, bytes, context);
 }
 
 export function encodeResult(result: WholeResult): Uint8Array {

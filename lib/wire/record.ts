@@ -23,7 +23,7 @@
  */
 
 import { EMPTY_BYTES, utf8Text } from "../kit/bytes.ts";
-import { atOnce, type Chore } from "../kit/chores.ts";
+import { type IncrementalTask, runToCompletion } from "../kit/chores.ts";
 import { jsonMap } from "../kit/json_writer.ts";
 import {
   boolAt,
@@ -289,7 +289,7 @@ export function map<T>(
         value.write(writer, each);
       }
     },
-    read: (...at) => atOnce(readMap(key, value, ...at)),
+    read: (...at) => runToCompletion(readMap(key, value, ...at)),
   };
 }
 
@@ -300,7 +300,7 @@ export function* readMap<T>(
   bytes: Uint8Array,
   offset: number,
   name: string,
-): Chore<ReadonlyMap<string, T>> {
+): IncrementalTask<ReadonlyMap<string, T>> {
   const kind = kindAt(bytes, offset);
   const map = jsonMap<T>();
   if (kind === "nil") return map;

@@ -14,7 +14,7 @@
  * Source: serf `messages.go`, `internal_query.go` and `delegate.go`.
  */
 
-import type { Chore } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/chores.ts";
 import {
   decodeStruct,
   encodeStruct,
@@ -292,7 +292,9 @@ export function encodePushPull(state: SerfPushPull): Uint8Array {
   return encodeStruct(SerfMessageType.pushPull, PUSH_PULL, state);
 }
 
-export function* decodePushPull(bytes: Uint8Array): Chore<SerfPushPull> {
+export function* decodePushPull(
+  bytes: Uint8Array,
+): IncrementalTask<SerfPushPull> {
   if (bytes.length === 0) {
     throw new WireError("empty", "Remote state is zero bytes");
   }
@@ -452,10 +454,10 @@ const EVENT_DIGEST = struct({
   count: ["Count", u16],
   hash: ["Hash", u32],
 });
-export type EventDigest = Of<typeof EVENT_DIGEST>;
+export type EventDigestMessage = Of<typeof EVENT_DIGEST>;
 
 /** Encodes what follows the coordinate in an ack. HashiCorp's agents ignore it. */
-export function encodeEventDigest(digest: EventDigest): Uint8Array {
+export function encodeEventDigest(digest: EventDigestMessage): Uint8Array {
   return writer.begin().array(3)
     .uint64(digest.from).uint(digest.count).uint(digest.hash)
     .finish();
@@ -464,7 +466,7 @@ export function encodeEventDigest(digest: EventDigest): Uint8Array {
 /** Decodes what follows the coordinate in an ack; `undefined` if nothing does. */
 export function decodeEventDigest(
   payload: Uint8Array,
-): EventDigest | undefined {
+): EventDigestMessage | undefined {
   if (payload[0] !== PING_VERSION) return undefined;
   const start = endOfValue(payload, 1);
   return start === payload.length

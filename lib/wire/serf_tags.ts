@@ -28,7 +28,7 @@ const TAGS_MAGIC = 0xff;
 const TAGS_PROTOCOL = 3;
 const ROLE = "role";
 /** Last byte of the meta with ring forwarding. It occurs neither in UTF-8 nor in msgpack. */
-const ECHO_MARK = 0xc1;
+const RING_FORWARDING_MARK = 0xc1;
 /** Follows the map, before that byte, if the node marks its packets (`cluster_mark.ts`). */
 const MARKS_PACKETS = [0xc1, 0x6e] as const;
 
@@ -104,14 +104,17 @@ function readTags(meta: Uint8Array, tags: Map<string, string>): void {
 }
 
 /** Appends the mark that announces ring forwarding, if the meta has room for it. */
-export function markEcho(meta: Uint8Array, bytesMax: number): Uint8Array {
+export function announceRingForwarding(
+  meta: Uint8Array,
+  bytesMax: number,
+): Uint8Array {
   const hasRoom = meta[0] === TAGS_MAGIC && meta.length < bytesMax;
-  return hasRoom ? Uint8Array.of(...meta, ECHO_MARK) : meta;
+  return hasRoom ? Uint8Array.of(...meta, RING_FORWARDING_MARK) : meta;
 }
 
 /** Whether the node with this meta forwards new broadcasts to its neighbours on the hash ring. */
-export function echoes(meta: Uint8Array): boolean {
-  return meta[0] === TAGS_MAGIC && meta.at(-1) === ECHO_MARK;
+export function hasRingForwarding(meta: Uint8Array): boolean {
+  return meta[0] === TAGS_MAGIC && meta.at(-1) === RING_FORWARDING_MARK;
 }
 
 /**
@@ -126,7 +129,8 @@ export function announceMarks(meta: Uint8Array, bytesMax: number): Uint8Array {
 
 /** Whether the node with that meta marks its packets with the name of its cluster. */
 export function marksPackets(meta: Uint8Array): boolean {
-  const start = meta.length - MARKS_PACKETS.length - Number(echoes(meta));
+  const start = meta.length - MARKS_PACKETS.length -
+    Number(hasRingForwarding(meta));
   return meta[0] === TAGS_MAGIC &&
     MARKS_PACKETS.every((byte, i) => meta[start + i] === byte);
 }

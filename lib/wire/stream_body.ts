@@ -12,7 +12,7 @@
  */
 
 import { concatBytes } from "../kit/bytes.ts";
-import { atOnce, type Chore } from "../kit/chores.ts";
+import { type IncrementalTask, runToCompletion } from "../kit/chores.ts";
 import { encodeStruct } from "./message_codec.ts";
 import {
   ACK,
@@ -68,7 +68,7 @@ export function encodeStreamMessage(message: StreamMessage): Uint8Array {
       return concatBytes([encodeStruct(MessageType.user, USER, header), body]);
     }
     case "pushPull":
-      return atOnce(encodePushPull(message));
+      return runToCompletion(encodePushPull(message));
   }
 }
 
@@ -81,7 +81,7 @@ export function encodeStreamMessage(message: StreamMessage): Uint8Array {
 export function* encodePushPull(
   { join, states, userState }: PushPull,
   latest = (state: NodeState): NodeState => state,
-): Chore<Uint8Array> {
+): IncrementalTask<Uint8Array> {
   const writer = new MsgpackWriter().begin().byte(MessageType.pushPull);
   const userStateBytes = userState.length;
   PUSH_PULL.write(writer, { join, nodes: states.length, userStateBytes });
@@ -157,7 +157,9 @@ export class BodyScanner {
  * @param body found complete by a `BodyScanner`
  * @throws {WireError}
  */
-export function* decodeStreamBody(body: Uint8Array): Chore<StreamMessage> {
+export function* decodeStreamBody(
+  body: Uint8Array,
+): IncrementalTask<StreamMessage> {
   const type = body[0];
   switch (type) {
     case MessageType.ping:
@@ -199,7 +201,7 @@ function checkSize(what: string, size: number, max: number): void {
   throw new WireError("oversized", `${what} (${size}) exceeds limit`);
 }
 
-function* decodePushPull(body: Uint8Array): Chore<PushPull> {
+function* decodePushPull(body: Uint8Array): IncrementalTask<PushPull> {
   const { join, nodes, userStateBytes } = decodePushPullHeader(body);
   const states: NodeState[] = [];
   let offset = endAt(body, 1);

@@ -26,7 +26,7 @@
 
 import { assert } from "../kit/assert.ts";
 import { concatBytes, EMPTY_BYTES, unshared, utf8Bytes } from "../kit/bytes.ts";
-import type { Chore } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/chores.ts";
 import {
   type CodecConfig,
   encryptionVersion,
@@ -85,7 +85,7 @@ export function* sealStream(
   config: CodecConfig,
   role: StreamRole,
   key?: Uint8Array,
-): Chore<Uint8Array> {
+): IncrementalTask<Uint8Array> {
   const label = utf8Bytes(config.label);
   let bytes = config.compression ? yield* compress(body) : body;
   const keyring = key === PLAINTEXT ? undefined : sealingKeyring(config);
@@ -146,7 +146,7 @@ export class StreamReader {
    * and throws a `WireError` if it is invalid
    * @throws {WireError} if the stream is refused; don't call `add` again
    */
-  add(bytes: Uint8Array): Chore<StreamMessage> | undefined {
+  add(bytes: Uint8Array): IncrementalTask<StreamMessage> | undefined {
     if (this.#phase.kind === "done") return undefined;
     this.#held.add(bytes);
     const message = this.#advance();
@@ -188,7 +188,7 @@ export class StreamReader {
     }
   }
 
-  #advance(): Chore<StreamMessage> | undefined {
+  #advance(): IncrementalTask<StreamMessage> | undefined {
     while (true) {
       const phase = this.#phase;
       switch (phase.kind) {
@@ -259,7 +259,7 @@ export class StreamReader {
     return true;
   }
 
-  #readFrame(): Chore<StreamMessage> | undefined {
+  #readFrame(): IncrementalTask<StreamMessage> | undefined {
     const held = this.#held.bytes;
     if (held.length < FRAME_HEADER_BYTES) return undefined;
     const length = new DataView(held.buffer, held.byteOffset).getUint32(1);
@@ -286,13 +286,15 @@ export class StreamReader {
       : this.#decodeWhole(content);
   }
 
-  #readCompressed(scanner: MsgpackScanner): Chore<StreamMessage> | undefined {
+  #readCompressed(
+    scanner: MsgpackScanner,
+  ): IncrementalTask<StreamMessage> | undefined {
     const held = this.#held.bytes;
     const end = scanner.scan(held, held.length);
     return end === undefined ? undefined : this.#decompress(held.slice(0, end));
   }
 
-  *#decompress(message: Uint8Array): Chore<StreamMessage> {
+  *#decompress(message: Uint8Array): IncrementalTask<StreamMessage> {
     let body: Uint8Array;
     try {
       body = yield* decompress(message, BODY_BYTES_MAX);
@@ -306,14 +308,14 @@ export class StreamReader {
   }
 
   /** Decodes a body that was inside an outer layer, and so must be complete. */
-  *#decodeWhole(body: Uint8Array): Chore<StreamMessage> {
+  *#decodeWhole(body: Uint8Array): IncrementalTask<StreamMessage> {
     const scanner = new BodyScanner();
     const end = this.#scan(body, scanner);
     if (end === undefined) throw this.#truncated(body, scanner);
     return yield* this.#decode(body.subarray(0, end));
   }
 
-  #readBody(scanner: BodyScanner): Chore<StreamMessage> | undefined {
+  #readBody(scanner: BodyScanner): IncrementalTask<StreamMessage> | undefined {
     const held = this.#held.bytes;
     const end = this.#scan(held, scanner);
     if (end !== undefined) return this.#decode(held.slice(0, end));
@@ -336,7 +338,7 @@ export class StreamReader {
     }
   }
 
-  *#decode(body: Uint8Array): Chore<StreamMessage> {
+  *#decode(body: Uint8Array): IncrementalTask<StreamMessage> {
     try {
       return yield* decodeStreamBody(body);
     } catch (cause) {

@@ -4,10 +4,10 @@ import {
   shownMetricName,
   shownStats,
 } from "../../lib/access/command_line.ts";
-import { ALL_RIGHTS, type Rights } from "../../lib/access/rights.ts";
+import { ALL_PERMISSIONS, type Permissions } from "../../lib/access/rights.ts";
 import { OPERATOR, TestAgent } from "../agent/test_agent.ts";
 
-const READER: Rights = { allows: (scope) => scope === "read" };
+const READER: Permissions = { allows: (scope) => scope === "read" };
 
 Deno.test("only 'admin' shows the arguments of command lines", () => {
   const cases: [commandLine: string, shown: string][] = [
@@ -24,13 +24,13 @@ Deno.test("only 'admin' shows the arguments of command lines", () => {
       ["agent", new Map([["name", "n1"]])],
       ["event_handlers", new Map([["user:deploy", commandLine]])],
     ]);
-    assert.deepEqual(shownStats(stats, ALL_RIGHTS), stats);
+    assert.deepEqual(shownStats(stats, ALL_PERMISSIONS), stats);
     assert.deepEqual(
       shownStats(stats, READER),
       new Map(stats).set("event_handlers", new Map([["user:deploy", shown]])),
     );
     const metric = `agent.invoke.${commandLine}`;
-    assert.equal(shownMetricName(metric, ALL_RIGHTS), metric);
+    assert.equal(shownMetricName(metric, ALL_PERMISSIONS), metric);
     assert.equal(shownMetricName(metric, READER), `agent.invoke.${shown}`);
     assert.equal(
       shownCommandSeed(`exec:${commandLine}`, READER),
@@ -45,13 +45,13 @@ Deno.test("serf doctor shows the arguments of seeds only to 'admin'", async () =
   await using a = await TestAgent.start("a", {
     retryJoin: ["exec:printf notify/k3y; exit 1"],
   });
-  const seenWith = async (rights: Rights) => {
+  const seenWith = async (rights: Permissions) => {
     const asker = { ...OPERATOR, rights };
     const seeds = await a.agent.answers.seeds(undefined, asker);
     const report = await a.agent.answers.doctor({ all: false }, asker);
     return JSON.stringify([seeds, report]).match(/exec:[^\s"']*|k3y/g);
   };
-  assert.ok((await seenWith(ALL_RIGHTS))?.includes("k3y"));
+  assert.ok((await seenWith(ALL_PERMISSIONS))?.includes("k3y"));
   const seen = await seenWith(READER);
   assert.ok(seen && seen.length > 1);
   assert.ok(!seen.includes("k3y"));

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import {
   ANONYMOUS,
   digestOf,
-  TokenBook,
   type TokenEntry,
+  TokenRegistry,
 } from "../../lib/access/token_book.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import { decodeBody, scopesOf } from "../../lib/control/request.ts";
@@ -67,7 +67,7 @@ function entry(name: string, given: Partial<TokenEntry> = {}): TokenEntry {
 
 class Client {
   readonly clock = { nowMs: 1_000 };
-  readonly book = new TokenBook(() => this.clock.nowMs);
+  readonly book = new TokenRegistry(() => this.clock.nowMs);
   readonly session: ServerSession;
   wrong = 0;
 
@@ -76,7 +76,7 @@ class Client {
     this.session = shaken({
       known: { authKey, tokens: this.book },
       commands: COMMANDS,
-      limits: { ...RPC_LIMITS, strangerRequestsMax: Infinity },
+      limits: { ...RPC_LIMITS, unauthenticatedRequestsMax: Infinity },
       guard: { isOpen: () => true, onWrong: () => this.wrong++ },
     });
   }
@@ -175,7 +175,7 @@ Deno.test("a client loses its rights when its token expires or is revoked", () =
     const client = new Client([ci]);
     assert.deepEqual(client.auth("token of ci"), [""]);
     assert.equal(client.ask("stream").isAllowed, true);
-    client.session.reviewRights();
+    client.session.recheckPermissions();
     assert.equal(client.session.isClosed, false);
     end(client);
     const { isAllowed, answers } = client.ask("members");
@@ -184,7 +184,7 @@ Deno.test("a client loses its rights when its token expires or is revoked", () =
       answers[0],
       `Permission denied: the token does not allow 'read' any more: it ${text}`,
     );
-    client.session.reviewRights();
+    client.session.recheckPermissions();
     assert.equal(client.session.isClosed, true);
   }
 });
@@ -217,7 +217,7 @@ Deno.test("a request whose token is revoked while it waits gets no body", () => 
 
 Deno.test("a request that has not begun is refused after its token is revoked", () => {
   const session = revokedDuring("event");
-  assert.equal(session.refuseIfRightIsLost(), true);
+  assert.equal(session.refuseIfPermissionLost(), true);
   assert.match(answers(session)[0] ?? "", REVOKED);
   assert.equal(session.wantsBytes, true);
 });
@@ -226,7 +226,7 @@ Deno.test("the replies to a query end with its token", () => {
   const session = revokedDuring("query");
   session.openQuery();
   session.answer({ error: "" });
-  session.reviewRights();
+  session.recheckPermissions();
   assert.equal(session.isClosed, true);
 });
 

@@ -58,7 +58,10 @@ Deno.test("decodeTokens() says which token is wrong, and why", () => {
   ];
   for (const [contents, message] of cases) {
     const text = JSON.stringify(contents);
-    assert.throws(() => decodeTokens(text), { name: "TextMistake", message });
+    assert.throws(() => decodeTokens(text), {
+      name: "TextSyntaxError",
+      message,
+    });
   }
   assert.throws(() => decodeTokens("[{"), SyntaxError);
 });

@@ -12,7 +12,7 @@ import { digestOf } from "../../lib/access/token_book.ts";
 import { AgentAccess } from "../../lib/access/access.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
-import { answerTo } from "../../lib/control/port/answers.ts";
+import { dispatchRequest } from "../../lib/control/port/answers.ts";
 import { encodeAuth } from "../tools/rpc/bodies.ts";
 import { NO_RPC_LIMITS } from "../rpc/no_limits.ts";
 import { request, shaken } from "../rpc/sessions.ts";
@@ -241,7 +241,7 @@ async function askRpc(
   const outputs = session.drain();
   for (const output of outputs) {
     if (output.kind !== "request") continue;
-    const answer = await answerTo(output.asked, agent.answers, {
+    const answer = await dispatchRequest(output.asked, agent.answers, {
       rights: session.holder.rights,
       pendingQuery: () => undefined,
       openQuery: () => {},

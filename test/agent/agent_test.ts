@@ -4,7 +4,10 @@ import { prepareReload } from "../../lib/agent/reloaded_agent.ts";
 import assert from "node:assert/strict";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
-import { type Asker, EncodedAnswer } from "../../lib/control/port/answers.ts";
+import {
+  EncodedResponse,
+  type RequestContext,
+} from "../../lib/control/port/answers.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until, untilReleased } from "../tools/until.ts";
@@ -99,11 +102,11 @@ Deno.test("Agent.stats() has values of this process", async () => {
 
 Deno.test("an agent encodes its members once for all clients", async () => {
   await using a = await TestAgent.start("a");
-  const asker = {} as Asker;
+  const asker = {} as RequestContext;
   const { members, membersFiltered } = a.agent.answers;
   const answer = () => members(undefined, asker);
   const before = await answer();
-  assert.ok(before instanceof EncodedAnswer);
+  assert.ok(before instanceof EncodedResponse);
   assert.equal(await answer(), before);
   const client = await a.connect();
   await client.changeTags({ set: new Map([["dc", "east"]]), delete: [] });

@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { engineProblems } from "../../lib/agent/config/engine_config.ts";
 import { mergeSettings } from "../../lib/agent/config/settings.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
-import { checkConfiguration, outsideProblems } from "../../lib/agent/check.ts";
+import {
+  checkConfiguration,
+  environmentProblems,
+} from "../../lib/agent/check.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 Deno.test("engineProblems() reports each problem once", () => {
@@ -34,13 +37,13 @@ Deno.test("engineProblems() finds what any setting of the engine may not be", ()
   ]);
 });
 
-Deno.test("outsideProblems() finds the event log of a newer release", async () => {
+Deno.test("environmentProblems() finds the event log of a newer release", async () => {
   using folder = tempFolder({ runs: "format 9 serf 9.1.0\n" });
   const merged = mergeSettings(
     [DEFAULT_SETTINGS, { eventLog: folder.path }],
     { hostname: () => "host" },
   );
-  const [problem, ...others] = await outsideProblems(merged);
+  const [problem, ...others] = await environmentProblems(merged);
   assert.deepEqual(others, []);
   assert.equal(problem?.setting, "eventLog");
   assert.match(
@@ -53,7 +56,7 @@ Deno.test("checkConfiguration() notes what a source says in vain", async () => {
   const { notes, problems } = await checkConfiguration({
     paths: [],
     flags: { warnings: ["'x' is ignored"] },
-    flagMistakes: [],
+    flagErrors: [],
     world: { hostname: () => "host" },
   });
   assert.deepEqual([notes, problems], [["Warning: 'x' is ignored"], []]);

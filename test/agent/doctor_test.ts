@@ -1,9 +1,9 @@
 /** What the agent observes for `serf doctor`. */
 
 import assert from "node:assert/strict";
-import { ALL_RIGHTS } from "../../lib/access/rights.ts";
+import { ALL_PERMISSIONS } from "../../lib/access/rights.ts";
 import {
-  comparedWithMost,
+  relativeToMedian,
   senderAt,
 } from "../../lib/parts/why/observations.ts";
 import { TestAgent } from "./test_agent.ts";
@@ -12,9 +12,9 @@ import { serf } from "../tools/command.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
 
-Deno.test("comparedWithMost() finds the clock that is wrong, also if it is ours", () => {
+Deno.test("relativeToMedian() finds the clock that is wrong, also if it is ours", () => {
   const compared = (ahead: Record<string, number>) =>
-    Object.fromEntries(comparedWithMost(new Map(Object.entries(ahead))));
+    Object.fromEntries(relativeToMedian(new Map(Object.entries(ahead))));
   assert.deepEqual(compared({ self: 0, b: 1, c: 9 }), { self: -1, b: 0, c: 8 });
   assert.deepEqual(compared({ self: 0, b: 9, c: 9 }), { self: -9, b: 0, c: 0 });
   assert.deepEqual(compared({ self: 0, b: 9 }), { self: 0, b: 9 });
@@ -25,7 +25,7 @@ Deno.test("clients that ask all members the same at once cause one query", async
   await using a = await TestAgent.start("a");
   const { answers, node } = a.agent;
   const asker = {
-    rights: ALL_RIGHTS,
+    rights: ALL_PERMISSIONS,
     pendingQuery: () => undefined,
     openQuery: () => {},
   };

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { PART_ROWS, PARTS } from "../../lib/parts/list.ts";
+import { PART_SETTINGS, PARTS } from "../../lib/parts/list.ts";
 import { filesBelow, read } from "../packaging/tools.ts";
 
 /** What each file of `lib/agent` names, and why. */
@@ -49,7 +49,7 @@ const PICKED_PART =
 function namesIn(source: string): string[] {
   const code = source.replace(COMMENT_OR_STRING, "$1");
   const words = new Set(code.match(/\w+/g));
-  const settings = Object.entries(PART_ROWS).flatMap(([name, { key }]) => {
+  const settings = Object.entries(PART_SETTINGS).flatMap(([name, { key }]) => {
     const hasKey = key.includes(".") ? code.includes(key) : words.has(key);
     return [...words.has(name) ? [name] : [], ...hasKey ? [key] : []];
   });

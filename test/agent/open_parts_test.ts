@@ -15,7 +15,7 @@ import {
 } from "../../lib/agent/config/parts.ts";
 import { OpenParts } from "../../lib/agent/open_parts.ts";
 import { Reloader } from "../../lib/agent/reload.ts";
-import { PART_REQUESTS, PART_ROWS } from "../../lib/parts/list.ts";
+import { PART_REQUESTS, PART_SETTINGS } from "../../lib/parts/list.ts";
 import { nothingToReload } from "../../lib/parts/part.ts";
 import { type FreeAddress, freeAddress } from "../tools/e2e/ports.ts";
 import { filesBelow, read } from "../packaging/tools.ts";
@@ -255,7 +255,7 @@ Deno.test("the list has the settings and requests of every part", () => {
   // A name that two parts declare would be in the list only once.
   assert.deepEqual(
     parts.flatMap(({ settings = {} }) => Object.entries(settings)),
-    Object.entries(PART_ROWS),
+    Object.entries(PART_SETTINGS),
   );
   assert.deepEqual(
     parts.flatMap(({ requests = {} }) => Object.entries(requests)),
@@ -265,7 +265,9 @@ Deno.test("the list has the settings and requests of every part", () => {
 
 Deno.test("the table has the settings of every part", () => {
   // Parts that are listed after each other's settings would be missing.
-  for (const name of Object.keys(PART_ROWS)) assert.ok(settingOf(name), name);
+  for (const name of Object.keys(PART_SETTINGS)) {
+    assert.ok(settingOf(name), name);
+  }
 });
 
 Deno.test("each part declares a way of opening that the agent supports", () => {

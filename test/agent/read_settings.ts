@@ -1,7 +1,7 @@
 import type { SettingsLayer } from "../../lib/agent/config/table.ts";
 import type { AgentSettings } from "../../lib/agent/config/agent_settings.ts";
 import {
-  type ConfigWorld,
+  type HostEnvironment,
   mergeSettings,
   resolveSettings,
 } from "../../lib/agent/config/settings.ts";
@@ -9,7 +9,7 @@ import {
 /** Merges and resolves settings as an agent does when it starts. */
 export async function readSettings(
   layers: readonly SettingsLayer[],
-  world: ConfigWorld,
+  world: HostEnvironment,
 ): Promise<AgentSettings> {
   const settings = await resolveSettings(mergeSettings(layers, world), world);
   return settings as AgentSettings;

@@ -12,9 +12,9 @@ import { AgentCertificate } from "../../lib/parts/certificate.ts";
 import { readConfigPaths } from "../../lib/agent/config/files.ts";
 import { readKeyringFile } from "../../lib/access/keyring_file.ts";
 import { readTagsFile } from "../../lib/agent/tags/tags_file.ts";
-import { askSeed } from "../../lib/agent/providers/ask.ts";
+import { resolveProviderSeed } from "../../lib/agent/providers/ask.ts";
 import { equalBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
-import { foreignBytes } from "../../lib/kit/foreign_text.ts";
+import { encodeLossless } from "../../lib/kit/foreign_text.ts";
 import { readPem } from "../../lib/net/pem.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { previewOf } from "../../lib/parts/plugins/preview.ts";
@@ -223,7 +223,11 @@ const KINDS: Readonly<Record<string, Kind>> = {
 
 function seedsIn(path: string): Promise<readonly string[]> {
   const signal = new AbortController().signal;
-  return askSeed(`file:${path}`, { signal, defaultPort: 7946, warn() {} });
+  return resolveProviderSeed(`file:${path}`, {
+    signal,
+    defaultPort: 7946,
+    warn() {},
+  });
 }
 
 /** What a plug-in would write. */
@@ -241,7 +245,7 @@ async function blockIn(
 ): Promise<readonly string[]> {
   const block = readBlock(await preview(entry), name);
   assert.ok(block);
-  const others = foreignBytes(block.others.join("\n"));
+  const others = encodeLossless(block.others.join("\n"));
   assert.ok(equalBytes(others, await Deno.readFile(String(entry.file))));
   return block.lines;
 }

@@ -10,7 +10,7 @@ function see(
   type: MemberEventType,
   ...members: readonly [string, number][]
 ): string[] {
-  return addresses.see({
+  return addresses.handleEvent({
     type,
     members: members.map(([name, byte]) =>
       memberOf(nodeOf(name, byte), "alive")

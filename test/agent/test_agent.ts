@@ -1,8 +1,8 @@
 /** Agents within a test, with their logs. */
 
-import { ALL_RIGHTS } from "../../lib/access/rights.ts";
+import { ALL_PERMISSIONS } from "../../lib/access/rights.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
-import type { Asker } from "../../lib/control/port/answers.ts";
+import type { RequestContext } from "../../lib/control/port/answers.ts";
 import type { ArgsOf } from "../../lib/control/request.ts";
 import type * as requests from "../../lib/control/requests.ts";
 import { Agent } from "../../lib/agent/agent.ts";
@@ -38,8 +38,8 @@ export function recordedLog(): { log: AgentLog; lines: string[] } {
 }
 
 /** Asks an agent as a client that may do everything, and has no connection. */
-export const OPERATOR: Asker = {
-  rights: ALL_RIGHTS,
+export const OPERATOR: RequestContext = {
+  rights: ALL_PERMISSIONS,
   pendingQuery: () => undefined,
   openQuery: () => {},
 };

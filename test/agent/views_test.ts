@@ -32,7 +32,7 @@ function viewsOf(
     startedMs,
     metrics: new Metrics(),
     engine: rosterOf(members, startedMs),
-    dial: acceptDial,
+    probe: acceptDial,
     log: (_, text) => lines.push(text),
   });
   return { views, lines };
@@ -99,7 +99,7 @@ Deno.test("a view dials only the ports of its present readers, and a new reader 
     startedMs: monotonicMs(),
     metrics: new Metrics(),
     engine: rosterOf(() => members),
-    dial: ({ port }) => (dialed.push(port), acceptDial()),
+    probe: ({ port }) => (dialed.push(port), acceptDial()),
     portLingerMs: 0,
     log: () => {},
   });
@@ -113,11 +113,11 @@ Deno.test("a view dials only the ports of its present readers, and a new reader 
     await until("the hold", () => view.published.held !== undefined);
     await views.open({ name: "b" }, { ports: ["api"] });
     assert.deepEqual(new Set(dialed), new Set([81]));
-    assert.match(view.published.keptText, /\(check critical\)/);
+    assert.match(view.published.retainedText, /\(check critical\)/);
     await views.open({ name: "b" });
     await until(
       "the result",
-      () => /port answers/.test(view.published.keptText),
+      () => /port answers/.test(view.published.retainedText),
     );
   } finally {
     await views.close();

@@ -1,7 +1,7 @@
 /** Why a node is alone, as its program hears it. */
 
 import assert from "node:assert/strict";
-import { watchLoneliness } from "../../lib/api/loneliness.ts";
+import { watchIsolation } from "../../lib/api/loneliness.ts";
 import { until } from "../tools/until.ts";
 import { Nodes } from "./serf_nodes.ts";
 
@@ -13,7 +13,7 @@ function lonely() {
     seedErrors: ["connection refused"],
     isAlone: true,
   };
-  const look = watchLoneliness({
+  const look = watchIsolation({
     name: "web",
     obstacles: () => state,
     isAlone: () => state.isAlone,

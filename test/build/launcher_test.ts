@@ -1,27 +1,27 @@
 import assert from "node:assert/strict";
 import {
+  DENO_CONTROL_VARIABLES,
   restoreEnvironment,
-  STEERING_VARIABLES,
 } from "../../lib/platform/launcher.ts";
 
 Deno.test("run.sh sets the variables that restoreEnvironment() restores", () => {
   const head = Deno.readTextFileSync(
     new URL("../../build/run.sh", import.meta.url),
   );
-  for (const name of STEERING_VARIABLES) {
+  for (const name of DENO_CONTROL_VARIABLES) {
     assert.match(head, new RegExp(`export .*${name}=`));
     assert.ok(head.includes(`SERF_KEPT_${name}="$${name}"`), name);
   }
 });
 
 Deno.test("restoreEnvironment() restores the old values", () => {
-  const names = STEERING_VARIABLES.flatMap((name) => [
+  const names = DENO_CONTROL_VARIABLES.flatMap((name) => [
     name,
     `SERF_KEPT_${name}`,
   ]);
   const before = new Map(names.map((name) => [name, Deno.env.get(name)]));
   try {
-    for (const name of STEERING_VARIABLES) Deno.env.set(name, "ours");
+    for (const name of DENO_CONTROL_VARIABLES) Deno.env.set(name, "ours");
     Deno.env.set("SERF_KEPT_DENO_DIR", "/theirs");
     Deno.env.set("SERF_KEPT_DENO_NO_UPDATE_CHECK", "");
     restoreEnvironment();

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { commitOf } from "../../build/bundle.ts";
 import { isCompiled, readEmbedded } from "../../build/embedded.ts";
-import { ENGINE_FLAGS } from "../../build/engine.ts";
+import { V8_FLAGS } from "../../build/engine.ts";
 import { denoFlags } from "../../build/permissions.ts";
 import { compile, downloadProblem } from "../../build/native.ts";
 import { isSelfExtracting } from "../../build/self_extracting.ts";
@@ -44,7 +44,7 @@ Deno.test("a build puts the bundle behind the run-time, in the place of an older
   for (const flag of [...granted, "--no-prompt", "--no-code-cache"]) {
     assert.ok(flags.includes(flag), flag);
   }
-  const engine = ENGINE_FLAGS.replace("--v8-flags=", ",");
+  const engine = V8_FLAGS.replace("--v8-flags=", ",");
   assert.ok(flags.some((flag) => flag.endsWith(engine)), "the flags of V8");
   const names = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
   assert.deepEqual(names, ["serf"], "nothing else is left behind");

@@ -87,9 +87,9 @@ Deno.test("an executable may do what an agent needs, and no more", async () => {
 Deno.test("an executable may keep its debugger shut", {
   ignore: Deno.build.os === "windows",
 }, async () => {
-  const guard = `import { debuggerGuardError, keepDebuggerShut }
+  const guard = `import { debuggerGuardError, disableDebugger }
     from "${ROOT}/lib/platform/debugger_guard.ts";
-    keepDebuggerShut();`;
+    disableDebugger();`;
   const check = `if (debuggerGuardError !== undefined)
     throw new Error(debuggerGuardError)`;
   assert.deepEqual(await attempt({ "is shut": check }, guard), ["is shut"]);
@@ -101,11 +101,11 @@ Deno.test("a command that started slowly survives the look for a debugger", {
   const pause = (ms: number) =>
     `await new Promise((done) => setTimeout(done, ${ms}));`;
   // Deno begins to listen for the signal half a second after its start.
-  const prologue = `import { keepDebuggerShut }
+  const prologue = `import { disableDebugger }
     from "${ROOT}/lib/platform/debugger_guard.ts";
     import { ProcessTerminal } from "${ROOT}/cmd/terminal.ts";
     ${pause(1_500)}
-    keepDebuggerShut();
+    disableDebugger();
     new ProcessTerminal().keepOnly([]);`;
   assert.deepEqual(await attempt({ "goes on": pause(1_500) }, prologue), [
     "goes on",

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { isSelfExtracting } from "../../build/self_extracting.ts";
-import { tryExecutable } from "../../build/trial.ts";
+import { smokeTest } from "../../build/trial.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { lacks, lacksOwnMounts } from "../tools/programs.ts";
 import { type Outcome, run } from "../tools/run.ts";
@@ -46,27 +46,27 @@ Deno.test("-compiled fails with its file, and keeps the older one", async () => 
   assert.deepEqual(namesIn(folder.path), ["serf"]);
 });
 
-Deno.test("tryExecutable() demands the answers of both agents", async () => {
+Deno.test("smokeTest() demands the answers of both agents", async () => {
   using folder = tempFolder();
   const script = `#!/bin/sh
     [ "$1" != query ] || { echo "one ok 1ms good day from one"; exit; }
     exec ${SERF.map((word) => `'${word}'`).join(" ")} "$@"`;
   Deno.writeTextFileSync(folder.at("serf"), script, { mode: 0o755 });
-  await assert.rejects(tryExecutable(folder.at("serf")), {
-    name: "TrialError",
+  await assert.rejects(smokeTest(folder.at("serf")), {
+    name: "SmokeTestError",
     message: /^the agents do not answer a query\n.*Log of one:.*Log of two:/s,
   });
 });
 
 Deno.test({
-  name: "tryExecutable() does not blame the file for the machine",
+  name: "smokeTest() does not blame the file for the machine",
   ignore: lacks("unshare") || lacksOwnMounts(),
   async fn() {
     using folder = tempFolder();
     const trial = [
       ...[Deno.execPath(), "eval"],
-      `import { tryExecutable } from "./build/trial.ts";
-      console.log(await tryExecutable("/bin/false"));`,
+      `import { smokeTest } from "./build/trial.ts";
+      console.log(await smokeTest("/bin/false"));`,
     ];
     const offline = await run(["unshare", "-n", ...trial]);
     assert.match(offline.stdout, /^Not tried, because no port of 127/);

@@ -1,14 +1,14 @@
 /** When checks run, what their results mean, and what is published. */
 
 import assert from "node:assert/strict";
-import type { Level } from "../../lib/parts/checks/report.ts";
+import type { HealthLevel } from "../../lib/parts/checks/report.ts";
 import { specOf, Timeline, ttlOf } from "./timeline.ts";
 
 const SECOND = 1_000;
 
 /** Critical in these spans of time, s. */
 function failing(...spans: readonly (readonly [number, number])[]) {
-  return (nowMs: number): Level =>
+  return (nowMs: number): HealthLevel =>
     spans.some(([from, to]) => nowMs >= from * SECOND && nowMs < to * SECOND)
       ? "critical"
       : "passing";
@@ -168,7 +168,7 @@ Deno.test("the worst state is published, for each service", () => {
 });
 
 Deno.test("a check that goes to and fro costs few broadcasts, and its bad state wins", () => {
-  const flapping = (nowMs: number): Level =>
+  const flapping = (nowMs: number): HealthLevel =>
     nowMs % (20 * SECOND) < 10 * SECOND ? "critical" : "passing";
   const time = new Timeline({ web: flapping });
   time.replace(specOf({ name: "web", interval: "1s", rise: 1, fall: 1 }));

@@ -1,7 +1,7 @@
 /** Checks in virtual time, with services that behave as a test says. */
 
 import type { CheckResult } from "../../lib/parts/checks/check.ts";
-import type { Level } from "../../lib/parts/checks/report.ts";
+import type { HealthLevel } from "../../lib/parts/checks/report.ts";
 import { CheckEngine } from "../../lib/parts/checks/engine.ts";
 import {
   type CheckSpec,
@@ -13,7 +13,7 @@ import type { JsonRead } from "../../lib/kit/json_reader.ts";
 import { Random } from "../../lib/kit/random.ts";
 
 /** How a service is at a time, ms. */
-export type Service = (nowMs: number) => Level;
+export type Service = (nowMs: number) => HealthLevel;
 
 export function rawCheck(fields: Readonly<Record<string, unknown>>): RawCheck {
   return new Map(
@@ -65,7 +65,7 @@ export class Timeline {
     this.#drain();
   }
 
-  report(name: string, level: Level): void {
+  report(name: string, level: HealthLevel): void {
     this.engine.handleReport(name, { level, output: "" }, this.#nowMs);
     this.#drain();
   }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Random } from "../../lib/kit/random.ts";
-import { Check } from "../../lib/parts/checks/check.ts";
+import { HealthCheck } from "../../lib/parts/checks/check.ts";
 import { readChecks } from "../../lib/parts/checks/entry.ts";
 import { verifyChecks } from "../../lib/parts/checks/verify.ts";
 
@@ -25,7 +25,7 @@ async function verify(
     (error) => assert.fail(error),
   );
   assert.ok(spec);
-  const check = new Check(spec, new Random(1), 0);
+  const check = new HealthCheck(spec, new Random(1), 0);
   const passing = { level: "passing", output: "" } as const;
   check.observe(passing, 0);
   for (let i = 0; hasFailed && i < spec.fall; i++) {

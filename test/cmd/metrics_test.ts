@@ -1,7 +1,7 @@
 /** `serf metrics`: both formats, and agents without this command. */
 
 import assert from "node:assert/strict";
-import { encodeAnswer } from "../../lib/control/records.ts";
+import { encodeRpcResponse } from "../../lib/control/records.ts";
 import type { RpcMetricsReport } from "../../lib/control/protocol.ts";
 import { goTime } from "../../lib/agent/metrics_text.ts";
 import { serf } from "../tools/command.ts";
@@ -103,7 +103,7 @@ Deno.test("commands say that HashiCorp's agents lack them", async () => {
     using conn = await listener.accept();
     for (const [i, error] of ["", "Unsupported command"].entries()) {
       await conn.read(new Uint8Array(1_000));
-      await conn.write(encodeAnswer(BigInt(i + 1), { error }));
+      await conn.write(encodeRpcResponse(BigInt(i + 1), { error }));
     }
   };
   const said = async (...args: string[]) => {

@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import { doctorText } from "../../cmd/doctor.ts";
 import { whyText } from "../../cmd/why.ts";
 import { examine } from "../../lib/parts/why/agent_doctor.ts";
-import type { Observations } from "../../lib/parts/why/observations.ts";
+import type { DoctorInput } from "../../lib/parts/why/observations.ts";
 import { reportOf } from "../../lib/parts/why/report.ts";
 import { type Cause, type Verdict, WORDS } from "../../lib/parts/why/words.ts";
 import { TestAgent } from "../agent/test_agent.ts";
@@ -166,16 +166,16 @@ Deno.test("serf why prints what the examples show", () => {
 });
 
 /** What the doctor sees in each example, in their order. */
-const SEEN: readonly Partial<Observations>[] = [
+const SEEN: readonly Partial<DoctorInput>[] = [
   {
     advertised: { address: "192.0.2.1:7946", isOurs: false },
-    trials: new Map([["b", {
+    testResults: new Map([["b", {
       shortMs: undefined,
       longMs: undefined,
       stream: "answered",
     }]]),
   },
-  { members: HEALTHY.members.slice(0, 1), trials: new Map(), expect: 0 },
+  { members: HEALTHY.members.slice(0, 1), testResults: new Map(), expect: 0 },
   {
     seeds: [{
       address: "no-such-host.invalid",

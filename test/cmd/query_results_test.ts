@@ -88,7 +88,7 @@ Deno.test("a handler that waits at the end is dropped, and one that runs shows i
   const late = await ask(a, "-node=b", "-timeout=2s", "restart");
   assert.deepEqual([late.code, late.rows], [1, ["b not-started"]]);
 
-  const [blocked] = b.agent.handlers.blockedLanes();
+  const [blocked] = b.agent.handlers.blockedQueues();
   assert.deepEqual([blocked?.event, blocked?.waiting], ["query:slow", 2]);
   assert.match(
     (await interruptSlow()).stdout,

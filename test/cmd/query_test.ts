@@ -1,7 +1,7 @@
 /** `serf query` beyond the captured calls, and when it is interrupted or loses the agent. */
 
 import assert from "node:assert/strict";
-import { Answers } from "../../cmd/query.ts";
+import { ReplyPrinter } from "../../cmd/query.ts";
 import { ControlPort, serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
@@ -52,9 +52,9 @@ Deno.test("serf query passes its flags to the agent", async () => {
     "query   filters= ack=true relay=0 timeout=-0.000001",
   ]);
 });
-Deno.test("Answers removes one newline from an answer, and nothing else", () => {
+Deno.test("ReplyPrinter removes one newline from an answer, and nothing else", () => {
   let shown = "";
-  const answers = new Answers({
+  const answers = new ReplyPrinter({
     isTerminal: false,
     out: (text) => shown += text,
     outBytes: (bytes) => shown += String.fromCharCode(...bytes),
@@ -76,9 +76,9 @@ Deno.test("Answers removes one newline from an answer, and nothing else", () => 
   );
 });
 
-Deno.test("Answers keeps the last one of a node for JSON, and replaces invalid UTF-8", () => {
+Deno.test("ReplyPrinter keeps the last one of a node for JSON, and replaces invalid UTF-8", () => {
   const terminal = new FakeTerminal();
-  const answers = new Answers(terminal, true);
+  const answers = new ReplyPrinter(terminal, true);
   const answer = (from: string, ...bytes: number[]) =>
     answers.add({ kind: "response", from, payload: Uint8Array.from(bytes) });
   answer("b", 0x31);

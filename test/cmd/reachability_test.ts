@@ -1,7 +1,7 @@
 /** The verdicts of `serf reachability`, and its interruption. */
 
 import assert from "node:assert/strict";
-import { timesText, verdictText } from "../../cmd/reachability.ts";
+import { resultText, timesText } from "../../cmd/reachability.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
@@ -11,20 +11,20 @@ const DUPLICATES =
   "Duplicate responses means there is a misconfiguration. Verify that node names are unique.\n";
 const TIPS = /\n\nTroubleshooting tips:\n(\* [^\n]+\n){5}$/;
 
-Deno.test("verdictText() compares the nodes that acked with those that are alive", () => {
+Deno.test("resultText() compares the nodes that acked with those that are alive", () => {
   const found = { live: ["a", "b"], acks: ["a", "b"], hasDuplicates: false };
   const good = "Successfully contacted all live nodes\n";
-  assert.equal(verdictText(found), good);
+  assert.equal(resultText(found), good);
   assert.equal(
-    verdictText({ ...found, hasDuplicates: true }),
+    resultText({ ...found, hasDuplicates: true }),
     DUPLICATES + good,
   );
-  const missing = verdictText({ ...found, live: ["a", "b", "c"], acks: ["b"] });
+  const missing = resultText({ ...found, live: ["a", "b", "c"], acks: ["b"] });
   assert.match(
     missing,
     /^Received less acks than live nodes! Missing acks from:\n\ta\n\tc\nThis could mean /,
   );
-  const odd = verdictText({
+  const odd = resultText({
     live: ["a"],
     acks: ["a", "x"],
     hasDuplicates: true,

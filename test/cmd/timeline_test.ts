@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { timelineLines, type TimelineRecord } from "../../cmd/timeline.ts";
-import { isInternalQuery, Story } from "../../lib/parts/http/ui/story.js";
+import {
+  isInternalQuery,
+  TimelineFormatter,
+} from "../../lib/parts/http/ui/story.js";
 import { MEMBER_QUERIES } from "../../lib/serf/query/member_queries.ts";
 
 const AT = "2026-12-20T12:13:18.046Z";
 
 /** The lines for these records, without their times. */
 function storyOf(records: readonly object[], showsInternal = false): string[] {
-  const story = new Story();
+  const story = new TimelineFormatter();
   return records.flatMap((each) =>
     timelineLines({ at: AT, ...each } as TimelineRecord, story, showsInternal)
   ).map((line) => line.slice("2026-12-20 12:13:18Z  ".length));
@@ -20,7 +23,8 @@ function rolloutQuery(request: unknown): object {
 
 Deno.test("serf timeline tells changes in words", () => {
   const told = (text: string) =>
-    timelineLines({ at: AT, type: "change", text }, new Story()).join();
+    timelineLines({ at: AT, type: "change", text }, new TimelineFormatter())
+      .join();
   assert.equal(
     told('token=- from=10.0.0.7:41230 change="event deploy" result=ok'),
     "2026-12-20 12:13:18Z  event deploy, by 10.0.0.7:41230",

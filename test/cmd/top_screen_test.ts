@@ -1,7 +1,7 @@
 /** The live screen of `serf top` without a terminal: polls and keys go in, lines come out. */
 
 import assert from "node:assert/strict";
-import { type Cluster, clusterOf } from "../../cmd/top/cluster.ts";
+import { clusterOf, type ClusterOverview } from "../../cmd/top/cluster.ts";
 import { parseKeys } from "../../cmd/top/keys.ts";
 import { type Display, pictureOf, viewportOf } from "../../cmd/top/layout.ts";
 import {
@@ -34,7 +34,7 @@ interface Given {
 function cluster(
   members: Readonly<Record<string, Given>>,
   health?: RolesReport,
-): Cluster {
+): ClusterOverview {
   const entries = Object.entries(members);
   return clusterOf({
     frame: {

@@ -230,9 +230,9 @@ Deno.test("a lost server that is kept only for a named port keeps its address", 
     viewMember("n1", tags),
     ...["n2", "n3"].map((name) => ({
       ...viewMember(name, tags, { status: "failed" }),
-      stop: {
+      outage: {
         atMs: 0,
-        isOverdue: false,
+        isExpired: false,
         port: "broken",
         otherPorts: new Map([[81, "answers"]] as const),
         rules: RULES,

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { type Host, hostOf } from "../../lib/parts/dns/names.ts";
-import { Zone } from "../../lib/parts/dns/zone.ts";
+import { DnsZone } from "../../lib/parts/dns/zone.ts";
 import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import { byName } from "../../lib/views/published.ts";
 import { TYPE } from "../../lib/wire/dns/record.ts";
@@ -34,7 +34,7 @@ const changes = fc.array(
 );
 
 /** All record sets and some answers, in an order that does not depend on the zone's past. */
-function contentOf(zone: Zone): string[] {
+function contentOf(zone: DnsZone): string[] {
   const answers = QUESTIONS.flatMap((name): unknown[] => {
     const found = zone.find(name);
     return typeof found === "string" ? [[name, found]] : found(TYPE.PTR);
@@ -52,7 +52,7 @@ Deno.test("after any changes, a zone equals one that is built from scratch", () 
       else known.set(name, viewMember(memberNamed(name, "alive", tags), 0));
       if (!isLastOfBatch) continue;
       const members = [...known.values()].sort(byName);
-      zone = new Zone(members, zone.options, zone);
+      zone = new DnsZone(members, zone.options, zone);
       assert.deepEqual(contentOf(zone), contentOf(zoneOf(members)));
     }
   }));
@@ -68,14 +68,14 @@ Deno.test("a change indexes the tags of the changed member only", () => {
     },
   });
   const members = manyMembers(100).map(watched).sort(byName);
-  const addressesIn = (zone: Zone) => {
+  const addressesIn = (zone: DnsZone) => {
     const found = zone.find("web.role.serf");
     return typeof found === "string" ? found : found(TYPE.A).length;
   };
   const before = zoneOf(members);
   assert.equal(addressesIn(before), 100);
   indexed.clear();
-  const after = new Zone(members.slice(1), before.options, before);
+  const after = new DnsZone(members.slice(1), before.options, before);
   assert.equal(addressesIn(after), 99);
   assert.deepEqual([...indexed], [members[0]?.name]);
 });
@@ -95,7 +95,7 @@ Deno.test("a change finds its place in the zone without reading most hosts", () 
     });
   }
   const failed = { ...members[500] as ViewMember, status: "failed" } as const;
-  const after = new Zone(members.with(500, failed), before.options, before);
+  const after = new DnsZone(members.with(500, failed), before.options, before);
   assert.ok(read.size < 30, `${read.size} hosts were read`);
   const found = after.find("web.role.serf");
   assert.equal(typeof found === "string" ? found : found(TYPE.A).length, 999);

@@ -6,7 +6,7 @@
  */
 
 import assert from "node:assert/strict";
-import { askSeed } from "../../lib/agent/providers/ask.ts";
+import { resolveProviderSeed } from "../../lib/agent/providers/ask.ts";
 import { DnsPort } from "../../lib/parts/dns/dns_port.ts";
 import type { PortAgent } from "../../lib/parts/part.ts";
 import type { HostPort } from "../../lib/kit/address.ts";
@@ -97,7 +97,7 @@ Deno.test("a new agent finds seeds among ten thousand members", async () => {
   const server = await serve(at, manyMembers(10_000));
   try {
     const { signal } = new AbortController();
-    const seeds = await askSeed(`srv:_serf._udp.serf@${at.text}`, {
+    const seeds = await resolveProviderSeed(`srv:_serf._udp.serf@${at.text}`, {
       defaultPort: 1,
       signal,
     });

@@ -9,7 +9,7 @@ import {
   isNewer,
   transferZone,
 } from "../../lib/parts/dns/answer.ts";
-import type { Zone } from "../../lib/parts/dns/zone.ts";
+import type { DnsZone } from "../../lib/parts/dns/zone.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { ask, zoneOf } from "../tools/dns/answers.ts";
 import {
@@ -22,7 +22,7 @@ import {
 const WEB = { role: "web", port: "80" };
 
 function transfer(
-  zone: Zone,
+  zone: DnsZone,
   type = "AXFR",
   authorities: readonly OracleRecord[] = [],
 ): OracleRecord[] {

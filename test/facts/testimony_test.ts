@@ -3,9 +3,9 @@ import fc from "../properties.ts";
 import { FactKind } from "../../lib/facts/kinds.ts";
 import { FactRing } from "../../lib/facts/fact_ring.ts";
 import {
-  decodeTestimony,
-  encodeTestimony,
-  testify,
+  collectObservations,
+  decodeObservations,
+  encodeObservations,
   type Testimony,
   WINDOW_MS,
 } from "../../lib/facts/testimony.ts";
@@ -20,10 +20,10 @@ function example(): Testimony {
   ring.add(FactKind.failed, WINDOW_MS, "db", "n1");
   ring.add(FactKind.accused, WINDOW_MS + 10, "web", "n1");
   ring.addForgeable(FactKind.keyDiffers, WINDOW_MS + 20, "", "10.0.0.7:7946");
-  return testify(ring, WEB, SEEN, WINDOW_MS + 30);
+  return collectObservations(ring, WEB, SEEN, WINDOW_MS + 30);
 }
 
-Deno.test("testify() separates the member from the others, and forgets old facts", () => {
+Deno.test("collectObservations() separates the member from the others, and forgets old facts", () => {
   const { facts, tallies, lost } = example();
   assert.deepEqual(
     facts.map(({ kind, lastAgoMs }) => [kind, lastAgoMs]),
@@ -35,19 +35,19 @@ Deno.test("testify() separates the member from the others, and forgets old facts
 
 Deno.test("a testimony survives its encoding, and shrinks until it fits", () => {
   const testimony = example();
-  const whole = encodeTestimony(testimony, () => true) as Uint8Array;
-  assert.deepEqual(decodeTestimony(whole), testimony);
-  const short = encodeTestimony(
+  const whole = encodeObservations(testimony, () => true) as Uint8Array;
+  assert.deepEqual(decodeObservations(whole), testimony);
+  const short = encodeObservations(
     testimony,
     ({ length }) => length < whole.length,
   ) as Uint8Array;
-  const decoded = decodeTestimony(short);
+  const decoded = decodeObservations(short);
   // The newest facts stay.
   assert.deepEqual(decoded?.facts, testimony.facts.slice(0, 1));
-  assert.equal(encodeTestimony(testimony, () => false), undefined);
+  assert.equal(encodeObservations(testimony, () => false), undefined);
 });
 
-Deno.test("decodeTestimony() takes anything", () => {
+Deno.test("decodeObservations() takes anything", () => {
   for (
     const text of [
       "",
@@ -57,10 +57,10 @@ Deno.test("decodeTestimony() takes anything", () => {
       "[1,9,1,1,[],[],[],[]]",
     ]
   ) {
-    assert.equal(decodeTestimony(utf8Bytes(text)), undefined, text);
+    assert.equal(decodeObservations(utf8Bytes(text)), undefined, text);
   }
   const odd = '[1,1,2,2,[[99,1,1,1,1],["x"],[1,5,9,1,7]],[[1,-1,1]],[],[]]';
-  assert.deepEqual(decodeTestimony(utf8Bytes(odd))?.facts, [{
+  assert.deepEqual(decodeObservations(utf8Bytes(odd))?.facts, [{
     kind: 1,
     firstAgoMs: 5,
     lastAgoMs: 0,
@@ -74,6 +74,6 @@ Deno.test("decodeTestimony() takes anything", () => {
   );
   fc.assert(fc.property(list, (value) => {
     const bytes = utf8Bytes(JSON.stringify([1, 1, ...value]));
-    decodeTestimony(bytes);
+    decodeObservations(bytes);
   }));
 });

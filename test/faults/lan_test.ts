@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { testLan } from "../tools/faults/lan.ts";
-import { PATIENCE_MS } from "../tools/until.ts";
+import { WAIT_TIMEOUT_MS } from "../tools/until.ts";
 
 testLan(
   "a Lan names the mistakes of a test",
@@ -15,7 +15,7 @@ testLan(
     lan.launch(a1, ["-nonsense"]);
     // A wait that ran into its deadline would begin with "Not seen within".
     await assert.rejects(
-      lan.until("nothing", () => false, PATIENCE_MS),
+      lan.until("nothing", () => false, WAIT_TIMEOUT_MS),
       { message: /^a1 ended with 1\n[^]*nonsense/ },
     );
   },

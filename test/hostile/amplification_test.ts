@@ -22,8 +22,8 @@ import {
 } from "../../lib/wire/messages.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";
 import {
+  announceRingForwarding,
   encodeSerfMessage,
-  markEcho,
   QueryFlag,
   type QueryMessage,
 } from "../../lib/wire/serf_messages.ts";
@@ -155,7 +155,7 @@ function aliveOf(i: number): Message {
   // A member of ours, which leaves some of the gossip to others.
   const node = {
     ...rest,
-    meta: markEcho(meta, META_BYTES_MAX),
+    meta: announceRingForwarding(meta, META_BYTES_MAX),
     addr: memberBytes(i),
   };
   return { kind: "alive", incarnation: 1, node };

@@ -37,8 +37,8 @@ const TCP: RpcEndpoint = { host: "127.0.0.1", port: 0 };
 /** A port with a sixteenth of the places, and more clients than it has. */
 const FEW_PLACES = {
   clientsMax: RPC_LIMITS.clientsMax / 16,
-  strangersMax: RPC_LIMITS.strangersMax / 16,
-  strangersPerSourceMax: RPC_LIMITS.strangersPerSourceMax / 16,
+  unauthenticatedMax: RPC_LIMITS.unauthenticatedMax / 16,
+  unauthenticatedPerSourceMax: RPC_LIMITS.unauthenticatedPerSourceMax / 16,
 };
 const TOO_MANY = FEW_PLACES.clientsMax + 20;
 
@@ -145,14 +145,20 @@ Deno.test("commands before auth do not fill the log", () =>
     await send(conn, HANDSHAKE, ...requests);
     assert.equal(
       countIn(await said, "Authentication required"),
-      RPC_LIMITS.strangerRequestsMax - 1,
+      RPC_LIMITS.unauthenticatedRequestsMax - 1,
     );
-    assert.equal(counts.commands.value, RPC_LIMITS.strangerRequestsMax + 1);
+    assert.equal(
+      counts.commands.value,
+      RPC_LIMITS.unauthenticatedRequestsMax + 1,
+    );
     assert.match(
       target.logged.at(-1) ?? "",
       /^\[WARN\] agent\.ipc: Too many requests before the client was let in, closed: 127/,
     );
-    assert.equal(target.logged.length, 1 + RPC_LIMITS.strangerRequestsMax);
+    assert.equal(
+      target.logged.length,
+      1 + RPC_LIMITS.unauthenticatedRequestsMax,
+    );
   }));
 
 for (const authKey of [TOKEN, ""]) {
@@ -178,7 +184,7 @@ for (const authKey of [TOKEN, ""]) {
         "all is over",
         () => seen() === ATTACKS && server.connectionCount === 0,
       );
-      const { acceptedLines, complaintLines } = RPC_LIMITS;
+      const { acceptedLines, errorLines } = RPC_LIMITS;
       const accepted = target.logged.filter((line) =>
         line.includes("Accepted client")
       );
@@ -187,7 +193,7 @@ for (const authKey of [TOKEN, ""]) {
       assert.ok(accepted.length <= mostOf(acceptedLines, startMs));
       assert.ok(
         target.logged.length - accepted.length <=
-          mostOf(complaintLines, startMs) + summaries,
+          mostOf(errorLines, startMs) + summaries,
         `${target.logged.length} lines`,
       );
       assert.ok(counts.unloggedLines.value > 0);
@@ -204,7 +210,7 @@ for (const authKey of [TOKEN, ""]) {
 
 Deno.test("all lines about a client that has shown the token are logged", () =>
   attacked(
-    { limits: { complaintLines: { perSecond: 0, burst: 0 } } },
+    { limits: { errorLines: { perSecond: 0, burst: 0 } } },
     async ({ target, connect }) => {
       const conn = await connect();
       await send(conn, HANDSHAKE, guess(TOKEN), request("bogus", 3));
@@ -303,12 +309,14 @@ for (
           if (i % 10 === 0) await assertServed(address);
         }
         await assertServed(address);
-        const { strangersPerSourceMax } = FEW_PLACES;
+        const { unauthenticatedPerSourceMax } = FEW_PLACES;
         await until(
           "one source has its share",
-          () => server.connectionCount <= strangersPerSourceMax + 1,
+          () => server.connectionCount <= unauthenticatedPerSourceMax + 1,
         );
-        assert.ok(counts.evictions.value >= TOO_MANY - strangersPerSourceMax);
+        assert.ok(
+          counts.evictions.value >= TOO_MANY - unauthenticatedPerSourceMax,
+        );
         assert.equal(counts.refusals.value, 0);
         assert.deepEqual(await first.members(), [], "it has kept its place");
         first.close();
@@ -350,7 +358,7 @@ Deno.test({
 
 Deno.test("a client without a complete handshake is closed", () =>
   attacked(
-    { limits: { introductionMs: 3_000 } },
+    { limits: { authTimeoutMs: 3_000 } },
     async ({ connect, server, target, counts, address }) => {
       const known = await RpcClient.connect({ address, authKey: TOKEN });
       await known.stream("*", () => {});
@@ -368,7 +376,7 @@ Deno.test("a client without a complete handshake is closed", () =>
         await send(conn, ...start);
         await readToEnd(conn);
       }));
-      assert.equal(counts.lateIntroductions.value, starts.length);
+      assert.equal(counts.authTimeouts.value, starts.length);
       assert.equal(
         target.logged.filter((line) =>
           line.includes("Client did not introduce itself in time, closed: 127.")
@@ -395,7 +403,7 @@ Deno.test("data after the end of a session is not read for ever", () =>
     }
     await until("it is over", () => server.connectionCount === 0);
     assert.ok(sent < 50_000_000, `${sent} bytes`);
-    assert.equal(counts.lateIntroductions.value, 0);
+    assert.equal(counts.authTimeouts.value, 0);
   }));
 
 Deno.test("a client that disconnects before it has shown the token leaves nothing behind", () =>

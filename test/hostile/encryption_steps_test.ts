@@ -8,7 +8,10 @@
 
 import assert from "node:assert/strict";
 import { isProven, proofOf } from "../../lib/parts/keys/encryption.ts";
-import { type Stage, STAGES } from "../../lib/parts/keys/encryption_stages.ts";
+import {
+  type EncryptionStage,
+  STAGES,
+} from "../../lib/parts/keys/encryption_stages.ts";
 import {
   decodeStepAnswer,
   encodeStep,
@@ -65,7 +68,11 @@ testCluster("members take no step for a stranger", async (cluster, step) => {
     );
   });
 
-  async function refuses(agent: Agent, at: Stage, next: Stage) {
+  async function refuses(
+    agent: Agent,
+    at: EncryptionStage,
+    next: EncryptionStage,
+  ) {
     for (const wanted of STAGES.slice(STAGES.indexOf(next))) {
       const { stage, problem } = await stranger.ask(agent, wanted);
       assert.equal(stage, at, `after it was asked for '${wanted}'`);
@@ -105,7 +112,7 @@ class Stranger implements Disposable {
     this.#listen();
   }
 
-  async ask({ gossip }: Agent, stage: Stage): Promise<StepAnswer> {
+  async ask({ gossip }: Agent, stage: EncryptionStage): Promise<StepAnswer> {
     const { port } = this.#socket.addr as Deno.NetAddr;
     const id = ++this.#lastId;
     const body = encodeSerfMessage({

@@ -46,7 +46,7 @@ Deno.test("GET /v1/event-log continues after the last id, in the next run too", 
   const seen: string[] = [];
   for (let run = 0; run < 2; run++) {
     const disk = await JournalDisk.open({
-      folder: folder.path,
+      directory: folder.path,
       bytesMax: 1_048_576,
       log() {},
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { parseHead } from "../../lib/parts/http/head.ts";
 import { RequestInput } from "../../lib/parts/http/input.ts";
-import { Problem } from "../../lib/parts/http/problem.ts";
+import { HttpProblem } from "../../lib/parts/http/problem.ts";
 
 /** The status of the refusal, or the head without its headers. */
 function read(...lines: string[]): unknown {
@@ -9,7 +9,7 @@ function read(...lines: string[]): unknown {
     const { headers: _headers, ...head } = parseHead(lines.join("\r\n"));
     return head;
   } catch (error) {
-    assert.ok(error instanceof Problem);
+    assert.ok(error instanceof HttpProblem);
     return error.status;
   }
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { concatBytes, utf8Text } from "../../lib/kit/bytes.ts";
 import { Random } from "../../lib/kit/random.ts";
-import type { Client } from "../../lib/parts/http/admission.ts";
+import type { AdmittedConnection } from "../../lib/parts/http/admission.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
 import { MemberLists } from "../../lib/parts/http/member_lists.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
@@ -71,7 +71,7 @@ Deno.test("a change encodes few members again, and lists share the rest", async 
 
 Deno.test("what several answers share takes memory once", async () => {
   await using admission = openAdmission();
-  const [first, second] = [{}, {}] as Client[];
+  const [first, second] = [{}, {}] as AdmittedConnection[];
   assert.ok(first !== undefined && second !== undefined);
   const [a, b, c] = [new Uint8Array(1), new Uint8Array(2), new Uint8Array(4)];
   admission.setAnswer(first, [a, b]);

@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import type { Admission } from "../../lib/parts/http/admission.ts";
-import type { LastingCall } from "../../lib/parts/http/endpoint.ts";
+import type { LongLivedCall } from "../../lib/parts/http/endpoint.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
 import { isByteStream } from "../../lib/parts/http/message.ts";
 import { type RecordSource, streamOf } from "../../lib/parts/http/streams.ts";
 import { openAdmission } from "./open_admission.ts";
 
-function callOf(admission: Admission): LastingCall {
+function callOf(admission: Admission): LongLivedCall {
   const request = {
     method: "GET",
     target: "/",

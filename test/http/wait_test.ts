@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import type { LastingCall } from "../../lib/parts/http/endpoint.ts";
+import type { LongLivedCall } from "../../lib/parts/http/endpoint.ts";
 import { waitForChange } from "../../lib/parts/http/wait.ts";
 import { HeldClock } from "../net/held_clock.ts";
 
 const CALL = {
   request: { peer: { source: "" }, onGone: () => {} },
   reserveStream: () => () => {},
-} as unknown as LastingCall;
+} as unknown as LongLivedCall;
 
 Deno.test("a client gets a long list that changes all the time only now and then", async () => {
   using clock = new HeldClock();

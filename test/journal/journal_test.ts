@@ -45,7 +45,7 @@ class Story implements Disposable {
 
   async open(): Promise<TestJournal> {
     const disk = await JournalDisk.open({
-      folder: this.folder,
+      directory: this.folder,
       bytesMax: BYTES_MAX,
       log: (_, text) => this.complaints.push(text),
     });

@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import {
+  type EncryptionStage,
   progressOf,
-  type Stage,
   stageOf,
 } from "../../lib/parts/keys/encryption_stages.ts";
 import {
-  decodeHabits,
+  decodeKeyCapabilities,
   decodeRecord,
-  encodeHabits,
+  encodeKeyCapabilities,
   encodeRecord,
   isNewer,
   OLD_KEYS_MAX,
@@ -52,7 +52,7 @@ Deno.test("decodeRecord() reads what encodeRecord() writes, and nothing else", (
   ) assert.equal(decodeRecord(text), undefined, text);
 });
 
-Deno.test("decodeHabits() reads what encodeHabits() writes", () => {
+Deno.test("decodeKeyCapabilities() reads what encodeKeyCapabilities() writes", () => {
   const habits = {
     savesKeys: true,
     takesSteps: true,
@@ -62,11 +62,14 @@ Deno.test("decodeHabits() reads what encodeHabits() writes", () => {
     file: { has: [1, 0], trouble: "open k: no space left on device" },
     away: { failed: ["a"], left: [{ name: "b", ageMs: 5 }] },
   };
-  assert.deepEqual(decodeHabits(encodeHabits(habits)), habits);
+  assert.deepEqual(
+    decodeKeyCapabilities(encodeKeyCapabilities(habits)),
+    habits,
+  );
   // Earlier releases do not tell what the file has.
   const { file: _, ...earlier } = habits;
-  assert.equal(decodeHabits(JSON.stringify(earlier))?.file, undefined);
-  assert.equal(decodeHabits("No keyring"), undefined);
+  assert.equal(decodeKeyCapabilities(JSON.stringify(earlier))?.file, undefined);
+  assert.equal(decodeKeyCapabilities("No keyring"), undefined);
 });
 
 Deno.test("isNewer() makes all members choose the same record", () => {
@@ -85,7 +88,7 @@ Deno.test("isNewer() makes all members choose the same record", () => {
 });
 
 Deno.test("progressOf() names the next stage, and members that skipped one", () => {
-  const stages = (...list: Stage[]) =>
+  const stages = (...list: EncryptionStage[]) =>
     new Map(list.map((stage, i) => [`n${i}`, stage]));
   assert.deepEqual(progressOf(stages("plain", "prepared")), {
     stage: "plain",

@@ -7,7 +7,7 @@ import {
   nextStep,
   SETTLE_MS,
 } from "../../lib/parts/keys/rotation.ts";
-import { LEFT_LATELY_MS } from "../../lib/serf/limits.ts";
+import { RECENTLY_LEFT_MS } from "../../lib/serf/limits.ts";
 
 const [OLD, NEW, OTHER] = ["0", "1", "2"].map((digit) => digit.repeat(16)) as [
   string,
@@ -113,7 +113,7 @@ Deno.test("nextStep() lets the new key settle, and keeps the old one for failed 
 });
 
 Deno.test("nextStep() keeps the old key for members that have left lately", () => {
-  const hourMs = LEFT_LATELY_MS;
+  const hourMs = RECENTLY_LEFT_MS;
   const left = new Map([["early", -hourMs], ["late", 1_000]]);
   const found = keys({ a: [NEW, OLD] }, { left });
   const stepFor = (waits: Partial<RotationRecord>, nowMs = SETTLE_MS) =>

@@ -1,17 +1,21 @@
 import assert from "node:assert/strict";
 import { Deadlines } from "../../lib/kit/deadlines.ts";
-import { type Chore, Chores, NEW_MEMBER } from "../../lib/kit/chores.ts";
+import {
+  type IncrementalTask,
+  NEW_MEMBER_COST,
+  TaskRunner,
+} from "../../lib/kit/chores.ts";
 
 /** Deals with so many members, one by one. */
-function* choreOf(members: number, onEnd: () => void): Chore {
-  for (let i = 0; i < members; i++) yield NEW_MEMBER;
+function* choreOf(members: number, onEnd: () => void): IncrementalTask {
+  for (let i = 0; i < members; i++) yield NEW_MEMBER_COST;
   onEnd();
 }
 
 Deno.test("a short chore is done at once, a long one in pieces, in their order", () => {
   const deadlines = new Deadlines();
   const moment = { nowMs: 0 };
-  const chores = new Chores(deadlines, moment);
+  const chores = new TaskRunner(deadlines, moment);
   const ended: [string, number][] = [];
   const start = (name: string, members: number) =>
     chores.start(choreOf(members, () => ended.push([name, moment.nowMs])));
@@ -28,7 +32,7 @@ Deno.test("a short chore is done at once, a long one in pieces, in their order",
 });
 
 Deno.test("a chore may start any number of others", () => {
-  const chores = new Chores(new Deadlines(), { nowMs: 0 });
+  const chores = new TaskRunner(new Deadlines(), { nowMs: 0 });
   let count = 0;
   const startMany = () => {
     for (let i = 0; i < 100; i++) {
@@ -42,7 +46,7 @@ Deno.test("a chore may start any number of others", () => {
 
 Deno.test("a chore that throws is over, and the others go on", () => {
   const deadlines = new Deadlines();
-  const chores = new Chores(deadlines, { nowMs: 0 });
+  const chores = new TaskRunner(deadlines, { nowMs: 0 });
   const ended: string[] = [];
   const fail = () => {
     throw new Error("a bug");

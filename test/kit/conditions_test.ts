@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import {
   conditionOf,
   emptyMatchOf,
-  requireClearConditions,
+  validateConditions,
 } from "../../lib/kit/conditions.ts";
 import { compileExpression as compile } from "../../lib/kit/re2.ts";
 import { type Condition, selectMembers } from "../../lib/kit/selection.ts";
 import {
+  emptySelectionReason,
   requireExclusions,
   selectionWarnings,
-  whyNobody,
 } from "../../lib/kit/selection_advice.ts";
 import { member } from "../tools/fake_agent.ts";
 
@@ -48,10 +48,10 @@ Deno.test("emptyMatchOf() finds an empty alternative in any spelling", () => {
   }
 });
 
-Deno.test("requireClearConditions() accepts a wildcard for names, and limits its work", () => {
-  requireClearConditions(where("name=*", "role=*web"), compile);
+Deno.test("validateConditions() accepts a wildcard for names, and limits its work", () => {
+  validateConditions(where("name=*", "role=*web"), compile);
   const many = where(...Array.from({ length: 9 }, (_, i) => `t${i}=a{500}`));
-  assert.throws(() => requireClearConditions(many, compile), /too large/);
+  assert.throws(() => validateConditions(many, compile), /too large/);
 });
 
 Deno.test("a list of names may have any length", () => {
@@ -62,14 +62,14 @@ Deno.test("a list of names may have any length", () => {
   const list = members.slice(1).map(({ name }) => name).join("|");
   const selected = (key: string) => {
     const conditions = where(`${key}=${list}`);
-    requireClearConditions(conditions, compile);
+    validateConditions(conditions, compile);
     return selectMembers(members, conditions, compile);
   };
   assert.deepEqual(selected("name"), members.slice(1));
   assert.deepEqual(selected("name!"), members.slice(0, 1));
 });
 
-Deno.test("whyNobody() names the cause, and the right form", () => {
+Deno.test("emptySelectionReason() names the cause, and the right form", () => {
   for (
     const [text, reason] of [
       ["role==web", "The only operators are = and !=: write 'role=web'."],
@@ -84,14 +84,14 @@ Deno.test("whyNobody() names the cause, and the right form", () => {
       ["role!=web|db", "excludes every member."],
     ] as const
   ) {
-    const [said = ""] = whyNobody(where(text), KNOWN);
+    const [said = ""] = emptySelectionReason(where(text), KNOWN);
     assert.ok(said.endsWith(reason), said);
   }
   assert.match(
-    `${whyNobody(where("role=db", "name=web1"), KNOWN)}`,
+    `${emptySelectionReason(where("role=db", "name=web1"), KNOWN)}`,
     /no member matches them all/,
   );
-  assert.deepEqual(whyNobody(where("role=web"), KNOWN), []);
+  assert.deepEqual(emptySelectionReason(where("role=web"), KNOWN), []);
 });
 
 Deno.test("selectionWarnings() warns of .* only if it takes members without the tag", () => {

@@ -2,8 +2,8 @@ import fc from "../properties.ts";
 import assert from "node:assert/strict";
 import {
   formatDuration,
-  meantDuration,
   parseDuration,
+  suggestDuration,
 } from "../../lib/kit/duration.ts";
 
 Deno.test("parseDuration() understands Go's notation", () => {
@@ -70,7 +70,7 @@ Deno.test("parseDuration() reads what formatDuration() prints", () => {
   }));
 });
 
-Deno.test("meantDuration() completes how people write durations", () => {
+Deno.test("suggestDuration() completes how people write durations", () => {
   const cases: Readonly<Record<string, string | undefined>> = {
     "5 s": "5s",
     "5S": "5s",
@@ -84,7 +84,7 @@ Deno.test("meantDuration() completes how people write durations", () => {
     "soon": undefined,
   };
   for (const [text, meant] of Object.entries(cases)) {
-    assert.equal(meantDuration(text), meant, text);
+    assert.equal(suggestDuration(text), meant, text);
     if (meant !== undefined) assert.ok(parseDuration(meant) > 0);
   }
 });

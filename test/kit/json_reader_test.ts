@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TextMistake } from "../../lib/kit/saved_text.ts";
+import { TextSyntaxError } from "../../lib/kit/saved_text.ts";
 import fc from "../properties.ts";
 import {
   goValueText,
@@ -76,7 +76,7 @@ const COMPLAINTS: readonly (readonly [string, string, number, number])[] = [
 Deno.test("readFirstJson() has Go's error messages with line and column", () => {
   for (const [text, message, line, column] of COMPLAINTS) {
     assert.throws(() => readFirstJson(text), (error) => {
-      assert.ok(error instanceof TextMistake, text);
+      assert.ok(error instanceof TextSyntaxError, text);
       assert.deepEqual(
         [error.message, error.line, error.column],
         [message, line, column],
@@ -140,12 +140,12 @@ Deno.test("readJson() has a remedy for any mistake, within the text and without 
 function mistakeIn(
   text: string,
   read: (text: string) => unknown = readFirstJson,
-): TextMistake | undefined {
+): TextSyntaxError | undefined {
   try {
     read(text);
     return undefined;
   } catch (error) {
-    assert.ok(error instanceof TextMistake, String(error));
+    assert.ok(error instanceof TextSyntaxError, String(error));
     return error;
   }
 }
@@ -258,7 +258,7 @@ const WHOLE_COMPLAINTS: Readonly<Record<string, string>> = {
 Deno.test("readJson() has Go's error messages", () => {
   for (const [text, message] of Object.entries(WHOLE_COMPLAINTS)) {
     assert.throws(() => readJson(text), {
-      name: "TextMistake",
+      name: "TextSyntaxError",
       message,
     });
   }

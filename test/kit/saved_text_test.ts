@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
-import { savedText, TextMistake } from "../../lib/kit/saved_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../lib/kit/saved_text.ts";
 import fc, { ANY_CHARACTER } from "../properties.ts";
 
 const CLEAN = '{\n  "role": "wéb 🦊"\n}\n';
@@ -13,7 +13,7 @@ function utf16(text: string, isLittle: boolean): Uint8Array {
   return new Uint8Array(view.buffer);
 }
 
-Deno.test("savedText() gives the same text however it was saved", () => {
+Deno.test("decodeTextFile() gives the same text however it was saved", () => {
   const forms: Record<string, Uint8Array> = {
     "with a mark": utf8Bytes(`\ufeff${CLEAN}`),
     "with CRLF": utf8Bytes(CLEAN.replaceAll("\n", "\r\n")),
@@ -23,33 +23,33 @@ Deno.test("savedText() gives the same text however it was saved", () => {
     "UTF-16, big-endian, without a mark": utf16(CLEAN, false),
   };
   for (const [form, bytes] of Object.entries(forms)) {
-    assert.equal(savedText(bytes), CLEAN, form);
+    assert.equal(decodeTextFile(bytes), CLEAN, form);
   }
-  assert.equal(savedText(new Uint8Array(0)), "");
+  assert.equal(decodeTextFile(new Uint8Array(0)), "");
 });
 
-Deno.test("savedText() names the byte of another encoding", () => {
+Deno.test("decodeTextFile() names the byte of another encoding", () => {
   const bytes = concatBytes([
     utf8Bytes('{\n  "a": "\ufffd'),
     Uint8Array.of(0xe4, 0x22),
   ]);
-  assert.throws(() => savedText(bytes), (error: TextMistake) => {
+  assert.throws(() => decodeTextFile(bytes), (error: TextSyntaxError) => {
     assert.deepEqual([error.line, error.column], [2, 10]);
     assert.match(error.remedy, /the byte E4 .* save the file as UTF-8/);
     return true;
   });
 });
 
-Deno.test("savedText() finds a mistake in any bytes, or reads them", () => {
+Deno.test("decodeTextFile() finds a mistake in any bytes, or reads them", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
     try {
-      savedText(bytes);
+      decodeTextFile(bytes);
     } catch (error) {
-      assert.ok(error instanceof TextMistake, String(error));
+      assert.ok(error instanceof TextSyntaxError, String(error));
     }
   }));
   fc.assert(fc.property(fc.string({ unit: ANY_CHARACTER }), (text) => {
     fc.pre(!/\r\n|\0/.test(text) && !text.startsWith("\ufeff"));
-    assert.equal(savedText(utf8Bytes(text)), text.toWellFormed());
+    assert.equal(decodeTextFile(utf8Bytes(text)), text.toWellFormed());
   }));
 });

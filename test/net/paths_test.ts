@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { win32 } from "node:path";
 import {
+  directoryOf,
   fileNameOf,
-  folderOf,
   isAbsolute,
   pathIn,
 } from "../../lib/net/disk/paths.ts";
@@ -20,7 +20,7 @@ Deno.test("paths of Unix are cut at slashes alone", () => {
     ["a\\b", ".", "a\\b"],
   ];
   for (const [path, ...parts] of rows) {
-    assert.deepEqual([folderOf(path), fileNameOf(path)], parts, path);
+    assert.deepEqual([directoryOf(path), fileNameOf(path)], parts, path);
   }
   assert.equal(pathIn("/", "a"), "/a");
   assert.equal(pathIn("/link/..", "a"), "/link/../a");
@@ -38,7 +38,7 @@ Deno.test("paths of Windows have two separators, drives and shares", () => {
     ["a", ".", "a"],
   ];
   for (const [path, ...parts] of rows) {
-    const found = [folderOf(path, win32), fileNameOf(path, win32)];
+    const found = [directoryOf(path, win32), fileNameOf(path, win32)];
     assert.deepEqual(found, parts, path);
   }
   assert.equal(pathIn("C:/serf/", "a", win32), "C:\\serf\\a");

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES, utf8Text } from "../../lib/kit/bytes.ts";
-import { askCommand } from "../../lib/agent/providers/lists.ts";
+import { seedsFromCommand } from "../../lib/agent/providers/lists.ts";
 import { runScript } from "../../lib/parts/handlers/invoke.ts";
 import { runCommand } from "../../lib/parts/plugins/command.ts";
 import { KIND } from "../../lib/parts/plugins/kinds/exec.ts";
@@ -40,7 +40,7 @@ Deno.test(
         warn: assert.fail,
       };
       assert.deepEqual(
-        await askCommand({ command: "echo 10.0.0.1" }, options),
+        await seedsFromCommand({ command: "echo 10.0.0.1" }, options),
         ["10.0.0.1"],
       );
       // In the root directory, this path would name another program.
@@ -93,7 +93,7 @@ Deno.test(
     using _ = refuseKills();
     const late = new AbortController();
     const warnings: string[] = [];
-    const asked = askCommand(
+    const asked = seedsFromCommand(
       { command: `echo $$ >>${file.path}; exec sleep 1000` },
       {
         defaultPort: 0,

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
-import { addressMistake, addressWarning } from "../../lib/net/seed_address.ts";
+import { addressProblem, addressWarning } from "../../lib/net/seed_address.ts";
 
-Deno.test("addressMistake() takes every form of memberlist's addresses", () => {
+Deno.test("addressProblem() takes every form of memberlist's addresses", () => {
   const addresses = [
     ...["10.0.0.1", "10.0.0.1:7946", "::1", "[::1]", "[::1]:7946"],
     ...["web_1.example.com.", "web1:7946", "n1/web1", "two words/10.0.0.1:1"],
     ...["fe80::1%eth0", "[fe80::1%eth0]:7946", "müller.example"],
   ];
   for (const address of addresses) {
-    assert.equal(addressMistake(address), undefined, address);
+    assert.equal(addressProblem(address), undefined, address);
   }
 });
 
-Deno.test("addressMistake() says what a text is instead", () => {
+Deno.test("addressProblem() says what a text is instead", () => {
   const cases: readonly [text: string, what: string, remedy: RegExp][] = [
     ["10.0.0.1,10.0.0.2", "has several addresses", /each by itself/],
     ["10.0.0.1:7946, web2", "has several addresses", /each by itself/],
@@ -34,7 +34,7 @@ Deno.test("addressMistake() says what a text is instead", () => {
     ["x".repeat(801), "is too long for an address", /HOST:PORT/],
   ];
   for (const [text, what, remedy] of cases) {
-    const mistake = addressMistake(text);
+    const mistake = addressProblem(text);
     assert.equal(mistake?.what, what, text);
     assert.match(mistake.remedy, remedy, text);
   }

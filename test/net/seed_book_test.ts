@@ -1,7 +1,7 @@
 /** Seeds whose providers fail, in virtual time. */
 
 import assert from "node:assert/strict";
-import { SeedBook } from "../../lib/net/seed_book.ts";
+import { SeedRegistry } from "../../lib/net/seed_book.ts";
 
 const INTERVAL_MS = 30_000;
 const MINUTE_MS = 60_000;
@@ -13,7 +13,7 @@ class Bench {
   isAlone = false;
   readonly lines: string[] = [];
   readonly asked: number[] = [];
-  readonly book: SeedBook;
+  readonly book: SeedRegistry;
   readonly over: Promise<void>;
 
   constructor(
@@ -25,7 +25,7 @@ class Bench {
     this.isAlone = isAlone;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.over = promise;
-    this.book = new SeedBook({
+    this.book = new SeedRegistry({
       seeds,
       intervalMs: INTERVAL_MS,
       defaultPort: 7946,
@@ -78,7 +78,7 @@ function assertNear(pausesMs: readonly number[], expected: readonly number[]) {
   }
 }
 
-Deno.test("SeedBook notices soon that a provider names others", async () => {
+Deno.test("SeedRegistry notices soon that a provider names others", async () => {
   let namedMs = Infinity;
   const bench = new Bench([PROVIDER], (nowMs) => {
     if (nowMs < 10 * MINUTE_MS) return ["10.0.1.1"];
@@ -91,7 +91,7 @@ Deno.test("SeedBook notices soon that a provider names others", async () => {
   assertNear(bench.pauses, [INTERVAL_MS, INTERVAL_MS, INTERVAL_MS]);
 });
 
-Deno.test("SeedBook loses no address while a provider is down for an hour", async () => {
+Deno.test("SeedRegistry loses no address while a provider is down for an hour", async () => {
   const bench = new Bench([PROVIDER], (nowMs) => {
     const isDown = nowMs > 10 * MINUTE_MS && nowMs < 70 * MINUTE_MS;
     if (isDown) throw new Error("connection refused");
@@ -112,7 +112,7 @@ Deno.test("SeedBook loses no address while a provider is down for an hour", asyn
   ]);
 });
 
-Deno.test("SeedBook says when a provider gives seeds again", async () => {
+Deno.test("SeedRegistry says when a provider gives seeds again", async () => {
   const bench = new Bench([PROVIDER], (nowMs) => {
     if (nowMs < MINUTE_MS) throw new Error("exit status 1");
     return ["10.0.2.1"];
@@ -125,7 +125,7 @@ Deno.test("SeedBook says when a provider gives seeds again", async () => {
   assert.equal(bench.book.seeds[0]?.error, "");
 });
 
-Deno.test("SeedBook asks more often while the node is alone", async () => {
+Deno.test("SeedRegistry asks more often while the node is alone", async () => {
   const bench = new Bench([PROVIDER], () => ["10.0.0.1"], {
     untilMs: 5 * MINUTE_MS,
     isAlone: true,
@@ -137,7 +137,7 @@ Deno.test("SeedBook asks more often while the node is alone", async () => {
   );
 });
 
-Deno.test("SeedBook asks less often the larger a healthy cluster is", async () => {
+Deno.test("SeedRegistry asks less often the larger a healthy cluster is", async () => {
   for (
     const [members, leastMs, mostMs] of [
       [30, 0.75 * INTERVAL_MS, 1.25 * INTERVAL_MS],
@@ -160,7 +160,7 @@ Deno.test("SeedBook asks less often the larger a healthy cluster is", async () =
   }
 });
 
-Deno.test("SeedBook asks in the next interval when most of its seeds are no live members", async () => {
+Deno.test("SeedRegistry asks in the next interval when most of its seeds are no live members", async () => {
   const cutMs = 3 * MINUTE_MS;
   const seeds = ["10.0.0.1", "10.0.3.1", "10.0.3.2"];
   const bench = new Bench([PROVIDER], () => seeds, {
@@ -174,7 +174,7 @@ Deno.test("SeedBook asks in the next interval when most of its seeds are no live
   assert.equal(bench.targets.length, 3);
 });
 
-Deno.test("SeedBook keeps only the addresses of live members from an old answer", async () => {
+Deno.test("SeedRegistry keeps only the addresses of live members from an old answer", async () => {
   const seeds = ["10.0.0.1", "10.0.0.2", "10.9.9.9"];
   const bench = new Bench([PROVIDER], () => seeds, {
     untilMs: 2 * MINUTE_MS,
@@ -185,7 +185,7 @@ Deno.test("SeedBook keeps only the addresses of live members from an old answer"
   assert.deepEqual(bench.targets, ["10.0.0.1:7946", "10.0.0.2:7946"]);
 });
 
-Deno.test("SeedBook looks IP addresses up once, beside names that do not exist", async () => {
+Deno.test("SeedRegistry looks IP addresses up once, beside names that do not exist", async () => {
   const bench = new Bench(
     ["1.2.3", "n1/10.0.0.1", "10.0.0.1", "[::1]:5"],
     () => [],
@@ -204,7 +204,7 @@ Deno.test("SeedBook looks IP addresses up once, beside names that do not exist",
   assert.deepEqual(bench.lines, []);
 });
 
-Deno.test("SeedBook.addressesOf() keeps addresses, and draws some of many provided", async () => {
+Deno.test("SeedRegistry.addressesOf() keeps addresses, and draws some of many provided", async () => {
   const many = Array.from({ length: 500 }, (_, i) => `10.0.${i % 2}.${i >> 1}`);
   const seeds = ["10.0.0.9", "file:/seeds"];
   const { book } = new Bench(seeds, () => many);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { checkHttp } from "../../lib/parts/checks/http.ts";
 import { dialRpc } from "../../lib/net/endpoint.ts";
 import { readCheck } from "../../lib/parts/checks/entry.ts";
-import type { HttpTarget } from "../../lib/parts/checks/entry.ts";
+import type { HttpCheckTarget } from "../../lib/parts/checks/entry.ts";
 import { rawCheck } from "../checks/timeline.ts";
 
 const FOLDER = new URL("../access/certificates/", import.meta.url).pathname;
@@ -30,7 +30,10 @@ Deno.test("a server that has the trusted certificate itself is trusted", async (
       tls_ca_file: `${FOLDER}own.pem`,
       headers: new Map(Object.entries(headers)),
     }));
-    return await checkHttp(target as HttpTarget, AbortSignal.timeout(20_000));
+    return await checkHttp(
+      target as HttpCheckTarget,
+      AbortSignal.timeout(20_000),
+    );
   };
   const { port } = server.addr;
   assert.equal((await check(port)).output, "200 OK: well");

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { QueryReplies } from "../../lib/api/query_replies.ts";
 import type { QueryOptions } from "../../lib/api/requests.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
-import { ask } from "../../lib/parts/ask.ts";
+import { queryMembers } from "../../lib/parts/ask.ts";
 
 const QUESTION = {
   name: "question",
@@ -37,28 +37,31 @@ class Cluster {
   }
 }
 
-Deno.test("ask() divides the names among queries, and asks silent members again", async () => {
+Deno.test("queryMembers() divides the names among queries, and asks silent members again", async () => {
   const cluster = new Cluster((name) => name === "member-7" ? 3 : 1);
   const options = { of: ALL, rounds: 3 };
-  const { answers } = await ask(cluster, QUESTION, "?", options);
+  const { answers } = await queryMembers(cluster, QUESTION, "?", options);
   assert.equal(answers.size, 100);
   const asked = cluster.queries.map(({ nodes }) => nodes);
   assert.deepEqual(asked.slice(0, -2).flat(), ALL);
   assert.deepEqual(asked.slice(-2), [["member-7"], ["member-7"]]);
 });
 
-Deno.test("ask() asks all at once if that saves queries", async () => {
+Deno.test("queryMembers() asks all at once if that saves queries", async () => {
   const cluster = new Cluster(() => 1);
-  await ask(cluster, QUESTION, "?", { of: ALL, toAll: "ifMany" });
-  await ask(cluster, QUESTION, "?", { of: ["member-1"], toAll: "ifMany" });
+  await queryMembers(cluster, QUESTION, "?", { of: ALL, toAll: "ifMany" });
+  await queryMembers(cluster, QUESTION, "?", {
+    of: ["member-1"],
+    toAll: "ifMany",
+  });
   const asked = cluster.queries.map(({ nodes }) => nodes);
   assert.deepEqual(asked, [undefined, ["member-1"]]);
 });
 
-Deno.test("ask() tells members that do not know the question by their acks", async () => {
+Deno.test("queryMembers() tells members that do not know the question by their acks", async () => {
   const cluster = new Cluster((name) => name === "member-1" ? Infinity : 1);
   const of = ["member-0", "member-1"];
-  const { acks, answers } = await ask(cluster, QUESTION, "?", { of });
+  const { acks, answers } = await queryMembers(cluster, QUESTION, "?", { of });
   assert.deepEqual([...acks], of);
   assert.deepEqual([...answers], [["member-0", "yes"]]);
 });

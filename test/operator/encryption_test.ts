@@ -6,8 +6,8 @@ import {
   nextStep,
   obstacles,
 } from "../../lib/parts/keys/operator/encryption.ts";
-import type { Stage } from "../../lib/parts/keys/encryption_stages.ts";
-import { LEFT_LATELY_MS } from "../../lib/serf/limits.ts";
+import type { EncryptionStage } from "../../lib/parts/keys/encryption_stages.ts";
+import { RECENTLY_LEFT_MS } from "../../lib/serf/limits.ts";
 
 function survey(
   members: Readonly<Record<string, MemberStage>>,
@@ -17,14 +17,17 @@ function survey(
   return { members: new Map(Object.entries(members)), failed, left };
 }
 
-const at = (stage: Stage, rest: Partial<MemberStage> = {}): MemberStage => ({
+const at = (
+  stage: EncryptionStage,
+  rest: Partial<MemberStage> = {},
+): MemberStage => ({
   stage,
   key: "k1",
   ...rest,
 });
 
 Deno.test("nextStep() takes all members to one stage before the next", () => {
-  const stepFor = (...stages: Stage[]) =>
+  const stepFor = (...stages: EncryptionStage[]) =>
     nextStep(
       survey(Object.fromEntries(stages.map((stage, i) => [i, at(stage)]))),
     );
@@ -65,8 +68,8 @@ Deno.test("nextStep() accepts plaintext while a member may be restarting", () =>
   const lateAt = (
     nowMs: number,
   ) => [...nextStep(found, nowMs)?.late.keys() ?? []];
-  assert.deepEqual(lateAt(LEFT_LATELY_MS - 1), ["b"]);
-  assert.deepEqual(lateAt(LEFT_LATELY_MS), []);
+  assert.deepEqual(lateAt(RECENTLY_LEFT_MS - 1), ["b"]);
+  assert.deepEqual(lateAt(RECENTLY_LEFT_MS), []);
 });
 
 Deno.test("obstacles() finds members without a key, or with another one", () => {

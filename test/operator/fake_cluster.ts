@@ -9,7 +9,7 @@ import { Random } from "../../lib/kit/random.ts";
 import {
   type MemberRollout,
   type MemberTask,
-  RolloutLedger,
+  RolloutStateMachine,
 } from "../../lib/parts/rollout/ledger.ts";
 import type {
   RolloutAnswer,
@@ -109,7 +109,7 @@ class FakeBalancer {
 
 interface FakeMember {
   /** Absent with HashiCorp's agent. */
-  ledger?: RolloutLedger;
+  ledger?: RolloutStateMachine;
   /** How often its handler has run. */
   runs: number;
   /** Its other tags; `drain` here is the drain of an operator. */
@@ -198,7 +198,7 @@ export class FakeCluster {
         )),
       members: (tags) => alive(Promise.resolve(this.#list(tags))),
       unlisted: () => Promise.resolve(this.unlisted),
-      leftLately: (names) =>
+      recentlyLeft: (names) =>
         alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
       ask: (request, options) => alive(this.#ask(request, options)),
       broadcast: (request) =>
@@ -265,8 +265,8 @@ export class FakeCluster {
 
   #handle(
     name: string,
-    ledger: RolloutLedger,
-    request: Parameters<RolloutLedger["handle"]>[0],
+    ledger: RolloutStateMachine,
+    request: Parameters<RolloutStateMachine["handle"]>[0],
   ): RolloutAnswer {
     const { nowMs } = this.clock;
     const { answer, task } = ledger.handle(request, nowMs, nowMs);
@@ -286,7 +286,11 @@ export class FakeCluster {
       : answer;
   }
 
-  async #drain(name: string, ledger: RolloutLedger, rollout: MemberRollout) {
+  async #drain(
+    name: string,
+    ledger: RolloutStateMachine,
+    rollout: MemberRollout,
+  ) {
     this.#setDrain(name, true);
     while (this.members.get(name)?.ledger === ledger) {
       const leftMs = rollout.drainTimeLeftMs(this.clock.nowMs);
@@ -331,7 +335,11 @@ export class FakeCluster {
     return answers;
   }
 
-  async #deploy(name: string, ledger: RolloutLedger, { rollout }: MemberTask) {
+  async #deploy(
+    name: string,
+    ledger: RolloutStateMachine,
+    { rollout }: MemberTask,
+  ) {
     const { plan } = rollout;
     const member = this.members.get(name) as FakeMember;
     let isStopped = false;
@@ -373,9 +381,9 @@ export class FakeCluster {
   }
 }
 
-function newLedger(): RolloutLedger {
-  return new RolloutLedger({
+function newLedger(): RolloutStateMachine {
+  return new RolloutStateMachine({
     inability: () => undefined,
-    bringsConfig: () => false,
+    isStagedPush: () => false,
   });
 }

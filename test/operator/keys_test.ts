@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import {
   type KeyClient,
-  KeyOperator,
+  KeyRotator,
 } from "../../lib/parts/keys/operator/keys.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
 
@@ -26,7 +26,7 @@ Deno.test("survey() names a member whose keys cannot be read", async () => {
       }),
     keyHabits: () => Promise.resolve(new Map()),
   } as unknown as KeyClient;
-  const { keyrings, unknown } = await new KeyOperator(client).survey();
+  const { keyrings, unknown } = await new KeyRotator(client).survey();
   assert.deepEqual([...keyrings.keys()], ["good"]);
   assert.deepEqual([...unknown], [[
     "odd",

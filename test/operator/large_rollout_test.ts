@@ -6,15 +6,15 @@
 
 import assert from "node:assert/strict";
 import { Random } from "../../lib/kit/random.ts";
-import { Check, type CheckResult } from "../../lib/parts/checks/check.ts";
+import { type CheckResult, HealthCheck } from "../../lib/parts/checks/check.ts";
 import { verifyChecks } from "../../lib/parts/checks/verify.ts";
 import type { ServiceHealth } from "../../lib/parts/part.ts";
 import {
   type MemberRollout,
-  RolloutLedger,
+  RolloutStateMachine,
 } from "../../lib/parts/rollout/ledger.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
-import { Steering } from "../../lib/parts/rollout/operator/steering.ts";
+import { RolloutCoordinator } from "../../lib/parts/rollout/operator/steering.ts";
 import { DeployVerifier } from "../../lib/parts/rollout/verifier.ts";
 import { specOf } from "../checks/timeline.ts";
 import { FakeCluster, IDLE } from "./fake_cluster.ts";
@@ -58,14 +58,14 @@ class Fleet {
 
   /** @returns why the rollout has stopped; empty if it has succeeded */
   async rollOut(plan: RolloutPlan): Promise<string> {
-    const work = new Steering(this.cluster.connect())
+    const work = new RolloutCoordinator(this.cluster.connect())
       .run({ kind: "new", plan });
     await this.cluster.clock.run(work);
     return await work.then(() => "", (error: Error) => error.message);
   }
 
   /** A ledger that verifies its deploys as an agent does. The fake cluster runs the handlers. */
-  #ledgerOf(name: string): RolloutLedger {
+  #ledgerOf(name: string): RolloutStateMachine {
     const health = this.#healthOf(name);
     const verifier = new DeployVerifier({
       checks: () => health,
@@ -85,8 +85,8 @@ class Fleet {
         ended: { value: ended },
       });
     };
-    return new class extends RolloutLedger {
-      override handle(...given: Parameters<RolloutLedger["handle"]>) {
+    return new class extends RolloutStateMachine {
+      override handle(...given: Parameters<RolloutStateMachine["handle"]>) {
         const { answer, task } = super.handle(...given);
         if (task?.do === "run") {
           return { answer, task: { ...task, rollout: verified(task.rollout) } };
@@ -96,12 +96,12 @@ class Fleet {
           .then((failure) => task.rollout.rechecked(failure));
         return { answer };
       }
-    }({ inability: () => undefined, bringsConfig: () => false });
+    }({ inability: () => undefined, isStagedPush: () => false });
   }
 
   #healthOf(name: string): ServiceHealth {
     const { clock } = this.cluster;
-    const check = new Check(specOf({ name: "web" }), new Random(1), 0);
+    const check = new HealthCheck(specOf({ name: "web" }), new Random(1), 0);
     check.observe({ level: "passing", output: "" }, 0);
     const probe = async (): Promise<CheckResult> => {
       await clock.pause(20);

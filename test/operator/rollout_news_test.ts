@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import {
   outcomeOf,
-  RolloutNews,
+  ProgressEvents,
 } from "../../lib/parts/rollout/operator/news.ts";
 
-Deno.test("RolloutNews has each result once, in groups that fit into a request", () => {
-  const news = new RolloutNews();
+Deno.test("ProgressEvents has each result once, in groups that fit into a request", () => {
+  const news = new ProgressEvents();
   const text = '\u0001"\u{1f4a5}'.repeat(200);
   const nodes = Array.from({ length: 100 }, (_, i) => `web${i}`);
   for (const [i, node] of nodes.entries()) {
@@ -23,7 +23,7 @@ Deno.test("RolloutNews has each result once, in groups that fit into a request",
   assert.deepEqual(news.drain(), []);
 });
 
-Deno.test("RolloutNews says why a member has failed, without what it has printed", () => {
+Deno.test("ProgressEvents says why a member has failed, without what it has printed", () => {
   const reasons = [
     "exit status 1",
     "signal: killed",
@@ -32,7 +32,7 @@ Deno.test("RolloutNews says why a member has failed, without what it has printed
     "nginx: exit status 2",
   ];
   for (const reason of reasons) {
-    const news = new RolloutNews();
+    const news = new ProgressEvents();
     const text = `${reason}: cannot connect: postgres://app:hunter2@db`;
     news.add("web1", { state: "failed", text });
     assert.equal(news.drain()[0]?.[0]?.text, reason);

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { RolloutError } from "../../lib/parts/rollout/operator/state.ts";
 import {
-  Steering,
-  type Task,
+  RolloutCoordinator,
+  type RolloutTask,
 } from "../../lib/parts/rollout/operator/steering.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { FakeCluster } from "./fake_cluster.ts";
@@ -27,7 +27,7 @@ const PLAIN: RolloutPlan = {
   timeoutMs: 60_000,
 };
 const DRAINING: RolloutPlan = { ...PLAIN, drainMs: 20_000 };
-const RESUME: Task = { kind: "resume", name: "deploy", retries: false };
+const RESUME: RolloutTask = { kind: "resume", name: "deploy", retries: false };
 
 /** The members n0, n1 and so on, with these tags. */
 function clusterOf(...tags: readonly Tags[]): FakeCluster {
@@ -41,19 +41,19 @@ interface Outcome {
   readonly waves: string;
   readonly error: string;
   readonly warnings: readonly string[];
-  readonly steering: Steering;
+  readonly steering: RolloutCoordinator;
 }
 
 /** @param onWave called when a wave begins */
 async function roll(
   cluster: FakeCluster,
-  task: RolloutPlan | Task,
+  task: RolloutPlan | RolloutTask,
   { isForced = false, onWave = (_count: number) => {} } = {},
 ): Promise<Outcome> {
   const waves: string[] = [];
   const warnings: string[] = [];
   const ignore = () => {};
-  const steering = new Steering(cluster.connect(), {
+  const steering = new RolloutCoordinator(cluster.connect(), {
     isForced,
     warn: (text) => warnings.push(text),
     screen: {

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { abortRollouts } from "../../lib/parts/rollout/operator/memory.ts";
 import { RolloutError } from "../../lib/parts/rollout/operator/state.ts";
-import { Steering } from "../../lib/parts/rollout/operator/steering.ts";
+import { RolloutCoordinator } from "../../lib/parts/rollout/operator/steering.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { FakeCluster, IDLE } from "./fake_cluster.ts";
 
@@ -34,9 +34,9 @@ const RETRY = { ...RESUME, retries: true };
  */
 async function finish(
   cluster: FakeCluster,
-  task: Parameters<Steering["run"]>[0],
-): Promise<{ steering: Steering; error: string }> {
-  const steering = new Steering(cluster.connect());
+  task: Parameters<RolloutCoordinator["run"]>[0],
+): Promise<{ steering: RolloutCoordinator; error: string }> {
+  const steering = new RolloutCoordinator(cluster.connect());
   const work = steering.run(task);
   await cluster.clock.run(work);
   try {
@@ -129,7 +129,7 @@ Deno.test("a failure that no command has seen stops a resumed rollout", async ()
     cluster.broken.add("n0").add("g0");
     const connection = cluster.connect();
     const plan = { ...PLAN, batch: "1", maxFailed: 0 };
-    new Steering(connection).run(begin(plan));
+    new RolloutCoordinator(connection).run(begin(plan));
     const runs = () => runsOf(cluster).filter((count) => count > 0).length;
     while (runs() === 0) await cluster.clock.run(cluster.clock.pause(100));
     connection.kill();
@@ -169,7 +169,7 @@ Deno.test("a resumed rollout keeps the pause after the last wave", async () => {
   const cluster = new FakeCluster(1, 2, 0);
   const connection = cluster.connect();
   const plan = { ...PLAN, batch: "1", settleMs: 500_000 };
-  const work = new Steering(connection)
+  const work = new RolloutCoordinator(connection)
     .run(begin(plan));
   await cluster.clock.run(work, 100_000);
   assert.deepEqual(runsOf(cluster), [1, 0]);
@@ -287,7 +287,7 @@ Deno.test("a rollout warns if it has not required all checks of a member", async
   const cluster = checkedCluster(2, Infinity);
   cluster.set("n1", { tags: { check: "critical:web" } });
   const warnings: string[] = [];
-  const steering = new Steering(cluster.connect(), {
+  const steering = new RolloutCoordinator(cluster.connect(), {
     warn: (text) => warnings.push(text),
   });
   await cluster.clock.run(steering.run(begin({ ...STRICT, batch: "1/1" })));
@@ -346,7 +346,7 @@ Deno.test("a canary that is gone does not prevent a resume", async () => {
 
 Deno.test("no handler begins after an interrupt during the wait of a drain", async () => {
   const cluster = new FakeCluster(1, 3, 0);
-  const steering = new Steering(cluster.connect());
+  const steering = new RolloutCoordinator(cluster.connect());
   const work = steering.run(begin({ ...STRICT, drainMs: 30_000 }));
   await cluster.clock.run(work, 20_000);
   await cluster.clock.run(steering.end());
@@ -393,7 +393,7 @@ Deno.test("a hung handler delays only its member, and an abort ends it", async (
 Deno.test("an abort does not list members outside of the rollout", async () => {
   const cluster = new FakeCluster(1, 5, 0);
   const where = { name: "n[01]" };
-  const work = new Steering(cluster.connect())
+  const work = new RolloutCoordinator(cluster.connect())
     .run(begin({ ...DRAINING, where, drainMs: 30_000 }));
   work.catch(() => {});
   await cluster.clock.run(work, 20_000);
@@ -404,7 +404,7 @@ Deno.test("an abort stops the command that steers, and ends all drains", async (
   for (const loss of [0, 0.05]) {
     const cluster = new FakeCluster(1, 9, 0);
     cluster.loss = loss;
-    const work = new Steering(cluster.connect())
+    const work = new RolloutCoordinator(cluster.connect())
       .run(begin({ ...DRAINING, drainMs: 30_000 }));
     work.catch(() => {});
     // The members finish their open work.
@@ -470,7 +470,7 @@ Deno.test("a drained member gets traffic again if the command is killed", async 
   const cluster = new FakeCluster(1, 9, 0);
   cluster.addBalancer("b1", 1_000_000);
   const connection = cluster.connect();
-  const work = new Steering(connection).run(begin(DRAINING));
+  const work = new RolloutCoordinator(connection).run(begin(DRAINING));
   await cluster.clock.run(work, 20_000);
   const drainedCount = () =>
     [...cluster.members.values()].filter((each) => each.isDraining).length;
@@ -485,7 +485,7 @@ Deno.test("of two rollouts at once, at most one begins", async () => {
   for (let startMs = 0; startMs < 60; startMs += 3) {
     const cluster = new FakeCluster(startMs, 9, 0);
     const commands = ["a", "b"].map((payload, i) => {
-      const steering = new Steering(cluster.connect());
+      const steering = new RolloutCoordinator(cluster.connect());
       return cluster.clock.pause(i * startMs).then(() =>
         steering.run(begin({ ...PLAN, payload }))
       );
@@ -512,7 +512,7 @@ Deno.test("killed and resumed at any time, nobody is deployed twice", async () =
     }
     for (let round = 0; round < 4; round++) {
       const connection = cluster.connect();
-      const steering = new Steering(connection);
+      const steering = new RolloutCoordinator(connection);
       const plan = isDraining ? DRAINING : PLAN;
       const work = steering.run(round === 0 ? begin(plan) : RESUME);
       work.catch(() => {});

@@ -5,7 +5,7 @@ import { inline, literal, plain, renderBlocks } from "../../build/roff.ts";
 import {
   documents,
   memberQueriesTable,
-  rightsTable,
+  scopesTable,
   settingsTable,
   withRestartKeys,
   withTable,
@@ -21,7 +21,7 @@ import { filesBelow, read, serf } from "./tools.ts";
 Deno.test("the tables of settings, rights and queries match the code", () => {
   const tables = [
     ["docs/reference/configuration.md", "Keys", settingsTable()],
-    ["docs/reference/access.md", "Scopes", rightsTable()],
+    ["docs/reference/access.md", "Scopes", scopesTable()],
     [
       "docs/internals/protocol/differences.md",
       "Queries between members",

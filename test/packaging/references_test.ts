@@ -7,8 +7,8 @@ import { VERSION } from "../../lib/kit/version.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import {
   type ReplyRates,
-  SILENCE_CHECKS,
   SWIM_LIMITS,
+  UNREACHABILITY_CHECKS,
 } from "../../lib/swim/limits.ts";
 import { type Table, tablesOf } from "../../build/markdown.ts";
 import { anchorsOf, filesBelow, read } from "./tools.ts";
@@ -245,7 +245,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/query/result_collector.ts QUERY_BYTES_MAX",
     "serf/query/output_fetcher.ts HELD_BYTES_MAX",
   ],
-  "Query leases": ["serf/query/confirmation.ts WAITS_MAX"],
+  "Query leases": ["serf/query/confirmation.ts PENDING_MAX"],
   "Results that a member keeps": [
     "serf/query/kept_results.ts QUERIES_MAX",
     "serf/query/kept_results.ts BYTES_MAX",
@@ -360,7 +360,7 @@ const BUDGETS: Readonly<Record<string, ReplyRates>> = {
   "Pings for other members": SWIM_LIMITS.relayedPings,
   "Refutations sent": SWIM_LIMITS.staleClaims,
   "Checks of a member": SWIM_LIMITS.verifications,
-  "Checks for a silent machine": SILENCE_CHECKS,
+  "Checks for a silent machine": UNREACHABILITY_CHECKS,
   "Acks and answers": SWIM_LIMITS.queryReplies,
   "[Queries between members]": SWIM_LIMITS.internalReplies,
   "Copies of answers": SWIM_LIMITS.queryCopies,

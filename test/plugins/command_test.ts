@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { askCommand, tryCommand } from "../../lib/parts/plugins/command.ts";
+import { captureCommand, tryCommand } from "../../lib/parts/plugins/command.ts";
 import { lacks } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 
@@ -29,11 +29,11 @@ Deno.test("a caller learns that output was cut, and one that parses gets all", a
   assert.equal((await tryCommand(print(10))).isCut, undefined);
   const cut = await tryCommand(print(5_000));
   assert.deepEqual([cut.isCut, cut.output.slice(0, 4)], [true, "...x"]);
-  assert.deepEqual(await askCommand(print(5_000)), {
+  assert.deepEqual(await captureCommand(print(5_000)), {
     code: 0,
     output: `error\nfirst\n${"x".repeat(5_000)}`,
   });
-  await assert.rejects(askCommand(print(2 ** 24)), {
+  await assert.rejects(captureCommand(print(2 ** 24)), {
     message: "sh prints more than 16777216 bytes",
   });
 });

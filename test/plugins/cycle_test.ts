@@ -10,7 +10,7 @@ import { Cycle } from "../../lib/parts/plugins/cycle.ts";
 import {
   type OwnFilePlugin,
   PluginError,
-  type Verdict,
+  type VerifyResult,
 } from "../../lib/parts/plugins/plugin.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
 import { SmallDisk } from "../tools/faults/small_disk.ts";
@@ -266,13 +266,13 @@ class ToldProgram implements OwnFilePlugin {
     return Promise.resolve();
   }
 
-  verify(members: readonly ViewMember[]): Promise<Verdict> {
-    const verdict: Verdict = this.isMute
+  verify(members: readonly ViewMember[]): Promise<VerifyResult> {
+    const verifyResult: VerifyResult = this.isMute
       ? { is: "unknown" }
       : this.served === this.render(members)
       ? { is: "same" }
       : { is: "different", text: `It serves "${this.served}"` };
-    return Promise.resolve(verdict);
+    return Promise.resolve(verifyResult);
   }
 
   /** The calls since the last time. */
@@ -285,7 +285,7 @@ Deno.test("a difference is mended once, then told", async () => {
   const program = new ToldProgram();
   const cycle = new Cycle(program);
   const run = () => cycle.run([A]);
-  assert.deepEqual((await run()).verdict, { is: "same" });
+  assert.deepEqual((await run()).verifyResult, { is: "same" });
   assert.equal(program.takeCalls(), "check apply");
   await run();
   assert.equal(program.takeCalls(), "");
@@ -307,9 +307,9 @@ Deno.test("a program that cannot be asked is told once", async () => {
   program.isMute = true;
   const cycle = new Cycle(program);
   for (const calls of ["check apply", ""]) {
-    const { isDone, verdict } = await cycle.run([A]);
+    const { isDone, verifyResult } = await cycle.run([A]);
     assert.ok(isDone);
-    assert.deepEqual(verdict, { is: "unknown" });
+    assert.deepEqual(verifyResult, { is: "unknown" });
     assert.equal(program.takeCalls(), calls);
   }
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { askDns } from "../../demo/ask_dns.ts";
 import { startDnsmasq } from "../../demo/dnsmasq/server.ts";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import { lacks } from "../tools/programs.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
@@ -12,7 +12,7 @@ const at = (last: number) => ({ ip: `10.0.0.${last}` });
 Deno.test("dnsmasq answers with the present members, also after its restart", {
   ignore: lacks("dnsmasq", "dig"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const server = startDnsmasq(stage);
   const answers = (words: string, wanted: string) =>
     until(
@@ -52,7 +52,7 @@ Deno.test("dnsmasq answers with the present members, also after its restart", {
 Deno.test("dnsmasq gets SIGHUP if it does not follow the file", {
   ignore: lacks("dnsmasq", "dig"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const port = stage.takePort();
   const { options } = startDnsmasq(stage, port, "addn-hosts");
   await using plugin = await PluginBench.start(
@@ -70,7 +70,7 @@ Deno.test("dnsmasq gets SIGHUP if it does not follow the file", {
 Deno.test("dnsmasq: an address that somebody else gives to a name is told", {
   ignore: lacks("dnsmasq"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const { options } = startDnsmasq(stage);
   stage.write("hosts/by_hand", "10.0.0.9 n1\n");
   await using plugin = await PluginBench.start(

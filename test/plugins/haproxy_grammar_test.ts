@@ -8,18 +8,18 @@ import {
 } from "../../lib/parts/plugins/kinds/haproxy_config.ts";
 import { wordsOf } from "../../lib/parts/plugins/kinds/haproxy_grammar.ts";
 import {
-  NO_SURROUNDINGS,
-  type Surroundings,
+  type ConfigContext,
+  NO_CONFIG_CONTEXT,
 } from "../../lib/parts/plugins/kinds/haproxy_surroundings.ts";
 
 const BLOCK = "# BEGIN serf web\nserver x 10.0.0.9:80\n# END serf web";
 
 function backendIn(
   text: string,
-  more: Partial<Surroundings> = {},
+  more: Partial<ConfigContext> = {},
   name = "web",
 ): Backend | undefined {
-  const surroundings = { ...NO_SURROUNDINGS, ...more };
+  const surroundings = { ...NO_CONFIG_CONTEXT, ...more };
   return readBackend("h.cfg", readBlock(text, name), surroundings);
 }
 
@@ -128,7 +128,7 @@ Deno.test("readBackend() has a doubt only if it matters for servers", () => {
     `h.cfg:${line} has a condition whose result is unknown`;
   const facts = { env: new Map([["A", "1"]]), askBuild: () => undefined };
   const gap = "a.cfg cannot be read";
-  const table: [string, string | undefined, Partial<Surroundings>?][] = [
+  const table: [string, string | undefined, Partial<ConfigContext>?][] = [
     ["backend web\n.if new()\ntimeout server 1s\n.endif", undefined],
     ["backend web\n.if new()\n.else\ndefault-server ssl\n.endif", unknown(2)],
     [

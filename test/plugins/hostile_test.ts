@@ -10,7 +10,7 @@
 
 import assert from "node:assert/strict";
 import { Nagios } from "../../demo/nagios/server.ts";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import { defined } from "../../lib/kit/assert.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import type { Plugin } from "../../lib/parts/plugins/plugin.ts";
@@ -91,7 +91,7 @@ interface Row {
 const named = ({ name }: { name: string }) => name;
 
 /** A row for each way in which a kind writes. */
-function rowsOf(stage: Stage): Readonly<Record<string, readonly Row[]>> {
+function rowsOf(stage: DemoSandbox): Readonly<Record<string, readonly Row[]>> {
   const template = stage.write(
     "template",
     "{% for m in members %}name{{ m.name }} tag{{ m.tags.role }};\n{% endfor %}",
@@ -186,7 +186,7 @@ function shapeOf(text: string, harmless: RegExp | undefined): string[] {
 }
 
 Deno.test("no name and no tag of a member can write configuration", async (t) => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const rows = rowsOf(stage);
   for (const use of KIND_NAMES) {
     assert.ok(rows[use], `Add a row for the plug-in ${use}`);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import { readNameOptions } from "../../lib/parts/plugins/host_names.ts";
 import { renderHosts } from "../../lib/parts/plugins/kinds/hosts.ts";
 import { lacks, lacksOwnMounts } from "../tools/programs.ts";
@@ -25,7 +25,7 @@ function written(
 }
 
 Deno.test("hosts keeps all other lines, and renews its own", async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const file = stage.write("hosts", OWN);
   await using plugin = await PluginBench.start({ use: "hosts", file }, [
     viewMember("web1", {}, at(1)),
@@ -112,7 +112,7 @@ Deno.test("hosts gives no member the name of something else", () => {
 Deno.test("hosts: the system's resolver finds the members", {
   ignore: lacks("unshare") || lacksOwnMounts(),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const file = stage.write("hosts", OWN);
   const program = new URL("system_hosts.ts", import.meta.url).pathname;
   const mounted = 'mount --bind "$1" /etc/hosts && exec "$0" run -A "$2"';

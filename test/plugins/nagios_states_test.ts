@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Nagios } from "../../demo/nagios/server.ts";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import { serf } from "../tools/command.ts";
 import { rawEntry } from "../tools/plugins/harness.ts";
 import { RestartableAgents } from "./restartable.ts";
@@ -23,7 +23,7 @@ function shownIn(status: string, host: string): string {
 Deno.test("nagios shows each state of a member as the reference says", {
   ignore: lacks("nagios4"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   nagios.start();
   await until(

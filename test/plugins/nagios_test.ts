@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Nagios } from "../../demo/nagios/server.ts";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import { lacks, lacksAbility } from "../tools/programs.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
@@ -14,7 +14,7 @@ function entryFor({ file, config }: Nagios, more = {}) {
 
 /** Alarms come for failed members, not for those that left. */
 async function tellsFailures(): Promise<void> {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   await using service = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen() {} },
@@ -62,7 +62,7 @@ async function tellsFailures(): Promise<void> {
 
 /** A host that is back is up, also after a crash of Nagios. */
 async function survivesCrash(): Promise<void> {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   const process = nagios.start();
   const folder = `${stage.folder}/nagios`;
@@ -117,7 +117,7 @@ Deno.test(
 Deno.test("nagios: its states are read after the clock was set back", {
   ignore: lacks("nagios4"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   const { now } = Date;
   // The agent's clock is an hour ahead until it has sent the states.
@@ -139,7 +139,7 @@ Deno.test("nagios: its states are read after the clock was set back", {
 Deno.test("nagios is not restarted while its configuration is wrong", {
   ignore: lacks("nagios4"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   const { config } = nagios;
   const file = `${stage.folder}/members.cfg`;
@@ -176,7 +176,7 @@ Deno.test("nagios is not restarted while its configuration is wrong", {
 Deno.test("nagios: a member with the name of another host gets another one", {
   ignore: lacks("nagios4"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   const { config, file } = nagios;
   // A folder as Debian has it, with hosts of the user.
@@ -204,7 +204,7 @@ Deno.test("nagios: a member with the name of another host gets another one", {
 Deno.test("nagios knows its own file if Nagios names it in another way", {
   ignore: lacks("nagios4"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   Deno.symlinkSync(stage.folder, `${stage.folder}/link`);
   const file = nagios.file.replace(stage.folder, `${stage.folder}/link`);
@@ -226,7 +226,7 @@ Deno.test("nagios knows its own file if Nagios names it in another way", {
 Deno.test("nagios writes its file before Nagios is told to read it", {
   ignore: lacks("nagios4"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   const { config } = nagios;
   const file = `${stage.folder}/other.cfg`;
@@ -258,7 +258,7 @@ Deno.test("nagios: an agent that is another user can check the configuration", {
   ignore: lacks("nagios4", "setpriv") ||
     lacksAbility("the right to become another user", Deno.uid() === 0),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const file = `${stage.makeFolder("open")}/members.cfg`;
   Deno.chmodSync(`${stage.folder}/open`, 0o777);
   const nobody = ["setpriv", "--reuid=nobody", "--regid=nogroup"];
@@ -275,7 +275,7 @@ Deno.test("nagios: an agent that is another user can check the configuration", {
 Deno.test("nagios: a frozen process is not in step", {
   ignore: lacks("nagios4"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   await using plugin = await PluginBench.start(entryFor(nagios), [
     viewMember("a", {}, local),

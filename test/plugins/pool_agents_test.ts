@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type CacheKind, Caches } from "../../demo/caches.ts";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import { pause } from "../../lib/net/clock.ts";
 import { KIND } from "../../lib/parts/plugins/kinds/twemproxy.ts";
 import { checkOptions } from "../../lib/parts/plugins/entry.ts";
@@ -17,7 +17,11 @@ const KEYS = Array.from({ length: 30 }, (_, i) => `${i}-of-the-keys`);
 const PROXIES = ["p1", "p2"];
 
 /** A proxy with the pool that `serf plugin show` prints. A store has no ejection. */
-function printedPool(stage: Stage, kind: CacheKind, isStore: boolean): Caches {
+function printedPool(
+  stage: DemoSandbox,
+  kind: CacheKind,
+  isStore: boolean,
+): Caches {
   const caches = new Caches(stage, kind);
   const options = checkOptions(KIND, new Map([["pool", "cache"]]));
   const printed =
@@ -99,8 +103,8 @@ class Traffic implements AsyncDisposable {
 
 /** The pools have no ejection: it moves keys by itself, as soon as a busy machine is slow. */
 async function keepsWrites(kind: CacheKind): Promise<void> {
-  await using stage = new Stage();
-  await using secondStage = new Stage();
+  await using stage = new DemoSandbox();
+  await using secondStage = new DemoSandbox();
   await using first = printedPool(stage, kind, true);
   await using second = printedPool(secondStage, kind, true);
   await using agents = new RestartableAgents();
@@ -200,7 +204,7 @@ Deno.test(
 Deno.test("the printed pool ejects a frozen server", {
   ignore: lacks("nutcracker", "memcached"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   await using caches = printedPool(stage, "memcached", false);
   // It accepts connections and never answers, as a frozen server does.
   using frozen = Deno.listen({ hostname: "127.0.0.1", port: stage.takePort() });

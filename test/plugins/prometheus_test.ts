@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Prometheus } from "../../demo/prometheus/server.ts";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import { lacks } from "../tools/programs.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
@@ -10,7 +10,7 @@ Deno.test(
   "prometheus: a failed member is down, and one that left is forgotten",
   { ignore: lacks("prometheus") },
   async () => {
-    await using stage = new Stage();
+    await using stage = new DemoSandbox();
     const prometheus = new Prometheus(stage);
     await using service = Deno.serve(
       { hostname: "127.0.0.1", port: 0, onListen() {} },
@@ -53,7 +53,7 @@ Deno.test(
 Deno.test("prometheus: a file that it does not read is told", {
   ignore: lacks("prometheus"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const { url } = new Prometheus(stage);
   await until("Prometheus", async () => {
     const answer = await fetch(`${url}/-/ready`).catch(() => undefined);
@@ -70,7 +70,7 @@ Deno.test("prometheus: a file that it does not read is told", {
 });
 
 Deno.test("prometheus does not write over targets of somebody else", async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const targets = '[{"targets":["10.0.0.9:9100"]}]';
   const file = stage.write("by_hand.json", targets);
   await using plugin = await PluginBench.start({ use: "prometheus", file });

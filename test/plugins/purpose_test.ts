@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { compileExpression } from "../../lib/kit/re2.ts";
 import { compileSelection } from "../../lib/kit/selection.ts";
-import { MemberMemory } from "../../lib/parts/plugins/member_memory.ts";
+import { MemberStore } from "../../lib/parts/plugins/member_memory.ts";
 import {
   type Listing,
   listingOf,
@@ -30,7 +30,7 @@ async function agentWith(
   const departures = new Map<string, "left" | "pruned">();
   const selector = compileSelection(SELECTION, compileExpression);
   const warnings: string[] = [];
-  const memory = new MemberMemory({
+  const memory = new MemberStore({
     cluster: {
       member: (name) => cluster.members.find((each) => each.name === name),
       departureOf: (name) => departures.get(name),

@@ -231,7 +231,7 @@ Deno.test("words that have no effect are named, and the file is written", async 
     await using plugin = await PluginBench.start(options, [viewMember("a")]);
     await plugin.inStep();
     const [entry] = await checkEntries([rawEntry(options)]);
-    assert.match(entry?.likelyMistakes.join() ?? "", reason);
+    assert.match(entry?.likelyErrors.join() ?? "", reason);
   }
   const { options } = await folderWith(
     "{% for s in members limit: 3 offset:1 reversed %}{{ s.name }}{% endfor %}" +

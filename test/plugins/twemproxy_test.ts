@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { lacks } from "../tools/programs.ts";
 import { type CacheKind, Caches } from "../../demo/caches.ts";
-import { pathOf, Stage } from "../../demo/stage.ts";
+import { DemoSandbox, pathOf } from "../../demo/stage.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
@@ -39,7 +39,7 @@ for (const kind of ["memcached", "redis"] satisfies CacheKind[]) {
       kind === "redis" ? "redis-server" : "memcached",
     ),
     async fn() {
-      await using stage = new Stage();
+      await using stage = new DemoSandbox();
       await using caches = new Caches(stage, kind);
       const ports: number[] = [];
       while (ports.length < 4) ports.push((await caches.start()).port);
@@ -72,7 +72,7 @@ for (const kind of ["memcached", "redis"] satisfies CacheKind[]) {
 Deno.test("twemproxy: on TCP it is restarted, and again if it dies", {
   ignore: lacks("nutcracker", "memcached"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const listen = `127.0.0.1:${stage.takePort()}`;
   await using caches = new Caches(stage, "memcached", listen);
   const members = [cacheAt((await caches.start()).port, "a")];
@@ -112,7 +112,7 @@ Deno.test("twemproxy: on TCP it is restarted, and again if it dies", {
 Deno.test("twemproxy: two pools of one file share its process", {
   ignore: lacks("nutcracker", "memcached"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   await using caches = new Caches(stage, "memcached");
   const text = await Deno.readTextFile(caches.file);
   const listen = `${stage.folder}/other.sock`;
@@ -146,7 +146,7 @@ Deno.test("twemproxy: two pools of one file share its process", {
 Deno.test("twemproxy: the new process is known after the clock was set back", {
   ignore: lacks("nutcracker"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   await using caches = new Caches(stage, "memcached");
   const entry = entryFor(caches);
   await using plugin = await PluginBench.start(entry, [cacheAt(1, "a")]);
@@ -160,7 +160,7 @@ Deno.test("twemproxy: the new process is known after the clock was set back", {
 Deno.test("twemproxy: it says why it does not start", {
   ignore: lacks("nutcracker"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const hostname = "127.0.0.1";
   const port = stage.takePort();
   const taken = Deno.listen({ hostname, port });
@@ -186,7 +186,7 @@ Deno.test(
   "twemproxy: it can belong to somebody else, with a command to restart it",
   { ignore: lacks("nutcracker", "memcached") },
   async () => {
-    await using stage = new Stage();
+    await using stage = new DemoSandbox();
     await using caches = new Caches(stage, "memcached");
     const script = stage.write(
       "restart.sh",
@@ -243,7 +243,7 @@ exec ${pathOf("nutcracker")} -d -a 127.0.0.1 -s ${caches.statsPort} \\
 Deno.test("twemproxy: an agent that starts again restarts nothing", {
   ignore: lacks("nutcracker"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   await using caches = new Caches(stage, "memcached");
   const restarts = stage.write("restarts", "");
   // Nobody tells what it has, as when its statistics have another port.
@@ -264,7 +264,7 @@ Deno.test(
   "twemproxy: a pool that lists its servers is refused with the reason",
   { ignore: lacks("nutcracker") },
   async () => {
-    await using stage = new Stage();
+    await using stage = new DemoSandbox();
     await using caches = new Caches(stage, "memcached");
     const text = await Deno.readTextFile(caches.file);
     await Deno.writeTextFile(
@@ -282,7 +282,7 @@ Deno.test(
   "twemproxy: the command may return before the old process has ended",
   { ignore: lacks("nutcracker") },
   async () => {
-    await using stage = new Stage();
+    await using stage = new DemoSandbox();
     await using caches = new Caches(stage, "memcached");
     const pidFile = stage.write("old.pid", `${Deno.pid}`);
     Deno.utimeSync(pidFile, 0, 0);
@@ -300,7 +300,7 @@ Deno.test(
 Deno.test("twemproxy: a frozen process is not in step", {
   ignore: lacks("nutcracker"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   await using caches = new Caches(stage, "memcached");
   await using plugin = await PluginBench.start(entryFor(caches), [
     cacheAt(1, "a"),

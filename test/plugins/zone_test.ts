@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { askDns } from "../../demo/ask_dns.ts";
 import { prepareBind } from "../../demo/bind/server.ts";
-import { Stage } from "../../demo/stage.ts";
+import { DemoSandbox } from "../../demo/stage.ts";
 import {
   recordsOf,
   renderZone,
-  type Zone,
+  type ZonePluginOptions,
 } from "../../lib/parts/plugins/kinds/zone.ts";
 import { manyMembers } from "../tools/dns/answers.ts";
 import { lacks } from "../tools/programs.ts";
@@ -14,7 +14,7 @@ import { viewMember } from "../tools/fake_agent.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 
-const ZONE: Zone = {
+const ZONE: ZonePluginOptions = {
   zone: "serf.example",
   shared_name: "web",
   name_servers: ["ns.example.com"],
@@ -52,7 +52,7 @@ Deno.test(
   "zone: BIND answers with the present members, and heals after trouble",
   { ignore: lacks("named", "rndc", "dig") },
   async () => {
-    await using stage = new Stage();
+    await using stage = new DemoSandbox();
     const bind = prepareBind(stage, ZONE.zone);
     const { port, options } = bind;
     const process = bind.start();
@@ -95,7 +95,7 @@ Deno.test(
 Deno.test("zone: BIND gets as many records of a name as it takes", {
   ignore: lacks("named", "rndc", "dig"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const { port, options, start } = prepareBind(stage, ZONE.zone);
   start();
   const members = (count: number) =>
@@ -121,7 +121,7 @@ Deno.test("zone: BIND gets as many records of a name as it takes", {
 Deno.test("zone: a zone in several views is loaded when they are named", {
   ignore: lacks("named", "rndc", "dig"),
 }, async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const views = ["inside", "outside"];
   const { port, options, start } = prepareBind(stage, ZONE.zone, views);
   start();
@@ -147,14 +147,14 @@ Deno.test("BIND takes the zone of thousands of members", {
   const { records } = recordsOf(manyMembers(3_000), ZONE);
   const text = renderZone(ZONE, records, { current: "", nowSeconds: 1 });
   assert.equal(text.match(/^web\d+ A /gm)?.length, 3_000);
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const file = stage.write("zone", text);
   const { stdout } = await run(["named-checkzone", ZONE.zone, file]);
   assert.match(stdout, /OK\n$/);
 });
 
 Deno.test("zone does not write over records of somebody else", async () => {
-  await using stage = new Stage();
+  await using stage = new DemoSandbox();
   const file = stage.write("db.example", "$TTL 60\nwww A 10.0.0.80\n");
   await using plugin = await PluginBench.start(
     { use: "zone", zone: ZONE.zone, file },

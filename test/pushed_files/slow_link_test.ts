@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { pause } from "../../lib/net/clock.ts";
 import { nonceSource } from "../../lib/net/entropy.ts";
-import { askToTake } from "../../lib/parts/pushed_files/ask.ts";
+import { inviteToFetch } from "../../lib/parts/pushed_files/ask.ts";
 import { FrameConn } from "../../lib/parts/pushed_files/frame_conn.ts";
 import {
   decodeRequest,
@@ -13,10 +13,10 @@ import {
 const QUIET_MS = 30;
 
 for (const isSending of [true, false]) {
-  Deno.test(`askToTake() ${isSending ? "waits while bytes flow" : "gives up when none flow"}`, async () => {
+  Deno.test(`inviteToFetch() ${isSending ? "waits while bytes flow" : "gives up when none flow"}`, async () => {
     const sealer = { keyring: undefined, nextNonce: nonceSource() };
     using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-    const isTaken = askToTake(
+    const isTaken = inviteToFetch(
       { host: "127.0.0.1", port: listener.addr.port },
       { sha256: "0".repeat(64), size: 1, from: "a" },
       sealer,

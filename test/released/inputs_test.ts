@@ -47,7 +47,7 @@ for (const { release, text, gives, warns } of ACCEPTED_TEMPLATES) {
     ]);
     assert.ok(entry);
     assert.equal(await previewOf(entry, readMemberList(MEMBERS)), gives);
-    assert.match(entry.likelyMistakes.join("\n"), warns ?? /^$/);
+    assert.match(entry.likelyErrors.join("\n"), warns ?? /^$/);
     // A command for writing new templates may be stricter than the agent.
     const { code } = await serf([
       "plugin",

@@ -24,7 +24,7 @@ import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
-import { ServersMemory } from "../../lib/views/servers_memory.ts";
+import { ServerStore } from "../../lib/views/servers_memory.ts";
 import { until } from "../tools/until.ts";
 
 const RELEASES = ["4d971d7", "ea336f8", "276e419", "ade7060", "10dfaf4"];
@@ -204,13 +204,13 @@ class Folder implements AsyncDisposable {
       linked: `${this.#root}/link`,
     }[spelling];
     const from = new URL(`${release}/stored/`, import.meta.url).pathname;
-    for (const folder of ["", "events", "bodies"]) {
-      Deno.mkdirSync(`${this.path}/${folder}`, { recursive: true });
-      for (const { name, isFile } of Deno.readDirSync(`${from}/${folder}`)) {
+    for (const directory of ["", "events", "bodies"]) {
+      Deno.mkdirSync(`${this.path}/${directory}`, { recursive: true });
+      for (const { name, isFile } of Deno.readDirSync(`${from}/${directory}`)) {
         if (!isFile) continue;
-        const text = Deno.readTextFileSync(`${from}/${folder}/${name}`);
+        const text = Deno.readTextFileSync(`${from}/${directory}/${name}`);
         const own = name === "configs" ? "configs.json" : name;
-        Deno.writeTextFileSync(`${this.path}/${folder}/${own}`, text);
+        Deno.writeTextFileSync(`${this.path}/${directory}/${own}`, text);
       }
     }
     const position = Deno.readTextFileSync(`${from}/${POSITION}`);
@@ -219,11 +219,11 @@ class Folder implements AsyncDisposable {
 
   /** The contents of all files. */
   texts(): string[] {
-    return ["", "events", "bodies"].flatMap((folder) =>
-      [...Deno.readDirSync(`${this.path}/${folder}`)]
+    return ["", "events", "bodies"].flatMap((directory) =>
+      [...Deno.readDirSync(`${this.path}/${directory}`)]
         .filter(({ isFile }) => isFile)
         .map(({ name }) =>
-          Deno.readTextFileSync(`${this.path}/${folder}/${name}`)
+          Deno.readTextFileSync(`${this.path}/${directory}/${name}`)
         )
     );
   }
@@ -265,10 +265,14 @@ class Folder implements AsyncDisposable {
     const text = Deno.readTextFileSync(`${this.path}/${SEGMENT}`);
     const nowMs = Number(/^\S* ?(\d{13}) /m.exec(text)?.[1] ?? 0) + 60_000;
     const log = (_: unknown, text: string) => this.said.push(text);
-    const folder = `${this.path}/events`;
+    const directory = `${this.path}/events`;
     let events: Journal | undefined;
     const refusal = await this.#orRefused(async () => {
-      const disk = await JournalDisk.open({ folder, bytesMax: 1_048_576, log });
+      const disk = await JournalDisk.open({
+        directory,
+        bytesMax: 1_048_576,
+        log,
+      });
       events = new Journal({ now: () => nowMs, disk });
       return "";
     });
@@ -279,7 +283,7 @@ class Folder implements AsyncDisposable {
     const handled: string[] = [];
     const handlers = new ResumedHandlers({
       journal: events,
-      folder,
+      folder: directory,
       run(_, event) {
         handled.push("name" in event ? event.name : event.type);
         return Promise.resolve(true);
@@ -327,9 +331,9 @@ class Folder implements AsyncDisposable {
 for (const release of RELEASES) {
   for (const spelling of SPELLINGS) {
     Deno.test(`an agent finds everything that ${release} has stored, twice, by ${spelling} paths`, async () => {
-      await using folder = new Folder(release, spelling);
-      const { path, said } = folder;
-      assert.deepEqual(await folder.open(), WHOLE);
+      await using directory = new Folder(release, spelling);
+      const { path, said } = directory;
+      assert.deepEqual(await directory.open(), WHOLE);
       assert.equal((await readKeyringFile(`${path}/keyring`)).length, 1);
       const tags = await readTagsFile(`${path}/tags`);
       assert.deepEqual([...tags ?? []], [["role", "web"]]);
@@ -339,7 +343,7 @@ for (const release of RELEASES) {
       disk.close();
       assert.deepEqual([...restored.members.keys()], ["n1"]);
       // The files now have the form of this release. The handler is done.
-      assert.deepEqual(await folder.open(), {
+      assert.deepEqual(await directory.open(), {
         ...WHOLE,
         consumer: "e2 e3 last",
         handler: "",
@@ -352,14 +356,14 @@ for (const release of RELEASES) {
     const [name, { file, now, found, said = /^$/ }] of Object.entries(ROWS)
   ) {
     Deno.test(`stored by ${release}: ${name}`, async () => {
-      await using folder = new Folder(release);
-      const path = `${folder.path}/${file}`;
+      await using directory = new Folder(release);
+      const path = `${directory.path}/${file}`;
       const text = now(Deno.readTextFileSync(path));
       Deno.writeTextFileSync(path, text);
-      assert.deepEqual(await folder.open(), { ...WHOLE, ...found });
-      assert.match(folder.said.join("\n"), said);
+      assert.deepEqual(await directory.open(), { ...WHOLE, ...found });
+      assert.match(directory.said.join("\n"), said);
       // What could not be read is still there, but for a torn line.
-      const isKept = folder.texts().some((each) => each.startsWith(text));
+      const isKept = directory.texts().some((each) => each.startsWith(text));
       const isReadable = said.source === "^$";
       assert.ok(isKept || isReadable || name === "segment, truncated");
     });
@@ -368,14 +372,14 @@ for (const release of RELEASES) {
 
 for (const release of SINCE_0_2_1) {
   Deno.test(`an agent finds the drain and the servers that ${release} has stored`, async () => {
-    await using folder = new Folder(release);
-    const snapshot = `${folder.path}/snapshot`;
+    await using directory = new Folder(release);
+    const snapshot = `${directory.path}/snapshot`;
     const drain = await DrainFile.open(snapshot, "n1", {
       log: (_, text) => assert.fail(text),
     });
     const { operator, rollout } = drain.restored;
     assert.deepEqual([operator, rollout], [{ reason: "new disk" }, "deploy"]);
-    const servers = await new ServersMemory({
+    const servers = await new ServerStore({
       path: `${snapshot}.servers`,
       rules: DEFAULT_SETTINGS,
       members: () => [],
@@ -390,25 +394,25 @@ for (const release of SINCE_0_2_1) {
 }
 
 Deno.test("new files say their format, and keep fields that they do not know", async () => {
-  await using folder = new Folder("4d971d7");
-  const { path } = folder;
+  await using directory = new Folder("4d971d7");
+  const { path } = directory;
   const read = (file: string) => Deno.readTextFileSync(`${path}/${file}`);
   const configs = read(CONFIGS);
   Deno.writeTextFileSync(
     `${path}/${CONFIGS}`,
     configs.replace("}", ',"more":1}'),
   );
-  const keeper = await folder.configs();
+  const keeper = await directory.configs();
   const sha256 = createHash("sha256").update("").digest("hex");
   Deno.writeTextFileSync(`${path}/bodies/${sha256}`, "");
   await keeper.close();
-  const again = await folder.configs();
+  const again = await directory.configs();
   await again.learn({ name: "new", sha256, size: 0, pushedMs: 1 }, []);
   await again.close();
   const record = await readKeyRecord(`${path}/keyring`, assert.fail);
   assert.ok(record);
   await writeKeyRecord(`${path}/keyring`, record);
-  await folder.open();
+  await directory.open();
 
   const mark = /"format":1,"serf":"\d[^"]*"\}\]?$/;
   assert.match(read(CONFIGS), mark);

@@ -7,14 +7,14 @@ import {
   type MemberRollout,
   NOTES_MAX,
   RECORDS_MAX,
-  RolloutLedger,
+  RolloutStateMachine,
 } from "../../lib/parts/rollout/ledger.ts";
 import type {
   RolloutAnswer,
   RolloutPlan,
 } from "../../lib/parts/rollout/messages.ts";
 
-type Request = Parameters<RolloutLedger["handle"]>[0];
+type Request = Parameters<RolloutStateMachine["handle"]>[0];
 
 const PLAN: RolloutPlan = {
   name: "deploy",
@@ -38,9 +38,9 @@ const ABORT = { do: "abort", by: "second command", name: "deploy" } as const;
 /** A member that records its tasks instead of performing them. */
 class TestMember {
   readonly tasks: string[] = [];
-  readonly machine = new RolloutLedger({
+  readonly machine = new RolloutStateMachine({
     inability: () => this.problem,
-    bringsConfig: () => false,
+    isStagedPush: () => false,
   });
   nowMs = 0;
   /** Why the member cannot be deployed. */
@@ -173,7 +173,7 @@ Deno.test("each recheck runs once, and can fail a member that had succeeded", ()
 Deno.test("a resume repeats a staged config that was rolled back", () => {
   const member = new TestMember(BEGIN, RUN);
   member.rollout.ended(true, "", 5);
-  member.rollout.wentBack();
+  member.rollout.rolledBack();
   assert.equal(member.send({ ...BEGIN, isResumed: true }).state, "waiting");
 });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { queryChange, queryScopes } from "../../lib/access/query_rights.ts";
 import { ROLLOUT } from "../../lib/parts/questions.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
-import { RolloutLedger } from "../../lib/parts/rollout/ledger.ts";
+import { RolloutStateMachine } from "../../lib/parts/rollout/ledger.ts";
 import {
   decodeAnswer,
   decodeRequest,
@@ -12,7 +12,7 @@ import {
   type RolloutPlan,
   type RolloutRequest,
 } from "../../lib/parts/rollout/messages.ts";
-import { groupsOfTen } from "../../lib/parts/rollout/operator/memory.ts";
+import { messageSizedGroups } from "../../lib/parts/rollout/operator/memory.ts";
 
 const PLAN: RolloutPlan = {
   name: "deploy",
@@ -143,12 +143,12 @@ Deno.test("steering a rollout needs the scope of what it runs", () => {
 });
 
 Deno.test("a member refuses a request that names another rollout", () => {
-  const ledger = new RolloutLedger({
+  const ledger = new RolloutStateMachine({
     inability: () => undefined,
-    bringsConfig: ({ name }) => name === "config:app",
+    isStagedPush: ({ name }) => name === "config:app",
   });
   const from = { id: "1a2b3c4d", by: "5e6f7a8b" };
-  const ask = (request: Parameters<RolloutLedger["handle"]>[0]) =>
+  const ask = (request: Parameters<RolloutStateMachine["handle"]>[0]) =>
     ledger.handle(request, 0, 0);
   ask({ do: "begin", ...from, plan: PLAN });
   const refused = "asked for a rollout of other, but 1a2b3c4d is one of deploy";
@@ -176,7 +176,7 @@ Deno.test("the notes about a group of members fit into a message, however long t
       { length: 30 },
       (_, i) => `${i}`.padEnd(length, "x"),
     );
-    const groups = [...groupsOfTen(names)];
+    const groups = [...messageSizedGroups(names)];
     assert.deepEqual(groups.flat(), names);
     for (const group of groups) {
       const notes = Object.fromEntries(group.map((name) => [name, "running"]));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { VERIFICATION_ABORTED } from "../../lib/parts/part.ts";
 import {
   type MemberRollout,
-  RolloutLedger,
+  RolloutStateMachine,
 } from "../../lib/parts/rollout/ledger.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { DeployVerifier } from "../../lib/parts/rollout/verifier.ts";
@@ -25,9 +25,9 @@ class Member {
   isDrained = false;
   isClosed = false;
   #deploys = 0;
-  readonly #ledger = new RolloutLedger({
+  readonly #ledger = new RolloutStateMachine({
     inability: () => undefined,
-    bringsConfig: () => false,
+    isStagedPush: () => false,
   });
   readonly verifier = new DeployVerifier({
     isDrainedByOperator: () => this.isDrained,

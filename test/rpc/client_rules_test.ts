@@ -7,7 +7,10 @@
 import assert from "node:assert/strict";
 import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
 import { isSameSecret } from "../../lib/control/auth.ts";
-import { REQUEST_LIMITS, STRANGER_LIMITS } from "../../lib/control/protocol.ts";
+import {
+  REQUEST_LIMITS,
+  UNAUTHENTICATED_LIMITS,
+} from "../../lib/control/protocol.ts";
 import { decodeBody } from "../../lib/control/request.ts";
 import { CORE_COMMANDS } from "../../lib/control/commands.ts";
 import { ServerSession } from "../../lib/control/server_session.ts";
@@ -250,7 +253,7 @@ function largeRequest(bytes: number): Uint8Array {
 }
 
 Deno.test("ServerSession reads only small requests before access is given, and then large ones", () => {
-  const length = STRANGER_LIMITS.bytesMax + 1;
+  const length = UNAUTHENTICATED_LIMITS.bytesMax + 1;
   const stranger = new ServerSession({ known: { authKey: "" }, peer: PEER });
   stranger.handleBytes(Uint8Array.of(0xc6, 0, 0, length >> 8, length & 255));
   assert.ok(stranger.isClosed, "before the handshake");
@@ -280,7 +283,7 @@ Deno.test("ServerSession reads only small requests before access is given, and t
 
 Deno.test("ServerSession with a refusal answers the first request and ends", () => {
   const session = new ServerSession({ known: { authKey: "s" }, peer: PEER });
-  session.turnAway("Too many clients of this agent");
+  session.rejectClient("Too many clients of this agent");
   const first = request("handshake", 2n ** 64n - 1n, encodeHandshake());
   session.handleBytes(first.subarray(0, 8));
   assert.equal(session.takeWrite(), undefined);

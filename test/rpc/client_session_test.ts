@@ -14,7 +14,7 @@ import {
   decodeEvent,
   decodeLine,
   decodeReply,
-  encodeAnswer,
+  encodeRpcResponse,
 } from "../../lib/control/records.ts";
 
 const NIL = Uint8Array.of(0xc0);
@@ -23,7 +23,7 @@ const FIVE = Uint8Array.of(5);
 /** A record of a monitor. */
 function record(seq: bigint, line: string): Uint8Array {
   const body = new RpcWriter().map(1).text("Log").text(line).finish();
-  return encodeAnswer(seq, { error: "", body });
+  return encodeRpcResponse(seq, { error: "", body });
 }
 
 /** Outputs as `KIND SEQ ERROR-OR-LINE`. */
@@ -40,9 +40,9 @@ Deno.test("ClientSession distinguishes responses from records, even in one porti
   session.startRequest(written("monitor"), undefined);
   session.startRequest(written("stop"), undefined);
   session.handleBytes(concatBytes([
-    encodeAnswer(1n, { error: "" }),
+    encodeRpcResponse(1n, { error: "" }),
     record(1n, "first"),
-    encodeAnswer(2n, { error: "" }),
+    encodeRpcResponse(2n, { error: "" }),
     record(1n, "second"),
   ]));
   assert.deepEqual(drained(session), [
@@ -56,13 +56,13 @@ Deno.test("ClientSession distinguishes responses from records, even in one porti
 Deno.test("ClientSession skips unexpected headers and their bodies", () => {
   const session = new ClientSession();
   session.startRequest(written("monitor"), undefined);
-  session.handleBytes(encodeAnswer(1n, { error: "" }));
+  session.handleBytes(encodeRpcResponse(1n, { error: "" }));
   session.forgetStream(1n);
   session.startRequest(written("stats"), undefined);
   session.handleBytes(concatBytes([
     record(1n, "after the stop"),
     record(77n, "of another world"),
-    encodeAnswer(2n, { error: "no" }),
+    encodeRpcResponse(2n, { error: "no" }),
   ]));
   assert.deepEqual(drained(session), ["response 1 ", "response 2 no"]);
 });
@@ -72,8 +72,8 @@ Deno.test("ClientSession opens no stream after an error", () => {
   session.startRequest(written("stream"), undefined);
   session.startRequest(written("leave"), undefined);
   session.handleBytes(concatBytes([
-    encodeAnswer(1n, { error: "Invalid event filter" }),
-    encodeAnswer(2n, { error: "" }),
+    encodeRpcResponse(1n, { error: "Invalid event filter" }),
+    encodeRpcResponse(2n, { error: "" }),
   ]));
   assert.deepEqual(drained(session), [
     "response 1 Invalid event filter",
@@ -94,9 +94,9 @@ Deno.test("ClientSession expects a body with an error of join itself, but with n
     session.startRequest(written("join"), undefined);
     session.startRequest(written("leave"), undefined);
     session.handleBytes(
-      encodeAnswer(1n, hasBody ? { error, body } : { error }),
+      encodeRpcResponse(1n, hasBody ? { error, body } : { error }),
     );
-    session.handleBytes(encodeAnswer(2n, { error: "" }));
+    session.handleBytes(encodeRpcResponse(2n, { error: "" }));
     assert.deepEqual(drained(session), [`response 1 ${error}`, "response 2 "]);
   }
 });

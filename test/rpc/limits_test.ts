@@ -8,11 +8,15 @@ import { request, shaken } from "./sessions.ts";
 import { ClientSlots } from "../../lib/control/client_slots.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import { NO_RPC_LIMITS } from "./no_limits.ts";
-import { TokenTurns } from "../../lib/control/port/token_turns.ts";
+import { AuthRateLimiter } from "../../lib/control/port/token_turns.ts";
 import { until } from "../tools/until.ts";
 import { HeldClock } from "../net/held_clock.ts";
 
-const FEW = { clientsMax: 4, strangersMax: 3, strangersPerSourceMax: 2 };
+const FEW = {
+  clientsMax: 4,
+  unauthenticatedMax: 3,
+  unauthenticatedPerSourceMax: 2,
+};
 
 /** Places newcomers called `SOURCE NUMBER`; who was pushed out by each. */
 function allocateAll(
@@ -67,12 +71,12 @@ Deno.test("ClientSlots: 1,030 silent clients leave room for one that is not", ()
   const slots = new ClientSlots<string>(RPC_LIMITS);
   const silent = Array.from({ length: 1_030 }, (_, i) => `a ${i}`);
   assert.ok(!allocateAll(slots, silent).includes("refused"));
-  assert.equal(slots.size, RPC_LIMITS.strangersPerSourceMax);
+  assert.equal(slots.size, RPC_LIMITS.unauthenticatedPerSourceMax);
   assert.deepEqual(allocateAll(slots, ["b 1"]), [undefined]);
   // From a thousand sources, none of which is over its share.
   const spread = Array.from({ length: 1_030 }, (_, i) => `s${i} 1`);
   assert.ok(!allocateAll(slots, spread).includes("refused"));
-  assert.equal(slots.size, RPC_LIMITS.strangersMax);
+  assert.equal(slots.size, RPC_LIMITS.unauthenticatedMax);
 });
 
 Deno.test("ClientSlots always keeps its limits", () => {
@@ -93,12 +97,12 @@ Deno.test("ClientSlots always keeps its limits", () => {
       }
       assert.ok(slots.size <= FEW.clientsMax);
       const strangerCount = slots.size - [...slots.admitted].length;
-      assert.ok(strangerCount <= FEW.strangersMax);
+      assert.ok(strangerCount <= FEW.unauthenticatedMax);
       for (const other of ["0", "1", "2"]) {
         const strangers = slots.all().filter((each) =>
           each.startsWith(other) && ![...slots.admitted].includes(each)
         );
-        assert.ok(strangers.length <= FEW.strangersPerSourceMax);
+        assert.ok(strangers.length <= FEW.unauthenticatedPerSourceMax);
       }
       for (const each of admitted) {
         if (what !== "remove") assert.ok([...slots.admitted].includes(each));
@@ -115,7 +119,7 @@ const SLOW = {
 
 /** Lets clients called `SOURCE NUMBER` wait, and remembers whose token was compared. */
 class Line {
-  readonly turns = new TokenTurns(SLOW);
+  readonly turns = new AuthRateLimiter(SLOW);
   readonly compared: string[] = [];
   readonly wrong: string[] = [];
   readonly #clients = new Map<string, object>();
@@ -135,7 +139,7 @@ class Line {
   }
 }
 
-Deno.test("TokenTurns lets a source guess as fast as its budget fills", async () => {
+Deno.test("AuthRateLimiter lets a source guess as fast as its budget fills", async () => {
   using clock = new HeldClock();
   const line = new Line();
   line.turns.onWrong("a");
@@ -155,7 +159,7 @@ Deno.test("TokenTurns lets a source guess as fast as its budget fills", async ()
   assert.equal(line.turns.isOpen("a"), true);
 });
 
-Deno.test("TokenTurns limits the guesses of all sources together", async () => {
+Deno.test("AuthRateLimiter limits the guesses of all sources together", async () => {
   using clock = new HeldClock();
   const line = new Line();
   for (const source of ["a", "b", "c"]) line.turns.onWrong(source);
@@ -172,14 +176,14 @@ Deno.test("TokenTurns limits the guesses of all sources together", async () => {
   assert.equal(line.turns.isOpen("e"), true);
 });
 
-Deno.test("TokenTurns: with the defaults, a correct token waits for seconds, not minutes", () => {
+Deno.test("AuthRateLimiter: with the defaults, a correct token waits for seconds, not minutes", () => {
   const { guessesPerSource, guesses } = RPC_LIMITS;
-  const { waitingTokensPerSourceMax, strangersMax } = RPC_LIMITS;
+  const { waitingTokensPerSourceMax, unauthenticatedMax } = RPC_LIMITS;
   const longestMs = 1_000 * Math.max(
     waitingTokensPerSourceMax / guessesPerSource.perSecond,
-    strangersMax / guesses.perSecond,
+    unauthenticatedMax / guesses.perSecond,
   );
-  assert.ok(longestMs < RPC_LIMITS.introductionMs / 3);
+  assert.ok(longestMs < RPC_LIMITS.authTimeoutMs / 3);
 });
 
 Deno.test("ServerSession holds a token until its turn, and processes nothing after it", () => {

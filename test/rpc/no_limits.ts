@@ -8,14 +8,14 @@ const NO_LIMIT: BudgetRate = { perSecond: Infinity, burst: Infinity };
 /** No limits, except the system's limit on connections. */
 export const NO_RPC_LIMITS: RpcLimits = {
   clientsMax: Infinity,
-  strangersMax: Infinity,
-  strangersPerSourceMax: Infinity,
-  introductionMs: Infinity,
-  strangerRequestsMax: Infinity,
+  unauthenticatedMax: Infinity,
+  unauthenticatedPerSourceMax: Infinity,
+  authTimeoutMs: Infinity,
+  unauthenticatedRequestsMax: Infinity,
   wrongTokensMax: Infinity,
   guessesPerSource: NO_LIMIT,
   guesses: NO_LIMIT,
   waitingTokensPerSourceMax: Infinity,
   acceptedLines: NO_LIMIT,
-  complaintLines: NO_LIMIT,
+  errorLines: NO_LIMIT,
 };

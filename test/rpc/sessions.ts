@@ -1,7 +1,7 @@
 /** Sessions of the control port, fed by hand. */
 
 import { concatBytes } from "../../lib/kit/bytes.ts";
-import { ValueCutter } from "../../lib/control/protocol.ts";
+import { MsgpackFramer } from "../../lib/control/protocol.ts";
 import {
   ServerSession,
   type SessionOptions,
@@ -48,7 +48,7 @@ export function shaken(
 
 /** The values in some bytes, which must be whole. */
 export function valuesOf(bytes: Uint8Array): MsgpackValue[] {
-  const cutter = new ValueCutter({ bytesMax: 1e9, valuesMax: 1e9 });
+  const cutter = new MsgpackFramer({ bytesMax: 1e9, valuesMax: 1e9 });
   cutter.push(bytes);
   const values: MsgpackValue[] = [];
   for (let value; (value = cutter.next()) !== undefined;) {

@@ -9,8 +9,8 @@ import {
   parseEventFilters,
 } from "../../lib/control/event_filter.ts";
 import {
+  MsgpackFramer,
   REQUEST_LIMITS,
-  ValueCutter,
   WAITING_RECORDS_MAX,
 } from "../../lib/control/protocol.ts";
 import { REQUEST_HEADER } from "../../lib/control/records.ts";
@@ -100,7 +100,7 @@ Deno.test("RecordStream keeps order and its limit; a drop is reported once per e
   }));
 });
 
-Deno.test("ValueCutter returns whole values, however the bytes are split", () => {
+Deno.test("MsgpackFramer returns whole values, however the bytes are split", () => {
   const values = [
     "00",
     "81a16101",
@@ -114,7 +114,7 @@ Deno.test("ValueCutter returns whole values, however the bytes are split", () =>
     fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 10 }),
     (sent, sizes) => {
       const stream = concatBytes(sent);
-      const cutter = new ValueCutter(REQUEST_LIMITS);
+      const cutter = new MsgpackFramer(REQUEST_LIMITS);
       const got: string[] = [];
       let at = 0;
       for (let i = 0; at < stream.length; i++) {
@@ -131,9 +131,9 @@ Deno.test("ValueCutter returns whole values, however the bytes are split", () =>
   ));
 });
 
-Deno.test("ValueCutter accepts values much larger than its buffer, in small pieces", () => {
+Deno.test("MsgpackFramer accepts values much larger than its buffer, in small pieces", () => {
   const value = new RpcWriter().bytes(new Uint8Array(900_000).fill(7)).finish();
-  const cutter = new ValueCutter(REQUEST_LIMITS);
+  const cutter = new MsgpackFramer(REQUEST_LIMITS);
   for (let at = 0; at < value.length; at += 10_000) {
     assert.equal(cutter.next(), undefined);
     cutter.push(value.subarray(at, at + 10_000));

@@ -60,7 +60,7 @@ Deno.test("a digest leaves out what may still be on its way", () => {
 Deno.test("members compare only times that both should know", () => {
   const [a, joiner] = [new Parts(), new Parts()];
   hear(a, "1a 2b 3c 4d");
-  joiner.core.past.restored(4n);
+  joiner.core.oldEventFilter.restored(4n);
   hear(joiner, "4d");
   assert.deepEqual(differences(a, joiner), [false, false]);
   hear(a, "4e");
@@ -88,7 +88,7 @@ Deno.test("acks have no digest in a quiet cluster, and HashiCorp's have none at 
 Deno.test("a member that has joined after the first events can compare the recent ones", () => {
   const [a, joiner] = [new Parts(), new Parts()];
   hear(a, "1a 2b");
-  joiner.core.past.restored(3n);
+  joiner.core.oldEventFilter.restored(3n);
   hear(a, "3c", 60_000);
   a.nowMs = joiner.nowMs = 61_000;
   assert.equal(joiner.userEvents.digest.isDifferent(ackOf(a)), true);

@@ -140,7 +140,7 @@ Deno.test("UserEvents agrees with the model for all times", () => {
           // As a snapshot does it.
           core.eventClock.witness(step.ltime);
           model.clock.witness(step.ltime);
-          core.past.restored(step.ltime);
+          core.oldEventFilter.restored(step.ltime);
           if (step.ltime > model.minTime) model.minTime = step.ltime;
           continue;
         }

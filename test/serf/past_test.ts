@@ -141,7 +141,7 @@ Deno.test("a node that was there gets the first event of a cluster, even if goss
 Deno.test("HashiCorp's members do not say how old an event is", () => {
   const start = (reconnectIntervalMs = 30_000) => {
     const parts = new Parts({ reconnectIntervalMs });
-    parts.core.past.met();
+    parts.core.oldEventFilter.met();
     return parts;
   };
   const merge = (parts: Parts, ltimes: readonly bigint[], nowMs: number) => {
@@ -217,9 +217,13 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
 
 Deno.test("a stranger cannot make the future old", () => {
   const parts = new Parts();
-  const { past } = parts.core;
-  past.met();
-  past.stateArrived({ eventLTime: 1n, ignoreOld: undefined, isMember: true });
+  const { oldEventFilter } = parts.core;
+  oldEventFilter.met();
+  oldEventFilter.stateArrived({
+    eventLTime: 1n,
+    ignoreOld: undefined,
+    isMember: true,
+  });
   const events = [{
     ltime: 1n << 40n,
     events: [{ name: "old", payload: NO_BYTES }],
@@ -280,7 +284,7 @@ function stateWith(name: string, ageMs: number | undefined): Uint8Array {
 
 Deno.test("an old event stays old, even if a member that got it late reports a small age", () => {
   const parts = new Parts();
-  parts.core.past.met();
+  parts.core.oldEventFilter.met();
   mergeState(parts, stateWith("old", 0), true);
   parts.nowMs = 60_000;
   for (const name of ["old", "new"]) {
@@ -291,7 +295,7 @@ Deno.test("an old event stays old, even if a member that got it late reports a s
 
 Deno.test("an age in a state that has waited through our pause makes no old event new", () => {
   const parts = new Parts();
-  parts.core.past.met();
+  parts.core.oldEventFilter.met();
   mergeState(parts, stateWith("first", 0), true);
   parts.nowMs = 60_000;
   parts.inputWaitedMs = 55_000;
@@ -308,8 +312,8 @@ Deno.test("an age in a state that has waited through our pause makes no old even
 
 Deno.test("right after a restart, an age does not outweigh the snapshot", () => {
   const parts = new Parts({ replaysPast: true });
-  parts.core.past.restored(5n);
-  parts.core.past.started();
+  parts.core.oldEventFilter.restored(5n);
+  parts.core.oldEventFilter.started();
   parts.nowMs = 60_000;
   mergeState(parts, stateWith("ran", 51_000), undefined);
   mergeState(parts, stateWith("new", 49_000), undefined);

@@ -79,7 +79,7 @@ Deno.test("PushPulls.merge() drops the past when asked to (`ignore_old_join`)", 
   });
   mergeState(parts, remote, true);
   assert.deepEqual(parts.takeEvents(), ["user: keep@80="]);
-  assert.equal(parts.core.past.boundaryTime, 80n);
+  assert.equal(parts.core.oldEventFilter.cutoffTime, 80n);
   assert.equal(parts.core.eventClock.time, 81n);
 });
 

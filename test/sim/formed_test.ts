@@ -9,7 +9,7 @@ import { Checkers } from "../../lib/sim/check/checkers.ts";
 import { Views } from "../../lib/sim/check/views.ts";
 import { Cluster } from "../../lib/sim/cluster.ts";
 import { MemberPool } from "../../lib/sim/member_pool.ts";
-import { Member } from "../../lib/swim/protocol/member.ts";
+import { SwimRecord } from "../../lib/swim/protocol/member.ts";
 
 const NODES = 40;
 const SETTLED = 36;
@@ -90,7 +90,7 @@ Deno.test("MemberPool.share() gives nodes one row as long as they know a member 
     const [addr, meta, vsn] = [4, 0, 6].map((size) => new Uint8Array(size));
     assert.ok(addr && meta && vsn);
     const node = pool.intern({ name, addr, port: 1, meta, vsn });
-    return pool.share(new Member(node, incarnation));
+    return pool.share(new SwimRecord(node, incarnation));
   };
   const first = appeared(1);
   assert.ok(Object.isFrozen(first));

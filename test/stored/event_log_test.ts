@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { timelineLines } from "../../cmd/timeline.ts";
 import { packFile, unpackPage } from "../../lib/net/packed_lines.ts";
-import { Story } from "../../lib/parts/http/ui/story.js";
+import { TimelineFormatter } from "../../lib/parts/http/ui/story.js";
 import { JournalDisk } from "../../lib/parts/journal/disk.ts";
 import {
   Journal,
@@ -19,8 +19,8 @@ const LATER_RUN = "5e6f7a8b";
 /** Each case opens files and waits for the disk. */
 const FEW_RUNS = { numRuns: 25 };
 
-async function openJournal(folder: string): Promise<Journal> {
-  const options = { folder, bytesMax: 1_048_576, log: () => {} };
+async function openJournal(directory: string): Promise<Journal> {
+  const options = { directory, bytesMax: 1_048_576, log: () => {} };
   return new Journal({ now: Date.now, disk: await JournalDisk.open(options) });
 }
 
@@ -48,8 +48,8 @@ async function readAll(
 }
 
 /** Packs the first segment, as the agent does when it is full. */
-async function pack(folder: string): Promise<void> {
-  const path = `${folder}/${SEGMENT}`;
+async function pack(directory: string): Promise<void> {
+  const path = `${directory}/${SEGMENT}`;
   const lines = Deno.readTextFileSync(path).split("\n").slice(0, -1);
   Deno.writeTextFileSync(path, await packFile(ReadableStream.from([lines])));
 }
@@ -77,8 +77,8 @@ Deno.test("the event log gives back any event after a restart, also when it is p
     fc.array(given, { minLength: 1 }),
     fc.boolean(),
     async (cases, isPacked) => {
-      using folder = tempFolder();
-      const first = await openJournal(folder.path);
+      using directory = tempFolder();
+      const first = await openJournal(directory.path);
       const expected = cases.flatMap(({ text, payload }) => {
         const joined = member(text, { tags: { [text]: text } });
         const event = userEvent({ name: text, payload });
@@ -88,8 +88,8 @@ Deno.test("the event log gives back any event after a restart, also when it is p
         return [{ type: "member-join", members: [{ name, ip, tags }] }, event];
       });
       await first.close();
-      if (isPacked) await pack(folder.path);
-      const second = await openJournal(folder.path);
+      if (isPacked) await pack(directory.path);
+      const second = await openJournal(directory.path);
       const { records, lost } = await readAll(second);
       await second.close();
       assert.deepEqual(
@@ -109,17 +109,17 @@ Deno.test("the cursor of any record leads to the next one, over any restarts", a
     runLengths,
     ANY_TEXT,
     async (runs, text) => {
-      using folder = tempFolder();
+      using directory = tempFolder();
       const cursors: string[] = [];
       for (const length of runs) {
-        const journal = await openJournal(folder.path);
+        const journal = await openJournal(directory.path);
         for (let i = 0; i < length; i++) {
           journal.addNote({ type: "note", text });
           cursors.push(journal.newestId);
         }
         await journal.close();
       }
-      const journal = await openJournal(folder.path);
+      const journal = await openJournal(directory.path);
       for (const [i, since] of cursors.entries()) {
         const later = idsOf(await readAll(journal, { since }));
         assert.deepEqual(later, cursors.slice(i + 1));
@@ -146,9 +146,9 @@ Deno.test("a damaged line costs at most its own record", async () => {
   for (const [damage, isLost] of DAMAGES) {
     for (const isPacked of [false, true]) {
       const damaged = lines.toSpliced(2, 1, ...damage(lineOf(3)));
-      using folder = tempFolder(logFiles(damaged));
-      if (isPacked) await pack(folder.path);
-      const journal = await openJournal(folder.path);
+      using directory = tempFolder(logFiles(damaged));
+      if (isPacked) await pack(directory.path);
+      const journal = await openJournal(directory.path);
       const numbers = isLost ? [1, 2, 4, 5] : [1, 2, 3, 4, 5];
       for (const max of [1, 2, 3, 1_000]) {
         const reading = await readAll(journal, { max });
@@ -167,17 +167,17 @@ Deno.test("any byte in the place of another costs only the record in its line", 
   const line = new TextEncoder().encode(`${lineOf(2)}\n`);
   const place = fc.nat(line.length - 2);
   const property = fc.asyncProperty(place, fc.nat(255), async (at, byte) => {
-    using folder = tempFolder(logFiles([lineOf(1)]));
-    const path = `${folder.path}/${SEGMENT}`;
+    using directory = tempFolder(logFiles([lineOf(1)]));
+    const path = `${directory.path}/${SEGMENT}`;
     Deno.writeFileSync(path, line.with(at, byte), { append: true });
     Deno.writeTextFileSync(path, `${lineOf(3)}\n`, { append: true });
-    const journal = await openJournal(folder.path);
+    const journal = await openJournal(directory.path);
     const reading = await readAll(journal);
     await journal.close();
     const ids = idsOf(reading);
     assert.deepEqual([ids[0], ids.at(-1)], [`${RUN}-1`, `${RUN}-3`]);
     assert.equal(ids.length + reading.lost, 3);
-    const story = new Story();
+    const story = new TimelineFormatter();
     for (const json of reading.records) timelineLines(JSON.parse(json), story);
   });
   await fc.assert(property, FEW_RUNS);
@@ -185,10 +185,10 @@ Deno.test("any byte in the place of another costs only the record in its line", 
 
 Deno.test("the next run uses no number again, whatever the last line is", async () => {
   for (const last of [lineOf(1), lineOf(3).slice(0, -1)]) {
-    using folder = tempFolder(
+    using directory = tempFolder(
       logFiles([lineOf(1), lineOf(2), lineOf(3), last]),
     );
-    const journal = await openJournal(folder.path);
+    const journal = await openJournal(directory.path);
     await journal.close();
     assert.equal(journal.newest, 3);
   }
@@ -197,8 +197,8 @@ Deno.test("the next run uses no number again, whatever the last line is", async 
 Deno.test("a cursor does not go back to where a second agent once failed to start", async () => {
   const lines = [1, 2, 3, 4].map((number) => lineOf(number))
     .toSpliced(1, 0, lineOf(2, LATER_RUN));
-  using folder = tempFolder(logFiles(lines, `${RUN} 1\n${LATER_RUN} 2\n`));
-  const journal = await openJournal(folder.path);
+  using directory = tempFolder(logFiles(lines, `${RUN} 1\n${LATER_RUN} 2\n`));
+  const journal = await openJournal(directory.path);
   const reading = await readAll(journal, { since: `${RUN}-3` });
   await journal.close();
   assert.deepEqual(idsOf(reading), [`${RUN}-4`]);

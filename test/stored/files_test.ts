@@ -16,10 +16,10 @@ import {
   writeKeyringFile,
 } from "../../lib/access/keyring_file.ts";
 import { FILE_METRICS } from "../../lib/parts/pushed_files/metrics.ts";
-import { encodeKeptTable } from "../../lib/parts/pushed_files/pushed_table.ts";
+import { encodeStoredTable } from "../../lib/parts/pushed_files/pushed_table.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { viewMemberOf } from "../../lib/views/member.ts";
-import { ServersMemory } from "../../lib/views/servers_memory.ts";
+import { ServerStore } from "../../lib/views/servers_memory.ts";
 import { decodeRecord, encodeRecord } from "../../lib/serf/query/key_record.ts";
 import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
 import { Life, readText } from "../tools/serf/snapshots.ts";
@@ -89,7 +89,7 @@ Deno.test("the file of servers gives back any names and tags", async () => {
     const members = names.map((name) =>
       viewMemberOf(member(name, { tags: { [name]: name } }), 0)
     );
-    const memory = new ServersMemory({
+    const memory = new ServerStore({
       path: `${folder.path}/servers`,
       rules: RULES,
       members: () => members,
@@ -166,7 +166,7 @@ Deno.test("the folder of pushed files gives back any content, and its versions",
         await file.append(content);
         assert.ok(await file.finish());
       }
-      await first.writePushedTable(encodeKeptTable([version], {}));
+      await first.writePushedTable(encodeStoredTable([version], {}));
       const second = await FileStore.open(folder.path, () => true, metrics);
       assert.deepEqual(await second.read(sha256), content);
       assert.deepEqual(await second.readPushedTable(assert.fail), [version]);

@@ -56,7 +56,7 @@ class Restart {
   /** Starts the next process, and gives it a second. */
   start(mapsIpv4: boolean, seed: Node, legacyName = "h"): Node {
     const node = this.arena.add("n", { ip: IP, mapsIpv4 });
-    node.echoes = ({ name }) => name !== legacyName;
+    node.forwardsOnRing = ({ name }) => name !== legacyName;
     this.arena.join(node, [seed.address]);
     this.arena.advance(1_000);
     return node;
@@ -115,7 +115,7 @@ Deno.test("a node that joins itself first still asks HashiCorp's agent", () => {
   const { arena, ours } = restart;
   restart.crash();
   const node = arena.add("n", { ip: IP, mapsIpv4: true });
-  node.echoes = ({ name }) => name !== "h";
+  node.forwardsOnRing = ({ name }) => name !== "h";
   arena.join(node, [node.address]);
   arena.advance(5);
   arena.join(node, [ours.address]);

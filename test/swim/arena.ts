@@ -46,7 +46,7 @@ export class Node implements EngineHost {
   refusal: string | undefined = undefined;
   broadcasts: Uint8Array[] = [];
   urgent: Uint8Array[] = [];
-  echoes: (node: NodeDescriptor) => boolean = () => true;
+  forwardsOnRing: (node: NodeDescriptor) => boolean = () => true;
   /** Our stream id to the other end's. */
   readonly streams = new Map<
     StreamId,

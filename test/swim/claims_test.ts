@@ -172,9 +172,9 @@ Deno.test("a push/pull that we began is believed, whatever its incarnations", ()
     userState: new Uint8Array(0),
   } as const;
   const pushPulls = new PushPullRules(core, claims);
-  core.chores.start(pushPulls.merge(exchange));
+  core.tasks.start(pushPulls.merge(exchange));
   assert.equal(core.members.get("b"), undefined);
-  core.chores.start(
+  core.tasks.start(
     pushPulls.merge(exchange, {
       address: "10.9.9.9:7946",
       isSingleJoin: false,

@@ -102,7 +102,7 @@ Deno.test("a node whose neighbours do not echo forwards a broadcast to those nex
   const nodes = arena.cluster(names(30));
   arena.advance(5_000);
   const [first] = nodes as [Node];
-  first.echoes = () => false;
+  first.forwardsOnRing = () => false;
   const ring = nodes.toSorted((a, b) =>
     hashOfText(a.name) - hashOfText(b.name)
   );

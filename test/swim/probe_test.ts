@@ -1,7 +1,7 @@
 /** How engines find out who has failed, and who only seems to. */
 
 import assert from "node:assert/strict";
-import type { Member } from "../../lib/swim/protocol/member.ts";
+import type { SwimRecord } from "../../lib/swim/protocol/member.ts";
 import { ProbeRound } from "../../lib/swim/protocol/probe_round.ts";
 import { encodeMessage } from "../../lib/wire/messages.ts";
 import { Arena, feed, type Node } from "./arena.ts";
@@ -49,7 +49,7 @@ Deno.test("a network that stays without UDP gives a warning a minute, not each s
 
 Deno.test("a failed probe worsens our health score only if no nack has come", () => {
   const deltas = [0, 1, 3].map((nacks) => {
-    const round = new ProbeRound({ incarnation: 1 } as Member, 0);
+    const round = new ProbeRound({ incarnation: 1 } as SwimRecord, 0);
     for (let helper = 0; helper < 3; helper++) {
       round.asked(true);
       if (helper < nacks) round.nack(`helper-${helper}`);

@@ -8,7 +8,7 @@ import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
 import type { SwimCore } from "../../lib/swim/protocol/core.ts";
 import { SWIM_LIMITS, type SwimLimits } from "../../lib/swim/limits.ts";
 import { Descriptor } from "../../lib/swim/protocol/member.ts";
-import type { Replies } from "../../lib/swim/transport/replies.ts";
+import type { ReplyLimiter } from "../../lib/swim/transport/replies.ts";
 import { aliveOf, coreOf } from "./arena.ts";
 import { NO_SWIM_LIMITS } from "../tools/swim/no_limits.ts";
 
@@ -25,7 +25,7 @@ function coreWithMembers(limits?: SwimLimits): SwimCore {
   return core;
 }
 
-function repliesOf(limits?: SwimLimits): Replies {
+function repliesOf(limits?: SwimLimits): ReplyLimiter {
   return coreWithMembers(limits).replies;
 }
 
@@ -47,7 +47,7 @@ function countOf(isAllowed: () => boolean): number {
   return count;
 }
 
-Deno.test("Replies.replyAddress() trusts the address of a member, otherwise that of the packet", () => {
+Deno.test("ReplyLimiter.replyAddress() trusts the address of a member, otherwise that of the packet", () => {
   const cases: [
     source: ReturnType<typeof source>,
     from: string,
@@ -75,7 +75,7 @@ Deno.test("Replies.replyAddress() trusts the address of a member, otherwise that
   }
 });
 
-Deno.test("Replies.replyAddress() shortens answers beyond the budget", () => {
+Deno.test("ReplyLimiter.replyAddress() shortens answers beyond the budget", () => {
   const core = coreWithMembers();
   const { replies } = core;
   const { perSecond, burst } = SWIM_LIMITS.fullReplies.perDestination;
@@ -92,7 +92,7 @@ Deno.test("Replies.replyAddress() shortens answers beyond the budget", () => {
   assert.equal(address, B.address, "the member itself is always answered");
 });
 
-Deno.test("Replies allows one request of each kind per packet", () => {
+Deno.test("ReplyLimiter allows one request of each kind per packet", () => {
   const replies = repliesOf();
   const ask = () => [
     replies.admitPing(FROM),
@@ -107,14 +107,14 @@ Deno.test("Replies allows one request of each kind per packet", () => {
 });
 
 /** Each in a packet of its own. */
-function countPackets(replies: Replies, isAllowed: () => boolean): number {
+function countPackets(replies: ReplyLimiter, isAllowed: () => boolean): number {
   return countOf(() => {
     replies.beginPacket();
     return isAllowed();
   });
 }
 
-Deno.test("Replies.admitRelayedPing() has budgets per sender, for strangers and in total", () => {
+Deno.test("ReplyLimiter.admitRelayedPing() has budgets per sender, for strangers and in total", () => {
   const { relayedPings, strangerPings } = SWIM_LIMITS;
   let replies = repliesOf();
   const ofOne = () => replies.admitRelayedPing(FROM, B);
@@ -129,7 +129,7 @@ Deno.test("Replies.admitRelayedPing() has budgets per sender, for strangers and 
   assert.equal(countPackets(replies, ofMany({ ...B, name: "c" })), 0);
 });
 
-Deno.test("Replies.admitStaleClaim() only allows answers to members", () => {
+Deno.test("ReplyLimiter.admitStaleClaim() only allows answers to members", () => {
   const replies = repliesOf();
   assert.equal(
     countPackets(replies, () => replies.admitStaleClaim(STRANGER.address)),
@@ -143,7 +143,7 @@ Deno.test("Replies.admitStaleClaim() only allows answers to members", () => {
   assert.equal(countOf(() => open.admitStaleClaim(STRANGER.address)), 10_000);
 });
 
-Deno.test("Replies.admitHostReply() has a budget per kind, and a smaller one for strangers", () => {
+Deno.test("ReplyLimiter.admitHostReply() has a budget per kind, and a smaller one for strangers", () => {
   const replies = repliesOf();
   const kinds = [
     "queryReplies",

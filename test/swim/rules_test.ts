@@ -2,7 +2,10 @@
 
 import assert from "node:assert/strict";
 import { Deadlines } from "../../lib/kit/deadlines.ts";
-import { precedence, type Verdict } from "../../lib/swim/protocol/member.ts";
+import {
+  type ClaimDecision,
+  precedence,
+} from "../../lib/swim/protocol/member.ts";
 import { pushPullIntervalMs } from "../../lib/swim/protocol/push_pull.ts";
 import {
   remainingSuspicionMs,
@@ -92,30 +95,32 @@ Deno.test("Suspicion counts each accuser once and no more than expected", () => 
 Deno.test("precedence() follows its table", () => {
   const states = ["alive", "suspect", "dead", "left"] as const;
   const claims = ["alive", "suspect", "dead"] as const;
-  const expected: Record<string, Record<string, [Verdict, Verdict, Verdict]>> =
-    {
-      // held: claim: [older, same, newer incarnation]
-      alive: {
-        alive: ["ignore", "ignore", "apply"],
-        suspect: ["ignore", "apply", "apply"],
-        dead: ["ignore", "apply", "apply"],
-      },
-      suspect: {
-        alive: ["ignore", "ignore", "apply"],
-        suspect: ["ignore", "confirm", "apply"],
-        dead: ["ignore", "apply", "apply"],
-      },
-      dead: {
-        alive: ["ignore", "ignore", "apply"],
-        suspect: ["ignore", "ignore", "ignore"],
-        dead: ["ignore", "ignore", "ignore"],
-      },
-      left: {
-        alive: ["ignore", "ignore", "apply"],
-        suspect: ["ignore", "ignore", "ignore"],
-        dead: ["ignore", "ignore", "ignore"],
-      },
-    };
+  const expected: Record<
+    string,
+    Record<string, [ClaimDecision, ClaimDecision, ClaimDecision]>
+  > = {
+    // held: claim: [older, same, newer incarnation]
+    alive: {
+      alive: ["ignore", "ignore", "apply"],
+      suspect: ["ignore", "apply", "apply"],
+      dead: ["ignore", "apply", "apply"],
+    },
+    suspect: {
+      alive: ["ignore", "ignore", "apply"],
+      suspect: ["ignore", "confirm", "apply"],
+      dead: ["ignore", "apply", "apply"],
+    },
+    dead: {
+      alive: ["ignore", "ignore", "apply"],
+      suspect: ["ignore", "ignore", "ignore"],
+      dead: ["ignore", "ignore", "ignore"],
+    },
+    left: {
+      alive: ["ignore", "ignore", "apply"],
+      suspect: ["ignore", "ignore", "ignore"],
+      dead: ["ignore", "ignore", "ignore"],
+    },
+  };
   for (const state of states) {
     for (const kind of claims) {
       const verdicts = [4, 5, 6].map((incarnation) =>

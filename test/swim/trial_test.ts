@@ -7,7 +7,7 @@ function tryB(node: Node, arena: Arena): { result?: TrialResult | undefined } {
   const b = node.engine.member("b");
   assert(b);
   const trial: { result?: TrialResult | undefined } = {};
-  node.engine.startTrial(b.node, (result) => trial.result = result);
+  node.engine.startConnectivityTest(b.node, (result) => trial.result = result);
   arena.perform(node);
   return trial;
 }

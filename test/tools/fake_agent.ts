@@ -1,7 +1,11 @@
 /** An agent without a cluster: gives prepared answers at its ports, and records the calls. */
 
-import type { AccessControl, Caller, Rights } from "../../lib/access/rights.ts";
-import type { HttpTarget } from "../../lib/parts/http/endpoint.ts";
+import type {
+  AccessControl,
+  Caller,
+  Permissions,
+} from "../../lib/access/rights.ts";
+import type { HttpPortAgent } from "../../lib/parts/http/endpoint.ts";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
 import { rolesOf } from "../../lib/parts/why/diagnosis.ts";
 import type { WhyReport } from "../../lib/parts/why/report.ts";
@@ -18,8 +22,8 @@ import { FakeViews } from "./fake_views.ts";
 import {
   type AgentAnswers,
   type AnsweringAgent,
-  answersOf,
   COMMANDS,
+  requestHandlersOf,
 } from "../../lib/agent/answers.ts";
 import { forceLeaveAll } from "../../lib/agent/forced_leaves.ts";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
@@ -29,7 +33,7 @@ import { type PartAnswers, PARTS } from "../../lib/parts/list.ts";
 import type { Part } from "../../lib/parts/part.ts";
 import { answersOf as pluginAnswersOf } from "../../lib/parts/plugins/open.ts";
 import type { RpcLimits } from "../../lib/control/limits.ts";
-import { TokenTurns } from "../../lib/control/port/token_turns.ts";
+import { AuthRateLimiter } from "../../lib/control/port/token_turns.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
 import type {
   RpcEventPage,
@@ -41,7 +45,10 @@ import type {
   RpcReloadReport,
   RpcSeedsReport,
 } from "../../lib/control/protocol.ts";
-import type { RpcEventPart, TagChanges } from "../../lib/control/requests.ts";
+import type {
+  RpcEventPart,
+  RpcTagChanges,
+} from "../../lib/control/requests.ts";
 import type { QueryEvent, SerfEvent, UserEvent } from "../../lib/serf/event.ts";
 import type { KeyReport } from "../../lib/serf/output.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
@@ -125,10 +132,10 @@ export function viewMember(
  */
 export class OpenAccess implements AccessControl, RpcAccess {
   readonly lines: string[] = [];
-  readonly turns: TokenTurns;
+  readonly turns: AuthRateLimiter;
 
   constructor(readonly authKey = "", limits?: RpcLimits) {
-    this.turns = new TokenTurns(limits);
+    this.turns = new AuthRateLimiter(limits);
   }
 
   identify(_token: string | undefined, from: string): Promise<Caller> {
@@ -166,12 +173,12 @@ function idlePartAnswers(): PartAnswers {
 /** The answers of an agent, without a cluster. */
 function fakeAnswers(agent: FakeTarget): AgentAnswers {
   const own = {
-    tags: { change: (changes: TagChanges) => agent.changeTags(changes) },
+    tags: { change: (changes: RpcTagChanges) => agent.changeTags(changes) },
     process: {
       get configPaths() {
         return agent.pluginsReport().configPaths;
       },
-      recentMetrics: (rights: Rights) => agent.recentMetrics(rights),
+      recentMetrics: (rights: Permissions) => agent.recentMetrics(rights),
       reportSeeds: () => agent.reportSeeds(),
       reload: () => agent.reload(),
     },
@@ -186,7 +193,7 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
   );
   return {
     ...idlePartAnswers(),
-    ...answersOf(whole as AnsweringAgent),
+    ...requestHandlersOf(whole as AnsweringAgent),
     ...pluginAnswersOf(plugins, own),
     why: ({ node, all }) => agent.why(node, all),
     roles: () => rolesOf({ views: agent.views, services: { plugins } }),
@@ -235,7 +242,7 @@ type Given = Partial<Omit<FakeTarget, "answers">> & {
  *
  *     new FakeTarget({ views, stats: () => new Map() })
  */
-export class FakeTarget implements RpcTarget, HttpTarget {
+export class FakeTarget implements RpcTarget, HttpPortAgent {
   readonly commands: RpcTarget["commands"] = COMMANDS;
   readonly answers: AgentAnswers;
   readonly name: string = "n1";
@@ -366,7 +373,7 @@ export class FakeTarget implements RpcTarget, HttpTarget {
     return Promise.resolve(offset + payload.length === size ? 2 : 0);
   }
 
-  changeTags(changes: TagChanges): Promise<void> {
+  changeTags(changes: RpcTagChanges): Promise<void> {
     const set = [...changes.set].map(([key, value]) => `${key}=${value}`);
     this.calls.push(`changeTags ${set.join()} delete=${changes.delete.join()}`);
     return this.tagsError === undefined
@@ -407,7 +414,7 @@ export class FakeTarget implements RpcTarget, HttpTarget {
     return this.statistics;
   }
 
-  recentMetrics(_rights: Rights): RpcMetricsReport {
+  recentMetrics(_rights: Permissions): RpcMetricsReport {
     return this.metricsReport;
   }
 

@@ -30,8 +30,8 @@ export class FakeViews implements ViewSource {
       members,
       current: members,
       held: undefined,
-      kept: [],
-      keptText: "",
+      retained: [],
+      retainedText: "",
       forgotten: [],
     };
   }

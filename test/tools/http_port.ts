@@ -6,7 +6,7 @@ import {
   HTTP_METRICS,
   type HttpMetrics,
 } from "../../lib/parts/http/metrics.ts";
-import type { HttpTarget } from "../../lib/parts/http/endpoint.ts";
+import type { HttpPortAgent } from "../../lib/parts/http/endpoint.ts";
 
 export interface TestPort extends AsyncDisposable {
   readonly port: number;
@@ -24,7 +24,7 @@ export interface TestPortOptions {
 
 /** Opens a free port for a target, unless there is an address. */
 export async function servePort(
-  target: HttpTarget,
+  target: HttpPortAgent,
   { address = "127.0.0.1:0", allowHosts = [], streamsMax = 256, limits }:
     TestPortOptions = {},
 ): Promise<TestPort> {

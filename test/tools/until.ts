@@ -9,7 +9,7 @@
  * comes with the next exchange of state, within two of its intervals; the longest
  * that tests here wait for is that of the LAN profile, 30 s.
  */
-export const PATIENCE_MS = 75_000;
+export const WAIT_TIMEOUT_MS = 75_000;
 /** What counts of the time between two looks, ms: the machine may have stood still. */
 const COUNTED_MS_MAX = 1_000;
 const LOOK_INTERVAL_MS = 5;
@@ -36,7 +36,7 @@ export async function comesTrue(
   { withinMs, everyMs = LOOK_INTERVAL_MS, wakeUp }: Patience = {},
 ): Promise<boolean> {
   const countedMsMax = withinMs === undefined ? COUNTED_MS_MAX : Infinity;
-  let leftMs = withinMs ?? PATIENCE_MS;
+  let leftMs = withinMs ?? WAIT_TIMEOUT_MS;
   let lookedMs = performance.now();
   while (!await isSo()) {
     if (leftMs < 0) return false;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { acceptsTraffic } from "../../lib/views/member.ts";
-import { offerAt, trafficOf } from "../../lib/views/traffic.ts";
+import { servicePortAt, trafficOf } from "../../lib/views/traffic.ts";
 import { current, FakeCluster, formed, shown } from "../tools/view/cluster.ts";
 
 const WEB = { role: "web" };
@@ -109,7 +109,7 @@ Deno.test("the checks of one service are graded in the lists of that service", (
   cluster.set("alive", "a b c d e f", tags);
   const list = cluster.open({ name: "[a-f]" });
   const admins = () =>
-    trafficOf(list.published.members, offerAt("admin"))
+    trafficOf(list.published.members, servicePortAt("admin"))
       .filter(({ state }) => state === "active").length;
   const failing = { ...tags, "check.admin": "critical:login" };
   cluster.set("alive", "a", failing);

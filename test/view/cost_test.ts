@@ -10,7 +10,11 @@ import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import { differenceOf, withForgotten } from "../../lib/views/published.ts";
 import { sampleOf } from "../../lib/views/sample.ts";
 import { type RoleCache, roleSummaries } from "../../lib/views/summary.ts";
-import { isKept, offerAt, trafficOf } from "../../lib/views/traffic.ts";
+import {
+  isRetained,
+  servicePortAt,
+  trafficOf,
+} from "../../lib/views/traffic.ts";
 import {
   FakeCluster,
   formed,
@@ -68,9 +72,9 @@ Deno.test("the timer reads no stopped member until one is overdue", () => {
   cluster.open();
   cluster.set("failed", "a");
   const { engine } = cluster;
-  const stop = engine.census.member("a")?.stop ?? assert.fail();
+  const stop = engine.memberStates.member("a")?.outage ?? assert.fail();
   let reads = 0;
-  Object.defineProperty(stop, "isOverdue", {
+  Object.defineProperty(stop, "isExpired", {
     get: () => {
       reads++;
       return false;
@@ -78,8 +82,8 @@ Deno.test("the timer reads no stopped member until one is overdue", () => {
   });
   engine.handleTimeout(cluster.nowMs);
   assert.equal(reads, 0);
-  cluster.advance(engine.census.rules.viewHoldMs);
-  assert.equal(engine.census.member("a")?.stop, undefined);
+  cluster.advance(engine.memberStates.rules.viewHoldMs);
+  assert.equal(engine.memberStates.member("a")?.outage, undefined);
 });
 
 Deno.test("only the role that has changed is summarized again", () => {
@@ -105,10 +109,10 @@ Deno.test("a probe of a forgotten member without traffic is published after a qu
   const before = list.published;
   cluster.replies = () => ({ gossip: "none" });
   cluster.advance(100);
-  assert.equal(cluster.engine.census.member("a")?.stop?.port, "silent");
+  assert.equal(cluster.engine.memberStates.member("a")?.outage?.port, "silent");
   assert.equal(list.published, before);
   cluster.advance(250);
-  assert.equal(list.published.forgotten[0]?.stop?.port, "silent");
+  assert.equal(list.published.forgotten[0]?.outage?.port, "silent");
 });
 
 Deno.test("a slow exchange of state is one change, but waits no longer than other joins", () => {
@@ -187,9 +191,9 @@ function assertDifference(
 
 function assertSample(members: readonly ViewMember[]): void {
   const sample = sampleOf(members);
-  for (const offerOf of [undefined, offerAt("")]) {
+  for (const offerOf of [undefined, servicePortAt("")]) {
     const whole = trafficOf(members, offerOf);
-    assert.ok(whole.filter(isKept).every((t) => sample.includes(t.member)));
+    assert.ok(whole.filter(isRetained).every((t) => sample.includes(t.member)));
     assert.deepEqual(
       trafficOf(sample, offerOf),
       sample.map((each) => whole[members.indexOf(each)]),

@@ -2,10 +2,14 @@
 
 import assert from "node:assert/strict";
 import { dialPorts } from "../../lib/views/dial_port.ts";
-import { type Dial, DIALS_MAX, type Replies } from "../../lib/views/dials.ts";
-import { NAMED_PORTS, withKept } from "../../lib/views/published.ts";
+import {
+  PORT_PROBES_MAX,
+  type PortProbe,
+  type PortReplies,
+} from "../../lib/views/dials.ts";
+import { NAMED_PORTS, withRetained } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
-import { offerAt, trafficOf } from "../../lib/views/traffic.ts";
+import { servicePortAt, trafficOf } from "../../lib/views/traffic.ts";
 import { PORT_LINGER_MS, UsedPorts } from "../../lib/views/used_ports.ts";
 import { type FakeCluster, formed, shown } from "../tools/view/cluster.ts";
 
@@ -15,7 +19,7 @@ const BY_ROLE = { tags: new Map([["role", "web"]]) };
 
 /** Four web servers and a database. `dialed` grows with the name of each dial. */
 function site(
-  replies: (dial: Dial) => Replies,
+  replies: (dial: PortProbe) => PortReplies,
 ): { cluster: FakeCluster; dialed: string[] } {
   const cluster = formed("lb x");
   const dialed: string[] = [];
@@ -32,7 +36,7 @@ Deno.test("only lost and critical members of a view are dialed, and no drained o
   const { cluster, dialed } = site(() => ({ service: "accepted" }));
   cluster.open(BY_ROLE);
   cluster.advance(60_000);
-  assert.equal(cluster.engine.nextDialMs, Infinity);
+  assert.equal(cluster.engine.nextProbeMs, Infinity);
   cluster.set("failed", "a db");
   cluster.set("alive", "b", CRITICAL);
   cluster.set("alive", "c", { ...CRITICAL, drain: "yes" });
@@ -40,12 +44,12 @@ Deno.test("only lost and critical members of a view are dialed, and no drained o
   assert.deepEqual(dialed, ["a", "b", "a", "b"]);
   cluster.set("alive", "b", WEB);
   cluster.advance(600_000);
-  assert.equal(cluster.engine.nextDialMs, Infinity);
+  assert.equal(cluster.engine.nextProbeMs, Infinity);
 });
 
 /** The servers that get traffic from a reader with this option `port`. */
 function servers({ published }: StableList, port: string): string {
-  return trafficOf(withKept(published), offerAt(port))
+  return trafficOf(withRetained(published), servicePortAt(port))
     .filter(({ state }) => state === "active")
     .map(({ member }) => member.name).join(" ");
 }
@@ -70,7 +74,7 @@ Deno.test("a reader that comes and goes does not restart the backoff", () => {
     cluster.engine.usePorts(list, [""], cluster.nowMs);
     cluster.advance(PORT_LINGER_MS);
     cluster.engine.usePorts(list, [], cluster.nowMs);
-    assert.equal(cluster.engine.nextDialMs, Infinity);
+    assert.equal(cluster.engine.nextProbeMs, Infinity);
     cluster.advance(60_000 - PORT_LINGER_MS);
   }
   assert.ok(dialed.length > 60 && dialed.length < 100, `${dialed.length}`);
@@ -93,13 +97,13 @@ Deno.test("without port probes nobody is dialed, and no text says that a port an
   cluster.advance(5_000);
   assert.equal(servers(list, ""), "a");
   const { length } = dialed;
-  Object.assign(cluster.engine.census.rules, { viewPortProbes: false });
+  Object.assign(cluster.engine.memberStates.rules, { viewPortProbes: false });
   cluster.engine.rulesChanged(cluster.nowMs);
   cluster.set("alive", "d", CRITICAL);
   cluster.advance(60_000);
   assert.equal(dialed.length, length);
   assert.equal(servers(list, ""), "a b c");
-  assert.match(list.published.keptText, /\(agent lost\), until/);
+  assert.match(list.published.retainedText, /\(agent lost\), until/);
 });
 
 Deno.test("a list dials the port that it uses, and judges each port by itself", () => {
@@ -162,17 +166,18 @@ Deno.test("dials of members that no list keeps do not rebuild the list one by on
 });
 
 Deno.test("the replies decide as the table of the page says", () => {
-  const cases: readonly (readonly ["failed" | "alive", Replies, boolean])[] = [
-    ["failed", { service: "accepted", gossip: "none" }, true],
-    ["failed", { service: "refused", gossip: "accepted" }, false],
-    ["failed", { service: "none", gossip: "refused" }, true],
-    ["failed", { service: "none", gossip: "none" }, false],
-    ["failed", { gossip: "refused" }, true],
-    ["failed", { service: "unknown", gossip: "none" }, true],
-    ["alive", { service: "accepted" }, true],
-    ["alive", { service: "refused" }, false],
-    ["alive", { service: "none" }, true],
-  ];
+  const cases:
+    readonly (readonly ["failed" | "alive", PortReplies, boolean])[] = [
+      ["failed", { service: "accepted", gossip: "none" }, true],
+      ["failed", { service: "refused", gossip: "accepted" }, false],
+      ["failed", { service: "none", gossip: "refused" }, true],
+      ["failed", { service: "none", gossip: "none" }, false],
+      ["failed", { gossip: "refused" }, true],
+      ["failed", { service: "unknown", gossip: "none" }, true],
+      ["alive", { service: "accepted" }, true],
+      ["alive", { service: "refused" }, false],
+      ["alive", { service: "none" }, true],
+    ];
   for (const [status, replies, isKept] of cases) {
     const { cluster } = site(() => replies);
     const list = cluster.open(BY_ROLE);
@@ -216,18 +221,18 @@ Deno.test("5,000 lost members are dialed in turn, and each reader dials seldom",
   cluster.open();
   cluster.set("failed", names);
   const dialed = new Set<string>();
-  for (let dials; (dials = engine.takeDials(cluster.nowMs)).length > 0;) {
-    assert.ok(dials.length <= DIALS_MAX);
-    assert.deepEqual(engine.takeDials(cluster.nowMs), []);
+  for (let dials; (dials = engine.takeProbes(cluster.nowMs)).length > 0;) {
+    assert.ok(dials.length <= PORT_PROBES_MAX);
+    assert.deepEqual(engine.takeProbes(cluster.nowMs), []);
     for (const { name } of dials) dialed.add(name);
-    engine.handleDials(
+    engine.handleProbeResults(
       dials.map((dial) => [dial, { service: "accepted" }]),
       cluster.nowMs,
     );
   }
   assert.equal(dialed.size, 5_000);
   const perSecondOfAllReaders = 5_002 /
-    ((engine.nextDialMs - cluster.nowMs) / 1_000);
+    ((engine.nextProbeMs - cluster.nowMs) / 1_000);
   assert.equal(Math.round(perSecondOfAllReaders), 100);
 });
 

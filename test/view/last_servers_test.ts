@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { viewMember } from "../../lib/views/member.ts";
-import { withForgotten, withKept } from "../../lib/views/published.ts";
+import { withForgotten, withRetained } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
 import { FORGOTTEN_MAX } from "../../lib/views/census.ts";
 import {
-  offerAt,
-  type Traffic,
+  servicePortAt,
   trafficByRole,
+  type TrafficDecision,
   trafficOf,
 } from "../../lib/views/traffic.ts";
 import { lastingProblemOf } from "../../lib/views/traffic_text.ts";
@@ -56,10 +56,10 @@ class Site {
 }
 
 function servers({ published }: StableList): string {
-  return active(trafficOf(withKept(published), offerAt("")));
+  return active(trafficOf(withRetained(published), servicePortAt("")));
 }
 
-function active(traffic: readonly Traffic[]): string {
+function active(traffic: readonly TrafficDecision[]): string {
   return traffic.filter(({ state, member }) =>
     state === "active" && member.tags.get("role") === "web"
   )
@@ -79,7 +79,7 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
   assert.deepEqual(site.web.trafficStatusOf("a", 0), {
     getsTraffic: true,
     obstacle: "gone",
-    kept: "because no server is healthy (agent left), until one is healthy",
+    retained: "because no server is healthy (agent left), until one is healthy",
   });
   assert.match(
     lastingProblemOf(site.all.published) ?? "",
@@ -105,7 +105,7 @@ Deno.test("neither the end of a hold nor reaping takes the last servers", () => 
   assert.equal(current(site.all), "lb x1 x2 x3 x4");
   site.cluster.set("alive", "e", WEB);
   site.expect("e");
-  assert.equal(site.cluster.engine.census.forgotten.size, 0);
+  assert.equal(site.cluster.engine.memberStates.forgotten.size, 0);
 });
 
 Deno.test("servers whose checks all fail keep their traffic after the hold", () => {
@@ -151,7 +151,7 @@ Deno.test("an operator can empty a list", () => {
     "force-leave of forgotten members"({ cluster }) {
       cluster.set("left", "a b c d");
       cluster.set("forgotten", "a b c d");
-      cluster.engine.giveUp(["a", "b", "c", "d"], cluster.nowMs);
+      cluster.engine.evict(["a", "b", "c", "d"], cluster.nowMs);
     },
     release({ cluster, web }) {
       cluster.set("left", "a b c d");
@@ -227,7 +227,12 @@ Deno.test("the servers of the last run are kept after a restart", () => {
   const cluster = new FakeCluster();
   const stored = (name: string) => ({
     ...viewMember(memberNamed(name, "left", WEB), 0),
-    stop: { atMs: 0, isOverdue: false, port: "answers", rules: RULES } as const,
+    outage: {
+      atMs: 0,
+      isExpired: false,
+      port: "answers",
+      rules: RULES,
+    } as const,
   });
   cluster.engine.restore(["a", "b"].map(stored));
   cluster.set("alive", "lb");
@@ -248,7 +253,7 @@ Deno.test("roles that come and go do not fill the memory", () => {
   for (const name of names) cluster.set("alive", name, { role: name });
   cluster.set("left", names.join(" "));
   cluster.set("forgotten", names.join(" "));
-  assert.equal(cluster.engine.census.forgotten.size, FORGOTTEN_MAX);
+  assert.equal(cluster.engine.memberStates.forgotten.size, FORGOTTEN_MAX);
 });
 
 Deno.test("without an operator, no sequence of changes empties a list", () => {
@@ -316,5 +321,5 @@ Deno.test("live servers that were never healthy get the traffic if nobody has a 
   assert.equal(serving(), "a");
   cluster.set("alive", "c", critical);
   cluster.set("forgotten", "c");
-  assert.equal(cluster.engine.census.member("c"), undefined);
+  assert.equal(cluster.engine.memberStates.member("c"), undefined);
 });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import type { MemberEventType } from "../../lib/serf/event.ts";
 import { type MemberChange, ViewEngine } from "../../lib/views/engine.ts";
 import { viewMember } from "../../lib/views/member.ts";
-import { type PastEvent, replayPast } from "../../lib/views/past.ts";
+import { type PastEvent, replayEvents } from "../../lib/views/past.ts";
 import { compileSelection } from "../../lib/kit/selection.ts";
 import {
   type FakeCluster,
@@ -46,7 +46,7 @@ function observed(): {
         each.name,
         viewMember(each, 0),
       ]);
-      replayPast(engine, present, events);
+      replayEvents(engine, present, events);
       engine.handleMembers(present, nowMs);
       engine.handleTimeout(nowMs);
       return shown(engine.open(compileSelection({}, undefined), "e", nowMs));

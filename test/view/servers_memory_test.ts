@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type ViewMember, viewMember } from "../../lib/views/member.ts";
-import { ServersMemory } from "../../lib/views/servers_memory.ts";
+import { ServerStore } from "../../lib/views/servers_memory.ts";
 import { FORGOTTEN_MAX } from "../../lib/views/census.ts";
 import { member } from "../tools/fake_agent.ts";
 import { RULES } from "../tools/view/cluster.ts";
@@ -21,7 +21,7 @@ function server(
 function memoryAt(path: string, members: readonly ViewMember[] = []) {
   const warnings: string[] = [];
   const epochMs = Date.now();
-  const memory = new ServersMemory({
+  const memory = new ServerStore({
     path,
     rules: RULES,
     members: () => members,
@@ -48,9 +48,9 @@ Deno.test("the next run gets the members that have worked, and when they stopped
     {
       ...server("old", { role: "web" }),
       status: "failed",
-      stop: {
+      outage: {
         atMs: -HOUR_MS,
-        isOverdue: true,
+        isExpired: true,
         port: "broken",
         otherPorts: new Map([[81, "broken"], [82, "answers"]]),
         rules: RULES,
@@ -59,10 +59,10 @@ Deno.test("the next run gets the members that have worked, and when they stopped
     server("never well", { check: "critical:web" }),
     {
       ...server("unseen", { check: "critical:web" }),
-      stop: {
+      outage: {
         atMs: 0,
         isUnseen: true,
-        isOverdue: true,
+        isExpired: true,
         port: "answers",
         rules: RULES,
       },
@@ -76,17 +76,17 @@ Deno.test("the next run gets the members that have worked, and when they stopped
       first?.tags,
       first?.service,
       first?.status,
-      first?.stop?.atMs,
+      first?.outage?.atMs,
     ],
     [odd.name, odd.ip, odd.tags, odd.service, "failed", 5],
   );
-  assert.deepEqual([second?.name, second?.status, second?.stop?.port], [
+  assert.deepEqual([second?.name, second?.status, second?.outage?.port], [
     "old",
     "failed",
     "broken",
   ]);
-  assert.deepEqual(second?.stop?.otherPorts, new Map([[81, "broken"]]));
-  assert.ok((second?.stop?.atMs ?? 0) <= 5 - HOUR_MS);
+  assert.deepEqual(second?.outage?.otherPorts, new Map([[81, "broken"]]));
+  assert.ok((second?.outage?.atMs ?? 0) <= 5 - HOUR_MS);
   assert.deepEqual(others, []);
 });
 
@@ -104,11 +104,11 @@ Deno.test("the file of 0.2.1 opens, and the time between the runs counts", async
   const read = await memoryAt(`${folder.path}/servers`).memory.read(0);
   assert.deepEqual(
     read.map((
-      { status, stop },
+      { status, outage },
     ) => [
       status,
-      stop?.port,
-      Math.round(Math.abs(stop?.atMs ?? NaN) / HOUR_MS),
+      outage?.port,
+      Math.round(Math.abs(outage?.atMs ?? NaN) / HOUR_MS),
     ]),
     [["failed", "unprobed", 0], ["left", "unprobed", 2]],
   );

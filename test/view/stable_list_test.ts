@@ -174,7 +174,7 @@ Deno.test("alone: an agent that hears nobody believes no failure, and dials nobo
   assert.deepEqual(all.trafficStatusOf("a", cluster.nowMs), {
     getsTraffic: true,
     obstacle: "gone",
-    kept: "because this agent hears no other member, until it hears one",
+    retained: "because this agent hears no other member, until it hears one",
   });
   // The others have not rejoined yet, so their ports decide.
   cluster.replies = ({ name }) => ({

@@ -41,7 +41,7 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   const kept = {
     getsTraffic: true,
     obstacle: "check",
-    kept:
+    retained:
       "because no server is healthy (check critical), until enough are healthy",
   };
   assert.deepEqual(trafficStatusOf("a"), kept);
@@ -53,7 +53,8 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   cluster.advance(600_000);
   assert.deepEqual(trafficStatusOf("a"), {
     ...kept,
-    kept: "because no server is healthy (check critical), until one is healthy",
+    retained:
+      "because no server is healthy (check critical), until one is healthy",
   });
   cluster.set("alive", "e", WEB);
   cluster.advance(250);
@@ -70,9 +71,9 @@ Deno.test("the view, its hold and the status of a member give the same reason", 
   cluster.set("failed", "a b c");
   const reason = "because too few servers are healthy (agent lost), " +
     "until 00:12:00 UTC at the latest";
-  assert.equal(list.trafficStatusOf("a", cluster.nowMs)?.kept, reason);
+  assert.equal(list.trafficStatusOf("a", cluster.nowMs)?.retained, reason);
   assert.equal(list.published.held?.text, `keeps "a", "b", "c" ${reason}`);
-  assert.equal(list.published.keptText, `keeps "a", "b", "c" ${reason}`);
+  assert.equal(list.published.retainedText, `keeps "a", "b", "c" ${reason}`);
 });
 
 Deno.test("a member that drains or has failed gets no traffic", () => {

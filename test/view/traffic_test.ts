@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import {
-  offerAt,
-  type Traffic,
+  servicePortAt,
   trafficByRole,
+  type TrafficDecision,
   trafficOf,
 } from "../../lib/views/traffic.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
@@ -27,9 +27,9 @@ function membersOf(text: string, rules = RULES): ViewMember[] {
       ...viewMember(memberNamed(name, status as MemberStatus, tags), 0),
       ...(stopped &&
         {
-          stop: {
+          outage: {
             atMs: 1_000 * Number(stopped.slice(1)),
-            isOverdue: words.includes("overdue"),
+            isExpired: words.includes("overdue"),
             port: words.includes("silent") ? "silent" : "answers",
             rules,
           } as const,
@@ -39,7 +39,7 @@ function membersOf(text: string, rules = RULES): ViewMember[] {
 }
 
 /** Those that are not out; backups that stand by are in brackets. */
-function listed(traffic: readonly Traffic[]): string {
+function listed(traffic: readonly TrafficDecision[]): string {
   return traffic.filter(({ state }) => state !== "out")
     .map(({ member: { name }, state }) =>
       state === "standby" ? `(${name})` : name
@@ -48,7 +48,7 @@ function listed(traffic: readonly Traffic[]): string {
 
 function check(cases: readonly (readonly [string, string])[], port = ""): void {
   for (const [members, wanted] of cases) {
-    const traffic = trafficOf(membersOf(members), offerAt(port));
+    const traffic = trafficOf(membersOf(members), servicePortAt(port));
     assert.equal(listed(traffic), wanted, members);
   }
 }
@@ -61,7 +61,7 @@ Deno.test("trafficOf() names the first obstacle of each member", () => {
       "f port=1 weight=0, g port=1 check=warning:disk",
   );
   assert.deepEqual(
-    trafficOf(members, offerAt("")).map(({ obstacle }) => obstacle),
+    trafficOf(members, servicePortAt("")).map(({ obstacle }) => obstacle),
     [undefined, "gone", "drain", "check", "port", "weight", undefined],
   );
 });
@@ -155,8 +155,8 @@ Deno.test("the rule neither overrules an operator nor adds strangers", () => {
 
 Deno.test("the result says of each member why it is listed, or why not", () => {
   const reasons = (text: string) =>
-    trafficOf(membersOf(text)).map(({ state, obstacle, grade, need }) =>
-      [state, obstacle, grade, need].filter(Boolean).join(" ")
+    trafficOf(membersOf(text)).map(({ state, obstacle, tier, need }) =>
+      [state, obstacle, tier, need].filter(Boolean).join(" ")
     );
   assert.deepEqual(
     reasons(

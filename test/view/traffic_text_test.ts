@@ -45,9 +45,13 @@ function whyOf(
 ) {
   return reportOf({
     subject: "x",
-    asker: "a",
-    testimonies: new Map([["a", ALIVE], ["x", ALIVE]]),
-    trials: new Map([["x", { shortMs: 1, longMs: 1, stream: "answered" }]]),
+    originator: "a",
+    observations: new Map([["a", ALIVE], ["x", ALIVE]]),
+    testResults: new Map([["x", {
+      shortMs: 1,
+      longMs: 1,
+      stream: "answered",
+    }]]),
     checks,
     traffic,
   });
@@ -74,7 +78,7 @@ Deno.test("serf why says whether a member whose check fails gets traffic", () =>
     `maybe checkFails: x gets no traffic: ${failed}; agents that have seen it work may still keep it in their lists`,
   );
   assert.equal(
-    verdictOf({ ...check, getsTraffic: true, kept: KEPT }, WEB),
+    verdictOf({ ...check, getsTraffic: true, retained: KEPT }, WEB),
     `held: x still gets traffic, although ${failed}. Lists keep it ${KEPT}`,
   );
   assert.equal(
@@ -133,7 +137,7 @@ Deno.test("trafficText() ends a sentence about the trouble of a member", () => {
   const check = { ...IDLE, obstacle: "check" } as const;
   assert.equal(trafficText(check), "others give it no traffic");
   assert.equal(
-    trafficText({ ...check, getsTraffic: true, kept: KEPT }),
+    trafficText({ ...check, getsTraffic: true, retained: KEPT }),
     `it still gets traffic ${KEPT}`,
   );
   assert.equal(trafficText(WORKS), "it gets traffic");
@@ -143,7 +147,7 @@ Deno.test("the report has what the verdict does not say", () => {
   const crashed = {
     ...WORKS,
     obstacle: "gone",
-    kept: KEPT,
+    retained: KEPT,
   } as const;
   assert.deepEqual(trafficReport(crashed, "crashed"), {
     gets_work: true,
@@ -163,14 +167,14 @@ Deno.test("the report has what the verdict does not say", () => {
 Deno.test("serf why knows a server that only a list remembers", () => {
   const { verdict, work } = reportOf({
     subject: "x",
-    asker: "a",
-    testimonies: new Map([["a", { ...ALIVE, state: "none" }]]),
-    trials: new Map(),
+    originator: "a",
+    observations: new Map([["a", { ...ALIVE, state: "none" }]]),
+    testResults: new Map(),
     checks: [],
     traffic: {
       getsTraffic: true,
       obstacle: "gone",
-      kept: KEPT,
+      retained: KEPT,
       lists: ["web"],
     },
   });

@@ -82,7 +82,8 @@ Deno.test("the last servers of a role keep their traffic while they are unreacha
   assert.deepEqual(list.trafficStatusOf("a", cluster.nowMs), {
     getsTraffic: true,
     obstacle: "unreachable",
-    kept: "because no server is healthy (agent lost), until enough are healthy",
+    retained:
+      "because no server is healthy (agent lost), until enough are healthy",
   });
   const catalog = new ConsulCatalog(0);
   catalog.update(list.published.members);

@@ -8,7 +8,7 @@ import {
   type AgentFinding,
   ReportedFindings,
 } from "../../lib/parts/why/balancers.ts";
-import type { Case } from "../../lib/parts/why/evidence.ts";
+import type { DiagnosisInput } from "../../lib/parts/why/evidence.ts";
 import { reportOf, type WhyReport } from "../../lib/parts/why/report.ts";
 
 const ALIVE: Testimony = {
@@ -33,12 +33,16 @@ const UP: AgentFinding = {
   text: "HAProxy has x UP",
 };
 
-function reportWith(more: Partial<Case>): WhyReport {
+function reportWith(more: Partial<DiagnosisInput>): WhyReport {
   return reportOf({
     subject: "x",
-    asker: "lb",
-    testimonies: new Map([["lb", ALIVE], ["x", ALIVE]]),
-    trials: new Map([["x", { shortMs: 1, longMs: 1, stream: "answered" }]]),
+    originator: "lb",
+    observations: new Map([["lb", ALIVE], ["x", ALIVE]]),
+    testResults: new Map([["x", {
+      shortMs: 1,
+      longMs: 1,
+      stream: "answered",
+    }]]),
     traffic: { getsTraffic: true, lists: ["web"] },
     ...more,
   });
@@ -73,7 +77,7 @@ Deno.test("a held list gives no traffic to a server that is down", () => {
     traffic: {
       getsTraffic: true,
       obstacle: "check",
-      kept: "because no server is healthy",
+      retained: "because no server is healthy",
       lists: ["web"],
     },
   });
@@ -83,28 +87,28 @@ Deno.test("a held list gives no traffic to a server that is down", () => {
 });
 
 Deno.test("if one of two lists has a kept server down, only the other is said to send it traffic", () => {
-  const kept = "because no server is healthy";
+  const retained = "because no server is healthy";
   const { work } = reportWith({
     balancers: [DOWN],
     checks: [{ name: "http", isCritical: true, output: "", since: "" }],
     traffic: {
       getsTraffic: true,
       obstacle: "check",
-      kept,
+      retained,
       lists: ["web", "nginx"],
     },
   });
   assert.equal(
     work?.text,
-    `Only plug-in nginx may still send it traffic, ${kept}`,
+    `Only plug-in nginx may still send it traffic, ${retained}`,
   );
 });
 
 Deno.test("a silent member whose service port answers is not said to be down", () => {
   const causeWith = (more: { readonly portAnswers?: true }) =>
     reportWith({
-      testimonies: new Map([["lb", ALIVE]]),
-      trials: new Map([["x", {
+      observations: new Map([["lb", ALIVE]]),
+      testResults: new Map([["x", {
         shortMs: undefined,
         longMs: undefined,
         stream: "failed",
@@ -118,8 +122,8 @@ Deno.test("a silent member whose service port answers is not said to be down", (
 Deno.test("a crash explains more than the verdict of a balancer", () => {
   const { cause, work } = reportWith({
     balancers: [DOWN],
-    testimonies: new Map([["lb", ALIVE]]),
-    trials: new Map([["x", {
+    observations: new Map([["lb", ALIVE]]),
+    testResults: new Map([["x", {
       shortMs: undefined,
       longMs: undefined,
       stream: "refused",
@@ -152,7 +156,7 @@ Deno.test("a list that is not in step comes first, and is not said to have the m
 });
 
 Deno.test("a member is healthy only if it gets traffic, or is not meant to", () => {
-  const causeOf = (traffic: Partial<Case["traffic"]>) =>
+  const causeOf = (traffic: Partial<DiagnosisInput["traffic"]>) =>
     reportWith({ traffic: { getsTraffic: false, lists: [], ...traffic } })
       .cause;
   assert.equal(causeOf({ obstacle: "port" }), "noPort");
@@ -182,7 +186,7 @@ Deno.test("the verdict says that this agent has lately taken the member out", ()
     value: 0,
   }];
   const { verdict, blamed } = reportWith({
-    testimonies: new Map([["lb", { ...ALIVE, facts }], ["x", ALIVE]]),
+    observations: new Map([["lb", { ...ALIVE, facts }], ["x", ALIVE]]),
   });
   assert.equal(
     verdict,
@@ -201,8 +205,8 @@ Deno.test("a drain that the balancer has not got is not the first thing said", (
 
 Deno.test("a finding that stands alone begins a sentence", () => {
   const { work } = reportWith({
-    testimonies: new Map([["lb", { ...ALIVE, state: "dead" }]]),
-    trials: new Map([["x", {
+    observations: new Map([["lb", { ...ALIVE, state: "dead" }]]),
+    testResults: new Map([["x", {
       shortMs: undefined,
       longMs: undefined,
       stream: "refused",

@@ -3,16 +3,16 @@ import { FactKind } from "../../lib/facts/kinds.ts";
 import { LOSS_COUNTERS } from "../../lib/parts/why/losses.ts";
 import { FactRing } from "../../lib/facts/fact_ring.ts";
 import {
-  type Observations,
+  type DoctorInput,
   suspicionsOf,
 } from "../../lib/parts/why/observations.ts";
-import type { Trial } from "../../lib/parts/why/symptoms.ts";
+import type { ConnectivityResult } from "../../lib/parts/why/symptoms.ts";
 import { examine } from "../../lib/parts/why/agent_doctor.ts";
 import { WORDS } from "../../lib/parts/why/words.ts";
 import { HEALTHY } from "./healthy.ts";
 
 /** What `serf why b` says. */
-const CRASHED: Observations["verdicts"] = new Map([["b", {
+const CRASHED: DoctorInput["verdicts"] = new Map([["b", {
   cause: "crashed",
   text: "The agent of b has crashed",
   advice: "Start it again.",
@@ -21,8 +21,8 @@ const CRASHED: Observations["verdicts"] = new Map([["b", {
 function reached(
   shortMs: number | undefined,
   longMs: number | undefined,
-  stream: Trial["stream"],
-): Observations["trials"] {
+  stream: ConnectivityResult["stream"],
+): DoctorInput["testResults"] {
   return new Map([["b", { shortMs, longMs, stream }]]);
 }
 const B_FAILED = HEALTHY.members.map((each) =>
@@ -30,17 +30,17 @@ const B_FAILED = HEALTHY.members.map((each) =>
 );
 
 /** Each change to a healthy cluster, and what is then found. */
-const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
+const CASES: readonly [Partial<DoctorInput>, string, "warn" | "fail"][] = [
   [
     {
-      trials: reached(undefined, undefined, "answered"),
+      testResults: reached(undefined, undefined, "answered"),
     },
     "udp: b does not answer over UDP",
     "fail",
   ],
   [
     {
-      trials: reached(undefined, undefined, "refused"),
+      testResults: reached(undefined, undefined, "refused"),
       verdicts: CRASHED,
     },
     "udp: The agent of b has crashed",
@@ -48,14 +48,14 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
   ],
   [
     {
-      trials: reached(1, 1, "refused"),
+      testResults: reached(1, 1, "refused"),
     },
     "tcp: b accepts no connections",
     "fail",
   ],
   [
     {
-      trials: reached(1, undefined, "answered"),
+      testResults: reached(1, undefined, "answered"),
     },
     "packet-size: b gets no packets of 1,400 bytes",
     "fail",
@@ -63,7 +63,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
   [
     {
       // The long pings are lost by chance, like the short ones.
-      trials: new Map([["b", {
+      testResults: new Map([["b", {
         shortMs: 1,
         longMs: undefined,
         stream: "answered",
@@ -74,7 +74,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
     "warn",
   ],
   [
-    { trials: reached(700, 700, "answered") },
+    { testResults: reached(700, 700, "answered") },
     "udp: Round trips to b take more than 500 ms",
     "warn",
   ],
@@ -191,7 +191,7 @@ Deno.test("an advertised address is blamed if all answers are lost", () => {
   const { checks } = examine({
     ...HEALTHY,
     advertised: { address: "192.0.2.1:7946", isOurs: false },
-    trials: reached(undefined, undefined, "answered"),
+    testResults: reached(undefined, undefined, "answered"),
   });
   const [udp, reachable, ...others] = checks.filter(({ level }) =>
     level === "fail"
@@ -223,10 +223,10 @@ Deno.test("the first agent of a cluster is healthy, also with its own address as
   const alone = {
     ...HEALTHY,
     members: HEALTHY.members.slice(0, 1),
-    trials: new Map(),
+    testResults: new Map(),
     expect: 0,
   };
-  const levelWith = (seeds: Observations["seeds"]) =>
+  const levelWith = (seeds: DoctorInput["seeds"]) =>
     examine({ ...alone, seeds }).level;
   assert.equal(levelWith([]), "ok");
   assert.equal(levelWith([{ address: "a:7946", isOwn: true }]), "ok");
@@ -267,8 +267,8 @@ Deno.test("suspicionsOf() has no doubts that a success has ended", () => {
 });
 
 Deno.test("a member that failed is explained as `serf why` does, and nobody else is blamed", () => {
-  const found = (more: Partial<Observations>) =>
-    examine({ ...HEALTHY, members: B_FAILED, trials: new Map(), ...more })
+  const found = (more: Partial<DoctorInput>) =>
+    examine({ ...HEALTHY, members: B_FAILED, testResults: new Map(), ...more })
       .checks.filter(({ level }) => level !== "ok");
   assert.deepEqual(
     found({ verdicts: CRASHED, expect: 0, healthScore: 2 }),
@@ -361,7 +361,10 @@ Deno.test("doctor advises the profile wan only where it is not in use", () => {
       stream: "answered",
       timeoutMs,
     } as const;
-    const { checks } = examine({ ...HEALTHY, trials: new Map([["b", trial]]) });
+    const { checks } = examine({
+      ...HEALTHY,
+      testResults: new Map([["b", trial]]),
+    });
     return checks.find(({ name }) => name === "udp")?.advice ?? "";
   };
   assert.match(adviceWith(500), /-profile=wan/);
@@ -376,7 +379,7 @@ Deno.test("doctor names a handler that keeps other events waiting", () => {
       runningMs,
       waiting,
     };
-    return examine({ ...HEALTHY, blockedLanes: [lane] }).checks
+    return examine({ ...HEALTHY, blockedQueues: [lane] }).checks
       .find(({ name }) => name === "handlers");
   };
   assert.equal(

@@ -1,7 +1,7 @@
-import type { Observations } from "../../lib/parts/why/observations.ts";
+import type { DoctorInput } from "../../lib/parts/why/observations.ts";
 
 /** What the doctor sees of an agent that is healthy, in a cluster of two. */
-export const HEALTHY: Observations = {
+export const HEALTHY: DoctorInput = {
   node: "a",
   members: ["a", "b"].map((name) => ({
     name,
@@ -10,7 +10,7 @@ export const HEALTHY: Observations = {
     isFitForDns: true,
   })),
   advertised: { address: "10.0.0.1:7946", isOurs: true },
-  trials: new Map([["b", { shortMs: 1, longMs: 1, stream: "answered" }]]),
+  testResults: new Map([["b", { shortMs: 1, longMs: 1, stream: "answered" }]]),
   seeds: [{ address: "b:7946", isOwn: false }],
   expect: 2,
   hasFacts: true,
@@ -34,9 +34,9 @@ export const HEALTHY: Observations = {
   otherPlugins: [],
   otherDisks: new Map(),
   configWarnings: [],
-  blockedLanes: [],
+  blockedQueues: [],
   losses: [],
-  testimonies: new Map(),
+  observations: new Map(),
   verdicts: new Map(),
   aheadMs: new Map(),
 };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { FactKind } from "../../lib/facts/kinds.ts";
 import type { Testimony } from "../../lib/facts/testimony.ts";
 import { explain } from "../../lib/parts/why/theories.ts";
-import { TestimonyCollector } from "../../lib/parts/why/evidence.ts";
+import { ObservationCollector } from "../../lib/parts/why/evidence.ts";
 
 /** Says that something of this kind happened, so long ago, and perhaps more. */
 function testimony(
@@ -25,7 +25,7 @@ function testimony(
 Deno.test("an answer that was on its way for seconds makes no restart of a first start", () => {
   /** b has started 5 s ago. Before that, a may have seen another process of it. */
   const causeOf = (joinedAgoMs: number, answerMs: number) => {
-    const inquiry = new TestimonyCollector("b", "a", 0);
+    const inquiry = new ObservationCollector("b", "a", 0);
     inquiry.add("b", testimony(FactKind.started, 5_000), answerMs);
     const own = testimony(FactKind.joined, joinedAgoMs + answerMs);
     return explain(inquiry.end(own, answerMs))[0].cause;
@@ -39,7 +39,7 @@ Deno.test("an answer that was on its way for seconds makes no restart of a first
 Deno.test("a member that was restarted on a busy machine was restarted", () => {
   /** b has started 5 s ago, and soon stood still for so long. a has known it for a minute. */
   const causeOf = (stillMs: number) => {
-    const inquiry = new TestimonyCollector("b", "a", 0);
+    const inquiry = new ObservationCollector("b", "a", 0);
     const late = {
       kind: FactKind.late,
       count: 1,

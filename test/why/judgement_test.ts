@@ -3,27 +3,30 @@
 import assert from "node:assert/strict";
 import { FactKind, type FactName } from "../../lib/facts/kinds.ts";
 import type { Testimony, TimedFact } from "../../lib/facts/testimony.ts";
-import type { Case } from "../../lib/parts/why/evidence.ts";
+import type { DiagnosisInput } from "../../lib/parts/why/evidence.ts";
 import { reportOf, type WhyReport } from "../../lib/parts/why/report.ts";
-import type { Trial } from "../../lib/parts/why/symptoms.ts";
+import type { ConnectivityResult } from "../../lib/parts/why/symptoms.ts";
 
-const GOOD: Trial = {
+const GOOD: ConnectivityResult = {
   shortMs: 1,
   longMs: 1,
   stream: "answered",
   pings: { sent: 20, answered: 20, lost: 0 },
 };
-const SILENT: Trial = {
+const SILENT: ConnectivityResult = {
   shortMs: undefined,
   longMs: undefined,
   stream: "failed",
   pings: { sent: 15, answered: 0, lost: 0 },
 };
-const REFUSED: Trial = { ...SILENT, stream: "refused" };
-const CONNECTED: Trial = { ...SILENT, stream: "connected" };
-const TCP_ONLY: Trial = { ...SILENT, stream: "answered" };
-const SHORT_ONLY: Trial = { ...GOOD, longMs: undefined };
-const LOSSY: Trial = { ...GOOD, pings: { sent: 24, answered: 15, lost: 9 } };
+const REFUSED: ConnectivityResult = { ...SILENT, stream: "refused" };
+const CONNECTED: ConnectivityResult = { ...SILENT, stream: "connected" };
+const TCP_ONLY: ConnectivityResult = { ...SILENT, stream: "answered" };
+const SHORT_ONLY: ConnectivityResult = { ...GOOD, longMs: undefined };
+const LOSSY: ConnectivityResult = {
+  ...GOOD,
+  pings: { sent: 24, answered: 15, lost: 9 },
+};
 
 function fact(
   name: FactName,
@@ -60,15 +63,15 @@ function testimony(
 }
 
 function ask(
-  trials: Readonly<Record<string, Trial>>,
+  trials: Readonly<Record<string, ConnectivityResult>>,
   testimonies: Readonly<Record<string, Testimony>> = {},
-  more: Partial<Case> = {},
+  more: Partial<DiagnosisInput> = {},
 ): WhyReport {
   return reportOf({
     subject: "x",
-    asker: "a",
-    trials: new Map(Object.entries(trials)),
-    testimonies: new Map(Object.entries({ a: testimony(), ...testimonies })),
+    originator: "a",
+    testResults: new Map(Object.entries(trials)),
+    observations: new Map(Object.entries({ a: testimony(), ...testimonies })),
     ...more,
   });
 }
@@ -139,7 +142,7 @@ Deno.test("loss is counted, and is no filter or small MTU", () => {
 });
 
 Deno.test("a closed way is blamed on the end that the other trials single out", () => {
-  const symptoms: Readonly<Record<string, Trial>> = {
+  const symptoms: Readonly<Record<string, ConnectivityResult>> = {
     mtu: SHORT_ONLY,
     udpFiltered: TCP_ONLY,
     tcpFiltered: { ...GOOD, stream: "failed" },
@@ -161,7 +164,7 @@ Deno.test("a closed way is blamed on the end that the other trials single out", 
 });
 
 Deno.test("a refusal is no crash if running members refuse, too", () => {
-  const refusing: Trial = { ...GOOD, stream: "refused" };
+  const refusing: ConnectivityResult = { ...GOOD, stream: "refused" };
   const { cause, also } = ask({ x: REFUSED, b: refusing, c: refusing });
   assert.deepEqual([cause, also?.[0]?.cause], ["silent", "refusal"]);
 });
@@ -249,7 +252,7 @@ Deno.test("a dead member gets no traffic from a list that nobody has", () => {
     ask({ x: REFUSED }, {}, {
       traffic: {
         getsTraffic: true,
-        kept: "because no server is healthy",
+        retained: "because no server is healthy",
         lists,
       },
     }).work?.text ?? "";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FactKind } from "../../lib/facts/kinds.ts";
 import type { Testimony, TimedFact } from "../../lib/facts/testimony.ts";
-import type { Trial } from "../../lib/parts/why/symptoms.ts";
+import type { ConnectivityResult } from "../../lib/parts/why/symptoms.ts";
 import { reportOf } from "../../lib/parts/why/report.ts";
 
 function fact(kind: FactKind, other = "", agoS = 1): TimedFact {
@@ -25,8 +25,8 @@ function testimony(...notes: readonly [string, number][]): Testimony {
 Deno.test("what several members noted at about one time is one line", () => {
   const { timeline } = reportOf({
     subject: "x",
-    asker: "a",
-    testimonies: new Map([
+    originator: "a",
+    observations: new Map([
       ["a", testimony(["10.0.0.1", 90], ["10.0.0.2", 60], ["10.0.0.1", 20])],
       ["b", testimony(["10.0.0.1", 80], ["10.0.0.1", 30])],
     ]),
@@ -43,8 +43,12 @@ Deno.test("the timeline tells from where a member writes that does not answer", 
     fact(FactKind.heard, "10.0.0.33", 1),
     fact(FactKind.heard, "", 90),
   ];
-  const testimonies = new Map([["a", { ...testimony(), facts }]]);
-  const { timeline } = reportOf({ subject: "x", asker: "a", testimonies });
+  const observations = new Map([["a", { ...testimony(), facts }]]);
+  const { timeline } = reportOf({
+    subject: "x",
+    originator: "a",
+    observations,
+  });
   assert.deepEqual(timeline.map(({ text }) => text), [
     "a got pings of x, which did not answer",
     "a got pings of x from 10.0.0.33, which did not answer",
@@ -53,14 +57,17 @@ Deno.test("the timeline tells from where a member writes that does not answer", 
 
 Deno.test("a refused connection proves that the network of the asker works", () => {
   const nothing = { shortMs: undefined, longMs: undefined };
-  const refused: Trial = { ...nothing, stream: "refused" };
-  const failed: Trial = { ...nothing, stream: "failed" };
-  const verdictOf = (trial: Trial, companion: Trial) => {
+  const refused: ConnectivityResult = { ...nothing, stream: "refused" };
+  const failed: ConnectivityResult = { ...nothing, stream: "failed" };
+  const verdictOf = (
+    trial: ConnectivityResult,
+    companion: ConnectivityResult,
+  ) => {
     const { cause, blamed } = reportOf({
       subject: "x",
-      asker: "a",
-      testimonies: new Map([["a", testimony()]]),
-      trials: new Map([["x", trial], ["b", companion], ["c", companion]]),
+      originator: "a",
+      observations: new Map([["a", testimony()]]),
+      testResults: new Map([["x", trial], ["b", companion], ["c", companion]]),
     });
     return `${cause} ${blamed}`;
   };
@@ -75,9 +82,9 @@ Deno.test("a thousand witnesses may say forty different things each", () => {
   const witnesses = Array.from({ length: 1_000 }, (_, i) => `n${i}`);
   const { timeline } = reportOf({
     subject: "x",
-    asker: "n0",
+    originator: "n0",
     // If each line were compared with all others, this would take a minute.
-    testimonies: new Map(witnesses.map((name) => [
+    observations: new Map(witnesses.map((name) => [
       name,
       testimony(
         ...Array.from(

@@ -138,12 +138,14 @@ export async function askQueries(bench: Bench, count: number): Promise<void> {
   onProgress(`queries: ${count}`);
   for (let i = 1; i <= count; i++) {
     await pause(between(SPACING_MS));
-    const asker = pick(cluster.present);
+    const originator = pick(cluster.present);
     const acks = new RollCall(cluster.present.map(({ name }) => name));
     const startMs = performance.now();
     const noteAcks = async () => {
       const options = { acks: true, timeoutMs: DELIVERY_LIMIT_MS };
-      for await (const reply of await asker.client.query("bench", options)) {
+      for await (
+        const reply of await originator.client.query("bench", options)
+      ) {
         if (reply.kind === "ack") acks.answer(reply.from, performance.now());
       }
     };
@@ -152,8 +154,8 @@ export async function askQueries(bench: Bench, count: number): Promise<void> {
     await acks.wait(DELIVERY_LIMIT_MS);
     const lastMs = Math.max(...acks.timesMs.values());
     if (acks.missing.size === 0) {
-      results.add("queryAcks", asker.label, round, lastMs - startMs);
-    } else results.addMissing("queryAcks", asker.label, acks.missing.size);
+      results.add("queryAcks", originator.label, round, lastMs - startMs);
+    } else results.addMissing("queryAcks", originator.label, acks.missing.size);
   }
 }
 

@@ -17,7 +17,7 @@ export function launcherOf(
   return ["setpriv", "--pdeathsig", "KILL", ...(isRealTime ? priority : [])];
 }
 
-export class Helper implements AsyncDisposable {
+export class Subprocess implements AsyncDisposable {
   readonly #child: Deno.ChildProcess;
   readonly #lines: AsyncIterator<string>;
   readonly #input: WritableStreamDefaultWriter<Uint8Array>;
@@ -43,8 +43,8 @@ export class Helper implements AsyncDisposable {
     role: "members" | "pinger",
     isRealTime: boolean,
     ...args: readonly string[]
-  ): Promise<Helper> {
-    const helper = new Helper(role, isRealTime, args);
+  ): Promise<Subprocess> {
+    const helper = new Subprocess(role, isRealTime, args);
     await helper.#answer();
     return helper;
   }

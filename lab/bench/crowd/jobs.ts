@@ -4,7 +4,7 @@ import { TYPE } from "../../../lib/wire/dns/record.ts";
 import { pause, until } from "../../../test/tools/until.ts";
 import { HANDLED, type MeasuredAgent } from "./agent.ts";
 import { askDns, get, HttpClient } from "./clients.ts";
-import type { Order } from "./members.ts";
+import type { MemberCommand } from "./members.ts";
 import { endOfProbes } from "./probes.ts";
 
 /** An agent among invented members. */
@@ -12,7 +12,7 @@ export interface Crowd {
   readonly agent: MeasuredAgent;
   readonly members: number;
   /** Makes the members do something. */
-  order(order: Order): Promise<void>;
+  order(order: MemberCommand): Promise<void>;
 }
 
 export interface Job {
@@ -101,7 +101,7 @@ const command = (...args: readonly string[]): Job => ({
   run: ({ agent }) => agent.run(...args),
 });
 
-const failing = (title: string, failures: Order): Job => ({
+const failing = (title: string, failures: MemberCommand): Job => ({
   title,
   settleMs: SHORTLY_MS,
   async run({ agent, members, order }) {

@@ -19,11 +19,11 @@ import { booleanFlag, type FlagValues, textFlag } from "../../../cmd/flags.ts";
 import { pause } from "../../../test/tools/until.ts";
 import { OwnNetwork } from "../cluster/network.ts";
 import { GOSSIP, hasHttp, MeasuredAgent } from "./agent.ts";
-import { Helper } from "./helper.ts";
+import { Subprocess } from "./helper.ts";
 import { type Crowd, JOBS } from "./jobs.ts";
 import type { Pause } from "./pinger.ts";
 import { renderPlot } from "./plot.ts";
-import { startReaders } from "./readers.ts";
+import { startConsumers } from "./readers.ts";
 import { renderTable, type Sample } from "./report.ts";
 import { wholeNumber } from "../../arguments.ts";
 
@@ -86,7 +86,7 @@ async function measure(
     hasTemplate: options.readers,
   });
   await agent.start();
-  await using crowd = await Helper.start(
+  await using crowd = await Subprocess.start(
     "members",
     isRealTime,
     String(members),
@@ -94,11 +94,11 @@ async function measure(
     String(PORT),
     GOSSIP,
   );
-  await using pinger = await Helper.start("pinger", isRealTime, GOSSIP);
+  await using pinger = await Subprocess.start("pinger", isRealTime, GOSSIP);
   const order: Crowd["order"] = async (given) =>
     void await crowd.ask(JSON.stringify(given));
   await using _readers = options.readers && isOurs
-    ? await startReaders(agent)
+    ? await startConsumers(agent)
     : undefined;
   // The agent finishes its start first.
   await pause(2_000);

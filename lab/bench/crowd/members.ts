@@ -36,7 +36,7 @@ import { pause } from "../../../test/tools/until.ts";
 import { push, sealStream } from "../../../test/tools/wire/whole.ts";
 
 /** What the members do, one after another. */
-export type Order =
+export type MemberCommand =
   /** All of them tell the agent about themselves, in one exchange of state. */
   | { readonly do: "exchange" }
   /** Members of the role `web` change a tag or fail, so many a second. */
@@ -72,7 +72,7 @@ const PACKET_BYTES = 1_400;
 /** Time between packets, ms. Gossip brings each member about fifteen a second. */
 const PACKET_INTERVAL_MS = 5;
 
-export class InventedMembers {
+export class FakeMembers {
   readonly #states: NodeState[];
   readonly #codec = new PacketCodec(CONFIG);
   readonly #socket: Deno.DatagramConn;
@@ -105,7 +105,7 @@ export class InventedMembers {
     this.#answerStreams(Deno.listen({ hostname: "0.0.0.0", port }));
   }
 
-  async obey(order: Order): Promise<void> {
+  async obey(order: MemberCommand): Promise<void> {
     switch (order.do) {
       case "exchange":
         return await this.#exchange();
@@ -311,7 +311,7 @@ function metaOf(i: number, roles: number, change: number): Uint8Array {
 if (import.meta.main) {
   const [count, roles, port, agent = ""] = Deno.args;
   const [hostname = "", agentPort] = agent.split(":");
-  const members = new InventedMembers(
+  const members = new FakeMembers(
     Number(count),
     Number(roles),
     Number(port),

@@ -13,7 +13,7 @@ const DASHBOARD_STREAMS = ["/v1/watch/members?current=true", "/v1/events"];
 const DASHBOARD_POLLS = ["/v1/agent", "/v1/coordinates"];
 
 /** Starts the consumers. They run until the result is disposed of. */
-export async function startReaders(
+export async function startConsumers(
   agent: MeasuredAgent,
 ): Promise<AsyncDisposable> {
   const ended = Promise.withResolvers<void>();

@@ -8,9 +8,9 @@ import {
   serveJob,
   whatSandboxLacks,
 } from "../../../test/tools/network/sandbox.ts";
-import type { Mistake } from "./ledger.ts";
+import type { Anomaly } from "./ledger.ts";
 import { type Programs, Site } from "./site.ts";
-import { PATIENCE_SECONDS } from "./situation.ts";
+import { TIMEOUT_SECONDS } from "./situation.ts";
 import { SITUATIONS } from "./situations.ts";
 
 /** No situation takes this long, unless it hangs. */
@@ -24,7 +24,7 @@ export interface Job {
 }
 
 export type Result =
-  | { readonly kind: "played"; readonly mistakes: readonly Mistake[] }
+  | { readonly kind: "played"; readonly mistakes: readonly Anomaly[] }
   | { readonly kind: "broken"; readonly reason: string };
 
 /** Why no situation can be played on this machine, if that is so. It is noted for the test command. */
@@ -34,7 +34,7 @@ export function whatIsMissing(): string | undefined {
 
 export async function playInSandbox(job: Job): Promise<Result> {
   Deno.mkdirSync(job.folder, { recursive: true });
-  const outcome = await runInSandbox<Mistake[]>(import.meta.url, job, "piped");
+  const outcome = await runInSandbox<Anomaly[]>(import.meta.url, job, "piped");
   return outcome.kind === "done"
     ? { kind: "played", mistakes: outcome.result }
     : { kind: "broken", reason: outcome.errors };
@@ -42,13 +42,13 @@ export async function playInSandbox(job: Job): Promise<Result> {
 
 async function play(
   { situation: name, programs, folder }: Job,
-): Promise<Mistake[]> {
+): Promise<Anomaly[]> {
   const situation = SITUATIONS.find((each) => each.name === name);
   if (situation === undefined) throw new RangeError(`No situation "${name}"`);
   Deno.chdir(folder);
   const site = new Site(programs);
   await situation.play(site);
-  return await site.finish(situation.patienceSeconds ?? PATIENCE_SECONDS);
+  return await site.finish(situation.timeoutSeconds ?? TIMEOUT_SECONDS);
 }
 
 if (import.meta.main) {

@@ -24,7 +24,7 @@ export const MEASURES = [
 export type Measure = typeof MEASURES[number];
 
 /** One instance of incorrect behaviour by a program. */
-export interface Mistake {
+export interface Anomaly {
   readonly measure: Measure;
   /** For the person who looks for the cause. */
   readonly text: string;
@@ -49,26 +49,26 @@ export interface Runs {
 }
 
 /** Compares the runs of handlers on one machine with what was sent. */
-export function mistakesInRuns(
+export function anomaliesInRuns(
   sent: readonly Sent[],
   { machine, cluster, names }: Runs,
-): Mistake[] {
+): Anomaly[] {
   return [...Map.groupBy(sent, ({ name }) => name)].flatMap(
     ([name, copies]) => {
       const runs = names.filter((each) => each === name).length;
       const due = copies.filter(({ dueAt }) => dueAt.has(machine)).length;
       const allowed =
         copies.filter(({ allowedAt }) => allowedAt.has(machine)).length;
-      const mistakes = (measure: Measure, count: number): Mistake[] =>
+      const anomalies = (measure: Measure, count: number): Anomaly[] =>
         Array(Math.max(0, count)).fill({
           measure,
           text: `${name} at ${machine}`,
         });
-      if (copies[0]?.cluster !== cluster) return mistakes("foreign", runs);
-      if (allowed === 0) return mistakes("late", runs);
+      if (copies[0]?.cluster !== cluster) return anomalies("foreign", runs);
+      if (allowed === 0) return anomalies("late", runs);
       return [
-        ...mistakes("twice", runs - allowed),
-        ...mistakes("missed", due - runs),
+        ...anomalies("twice", runs - allowed),
+        ...anomalies("missed", due - runs),
       ];
     },
   );

@@ -16,7 +16,7 @@
 import { tableText } from "../../../build/markdown.ts";
 import type { Kind } from "../../../test/tools/e2e/programs.ts";
 import { Lan, MACHINE, type Place } from "../../../test/tools/faults/lan.ts";
-import { endure, ORDEALS, type Outcome } from "../trial.ts";
+import { LINK_FAULTS, measureFault, type Outcome } from "../trial.ts";
 
 const CLUSTERS: readonly { readonly name: string; readonly kinds: Kind[] }[] = [
   { name: "ours", kinds: ["ours"] },
@@ -27,7 +27,7 @@ const CLUSTERS: readonly { readonly name: string; readonly kinds: Kind[] }[] = [
 const MEMBERS = 6;
 
 interface Row {
-  readonly ordeal: string;
+  readonly linkFault: string;
   /** In the order of `CLUSTERS`. */
   readonly outcomes: readonly Outcome[];
 }
@@ -65,7 +65,9 @@ function print(rows: readonly Row[]): void {
   for (const [title, textOf] of MEASURES) {
     console.log(tableText([
       [title, ...CLUSTERS.map(({ name }) => name)],
-      ...rows.map(({ ordeal, outcomes }) => [ordeal, ...outcomes.map(textOf)]),
+      ...rows.map((
+        { linkFault, outcomes },
+      ) => [linkFault, ...outcomes.map(textOf)]),
     ]));
   }
 }
@@ -76,9 +78,9 @@ export async function compareLinks(
   only: string,
 ): Promise<void> {
   if (!(seconds > 0)) throw new RangeError("--seconds takes a positive number");
-  const ordeals = ORDEALS.filter(({ name }) => name.includes(only));
-  if (ordeals.length === 0) {
-    const names = ORDEALS.map(({ name }) => `'${name}'`).join(", ");
+  const linkFaults = LINK_FAULTS.filter(({ name }) => name.includes(only));
+  if (linkFaults.length === 0) {
+    const names = LINK_FAULTS.map(({ name }) => `'${name}'`).join(", ");
     throw new RangeError(`No fault has '${only}' in its name: ${names}`);
   }
   const missing = MACHINE.missing ??
@@ -87,19 +89,21 @@ export async function compareLinks(
 
   const rows: Row[] = [];
   try {
-    for (const ordeal of ordeals) {
+    for (const linkFault of linkFaults) {
       await using lans = new AsyncDisposableStack();
       const clusters: Lan[] = [];
       for (const i of CLUSTERS.keys()) {
         clusters.push(lans.use(await Lan.start(placesOf(i))));
       }
       const outcomes = await Promise.all(
-        clusters.map((lan) => endure(lan, ordeal, seconds * 1_000)),
+        clusters.map((lan) => measureFault(lan, linkFault, seconds * 1_000)),
       );
-      rows.push({ ordeal: ordeal.name, outcomes });
+      rows.push({ linkFault: linkFault.name, outcomes });
       for (const [i, outcome] of outcomes.entries()) {
         const cluster = CLUSTERS[i]?.name;
-        console.error(`${ordeal.name}, ${cluster}: ${JSON.stringify(outcome)}`);
+        console.error(
+          `${linkFault.name}, ${cluster}: ${JSON.stringify(outcome)}`,
+        );
       }
     }
   } finally {

@@ -25,7 +25,7 @@ const SHORT_TIMERS = { retry_interval: "1s", reconnect_interval: "2s" };
 export type Command = readonly string[];
 
 /** A member as `serf members -format=json` prints it. */
-export interface Listed {
+export interface ListedMember {
   readonly name: string;
   readonly addr: string;
   readonly status: string;
@@ -104,7 +104,7 @@ export class Machine {
   }
 
   /** Whether an entry of a member list has its address. */
-  isAt({ addr }: Listed): boolean {
+  isAt({ addr }: ListedMember): boolean {
     return addr === this.#address;
   }
 
@@ -132,7 +132,7 @@ export class Machine {
   }
 
   /** The member list of its agent; empty if the agent does not answer. */
-  async members(): Promise<Listed[]> {
+  async members(): Promise<ListedMember[]> {
     const { code, stdout } = await this.namespace.run([
       ...this.#options.client,
       ...["members", "-format=json"],

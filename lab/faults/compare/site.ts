@@ -10,8 +10,14 @@ import assert from "node:assert/strict";
 import { Network } from "../../../test/tools/network/network.ts";
 import { mustRun } from "../../../test/tools/run.ts";
 import { comesTrue, pause } from "../../../test/tools/until.ts";
-import { type Mistake, mistakesInRuns, type Sent } from "./ledger.ts";
-import { type Command, ipOf, type Listed, Machine, SUBNET } from "./machine.ts";
+import { anomaliesInRuns, type Anomaly, type Sent } from "./ledger.ts";
+import {
+  type Command,
+  ipOf,
+  type ListedMember,
+  Machine,
+  SUBNET,
+} from "./machine.ts";
 
 /** Until a healthy cluster agrees. Gossip may miss updates, which two push/pulls then repair. */
 const AGREEMENT = { withinMs: 75_000, everyMs: 500 };
@@ -35,7 +41,7 @@ export class Site {
   readonly #machines: Machine[] = [];
   readonly #sent: Sent[] = [];
   /** By text, so that a pair of members counts once. */
-  readonly #mistakes = new Map<string, Mistake>();
+  readonly #mistakes = new Map<string, Anomaly>();
   #areFailuresRight = false;
 
   /** Creates the network, and replaces the system's files for name resolution. */
@@ -214,7 +220,7 @@ export class Site {
     if (!holds) this.#add({ measure: "other", text: `not so: ${claim}` });
   }
 
-  #add(mistake: Mistake): void {
+  #add(mistake: Anomaly): void {
     this.#mistakes.set(mistake.text, mistake);
   }
 
@@ -241,14 +247,14 @@ export class Site {
   /**
    * Gives the members time to agree and to run what is due, and counts.
    *
-   * @param patienceSeconds after this time, a missing member is lost and an event missed
+   * @param timeoutSeconds after this time, a missing member is lost and an event missed
    */
-  async finish(patienceSeconds: number): Promise<Mistake[]> {
+  async finish(timeoutSeconds: number): Promise<Anomaly[]> {
     await comesTrue(
       async () =>
         !this.#mistakesInRuns().some(({ measure }) => measure === "missed") &&
         await this.#isWhole(),
-      { withinMs: 1_000 * patienceSeconds, everyMs: 1_000 },
+      { withinMs: 1_000 * timeoutSeconds, everyMs: 1_000 },
     );
     await pause(AFTERMATH_MS);
     const inLists = await this.#mistakesInLists();
@@ -264,7 +270,7 @@ export class Site {
     return this.#members.filter((each) => each.cluster === cluster);
   }
 
-  #lostBy(observer: Machine, list: readonly Listed[]): Machine[] {
+  #lostBy(observer: Machine, list: readonly ListedMember[]): Machine[] {
     const alive = list.filter(({ status }) => status === "alive");
     return this.#peersOf(observer).filter((peer) =>
       !alive.some((entry) =>
@@ -282,30 +288,33 @@ export class Site {
     return true;
   }
 
-  async #mistakesInLists(): Promise<Mistake[]> {
-    const mistakes: Mistake[] = [];
+  async #mistakesInLists(): Promise<Anomaly[]> {
+    const anomalies: Anomaly[] = [];
     for (const observer of this.#members) {
       const list = await observer.members();
       for (const { name } of this.#lostBy(observer, list)) {
-        mistakes.push({ measure: "lost", text: `${name} at ${observer.name}` });
+        anomalies.push({
+          measure: "lost",
+          text: `${name} at ${observer.name}`,
+        });
       }
       for (
         const { name } of list.filter(({ name }) =>
           !name.startsWith(observer.cluster)
         )
       ) {
-        mistakes.push({
+        anomalies.push({
           measure: "foreign",
           text: `member ${name} at ${observer.name}`,
         });
       }
     }
-    return mistakes;
+    return anomalies;
   }
 
-  #mistakesInRuns(): Mistake[] {
+  #mistakesInRuns(): Anomaly[] {
     return this.#machines.flatMap(({ name, cluster, runs, isMember }) =>
-      mistakesInRuns(this.#sent, { machine: name, cluster, names: runs })
+      anomaliesInRuns(this.#sent, { machine: name, cluster, names: runs })
         // An agent that was stopped for good owes nothing.
         .filter(({ measure }) => isMember || measure !== "missed")
     );

@@ -4,7 +4,7 @@ import type { Measure } from "./ledger.ts";
 import type { Site } from "./site.ts";
 
 /** Longer than the interval of push/pull, which repairs what gossip has missed. */
-export const PATIENCE_SECONDS = 35;
+export const TIMEOUT_SECONDS = 35;
 
 export interface Situation {
   /** For `--only`, and the directory of its logs. */
@@ -21,7 +21,7 @@ export interface Situation {
    */
   readonly knownWorse?: readonly Measure[];
   /** How long the members have to recover after `play`; less where one program never does. */
-  readonly patienceSeconds?: number;
+  readonly timeoutSeconds?: number;
   /** The same steps for both programs. */
   readonly play: (site: Site) => Promise<void>;
 }

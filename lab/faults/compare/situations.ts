@@ -6,11 +6,11 @@ import { EVENTS } from "./situations/events.ts";
 import { FIREWALLS } from "./situations/firewalls.ts";
 import { MEMBERS } from "./situations/members.ts";
 import { QUERIES } from "./situations/queries.ts";
-import { STRANGERS } from "./situations/strangers.ts";
+import { FOREIGN_NODES } from "./situations/strangers.ts";
 
 export const SITUATIONS: readonly Situation[] = [
   ...ADDRESSES,
-  ...STRANGERS,
+  ...FOREIGN_NODES,
   ...FIREWALLS,
   ...MEMBERS,
   ...EVENTS,

@@ -23,7 +23,7 @@ import type { Command, Machine } from "./machine.ts";
 import { Site } from "./site.ts";
 
 /** Far less than the 30 s after which a push/pull, or forgetting the member, hides a fault. */
-const NEWS_SECONDS = 10;
+const UPDATE_SECONDS = 10;
 const PAUSE_MS = 3_000;
 /** A suspicion that is not refuted ends within this time after the pause, among five members. */
 const SUSPICION_MS = 8_000;
@@ -206,12 +206,18 @@ async function examine(
   };
   // Tags that HashiCorp's agent changes before it has joined are another matter.
   const hasJoined = async () => (await member.members()).length === all.length;
-  await comesTrue(hasJoined, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 });
+  await comesTrue(hasJoined, {
+    withinMs: 1_000 * UPDATE_SECONDS,
+    everyMs: 200,
+  });
   const startMs = performance.now();
   await member.serf("tags", `-set=swap=${value}`);
   const isKnown = async () => (await unaware()).length === 0;
   if (
-    !await comesTrue(isKnown, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 })
+    !await comesTrue(isKnown, {
+      withinMs: 1_000 * UPDATE_SECONDS,
+      everyMs: 200,
+    })
   ) {
     const mistakes = [`the tag has not reached ${await unaware()}`];
     return { tagMs: undefined, mistakes };

@@ -1,7 +1,7 @@
 /** The counting and the verdict of the comparison, without agents. */
 
 import assert from "node:assert/strict";
-import { type Measure, mistakesInRuns, type Sent } from "./ledger.ts";
+import { anomaliesInRuns, type Measure, type Sent } from "./ledger.ts";
 import type { Result } from "./job.ts";
 import { SITUATIONS } from "./situations.ts";
 import { needsAnotherRound, problemsOf, type Row, tableOf } from "./verdict.ts";
@@ -24,7 +24,7 @@ function rowOf(counts: [number, number][], promises: Measure[] = []): Row {
   };
 }
 
-Deno.test("mistakesInRuns() tells twice, late, foreign and missed apart", () => {
+Deno.test("anomaliesInRuns() tells twice, late, foreign and missed apart", () => {
   const sent: Sent[] = [{
     name: "e",
     cluster: "a",
@@ -32,7 +32,7 @@ Deno.test("mistakesInRuns() tells twice, late, foreign and missed apart", () => 
     allowedAt: new Set(["a1", "a2"]),
   }];
   const measures = (machine: string, ...names: string[]) =>
-    mistakesInRuns(sent, { machine, cluster: machine.charAt(0), names }).map((
+    anomaliesInRuns(sent, { machine, cluster: machine.charAt(0), names }).map((
       { measure },
     ) => measure);
   assert.deepEqual(measures("a1", "e"), []);

@@ -17,7 +17,7 @@
  */
 
 /** How much more many sources may cause than one. */
-export const CROWD = 4;
+export const MANY_SOURCES_FACTOR = 4;
 
 export interface Bound {
   /** Per second and source. */
@@ -150,6 +150,6 @@ export interface Incoming {
 export function allowed(quantity: Quantity, incoming: Incoming): number {
   const { perSecond, perByte, perInput } = BOUNDS[quantity];
   const { bytes, inputs, sources, seconds } = incoming;
-  const crowd = sources > 1 ? CROWD : 1;
+  const crowd = sources > 1 ? MANY_SOURCES_FACTOR : 1;
   return perSecond * seconds * crowd + perByte * bytes + perInput * inputs;
 }

@@ -12,7 +12,7 @@ import {
   NO_SERF_LIMITS,
   NO_SWIM_LIMITS,
 } from "../../../test/tools/swim/no_limits.ts";
-import { allowed, BOUNDS, CROWD } from "./bounds.ts";
+import { allowed, BOUNDS, MANY_SOURCES_FACTOR } from "./bounds.ts";
 import { messageMs } from "./calibration.ts";
 import type { EngineSetup } from "./engine_meter.ts";
 import { engineTargets } from "./engine_targets.ts";
@@ -147,5 +147,5 @@ Deno.test("many sources may cause more work than one, but not in proportion to t
   const of = (sources: number) =>
     allowed("log lines", { bytes: 0, inputs: 0, sources, seconds: 2 });
   assert.equal(of(1), 2 * BOUNDS["log lines"].perSecond);
-  assert.equal(of(64), CROWD * of(1));
+  assert.equal(of(64), MANY_SOURCES_FACTOR * of(1));
 });

@@ -7,8 +7,8 @@ import {
   type SimulationReport,
 } from "../../../lib/sim/runs/simulate.ts";
 import { noFaultCounts } from "../../../lib/sim/faults.ts";
-import { planted } from "../planted_engine.ts";
-import { PLANTED_MISTAKES } from "../planted_mistakes.ts";
+import { mutantEngines } from "../planted_engine.ts";
+import { MUTATION_CASES } from "../planted_mistakes.ts";
 import {
   type Entry,
   lineOf,
@@ -178,7 +178,7 @@ Deno.test("partOf() leaves out nodes that are not there", () => {
 });
 
 Deno.test("shrink() finds the crash that an engine reports twice", () => {
-  const mistake = PLANTED_MISTAKES.find(({ what }) =>
+  const mistake = MUTATION_CASES.find(({ what }) =>
     what === "reports failures twice"
   );
   assert.ok(mistake);
@@ -192,7 +192,7 @@ Deno.test("shrink() finds the crash that an engine reports twice", () => {
       settings: { swim: options.settings?.swim ?? {} },
       nodes: part.nodes,
       plan: partOf(plan, part),
-      makeEngine: planted(mistake.make),
+      makeEngine: mutantEngines(mistake.make),
     });
   const { rule } = mistake;
   const found = shrink(plan, options.nodes, {

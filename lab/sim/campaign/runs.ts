@@ -13,12 +13,12 @@
  * | long life         | an eighth of them: hours on a good network, with rare faults   |
  *
  * The others have two minutes on a bad network, with a fault every eight seconds. The faults
- * are those of `faultStory`. A number always means the same run, so the plan of faults is
+ * are those of `faultScenario`. A number always means the same run, so the plan of faults is
  * nowhere stored.
  */
 
 import { Random } from "../../../lib/kit/random.ts";
-import { ViewReaders } from "../check/view_readers.ts";
+import { ViewSubscribers } from "../check/view_readers.ts";
 import type { Violation } from "../../../lib/sim/check/violation.ts";
 import type { Cluster } from "../../../lib/sim/cluster.ts";
 import { deriveSeed } from "../../../lib/sim/fingerprint.ts";
@@ -28,7 +28,7 @@ import {
   type SimulationReport,
 } from "../../../lib/sim/runs/simulate.ts";
 import { PROFILES } from "../../../lib/swim/config.ts";
-import { isOriginal, mixedEngines } from "../original_engine.ts";
+import { isUpstream, mixedEngines } from "../original_engine.ts";
 import { faultRun } from "../stories/stories.ts";
 import { VIEW_RULES } from "../stories/views.ts";
 
@@ -119,7 +119,7 @@ export function optionsOf(run: number): SimulationOptions {
     ...(isEncrypted && { keys: [KEY] }),
     ...(hasSnapshots && snapshots && { snapshots }),
     ...(isWide && { pathMs: widePathMs }),
-    ...(isMixed && { makeEngine: mixedEngines(), isForeign: isOriginal }),
+    ...(isMixed && { makeEngine: mixedEngines(), isForeign: isUpstream }),
   };
 }
 
@@ -145,7 +145,7 @@ export function play(
       if (same.length >= VIOLATIONS_KEPT) return;
       seen.push({ atMs: cluster.nowMs, rule, text });
     };
-    new ViewReaders(cluster, { rules: VIEW_RULES, report });
+    new ViewSubscribers(cluster, { rules: VIEW_RULES, report });
   };
   const { hasReaders } = circumstancesOf(run);
   const report = simulate({

@@ -27,7 +27,7 @@ import type {
 } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 import { ViewChecker } from "../../../test/tools/view/view_checker.ts";
-import type { Report } from "../../../lib/sim/check/violation.ts";
+import type { ReportViolation } from "../../../lib/sim/check/violation.ts";
 
 /** Time between two looks at the members, as in `lib/views/view_driver.ts`, ms. */
 const REFRESH_INTERVAL_MS = 100;
@@ -76,15 +76,15 @@ export interface ViewCounts {
   longestHoldMs: number;
 }
 
-export interface ViewReadersOptions {
+export interface ViewSubscribersOptions {
   /** `expect` follows from the snapshot of each node. */
   readonly rules: Omit<ViewSettings, "expect">;
   /** Other rules for the views than for the checks, to show that these can fail. */
   readonly planted?: Partial<ViewSettings>;
-  readonly report: Report;
+  readonly report: ReportViolation;
 }
 
-export class ViewReaders implements ClusterObserver {
+export class ViewSubscribers implements ClusterObserver {
   readonly counts: ViewCounts = {
     views: 0,
     lists: 0,
@@ -96,12 +96,12 @@ export class ViewReaders implements ClusterObserver {
     longestHoldMs: 0,
   };
   readonly #cluster: Cluster;
-  readonly #options: ViewReadersOptions;
+  readonly #options: ViewSubscribersOptions;
   readonly #agents = new Map<SimNode, ViewAgent>();
   /** By node: how many live members its subscribers saw last, before a restart. */
   readonly #lastSeen = new Map<SimNode, number>();
 
-  constructor(cluster: Cluster, options: ViewReadersOptions) {
+  constructor(cluster: Cluster, options: ViewSubscribersOptions) {
     this.#cluster = cluster;
     this.#options = options;
     cluster.observers.push(this);

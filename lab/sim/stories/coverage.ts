@@ -63,8 +63,8 @@ export function measureCoverage(options: CoverageOptions): Coverage {
   const sent = () => nodes.reduce((sum, n) => sum + n.traffic.packetsOut, 0);
   const before = sent();
   for (let i = 0; i < queries; i++) {
-    const asker = nodes[i % nodes.length] as SimNode;
-    cluster.call(asker, (engine, nowMs) => {
+    const originator = nodes[i % nodes.length] as SimNode;
+    cluster.call(originator, (engine, nowMs) => {
       engine.query({ name: `q${i}`, timeoutMs: 1_000 }, nowMs);
     });
     cluster.runUntil(cluster.nowMs + everyMs);

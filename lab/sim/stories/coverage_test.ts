@@ -9,17 +9,17 @@
 
 import assert from "node:assert/strict";
 import { SerfEngine } from "../../../lib/serf/engine.ts";
-import { originalConfig, OriginalEngine } from "../original_engine.ts";
+import { upstreamConfig, UpstreamEngine } from "../original_engine.ts";
 import { measureCoverage } from "./coverage.ts";
 
 const ENGINES = {
   u: (...args: ConstructorParameters<typeof SerfEngine>) =>
     new SerfEngine(...args),
   o: (...[config, seeds]: ConstructorParameters<typeof SerfEngine>) =>
-    new OriginalEngine(originalConfig(config), seeds),
+    new UpstreamEngine(upstreamConfig(config), seeds),
   /** Claims to echo news, and does not. */
   x: (...args: ConstructorParameters<typeof SerfEngine>) =>
-    new OriginalEngine(...args),
+    new UpstreamEngine(...args),
 };
 
 /** The share of 300 queries that each member missed. */

@@ -8,9 +8,9 @@ import { detectionMs } from "../../../lib/sim/check/bounds.ts";
 import type { Cluster, ClusterObserver } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 import { encodeMessage } from "../../../lib/wire/messages.ts";
-import { Stage, type StoryOptions } from "./stories.ts";
+import { type ScenarioOptions, ScenarioRun } from "./stories.ts";
 
-export interface CrashOptions extends StoryOptions {
+export interface CrashOptions extends ScenarioOptions {
   /** Members that crash, one in this time, ms. */
   readonly crashes: number;
   readonly everyMs: number;
@@ -43,8 +43,8 @@ const BLINKS = 5;
  *
  * @returns how often a member was called failed, by anybody
  */
-export function blink(options: StoryOptions): number {
-  const stage = new Stage(options);
+export function failuresInBriefOutage(options: ScenarioOptions): number {
+  const stage = new ScenarioRun(options);
   const { cluster } = stage;
   let deaths = 0;
   cluster.observers.push({
@@ -72,8 +72,8 @@ export function blink(options: StoryOptions): number {
  *
  * @returns connections a second
  */
-export function knocksWhenAccused(options: StoryOptions): number {
-  const stage = new Stage(options);
+export function dialRateWhenAccused(options: ScenarioOptions): number {
+  const stage = new ScenarioRun(options);
   const { cluster } = stage;
   stage.playStart();
   cluster.runUntil(cluster.nowMs + QUIET_MS);
@@ -105,7 +105,7 @@ export function knocksWhenAccused(options: StoryOptions): number {
 /** Crashes members, and tracks each failure until it reaches all surviving members. */
 export function timeCrashes(options: CrashOptions): CrashTimes {
   const { crashes, everyMs, takesMachine, loss = 0, nodes } = options;
-  const stage = new Stage({ ...options, link: { loss } });
+  const stage = new ScenarioRun({ ...options, link: { loss } });
   const { cluster, views } = stage;
   stage.playStart();
   cluster.runUntil(cluster.nowMs + QUIET_MS);

@@ -28,7 +28,7 @@ const EVENT_EVERY_MS = 300;
 const SECOND_MS = 1_000;
 
 /** An update in transit to the settled members. */
-interface News {
+interface Update {
   readonly startMs: number;
   /** How many have not heard it. */
   waiting: number;
@@ -46,7 +46,7 @@ export class Crowd implements ClusterObserver {
   readonly #settled: ReadonlySet<SimNode>;
   readonly #untilMs: number;
   /** By the type of the event, and what it is about. */
-  readonly #news = new Map<string, News>();
+  readonly #news = new Map<string, Update>();
 
   /** @param cluster with all its nodes */
   constructor(cluster: Cluster, options: CrowdOptions) {

@@ -26,15 +26,19 @@
 import type { MemberStatus } from "../../../lib/serf/member/member.ts";
 import { spreadMs } from "../../../lib/sim/check/bounds.ts";
 import type { Cluster } from "../../../lib/sim/cluster.ts";
-import { Ledger, type Reap } from "./ledger.ts";
+import { DepartureLog, type Reap } from "./ledger.ts";
 import { reconnectMs, tryChances } from "./reconnects.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 import type { SimEngine } from "../../../lib/sim/sim_engine.ts";
 import { startPlan } from "../../../lib/sim/runs/simulate.ts";
-import { Stage, type StoryOptions, type StoryReport } from "./stories.ts";
+import {
+  type ScenarioOptions,
+  type ScenarioReport,
+  ScenarioRun,
+} from "./stories.ts";
 
 /** Attempts to reconnect to a failed member, summed over all members. */
-export interface Tries {
+export interface ReconnectAttempts {
   readonly subject: string;
   readonly made: number;
   /** How many there should be, and the standard deviation of that. */
@@ -43,7 +47,7 @@ export interface Tries {
 }
 
 /** State size and activity, summed over all nodes. */
-export interface Levels {
+export interface ResourceLevels {
   readonly members: number;
   readonly swimMembers: number;
   readonly failed: number;
@@ -63,9 +67,9 @@ export interface Levels {
   readonly exchangeBytes: number;
 }
 
-export interface DayReport extends StoryReport {
+export interface DayReport extends ScenarioReport {
   readonly reaps: readonly Reap[];
-  readonly tries: readonly Tries[];
+  readonly tries: readonly ReconnectAttempts[];
   /** How n0 first listed the two nodes that were said to leave. */
   readonly earlyStatus: MemberStatus | undefined;
   readonly lateStatus: MemberStatus | undefined;
@@ -74,8 +78,8 @@ export interface DayReport extends StoryReport {
    */
   readonly foundAfterMs: number | undefined;
   readonly findMs: number;
-  readonly before: Levels;
-  readonly after: Levels;
+  readonly before: ResourceLevels;
+  readonly after: ResourceLevels;
 }
 
 /** Nodes, with the two that start late. */
@@ -93,7 +97,7 @@ const DEVIATIONS_MAX = 5;
  * sequence numbers take more bytes by then; a packet may be on its way at any
  * time.
  */
-const LEVEL_SLACKS: Readonly<Partial<Record<keyof Levels, number>>> = {
+const LEVEL_SLACKS: Readonly<Partial<Record<keyof ResourceLevels, number>>> = {
   planned: 1,
   inputs: 0.01,
   packetBytes: 0.03,
@@ -101,7 +105,7 @@ const LEVEL_SLACKS: Readonly<Partial<Record<keyof Levels, number>>> = {
 };
 
 /** Measures for half an hour how much the nodes hold and do. */
-function measure(cluster: Cluster, hourMs: number): Levels {
+function measure(cluster: Cluster, hourMs: number): ResourceLevels {
   const flow = () => {
     let packetBytes = 0;
     let streams = 0;
@@ -159,9 +163,11 @@ function measure(cluster: Cluster, hourMs: number): Levels {
 }
 
 /** Fifty hours of a small cluster. */
-export function dayStory(options: Omit<StoryOptions, "nodes">): DayReport {
+export function dayScenario(
+  options: Omit<ScenarioOptions, "nodes">,
+): DayReport {
   const { settings = {} } = options;
-  const stage = new Stage({
+  const stage = new ScenarioRun({
     ...options,
     nodes: DAY_NODES,
     settings: { ...settings, swim: { ...settings.swim, logLevel: "INFO" } },
@@ -171,7 +177,7 @@ export function dayStory(options: Omit<StoryOptions, "nodes">): DayReport {
     stage.checkers.report(rule, text);
   const config = cluster.configOf(cluster.node(0));
   const hourMs = config.reconnectTimeoutMs / 24;
-  const ledger = new Ledger(cluster, {
+  const departureLog = new DepartureLog(cluster, {
     failedMs: config.reconnectTimeoutMs,
     leftMs: config.tombstoneTimeoutMs,
   }, report);
@@ -215,10 +221,10 @@ export function dayStory(options: Omit<StoryOptions, "nodes">): DayReport {
     tryChances(cluster, (name) => name === subject.name)
   );
   const intervals = 17 * hourMs / config.reconnectIntervalMs;
-  const triedBefore = ledger.tried.length;
+  const triedBefore = departureLog.tried.length;
   liveUntil(25, "n1 and n3 are tried");
-  const tried = ledger.tried.slice(triedBefore);
-  const tries = subjects.map(({ name }, i): Tries => {
+  const tried = departureLog.tried.slice(triedBefore);
+  const tries = subjects.map(({ name }, i): ReconnectAttempts => {
     const some = chances[i] as number[];
     const mean = some.reduce((sum, chance) => sum + chance, 0);
     const variance = some.reduce((sum, p) => sum + p * (1 - p), 0);
@@ -251,13 +257,13 @@ export function dayStory(options: Omit<StoryOptions, "nodes">): DayReport {
   cluster.restart(n(5));
   liveUntil(50.5 - LEVEL_HOURS, "n5 is back");
   const after = measure(cluster, hourMs);
-  ledger.checkAges(reapIntervalMs);
+  departureLog.checkAges(reapIntervalMs);
 
   const day = {
-    reaps: ledger.reaps,
+    reaps: departureLog.reaps,
     tries,
-    earlyStatus: ledger.firstStatus(first, n(8).name),
-    lateStatus: ledger.firstStatus(first, n(9).name),
+    earlyStatus: departureLog.firstStatus(first, n(8).name),
+    lateStatus: departureLog.firstStatus(first, n(9).name),
     foundAfterMs: found.tookMs,
     findMs,
     before,
@@ -269,7 +275,7 @@ export function dayStory(options: Omit<StoryOptions, "nodes">): DayReport {
 
 /** The violations in a run, as sentences. */
 function* complaints(
-  day: Omit<DayReport, keyof StoryReport>,
+  day: Omit<DayReport, keyof ScenarioReport>,
   reapIntervalMs: number,
 ): Generator<string> {
   for (const { observer, subject, afterMs, timeoutMs } of day.reaps) {
@@ -287,8 +293,8 @@ function* complaints(
     yield `a leave intent is remembered too long: ${day.lateStatus}`;
   }
   for (const [what, before] of Object.entries(day.before)) {
-    const after = day.after[what as keyof Levels];
-    const slack = LEVEL_SLACKS[what as keyof Levels] ?? 0;
+    const after = day.after[what as keyof ResourceLevels];
+    const slack = LEVEL_SLACKS[what as keyof ResourceLevels] ?? 0;
     if (Math.abs(after - before) <= slack * before) continue;
     yield `${what} went from ${before} to ${after}`;
   }

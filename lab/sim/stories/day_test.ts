@@ -9,7 +9,7 @@
  */
 
 import assert from "node:assert/strict";
-import { dayStory } from "./day.ts";
+import { dayScenario } from "./day.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -36,7 +36,7 @@ const REAPS = [
 ].join(", ");
 
 Deno.test("members are tried, found, reaped and forgotten at the right times", () => {
-  const report = dayStory({ seed: 1, settings: SHORT_DAYS });
+  const report = dayScenario({ seed: 1, settings: SHORT_DAYS });
   assert.deepEqual(report.violations, [], "replay: deno task sim --story day");
   const reaps = report.reaps.map(({ observer, subject }) =>
     `${observer} ${subject}`

@@ -1,6 +1,6 @@
 /** Reads the streams that reach one process, to find the first state of another member. */
 
-import { atOnce } from "../../../lib/kit/chores.ts";
+import { runToCompletion } from "../../../lib/kit/chores.ts";
 import type { StreamId } from "../../../lib/swim/output.ts";
 import type { CodecConfig } from "../../../lib/wire/codec_config.ts";
 import { decodePushPull } from "../../../lib/wire/serf_messages.ts";
@@ -36,10 +36,11 @@ export class FirstState {
     const decoding = reader.add(bytes.slice());
     if (decoding === undefined) return;
     reader.restart();
-    const message = atOnce(decoding);
+    const message = runToCompletion(decoding);
     if (message.kind !== "pushPull" || message.userState.length === 0) return;
     // A node that is its own seed gets its own state.
     if (message.states.every(({ node }) => node.name === this.#ownName)) return;
-    this.queryClock = atOnce(decodePushPull(message.userState)).queryLTime;
+    this.queryClock =
+      runToCompletion(decodePushPull(message.userState)).queryLTime;
   }
 }

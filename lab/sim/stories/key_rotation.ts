@@ -16,7 +16,11 @@ import type { OperationId } from "../../../lib/swim/output.ts";
 import { repairMs } from "../../../lib/sim/check/bounds.ts";
 import type { Cluster, ClusterObserver } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
-import { Stage, type StoryOptions, type StoryReport } from "./stories.ts";
+import {
+  type ScenarioOptions,
+  type ScenarioReport,
+  ScenarioRun,
+} from "./stories.ts";
 
 type Step = "install" | "use" | "remove" | "list";
 
@@ -29,7 +33,7 @@ export interface KeyChange {
   readonly report: KeyReport;
 }
 
-export interface KeyRotationReport extends StoryReport {
+export interface KeyRotationReport extends ScenarioReport {
   readonly changes: readonly KeyChange[];
   /** By name of each user event, how many nodes delivered it. */
   readonly delivered: ReadonlyMap<string, number>;
@@ -55,9 +59,11 @@ const NEW_KEY = new Uint8Array(KEY_BYTES).fill(2);
 const ROTATION = ["install", "use", "remove", "list"] as const;
 
 /** An encrypted cluster changes its key under load. */
-export function keyRotationStory(options: StoryOptions): KeyRotationReport {
+export function keyRotationScenario(
+  options: ScenarioOptions,
+): KeyRotationReport {
   const { nodes, settings } = options;
-  const stage = new Stage({
+  const stage = new ScenarioRun({
     ...options,
     keys: [OLD_KEY],
     // Suspicions are logged at this level.
@@ -72,8 +78,10 @@ export function keyRotationStory(options: StoryOptions): KeyRotationReport {
   witness.sendEvents();
   for (const [i, kind] of ROTATION.entries()) {
     // Far from each other, and never the same.
-    const asker = cluster.node(Math.floor((i + 0.5) / ROTATION.length * nodes));
-    witness.ask(asker, requestOf(kind));
+    const originator = cluster.node(
+      Math.floor((i + 0.5) / ROTATION.length * nodes),
+    );
+    witness.ask(originator, requestOf(kind));
     stage.play(
       `${kind} by all`,
       queryMs(cluster),

@@ -9,14 +9,14 @@
  */
 
 import assert from "node:assert/strict";
-import { keyRotationStory } from "./key_rotation.ts";
+import { keyRotationScenario } from "./key_rotation.ts";
 
 const NODES = 50;
 const SEED = 1;
 const NEW_KEY = new Uint8Array(16).fill(2);
 
 Deno.test(`${NODES} nodes change their key under load without any loss`, () => {
-  const story = keyRotationStory({ seed: SEED, nodes: NODES });
+  const story = keyRotationScenario({ seed: SEED, nodes: NODES });
   assert.deepEqual(story.violations, []);
   for (const { name, tookMs, falseFailures } of story.chapters) {
     assert.notEqual(tookMs, undefined, `${name}: never`);

@@ -14,7 +14,7 @@ import type {
   Lifecycle,
 } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
-import type { Report } from "../../../lib/sim/check/violation.ts";
+import type { ReportViolation } from "../../../lib/sim/check/violation.ts";
 
 /** An observer forgot a member that was gone. */
 export interface Reap {
@@ -33,9 +33,9 @@ interface Gone {
 }
 
 /** Records the member events of all nodes with their times. */
-export class Ledger implements ClusterObserver {
+export class DepartureLog implements ClusterObserver {
   readonly #cluster: Cluster;
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   readonly #timeouts: { readonly failedMs: number; readonly leftMs: number };
   /** By observer, then by name. */
   readonly #gone = new Map<SimNode, Map<string, Gone>>();
@@ -48,7 +48,7 @@ export class Ledger implements ClusterObserver {
   constructor(
     cluster: Cluster,
     timeouts: { readonly failedMs: number; readonly leftMs: number },
-    report: Report,
+    report: ReportViolation,
   ) {
     this.#cluster = cluster;
     this.#timeouts = timeouts;

@@ -6,9 +6,9 @@
 import type { SwimConfig } from "../../../lib/swim/config.ts";
 import { Random } from "../../../lib/kit/random.ts";
 import type { Traffic } from "../../../lib/sim/node.ts";
-import { Stage, type StoryOptions } from "./stories.ts";
+import { type ScenarioOptions, ScenarioRun } from "./stories.ts";
 
-export interface NewsOptions extends StoryOptions {
+export interface EventLatencyOptions extends ScenarioOptions {
   readonly events: number;
   /** Time between two events, ms; by default random, 200 to 400. */
   readonly everyMs?: number;
@@ -17,7 +17,7 @@ export interface NewsOptions extends StoryOptions {
   readonly swim?: Partial<SwimConfig>;
 }
 
-export interface NewsTimes {
+export interface EventLatencies {
   /** From each event until another member delivered it, ms. */
   readonly eachMs: readonly number[];
   /** From each event until the last member delivered it, ms. */
@@ -35,9 +35,15 @@ const QUIET_MS = 5_000;
 /** Time for the last events to arrive: two periodic push/pulls, ms. */
 const REST_MS = 70_000;
 
-export function timeNews(options: NewsOptions): NewsTimes {
+export function measureEventLatency(
+  options: EventLatencyOptions,
+): EventLatencies {
   const { events, everyMs, loss, swim = {}, ...story } = options;
-  const stage = new Stage({ ...story, link: { loss }, settings: { swim } });
+  const stage = new ScenarioRun({
+    ...story,
+    link: { loss },
+    settings: { swim },
+  });
   const { cluster, views } = stage;
   stage.playStart();
   cluster.runUntil(cluster.nowMs + QUIET_MS);
@@ -94,8 +100,8 @@ const PATH_MS = 20;
  *
  * @returns packets that a member still sends per second
  */
-export function packetsAfterNews(options: StoryOptions): number {
-  const stage = new Stage({ ...options, pathMs: () => PATH_MS });
+export function packetsAfterEvents(options: ScenarioOptions): number {
+  const stage = new ScenarioRun({ ...options, pathMs: () => PATH_MS });
   stage.playStart();
   stage.play("quiet", QUIET_MS);
   stage.cluster.perform({ kind: "userEvent", node: 1, name: "deploy" });

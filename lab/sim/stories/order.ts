@@ -10,18 +10,18 @@ import { OrderChecker } from "../../../lib/sim/check/event_checkers.ts";
 import { Cluster } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 import type { EngineFactory } from "../../../lib/sim/sim_engine.ts";
-import { originalConfig, OriginalEngine } from "../original_engine.ts";
+import { upstreamConfig, UpstreamEngine } from "../original_engine.ts";
 
 /** One letter for each member: our engine, or one that follows upstream's rules. */
 export const MIXED = "ououououo";
-export const ORIGINALS = "ooooooooo";
+export const ALL_UPSTREAM = "ooooooooo";
 const PAIRS = 100;
 /** How long an event waits for an empty time: two and a half intervals of gossip, ms. */
 const GAP_WAIT_MS = 500;
 /** Names of the first event and the second. */
-export const ALIKE = [["open", "shut"]] as const;
+export const SAME_LENGTH = [["open", "shut"]] as const;
 export const OF_ALL_LENGTHS = [
-  ...ALIKE,
+  ...SAME_LENGTH,
   ["start", "end"],
   ["go", "stopping"],
 ] as const;
@@ -48,13 +48,13 @@ export function reversedPairs(options: PairOptions): ReversedPairs {
   const { kinds, names, loss } = options;
   const makeOurs: EngineFactory = options.makeOurs ??
     ((config, seeds) => new SerfEngine(config, seeds));
-  const isOriginal = (index: number) => kinds[index] === "o";
+  const isUpstream = (index: number) => kinds[index] === "o";
   const cluster = new Cluster({
     seed: 1,
     link: { loss },
     makeEngine: (config, seeds) =>
-      isOriginal(Number(config.swim.name.slice(1)))
-        ? new OriginalEngine(originalConfig(config), seeds)
+      isUpstream(Number(config.swim.name.slice(1)))
+        ? new UpstreamEngine(upstreamConfig(config), seeds)
         : makeOurs(config, seeds),
   });
   const nodes = cluster.addNodes(kinds.length);
@@ -71,7 +71,7 @@ export function reversedPairs(options: PairOptions): ReversedPairs {
   const checkerOf = (list: string[], waitMs: number) =>
     new OrderChecker((_, text) => list.push(text), waitMs);
   const checkers = new Map(nodes.map((observer) => {
-    const list = isOriginal(observer.index) ? found.theirs : found.ours;
+    const list = isUpstream(observer.index) ? found.theirs : found.ours;
     return [observer, {
       linked: checkerOf(list, WAIT_MAX_MS),
       unlinked: checkerOf(list, GAP_WAIT_MS),
@@ -80,7 +80,7 @@ export function reversedPairs(options: PairOptions): ReversedPairs {
   cluster.observers.push({
     onEvent: (node, event) => {
       if (event.type !== "user") return;
-      if (!isOriginal(node.index)) deliveredToOurs++;
+      if (!isUpstream(node.index)) deliveredToOurs++;
       const { linked, unlinked } = checkers.get(node) ?? {};
       linked?.check(node, event, cluster.nowMs);
       unlinked?.check(node, event, cluster.nowMs);
@@ -92,7 +92,7 @@ export function reversedPairs(options: PairOptions): ReversedPairs {
     for (const part of names[i % names.length] as readonly string[]) {
       const name = `${part}-${i}`;
       for (const { linked, unlinked } of checkers.values()) {
-        const checker = isOriginal(sender.index) ? unlinked : linked;
+        const checker = isUpstream(sender.index) ? unlinked : linked;
         checker.sends(sender, name, cluster.nowMs);
       }
       cluster.perform({ kind: "userEvent", node: sender.index, name });
@@ -100,7 +100,7 @@ export function reversedPairs(options: PairOptions): ReversedPairs {
     }
     cluster.runUntil(cluster.nowMs + 2_000);
   }
-  const theirCount = nodes.filter(({ index }) => isOriginal(index)).length;
+  const theirCount = nodes.filter(({ index }) => isUpstream(index)).length;
   return {
     ours: found.ours,
     theirs: found.theirs.length / (PAIRS * theirCount),

@@ -11,22 +11,22 @@
 
 import assert from "node:assert/strict";
 import {
-  ALIKE,
+  ALL_UPSTREAM,
   MIXED,
   OF_ALL_LENGTHS,
-  ORIGINALS,
   reversedPairs,
+  SAME_LENGTH,
 } from "./order.ts";
 
 for (const loss of [0, 0.2]) {
   Deno.test(`pairs of events keep their order with ${100 * loss} % packet loss`, () => {
-    const alike = reversedPairs({ kinds: MIXED, names: ALIKE, loss });
+    const alike = reversedPairs({ kinds: MIXED, names: SAME_LENGTH, loss });
     assert.deepEqual([alike.ours, alike.missed], [[], 0]);
     assert.ok(alike.theirs <= loss / 10, `${alike.theirs} at the others`);
 
     const names = OF_ALL_LENGTHS;
     const mixed = reversedPairs({ kinds: MIXED, names, loss });
-    const alone = reversedPairs({ kinds: ORIGINALS, names, loss });
+    const alone = reversedPairs({ kinds: ALL_UPSTREAM, names, loss });
     assert.deepEqual([mixed.ours, mixed.missed], [[], 0]);
     assert.ok(
       mixed.theirs < alone.theirs,

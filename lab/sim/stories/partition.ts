@@ -18,16 +18,20 @@ import { wrongLists } from "../../../lib/sim/check/agreement.ts";
 import { detectionMs, spreadMs } from "../../../lib/sim/check/bounds.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 import { exchangedMs, reconnectMs, tryChances } from "./reconnects.ts";
-import { Stage, type StoryOptions, type StoryReport } from "./stories.ts";
+import {
+  type ScenarioOptions,
+  type ScenarioReport,
+  ScenarioRun,
+} from "./stories.ts";
 
-export interface PartitionStoryOptions extends StoryOptions {
+export interface PartitionScenarioOptions extends ScenarioOptions {
   /** Nodes on the smaller side, at least 1 and at most half of all. */
   readonly minority: number;
   /** How long the cut lasts, virtual hours. */
   readonly hours: number;
 }
 
-export interface PartitionReport extends StoryReport {
+export interface PartitionReport extends ScenarioReport {
   /** Tries to reach the other side in one reconnect interval, on average. */
   readonly triesPerInterval: number;
   /**
@@ -45,11 +49,11 @@ const QUIET_MS = 60_000;
 const EVENTS_PER_SIDE = 3;
 
 /** A cluster is cut in two for hours, and grows together again. */
-export function partitionStory(
-  options: PartitionStoryOptions,
+export function partitionScenario(
+  options: PartitionScenarioOptions,
 ): PartitionReport {
   const { minority, hours, ...rest } = options;
-  const stage = new Stage(rest);
+  const stage = new ScenarioRun(rest);
   const { cluster, views, checkers } = stage;
   const { nodes } = options;
   const config = cluster.configOf(cluster.node(0));
@@ -114,7 +118,7 @@ export function partitionStory(
 
 /** Each of the senders sends a few events; their names. */
 function sendEvents(
-  { cluster }: Stage,
+  { cluster }: ScenarioRun,
   senders: readonly SimNode[],
 ): string[] {
   const names: string[] = [];

@@ -28,7 +28,7 @@
  */
 
 import assert from "node:assert/strict";
-import { partitionStory } from "./partition.ts";
+import { partitionScenario } from "./partition.ts";
 
 const NODES = 20;
 
@@ -39,7 +39,7 @@ for (
   ]
 ) {
   Deno.test(`a cut of half an hour, ${minority} to ${NODES - minority}, heals by reconnecting`, () => {
-    const report = partitionStory({
+    const report = partitionScenario({
       seed: 1,
       nodes: NODES,
       minority,

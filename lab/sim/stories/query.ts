@@ -25,7 +25,11 @@ import { retransmitLimit } from "../../../lib/swim/protocol/broadcast_queue.ts";
 import type { OperationId } from "../../../lib/swim/output.ts";
 import type { Cluster, ClusterObserver } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
-import { Stage, type StoryOptions, type StoryReport } from "./stories.ts";
+import {
+  type ScenarioOptions,
+  type ScenarioReport,
+  ScenarioRun,
+} from "./stories.ts";
 
 /** Chance that neither a direct packet nor any relayed copy of it arrives. */
 export function missChance(loss: number, relays: number): number {
@@ -49,11 +53,11 @@ export interface QueryTally {
   readonly duplicates: number;
 }
 
-export interface QueryStoryReport extends StoryReport {
+export interface QueryScenarioReport extends ScenarioReport {
   readonly tallies: readonly QueryTally[];
 }
 
-export interface QueryStoryOptions extends StoryOptions {
+export interface QueryScenarioOptions extends ScenarioOptions {
   /** Share of packets lost while queries run, 0 to 1. */
   readonly loss: number;
   /** Relay factors to compare. */
@@ -74,7 +78,7 @@ const DEVIATIONS_MAX = 5;
 /**
  * A query of one member, with the other members that had part in it, by name.
  */
-class TestimonyCollector {
+class ObservationCollector {
   readonly received = new Set<string>();
   readonly ackedBy = new Set<string>();
   readonly answeredBy = new Set<string>();
@@ -92,9 +96,9 @@ class TestimonyCollector {
 
 /** Follows the queries of a run, of which each member asks one at most. */
 class Inquiries implements ClusterObserver {
-  readonly #byAsker = new Map<string, TestimonyCollector>();
+  readonly #byAsker = new Map<string, ObservationCollector>();
 
-  get all(): readonly TestimonyCollector[] {
+  get all(): readonly ObservationCollector[] {
     return [...this.#byAsker.values()];
   }
 
@@ -102,7 +106,7 @@ class Inquiries implements ClusterObserver {
     return this.all.every(({ isDone }) => isDone);
   }
 
-  add(asker: SimNode, inquiry: TestimonyCollector): void {
+  add(asker: SimNode, inquiry: ObservationCollector): void {
     this.#byAsker.set(asker.name, inquiry);
   }
 
@@ -122,7 +126,7 @@ class Inquiries implements ClusterObserver {
     if (inquiry !== undefined) inquiry.isDone = true;
   }
 
-  #of(node: SimNode, operation: OperationId): TestimonyCollector | undefined {
+  #of(node: SimNode, operation: OperationId): ObservationCollector | undefined {
     const inquiry = this.#byAsker.get(node.name);
     return inquiry?.operation === operation ? inquiry : undefined;
   }
@@ -130,14 +134,14 @@ class Inquiries implements ClusterObserver {
 
 /** Sums up the queries with one relay factor. */
 function tallyOf(
-  inquiries: readonly TestimonyCollector[],
+  inquiries: readonly ObservationCollector[],
   relayFactor: number,
   nodes: number,
 ): QueryTally {
   const those = inquiries.filter((inquiry) =>
     inquiry.relayFactor === relayFactor
   );
-  const sum = (countOf: (inquiry: TestimonyCollector) => number) =>
+  const sum = (countOf: (inquiry: ObservationCollector) => number) =>
     those.reduce((total, inquiry) => total + countOf(inquiry), 0);
   return {
     relayFactor,
@@ -151,9 +155,11 @@ function tallyOf(
 }
 
 /** Several members ask everybody, while packets are lost. */
-export function queryStory(options: QueryStoryOptions): QueryStoryReport {
+export function queryScenario(
+  options: QueryScenarioOptions,
+): QueryScenarioReport {
   const { loss, relayFactors, queries, ...rest } = options;
-  const stage = new Stage({
+  const stage = new ScenarioRun({
     ...rest,
     link: { loss },
     answer: (node) => utf8Bytes(node.name),
@@ -167,18 +173,18 @@ export function queryStory(options: QueryStoryOptions): QueryStoryReport {
   cluster.network.setNoise(true);
 
   const count = relayFactors.length * queries;
-  const askers = Array.from(
+  const originators = Array.from(
     { length: count },
     (_, i) => cluster.node(Math.floor(i * options.nodes / count)),
   );
-  for (const [i, asker] of askers.entries()) {
+  for (const [i, asker] of originators.entries()) {
     const relayFactor = relayFactors[Math.floor(i / queries)] as number;
     cluster.call(asker, (engine, nowMs) => {
       const operation = engine.query(
         { name: "load", requestAck: true, relayFactor },
         nowMs,
       );
-      inquiries.add(asker, new TestimonyCollector(operation, relayFactor));
+      inquiries.add(asker, new ObservationCollector(operation, relayFactor));
     });
     cluster.runUntil(cluster.nowMs + ASK_EVERY_MS);
   }

@@ -100,7 +100,7 @@ class Life {
   constructor(readonly startedMs: number) {}
 }
 
-class Story {
+class Scenario {
   readonly report: RulesReport = { violations: [], counts: new Map() };
   readonly #sim: Cluster;
   readonly #random: Random;
@@ -483,12 +483,12 @@ export function queryRules(
 ): RulesReport {
   const sum: RulesReport = { violations: [], counts: new Map() };
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-    const story = new Story(seed, Earlier);
-    story.run();
-    for (const { rule, text } of story.report.violations) {
+    const scenario = new Scenario(seed, Earlier);
+    scenario.run();
+    for (const { rule, text } of scenario.report.violations) {
       sum.violations.push({ rule, text: `seed ${seed}, ${text}` });
     }
-    for (const [what, count] of story.report.counts) {
+    for (const [what, count] of scenario.report.counts) {
       sum.counts.set(what, (sum.counts.get(what) ?? 0) + count);
     }
   }

@@ -25,7 +25,7 @@
  */
 
 import assert from "node:assert/strict";
-import { queryStory, type QueryTally } from "./query.ts";
+import { queryScenario, type QueryTally } from "./query.ts";
 
 const REPLAY = "replay: deno task sim --story queries";
 
@@ -44,7 +44,7 @@ function assertArrived(count: number, tally: QueryTally, chance: number): void {
 }
 
 Deno.test("100 nodes, 10 % loss: queries reach all nodes, and with three relays nearly every answer arrives", () => {
-  const report = queryStory({
+  const report = queryScenario({
     seed: 1,
     nodes: 100,
     loss: 0.1,

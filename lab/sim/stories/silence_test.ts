@@ -1,7 +1,7 @@
 /** A silent machine is soon out of traffic everywhere, and no healthy member is. */
 
 import assert from "node:assert/strict";
-import { isOriginal, mixedEngines } from "../original_engine.ts";
+import { isUpstream, mixedEngines } from "../original_engine.ts";
 import {
   HARMLESS_TROUBLES,
   lostTraffic,
@@ -206,7 +206,7 @@ Deno.test("members of both kinds are out early in a mixed cluster", () => {
   for (const index of [2, 3]) {
     const [run] = runOf({
       makeEngine: mixedEngines(),
-      hasReaders: (node) => !isOriginal(node),
+      hasReaders: (node) => !isUpstream(node),
     });
     const { outMs, failedMs } = run.silence([run.cluster.node(index)]);
     assert.ok(outMs <= 3_500 && outMs < failedMs, `${outMs}`);

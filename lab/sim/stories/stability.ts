@@ -201,13 +201,13 @@ export function measureStability(options: StabilityOptions): StabilityReport {
   };
 }
 
-interface Scene {
+interface Scenario {
   readonly trouble: Trouble;
   readonly troubled: readonly SimNode[];
   readonly untilMs: number;
 }
 
-function begin(cluster: Cluster, scene: Scene): void {
+function begin(cluster: Cluster, scene: Scenario): void {
   const { trouble, troubled, untilMs } = scene;
   /** Does something now and every `everyMs`, and undoes it 20 s later. */
   const alternate = (everyMs: number, change: (isBad: boolean) => void) => {

@@ -2,10 +2,10 @@
  * Simulation scenarios that demonstrate the project's guarantees. Tests and `deno task sim` use
  * them.
  *
- * - `growthStory`: a large cluster forms, spreads an event, loses a tenth of
+ * - `growthScenario`: a large cluster forms, spreads an event, loses a tenth of
  *   its nodes, is cut in half and heals.
- * - `lossStory`: a medium cluster on a bad network, without false failures.
- * - `faultStory`: a small cluster with all classes of faults, then none.
+ * - `lossScenario`: a medium cluster on a bad network, without false failures.
+ * - `faultScenario`: a small cluster with all classes of faults, then none.
  *
  * Scenarios for the Serf layer are in separate files: `stories/query.ts`, `stories/day.ts`,
  * `stories/partition.ts`, `key_rotation.ts`.
@@ -56,7 +56,7 @@ export const MEMBERLIST_TIMING: Partial<SwimConfig> = {
 };
 
 /** One phase of a scenario. */
-export interface Chapter {
+export interface Phase {
   readonly name: string;
   /**
    * Virtual time until its goal was reached, ms; `undefined` when it never was.
@@ -69,21 +69,21 @@ export interface Chapter {
   readonly falseFailures: number;
 }
 
-export interface StoryReport {
+export interface ScenarioReport {
   readonly seed: number;
   readonly hash: string;
-  readonly chapters: readonly Chapter[];
+  readonly chapters: readonly Phase[];
   readonly violations: readonly Violation[];
   readonly faults: Readonly<FaultCounts>;
   readonly inputs: number;
   readonly virtualMs: number;
 }
 
-export interface StoryOptions {
+export interface ScenarioOptions {
   readonly seed: number;
   readonly nodes: number;
   /** Told of each phase when it is over, for those who watch. */
-  readonly onChapter?: (chapter: Chapter) => void;
+  readonly onPhase?: (phase: Phase) => void;
   readonly settings?: SimSettings;
   readonly makeEngine?: EngineFactory;
 }
@@ -97,31 +97,31 @@ const START_EVERY_MS = 50;
 const QUIET_MS = 20_000;
 
 /** A cluster with its observers, and a report for each phase. */
-export class Stage {
+export class ScenarioRun {
   readonly cluster: Cluster;
   readonly views: Views;
   readonly checkers: Checkers;
-  readonly chapters: Chapter[] = [];
+  readonly chapters: Phase[] = [];
   readonly #seed: number;
-  readonly #onChapter: (chapter: Chapter) => void;
+  readonly #onPhase: (phase: Phase) => void;
 
   constructor(
     options:
-      & StoryOptions
+      & ScenarioOptions
       & Pick<ClusterOptions, "answer" | "keys" | "link" | "mask" | "pathMs">,
   ) {
-    const { nodes, onChapter = () => {}, ...rest } = options;
+    const { nodes, onPhase = () => {}, ...rest } = options;
     const cluster = new Cluster(rest);
     this.cluster = cluster;
     this.#seed = options.seed;
-    this.#onChapter = onChapter;
+    this.#onPhase = onPhase;
     cluster.addNodes(nodes);
     this.views = new Views(cluster);
     this.checkers = new Checkers(cluster);
   }
 
   /** Starts all nodes, until everybody knows everybody. */
-  playStart(startEveryMs = START_EVERY_MS): Chapter {
+  playStart(startEveryMs = START_EVERY_MS): Phase {
     const { cluster, views } = this;
     const count = cluster.nodes.length;
     const overMs = count * startEveryMs;
@@ -135,7 +135,7 @@ export class Stage {
   }
 
   /** Runs until a goal is reached, but at most for the given time. */
-  play(name: string, limitMs: number, isDone?: () => boolean): Chapter {
+  play(name: string, limitMs: number, isDone?: () => boolean): Phase {
     const { cluster, views } = this;
     const before = this.#sent();
     const startMs = cluster.nowMs;
@@ -143,7 +143,7 @@ export class Stage {
     const after = this.#sent();
     const seconds = Math.max(cluster.nowMs - startMs, 1) / 1_000;
     const nodes = cluster.nodes.length;
-    const chapter: Chapter = {
+    const phase: Phase = {
       name,
       tookMs: isReached || isDone === undefined
         ? cluster.nowMs - startMs
@@ -152,15 +152,15 @@ export class Stage {
       bytesPerNode: (after.bytes - before.bytes) / seconds / nodes,
       falseFailures: views.falseFailureCount - before.falseFailures,
     };
-    this.chapters.push(chapter);
-    this.#onChapter(chapter);
-    if (chapter.tookMs === undefined) {
+    this.chapters.push(phase);
+    this.#onPhase(phase);
+    if (phase.tookMs === undefined) {
       this.checkers.report(
         "story",
         `"${name}" was not reached: ${views.describeWrong(3).join("; ")}`,
       );
     }
-    return chapter;
+    return phase;
   }
 
   #sent(): { packets: number; bytes: number; falseFailures: number } {
@@ -173,7 +173,7 @@ export class Stage {
     return { packets, bytes, falseFailures: this.views.falseFailureCount };
   }
 
-  report(): StoryReport {
+  report(): ScenarioReport {
     const { cluster, checkers, chapters } = this;
     return {
       seed: this.#seed,
@@ -188,9 +188,9 @@ export class Stage {
 }
 
 /** A large cluster forms, spreads an event, loses nodes, is cut and heals. */
-export function growthStory(options: StoryOptions): StoryReport {
+export function growthScenario(options: ScenarioOptions): ScenarioReport {
   const { nodes } = options;
-  const stage = new Stage(options);
+  const stage = new ScenarioRun(options);
   const { cluster, views } = stage;
   const config = cluster.configOf(cluster.node(0));
   const isTrue = () => views.wrong === 0;
@@ -227,11 +227,14 @@ export function growthStory(options: StoryOptions): StoryReport {
 }
 
 /** A cluster with constant packet loss, in which no node crashes. */
-export function lossStory(
-  options: StoryOptions & { readonly loss: number; readonly minutes: number },
-): StoryReport {
+export function lossScenario(
+  options: ScenarioOptions & {
+    readonly loss: number;
+    readonly minutes: number;
+  },
+): ScenarioReport {
   const { loss, minutes, ...rest } = options;
-  const stage = new Stage({ ...rest, link: { loss } });
+  const stage = new ScenarioRun({ ...rest, link: { loss } });
   stage.playStart();
   for (let minute = 1; minute <= minutes; minute++) {
     stage.play(`minute ${minute}`, 60_000);
@@ -239,7 +242,7 @@ export function lossStory(
   return stage.report();
 }
 
-export interface FaultStoryOptions extends Omit<StoryOptions, "onChapter"> {
+export interface FaultScenarioOptions extends Omit<ScenarioOptions, "onPhase"> {
   /** Time with faults, minutes. */
   readonly minutes: number;
   /** Average time between two faults in a small cluster, ms. */
@@ -266,12 +269,12 @@ const STARTED_PER_SECOND = 20;
 const FORMING_MS = 4_000;
 
 /** A cluster with all classes of faults, which must agree afterwards. */
-export function faultStory(options: FaultStoryOptions): SimulationReport {
+export function faultScenario(options: FaultScenarioOptions): SimulationReport {
   return simulate(faultRun(options));
 }
 
-/** What `faultStory` runs. */
-export function faultRun(options: FaultStoryOptions): SimulationOptions {
+/** What `faultScenario` runs. */
+export function faultRun(options: FaultScenarioOptions): SimulationOptions {
   const { seed, nodes, minutes, everyMs, mask = ALL_FAULTS, ...rest } = options;
   const overMs = Math.max(1, nodes / STARTED_PER_SECOND) * 1_000;
   const fromMs = overMs + FORMING_MS;

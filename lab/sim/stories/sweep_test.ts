@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Journal } from "../../../lib/sim/runs/journal.ts";
-import { faultStory } from "./stories.ts";
+import { faultScenario } from "./stories.ts";
 
 /**
  * Runs that broke a rule while the sweep grew, each with what was wrong.
@@ -21,7 +21,7 @@ const FIXED_SEEDS: readonly { seed: number; nodes: number }[] = [
 
 Deno.test("seeds that once failed do not fail again", () => {
   for (const { seed, nodes } of FIXED_SEEDS) {
-    const { violations } = faultStory({ seed, nodes, minutes: 2 });
+    const { violations } = faultScenario({ seed, nodes, minutes: 2 });
     assert.deepEqual(violations, [], `seed ${seed}`);
   }
 });
@@ -29,12 +29,12 @@ Deno.test("seeds that once failed do not fail again", () => {
 Deno.test("Journal logs a run without changing it", () => {
   const options = { seed: 5, nodes: 5, minutes: 1 };
   const lines: string[] = [];
-  const told = faultStory({
+  const told = faultScenario({
     ...options,
     settings: { swim: { logLevel: "INFO" } },
     onCluster: (cluster) => new Journal(cluster, (line) => lines.push(line)),
   });
-  assert.equal(told.hash, faultStory(options).hash);
+  assert.equal(told.hash, faultScenario(options).hash);
   const has = (pattern: RegExp) => lines.some((line) => pattern.test(line));
   assert.match(lines[0] as string, /^ {6}0\.000 s {2}plan {2}start n0$/);
   assert.ok(has(/ s {2}n1 {4}started at 10\.0\.0\.2:7946$/));

@@ -65,7 +65,7 @@ interface Traffic {
 
 const START_EVERY_MS = 50;
 /** Time between two events or queries, ms: random, so that it does not beat with gossip. */
-const NEWS_EVERY_MS = { min: 200, max: 400 };
+const UPDATE_EVERY_MS = { min: 200, max: 400 };
 const JOIN_EVERY_MS = 1_000;
 const CRASH_EVERY_MS = 400;
 const QUIET_MS = 20_000;
@@ -170,13 +170,13 @@ class TimedCluster {
 
   #ask(): void {
     for (let i = 0; i < QUERIES; i++) {
-      const asker = this.#anyOf(this.#members);
+      const originator = this.#anyOf(this.#members);
       const operation = this.#cluster.call(
-        asker,
+        originator,
         (engine, nowMs) =>
           engine.query({ name: "load", requestAck: true }, nowMs),
       );
-      this.#watch.asked(asker, operation);
+      this.#watch.asked(originator, operation);
       this.#pass(this.#gapMs());
     }
     this.#rest();
@@ -235,7 +235,7 @@ class TimedCluster {
   }
 
   #gapMs(): number {
-    const { min, max } = NEWS_EVERY_MS;
+    const { min, max } = UPDATE_EVERY_MS;
     return min + this.#random.below(max - min);
   }
 
@@ -265,15 +265,15 @@ class TimedCluster {
 }
 
 /** An update in transit. */
-interface Story {
+interface Scenario {
   readonly timed: Timed;
   readonly startMs: number;
   readonly waiting: Set<SimNode>;
 }
 
 /** A query that still runs. */
-interface TestimonyCollector {
-  readonly asker: SimNode;
+interface ObservationCollector {
+  readonly originator: SimNode;
   readonly operation: OperationId;
   readonly startMs: number;
   latestMs: number;
@@ -286,8 +286,8 @@ class Watch implements ClusterObserver {
   readonly #cluster: Cluster;
   readonly #times: Times;
   /** By the type of the event, and what it is about. */
-  readonly #stories = new Map<string, Story>();
-  #inquiries: TestimonyCollector[] = [];
+  readonly #stories = new Map<string, Scenario>();
+  #inquiries: ObservationCollector[] = [];
   readonly #leavesMs = new Map<SimNode, number>();
 
   constructor(cluster: Cluster, times: Times) {
@@ -313,9 +313,9 @@ class Watch implements ClusterObserver {
     this.#stories.set(news, { timed, startMs, waiting });
   }
 
-  asked(asker: SimNode, operation: OperationId): void {
+  asked(originator: SimNode, operation: OperationId): void {
     const startMs = this.#cluster.nowMs;
-    this.#inquiries.push({ asker, operation, startMs, latestMs: startMs });
+    this.#inquiries.push({ originator, operation, startMs, latestMs: startMs });
   }
 
   leaves(node: SimNode): void {
@@ -339,9 +339,9 @@ class Watch implements ClusterObserver {
   }
 
   #heard(node: SimNode, news: string): void {
-    const story = this.#stories.get(news);
-    if (story === undefined || !story.waiting.delete(node)) return;
-    const { timed, startMs, waiting } = story;
+    const scenario = this.#stories.get(news);
+    if (scenario === undefined || !scenario.waiting.delete(node)) return;
+    const { timed, startMs, waiting } = scenario;
     const afterMs = this.#cluster.nowMs - startMs;
     if (timed === "event") this.#times.eventMs.push(afterMs);
     if (waiting.size > 0) return;
@@ -366,9 +366,9 @@ class Watch implements ClusterObserver {
   #inquiryOf(
     node: SimNode,
     operation: OperationId,
-  ): TestimonyCollector | undefined {
+  ): ObservationCollector | undefined {
     return this.#inquiries.find((inquiry) =>
-      inquiry.asker === node && inquiry.operation === operation
+      inquiry.originator === node && inquiry.operation === operation
     );
   }
 

@@ -3,13 +3,13 @@
  * power failures.
  *
  *     0 s        all nodes start
- *     10 min     random faults, as in `faultStory`
+ *     10 min     random faults, as in `faultScenario`
  *     then       a cut that may outlast `viewHoldMs`, with faults on both sides
  *     then       a power failure: most nodes crash together, and come back one by one
  *     at the end all faults end, and every view shows the members as they are
  */
 
-import { type ViewCounts, ViewReaders } from "../check/view_readers.ts";
+import { type ViewCounts, ViewSubscribers } from "../check/view_readers.ts";
 import { convergenceMs } from "../../../lib/sim/check/bounds.ts";
 import type { Plan } from "../../../lib/sim/actions.ts";
 import type { Violation } from "../../../lib/sim/check/violation.ts";
@@ -52,10 +52,10 @@ const MINUTE_MS = 60_000;
 const FORMED_MS = 10_000;
 const VIOLATIONS_KEPT = 20;
 
-export interface ViewStoryOptions {
+export interface ViewScenarioOptions {
   readonly seed: number;
   readonly nodes: number;
-  /** See `ViewReadersOptions`. */
+  /** See `ViewSubscribersOptions`. */
   readonly planted?: Partial<ViewSettings>;
 }
 
@@ -68,8 +68,8 @@ export interface ViewReport {
   readonly virtualMs: number;
 }
 
-export function viewStory(
-  { seed, nodes, planted = {} }: ViewStoryOptions,
+export function viewScenario(
+  { seed, nodes, planted = {} }: ViewScenarioOptions,
 ): ViewReport {
   const random = new Random(deriveSeed(seed, 0x5649_4557));
   const { snapshots, keys, settings } = drawCircumstances(seed);
@@ -88,7 +88,7 @@ export function viewStory(
     if (violations.length >= VIOLATIONS_KEPT) return;
     violations.push({ atMs: cluster.nowMs, rule, text });
   };
-  const readers = new ViewReaders(cluster, {
+  const readers = new ViewSubscribers(cluster, {
     rules: VIEW_RULES,
     planted,
     report,

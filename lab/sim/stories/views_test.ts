@@ -8,7 +8,7 @@
  */
 
 import assert from "node:assert/strict";
-import { viewStory } from "./views.ts";
+import { viewScenario } from "./views.ts";
 
 const SEEDS = 6;
 
@@ -18,7 +18,7 @@ function nodesOf(seed: number): number {
 
 Deno.test("a member that flapped may be back exactly when its minute is over", () => {
   // In this run, a difference of two times is a little less than a minute.
-  assert.deepEqual(viewStory({ seed: 23, nodes: 9 }).violations, []);
+  assert.deepEqual(viewScenario({ seed: 23, nodes: 9 }).violations, []);
 });
 
 Deno.test(`${SEEDS} seeds of faults, cuts and power failures break no promise to readers`, () => {
@@ -31,7 +31,7 @@ Deno.test(`${SEEDS} seeds of faults, cuts and power failures break no promise to
     flapping: 0,
   };
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const { counts, violations } = viewStory({ seed, nodes: nodesOf(seed) });
+    const { counts, violations } = viewScenario({ seed, nodes: nodesOf(seed) });
     const replay = `deno task sim --story views --seed ${seed} --nodes`;
     assert.deepEqual(violations, [], `${replay} ${nodesOf(seed)}`);
     for (const key of Object.keys(sums) as (keyof typeof sums)[]) {

@@ -20,7 +20,7 @@ import {
   readFirstJson,
 } from "../../kit/json_reader.ts";
 import { nearest } from "../../kit/nearest.ts";
-import { savedText, TextMistake } from "../../kit/saved_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../kit/saved_text.ts";
 import { withoutSecretsIn } from "../../kit/secret_text.ts";
 import { DecodeReport, HINT_INDENT } from "./decode_report.ts";
 import {
@@ -59,9 +59,9 @@ const KEYRING_HINT = "this is a keyring; keep it outside of a -config-dir, " +
 export function decodeConfig(bytes: Uint8Array, path: string): DecodedConfig {
   let document: JsonDocument;
   try {
-    document = readFirstJson(savedText(bytes));
+    document = readFirstJson(decodeTextFile(bytes));
   } catch (error) {
-    if (!(error instanceof TextMistake)) throw error;
+    if (!(error instanceof TextSyntaxError)) throw error;
     return { layer: {}, problem: error.textIn(path), isUnreadable: true };
   }
   const { value } = document;

@@ -24,7 +24,7 @@ import { ConfigError } from "../../net/start_error.ts";
 import { decodeConfig, type DecodedConfig } from "./decode.ts";
 import { LOCAL_CONFIG } from "./local_config.ts";
 import type { SettingsLayer } from "./table.ts";
-import type { FolderNames } from "./unread_files.ts";
+import type { DirectoryListing } from "./unread_files.ts";
 
 /**
  * Matches the lock files of Emacs (`.#x`) and the metadata files of macOS
@@ -53,7 +53,7 @@ export async function* configFiles(
   { isReload = false, localConfig }: ReadOptions = {},
 ): AsyncGenerator<ConfigFile> {
   for (const path of paths) {
-    let names: FolderNames | undefined;
+    let names: DirectoryListing | undefined;
     try {
       names = await namesIn(path);
     } catch (error) {
@@ -91,7 +91,7 @@ export async function* configFiles(
  */
 async function* reportUnread(
   path: string,
-  { read, others }: FolderNames,
+  { read, others }: DirectoryListing,
 ): AsyncGenerator<ConfigFile> {
   if (others.length > 0) {
     const { unreadFiles } = await import("./unread_files.ts");
@@ -127,14 +127,14 @@ export async function readConfigPaths(
  * Lists the files of a directory. Returns `undefined` if the path is not a
  * directory.
  */
-async function namesIn(path: string): Promise<FolderNames | undefined> {
+async function namesIn(path: string): Promise<DirectoryListing | undefined> {
   if (!(await Deno.stat(path)).isDirectory) return undefined;
   const read: string[] = [];
   const others: string[] = [];
   for await (
-    const { name, isDirectory: isFolder, isSymlink } of Deno.readDir(path)
+    const { name, isDirectory: isSubdirectory, isSymlink } of Deno.readDir(path)
   ) {
-    if (isFolder) continue;
+    if (isSubdirectory) continue;
     if (!name.endsWith(".json") || SYSTEM_FILE.test(name)) others.push(name);
     else if (!isSymlink || !await isDirectory(pathIn(path, name))) {
       read.push(name);

@@ -11,7 +11,7 @@
 
 import { PATH } from "../../kit/setting.ts";
 import type { SettingError } from "../../net/start_error.ts";
-import { ORIGINAL_KEYS } from "./original_keys.ts";
+import { UPSTREAM_KEYS } from "./original_keys.ts";
 import {
   DEFAULT_SETTINGS,
   isSecretOrFile,
@@ -31,7 +31,7 @@ export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
       const value = layer[name];
       // An empty string restores the default. So does 0 for HashiCorp's settings;
       // for the settings that we added, 0 is an ordinary value.
-      const isDefault = value === "" || value === 0 && ORIGINAL_KEYS.has(key);
+      const isDefault = value === "" || value === 0 && UPSTREAM_KEYS.has(key);
       merged[name] = isDefault
         ? DEFAULT_SETTINGS[name]
         : combine(kind, merged[name], value);

@@ -5,7 +5,7 @@
  * Source: serf `config.go` (Config).
  */
 
-export const ORIGINAL_KEYS: ReadonlySet<string> = new Set([
+export const UPSTREAM_KEYS: ReadonlySet<string> = new Set([
   "node_name",
   "role",
   "tags",

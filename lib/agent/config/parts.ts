@@ -69,13 +69,13 @@ export function isOn(name: PartName, settings: PlainSettings): boolean {
 }
 
 /** Whether a setting belongs to a part that is disabled because its main setting is not set. */
-export function isOfPartThatIsOff(
+export function belongsToDisabledPart(
   setting: SettingName,
   settings: PlainSettings,
 ): boolean {
   return PART_NAMES.some((name) => {
-    const { mainSetting, settings: rows = {} } = declarationOf(name);
-    return setting in rows && mainSetting !== undefined &&
+    const { mainSetting, settings: definitions = {} } = declarationOf(name);
+    return setting in definitions && mainSetting !== undefined &&
       !isOn(name, settings);
   });
 }
@@ -88,16 +88,16 @@ function mainValueOf(name: PartName, settings: PlainSettings): unknown {
 /**
  * Loads the enabled parts, in the order in which they open.
  *
- * @param options.areReadFirst if given, only the parts whose `isReadFirst` has this value
+ * @param options.areReadFirst if given, only the parts whose `isValidatedFirst` has this value
  */
 export async function partsOf(
   settings: PlainSettings,
   { areReadFirst }: { readonly areReadFirst?: boolean } = {},
 ): Promise<readonly AnyPart[]> {
   const names = PART_NAMES.filter((name) => {
-    const { isReadFirst = false } = declarationOf(name);
+    const { isValidatedFirst: isValidatedFirst = false } = declarationOf(name);
     return isOn(name, settings) &&
-      (areReadFirst === undefined || areReadFirst === isReadFirst);
+      (areReadFirst === undefined || areReadFirst === isValidatedFirst);
   });
   return await Promise.all(names.map(loadPart));
 }
@@ -105,7 +105,7 @@ export async function partsOf(
 /** Reports the invalid items in the parts' list settings, and returns the settings without them. */
 export function withoutInvalidItems(
   settings: MergedSettings,
-  report: (mistake: SettingError) => void,
+  report: (validationError: SettingError) => void,
 ): MergedSettings {
   const valid = { ...settings };
   for (const { dropInvalid } of DECLARATIONS) {
@@ -138,11 +138,11 @@ export async function loadPart(name: PartName): Promise<AnyPart> {
  * Yields the errors in the settings of a part that would make a start fail. A start reports the
  * first, and `serf agent -check` reports all.
  */
-export async function* mistakesIn(
-  { failure = "", readers = {} }: AnyPart,
+export async function* validationErrorsOf(
+  { failure = "", validators: validators = {} }: AnyPart,
   settings: PlainSettings,
 ): AsyncGenerator<SettingError> {
-  for (const [name, read] of Object.entries(readers)) {
+  for (const [name, read] of Object.entries(validators)) {
     try {
       await read(settings);
     } catch (error) {
@@ -175,7 +175,9 @@ export async function openPart(
   } catch (error) {
     const { mainSetting } = declarationOf(name);
     if (mainSetting === undefined || !isOn(name, settings)) throw error;
-    for await (const mistake of mistakesIn(part, settings)) throw mistake;
+    for await (const validationError of validationErrorsOf(part, settings)) {
+      throw validationError;
+    }
     const verb = part.port === undefined ? "open" : "listen";
     const value = String(mainValueOf(name, settings));
     const cause = settingAt(error)

@@ -6,13 +6,13 @@
  * Source: serf `config.go` (Config, DefaultConfig), and `docs/agent/options`.
  */
 
-import { PATH, type SettingRow } from "../../kit/setting.ts";
+import { PATH, type SettingDefinition } from "../../kit/setting.ts";
 import { VIEW_SETTINGS } from "../../views/settings.ts";
 import type { KindValues } from "../../parts/part.ts";
 import { SERF_SETTINGS } from "../../serf/config.ts";
 import { SWIM_SETTINGS } from "../../swim/config.ts";
 
-export type Row = SettingRow<KindValues>;
+export type AgentSettingDefinition = SettingDefinition<KindValues>;
 
 const ADDRESS =
   'an address, such as "10.0.0.1", "10.0.0.1:7946" or "[::1]:7946"';
@@ -42,7 +42,7 @@ const {
   ...otherEngineSettings
 } = { ...SWIM_SETTINGS, ...SERF_SETTINGS };
 
-export const AGENT_ROWS = {
+export const AGENT_SETTINGS = {
   nodeName: {
     kind: "text",
     key: "node_name",
@@ -305,4 +305,4 @@ export const AGENT_ROWS = {
   verifyIncoming,
   verifyOutgoing,
   ...otherEngineSettings,
-} satisfies Readonly<Record<string, Row>>;
+} satisfies Readonly<Record<string, AgentSettingDefinition>>;

@@ -26,7 +26,7 @@ import {
   NO_INTERFACE,
 } from "../../net/interfaces.ts";
 import { type Lookup, resolveBindAddress } from "../../net/resolve.ts";
-import { addressMistake } from "../../net/seed_address.ts";
+import { addressProblem } from "../../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../../net/seed_scheme.ts";
 import { type ProfileName, PROFILES } from "../../swim/config.ts";
 import { ConfigError, SettingError } from "../../net/start_error.ts";
@@ -36,16 +36,16 @@ import {
   declarationOf,
   DECLARATIONS,
   isOn,
-  mistakesIn,
   parseForParts,
   PART_NAMES,
   partsOf,
+  validationErrorsOf,
   withoutInvalidItems,
 } from "./parts.ts";
 import type { AgentSettings } from "./agent_settings.ts";
 import { emptyValueWarnings, explainError, mergeLayers } from "./layers.ts";
 import { lostGuards, unreadWarnings } from "./lost_guards.ts";
-import { checkFilesApart } from "./shared_files.ts";
+import { checkPathConflicts } from "./shared_files.ts";
 import {
   type MergedSettings,
   type SettingName,
@@ -63,7 +63,7 @@ const PORT_ALONE = /^(\[\])?:[^:]*$/;
 const WAIT_MS_MIN = 1_000;
 
 /** The host functions that validation needs. Tests replace it. */
-export interface ConfigWorld {
+export interface HostEnvironment {
   hostname(): string;
   readonly lookup?: Lookup;
   /** Addresses of a network interface; `undefined` if it does not exist. */
@@ -80,8 +80,8 @@ export interface GivenSources {
   readonly localConfig?: string | undefined;
   /** The layer of the valid flags. `flagErrors` has the errors for invalid flags. */
   readonly flags: SettingsLayer;
-  readonly flagMistakes: readonly ConfigError[];
-  readonly world: ConfigWorld;
+  readonly flagErrors: readonly ConfigError[];
+  readonly world: HostEnvironment;
 }
 
 /**
@@ -115,9 +115,9 @@ export class SettingsSources {
   async merge(
     options: Pick<ReadOptions, "isReload"> = {},
   ): Promise<MergedSettings> {
-    const { paths, localConfig, flags, flagMistakes: [mistake], world } =
+    const { paths, localConfig, flags, flagErrors: [validationError], world } =
       this.given;
-    if (mistake !== undefined) throw mistake;
+    if (validationError !== undefined) throw validationError;
     const files = await readConfigPaths(paths, { ...options, localConfig });
     this.#layers = [...files, flags];
     const [lost] = lostGuards(this.layers);
@@ -137,7 +137,7 @@ export class SettingsSources {
     world = this.given.world,
   ): Promise<AgentSettings> {
     const settings = await resolveSettings(merged, world) as AgentSettings;
-    await checkFilesApart(settings, this.given.paths, this.layers);
+    await checkPathConflicts(settings, this.given.paths, this.layers);
     return settings;
   }
 
@@ -184,14 +184,14 @@ export function warningsOf(layers: readonly SettingsLayer[]): string[] {
  * Is called with each error. If it returns instead of throwing, validation
  * continues.
  */
-type ReportMistake = (error: SettingError) => void;
+type OnSettingError = (error: SettingError) => void;
 
 /**
  * Builds an error for a setting.
  *
  * @param item the invalid item, if the setting is a list
  */
-function mistakeIn(
+function settingError(
   setting: SettingName,
   message: string,
   item?: unknown,
@@ -213,21 +213,24 @@ function refuse(error: SettingError): never {
  */
 export function mergeSettings(
   layers: readonly SettingsLayer[],
-  world: ConfigWorld,
-  report: ReportMistake = refuse,
+  world: HostEnvironment,
+  report: OnSettingError = refuse,
 ): MergedSettings {
   const merged = withoutInvalidItems(mergeLayers(layers), report);
   const { interfaceName, role } = merged;
   const hasInterface = (name: string) => addressesOf(name, world) !== undefined;
   if (interfaceName !== "" && !hasInterface(interfaceName)) {
     report(
-      mistakeIn("interfaceName", `Invalid network interface: ${NO_INTERFACE}`),
+      settingError(
+        "interfaceName",
+        `Invalid network interface: ${NO_INTERFACE}`,
+      ),
     );
   }
   const partWarnings: string[] = [];
   for (const { checkRules } of DECLARATIONS) {
     const broken = checkRules?.(merged, { hasInterface });
-    for (const mistake of broken?.mistakes ?? []) report(mistake);
+    for (const validationError of broken?.errors ?? []) report(validationError);
     partWarnings.push(...broken?.warnings ?? []);
   }
   const say = (message: string) => world.say?.(message);
@@ -264,8 +267,8 @@ export function mergeSettings(
  */
 export async function resolveSettings(
   merged: MergedSettings,
-  world: ConfigWorld,
-  report: ReportMistake = refuse,
+  world: HostEnvironment,
+  report: OnSettingError = refuse,
 ): Promise<AgentSettings | undefined> {
   let isValid = true;
   /**
@@ -308,8 +311,8 @@ export async function resolveSettings(
     }
   }
   for (const part of await partsOf(merged, { areReadFirst: true })) {
-    for await (const mistake of mistakesIn(part, merged)) {
-      report(mistake);
+    for await (const validationError of validationErrorsOf(part, merged)) {
+      report(validationError);
       isValid = false;
     }
   }
@@ -360,12 +363,12 @@ export function readLogLevel(text: string): LogLevel {
 
 /** Whether an agent has a way to find its cluster. */
 export function hasUsableSeed(merged: MergedSettings): boolean {
-  const hasFinder = PART_NAMES.some((name) =>
+  const hasDiscovery = PART_NAMES.some((name) =>
     declarationOf(name).findsMembers && isOn(name, merged)
   );
-  return hasFinder ||
+  return hasDiscovery ||
     [...merged.startJoin, ...merged.retryJoin].some((seed) =>
-      schemeOf(seed) !== undefined || addressMistake(seed) === undefined
+      schemeOf(seed) !== undefined || addressProblem(seed) === undefined
     );
 }
 
@@ -394,17 +397,17 @@ async function checkSeed(
   }
   // Scripts pass an empty variable as the seed of a cluster's first agent.
   if (seed === "" || canJoin) return;
-  const mistake = addressMistake(seed);
-  if (mistake === undefined) return;
+  const validationError = addressProblem(seed);
+  if (validationError === undefined) return;
   const text = `Invalid address to join '${
     shownSeed(seed)
-  }': it ${mistake.what}`;
-  throw mistakeIn(setting, `${text}\n    ${mistake.remedy}`, seed);
+  }': it ${validationError.what}`;
+  throw settingError(setting, `${text}\n    ${validationError.remedy}`, seed);
 }
 
 function addressesOf(
   name: string,
-  world: ConfigWorld,
+  world: HostEnvironment,
 ): readonly string[] | undefined {
   return (world.interfaceAddresses ?? interfaceAddresses)(name);
 }
@@ -412,7 +415,7 @@ function addressesOf(
 function bindOnInterface(
   name: string,
   bind: HostPort,
-  world: ConfigWorld,
+  world: HostEnvironment,
 ): HostPort {
   // The merge has reported an interface that does not exist.
   const addresses = name === "" ? undefined : addressesOf(name, world);
@@ -427,7 +430,7 @@ function bindOnInterface(
 async function readAddress(
   setting: "bind" | "advertise",
   text: string,
-  world: ConfigWorld,
+  world: HostEnvironment,
 ): Promise<HostPort> {
   return await asSettingError(
     `Invalid ${setting} address`,
@@ -452,7 +455,7 @@ async function readAddress(
   });
 }
 
-function isInterface(name: string, world: ConfigWorld): boolean {
+function isInterface(name: string, world: HostEnvironment): boolean {
   try {
     return addressesOf(name, world) !== undefined;
   } catch {
@@ -484,7 +487,7 @@ async function asSettingError<T>(
 
 function checkOnConflict(text: string): void {
   if (["stop", "rename", "wait"].includes(text)) return;
-  throw mistakeIn(
+  throw settingError(
     "onConflict",
     `on_conflict must be stop, rename or wait, not ${text}`,
   );
@@ -492,5 +495,5 @@ function checkOnConflict(text: string): void {
 
 function readProfile(text: string): ProfileName {
   if (Object.hasOwn(PROFILES, text)) return text as ProfileName;
-  throw mistakeIn("profile", `Unknown profile: ${text}`);
+  throw settingError("profile", `Unknown profile: ${text}`);
 }

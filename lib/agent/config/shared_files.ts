@@ -8,7 +8,7 @@
  * the agent only reads (`WrittenFile.mayProvide`).
  */
 
-import { fileNameOf, folderOf } from "../../net/disk/paths.ts";
+import { directoryOf, fileNameOf } from "../../net/disk/paths.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { PATH } from "../../kit/setting.ts";
@@ -40,7 +40,7 @@ const CONFIGURATION = "the configuration";
  * @param layers the layers from which `settings` were merged
  * @throws {ConfigError} for the first conflict
  */
-export async function checkFilesApart(
+export async function checkPathConflicts(
   settings: AgentSettings,
   configPaths: readonly string[],
   layers: readonly SettingsLayer[],
@@ -106,10 +106,10 @@ function originsOfItems(
 async function usedPathOf(typed: string, owner: string): Promise<UsedPath> {
   // The name of a missing directory keeps a separator at its end.
   const real = await pathWithoutLinks(typed);
-  const path = fileNameOf(real) === "" ? folderOf(real) : real;
+  const path = fileNameOf(real) === "" ? directoryOf(real) : real;
   const jsonIn = await Promise.all(
     [typed, path].filter((each) => each.endsWith(".json"))
-      .map((each) => pathWithoutLinks(folderOf(each))),
+      .map((each) => pathWithoutLinks(directoryOf(each))),
   );
   return { path, jsonIn, owner };
 }

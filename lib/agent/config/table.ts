@@ -3,14 +3,18 @@
  *
  * Types, defaults, file keys, flags, help, `serf agent -check`, error hints and
  * the table in `docs/reference/configuration.md` are all derived from it. To add a
- * setting, add a definition to `rows.ts` or to a part (`lib/parts`), and the code that
+ * setting, add a definition to `definitions.ts` or to a part (`lib/parts`), and the code that
  * uses it.
  */
 
 import type { Guard, ValuesOf } from "../../kit/setting.ts";
-import { PART_OUTER_KEYS, type PART_ROWS, PARTS } from "../../parts/list.ts";
+import {
+  PART_OUTER_KEYS,
+  type PART_SETTINGS,
+  PARTS,
+} from "../../parts/list.ts";
 import type { KindValues, Part } from "../../parts/part.ts";
-import { AGENT_ROWS, type Row } from "./rows.ts";
+import { AGENT_SETTINGS, type AgentSettingDefinition } from "./rows.ts";
 
 export type SettingKind = keyof KindValues;
 
@@ -40,12 +44,12 @@ export const OUTER_KEYS: Readonly<Record<string, string>> = {
   views: '{"hold": "10m"}',
 };
 
-type Rows = typeof AGENT_ROWS & typeof PART_ROWS;
+type Definitions = typeof AGENT_SETTINGS & typeof PART_SETTINGS;
 
-export type SettingName = keyof Rows;
+export type SettingName = keyof Definitions;
 
 /** A value for every setting, as files and flags give it. */
-export type MergedSettings = ValuesOf<Rows, KindValues>;
+export type MergedSettings = ValuesOf<Definitions, KindValues>;
 
 /**
  * The settings from one source. An absent setting keeps the value of earlier
@@ -79,7 +83,7 @@ export interface UnreadSettings {
   readonly warning: string;
 }
 
-export type Setting = Row & {
+export type Setting = AgentSettingDefinition & {
   readonly name: SettingName;
   readonly takes: string;
   /** Name of the flag, without the dash. */
@@ -92,30 +96,33 @@ export type Setting = Row & {
 const PARTS_LISTED_AFTER: SettingName = "logJson";
 
 /** Lists these definitions, each followed by those of the parts whose `listedAfter` names it. */
-function withRowsOfParts(rows: Readonly<Record<string, Row>>): [string, Row][] {
+function withPartSettings(
+  definitions: Readonly<Record<string, AgentSettingDefinition>>,
+): [string, AgentSettingDefinition][] {
   const parts = Object.values<Part>(PARTS);
-  const listed: [string, Row][] = [];
-  for (const [name, row] of Object.entries(rows)) {
-    listed.push([name, row]);
+  const listed: [string, AgentSettingDefinition][] = [];
+  for (const [name, definition] of Object.entries(definitions)) {
+    listed.push([name, definition]);
     for (const { listedAfter = PARTS_LISTED_AFTER, settings = {} } of parts) {
-      if (listedAfter === name) listed.push(...withRowsOfParts(settings));
+      if (listedAfter === name) listed.push(...withPartSettings(settings));
     }
   }
   return listed;
 }
 
-export const SETTINGS: readonly Setting[] = withRowsOfParts(AGENT_ROWS).map(
-  ([name, row]) => {
-    const flagName = row.flag?.replace(/[= ].*/, "");
-    return {
-      ...row,
-      name: name as SettingName,
-      takes: row.takes ?? KINDS[row.kind][1],
-      ...(flagName !== undefined && { flagName }),
-      label: row.key ?? `-${flagName}`,
-    };
-  },
-);
+export const SETTINGS: readonly Setting[] = withPartSettings(AGENT_SETTINGS)
+  .map(
+    ([name, definition]) => {
+      const flagName = definition.flag?.replace(/[= ].*/, "");
+      return {
+        ...definition,
+        name: name as SettingName,
+        takes: definition.takes ?? KINDS[definition.kind][1],
+        ...(flagName !== undefined && { flagName }),
+        label: definition.key ?? `-${flagName}`,
+      };
+    },
+  );
 
 /** The defaults. An empty node name stands for the name of the host. */
 export const DEFAULT_SETTINGS = Object.fromEntries(

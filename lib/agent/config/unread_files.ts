@@ -13,7 +13,7 @@
 
 import { isMap, readFirstJson } from "../../kit/json_reader.ts";
 import { pathIn } from "../../net/disk/paths.ts";
-import { readSaved } from "../../net/disk/read_saved.ts";
+import { readUserFile } from "../../net/disk/read_saved.ts";
 import {
   isKnown,
   settingsIn,
@@ -65,7 +65,7 @@ const OTHER_FORMAT = /\.(ya?ml|toml|hcl|ini|conf|cfg)$/i;
  */
 export async function unreadFiles(
   directory: string,
-  { read, others }: FolderNames,
+  { read, others }: DirectoryListing,
 ): Promise<UnreadSettings[]> {
   const found: UnreadSettings[] = [];
   const candidates = others.filter((name) =>
@@ -73,7 +73,7 @@ export async function unreadFiles(
     (MEANT_AS_JSON.test(name) || !DISABLED.test(name))
   );
   for (const name of candidates.sort().slice(0, FILES_MAX)) {
-    const text = await readSaved(pathIn(directory, name)).catch(() => "");
+    const text = await readUserFile(pathIn(directory, name)).catch(() => "");
     const json = settingsInJson(text);
     const written = json ??
       settingsInLines(OTHER_FORMAT.test(name) ? text : "");
@@ -112,7 +112,7 @@ export async function unreadFiles(
 }
 
 /** The names of the files in a directory. */
-export interface FolderNames {
+export interface DirectoryListing {
   readonly read: readonly string[];
   readonly others: readonly string[];
 }
@@ -124,8 +124,8 @@ export interface FolderNames {
 function settingsInJson(text: string): WrittenSettings | undefined {
   try {
     const { value } = readFirstJson(text);
-    const isOurs = isMap(value) && [...value.keys()].every(isKnown);
-    return isOurs ? settingsIn(text) : new Map();
+    const hasOnlyKnownKeys = isMap(value) && [...value.keys()].every(isKnown);
+    return hasOnlyKnownKeys ? settingsIn(text) : new Map();
   } catch {
     // The text may be JSON with comments.
     return JSON_START.test(text) ? settingsIn(text) : undefined;

@@ -16,9 +16,9 @@
 
 import { isMap, type JsonRead, readJson } from "../../kit/json_reader.ts";
 import { quoteText } from "../../kit/quote.ts";
-import { TextMistake } from "../../kit/saved_text.ts";
+import { TextSyntaxError } from "../../kit/saved_text.ts";
 import { cutText } from "../../kit/short_text.ts";
-import { addressMistake, addressWarning } from "../../net/seed_address.ts";
+import { addressProblem, addressWarning } from "../../net/seed_address.ts";
 
 /** The maximum number of addresses that are taken from one response. Further ones are ignored. */
 export const ADDRESSES_MAX = 1_000;
@@ -51,9 +51,9 @@ export function checkAddresses(
   warn?: Warn,
 ): string[] {
   for (const address of addresses) {
-    const mistake = addressMistake(address);
-    if (mistake !== undefined) {
-      throw new SyntaxError(`${quoted(address)} ${mistake.what}`);
+    const syntaxError = addressProblem(address);
+    if (syntaxError !== undefined) {
+      throw new SyntaxError(`${quoted(address)} ${syntaxError.what}`);
     }
   }
   return limitAddresses(addresses, warn);
@@ -78,21 +78,21 @@ function limitAddresses(
 /**
  * Reads one address from each line.
  *
- * @throws {TextMistake} for the first line that is neither an address nor a comment
+ * @throws {TextSyntaxError} for the first line that is neither an address nor a comment
  */
 function readLines(text: string): string[] {
   const addresses: string[] = [];
   for (const [i, line] of text.split("\n").entries()) {
     const address = line.replace(/(^|\s)#.*/, "").trim();
     if (address === "") continue;
-    const { what, remedy } = addressMistake(address) ??
+    const { what, remedy } = addressProblem(address) ??
       // A seed may begin with a member's name, which may have spaces, but only in the settings.
       (/\s/.test(address)
         ? { what: "is no address", remedy: "write one address in each line" }
         : {});
     if (what !== undefined) {
       const column = line.indexOf(address) + 1;
-      throw new TextMistake(
+      throw new TextSyntaxError(
         `${quoted(address)} ${what}`,
         i + 1,
         column,
@@ -118,7 +118,7 @@ function addressOfMember(member: JsonRead): string {
 /**
  * Reads the addresses in any of the three JSON forms.
  *
- * @throws {TextMistake} if the text is not JSON
+ * @throws {TextSyntaxError} if the text is not JSON
  * @throws {SyntaxError} if it has another shape
  */
 function targetsIn(text: string): string[] {

@@ -3,10 +3,14 @@
  * makes one attempt; `net/seed_book.ts` handles retries and caches the last result.
  */
 
-import { TextMistake } from "../../kit/saved_text.ts";
-import { type AskOptions, parseProvider, type ProviderSpec } from "./spec.ts";
+import { TextSyntaxError } from "../../kit/saved_text.ts";
+import {
+  parseProvider,
+  type ProviderOptions,
+  type ProviderSpec,
+} from "./spec.ts";
 
-const ANSWER_MS_MAX = 10_000;
+const PROVIDER_TIMEOUT_MS = 10_000;
 
 /**
  * Queries a provider, and waits at most 10 s.
@@ -15,45 +19,48 @@ const ANSWER_MS_MAX = 10_000;
  * @returns at least one address, in the form in which users write them
  * @throws {Error} with the reason
  */
-export async function askSeed(
+export async function resolveProviderSeed(
   seed: string,
-  options: AskOptions,
+  options: ProviderOptions,
 ): Promise<readonly string[]> {
   const spec = parseProvider(seed);
-  const late = AbortSignal.timeout(ANSWER_MS_MAX);
+  const late = AbortSignal.timeout(PROVIDER_TIMEOUT_MS);
   const signal = AbortSignal.any([options.signal, late]);
   try {
-    return await orAborted(ask(spec, { ...options, signal }), signal);
+    return await orAborted(queryProvider(spec, { ...options, signal }), signal);
   } catch (error) {
-    if (error instanceof TextMistake) {
+    if (error instanceof TextSyntaxError) {
       const text = `${error.message} (${error.position})`;
       throw new SyntaxError(text, { cause: error });
     }
     if (!late.aborted) throw error;
-    throw new Error(`no answer within ${ANSWER_MS_MAX / 1_000}s`, {
+    throw new Error(`no answer within ${PROVIDER_TIMEOUT_MS / 1_000}s`, {
       cause: error,
     });
   }
 }
 
 /** Loads the code of a provider only when it is used. */
-async function ask(
+async function queryProvider(
   spec: ProviderSpec,
-  options: AskOptions,
+  options: ProviderOptions,
 ): Promise<readonly string[]> {
   switch (spec.kind) {
     case "srv":
-      return (await import("./dns.ts")).askSrv(spec, options);
+      return (await import("./dns.ts")).seedsFromSrv(spec, options);
     case "dns":
-      return (await import("./dns.ts")).askHosts(spec, options);
+      return (await import("./dns.ts")).seedsFromDns(spec, options);
     case "file":
-      return (await import("./lists.ts")).askFile(spec, options);
+      return (await import("./lists.ts")).seedsFromFile(spec, options);
     case "exec":
-      return (await import("./lists.ts")).askCommand(spec, options);
+      return (await import("./lists.ts")).seedsFromCommand(spec, options);
     case "http":
-      return (await import("./lists.ts")).askWeb(spec, options);
+      return (await import("./lists.ts")).seedsFromHttp(spec, options);
     case "k8s":
-      return (await import("./kubernetes.ts")).askKubernetes(spec, options);
+      return (await import("./kubernetes.ts")).seedsFromKubernetes(
+        spec,
+        options,
+      );
   }
 }
 

@@ -9,7 +9,7 @@
 import { formatEndpoint, type HostPort, parseIp } from "../../kit/address.ts";
 import { lookupHost } from "../../net/resolve.ts";
 import { ADDRESSES_MAX } from "./address_list.ts";
-import type { AskOptions, ProviderSpec } from "./spec.ts";
+import type { ProviderOptions, ProviderSpec } from "./spec.ts";
 
 /**
  * The maximum number of SRV targets that are resolved. Each takes two queries, and a large cluster
@@ -23,9 +23,9 @@ type Spec<Kind extends ProviderSpec["kind"]> = Extract<
 >;
 
 /** Resolves `srv:NAME` into the addresses of its targets, each with the port of its record. */
-export async function askSrv(
+export async function seedsFromSrv(
   { name, server }: Spec<"srv">,
-  { signal }: AskOptions,
+  { signal }: ProviderOptions,
 ): Promise<string[]> {
   const records = await Deno.resolveDns(
     name,
@@ -46,9 +46,9 @@ export async function askSrv(
 }
 
 /** Resolves `dns:NAME` into all its IPv4 and IPv6 addresses. */
-export async function askHosts(
+export async function seedsFromDns(
   { name, port, server }: Spec<"dns">,
-  { signal, defaultPort }: AskOptions,
+  { signal, defaultPort }: ProviderOptions,
 ): Promise<string[]> {
   const ips = await addressesOf(name, server, signal);
   return ips.slice(0, ADDRESSES_MAX)

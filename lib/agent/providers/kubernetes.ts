@@ -20,7 +20,7 @@ import { oneLine } from "../../kit/visible.ts";
 import { readPem } from "../../net/pem.ts";
 import { ADDRESSES_MAX, checkAddresses } from "./address_list.ts";
 import { fetchText } from "./lists.ts";
-import type { AskOptions, ProviderSpec } from "./spec.ts";
+import type { ProviderOptions, ProviderSpec } from "./spec.ts";
 
 const PORT_NAME = "serf";
 /** The number of EndpointSlices in one page. A slice has up to 100 endpoints by default. */
@@ -33,7 +33,8 @@ const PAGES_MAX = ADDRESSES_MAX / SLICES_PER_PAGE;
 const REASON_LENGTH_MAX = 500;
 
 /** The directory with the pod's `token`, `ca.crt` and `namespace`. Only tests use another one. */
-const POD_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
+const SERVICE_ACCOUNT_DIRECTORY =
+  "/var/run/secrets/kubernetes.io/serviceaccount";
 /** The environment variables that give every pod the address of the API server. */
 export const POD_VARIABLES = [
   "KUBERNETES_SERVICE_HOST",
@@ -73,16 +74,16 @@ interface SliceList {
   readonly metadata?: { readonly continue?: string };
 }
 
-export async function askKubernetes(
+export async function seedsFromKubernetes(
   { namespace, selector }: Extract<ProviderSpec, { kind: "k8s" }>,
-  { signal, defaultPort, warn }: AskOptions,
-  folder = POD_FOLDER,
+  { signal, defaultPort, warn }: ProviderOptions,
+  directory = SERVICE_ACCOUNT_DIRECTORY,
 ): Promise<string[]> {
   // The files are read each time, because Kubernetes rotates the token every hour.
   const [token, caCert, ownNamespace] = await Promise.all([
-    Deno.readTextFile(`${folder}/token`),
-    readPem(`${folder}/ca.crt`, "certificate"),
-    Deno.readTextFile(`${folder}/namespace`),
+    Deno.readTextFile(`${directory}/token`),
+    readPem(`${directory}/ca.crt`, "certificate"),
+    Deno.readTextFile(`${directory}/namespace`),
   ]);
   const path = "/apis/discovery.k8s.io/v1/namespaces/" +
     `${(namespace ?? ownNamespace).trim()}/endpointslices`;

@@ -1,24 +1,24 @@
 /** Seeds from a list of addresses: a file, the output of a command, or an HTTP response. */
 
 import { concatBytes } from "../../kit/bytes.ts";
-import { savedText } from "../../kit/saved_text.ts";
-import { readSaved } from "../../net/disk/read_saved.ts";
+import { decodeTextFile } from "../../kit/saved_text.ts";
+import { readUserFile } from "../../net/disk/read_saved.ts";
 import { failureText, Program, shellLine } from "../../net/program.ts";
 import type { HttpOptions } from "../../net/http_options.ts";
 import { httpGet } from "../../net/http_request.ts";
 import { parseAddressList } from "./address_list.ts";
-import type { AskOptions } from "./spec.ts";
+import type { ProviderOptions } from "./spec.ts";
 
 /** The maximum size of a provider's response, bytes. */
-export const ANSWER_BYTES_MAX = 8_388_608;
+export const RESPONSE_BYTES_MAX = 8_388_608;
 
 /** Resolves `file:PATH`. The path may be a named pipe. */
-export async function askFile(
+export async function seedsFromFile(
   { path }: { readonly path: string },
-  { warn }: Pick<AskOptions, "warn">,
+  { warn }: Pick<ProviderOptions, "warn">,
 ): Promise<string[]> {
-  const options = { bytesMax: ANSWER_BYTES_MAX, mayBePipe: true };
-  return parseAddressList(await readSaved(path, options), warn);
+  const options = { bytesMax: RESPONSE_BYTES_MAX, mayBePipe: true };
+  return parseAddressList(await readUserFile(path, options), warn);
 }
 
 /**
@@ -26,9 +26,9 @@ export async function askFile(
  *
  * It has its own process group, which is killed on timeout.
  */
-export async function askCommand(
+export async function seedsFromCommand(
   { command }: { readonly command: string },
-  { signal, warn }: AskOptions,
+  { signal, warn }: ProviderOptions,
 ): Promise<string[]> {
   signal.throwIfAborted();
   const program = new Program(shellLine(command), {
@@ -62,9 +62,9 @@ export async function askCommand(
 }
 
 /** Resolves an `http:` or `https:` seed. */
-export async function askWeb(
+export async function seedsFromHttp(
   { url }: { readonly url: string },
-  { signal, warn }: AskOptions,
+  { signal, warn }: ProviderOptions,
 ): Promise<string[]> {
   return parseAddressList(await fetchText(url, { signal }), warn);
 }
@@ -81,18 +81,18 @@ export async function fetchText(
   options: Omit<HttpOptions, "bytesMax">,
   reasonIn?: (body: string) => string,
 ): Promise<string> {
-  const bytesMax = ANSWER_BYTES_MAX;
+  const bytesMax = RESPONSE_BYTES_MAX;
   const { status, body, end } = await httpGet(url, {
     ...options,
     bytesMax,
   });
   if (status === 200) {
-    if (end === "whole") return savedText(body);
+    if (end === "whole") return decodeTextFile(body);
     throw new RangeError(`it is longer than ${bytesMax} bytes`);
   }
   let reason = "";
   try {
-    reason = reasonIn?.(savedText(body)) ?? "";
+    reason = reasonIn?.(decodeTextFile(body)) ?? "";
   } catch {
     // The body has no usable reason, so report only the status.
   }
@@ -102,8 +102,8 @@ export async function fetchText(
 /**
  * Reads a stream that may never end.
  *
- * @throws {RangeError} if it is longer than `ANSWER_BYTES_MAX`
- * @throws {TextMistake} if it is not text
+ * @throws {RangeError} if it is longer than `RESPONSE_BYTES_MAX`
+ * @throws {TextSyntaxError} if it is not text
  */
 async function limitedText(
   stream: ReadableStream<Uint8Array> | null,
@@ -114,9 +114,9 @@ async function limitedText(
     parts.push(part);
     length += part.length;
     // Leaving the loop also cancels the stream.
-    if (length > ANSWER_BYTES_MAX) {
-      throw new RangeError(`it is longer than ${ANSWER_BYTES_MAX} bytes`);
+    if (length > RESPONSE_BYTES_MAX) {
+      throw new RangeError(`it is longer than ${RESPONSE_BYTES_MAX} bytes`);
     }
   }
-  return savedText(concatBytes(parts));
+  return decodeTextFile(concatBytes(parts));
 }

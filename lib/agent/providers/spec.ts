@@ -40,7 +40,7 @@ export type ProviderSpec =
     readonly selector: string;
   };
 
-export interface AskOptions {
+export interface ProviderOptions {
   /** The gossip port for addresses that the provider gives without one. */
   readonly defaultPort: number;
   /** Aborted when the result is no longer needed. */

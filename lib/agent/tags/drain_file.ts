@@ -26,7 +26,7 @@ import {
 } from "../../kit/schema.ts";
 import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
 import { lockPathOfFile } from "../../net/disk/file_lock.ts";
-import { folderOf } from "../../net/disk/paths.ts";
+import { directoryOf } from "../../net/disk/paths.ts";
 import {
   FORMAT_FIELDS,
   NewerFileError,
@@ -102,11 +102,11 @@ export class DrainFile {
    * @param node the name of this member
    */
   static async open(
-    neighbour: string,
+    basePath: string,
     node: string,
     log: Pick<AgentLog, "log">,
   ): Promise<DrainFile> {
-    const target = await targetOf(neighbour).catch(() => neighbour);
+    const target = await targetOf(basePath).catch(() => basePath);
     const file = new DrainFile(target + SUFFIX, node, log);
     await file.#read();
     const lock = await lockPathOfFile(target);
@@ -257,10 +257,10 @@ export class DrainFile {
  * @param basePath as for `DrainFile.open`
  */
 export async function findStoredDrain(
-  neighbour: string,
+  basePath: string,
   node: string,
 ): Promise<string | undefined> {
-  const path = await targetOf(neighbour).catch(() => neighbour) + SUFFIX;
+  const path = await targetOf(basePath).catch(() => basePath) + SUFFIX;
   const found = await Deno.stat(path).catch(() => undefined);
   if (found === undefined || found.size === 0) return undefined;
   const drain = decodeJson(
@@ -315,7 +315,7 @@ async function writeOrRemove(path: string, contents: string): Promise<void> {
  */
 async function isMountedAlone(path: string, sibling: string): Promise<boolean> {
   const [device, ...others] = await Promise.all(
-    [path, folderOf(path), sibling].map(deviceOf),
+    [path, directoryOf(path), sibling].map(deviceOf),
   );
   return device !== undefined && !others.includes(device);
 }

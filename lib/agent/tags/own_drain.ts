@@ -75,10 +75,10 @@ export class OwnDrain {
   ): Promise<OwnDrain> {
     // HashiCorp's settings name no directory for state, so the file is stored next to the snapshot
     // or the tags file.
-    const neighbour = snapshotPath || tagsFile;
-    if (neighbour === "") return new OwnDrain();
+    const basePath = snapshotPath || tagsFile;
+    if (basePath === "") return new OwnDrain();
     const { DrainFile } = await import("./drain_file.ts");
-    const file = await DrainFile.open(neighbour, nodeName, log);
+    const file = await DrainFile.open(basePath, nodeName, log);
     if (file.foreign !== undefined) {
       log.log(
         "WARN",
@@ -212,7 +212,7 @@ export class OwnDrain {
  * @param others the user's and the fixed tags
  * @throws {AgentStartError} if only the drain exceeds the limit
  */
-export async function checkRoomForDrain(
+export async function checkDrainTagFits(
   { snapshotPath, tagsFile, protocolVersion, nodeName }: Pick<
     AgentSettings,
     "nodeName" | "snapshotPath" | "tagsFile" | "protocolVersion"
@@ -222,10 +222,10 @@ export async function checkRoomForDrain(
   const excessOf = (tags: Tags) =>
     encodeTags(tags, protocolVersion).length - META_BYTES_MAX;
   const excess = excessOf(new Map([...others, ...drainTags("")]));
-  const neighbour = snapshotPath || tagsFile;
-  if (excess <= 0 || excessOf(others) > 0 || neighbour === "") return;
+  const basePath = snapshotPath || tagsFile;
+  if (excess <= 0 || excessOf(others) > 0 || basePath === "") return;
   const { findStoredDrain } = await import("./drain_file.ts");
-  const path = await findStoredDrain(neighbour, nodeName);
+  const path = await findStoredDrain(basePath, nodeName);
   if (path === undefined) return;
   throw new AgentStartError(startText(
     `This member is drained, as ${path} says, and the tag ${DRAIN_TAG}=yes ` +

@@ -38,8 +38,8 @@ import { isSameTags } from "../../serf/member/member.ts";
 import type { AgentSettings } from "../config/agent_settings.ts";
 import type { TagChoice } from "../../parts/part.ts";
 import type { AgentLog } from "../../log/log.ts";
-import { setupText, starting } from "../../net/start_error.ts";
-import type { TagChanges } from "../../control/requests.ts";
+import { runStartupStep, setupText } from "../../net/start_error.ts";
+import type { RpcTagChanges } from "../../control/requests.ts";
 import { DRAIN_TAG, isDraining } from "../../views/member.ts";
 import type { DrainStep } from "./rollout_drain.ts";
 import { OwnDrain } from "./own_drain.ts";
@@ -60,7 +60,7 @@ export async function openTags(
   log: Pick<AgentLog, "log">,
 ): Promise<ReadonlyMap<string, string>> {
   if (tagsFile === "") return tags;
-  const restored = await starting("tagsFile", setupText(""), () => {
+  const restored = await runStartupStep("tagsFile", setupText(""), () => {
     refuseOtherTags(tags);
     return readTagsFile(
       tagsFile,
@@ -128,7 +128,7 @@ export class OwnTags {
    * @throws {Error} with the text for the user. Nothing has changed then,
    * unless the tags were announced and no peer confirmed them in time.
    */
-  async change({ set, delete: deleted }: TagChanges): Promise<void> {
+  async change({ set, delete: deleted }: RpcTagChanges): Promise<void> {
     const changes = [
       ...deleted.map((name) => [name, undefined] as const),
       ...set,

@@ -11,16 +11,16 @@ import { utf8Bytes } from "../../kit/bytes.ts";
 import {
   isMap,
   type JsonDocument,
-  mistakeAt,
+  jsonErrorAt,
   readJson,
   wrongTypeText,
 } from "../../kit/json_reader.ts";
 import { renderJson } from "../../kit/json_writer.ts";
 import { quoteText } from "../../kit/quote.ts";
-import { TextMistake } from "../../kit/saved_text.ts";
+import { TextSyntaxError } from "../../kit/saved_text.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
 import { inheritOwner, modeOf } from "../../net/disk/path_info.ts";
-import { readSaved } from "../../net/disk/read_saved.ts";
+import { readUserFile } from "../../net/disk/read_saved.ts";
 import { SettingError } from "../../net/start_error.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 
@@ -58,7 +58,7 @@ export async function readTagsFile(
   warn: (text: string) => void = () => {},
 ): Promise<Map<string, string> | undefined> {
   try {
-    const text = await readSaved(path, { bytesMax: FILE_BYTES_MAX });
+    const text = await readUserFile(path, { bytesMax: FILE_BYTES_MAX });
     const document = readJson(text);
     const tags = tagsIn(document);
     for (const { key, ignored, last } of document.repeats) {
@@ -69,7 +69,7 @@ export async function readTagsFile(
     }
     return tags;
   } catch (cause) {
-    if (cause instanceof TextMistake) {
+    if (cause instanceof TextSyntaxError) {
       throw new Error(`Failed to decode tags file: ${cause.textIn(path)}`, {
         cause,
       });
@@ -105,7 +105,7 @@ export async function writeTagsFile(
 /**
  * Decodes the text of a tags file.
  *
- * @throws {TextMistake} with Go's error message
+ * @throws {TextSyntaxError} with Go's error message
  */
 export function decodeTagsFile(text: string): Map<string, string> {
   return tagsIn(readJson(text));
@@ -119,11 +119,11 @@ function tagsIn(document: JsonDocument): Map<string, string> {
   if (root === null) return tags;
   if (!isMap(root)) {
     const reason = wrongTypeText(root, "map[string]string");
-    throw mistakeAt(document, [], reason, FORM);
+    throw jsonErrorAt(document, [], reason, FORM);
   }
   for (const [name, value] of root) {
     if (typeof value !== "string" && value !== null) {
-      throw mistakeAt(document, [name], wrongTypeText(value, "string"), FORM);
+      throw jsonErrorAt(document, [name], wrongTypeText(value, "string"), FORM);
     }
     tags.set(name, value ?? "");
   }

@@ -3,30 +3,30 @@
  * requests. The agent's side is in `lib/agent/answers.ts`.
  */
 
-import type { AccessControl, Rights } from "../../access/rights.ts";
+import type { AccessControl, Permissions } from "../../access/rights.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import type { KnownTokens } from "../auth.ts";
 import { type AnswerOf, type ArgsOf, encode } from "../request.ts";
 import type {
-  Commands,
   IncomingRequest,
   Requests,
+  RpcCommands,
   SessionRequests,
 } from "../commands.ts";
-import { emptyAnswer } from "../server_session.ts";
-import type { Answer } from "../session_output.ts";
+import { emptyResponse } from "../server_session.ts";
+import type { RpcResponse } from "../session_output.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import type { QueryListener } from "../../net/driver.ts";
 import { KeyError } from "../../net/key_error.ts";
-import type { TokenTurns } from "./token_turns.ts";
+import type { AuthRateLimiter } from "./token_turns.ts";
 
 /** Starts a query, and returns a function that cancels it. */
 export type QueryStart = (listener: QueryListener) => () => void;
 
 /** The client that sent a request: its permissions, and access to its connection. */
-export interface Asker {
-  readonly rights: Rights;
+export interface RequestContext {
+  readonly rights: Permissions;
   /**
    * Finds a query that this client received under this number, and can still
    * answer.
@@ -37,42 +37,42 @@ export interface Asker {
 }
 
 /** A response that is already encoded, in one or more parts. */
-export class EncodedAnswer {
+export class EncodedResponse {
   constructor(readonly body: readonly Uint8Array[]) {}
 }
 
 type Result<Name, Request> =
   | AnswerOf<Request>
   // Only these responses can be long enough to need encoding in chunks.
-  | (Name extends "readEvents" | "members" | "membersFiltered" ? EncodedAnswer
+  | (Name extends "readEvents" | "members" | "membersFiltered" ? EncodedResponse
     : never);
 
 /**
  * A handler for each of these requests. If a handler throws, the client gets
  * the error's message.
  */
-export type AnswersTo<Requests> = {
+export type RpcHandlersFor<Requests> = {
   readonly [Name in keyof Requests]: (
     args: ArgsOf<Requests[Name]>,
-    asker: Asker,
+    context: RequestContext,
   ) => Result<Name, Requests[Name]> | Promise<Result<Name, Requests[Name]>>;
 };
 
 /** The handlers that every agent has. */
-export type Answers = AnswersTo<Omit<Requests, SessionRequests>>;
+export type RpcHandlers = RpcHandlersFor<Omit<Requests, SessionRequests>>;
 
 /** The agent's tokens and audit log, which all ports share. */
 export interface RpcAccess
   extends KnownTokens, Pick<AccessControl, "audit" | "refuse" | "subscribe"> {
-  readonly turns: TokenTurns;
+  readonly turns: AuthRateLimiter;
 }
 
 /** What the RPC port needs from an agent. */
 export interface RpcTarget {
   /** All requests that the agent answers. */
-  readonly commands: Commands;
+  readonly commands: RpcCommands;
   /** The handlers, under the names in `commands`. */
-  readonly answers: Answers;
+  readonly answers: RpcHandlers;
   readonly access: RpcAccess;
   readonly metrics: Metrics;
   /**
@@ -101,7 +101,7 @@ export interface RpcTarget {
 }
 
 /** A client error that ends the connection without a response. */
-export class UnanswerableError extends Error {}
+export class FatalRequestError extends Error {}
 
 /**
  * Carries out a request. An error in the handler or in encoding its result
@@ -109,33 +109,35 @@ export class UnanswerableError extends Error {}
  *
  * @returns the response without a promise if the handler is synchronous, so
  *   that the responses to pipelined requests can be sent together
- * @throws {UnanswerableError} if the handler throws one
+ * @throws {FatalRequestError} if the handler throws one
  */
-export function answerTo(
+export function dispatchRequest(
   { name, request, args }: IncomingRequest,
-  answers: Answers,
-  asker: Asker,
-): Answer | Promise<Answer> {
+  answers: RpcHandlers,
+  context: RequestContext,
+): RpcResponse | Promise<RpcResponse> {
   const { answer, form } = request;
-  const succeed = (value: unknown): Answer => {
-    if (value instanceof EncodedAnswer) return { error: "", body: value.body };
+  const succeed = (value: unknown): RpcResponse => {
+    if (value instanceof EncodedResponse) {
+      return { error: "", body: value.body };
+    }
     return answer ? { error: "", body: encode(answer, value) } : { error: "" };
   };
-  const fail = (cause: Error): Answer => {
-    if (cause instanceof UnanswerableError) throw cause;
+  const fail = (cause: Error): RpcResponse => {
+    if (cause instanceof FatalRequestError) throw cause;
     // An empty error text would mean success.
     const error = cause.message || String(cause);
     if (form !== "always") return { error };
     return cause instanceof KeyError && answer
       ? { error, body: encode(answer, cause.report) }
-      : { error, ...emptyAnswer(request) };
+      : { error, ...emptyResponse(request) };
   };
   try {
-    const run = answers[name as keyof Answers] as (
+    const run = answers[name as keyof RpcHandlers] as (
       args: unknown,
-      asker: Asker,
+      context: RequestContext,
     ) => unknown;
-    const value = run(args, asker);
+    const value = run(args, context);
     return value instanceof Promise
       ? value.then(succeed).catch(fail)
       : succeed(value);

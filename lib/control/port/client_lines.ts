@@ -14,7 +14,7 @@ import { monotonicMs } from "../../net/clock.ts";
 
 const SUMMARY_INTERVAL_MS = 10_000;
 
-export class ClientLines {
+export class ClientLogLimiter {
   readonly #log: { log(level: LogLevel, text: string): void };
   readonly #unlogged: Counter;
   readonly #accepted;
@@ -29,13 +29,13 @@ export class ClientLines {
   constructor(
     log: { log(level: LogLevel, text: string): void },
     unlogged: Counter,
-    limits: Pick<RpcLimits, "acceptedLines" | "complaintLines">,
+    limits: Pick<RpcLimits, "acceptedLines" | "errorLines">,
   ) {
     this.#log = log;
     this.#unlogged = unlogged;
     this.#accepted = { budget: new Budget(limits.acceptedLines), leftOut: 0 };
     this.#complaints = {
-      budget: new Budget(limits.complaintLines),
+      budget: new Budget(limits.errorLines),
       leftOut: 0,
     };
   }
@@ -48,7 +48,7 @@ export class ClientLines {
     );
   }
 
-  complain(level: LogLevel, text: string): void {
+  logProblem(level: LogLevel, text: string): void {
     this.#logWithinBudget(this.#complaints, level, text);
   }
 

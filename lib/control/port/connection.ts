@@ -28,17 +28,17 @@ import type { SessionOutput, SessionWrite } from "../session_output.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
-import type { Fit } from "../../net/connection_budget.ts";
+import type { ScaleLimit } from "../../net/connection_budget.ts";
 import { isSystemError, systemErrorText } from "../../net/system_error.ts";
 import {
-  answerTo,
+  dispatchRequest,
+  FatalRequestError,
   type QueryStart,
   type RpcAccess,
   type RpcTarget,
-  UnanswerableError,
 } from "./answers.ts";
-import type { ClientLines } from "./client_lines.ts";
-import type { TokenTurns } from "./token_turns.ts";
+import type { ClientLogLimiter } from "./client_lines.ts";
+import type { AuthRateLimiter } from "./token_turns.ts";
 import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { peerOf, type RpcConn } from "../../net/listener.ts";
 import type { RpcMetrics } from "../../net/metrics.ts";
@@ -81,17 +81,17 @@ export interface ClientPort {
   readonly target: RpcTarget;
   readonly limits: RpcLimits;
   readonly counts: RpcMetrics;
-  readonly lines: ClientLines;
-  readonly slots: ClientSlots<Connection>;
+  readonly lines: ClientLogLimiter;
+  readonly slots: ClientSlots<RpcConnection>;
   /** Refused clients that are still being sent the reason. */
-  readonly refused: Set<Connection>;
-  readonly fit: Fit;
+  readonly refused: Set<RpcConnection>;
+  readonly fit: ScaleLimit;
 }
 
-export class Connection {
+export class RpcConnection {
   readonly #conn: RpcConn;
   readonly #port: ClientPort;
-  readonly #turns: TokenTurns;
+  readonly #authLimiter: AuthRateLimiter;
   readonly #access: RpcAccess;
   /** The client's address, for the log. */
   readonly #peer: string;
@@ -100,7 +100,7 @@ export class Connection {
   #closeMonitor: (() => void) | undefined;
   readonly #queryCancels = new Set<() => void>();
   /** Controllers that end a running query early, by the query's sequence number. */
-  readonly #wrapUps = new Map<bigint, AbortController>();
+  readonly #finishControllers = new Map<bigint, AbortController>();
   #writing: SessionWrite["of"] | undefined;
   #isWriteLoopRunning = false;
   #isProcessing = false;
@@ -122,7 +122,7 @@ export class Connection {
     const { turns } = target.access;
     const peer = peerOf(conn, endpoint);
     const source = sourceOf(peer);
-    this.#turns = turns;
+    this.#authLimiter = turns;
     this.#access = target.access;
     this.#peer = peer;
     this.#source = source;
@@ -159,8 +159,8 @@ export class Connection {
     }
     counts.accepts.add();
     lines.accepted(this.#peer);
-    this.#setLimit(limits.introductionMs, () => {
-      counts.lateIntroductions.add();
+    this.#setLimit(limits.authTimeoutMs, () => {
+      counts.authTimeouts.add();
       this.#end("Client did not introduce itself in time");
     });
     this.#readAll().catch(this.#fail);
@@ -173,7 +173,7 @@ export class Connection {
   #refuse(): void {
     const { refused, counts, lines, fit } = this.#port;
     counts.refusals.add();
-    lines.complain(
+    lines.logProblem(
       "WARN",
       `agent.ipc: Too many clients, refused: ${this.#peer}`,
     );
@@ -182,14 +182,14 @@ export class Connection {
       return;
     }
     refused.add(this);
-    this.#session.turnAway(RpcErrorText.tooManyClients);
+    this.#session.rejectClient(RpcErrorText.tooManyClients);
     this.#setLimit(REFUSAL_LIMIT_MS);
     this.#readAll().catch(this.#fail);
   }
 
   /** Handles an unexpected error by ending this connection only. */
   readonly #fail = (error: unknown): void => {
-    this.#complain(
+    this.#logClientError(
       "ERR",
       `agent.ipc: Failed to serve ${this.#peer}: ${errorDetails(error)}`,
     );
@@ -197,13 +197,13 @@ export class Connection {
   };
 
   #end(why: string): void {
-    this.#complain("WARN", `agent.ipc: ${why}, closed: ${this.#peer}`);
+    this.#logClientError("WARN", `agent.ipc: ${why}, closed: ${this.#peer}`);
     this.#drop();
   }
 
   /** Call this after tokens have expired or were revoked. */
-  reviewRights(): void {
-    this.#session.reviewRights();
+  recheckPermissions(): void {
+    this.#session.recheckPermissions();
     this.#processOutputs();
   }
 
@@ -281,14 +281,14 @@ export class Connection {
    * Logs a client error. The rate is limited unless the client has proved
    * that it may connect.
    */
-  #complain(level: LogLevel, text: string): void {
+  #logClientError(level: LogLevel, text: string): void {
     const { endpoint, lines, target } = this.#port;
     // File permissions restrict who can use a Unix socket, so it counts as
     // proof without a token.
     const isKnown = this.#session.isOpen &&
       (this.#session.holder.name !== NO_TOKEN || "path" in endpoint);
     if (isKnown) target.log(level, text);
-    else lines.complain(level, text);
+    else lines.logProblem(level, text);
   }
 
   #announceChange(): void {
@@ -313,13 +313,13 @@ export class Connection {
         this.#closeMonitor = undefined;
         return;
       case "wrapUpQuery":
-        this.#wrapUps.get(output.seq)?.abort();
+        this.#finishControllers.get(output.seq)?.abort();
         return;
       case "holdToken":
         this.#holdToken();
         return;
       case "log":
-        if (output.isComplaint) this.#complain(output.level, output.text);
+        if (output.isComplaint) this.#logClientError(output.level, output.text);
         else this.#port.target.log(output.level, output.text);
         return;
       case "refused": {
@@ -340,7 +340,7 @@ export class Connection {
     const { counts, slots } = this.#port;
     counts.heldTokens.add();
     slots.hold(this);
-    const isWaiting = this.#turns.wait(this, this.#source, () => {
+    const isWaiting = this.#authLimiter.wait(this, this.#source, () => {
       slots.release(this);
       this.#session.compareToken();
       this.#processOutputs();
@@ -360,29 +360,29 @@ export class Connection {
     this.#session.streams.startMonitor(backlog);
   }
 
-  async #perform(asked: IncomingRequest): Promise<void> {
+  async #perform(incoming: IncomingRequest): Promise<void> {
     // A client must read its responses before it gets many new ones.
     if (
       this.#session.responseBytes >= WRITE_BYTES || this.#writing === "answer"
     ) {
       await this.#until(() => !this.#isAnswering);
       if (this.#isDropped) return;
-      if (this.#session.refuseIfRightIsLost()) {
+      if (this.#session.refuseIfPermissionLost()) {
         this.#processOutputs();
         return;
       }
     }
     const { target } = this.#port;
     const { holder, streams } = this.#session;
-    const { endsAgent = false, closesPort = endsAgent } = asked.request;
+    const { endsAgent = false, closesPort = endsAgent } = incoming.request;
     this.#isAwaited = closesPort;
     if (endsAgent) {
       // Record it now, because the log may be closed afterwards.
-      this.#audit(asked, "started");
+      this.#audit(incoming, "started");
       target.log("INFO", "agent.ipc: Graceful leave triggered");
     }
     try {
-      const pending = answerTo(asked, target.answers, {
+      const pending = dispatchRequest(incoming, target.answers, {
         rights: holder.rights,
         pendingQuery: (id) => streams.pendingQuery(id),
         openQuery: (start) => this.#openQuery(start),
@@ -390,13 +390,13 @@ export class Connection {
       // Await only if necessary, so that the responses to pipelined requests are
       // sent together.
       const answer = pending instanceof Promise ? await pending : pending;
-      if (!endsAgent) this.#audit(asked, answer.error || "ok");
+      if (!endsAgent) this.#audit(incoming, answer.error || "ok");
       else if (answer.error !== "") {
         target.log("ERR", `agent.ipc: leave failed: ${answer.error}`);
       }
       this.#session.answer(answer);
     } catch (error) {
-      if (!(error instanceof UnanswerableError)) throw error;
+      if (!(error instanceof FatalRequestError)) throw error;
       this.#session.refuse(error.message);
     }
     this.#isAwaited = false;
@@ -417,9 +417,9 @@ export class Connection {
     // The client may have gone while its request waited.
     if (this.#isDropped) return;
     let lastReplyMs = -Infinity;
-    const wrapUp = new AbortController();
+    const finish = new AbortController();
     let cancel = start({
-      wrapUpSignal: wrapUp.signal,
+      finishSignal: finish.signal,
       onReply: (reply) => {
         // HashiCorp's command never asks for results, so their end needs no
         // delay.
@@ -429,7 +429,7 @@ export class Connection {
       },
       onDone: () => {
         this.#queryCancels.delete(cancel);
-        this.#wrapUps.delete(stream.seq);
+        this.#finishControllers.delete(stream.seq);
         // A disconnected client has already cancelled the query.
         if (this.#isDropped) return;
         const end = () => {
@@ -449,7 +449,7 @@ export class Connection {
     });
     this.#queryCancels.add(cancel);
     const stream = this.#session.openQuery();
-    this.#wrapUps.set(stream.seq, wrapUp);
+    this.#finishControllers.set(stream.seq, finish);
   }
 
   async #writeAll(): Promise<void> {
@@ -464,7 +464,7 @@ export class Connection {
       } catch (error) {
         if (!this.#isDropped) {
           const why = systemErrorText(error);
-          this.#complain(
+          this.#logClientError(
             "ERR",
             write.of === "answer"
               ? `agent.ipc: Failed to evaluate request: ${why}`
@@ -519,7 +519,7 @@ export class Connection {
     closeQuietly(this.#conn);
     this.#announceChange();
     this.#port.slots.remove(this);
-    this.#turns.forget(this);
+    this.#authLimiter.forget(this);
     this.#port.refused.delete(this);
   }
 }

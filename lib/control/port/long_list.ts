@@ -11,17 +11,17 @@ import { encode } from "../request.ts";
 import { members } from "../requests.ts";
 import { RpcWriter } from "../writer.ts";
 import { yieldToSockets } from "../../net/turns.ts";
-import { EncodedAnswer } from "./answers.ts";
+import { EncodedResponse } from "./answers.ts";
 
 /**
  * The members in one chunk. A chunk takes a few milliseconds at first, and less
  * than one once the code is warm.
  */
-const PIECE_MEMBERS = 512;
+const CHUNK_MEMBERS = 512;
 
 type List = readonly RpcMember[];
 
-type Encoded = EncodedAnswer | Promise<EncodedAnswer>;
+type Encoded = EncodedResponse | Promise<EncodedResponse>;
 
 const known = new WeakMap<List, Encoded>();
 
@@ -33,27 +33,27 @@ export function encodedMembers(list: List): Encoded {
   let answer = known.get(list);
   if (answer !== undefined) return answer;
   const type = defined(members.answer, "the answer of members");
-  answer = list.length > PIECE_MEMBERS
-    ? encodeInPieces(list)
-    : new EncodedAnswer([encode(type, list)]);
+  answer = list.length > CHUNK_MEMBERS
+    ? encodeInChunks(list)
+    : new EncodedResponse([encode(type, list)]);
   known.set(list, answer);
   return answer;
 }
 
-async function encodeInPieces(list: List): Promise<EncodedAnswer> {
+async function encodeInChunks(list: List): Promise<EncodedResponse> {
   // The members are the last field, so the last byte is the empty list, which
   // we replace.
   const empty = encode(defined(members.answer, "the answer of members"), []);
   const head = new RpcWriter().array(list.length).finish();
   const parts = [empty.subarray(0, -1), head];
   const writer = new RpcWriter();
-  for (let from = 0; from < list.length; from += PIECE_MEMBERS) {
+  for (let from = 0; from < list.length; from += CHUNK_MEMBERS) {
     writer.begin();
-    for (const member of list.slice(from, from + PIECE_MEMBERS)) {
+    for (const member of list.slice(from, from + CHUNK_MEMBERS)) {
       MEMBER.write(writer, member);
     }
     parts.push(writer.finish());
     await yieldToSockets();
   }
-  return new EncodedAnswer(parts);
+  return new EncodedResponse(parts);
 }

@@ -1,5 +1,5 @@
 /**
- * The agent's RPC port: a listener, and a `Connection` for each client.
+ * The agent's RPC port: a listener, and a `RpcConnection` for each client.
  * Unauthenticated clients get a limited share of the connections, log lines and
  * token comparisons; see `limits.ts`.
  *
@@ -9,11 +9,11 @@
 import { ClientSlots } from "../client_slots.ts";
 import { RPC_LIMITS, type RpcLimits } from "../limits.ts";
 import type { CertificateSource } from "../../net/certificate.ts";
-import { ClientLines } from "./client_lines.ts";
+import { ClientLogLimiter } from "./client_lines.ts";
 import { acceptClients } from "../../net/accept_loop.ts";
 import { CONNECTIONS } from "../../net/connection_budget.ts";
 import { RPC_METRICS } from "../../net/metrics.ts";
-import { type ClientPort, Connection, REFUSALS_MAX } from "./connection.ts";
+import { type ClientPort, REFUSALS_MAX, RpcConnection } from "./connection.ts";
 import type { RpcTarget } from "./answers.ts";
 import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { RpcListener } from "../../net/listener.ts";
@@ -50,7 +50,7 @@ export class RpcServer {
   ) {
     const counts = target.metrics.of(RPC_METRICS);
     const fit = CONNECTIONS.claim("rpc", limits.clientsMax + REFUSALS_MAX);
-    const slots = new ClientSlots<Connection>(limits, fit);
+    const slots = new ClientSlots<RpcConnection>(limits, fit);
     this.#listener = RpcListener.open(at, certificates);
     this.endpoint = this.#listener.endpoint;
     this.#port = {
@@ -59,7 +59,7 @@ export class RpcServer {
       limits,
       counts,
       slots,
-      lines: new ClientLines(target, counts.unloggedLines, limits),
+      lines: new ClientLogLimiter(target, counts.unloggedLines, limits),
       refused: new Set(),
       fit,
     };
@@ -71,14 +71,14 @@ export class RpcServer {
         [...slots.admitted].some((client) => client.mayAnswer(query))
       ),
       target.access.subscribe(() => {
-        for (const client of slots.admitted) client.reviewRights();
+        for (const client of slots.admitted) client.recheckPermissions();
       }),
       "path" in at ? watchSocket(at.path, target) : () => {},
     ];
     acceptClients({
       accept: () => this.#listener.accept(),
       isClosed: () => this.#isShutDown,
-      admit: (conn) => new Connection(conn, this.#port).start(),
+      admit: (conn) => new RpcConnection(conn, this.#port).start(),
       onAborted: () => counts.aborts.add(),
       log: (level, text) => target.log(level, `agent.ipc: ${text}`),
     }).catch(reportError);

@@ -25,7 +25,7 @@ type TokenLimits = Pick<
   "guesses" | "guessesPerSource" | "waitingTokensPerSourceMax"
 >;
 
-export class TokenTurns {
+export class AuthRateLimiter {
   readonly #waitingPerSourceMax: number;
   readonly #perSource: SourceBudgets;
   readonly #totalBudget: Budget;

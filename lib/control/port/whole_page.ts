@@ -10,7 +10,7 @@ import { encode } from "../request.ts";
 import { readEvents } from "../requests.ts";
 import { RpcWriter } from "../writer.ts";
 import { lossyStr } from "../../wire/record.ts";
-import { EncodedAnswer } from "./answers.ts";
+import { EncodedResponse } from "./answers.ts";
 
 /** The maximum number of records, whatever the client asks for. */
 const RECORDS_MAX = 1_024;
@@ -28,7 +28,7 @@ const BYTES_MAX = 62_000_000;
 export async function wholePage(
   query: RpcEventRequest,
   read: (query: RpcEventRequest) => Promise<RpcEventPage>,
-): Promise<EncodedAnswer> {
+): Promise<EncodedResponse> {
   const max = Math.min(query.max, RECORDS_MAX);
   let page = await read({ ...query, max });
   let { lost } = page;
@@ -50,5 +50,5 @@ export async function wholePage(
   const answer = defined(readEvents.answer, "the answer of read-events");
   const fields = encode(answer, { ...page, lost, records: [] });
   const list = new RpcWriter().array(records.length).finish();
-  return new EncodedAnswer([fields.subarray(0, -1), list, ...records]);
+  return new EncodedResponse([fields.subarray(0, -1), list, ...records]);
 }

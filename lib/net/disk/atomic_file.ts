@@ -21,7 +21,7 @@ import {
 } from "../../platform/mod.ts";
 import { writeAll } from "../conn.ts";
 import { isSystemError } from "../system_error.ts";
-import { fileNameOf, folderOf, isAbsolute, pathIn } from "./paths.ts";
+import { directoryOf, fileNameOf, isAbsolute, pathIn } from "./paths.ts";
 
 export { writeAll };
 
@@ -75,7 +75,7 @@ export async function replaceFile(
     if (!isChecked || !isOnlyWritable(error)) throw error;
     return await overwrite(target, contents, error);
   }
-  await syncFolder(folderOf(target));
+  await syncDirectory(directoryOf(target));
 }
 
 /** Whether a file that could not be replaced may still be written in place. */
@@ -129,14 +129,14 @@ export async function targetOf(
     if (!isSystemError(error, "ENOENT") || linksLeft === 0) throw error;
   }
   // Even the working directory or a drive may be missing.
-  const [parent, name] = [folderOf(path), fileNameOf(path)];
+  const [parent, name] = [directoryOf(path), fileNameOf(path)];
   if (parent === path) return path;
-  const folder = await targetOf(parent, linksLeft);
-  if (name === ".") return folder;
-  const target = pathIn(folder, name);
+  const directory = await targetOf(parent, linksLeft);
+  if (name === ".") return directory;
+  const target = pathIn(directory, name);
   const link = await readLink(target).catch(() => undefined);
   if (link === undefined) return target;
-  const next = isAbsolute(link) ? link : pathIn(folder, link);
+  const next = isAbsolute(link) ? link : pathIn(directory, link);
   return await targetOf(next, linksLeft - 1);
 }
 
@@ -161,10 +161,10 @@ async function removeIfThere(path: string): Promise<void> {
 }
 
 /** Flushes the directory, so that the rename survives a crash. Errors are ignored. */
-async function syncFolder(path: string): Promise<void> {
+async function syncDirectory(path: string): Promise<void> {
   try {
-    using folder = await openFile(path, { read: true });
-    await folder.sync();
+    using directory = await openFile(path, { read: true });
+    await directory.sync();
   } catch {
     // Windows cannot open directories.
   }

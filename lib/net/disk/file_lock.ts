@@ -81,8 +81,8 @@ export async function lockPathOfFile(path: string): Promise<string> {
  *
  * @param use what the directory is locked for, since one directory may serve several purposes
  */
-export function lockPathInFolder(folder: string, use: string): string {
-  return pathIn(folder, `.${use}${SUFFIX}`);
+export function lockPathInDirectory(directory: string, use: string): string {
+  return pathIn(directory, `.${use}${SUFFIX}`);
 }
 
 /** Takes a lock. Disposing of it removes its file. Never throws. */

@@ -17,7 +17,7 @@ type Rules = PathRules | undefined;
  * The directory that holds a file; `.` for a bare file name. Only a root ends in a separator. As
  * in Go, the directory of `a/b/` is `a/b`.
  */
-export function folderOf(
+export function directoryOf(
   path: string,
   windows: Rules = windowsPaths(),
 ): string {
@@ -41,12 +41,12 @@ export function fileNameOf(
 
 /** The path of a file in a directory. Outside of Windows `..` stays, since it may follow a link. */
 export function pathIn(
-  folder: string,
+  directory: string,
   name: string,
   windows: Rules = windowsPaths(),
 ): string {
-  if (windows !== undefined) return windows.join(folder, name);
-  return folder.endsWith("/") ? folder + name : `${folder}/${name}`;
+  if (windows !== undefined) return windows.join(directory, name);
+  return directory.endsWith("/") ? directory + name : `${directory}/${name}`;
 }
 
 export function isAbsolute(

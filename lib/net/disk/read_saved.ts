@@ -1,10 +1,10 @@
 /** Reads files that users write, such as configuration, with a limit on their size. */
 
 import { concatBytes } from "../../kit/bytes.ts";
-import { savedText } from "../../kit/saved_text.ts";
+import { decodeTextFile } from "../../kit/saved_text.ts";
 import { usingFile } from "../system_error.ts";
 
-interface ReadSavedOptions {
+interface ReadUserFileOptions {
   /** Largest accepted size; 1 MiB by default. */
   readonly bytesMax?: number;
   /** Whether to wait for the writer of a named pipe, possibly forever. */
@@ -12,18 +12,18 @@ interface ReadSavedOptions {
 }
 
 /**
- * Reads a text file in any encoding that `savedText` understands.
+ * Reads a text file in any encoding that `decodeTextFile` understands.
  *
- * @returns its text, by the rules of `savedText`
- * @throws {TextMistake} if it is not a text file; the message does not name the
+ * @returns its text, by the rules of `decodeTextFile`
+ * @throws {TextSyntaxError} if it is not a text file; the message does not name the
  * file
  * @throws {Error} `open PATH: permission denied`, caused by the system's error
  */
-export async function readSaved(
+export async function readUserFile(
   path: string,
-  options: ReadSavedOptions = {},
+  options: ReadUserFileOptions = {},
 ): Promise<string> {
-  return savedText(await readLimited(path, options));
+  return decodeTextFile(await readLimited(path, options));
 }
 
 /**
@@ -34,7 +34,7 @@ export async function readSaved(
  */
 export async function readLimited(
   path: string,
-  { bytesMax = 1_048_576, mayBePipe = false }: ReadSavedOptions,
+  { bytesMax = 1_048_576, mayBePipe = false }: ReadUserFileOptions,
 ): Promise<Uint8Array> {
   return await usingFile("open", path, async () => {
     const { isDirectory, isFile } = await Deno.stat(path);

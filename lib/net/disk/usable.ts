@@ -7,14 +7,14 @@ import { makeTempFile, openFile, removeFile } from "../../platform/mod.ts";
 import { fileErrorText, isSystemError } from "../system_error.ts";
 import { writeAll } from "../conn.ts";
 import { isOnlyWritable, targetOf } from "./atomic_file.ts";
-import { folderOf } from "./paths.ts";
+import { directoryOf } from "./paths.ts";
 
 /** Size of a test file that is large enough to detect a full disk. */
 export const SAMPLE_BYTES = 512;
 /**
  * Matches directories that systemd creates when a service starts (`StateDirectory=` and others).
  */
-const SERVICE_FOLDERS = /^\/(run|var\/(cache|lib|log))\/[^/]+\//;
+const SERVICE_DIRECTORIES = /^\/(run|var\/(cache|lib|log))\/[^/]+\//;
 
 /**
  * Checks a file or directory that is created if it is missing.
@@ -29,7 +29,7 @@ export async function checkUsable(
   { makesParents = true } = {},
 ): Promise<void> {
   const mayBeMissing = makesParents || isMadeByService(path);
-  for (const step of [use, () => checkWritable(folderOf(path))]) {
+  for (const step of [use, () => checkWritable(directoryOf(path))]) {
     try {
       await step();
       return;
@@ -43,7 +43,7 @@ export async function checkUsable(
 
 /** Whether the directory of a file may be missing until a service starts. */
 export function isMadeByService(path: string): boolean {
-  return SERVICE_FOLDERS.test(path);
+  return SERVICE_DIRECTORIES.test(path);
 }
 
 /**
@@ -52,9 +52,12 @@ export function isMadeByService(path: string): boolean {
  * @param bytes the size of that file; 0 also succeeds on most full disks
  * @throws {Error} the system's error if the directory cannot take a new file
  */
-export async function checkWritable(folder: string, bytes = 0): Promise<void> {
+export async function checkWritable(
+  directory: string,
+  bytes = 0,
+): Promise<void> {
   // Programs that read all files of a directory skip those with a dot.
-  const path = await makeTempFile(folder, ".serf_");
+  const path = await makeTempFile(directory, ".serf_");
   try {
     if (bytes === 0) return;
     using file = await openFile(path, { write: true });
@@ -67,20 +70,20 @@ export async function checkWritable(folder: string, bytes = 0): Promise<void> {
 /**
  * Checks whether `replaceFile` could write this path, by a rename or in place.
  *
- * @param options.needsFolder whether the directory must be writable, as when `replaceFile` is
+ * @param options.needsDirectory whether the directory must be writable, as when `replaceFile` is
  * given a `check`
  * @throws {Error} the system's error if the path could not be written
  */
 export async function checkReplaceable(
   path: string,
-  { needsFolder = false } = {},
+  { needsDirectory = false } = {},
 ): Promise<void> {
   const target = await targetOf(path);
   let refusal: unknown;
   try {
-    await checkWritable(folderOf(target), SAMPLE_BYTES);
+    await checkWritable(directoryOf(target), SAMPLE_BYTES);
   } catch (error) {
-    if (needsFolder || !isOnlyWritable(error)) throw error;
+    if (needsDirectory || !isOnlyWritable(error)) throw error;
     refusal = error;
   }
   try {

@@ -24,10 +24,10 @@ import type { Random } from "../../kit/random.ts";
 import { Alarm } from "./alarm.ts";
 import { ThrottledState } from "./throttled_state.ts";
 import type { CheckSpec } from "./entry.ts";
-import { type CheckState, type Level, LEVELS } from "./report.ts";
+import { type CheckState, type HealthLevel, LEVELS } from "./report.ts";
 
 export interface CheckResult {
-  readonly level: Level;
+  readonly level: HealthLevel;
   /** Printable output of limited length, for the user. */
   readonly output: string;
 }
@@ -43,7 +43,7 @@ const CONFIRM_MS_MIN = 1_000;
 /** The thresholds for the first result and the start period: one result changes the state. */
 const AT_ONCE = { rise: 1, fall: 1 };
 
-export class Check {
+export class HealthCheck {
   /** The state that was last logged, with a rate limit for further log lines. */
   readonly loggedState = new ThrottledState<CheckState>("pending");
   #state: CheckState = "pending";
@@ -55,7 +55,7 @@ export class Check {
   readonly #warning = new Alarm();
   readonly #critical = new Alarm();
   /** The level that is published until the first result: the replaced check's, or else passing. */
-  readonly #initialLevel: Level;
+  readonly #initialLevel: HealthLevel;
   #dueMs: number;
   /** When the current run began; absent if none is in progress. */
   #runStartMs: number | undefined;
@@ -69,7 +69,7 @@ export class Check {
     readonly spec: CheckSpec,
     random: Random,
     createdMs: number,
-    replaced?: Check,
+    replaced?: HealthCheck,
   ) {
     this.#random = random;
     this.#createdMs = createdMs;
@@ -157,7 +157,7 @@ export class Check {
   }
 
   /** The level that the cluster should see, including the hold of a flapping check. */
-  publishedLevel(nowMs: number): Level {
+  publishedLevel(nowMs: number): HealthLevel {
     if (this.#last === undefined) return this.#initialLevel;
     if (nowMs < this.#critical.publishedUntilMs) return "critical";
     return nowMs < this.#warning.publishedUntilMs ? "warning" : "passing";

@@ -3,7 +3,7 @@
  * checks, writes log lines and publishes tags. One timer serves all checks.
  */
 
-import type { Check } from "./check.ts";
+import type { HealthCheck } from "./check.ts";
 import { CheckEngine, type FailingChecks } from "./engine.ts";
 import type { CheckSpec } from "./entry.ts";
 import { CHECK_METRICS } from "./metrics.ts";
@@ -212,7 +212,7 @@ export class CheckDriver implements ServiceHealth {
     );
   }
 
-  #log(check: Check, before: CheckState): void {
+  #log(check: HealthCheck, before: CheckState): void {
     const { spec, state, last } = check;
     const [line = ""] = last?.output.split("\n") ?? [];
     const heldMs = check.heldUntilMs(monotonicMs());
@@ -230,7 +230,7 @@ export class CheckDriver implements ServiceHealth {
   }
 }
 
-function reportOf(check: Check): CheckReport {
+function reportOf(check: HealthCheck): CheckReport {
   const { spec, state, sinceMs, last, lastMs } = check;
   const { name, service, target } = spec;
   const heldMs = check.heldUntilMs(monotonicMs());

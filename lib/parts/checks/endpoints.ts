@@ -8,8 +8,8 @@
 
 import { CHECK, type CheckReport, LEVELS } from "./report.ts";
 import * as requests from "./requests.ts";
-import { type App, found } from "../http/app.ts";
-import { type HttpAnswer, json } from "../http/message.ts";
+import { type App, orNotFound } from "../http/app.ts";
+import { type HttpResponse, json } from "../http/message.ts";
 import {
   type FieldValues,
   list,
@@ -40,7 +40,7 @@ export function addEndpoints(app: App): void {
     forwards: requests.runChecks,
     answer: CHECK,
     args: ({ path }) => path,
-  }, async (_, ask) => json((await found(ask))[0]));
+  }, async (_, ask) => json((await orNotFound(ask))[0]));
 
   app.add("PUT", "/v1/checks/{name}", {
     about: 'Report the health of an application, for its check with "ttl"',
@@ -55,7 +55,7 @@ export function addEndpoints(app: App): void {
       output,
     }),
   }, async (_, ask) => {
-    await found(ask);
+    await orNotFound(ask);
   });
 
   for (const [verb, state] of Object.entries(REPORTS)) {
@@ -108,9 +108,9 @@ export function addEndpoints(app: App): void {
 async function takeReport(
   { query }: { readonly query: FieldValues<typeof CLIENT_QUERY> },
   report: () => Promise<void>,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   requireSupported(query);
-  await found(report);
+  await orNotFound(report);
   return { body: "" };
 }
 

@@ -17,7 +17,7 @@
 import { formatDuration } from "../../kit/duration.ts";
 import type { Engine } from "../../kit/engine.ts";
 import type { Random } from "../../kit/random.ts";
-import { Check, type CheckResult } from "./check.ts";
+import { type CheckResult, HealthCheck } from "./check.ts";
 import type { CheckSpec } from "./entry.ts";
 import { type CheckState, LEVELS } from "./report.ts";
 import { ThrottledState } from "./throttled_state.ts";
@@ -34,7 +34,7 @@ export type CheckOutput =
   | { readonly kind: "run"; readonly spec: CheckSpec }
   | {
     readonly kind: "stateChanged";
-    readonly check: Check;
+    readonly check: HealthCheck;
     readonly before: CheckState;
   }
   | { readonly kind: "publish"; readonly failures: readonly FailingChecks[] };
@@ -43,7 +43,7 @@ export class CheckEngine implements Engine<CheckOutput> {
   /** The published failures as JSON, for comparison. It limits the rate of broadcasts. */
   readonly #cluster = new ThrottledState<string>("[]");
   readonly #random: Random;
-  #checks: readonly Check[] = [];
+  #checks: readonly HealthCheck[] = [];
   #outputs: CheckOutput[] = [];
   /** When `#publish` last ran, ms. A hold that ends after this time needs a timer. */
   #publishedMs = -Infinity;
@@ -53,7 +53,7 @@ export class CheckEngine implements Engine<CheckOutput> {
   }
 
   /** All checks, in the order of the configuration. */
-  get checks(): readonly Check[] {
+  get checks(): readonly HealthCheck[] {
     return this.#checks;
   }
 
@@ -63,7 +63,9 @@ export class CheckEngine implements Engine<CheckOutput> {
       const before = this.#checks.find((each) => each.spec.name === spec.name);
       const isSame = before !== undefined &&
         JSON.stringify(before.spec) === JSON.stringify(spec);
-      return isSame ? before : new Check(spec, this.#random, nowMs, before);
+      return isSame
+        ? before
+        : new HealthCheck(spec, this.#random, nowMs, before);
     });
     this.handleTimeout(nowMs);
   }
@@ -73,7 +75,7 @@ export class CheckEngine implements Engine<CheckOutput> {
    *
    * @throws {RangeError} for a TTL check, which has nothing to run
    */
-  run(check: Check, nowMs: number): void {
+  run(check: HealthCheck, nowMs: number): void {
     const { name, target } = check.spec;
     if (target.kind === "ttl") {
       throw new RangeError(
@@ -120,7 +122,7 @@ export class CheckEngine implements Engine<CheckOutput> {
    *
    * @throws {RangeError} if there is no such check
    */
-  find(name: string): Check {
+  find(name: string): HealthCheck {
     const found = this.#checks.find((each) => each.spec.name === name);
     if (found !== undefined) return found;
     throw new RangeError(`There is no check '${name}'`);
@@ -155,7 +157,7 @@ export class CheckEngine implements Engine<CheckOutput> {
     return outputs;
   }
 
-  #observe(check: Check, result: CheckResult, nowMs: number): void {
+  #observe(check: HealthCheck, result: CheckResult, nowMs: number): void {
     check.observe(result, nowMs);
     this.#publish(nowMs);
   }

@@ -96,7 +96,7 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ["start_period", "start"],
 ]);
 
-export interface HttpTarget {
+export interface HttpCheckTarget {
   readonly kind: "http";
   readonly url: string;
   /** The status codes that pass, such as `200-299,404`. */
@@ -108,7 +108,7 @@ export interface HttpTarget {
 }
 
 export type CheckTarget =
-  | HttpTarget
+  | HttpCheckTarget
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   /** A program with its arguments, or a command line for the shell. */
   | { readonly kind: "exec"; readonly command: string | readonly string[] }
@@ -137,7 +137,7 @@ export interface CheckSpec {
  */
 export function readChecks(
   entries: readonly RawCheck[],
-  onMistake: (error: SyntaxError, entry: RawCheck) => void,
+  onError: (error: SyntaxError, entry: RawCheck) => void,
 ): readonly CheckSpec[] {
   const checks: CheckSpec[] = [];
   for (const entry of entries) {
@@ -145,7 +145,7 @@ export function readChecks(
       checks.push(readCheck(entry, checks));
     } catch (error) {
       if (!(error instanceof SyntaxError)) throw error;
-      onMistake(error, entry);
+      onError(error, entry);
     }
   }
   return checks;
@@ -286,7 +286,7 @@ function atLeast(key: string, ms: number, min: number): void {
   throw new SyntaxError(`"${key}" must be at least ${least}, and at most 596h`);
 }
 
-function httpTarget(options: OptionsOf<typeof HTTP>): HttpTarget {
+function httpTarget(options: OptionsOf<typeof HTTP>): HttpCheckTarget {
   const { http, headers, status, text } = options;
   const url = URL.parse(http);
   if (url === null || !/^https?:$/.test(url.protocol)) {

@@ -5,12 +5,12 @@
  * this service is not.
  */
 
-import { type HttpTarget, shownUrl } from "./entry.ts";
+import { type HttpCheckTarget, shownUrl } from "./entry.ts";
 import type { CheckResult } from "./check.ts";
 import { utf8Text } from "../../kit/bytes.ts";
 import { isInRange } from "../../kit/options.ts";
 import { VERSION } from "../../kit/version.ts";
-import type { HttpAnswer } from "../../net/http_options.ts";
+import type { HttpGetResponse } from "../../net/http_options.ts";
 import { httpGet } from "../../net/http_request.ts";
 
 /**
@@ -27,7 +27,7 @@ const TOO_MANY_REQUESTS = 429;
  * @throws {Error} if there is no answer
  */
 export async function checkHttp(
-  target: HttpTarget,
+  target: HttpCheckTarget,
   stop: AbortSignal,
 ): Promise<CheckResult> {
   const answer = await ask(target, stop);
@@ -55,9 +55,9 @@ export async function checkHttp(
 }
 
 async function ask(
-  { url, headers, caFile, verifiesTls }: HttpTarget,
+  { url, headers, caFile, verifiesTls }: HttpCheckTarget,
   signal: AbortSignal,
-): Promise<HttpAnswer> {
+): Promise<HttpGetResponse> {
   const needsCa = caFile && verifiesTls && url.startsWith("https:");
   return await httpGet(url, {
     signal,

@@ -10,7 +10,7 @@
  *     the output of a check ◀────────── a query ◀── `serf why` asks for the details
  */
 
-import type { AnswersTo } from "../../control/port/answers.ts";
+import type { RpcHandlersFor } from "../../control/port/answers.ts";
 import type { LoadedPart, PartAgent, ServiceHealth } from "../part.ts";
 import { waitAtMost } from "../../net/clock.ts";
 import { ConfigError } from "../../net/start_error.ts";
@@ -26,7 +26,7 @@ const FIRST_RESULTS_MS_MAX = 2_000;
 
 export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
   failure: "Invalid check: ",
-  readers: { checks: checksOf },
+  validators: { checks: checksOf },
   warnings: checkWarnings,
 
   async open(agent, settings) {
@@ -40,7 +40,7 @@ export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
         reportCheck: (report) => driver.report(report),
         runChecks: async ({ name }) =>
           name === "" ? await driver.runAll() : [await driver.run(name)],
-      } satisfies AnswersTo<typeof requests>,
+      } satisfies RpcHandlersFor<typeof requests>,
       service: driver,
       answerer: () => (query) => {
         const start = pageStartOf(query.payload);
@@ -69,11 +69,11 @@ export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
  * @throws {AggregateError} with a `ConfigError` for each validation error
  */
 function checksOf({ checks }: ChecksSettings): readonly CheckSpec[] {
-  const mistakes: ConfigError[] = [];
+  const errors: ConfigError[] = [];
   const specs = readChecks(checks, ({ message }, item) => {
     const details = { setting: "checks", item, remedy: "has this check" };
-    mistakes.push(new ConfigError(`Invalid check: ${message}`, details));
+    errors.push(new ConfigError(`Invalid check: ${message}`, details));
   });
-  if (mistakes.length > 0) throw new AggregateError(mistakes);
+  if (errors.length > 0) throw new AggregateError(errors);
   return specs;
 }

@@ -28,6 +28,6 @@ export const checks = {
   queries: ["serf-checks"],
   requests,
   endpoints: () => import("./endpoints.ts"),
-  isReadFirst: true,
+  isValidatedFirst: true,
   load: () => import("./member_checks.ts"),
 } as const satisfies Part;

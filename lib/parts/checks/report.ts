@@ -10,7 +10,7 @@ import {
 
 /** The levels of health, from best to worst. */
 export const LEVELS = ["passing", "warning", "critical"] as const;
-export type Level = typeof LEVELS[number];
+export type HealthLevel = typeof LEVELS[number];
 
 /** A check, as its own agent shows it. Times are as in RFC 3339. */
 export const CHECK = object({

@@ -9,7 +9,7 @@
 
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { type Verification, VERIFICATION_ABORTED } from "../part.ts";
-import type { Check, CheckResult } from "./check.ts";
+import type { CheckResult, HealthCheck } from "./check.ts";
 
 /** How long a service may take to start, unless its check has a longer `start`, ms. */
 const START_MS = 20_000;
@@ -24,8 +24,8 @@ const RETRY_MS = 1_000;
  * @returns why the member is not healthy; `undefined` if all checks pass
  */
 export async function verifyChecks(
-  checks: readonly Check[],
-  run: (check: Check) => Promise<CheckResult>,
+  checks: readonly HealthCheck[],
+  run: (check: HealthCheck) => Promise<CheckResult>,
   { ignored, awaitsReports, stopSignal, onWait }: Verification,
   clock: {
     now(): number;
@@ -35,7 +35,7 @@ export async function verifyChecks(
   const beganMs = clock.now();
 
   /** Runs one check, and returns its problem, or `undefined` if it passes. */
-  const problemOf = async (check: Check) => {
+  const problemOf = async (check: HealthCheck) => {
     const { name, target, startMs } = check.spec;
     const isReported = target.kind === "ttl";
     const result = isReported ? check.last : await run(check);

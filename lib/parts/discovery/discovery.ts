@@ -49,7 +49,7 @@ const NO_SERVICE = { cluster: "", instance: "", hostName: "", ip: "", port: 0 };
 
 export const part: LoadedPart<Settings, DiscoveringAgent> = {
   failure: "Error starting mDNS listener: ",
-  readers: {
+  validators: {
     async mdnsInterface(settings) {
       const { mdnsInterface: name } = settings;
       // An unknown interface has already been reported when the settings were merged.

@@ -4,7 +4,7 @@ import { utf8Bytes } from "../../kit/bytes.ts";
 import type { ValuesOf } from "../../kit/setting.ts";
 import { NO_INTERFACE } from "../../net/interfaces.ts";
 import { ConfigError } from "../../net/start_error.ts";
-import type { BrokenRules, Machine, Part } from "../part.ts";
+import type { Machine, Part, RuleViolations } from "../part.ts";
 
 /** Source: RFC 1035, section 2.3.4. */
 const DNS_LABEL_BYTES_MAX = 63;
@@ -62,24 +62,24 @@ export const discovery = {
 function checkRules(
   settings: DiscoverySettings,
   machine: Machine,
-): BrokenRules {
+): RuleViolations {
   const { discover, mdnsInterface, mdnsDisableIpv4, mdnsDisableIpv6 } =
     settings;
-  const mistakes: ConfigError[] = [];
+  const errors: ConfigError[] = [];
   if (mdnsInterface !== "" && discover === "") {
     const text = "mDNS interface specified without enabling mDNS discovery";
-    mistakes.push(new ConfigError(text, { setting: "mdnsInterface" }));
+    errors.push(new ConfigError(text, { setting: "mdnsInterface" }));
   }
   if (mdnsInterface !== "" && !machine.hasInterface(mdnsInterface)) {
     const text = `Invalid mDNS network interface: ${NO_INTERFACE}`;
-    mistakes.push(new ConfigError(text, { setting: "mdnsInterface" }));
+    errors.push(new ConfigError(text, { setting: "mdnsInterface" }));
   }
   // HashiCorp's agent checks this only if an interface is named.
   if (discover !== "" && mdnsDisableIpv4 && mdnsDisableIpv6) {
     const text = "Invalid mDNS configuration: both IPv4 and IPv6 are disabled";
-    mistakes.push(new ConfigError(text, { setting: "mdnsDisableIpv4" }));
+    errors.push(new ConfigError(text, { setting: "mdnsDisableIpv4" }));
   }
-  return { mistakes };
+  return { errors };
 }
 
 /** Warns of a name for the cluster that does not fit into a DNS name. */

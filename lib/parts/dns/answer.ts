@@ -33,7 +33,7 @@ import {
   PacketWriter,
   SECTION,
 } from "../../wire/dns/writer.ts";
-import type { Zone } from "./zone.ts";
+import type { DnsZone } from "./zone.ts";
 
 /** The response codes of DNS (RCODE). */
 export const ERROR = {
@@ -54,7 +54,7 @@ const TRUNCATED = 0x0200;
 /** The longest UDP answer that a client without EDNS accepts. */
 const PLAIN_BYTES_MAX = 512;
 
-export interface Client {
+export interface DnsClient {
   /** The longest answer that the network path to the client allows. */
   readonly bytesMax: number;
   readonly isTcp: boolean;
@@ -90,7 +90,7 @@ const LONG_ANSWER = 32;
 /** The maximum number of cached answers for each zone. Beyond this, the oldest is dropped. */
 const LONG_ANSWERS_MAX = 16;
 /** The cached answers of each zone, by type and name. */
-const longAnswers = new WeakMap<Zone, Map<string, Sections>>();
+const longAnswers = new WeakMap<DnsZone, Map<string, Sections>>();
 /**
  * An answer with up to this many records is shuffled and encoded anew for each
  * client.
@@ -104,8 +104,8 @@ const SHUFFLED_MAX = 1_000;
  */
 export function answerQuery(
   query: DnsQuery | MalformedQuery,
-  zone: Zone,
-  client: Client,
+  zone: DnsZone,
+  client: DnsClient,
   random: Random,
 ): Uint8Array {
   if ("isMalformed" in query) return emptyAnswer(query, ERROR.FORMAT);
@@ -129,7 +129,7 @@ export function answerQuery(
 function writeSubset(
   query: DnsQuery,
   sections: Sections,
-  { bytesMax, isTcp, subsetOffset = 0 }: Client,
+  { bytesMax, isTcp, subsetOffset = 0 }: DnsClient,
   random: Random,
 ): Uint8Array {
   const { edns } = query;
@@ -216,7 +216,7 @@ function write(
     : writer.finish(query.id, flagsOf(query, error, flags));
 }
 
-function sectionsFor(query: DnsQuery, zone: Zone): Sections {
+function sectionsFor(query: DnsQuery, zone: DnsZone): Sections {
   const { opcode, name, type } = query;
   if (query.edns !== undefined && query.edns.version > 0) {
     return { error: ERROR.VERSION };
@@ -267,13 +267,13 @@ function sectionsFor(query: DnsQuery, zone: Zone): Sections {
  * An answer without records. Its SOA says how long resolvers may cache that
  * result.
  */
-function negativeAnswer({ soa }: Zone): Sections {
+function negativeAnswer({ soa }: DnsZone): Sections {
   return { error: ERROR.NONE, flags: AUTHORITATIVE, authorities: [soa] };
 }
 
 function addressesOfTargets(
   records: readonly DnsRecord[],
-  zone: Zone,
+  zone: DnsZone,
 ): DnsRecord[] {
   const targets = records.flatMap((record) =>
     record.type === TYPE.SRV || record.type === TYPE.NS ? record.target : []
@@ -321,7 +321,7 @@ export function isTransfer({ opcode, type, class: each }: DnsQuery): boolean {
  */
 export function* transferZone(
   query: DnsQuery,
-  zone: Zone,
+  zone: DnsZone,
   subsetOffset = 0,
 ): Generator<Uint8Array | undefined> {
   const { soa, options: { domain } } = zone;
@@ -368,7 +368,7 @@ export function isNewer(a: number, b: number): boolean {
   return a !== b && ((a - b) >>> 0) < 0x8000_0000;
 }
 
-export function encodeNotify(id: number, zone: Zone): Uint8Array {
+export function encodeNotify(id: number, zone: DnsZone): Uint8Array {
   const { soa } = zone;
   const writer = new PacketWriter(512);
   writer.ask(soa.name, TYPE.SOA);

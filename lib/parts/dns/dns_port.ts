@@ -75,7 +75,7 @@ import type { DnsSettings } from "./part.ts";
 import { subsetOffsetOf } from "./record_ring.ts";
 import { addressesIn, Notifier, Transfers } from "./secondaries.ts";
 import { ZoneSerial } from "./serial.ts";
-import { Zone, type ZoneOptions } from "./zone.ts";
+import { DnsZone, type ZoneOptions } from "./zone.ts";
 
 const DNS_PORT = 53;
 const CONNECTIONS_MAX = 256;
@@ -102,7 +102,7 @@ const LOCAL_BYTES_MAX = 16_384;
 /** How long a TCP question waits before the budget is tried again. */
 const PAUSE_MS = 100;
 
-const READERS = {
+const VALIDATORS = {
   async dnsAddr({ dnsAddr }): Promise<HostPort> {
     const at = await resolveListenAddress(dnsAddr);
     await checkListen(at, "udp");
@@ -128,11 +128,11 @@ const READERS = {
       if (ip !== undefined) return formatEndpoint(formatIp(ip), port);
       throw new SyntaxError(`'${text}' is not an IP address`);
     }),
-} satisfies LoadedPart<DnsSettings, PortAgent>["readers"];
+} satisfies LoadedPart<DnsSettings, PortAgent>["validators"];
 
 export const part: LoadedPart<DnsSettings, PortAgent> = {
   failure: "Error starting DNS listener: ",
-  readers: READERS,
+  validators: VALIDATORS,
 
   async port({ dnsAddr, dnsTransfer }) {
     const copies = dnsTransfer.length === 0
@@ -193,8 +193,8 @@ export class DnsPort implements AsyncDisposable {
   readonly #toSecondaries: UdpSocket | undefined;
   readonly #clients = new ClientSlots<Client>({
     clientsMax: CONNECTIONS_MAX,
-    strangersMax: CONNECTIONS_MAX,
-    strangersPerSourceMax: CONNECTIONS_PER_SOURCE_MAX,
+    unauthenticatedMax: CONNECTIONS_MAX,
+    unauthenticatedPerSourceMax: CONNECTIONS_PER_SOURCE_MAX,
   }, CONNECTIONS.claim("dns", CONNECTIONS_MAX));
   readonly #sweeper: ReturnType<typeof setInterval>;
   #isClosed = false;
@@ -204,7 +204,7 @@ export class DnsPort implements AsyncDisposable {
    */
   readonly #nextSerial = new WakeUp(() => this.#zoneChanged());
   /** The cached zone, and the list of members that it was built from. */
-  #zone: Zone | undefined;
+  #zone: DnsZone | undefined;
   #published: Published | undefined;
 
   /**
@@ -213,7 +213,7 @@ export class DnsPort implements AsyncDisposable {
    * @throws {Error} if it cannot be opened; nothing is left open then
    */
   static async open(agent: PortAgent, settings: DnsSettings): Promise<DnsPort> {
-    const at = await READERS.dnsAddr(settings);
+    const at = await VALIDATORS.dnsAddr(settings);
     const view = await agent.views.open({}, { ports: ["", NAMED_PORTS] });
     let sockets: SocketPair | undefined;
     try {
@@ -239,15 +239,15 @@ export class DnsPort implements AsyncDisposable {
     this.#view = view;
     const ownIp = isWildcard(at.host) ? agent.advertised.host : at.host;
     this.#options = {
-      domain: READERS.dnsDomain(settings),
+      domain: VALIDATORS.dnsDomain(settings),
       ttlS: Math.round(settings.dnsTtlMs / 1_000),
       negativeTtlS: Math.round(settings.dnsNegativeTtlMs / 1_000),
       server: parseIp(ownIp) ?? Uint8Array.of(127, 0, 0, 1),
     };
-    this.#mayTransfer = READERS.dnsTransfer(settings);
+    this.#mayTransfer = VALIDATORS.dnsTransfer(settings);
     this.#metrics = agent.metrics.of(DNS_METRICS);
     this.#listener = listener as Deno.TcpListener;
-    const secondaries = READERS.dnsNotify(settings);
+    const secondaries = VALIDATORS.dnsNotify(settings);
     this.#notifier = new Notifier({
       secondaries,
       zone: () => this.#current(),
@@ -325,7 +325,7 @@ export class DnsPort implements AsyncDisposable {
    * The current zone. It is rebuilt only if the members or the serial have
    * changed.
    */
-  #current(): Zone {
+  #current(): DnsZone {
     const { published } = this.#view;
     const serial = this.#serial.value;
     if (
@@ -339,7 +339,7 @@ export class DnsPort implements AsyncDisposable {
     // these answers to find each other.
     const members = isCold ? published.current : withForgotten(published);
     const options = { ...this.#options, serial, isCold };
-    return this.#zone = new Zone(members, options, this.#zone);
+    return this.#zone = new DnsZone(members, options, this.#zone);
   }
 
   // --- UDP ----------------------------------------------------------------------

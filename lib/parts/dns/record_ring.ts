@@ -52,13 +52,13 @@ export function subsetOf(
   subsetOffset: number,
   bytesMax: number,
 ): readonly DnsRecord[] {
-  const writer = PacketWriter.forPieces(records);
+  const writer = PacketWriter.forChunks(records);
   const subset: DnsRecord[] = [];
   for (const ring of byPriority(records)) {
     const start = Math.floor(subsetOffset * ring.length);
     for (const record of [...ring.slice(start), ...ring.slice(0, start)]) {
       writer.record(record);
-      if (writer.piecesLength > bytesMax) return subset;
+      if (writer.chunksLength > bytesMax) return subset;
       subset.push(record);
     }
   }
@@ -87,14 +87,14 @@ export class RecordRing {
 
   /** Encodes the records, which must all have the same name. */
   constructor(records: readonly DnsRecord[]) {
-    const writer = PacketWriter.forPieces(records);
+    const writer = PacketWriter.forChunks(records);
     this.length = records.length;
     this.#starts = new Uint32Array(records.length + 1);
     records.forEach((record, i) => {
       writer.record(record);
-      this.#starts[i + 1] = writer.piecesLength;
+      this.#starts[i + 1] = writer.chunksLength;
     });
-    this.#bytes = writer.pieces;
+    this.#bytes = writer.chunks;
   }
 
   /**

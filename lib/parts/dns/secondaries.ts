@@ -13,7 +13,7 @@ import { decodeNotifyAnswer, type DnsQuery } from "../../wire/dns/query.ts";
 import { TYPE } from "../../wire/dns/record.ts";
 import { decodeResponse, encodeQuestion } from "../../wire/dns/response.ts";
 import { encodeNotify, transferZone } from "./answer.ts";
-import type { Zone } from "./zone.ts";
+import type { DnsZone } from "./zone.ts";
 
 /** The maximum number of transfers at a time; further ones wait. BIND has the same limit. */
 const TRANSFERS_MAX = 10;
@@ -84,7 +84,7 @@ export class Transfers {
   async *send(
     query: DnsQuery,
     subsetOffset: number,
-    zone: () => Zone,
+    zone: () => DnsZone,
     isOver: () => boolean,
   ): AsyncGenerator<Uint8Array> {
     while (this.#count >= TRANSFERS_MAX) {
@@ -107,7 +107,7 @@ export interface NotifierOptions {
   /** The addresses of the secondaries, as `ip:port`. */
   readonly secondaries: readonly string[];
   readonly random: Random;
-  zone(): Zone;
+  zone(): DnsZone;
   send(to: string, bytes: Uint8Array): void;
   /** Called when a secondary has not acknowledged a change after all attempts. */
   onSilent(secondary: string): void;

@@ -27,7 +27,11 @@
 
 import { roleOfMember, type ViewMember } from "../../views/member.ts";
 import { differenceOf } from "../../views/published.ts";
-import { type Offer, offerAt, trafficOf } from "../../views/traffic.ts";
+import {
+  type ServicePort,
+  servicePortAt,
+  trafficOf,
+} from "../../views/traffic.ts";
 import {
   ADDR,
   GOSSIP,
@@ -113,7 +117,7 @@ const TYPES: readonly RecordType[] = [
   TYPE.SRV,
 ];
 
-export class Zone {
+export class DnsZone {
   readonly options: ZoneOptions;
   readonly #members: readonly ViewMember[];
   readonly #all: Hosts;
@@ -138,7 +142,7 @@ export class Zone {
   constructor(
     members: readonly ViewMember[],
     options: ZoneOptions,
-    before?: Zone,
+    before?: DnsZone,
   ) {
     this.options = options;
     this.#members = members;
@@ -424,15 +428,15 @@ function goneTargetsOf(hosts: Hosts): ReadonlySet<ViewMember> {
     .filter(({ service }) =>
       service.port !== undefined || service.ports.size > 0
     );
-  const kept = Map.groupBy(offering, roleOfMember).values()
+  const retained = Map.groupBy(offering, roleOfMember).values()
     .filter((role) => role.some(({ status }) => status !== "alive"))
     .flatMap((role) => {
       const names = role.flatMap(({ service }) => [...service.ports.keys()]);
-      return [undefined, ...[...new Set(names)].map(offerAt)]
+      return [undefined, ...[...new Set(names)].map(servicePortAt)]
         .flatMap((offerOf) => trafficOf(role, offerOf));
     })
     .filter(({ state, obstacle }) => state !== "out" && obstacle === "gone");
-  return new Set(kept.map(({ member }) => member));
+  return new Set(retained.map(({ member }) => member));
 }
 
 function nodeRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
@@ -495,7 +499,7 @@ function serviceRecords(
 function offerOf(
   { service: { port, ports } }: ViewMember,
   name: string,
-): Offer {
+): ServicePort {
   if (name !== "") {
     for (const [service, port] of ports) {
       if (serviceNameOf(service) === name) return { service, port };

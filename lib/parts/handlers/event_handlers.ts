@@ -8,7 +8,7 @@
  *
  * Each handler queue has its own workers. Handlers without options share one queue, so a script
  * that hangs delays the others there. A handler with any option has its own queue. Queues do not
- * wait for each other; `lane.ts` says how many events may wait, and which are lost. A handler with
+ * wait for each other; `group.ts` says how many events may wait, and which are lost. A handler with
  * the `resume` option reads its events from the journal instead (`resumed_handlers.ts`).
  *
  * If the originator of a query requested results, it also gets failures, and standard error
@@ -41,14 +41,14 @@ import {
   type ScriptEvent,
   type SelfFacts,
 } from "./input.ts";
-import { HandlerLane } from "./lane.ts";
+import { HandlerQueue } from "./lane.ts";
 import { PendingResult, type Printed } from "./pending_result.ts";
 import { ResumedHandlers, type ResumingOptions } from "./resumed_handlers.ts";
 import { scriptProblem } from "./script_problems.ts";
 import { systemdRefusal } from "./systemd_refusal.ts";
 import { describeHandlers, type EventHandler } from "./spec.ts";
 import { failureText, type ProgramEnd } from "../../net/program.ts";
-import { Leftovers } from "../../net/program_io.ts";
+import { BackgroundJobs } from "../../net/program_io.ts";
 import { runScript } from "./invoke.ts";
 
 /** The exit codes of a shell that could not execute, or find, a command. */
@@ -135,7 +135,7 @@ interface RunOptions {
 }
 
 /** A long-running script that blocks its handler queue. */
-export interface BlockedLane {
+export interface BlockedQueue {
   readonly script: string;
   /** The event that it runs for, as in a filter: `query:slow`. */
   readonly event: string;
@@ -145,9 +145,9 @@ export interface BlockedLane {
 }
 
 /** The handlers that share one queue of events. */
-interface Lane {
+interface HandlerGroup {
   handlers: readonly EventHandler[];
-  readonly queue: HandlerLane<SerfEvent>;
+  readonly queue: HandlerQueue<SerfEvent>;
   /** The running scripts, oldest first. */
   readonly running: Set<{ script: string; event: string; sinceMs: number }>;
   /** The event of the most recently started script. */
@@ -159,14 +159,14 @@ export class EventHandlers {
   readonly #counts: InstrumentsOf<typeof HANDLER_METRICS>;
   readonly #stopping = new AbortController();
   /** The pipes that background jobs of finished scripts still hold open. */
-  readonly #leftovers = new Leftovers();
+  readonly #leftovers = new BackgroundJobs();
   /** The scripts about whose background jobs we have warned since the last reload. */
   readonly #loggedJobs = new Set<string>();
   /** The results that are being collected, by their query. */
   readonly #pending = new WeakMap<SerfEvent, PendingResult>();
-  readonly #shared = this.#newLane([], "the event handlers");
+  readonly #shared = this.#newGroup([], "the event handlers");
   /** The queues of handlers with options, one for each handler. */
-  #own: readonly Lane[] = [];
+  #own: readonly HandlerGroup[] = [];
   readonly #resumed: ResumedHandlers | undefined;
   #handlers: readonly EventHandler[] = [];
   /** The event that `handle` is handing to the queues. */
@@ -191,18 +191,18 @@ export class EventHandlers {
 
   /** Runs the handlers whose filters match the event, now or later. */
   handle(event: SerfEvent): void {
-    const lanes = [this.#shared, ...this.#own]
+    const groups = [this.#shared, ...this.#own]
       .filter(({ handlers }) => isWantedByAny(handlers, event));
     if (event.type === "query" && event.wantsResult) {
-      this.#beginResult(event, lanes);
+      this.#beginResult(event, groups);
     }
     this.#arriving = event;
-    for (const { queue } of lanes) queue.push(event);
+    for (const { queue } of groups) queue.push(event);
     this.#arriving = undefined;
   }
 
   /** Returns the longest-running script of each queue whose workers are all busy. */
-  blockedLanes(): BlockedLane[] {
+  blockedQueues(): BlockedQueue[] {
     return [this.#shared, ...this.#own].flatMap(({ queue, running }) => {
       const [oldest] = running;
       if (oldest === undefined || !queue.isOccupied) return [];
@@ -260,7 +260,7 @@ export class EventHandlers {
         const same = former.values()
           .find(({ handlers }) => JSON.stringify(handlers) === text);
         if (same !== undefined) former.delete(same);
-        return same ?? this.#newLane([handler], `script '${handler.script}'`);
+        return same ?? this.#newGroup([handler], `script '${handler.script}'`);
       });
     for (const { queue } of former) queue.close();
   }
@@ -311,11 +311,11 @@ export class EventHandlers {
   /**
    * Starts to collect the result of a query, or reports at once that it has no handler.
    *
-   * @param lanes the handler queues that receive the query
+   * @param groups the handler queues that receive the query
    */
-  #beginResult(query: QueryEvent, lanes: readonly Lane[]): void {
+  #beginResult(query: QueryEvent, groups: readonly HandlerGroup[]): void {
     const { report, hasResponder } = this.#options;
-    if (lanes.length === 0) {
+    if (groups.length === 0) {
       if (!hasResponder?.(query)) report?.(query, { state: "no-handler" });
       return;
     }
@@ -323,7 +323,7 @@ export class EventHandlers {
       // During a shutdown the outcome is unknown, because abandoned scripts keep running.
       if (!this.#stopping.signal.aborted) report?.(query, outcome);
     };
-    const pending = new PendingResult(lanes, end);
+    const pending = new PendingResult(groups, end);
     this.#pending.set(query, pending);
     report?.(query, pending);
   }
@@ -333,36 +333,36 @@ export class EventHandlers {
    *
    * @param label names the queue in log lines
    */
-  #newLane(handlers: readonly EventHandler[], label: string): Lane {
+  #newGroup(handlers: readonly EventHandler[], label: string): HandlerGroup {
     const { concurrency = 1, onFull = "wait" } = handlers[0]?.own ?? {};
-    const lane: Lane = {
+    const group: HandlerGroup = {
       handlers,
       running: new Set(),
       busyWith: label,
-      queue: new HandlerLane({
+      queue: new HandlerQueue({
         concurrency,
         onFull,
         label,
         run: async (event) => {
-          await this.#invokeAll(lane, event);
-          this.#pending.get(event)?.endLane(lane);
+          await this.#invokeAll(group, event);
+          this.#pending.get(event)?.endQueue(group);
         },
         onSkipped: (event) => {
           const error = `dropped from the queue of ${label}`;
-          this.#pending.get(event)?.add(lane, { state: "not-started", error });
-          this.#pending.get(event)?.endLane(lane);
+          this.#pending.get(event)?.add(group, { state: "not-started", error });
+          this.#pending.get(event)?.endQueue(group);
         },
         warn: (text) => this.#warn(text),
         onLost: () => this.#counts.lost.add(),
         now: monotonicMs,
       }),
     };
-    return lane;
+    return group;
   }
 
-  async #invokeAll(lane: Lane, event: SerfEvent): Promise<void> {
+  async #invokeAll(group: HandlerGroup, event: SerfEvent): Promise<void> {
     const pending = this.#pending.get(event);
-    for (const handler of lane.handlers) {
+    for (const handler of group.handlers) {
       // As in HashiCorp's Serf, a script runs once for each of its filters that matches. A query
       // that requests results guarantees at most one run.
       const matches = handler.filters
@@ -377,32 +377,32 @@ export class EventHandlers {
             this.#warn(
               `Not starting '${handler.script}': ${filterOf(event)} is over`,
             );
-            return pending.drop(lane);
+            return pending.drop(group);
           }
         }
-        await this.#invoke(lane, handler, event);
+        await this.#invoke(group, handler, event);
       }
     }
   }
 
   /** Runs one script in a queue, and gives a query its answer. */
   async #invoke(
-    lane: Lane,
+    group: HandlerGroup,
     handler: EventHandler,
     event: SerfEvent,
   ): Promise<void> {
     const pending = this.#pending.get(event);
-    lane.busyWith = filterOf(event);
+    group.busyWith = filterOf(event);
     const { script } = handler;
-    const running = { script, event: lane.busyWith, sinceMs: monotonicMs() };
-    lane.running.add(running);
-    pending?.begin(lane, () => ({}));
+    const running = { script, event: group.busyWith, sinceMs: monotonicMs() };
+    group.running.add(running);
+    pending?.begin(group, () => ({}));
     const run = await this.#run(handler, event, {
       isForResult: pending !== undefined,
-      onStart: (printed) => pending?.begin(lane, printed),
-    }).finally(() => lane.running.delete(running));
+      onStart: (printed) => pending?.begin(group, printed),
+    }).finally(() => group.running.delete(running));
     if (run === undefined || event.type !== "query") return;
-    if (pending !== undefined) pending.add(lane, outcomeOf(run));
+    if (pending !== undefined) pending.add(group, outcomeOf(run));
     else if (run.failure === undefined && run.output.length > 0) {
       this.#respond(event, run.output);
     }

@@ -28,7 +28,7 @@ export const WAITING_HARD_MAX = 1_024;
 /** The shortest time between two warnings about lost events, ms. */
 const WARNING_INTERVAL_MS = 1_000;
 
-export interface LaneOptions<T> {
+export interface HandlerQueueOptions<T> {
   readonly concurrency: number;
   readonly onFull: OnFull;
   /** Names the queue in log lines, such as "the event handlers". */
@@ -43,8 +43,8 @@ export interface LaneOptions<T> {
   now(): number;
 }
 
-export class HandlerLane<T> {
-  readonly #options: LaneOptions<T>;
+export class HandlerQueue<T> {
+  readonly #options: HandlerQueueOptions<T>;
   readonly #waiting: T[] = [];
   #running = 0;
   #isClosed = false;
@@ -53,7 +53,7 @@ export class HandlerLane<T> {
   #unlogged = 0;
   #quietUntilMs = -Infinity;
 
-  constructor(options: LaneOptions<T>) {
+  constructor(options: HandlerQueueOptions<T>) {
     this.#options = options;
   }
 

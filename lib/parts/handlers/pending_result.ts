@@ -13,7 +13,7 @@ import type { Handling, Outcome } from "../../serf/engine.ts";
 export type Printed = () => Pick<Outcome, "output" | "stderr">;
 
 /** A handler queue that has received the query. */
-export interface ResultLane {
+export interface ResultQueue {
   /** The name of the event that blocks the queue, or blocked it last. */
   readonly busyWith: string;
 }
@@ -22,16 +22,16 @@ export class PendingResult implements Handling {
   readonly #report: (outcome: Outcome) => void;
   readonly #runs: Outcome[] = [];
   /** The queues that are not done with the query, each with its running script, if any. */
-  readonly #lanes = new Map<ResultLane, Printed | undefined>();
+  readonly #queues = new Map<ResultQueue, Printed | undefined>();
   #hasBegun = false;
   #isOver = false;
 
-  /** @param lanes the handler queues that received the query, at least one */
+  /** @param queues the handler queues that received the query, at least one */
   constructor(
-    lanes: readonly ResultLane[],
+    queues: readonly ResultQueue[],
     report: (outcome: Outcome) => void,
   ) {
-    for (const lane of lanes) this.#lanes.set(lane, undefined);
+    for (const queue of queues) this.#queues.set(queue, undefined);
     this.#report = report;
   }
 
@@ -40,36 +40,36 @@ export class PendingResult implements Handling {
     return this.#isOver;
   }
 
-  begin(lane: ResultLane, printed: Printed): void {
+  begin(queue: ResultQueue, printed: Printed): void {
     this.#hasBegun = true;
-    this.#lanes.set(lane, printed);
+    this.#queues.set(queue, printed);
   }
 
   /** Records that a script has ended, or will not run. */
-  add(lane: ResultLane, run: Outcome): void {
-    this.#lanes.set(lane, undefined);
+  add(queue: ResultQueue, run: Outcome): void {
+    this.#queues.set(queue, undefined);
     this.#runs.push(run);
   }
 
   /** Records that the handlers of a queue may no longer begin. */
-  drop(lane: ResultLane): void {
-    const error = `dropped after it waited behind ${lane.busyWith}`;
-    this.add(lane, { state: "not-started", error });
+  drop(queue: ResultQueue): void {
+    const error = `dropped after it waited behind ${queue.busyWith}`;
+    this.add(queue, { state: "not-started", error });
   }
 
   /** Records that a queue has run its handlers, or has dropped the query. */
-  endLane(lane: ResultLane): void {
-    this.#lanes.delete(lane);
-    if (this.#lanes.size === 0 && !this.#isOver) this.#report(this.#end());
+  endQueue(queue: ResultQueue): void {
+    this.#queues.delete(queue);
+    if (this.#queues.size === 0 && !this.#isOver) this.#report(this.#end());
   }
 
   cutShort(stillRunning: string): Outcome {
     const error = `${stillRunning}, and goes on`;
-    const lanes = [...this.#lanes];
-    for (const [lane, printed] of lanes) {
-      if (printed) this.add(lane, { state: "timeout", error, ...printed() });
+    const queues = [...this.#queues];
+    for (const [queue, printed] of queues) {
+      if (printed) this.add(queue, { state: "timeout", error, ...printed() });
     }
-    for (const [lane, printed] of lanes) if (!printed) this.drop(lane);
+    for (const [queue, printed] of queues) if (!printed) this.drop(queue);
     return this.#end();
   }
 

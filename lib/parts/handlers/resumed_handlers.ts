@@ -18,7 +18,7 @@ import {
   parseRecordedEvent,
   type RecordedEvent,
 } from "../journal/journal.ts";
-import { MODE } from "../journal/runs.ts";
+import { JOURNAL_FILE_MODE } from "../journal/runs.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
@@ -39,10 +39,10 @@ const IDLE_SAVE_INTERVAL_MS = 60_000;
 
 const FILE_PREFIX = "handler-";
 /** Matches the name of a cursor file, but not of a temporary file that is about to be renamed. */
-const BOOKMARK_FILE = /^handler-[\w-]+$/;
+const CURSOR_FILE_NAME = /^handler-[\w-]+$/;
 /** Matches the content of a cursor file: the cursor, the number of tries, and padding. */
-const BOOKMARK_TEXT = /^([0-9a-f]{8}-\d{1,15}) (\d) *\n$/;
-const BOOKMARK_LENGTH = 32;
+const CURSOR_FILE_TEXT = /^([0-9a-f]{8}-\d{1,15}) (\d) *\n$/;
+const CURSOR_FILE_LENGTH = 32;
 
 export interface ResumingOptions {
   readonly journal: Journal;
@@ -65,7 +65,7 @@ export class ResumedHandlers {
   /** The loop of each handler that is reading the journal, by the handler's name. */
   readonly #running = new Map<string, Promise<void>>();
   /** The cursors of these loops, once they have been read. */
-  readonly #bookmarks = new Map<string, Bookmark>();
+  readonly #cursorFiles = new Map<string, CursorFile>();
   #onProgress: () => void = () => {};
   #isStopped = false;
 
@@ -92,7 +92,7 @@ export class ResumedHandlers {
     const { journal } = this.#options;
     const last = journal.newest;
     const isBehind = (name: string) => {
-      const { cursor = "" } = this.#bookmarks.get(name) ?? {};
+      const { cursor = "" } = this.#cursorFiles.get(name) ?? {};
       return (journal.numberOf(cursor) ?? 0) < last;
     };
     return new Promise((resolve) => {
@@ -126,35 +126,35 @@ export class ResumedHandlers {
     let savedMs = -Infinity;
     try {
       const path = pathIn(folder, FILE_PREFIX + name);
-      const bookmark = await Bookmark.open(path, journal.newestId);
-      this.#bookmarks.set(name, bookmark);
+      const cursorFile = await CursorFile.open(path, journal.newestId);
+      this.#cursorFiles.set(name, cursorFile);
       let handler: EventHandler | undefined;
       while ((handler = this.#handlerOf(name)) !== undefined) {
-        const { records, next } = await this.#read(handler, bookmark.cursor);
+        const { records, next } = await this.#read(handler, cursorFile.cursor);
         for (const json of records) {
           handler = this.#handlerOf(name);
           if (handler === undefined) return;
           const recorded = parseRecordedEvent(json);
           if (recorded === undefined) continue;
           const isWanted = isEventWanted(handler.filters, recorded.event);
-          if (isWanted && !await this.#handle(recorded, handler, bookmark)) {
+          if (isWanted && !await this.#handle(recorded, handler, cursorFile)) {
             return;
           }
-          bookmark.moveTo(recorded.id);
-          if (isWanted) await this.#save(bookmark, handler);
+          cursorFile.moveTo(recorded.id);
+          if (isWanted) await this.#save(cursorFile, handler);
         }
-        bookmark.moveTo(next);
+        cursorFile.moveTo(next);
         this.#onProgress();
         if (journal.now() - savedMs >= IDLE_SAVE_INTERVAL_MS) {
           savedMs = journal.now();
-          await this.#save(bookmark, handler);
+          await this.#save(cursorFile, handler);
         }
       }
     } catch (error) {
       this.#logError(this.#handlers.get(name), "gets no more events", error);
     } finally {
       this.#running.delete(name);
-      this.#bookmarks.delete(name);
+      this.#cursorFiles.delete(name);
       this.#onProgress();
       this.#forgetUnused(name);
     }
@@ -192,11 +192,11 @@ export class ResumedHandlers {
   async #handle(
     { id, atMs, event }: RecordedEvent,
     handler: EventHandler,
-    bookmark: Bookmark,
+    cursorFile: CursorFile,
   ): Promise<boolean> {
     const { journal, run, onLost } = this.#options;
-    const refusal = bookmark.tries >= TRIES_MAX
-      ? `the agent has ended ${bookmark.tries} times while the script ran`
+    const refusal = cursorFile.tries >= TRIES_MAX
+      ? `the agent has ended ${cursorFile.tries} times while the script ran`
       : journal.now() - atMs > AGE_MAX_MS
       ? "it is older than a day"
       : undefined;
@@ -205,17 +205,17 @@ export class ResumedHandlers {
       this.#logError(handler, `does not get event ${id}: ${refusal}`);
       return true;
     }
-    bookmark.countTry();
-    await this.#save(bookmark, handler);
+    cursorFile.countTry();
+    await this.#save(cursorFile, handler);
     return await run(handler, event, id);
   }
 
   async #save(
-    bookmark: Bookmark,
+    cursorFile: CursorFile,
     handler: EventHandler | undefined,
   ): Promise<void> {
     try {
-      await bookmark.save();
+      await cursorFile.save();
     } catch (error) {
       this.#logError(
         handler,
@@ -238,7 +238,7 @@ export class ResumedHandlers {
   #savedNames(): string[] {
     try {
       return [...Deno.readDirSync(this.#options.folder)]
-        .filter(({ name }) => BOOKMARK_FILE.test(name))
+        .filter(({ name }) => CURSOR_FILE_NAME.test(name))
         .map(({ name }) => name.slice(FILE_PREFIX.length));
     } catch {
       // If the directory is gone, the journal logs that.
@@ -270,7 +270,7 @@ export class ResumedHandlers {
  * A release that cannot read the file loses the waiting events. So the format must stay, or the
  * file name must change. The journal's file `runs` records the version of the format.
  */
-class Bookmark {
+class CursorFile {
   readonly #path: string;
   #cursor: string;
   #tries: number;
@@ -288,18 +288,21 @@ class Bookmark {
    * @throws {Error} if an existing file cannot be read. We do not guess: a later position would
    *   lose events, and an earlier one would repeat them
    */
-  static async open(path: string, begin: string): Promise<Bookmark> {
+  static async open(path: string, begin: string): Promise<CursorFile> {
     let text: string;
     try {
       text = await Deno.readTextFile(path);
     } catch (error) {
       if (!(error instanceof Deno.errors.NotFound)) throw error;
-      const bookmark = new Bookmark(path, begin, 0);
-      await replaceFile(path, bookmark.#bytes, { mode: MODE }).catch(() => {});
-      return bookmark;
+      const cursorFile = new CursorFile(path, begin, 0);
+      await replaceFile(path, cursorFile.#bytes, { mode: JOURNAL_FILE_MODE })
+        .catch(() => {});
+      return cursorFile;
     }
-    const [, cursor, tries] = BOOKMARK_TEXT.exec(text) ?? [];
-    if (cursor !== undefined) return new Bookmark(path, cursor, Number(tries));
+    const [, cursor, tries] = CURSOR_FILE_TEXT.exec(text) ?? [];
+    if (cursor !== undefined) {
+      return new CursorFile(path, cursor, Number(tries));
+    }
     throw new Error(
       `${path} is damaged, so nobody knows where it was. Its events wait. ` +
         "Delete the file to begin with new ones, and restart the agent",
@@ -326,7 +329,7 @@ class Bookmark {
   }
 
   async save(): Promise<void> {
-    const options = { write: true, create: true, mode: MODE };
+    const options = { write: true, create: true, mode: JOURNAL_FILE_MODE };
     // The file is opened for each save, because it may have been deleted.
     using file = await Deno.open(this.#path, options);
     await writeAll(file, this.#bytes);
@@ -334,6 +337,6 @@ class Bookmark {
 
   get #bytes(): Uint8Array {
     const text = `${this.#cursor} ${this.#tries}`;
-    return utf8Bytes(`${text.padEnd(BOOKMARK_LENGTH - 1)}\n`);
+    return utf8Bytes(`${text.padEnd(CURSOR_FILE_LENGTH - 1)}\n`);
   }
 }

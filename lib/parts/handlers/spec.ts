@@ -63,7 +63,7 @@ export const HANDLER_FIELDS: ReadonlyMap<string, "string" | "int"> = new Map([
 export type HandlerEntry = string | HandlerObject;
 
 /** The options of a handler that has its own queue. */
-export interface OwnLane {
+export interface OwnQueue {
   readonly timeoutMs?: number;
   readonly concurrency: number;
   readonly onFull: OnFull;
@@ -76,7 +76,7 @@ export interface EventHandler {
   readonly filters: readonly EventFilter[];
   readonly script: string;
   /** Absent if the handler runs in the shared queue. */
-  readonly own?: OwnLane;
+  readonly own?: OwnQueue;
 }
 
 export class HandlerSpecError extends Error {

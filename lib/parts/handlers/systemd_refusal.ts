@@ -15,7 +15,7 @@ const REFUSAL =
   /(?:^|\n)(Failed to (?:(?:start|stop|[a-z-]*restart|reload) [\w@:.\\-]+: (?:Access denied|Interactive authentication required)|connect to (?:bus|system scope bus via local transport): [A-Za-z ]+))(?: as the requested operation .*|\.)?\n(?:See system logs .*\n)?$/;
 /** How much of the output's end is searched: enough for both lines with a typical unit name. */
 const END_BYTES = 512;
-const PAGE = "/usr/share/doc/serf/docs/guides/deploys.md";
+const GUIDE_PATH = "/usr/share/doc/serf/docs/guides/deploys.md";
 
 /**
  * Returns the refusal and the path of the relevant guide, or `undefined` if the output ends
@@ -23,5 +23,5 @@ const PAGE = "/usr/share/doc/serf/docs/guides/deploys.md";
  */
 export function systemdRefusal(output: Uint8Array): string | undefined {
   const [, refusal] = REFUSAL.exec(utf8Text(output.subarray(-END_BYTES))) ?? [];
-  return refusal && `${refusal}. See ${PAGE}`;
+  return refusal && `${refusal}. See ${GUIDE_PATH}`;
 }

@@ -16,7 +16,7 @@ interface Entries {
 /** Reports each invalid handler, and returns the others. */
 export function validEntries(
   { eventHandlers, eventLog }: Entries & { readonly eventLog: string },
-  report: (mistake: ConfigError) => void,
+  report: (error: ConfigError) => void,
 ): Entries {
   const handlers: EventHandler[] = [];
   const valid: HandlerEntry[] = [];

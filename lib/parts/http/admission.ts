@@ -13,12 +13,12 @@
 
 import type { Caller } from "../../access/rights.ts";
 import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
-import { CONNECTIONS, type Fit } from "../../net/connection_budget.ts";
+import { CONNECTIONS, type ScaleLimit } from "../../net/connection_budget.ts";
 import { ClientSlots } from "../../control/client_slots.ts";
 import type { HttpLimits } from "./limits.ts";
-import type { HttpPeer, Pieces } from "./message.ts";
+import type { BodySegments, HttpPeer } from "./message.ts";
 import type { HttpMetrics } from "./metrics.ts";
-import { Problem } from "./problem.ts";
+import { HttpProblem } from "./problem.ts";
 
 /** The interval between two scans for connections that have passed their deadlines, ms. */
 const SWEEP_INTERVAL_MS = 1_000;
@@ -31,7 +31,7 @@ const RETRY_AFTER = "10";
 const STREAMS_SHARE = 0.75;
 
 /** What admission control needs from a connection; see `connection.ts`. */
-export interface Client {
+export interface AdmittedConnection {
   /** When its current phase times out; `Infinity` if the phase has no timeout. */
   readonly deadlineMs: number;
   /** Moves the deadline later. */
@@ -43,12 +43,12 @@ export interface Client {
 }
 
 export class Admission {
-  readonly #slots: ClientSlots<Client>;
-  readonly #fit: Fit;
+  readonly #slots: ClientSlots<AdmittedConnection>;
+  readonly #fit: ScaleLimit;
   /** The open streams and long polls. The key is a function that ends one, the value its source. */
   readonly #streams = new Map<(reason: string) => void, string>();
   /** The response that each connection is sending, the oldest first. */
-  readonly #answers = new Map<Client, Pieces>();
+  readonly #answers = new Map<AdmittedConnection, BodySegments>();
   /** For each buffer, how many segments of these responses refer to it. */
   readonly #uses = new Map<ArrayBufferLike, number>();
   #answerBytes = 0;
@@ -62,8 +62,8 @@ export class Admission {
     this.#fit = CONNECTIONS.claim("http", connectionsMax);
     this.#slots = new ClientSlots({
       clientsMax: connectionsMax,
-      strangersMax: connectionsMax,
-      strangersPerSourceMax: connectionsPerSourceMax,
+      unauthenticatedMax: connectionsMax,
+      unauthenticatedPerSourceMax: connectionsPerSourceMax,
     }, this.#fit);
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
   }
@@ -78,7 +78,7 @@ export class Admission {
    *
    * @returns false if there is no slot; the connection is then dropped
    */
-  admit(connection: Client, source: string): boolean {
+  admit(connection: AdmittedConnection, source: string): boolean {
     const outcome = this.#slots.allocate(connection, source);
     const isPlaced = outcome.kind === "placed";
     const loser = isPlaced ? outcome.evicted : connection;
@@ -93,7 +93,7 @@ export class Admission {
   /**
    * A busy connection is waiting for the agent rather than for its client, and is never evicted.
    */
-  setBusy(connection: Client, isBusy: boolean): void {
+  setBusy(connection: AdmittedConnection, isBusy: boolean): void {
     if (isBusy) this.#slots.hold(connection);
     else this.#slots.release(connection);
   }
@@ -102,14 +102,14 @@ export class Admission {
    * Accounts for the response that a connection is sending. If responses then take too much memory,
    * it drops the connections with the oldest ones. Streams are not counted.
    *
-   * @param pieces the bytes of the response; empty when it has been sent
+   * @param segments the bytes of the response; empty when it has been sent
    */
-  setAnswer(connection: Client, pieces: Pieces): void {
+  setAnswer(connection: AdmittedConnection, segments: BodySegments): void {
     this.#count(this.#answers.get(connection) ?? [], -1);
     this.#answers.delete(connection);
-    if (pieces.length === 0) return;
-    this.#answers.set(connection, pieces);
-    this.#count(pieces, 1);
+    if (segments.length === 0) return;
+    this.#answers.set(connection, segments);
+    this.#count(segments, 1);
     this.setBusy(connection, false);
     for (const oldest of this.#answers.keys()) {
       const isEnough = this.answerBytes <= this.limits.sendingBytesMax;
@@ -119,8 +119,8 @@ export class Admission {
     }
   }
 
-  #count(pieces: Pieces, change: 1 | -1): void {
-    for (const { buffer } of pieces) {
+  #count(segments: BodySegments, change: 1 | -1): void {
+    for (const { buffer } of segments) {
       const uses = (this.#uses.get(buffer) ?? 0) + change;
       if (uses === 0) this.#uses.delete(buffer);
       else this.#uses.set(buffer, uses);
@@ -130,7 +130,7 @@ export class Admission {
   }
 
   /** Frees the slot of a connection that has closed. */
-  remove(connection: Client): void {
+  remove(connection: AdmittedConnection): void {
     this.setAnswer(connection, []);
     this.#slots.remove(connection);
     this.metrics.connections.set(this.#slots.size);
@@ -169,7 +169,7 @@ export class Admission {
       const remedy = streamsMax < wanted
         ? "a higher limit of open files for the agent"
         : "http.max_streams in the agent's configuration";
-      throw new Problem(
+      throw new HttpProblem(
         503,
         `${this.#streams.size} of ${streamsMax} streams are open; ` +
           `${remedy} allows more`,

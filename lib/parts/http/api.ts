@@ -2,7 +2,7 @@
 
 import type { Admission } from "./admission.ts";
 import { App } from "./app.ts";
-import type { HttpTarget } from "./endpoint.ts";
+import type { HttpPortAgent } from "./endpoint.ts";
 import { json } from "./message.ts";
 import { openApiOf } from "./openapi.ts";
 import { addActions } from "./routes/actions.ts";
@@ -31,7 +31,7 @@ interface PartEndpoints {
  * @param parts the endpoints that optional parts of the agent add
  */
 export function makeApi(
-  agent: HttpTarget,
+  agent: HttpPortAgent,
   admission: Admission,
   hosts: ReadonlySet<string>,
   parts: readonly PartEndpoints[],

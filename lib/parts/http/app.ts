@@ -20,7 +20,7 @@ import { readJson, refuseRepeats } from "../../kit/json_reader.ts";
 import { StateError } from "../../serf/core.ts";
 import { decodeText } from "../../wire/text.ts";
 import { monotonicMs } from "../../net/clock.ts";
-import type { Answers } from "../../control/port/answers.ts";
+import type { RpcHandlers } from "../../control/port/answers.ts";
 import {
   type AnyRequest,
   type ArgsOf,
@@ -30,29 +30,29 @@ import type { Admission } from "./admission.ts";
 import { refuseForeignPages } from "./browser_guard.ts";
 import type {
   AnyCall,
-  Ask,
   Call,
   Endpoint,
   EndpointSpec,
+  ForwardRequest,
   Handled,
-  HttpTarget,
+  HttpPortAgent,
   Method,
 } from "./endpoint.ts";
 import { ClientGone } from "./input.ts";
 import {
   type ByteStream,
-  type HttpAnswer,
   type HttpRequest,
+  type HttpResponse,
   isByteStream,
 } from "./message.ts";
 import { HTTP_METRICS } from "./metrics.ts";
-import { Problem } from "./problem.ts";
+import { HttpProblem } from "./problem.ts";
 import {
   type Fields,
   type JsonSchema,
-  mistakeIn,
   object,
   parseJson,
+  schemaErrorIn,
   suggestion,
 } from "../../kit/schema.ts";
 
@@ -69,7 +69,7 @@ export class App {
 
   /** @param hosts the host names of this agent; see `browser_guard.ts` */
   constructor(
-    readonly agent: HttpTarget,
+    readonly agent: HttpPortAgent,
     readonly admission: Admission,
     readonly hosts: ReadonlySet<string>,
   ) {}
@@ -94,8 +94,10 @@ export class App {
     method: Method,
     paths: P | readonly P[],
     spec: EndpointSpec<P, Q, B, R>,
-    handle: (call: Call<P, Q, B>, ask: Ask<R>) => Handled = async (_, ask) =>
-      void await ask(),
+    handle: (call: Call<P, Q, B>, ask: ForwardRequest<R>) => Handled = async (
+      _,
+      ask,
+    ) => void await ask(),
   ): void {
     const { forwards } = spec;
     const argsOf = (call: Call<P, Q, B>) => spec.args?.(call) as ArgsOf<R>;
@@ -122,11 +124,11 @@ export class App {
    *
    * @throws {ClientGone} if the client disconnects while its body is read
    */
-  async answer(request: HttpRequest): Promise<HttpAnswer> {
+  async answer(request: HttpRequest): Promise<HttpResponse> {
     const metrics = this.agent.metrics.of(HTTP_METRICS);
     const startMs = monotonicMs();
     metrics.requests.add();
-    let answer: HttpAnswer;
+    let answer: HttpResponse;
     let isAccepted = false;
     try {
       answer = await this.#answer(request, () => isAccepted = true);
@@ -135,18 +137,18 @@ export class App {
       }
     } catch (error) {
       if (error instanceof ClientGone) throw error;
-      let problem = error as Problem;
-      if (!(error instanceof Problem)) {
+      let problem = error as HttpProblem;
+      if (!(error instanceof HttpProblem)) {
         const { stack = error } = error as Error;
         this.agent.log(
           "ERR",
           `agent.http: Failed to answer ${pathOf(request)}: ${stack}`,
         );
-        problem = new Problem(500, "Internal error; see the agent's log");
+        problem = new HttpProblem(500, "Internal error; see the agent's log");
       }
       (problem.status < 500 ? metrics.problems : metrics.failures).add();
       const { spec } = this.#match(request.method, pathOf(request)) ?? {};
-      answer = problem.toAnswer(spec?.sendsQuery ? { sent: isAccepted } : {});
+      answer = problem.toResponse(spec?.sendsQuery ? { sent: isAccepted } : {});
     }
     const type = answer.body === "" ? {} : JSON_TYPE;
     return { ...answer, headers: { ...HEADERS, ...type, ...answer.headers } };
@@ -156,7 +158,7 @@ export class App {
   async #answer(
     request: HttpRequest,
     onAccepted: () => void,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const { access, answers, commands } = this.agent;
     refuseForeignPages(request, this.hosts);
     const path = pathOf(request);
@@ -178,7 +180,7 @@ export class App {
     // Check scopes before the body if possible, so that unauthenticated clients cannot make us read
     // one.
     if (typeof scope !== "function") {
-      this.#requireRights(caller, scope, request);
+      this.#requireScopes(caller, scope, request);
     }
     const call: AnyCall = {
       request,
@@ -188,12 +190,15 @@ export class App {
       body: spec.body && await readBody(request, spec.body.json, spec),
       async ask({ command }, args, more) {
         const answer = await perform(() =>
-          answers[commands.get(command)?.name as keyof Answers](args as never, {
-            rights: caller.rights,
-            pendingQuery: () => undefined,
-            openQuery: () => {},
-            ...more,
-          })
+          answers[commands.get(command)?.name as keyof RpcHandlers](
+            args as never,
+            {
+              rights: caller.rights,
+              pendingQuery: () => undefined,
+              openQuery: () => {},
+              ...more,
+            },
+          )
         );
         if (command === spec.forwards?.command) onAccepted();
         return answer as never;
@@ -202,25 +207,25 @@ export class App {
         this.admission.reserveStream(request.peer, caller, end),
     };
     const scopes = typeof scope === "function" ? scope(call) : scope;
-    this.#requireRights(caller, scopes, request);
+    this.#requireScopes(caller, scopes, request);
     const answer = await this.#carryOut(endpoint, call);
     // The change has been applied by now. A refusal would wrongly suggest that it had not.
     if (endpoint.method !== "GET") return answer;
     const { body } = answer;
     try {
       // Check again: a long poll may have waited for minutes, and the token may have expired.
-      if (body !== "") this.#requireRights(caller, scopes, request);
+      if (body !== "") this.#requireScopes(caller, scopes, request);
     } catch (error) {
       if (isByteStream(body)) body.close();
       throw error;
     }
     return isByteStream(body)
-      ? { ...answer, body: endedWithRights(body, access, caller, scopes) }
+      ? { ...answer, body: closeOnScopeLoss(body, access, caller, scopes) }
       : answer;
   }
 
   /** Calls the endpoint. If it changes something, the change and its result go to the audit log. */
-  async #carryOut(endpoint: Endpoint, call: AnyCall): Promise<HttpAnswer> {
+  async #carryOut(endpoint: Endpoint, call: AnyCall): Promise<HttpResponse> {
     const change = endpoint.changeOf(call);
     let result = "ok";
     try {
@@ -245,13 +250,13 @@ export class App {
   /**
    * Finds the endpoint for a method and a path.
    *
-   * @throws {Problem} 404 or 405 if there is none
+   * @throws {HttpProblem} 404 or 405 if there is none
    */
   #find(method: string, path: string): Endpoint {
-    const found = this.#match(method, path);
-    if (found !== undefined) return found;
+    const orNotFound = this.#match(method, path);
+    if (orNotFound !== undefined) return orNotFound;
     const allowed = this.#methodsAt(path);
-    throw new Problem(405, `${path} takes ${allowed.join(" and ")}`, {
+    throw new HttpProblem(405, `${path} takes ${allowed.join(" and ")}`, {
       headers: { Allow: allowText(allowed) },
     });
   }
@@ -259,7 +264,7 @@ export class App {
   /**
    * Returns the methods that a path supports.
    *
-   * @throws {Problem} 404 with a suggestion if the path is unknown
+   * @throws {HttpProblem} 404 with a suggestion if the path is unknown
    */
   #methodsAt(path: string): readonly Method[] {
     const there = this.endpoints.filter(({ pattern }) =>
@@ -267,7 +272,10 @@ export class App {
     );
     if (there.length > 0) return there.map(({ method }) => method);
     const known = [...new Set(this.endpoints.map((each) => each.path))];
-    throw new Problem(404, `There is no ${path}; ${suggestion(path, known)}`);
+    throw new HttpProblem(
+      404,
+      `There is no ${path}; ${suggestion(path, known)}`,
+    );
   }
 
   async #identify(
@@ -285,9 +293,9 @@ export class App {
   /**
    * Checks that the caller has all of these scopes.
    *
-   * @throws {Problem} 403 if its token lacks one, and 401 if it has no token
+   * @throws {HttpProblem} 403 if its token lacks one, and 401 if it has no token
    */
-  #requireRights(
+  #requireScopes(
     caller: Caller,
     scopes: Scope | readonly Scope[],
     request: HttpRequest,
@@ -299,7 +307,10 @@ export class App {
     const needed = missing.join(", ");
     if (caller.name !== "-") {
       const { name } = caller;
-      throw new Problem(403, `The token '${name}' does not allow ${needed}`);
+      throw new HttpProblem(
+        403,
+        `The token '${name}' does not allow ${needed}`,
+      );
     }
     throw unauthorized(
       `This needs a token that allows ${needed}, in the header Authorization: Bearer TOKEN`,
@@ -310,7 +321,7 @@ export class App {
 /**
  * Runs a call to the agent, and maps its errors to HTTP statuses.
  *
- * @throws {Problem} 400 for an invalid request, 409 if the agent's state does not allow it, and 502
+ * @throws {HttpProblem} 400 for an invalid request, 409 if the agent's state does not allow it, and 502
  *   for other failures, such as members that did not respond
  */
 export async function perform<T>(run: () => T | Promise<T>): Promise<T> {
@@ -318,34 +329,38 @@ export async function perform<T>(run: () => T | Promise<T>): Promise<T> {
     return await run();
   } catch (error) {
     // A TypeError is our own bug, which `answer` logs with its stack.
-    if (error instanceof TypeError || error instanceof Problem) throw error;
-    const isMistake = error instanceof RangeError ||
+    if (error instanceof TypeError || error instanceof HttpProblem) throw error;
+    const isInvalidRequest = error instanceof RangeError ||
       error instanceof SyntaxError;
-    const status = isMistake ? 400 : error instanceof StateError ? 409 : 502;
-    throw new Problem(status, (error as Error).message, { cause: error });
+    const status = isInvalidRequest
+      ? 400
+      : error instanceof StateError
+      ? 409
+      : 502;
+    throw new HttpProblem(status, (error as Error).message, { cause: error });
   }
 }
 
 /**
  * Runs a request that the agent refuses only if the named resource does not exist.
  *
- * @throws {Problem} 404 for any error
+ * @throws {HttpProblem} 404 for any error
  */
-export async function found<T>(ask: () => Promise<T>): Promise<T> {
+export async function orNotFound<T>(ask: () => Promise<T>): Promise<T> {
   try {
     return await ask();
   } catch (cause) {
-    throw new Problem(404, (cause as Error).message, { cause });
+    throw new HttpProblem(404, (cause as Error).message, { cause });
   }
 }
 
-function unauthorized(detail: string): Problem {
+function unauthorized(detail: string): HttpProblem {
   const headers = { "WWW-Authenticate": 'Bearer realm="serf"' };
-  return new Problem(401, detail, { headers });
+  return new HttpProblem(401, detail, { headers });
 }
 
 const REFUSALS = {
-  busy: new Problem(
+  busy: new HttpProblem(
     429,
     "Too many wrong tokens came from this address; try again in a few seconds",
     { headers: { "Retry-After": "5" } },
@@ -367,7 +382,7 @@ const NO_CREDENTIALS = /^Basic +Og==$/i;
  * Returns the token of a request. Consul's clients send it in `X-Consul-Token`, and old ones in the
  * `token` parameter. Those take precedence, because `Authorization` may be meant for a proxy.
  *
- * @throws {Problem} 401 if `Authorization` is the only credential, and is not a bearer token
+ * @throws {HttpProblem} 401 if `Authorization` is the only credential, and is not a bearer token
  */
 function tokenOf(
   { headers }: HttpRequest,
@@ -388,7 +403,7 @@ function pathOf({ target }: HttpRequest): string {
 }
 
 /** Wraps a stream so that it ends when the caller loses permission to read it. */
-function endedWithRights(
+function closeOnScopeLoss(
   stream: ByteStream,
   access: AccessControl,
   { rights }: Caller,
@@ -430,7 +445,7 @@ function partsOf({ pattern }: Endpoint, path: string): Record<string, string> {
       try {
         return [name, decodeURIComponent(part)];
       } catch {
-        throw new Problem(400, `${part} is not a valid part of a path`);
+        throw new HttpProblem(400, `${part} is not a valid part of a path`);
       }
     }),
   );
@@ -439,7 +454,7 @@ function partsOf({ pattern }: Endpoint, path: string): Record<string, string> {
 /**
  * Converts query parameters to the types of their schemas, and validates them.
  *
- * @throws {Problem} 400 if one is invalid. Unless `isQueryLenient`, also if it is unknown or repeated
+ * @throws {HttpProblem} 400 if one is invalid. Unless `isQueryLenient`, also if it is unknown or repeated
  */
 function readQuery(
   schema: JsonSchema,
@@ -459,11 +474,13 @@ function readQuery(
       values[name] = [...(values[name] as string[] | undefined) ?? [], value];
     } else if (Object.hasOwn(values, name)) {
       if (isQueryLenient) continue;
-      throw new Problem(400, `The parameter ${name} is repeated`);
+      throw new HttpProblem(400, `The parameter ${name} is repeated`);
     } else values[name] = converted(value, properties[name]);
   }
-  const mistake = mistakeIn(schema, values);
-  if (mistake !== undefined) throw new Problem(400, `Parameter ${mistake}`);
+  const validationError = schemaErrorIn(schema, values);
+  if (validationError !== undefined) {
+    throw new HttpProblem(400, `Parameter ${validationError}`);
+  }
   return values;
 }
 
@@ -488,7 +505,7 @@ async function readBody(
   const type = request.headers.get("content-type");
   // Other sites can make a browser send other content types without a CORS preflight.
   if (!isLenient && !/^application\/json *(;|$)/i.test(type ?? "")) {
-    throw new Problem(
+    throw new HttpProblem(
       415,
       `The body must be JSON, sent with the header Content-Type: application/json` +
         (type === undefined ? "" : `, not ${type}`),
@@ -496,20 +513,24 @@ async function readBody(
   }
   // Some programs on Windows start the body with a byte order mark.
   const text = decodeText(await request.body())?.replace(/^\ufeff/, "");
-  if (text === undefined) throw new Problem(400, "The body is not in UTF-8");
+  if (text === undefined) {
+    throw new HttpProblem(400, "The body is not in UTF-8");
+  }
   let value: unknown;
   try {
     value = parseJson(text);
     if (!isLenient) refuseRepeats(readJson(text));
   } catch (error) {
-    throw new Problem(
+    throw new HttpProblem(
       400,
       `The body is not valid JSON: ${(error as Error).message}`,
     );
   }
   if (isLenient) value = withSchemaCase(value, schema);
-  const mistake = mistakeIn(schema, value);
-  if (mistake !== undefined) throw new Problem(400, mistake);
+  const validationError = schemaErrorIn(schema, value);
+  if (validationError !== undefined) {
+    throw new HttpProblem(400, validationError);
+  }
   return value;
 }
 

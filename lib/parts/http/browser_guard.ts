@@ -14,13 +14,13 @@
 
 import { parseIp } from "../../kit/address.ts";
 import type { HttpRequest } from "./message.ts";
-import { Problem } from "./problem.ts";
+import { HttpProblem } from "./problem.ts";
 
 /**
  * Refuses a request that a page of another site may have sent.
  *
  * @param hosts the host names of this agent, in lower case and without ports
- * @throws {Problem} 421 for an unknown host, and 403 for another origin
+ * @throws {HttpProblem} 421 for an unknown host, and 403 for another origin
  */
 export function refuseForeignPages(
   request: HttpRequest,
@@ -29,13 +29,13 @@ export function refuseForeignPages(
   const { headers, peer } = request;
   const host = headers.get("host");
   const name = hostnameOf(host ?? "");
-  const isOurs = hosts.has(name) || parseIp(name) !== undefined ||
+  const isAllowedHost = hosts.has(name) || parseIp(name) !== undefined ||
     // Every browser sends `Host`, but the health checks of load balancers may not.
     host === undefined ||
     // Browsers cannot open a Unix socket, and other clients send an arbitrary name there.
     peer.source === "";
-  if (!isOurs) {
-    throw new Problem(
+  if (!isAllowedHost) {
+    throw new HttpProblem(
       421,
       `This agent does not know that it is called ${name}. Use its IP address, or ` +
         `add the name to http.allow_hosts in its configuration`,
@@ -44,14 +44,14 @@ export function refuseForeignPages(
   const origin = headers.get("origin");
   if (origin === undefined) {
     if (!isSentByForeignPage(request)) return;
-    throw new Problem(
+    throw new HttpProblem(
       403,
       `A web page of another site may not use this agent, only pages of ${host}`,
     );
   }
   const from = origin.replace(/^https?:\/\//, "").toLowerCase();
   if (from === host?.toLowerCase()) return;
-  throw new Problem(
+  throw new HttpProblem(
     403,
     `A web page of ${origin} may not use this agent, only pages of ${host}`,
   );

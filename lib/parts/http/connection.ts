@@ -24,19 +24,19 @@ import { concatBytes, utf8Bytes } from "../../kit/bytes.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
 import { takeTurn, yieldToSockets } from "../../net/turns.ts";
-import type { Admission, Client } from "./admission.ts";
+import type { Admission, AdmittedConnection } from "./admission.ts";
 import { WeakMemo } from "./weak_memo.ts";
 import { parseHead, type RequestHead } from "./head.ts";
 import { ClientGone, RequestInput, tooLong } from "./input.ts";
 import {
+  type BodySegments,
   type ByteStream,
-  type HttpAnswer,
   type HttpPeer,
   type HttpRequest,
+  type HttpResponse,
   isByteStream,
-  type Pieces,
 } from "./message.ts";
-import { Problem, STATUS_TEXTS } from "./problem.ts";
+import { HttpProblem, STATUS_TEXTS } from "./problem.ts";
 
 /** A plaintext or TLS connection. */
 export interface HttpConn {
@@ -52,7 +52,7 @@ export interface HttpConnectionOptions {
   readonly admission: Admission;
   readonly api: {
     /** Answers a request. The only error that it throws is `ClientGone`. */
-    answer(request: HttpRequest): Promise<HttpAnswer>;
+    answer(request: HttpRequest): Promise<HttpResponse>;
   };
 }
 
@@ -66,7 +66,7 @@ const JOINED_BYTES_MAX = 32_768;
 /** After we have closed our side, a client may be silent for this long before we drop it, ms. */
 const LINGER_MS = 2_000;
 
-export class HttpConnection implements Client {
+export class HttpConnection implements AdmittedConnection {
   readonly #input: RequestInput;
   #deadlineMs = Infinity;
   #isAnswering = false;
@@ -128,8 +128,8 @@ export class HttpConnection implements Client {
       }
       head = parseHead(await this.#input.head(admission.limits.headBytesMax));
     } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      await this.#send(error.toAnswer(), {
+      if (!(error instanceof HttpProblem)) throw error;
+      await this.#send(error.toResponse(), {
         isKeepAlive: false,
         isHttp11: true,
       });
@@ -195,19 +195,24 @@ export class HttpConnection implements Client {
   }
 
   /** Writes a response. Returns whether to keep the connection. */
-  async #send(answer: HttpAnswer, request: AnsweredRequest): Promise<boolean> {
+  async #send(
+    answer: HttpResponse,
+    request: AnsweredRequest,
+  ): Promise<boolean> {
     const { body, status = 200 } = answer;
     if (isByteStream(body)) {
       return await this.#sendStream(answer, body, request);
     }
-    const pieces = typeof body === "string"
+    const segments = typeof body === "string"
       ? [utf8Bytes(body)]
-      : piecesOf(body);
+      : segmentsOf(body);
     const isBodyless = status === 204 || status === 304;
-    const length = isBodyless ? "" : `Content-Length: ${lengthOf(pieces)}\r\n`;
+    const length = isBodyless
+      ? ""
+      : `Content-Length: ${lengthOf(segments)}\r\n`;
     const head = headOf(answer, request, length);
     const isHeadOnly = isBodyless || request.method === "HEAD";
-    const all = joined(isHeadOnly ? [head] : [head, ...pieces]);
+    const all = joined(isHeadOnly ? [head] : [head, ...segments]);
     // `drop` has already run, so nothing would release the memory that `setAnswer` counts.
     if (this.#isClosed) throw new ClientGone();
     this.options.admission.setAnswer(this, all);
@@ -218,7 +223,7 @@ export class HttpConnection implements Client {
 
   /** Writes a stream until it ends. Returns whether to keep the connection. */
   async #sendStream(
-    answer: HttpAnswer,
+    answer: HttpResponse,
     stream: ByteStream,
     { isKeepAlive, isHttp11, method }: AnsweredRequest,
   ): Promise<boolean> {
@@ -238,7 +243,7 @@ export class HttpConnection implements Client {
         // One change wakes all readers of a stream, so let other work run between them.
         await takeTurn(this.options.peer.source);
         await this.#writeAll(
-          isHttp11 ? chunks.of(read, () => chunkOf(read)) : piecesOf(read),
+          isHttp11 ? chunks.of(read, () => chunkOf(read)) : segmentsOf(read),
         );
       }
       if (isHttp11) await this.#write(LAST_CHUNK);
@@ -248,10 +253,10 @@ export class HttpConnection implements Client {
     }
   }
 
-  async #writeAll(pieces: Pieces): Promise<void> {
-    for (const [index, piece] of pieces.entries()) {
+  async #writeAll(segments: BodySegments): Promise<void> {
+    for (const [index, segment] of segments.entries()) {
       if (index > 0) await yieldToSockets();
-      await this.#write(piece);
+      await this.#write(segment);
     }
   }
 
@@ -314,7 +319,7 @@ type AnsweredRequest =
   & Partial<Pick<RequestHead, "method">>;
 
 function headOf(
-  { status = 200, headers = {} }: HttpAnswer,
+  { status = 200, headers = {} }: HttpResponse,
   { isKeepAlive, isHttp11 }: AnsweredRequest,
   length: string,
 ): Uint8Array {
@@ -343,28 +348,30 @@ function httpDate(): string {
   return dateText;
 }
 
-function piecesOf(bytes: Uint8Array | Pieces): Pieces {
+function segmentsOf(bytes: Uint8Array | BodySegments): BodySegments {
   return bytes instanceof Uint8Array ? [bytes] : bytes;
 }
 
-function lengthOf(pieces: Pieces): number {
-  return pieces.reduce((sum, { length }) => sum + length, 0);
+function lengthOf(segments: BodySegments): number {
+  return segments.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Joins short segments, so that TCP cannot delay part of a small response between two writes. */
-function joined(pieces: Pieces): Pieces {
-  return lengthOf(pieces) > JOINED_BYTES_MAX ? pieces : [concatBytes(pieces)];
+function joined(segments: BodySegments): BodySegments {
+  return lengthOf(segments) > JOINED_BYTES_MAX
+    ? segments
+    : [concatBytes(segments)];
 }
 
 /** The framed chunks, cached because streams that wake together mostly send the same bytes. */
-const chunks = new WeakMemo<Uint8Array | Pieces, Pieces>();
+const chunks = new WeakMemo<Uint8Array | BodySegments, BodySegments>();
 
 /** Frames bytes as one chunk of the chunked transfer encoding. */
-function chunkOf(read: Uint8Array | Pieces): Pieces {
-  const pieces = piecesOf(read);
-  const length = lengthOf(pieces);
+function chunkOf(read: Uint8Array | BodySegments): BodySegments {
+  const segments = segmentsOf(read);
+  const length = lengthOf(segments);
   // An empty chunk would end the stream.
   if (length === 0) return [];
   const start = utf8Bytes(`${length.toString(16)}\r\n`);
-  return joined([start, ...pieces, LINE_END]);
+  return joined([start, ...segments, LINE_END]);
 }

@@ -2,7 +2,7 @@
 
 import type { AccessControl, Caller, Scope } from "../../access/rights.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
-import type { Asker, RpcTarget } from "../../control/port/answers.ts";
+import type { RequestContext, RpcTarget } from "../../control/port/answers.ts";
 import type {
   AnswerOf,
   AnyRequest,
@@ -12,7 +12,7 @@ import type {
 import type { Journal } from "../journal/journal.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { PortAgent } from "../part.ts";
-import type { HttpAnswer, HttpRequest } from "./message.ts";
+import type { HttpRequest, HttpResponse } from "./message.ts";
 import type {
   Fields,
   FieldValues,
@@ -21,7 +21,7 @@ import type {
 } from "../../kit/schema.ts";
 
 /** What the endpoints need from their agent. */
-export interface HttpTarget
+export interface HttpPortAgent
   extends PortAgent, Pick<RpcTarget, "addResponder" | "answers" | "commands"> {
   /** The record of the events that the agent has seen. */
   readonly journal: Journal;
@@ -72,18 +72,20 @@ export interface Call<P extends string, Q extends Fields, B> {
   ask<Args, Answer>(
     request: Request<Args, Answer>,
     args: Args,
-    more?: Partial<Asker>,
+    more?: Partial<RequestContext>,
   ): Promise<Answer>;
 }
 
 /** The parts of a call that streams and long polls use. */
-export type LastingCall = Pick<
+export type LongLivedCall = Pick<
   Call<string, Fields, unknown>,
   "request" | "reserveStream"
 >;
 
 /** Sends the endpoint's `forwards` request to the agent, with the arguments from its `args`. */
-export type Ask<R> = (more?: Partial<Asker>) => Promise<AnswerOf<R>>;
+export type ForwardRequest<R> = (
+  more?: Partial<RequestContext>,
+) => Promise<AnswerOf<R>>;
 
 /**
  * The declaration of an endpoint. The router checks requests by it, and `openapi.ts` documents it.
@@ -158,4 +160,4 @@ export interface Endpoint {
 }
 
 /** The response of an endpoint. No value means 204 No Content. */
-export type Handled = HttpAnswer | Promise<HttpAnswer | void>;
+export type Handled = HttpResponse | Promise<HttpResponse | void>;

@@ -5,7 +5,7 @@
  * malformed head differently (request smuggling). Source: RFC 9112.
  */
 
-import { Problem } from "./problem.ts";
+import { HttpProblem } from "./problem.ts";
 
 export interface RequestHead {
   readonly method: string;
@@ -36,15 +36,17 @@ const SINGLE = ["content-length", "host", "transfer-encoding"];
  * Parses the head of a request.
  *
  * @param text everything before the empty line, one character for each byte
- * @throws {Problem} if the head is malformed; the connection must then be closed
+ * @throws {HttpProblem} if the head is malformed; the connection must then be closed
  */
 export function parseHead(text: string): RequestHead {
   const lines = text.split("\r\n");
   const [, method = "", sentTarget = "", major, minor] =
     REQUEST_LINE.exec(lines[0] ?? "") ?? [];
-  if (method === "") throw new Problem(400, "The request line is malformed");
+  if (method === "") {
+    throw new HttpProblem(400, "The request line is malformed");
+  }
   if (major !== "1") {
-    throw new Problem(505, "Only HTTP/1.1 and HTTP/1.0 are supported");
+    throw new HttpProblem(505, "Only HTTP/1.1 and HTTP/1.0 are supported");
   }
   const headers = readHeaders(lines);
   const isHttp11 = minor !== "0";
@@ -55,10 +57,10 @@ export function parseHead(text: string): RequestHead {
   if (absolute !== null) headers.set("host", absolute[1] as string);
   const isForAll = method === "OPTIONS" && target === "*";
   if (!target.startsWith("/") && !isForAll) {
-    throw new Problem(400, "The path of a request must begin with '/'");
+    throw new HttpProblem(400, "The path of a request must begin with '/'");
   }
   if (isHttp11 && !headers.has("host")) {
-    throw new Problem(400, "The header Host is missing");
+    throw new HttpProblem(400, "The header Host is missing");
   }
   const connection = headers.get("connection")?.toLowerCase() ?? "";
   return {
@@ -79,12 +81,12 @@ function readHeaders(lines: readonly string[]): Map<string, string> {
   for (let i = 1; i < lines.length; i++) {
     const [, sentName, value = ""] = HEADER.exec(lines[i] as string) ?? [];
     if (sentName === undefined) {
-      throw new Problem(400, `Line ${i + 1} of the headers is malformed`);
+      throw new HttpProblem(400, `Line ${i + 1} of the headers is malformed`);
     }
     const name = sentName.toLowerCase();
     const before = headers.get(name);
     if (before !== undefined && SINGLE.includes(name)) {
-      throw new Problem(400, `The header ${sentName} is repeated`);
+      throw new HttpProblem(400, `The header ${sentName} is repeated`);
     }
     const trimmed = value.trim();
     headers.set(name, before === undefined ? trimmed : `${before}, ${trimmed}`);
@@ -99,14 +101,20 @@ function bodyLengthOf(
   const coding = headers.get("transfer-encoding");
   if (coding !== undefined) {
     if (length !== undefined) {
-      throw new Problem(400, "A body has either a length or chunks, not both");
+      throw new HttpProblem(
+        400,
+        "A body has either a length or chunks, not both",
+      );
     }
     if (coding.toLowerCase() === "chunked") return undefined;
-    throw new Problem(501, "The only supported transfer encoding is chunked");
+    throw new HttpProblem(
+      501,
+      "The only supported transfer encoding is chunked",
+    );
   }
   if (length === undefined) return 0;
   if (!/^\d{1,15}$/.test(length)) {
-    throw new Problem(400, "Content-Length must be a number of bytes");
+    throw new HttpProblem(400, "Content-Length must be a number of bytes");
   }
   return Number(length);
 }

@@ -17,7 +17,7 @@ import {
 } from "../certificate.ts";
 import { sourceOf } from "../../control/client_slots.ts";
 import { PARTS } from "../list.ts";
-import { isBeyond, reachOf, whereText } from "../../access/open_ports.ts";
+import { isExposed, reachOf, whereText } from "../../access/open_ports.ts";
 import type { LoadedPart, OpenPart } from "../part.ts";
 import { Admission } from "./admission.ts";
 import { makeApi } from "./api.ts";
@@ -26,16 +26,16 @@ import { HttpConnection } from "./connection.ts";
 import { type HttpLimits, limitsFor } from "./limits.ts";
 import { HTTP_METRICS } from "./metrics.ts";
 import type { HttpSettings } from "./part.ts";
-import type { HttpTarget } from "./endpoint.ts";
+import type { HttpPortAgent } from "./endpoint.ts";
 
 type Settings = HttpSettings & CertificateFiles;
 
 /** The prefix of an address at which the port speaks TLS. */
 const HTTPS_SCHEME = "https://";
 
-export const part: LoadedPart<Settings, HttpTarget> = {
+export const part: LoadedPart<Settings, HttpPortAgent> = {
   failure: "Error starting HTTP listener: ",
-  readers: {
+  validators: {
     httpAddr: async (settings) =>
       await checkListen(await resolveEndpoint(addressOf(settings))),
     httpAllowHosts: ({ httpAllowHosts }) => httpAllowHosts.map(allowedHost),
@@ -51,7 +51,7 @@ export const part: LoadedPart<Settings, HttpTarget> = {
       address: httpAddr,
       reach,
       users: tokens ||
-        (isBeyond(reach)
+        (isExposed(reach)
           ? "no token: others may read, this machine may do everything"
           : "no token: anyone may do everything"),
       ...(tokens === "" && {
@@ -70,7 +70,7 @@ export const part: LoadedPart<Settings, HttpTarget> = {
 
 /** @throws {Error} a system error if it cannot listen, or an error for an invalid host name */
 export async function openHttpPort(
-  agent: HttpTarget,
+  agent: HttpPortAgent,
   settings: Settings,
   limits: HttpLimits = limitsFor(settings.httpMaxStreams),
 ): Promise<OpenPart<Settings>> {

@@ -4,7 +4,7 @@
  * Source: RFC 9112, sections 2.2 and 7.1.
  */
 
-import { Problem } from "./problem.ts";
+import { HttpProblem } from "./problem.ts";
 
 /** The initial size of the buffer. It doubles when a head needs more. */
 const FIRST_BYTES = 1_024;
@@ -77,7 +77,7 @@ export class RequestInput {
   /**
    * Reads the next head, and returns it without its empty line, one character for each byte.
    *
-   * @throws {Problem} 431 if it is too long
+   * @throws {HttpProblem} 431 if it is too long
    * @throws {ClientGone} if the connection ends first
    */
   async head(bytesMax: number): Promise<string> {
@@ -88,7 +88,7 @@ export class RequestInput {
       head = text?.replace(/^(\r\n)+/, "");
     } while (head === "");
     if (head !== undefined) return head;
-    throw new Problem(
+    throw new HttpProblem(
       431,
       `The request line and the headers may have ${bytesMax} bytes together`,
     );
@@ -98,7 +98,7 @@ export class RequestInput {
    * Reads a chunked body. The chunks go straight into one array, because thousands of tiny chunks
    * would otherwise take a hundred times the memory.
    *
-   * @throws {Problem} if the body is malformed or too long
+   * @throws {HttpProblem} if the body is malformed or too long
    * @throws {ClientGone} if the connection ends first
    */
   async chunks(bytesMax: number): Promise<Uint8Array> {
@@ -169,10 +169,10 @@ export class RequestInput {
 
 const LATIN_1 = new TextDecoder("latin1");
 
-export function tooLong(bytesMax: number): Problem {
-  return new Problem(413, `A body may have at most ${bytesMax} bytes`);
+export function tooLong(bytesMax: number): HttpProblem {
+  return new HttpProblem(413, `A body may have at most ${bytesMax} bytes`);
 }
 
-function malformedChunk(): Problem {
-  return new Problem(400, "The chunks of the body are malformed");
+function malformedChunk(): HttpProblem {
+  return new HttpProblem(400, "The chunks of the body are malformed");
 }

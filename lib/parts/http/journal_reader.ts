@@ -11,11 +11,11 @@ import type { JournalPage, JournalRecord } from "../journal/journal.ts";
 import { type EventFilter, isEventWanted } from "../../control/event_filter.ts";
 import { WeakMemo } from "./weak_memo.ts";
 import { HTTP_METRICS } from "./metrics.ts";
-import type { HttpTarget } from "./endpoint.ts";
+import type { HttpPortAgent } from "./endpoint.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
 
 /** The maximum number of records that are read and sent in one batch. */
-const TAKEN_MAX = 128;
+const BATCH_MAX = 128;
 /** Matches the fields with which the JSON of every journal record starts. */
 const HEAD = /^\{"id":"([^"]*)",("at":"[^"]*"),"type":"([^"]*)"/;
 
@@ -43,7 +43,7 @@ function shownEvent({ json }: JournalRecord): StreamRecord {
 }
 
 export interface JournalReaderOptions {
-  readonly target: HttpTarget;
+  readonly target: HttpPortAgent;
   /** The number of the first record to read. */
   readonly next: number;
   read(next: number, max: number): JournalPage | Promise<JournalPage>;
@@ -66,7 +66,7 @@ export function readJournal(options: JournalReaderOptions): RecordSource {
   const { journal, metrics } = target;
   let { next: first, begin = [] } = options;
   const take = async (): Promise<readonly StreamRecord[]> => {
-    const { records, next, lost } = await read(first, TAKEN_MAX);
+    const { records, next, lost } = await read(first, BATCH_MAX);
     const taken = [...begin];
     begin = [];
     if (lost > 0) {
@@ -92,7 +92,7 @@ export function readJournal(options: JournalReaderOptions): RecordSource {
   };
 }
 
-export interface EventStreamOptions {
+export interface JournalStreamOptions {
   readonly filters: readonly EventFilter[];
   /** The id of the last event that the client has received. */
   readonly lastId: string | undefined;
@@ -108,8 +108,8 @@ export interface EventStreamOptions {
 
 /** Returns the events of this run of the agent that are still in memory, and all future events. */
 export function readEvents(
-  target: HttpTarget,
-  options: EventStreamOptions,
+  target: HttpPortAgent,
+  options: JournalStreamOptions,
 ): RecordSource {
   const { filters, lastId, recent = 0, snapshot, isCurrent } = options;
   const { journal } = target;

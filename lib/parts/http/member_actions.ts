@@ -9,30 +9,30 @@ import { monotonicMs, pause } from "../../net/clock.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { QueryReply } from "../../serf/output.ts";
 import { isDraining as hasDrainTag } from "../../views/member.ts";
-import type { QuestionOptions } from "../ask.ts";
+import type { QuerySendOptions } from "../ask.ts";
 import {
   drain,
   type DrainClient,
   DrainError,
-  type DrainOrder,
   type DrainOutcome,
+  type DrainRequest,
   outcomeText,
   warningsBefore,
 } from "../drain_order.ts";
 import type { WhyReport } from "../why/report.ts";
 import { why } from "../why/requests.ts";
-import type { AnyCall, HttpTarget } from "./endpoint.ts";
-import { Problem } from "./problem.ts";
+import type { AnyCall, HttpPortAgent } from "./endpoint.ts";
+import { HttpProblem } from "./problem.ts";
 
-export type Action = "drain" | "undo" | "forget";
+export type MemberAction = "drain" | "undo" | "forget";
 
 /** All strings are single lines without a final period. */
-export interface Offer {
-  readonly action: Action;
+export interface AvailableAction {
+  readonly action: MemberAction;
   readonly warnings: readonly string[];
 }
 
-export interface Outcome {
+export interface ActionOutcome {
   readonly text: string;
   readonly warnings: readonly string[];
 }
@@ -44,7 +44,7 @@ interface Remedy {
 }
 
 type Requester = Pick<AnyCall, "ask">;
-type NamedOrder = DrainOrder & { readonly node: string };
+type NamedDrainRequest = DrainRequest & { readonly node: string };
 
 /** How long the new tags of a member that has confirmed a drain may take to arrive, ms. */
 const GOSSIP_MS_MAX = 5_000;
@@ -53,13 +53,13 @@ const POLL_INTERVAL_MS = 50;
 /**
  * Returns the actions that fit the state of a member.
  *
- * @throws {Problem} 404 if the agent does not know the member
+ * @throws {HttpProblem} 404 if the agent does not know the member
  */
-export async function offersFor(
-  agent: HttpTarget,
+export async function availableActions(
+  agent: HttpPortAgent,
   call: Requester,
   name: string,
-): Promise<readonly Offer[]> {
+): Promise<readonly AvailableAction[]> {
   const member = requireMember(agent, name);
   if (isGone(member)) {
     const { work } = await call.ask(why, { node: name, all: false });
@@ -79,17 +79,17 @@ export async function offersFor(
 /**
  * Forgets a member that has failed or left, as `serf force-leave -prune` does.
  *
- * @throws {Problem} 404 if the member is unknown, and 409 if it is back
+ * @throws {HttpProblem} 404 if the member is unknown, and 409 if it is back
  */
 export async function forget(
-  agent: HttpTarget,
+  agent: HttpPortAgent,
   call: Requester,
   name: string,
-): Promise<Outcome> {
+): Promise<ActionOutcome> {
   const member = requireMember(agent, name);
   if (!isGone(member)) {
     const detail = `${name} is ${member.status} now, so it was not forgotten`;
-    throw new Problem(409, detail);
+    throw new HttpProblem(409, detail);
   }
   const failure = await call.ask(requests.forceLeave, {
     node: name,
@@ -98,7 +98,7 @@ export async function forget(
   const after = findMember(agent, name);
   if (after !== undefined) {
     throw failure ??
-      new Problem(409, `${name} is still a member, and is ${after.status}`);
+      new HttpProblem(409, `${name} is still a member, and is ${after.status}`);
   }
   const warnings = failure === undefined
     ? []
@@ -109,18 +109,18 @@ export async function forget(
 /**
  * Drains a member or ends its drain, as `serf drain` does.
  *
- * @throws {Problem} 404 if the member is unknown, 409 if it is not alive, and 502 with `remedies` if
+ * @throws {HttpProblem} 404 if the member is unknown, 409 if it is not alive, and 502 with `remedies` if
  *   it refuses or does not answer
  */
 export async function changeDrain(
-  agent: HttpTarget,
+  agent: HttpPortAgent,
   call: Requester,
-  order: NamedOrder,
-): Promise<Outcome> {
+  order: NamedDrainRequest,
+): Promise<ActionOutcome> {
   const { node, isDraining } = order;
   const { status } = requireMember(agent, node);
   if (status !== "alive") {
-    throw new Problem(409, `${node} is not alive: its status is ${status}`);
+    throw new HttpProblem(409, `${node} is not alive: its status is ${status}`);
   }
   const hasEffect = () => {
     const member = findMember(agent, node);
@@ -166,8 +166,8 @@ export async function changeDrain(
  */
 async function unexpectedTraffic(
   call: Requester,
-  { node, isDraining }: NamedOrder,
-): Promise<Outcome | undefined> {
+  { node, isDraining }: NamedDrainRequest,
+): Promise<ActionOutcome | undefined> {
   let report: WhyReport;
   try {
     report = await call.ask(why, { node, all: true });
@@ -192,10 +192,10 @@ async function unexpectedTraffic(
 /** Explains why a member has not changed its drain, and what the operator can do instead. */
 function problemOf(
   error: DrainError,
-  { node, isDraining }: NamedOrder,
-): Problem {
+  { node, isDraining }: NamedDrainRequest,
+): HttpProblem {
   const problem = (detail: string, ...remedies: Remedy[]) =>
-    new Problem(502, detail, { more: { remedies }, cause: error });
+    new HttpProblem(502, detail, { more: { remedies }, cause: error });
   const command = {
     text: `Run this on ${node}`,
     code: isDraining ? "serf drain" : "serf drain -undo",
@@ -230,14 +230,14 @@ function problemOf(
   }
 }
 
-function findMember(agent: HttpTarget, name: string): Member | undefined {
+function findMember(agent: HttpPortAgent, name: string): Member | undefined {
   return agent.members().find((member) => member.name === name);
 }
 
-function requireMember(agent: HttpTarget, name: string): Member {
+function requireMember(agent: HttpPortAgent, name: string): Member {
   const member = findMember(agent, name);
   if (member !== undefined) return member;
-  throw new Problem(404, `There is no member ${name}`);
+  throw new HttpProblem(404, `There is no member ${name}`);
 }
 
 function isGone({ status }: Member): boolean {
@@ -254,7 +254,7 @@ async function becomesTrue(condition: () => boolean): Promise<boolean> {
 }
 
 /** Sends the requests of a drain to this agent, as the command does over RPC. */
-function drainClient(agent: HttpTarget, call: Requester): DrainClient {
+function drainClient(agent: HttpPortAgent, call: Requester): DrainClient {
   return {
     stats: () => call.ask(requests.stats, undefined),
     members: () => Promise.resolve(agent.members()),
@@ -267,7 +267,7 @@ function drainClient(agent: HttpTarget, call: Requester): DrainClient {
 async function* repliesTo(
   call: Requester,
   name: string,
-  options: QuestionOptions,
+  options: QuerySendOptions,
 ): AsyncGenerator<QueryReply> {
   const waiting: (QueryReply | "done")[] = [];
   let wake = () => {};

@@ -14,14 +14,14 @@ import { yieldToSockets } from "../../net/turns.ts";
 import { hashOfText, utf8Bytes } from "../../kit/bytes.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { WeakMemo } from "./weak_memo.ts";
-import type { Pieces } from "./message.ts";
+import type { BodySegments } from "./message.ts";
 
 /** The average and the largest number of members in a chunk. */
-const PIECE_MEMBERS = 64;
-const PIECE_MEMBERS_MAX = 256;
+const CHUNK_MEMBERS = 64;
+const CHUNK_MEMBERS_MAX = 256;
 
 /** A run of consecutive members, and their JSON. */
-interface Piece {
+interface Chunk {
   readonly key: unknown;
   readonly members: readonly ViewMember[];
   /** The records, each with a comma before it. */
@@ -36,31 +36,34 @@ interface Piece {
 export class MemberLists<Key = void> {
   readonly #lists = new WeakMemo<
     readonly ViewMember[],
-    Promise<Pieces>,
+    Promise<BodySegments>,
     Key
   >();
   /** The cached chunks, by their first members. */
-  readonly #pieces = new WeakMap<ViewMember, Piece>();
+  readonly #chunks = new WeakMap<ViewMember, Chunk>();
 
   /** @param textOf returns the records of a member, separated by commas; empty for none */
   constructor(readonly textOf: (member: ViewMember, key: Key) => string) {}
 
   /** Returns a JSON array with the records of the members. Other work can run between chunks. */
-  encode(members: readonly ViewMember[], key: Key): Promise<Pieces> {
+  encode(members: readonly ViewMember[], key: Key): Promise<BodySegments> {
     return this.#lists.of(members, () => this.#encode(members, key), key);
   }
 
-  async #encode(members: readonly ViewMember[], key: Key): Promise<Pieces> {
-    const pieces: Uint8Array[] = [];
+  async #encode(
+    members: readonly ViewMember[],
+    key: Key,
+  ): Promise<BodySegments> {
+    const chunks: Uint8Array[] = [];
     let to = 0;
     while (to < members.length) {
       await yieldToSockets();
       const from = to;
-      to = endOfPiece(members, from);
+      to = endOfChunk(members, from);
       const bytes = this.#bytesOf(members.slice(from, to), key);
-      if (bytes.length > 0) pieces.push(bytes);
+      if (bytes.length > 0) chunks.push(bytes);
     }
-    const [first, ...others] = pieces;
+    const [first, ...others] = chunks;
     return first === undefined
       ? [utf8Bytes("[]")]
       : [utf8Bytes("["), first.subarray(1), ...others, utf8Bytes("]")];
@@ -68,7 +71,7 @@ export class MemberLists<Key = void> {
 
   #bytesOf(members: readonly ViewMember[], key: Key): Uint8Array {
     const first = members[0] as ViewMember;
-    const known = this.#pieces.get(first);
+    const known = this.#chunks.get(first);
     if (
       known !== undefined && known.key === key &&
       known.members.length === members.length &&
@@ -77,16 +80,16 @@ export class MemberLists<Key = void> {
     const texts = members.map((member) => this.textOf(member, key))
       .filter((text) => text !== "");
     const bytes = utf8Bytes(texts.map((text) => `,${text}`).join(""));
-    this.#pieces.set(first, { key, members, bytes });
+    this.#chunks.set(first, { key, members, bytes });
     return bytes;
   }
 }
 
 /** Returns the index after the last member of the chunk that starts at `from`. */
-function endOfPiece(members: readonly ViewMember[], from: number): number {
-  const last = Math.min(members.length, from + PIECE_MEMBERS_MAX);
+function endOfChunk(members: readonly ViewMember[], from: number): number {
+  const last = Math.min(members.length, from + CHUNK_MEMBERS_MAX);
   const hashAt = (index: number) => hashOfText(members[index]?.name ?? "");
   let to = from + 1;
-  while (to < last && hashAt(to) >= 2 ** 32 / PIECE_MEMBERS) to++;
+  while (to < last && hashAt(to) >= 2 ** 32 / CHUNK_MEMBERS) to++;
   return to;
 }

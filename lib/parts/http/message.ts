@@ -31,7 +31,7 @@ export interface HttpRequest {
 }
 
 /** A body in consecutive segments. Many responses may share a segment, so never modify it. */
-export type Pieces = readonly Uint8Array[];
+export type BodySegments = readonly Uint8Array[];
 
 /** The body of a response whose length is not known in advance. */
 export interface ByteStream {
@@ -39,27 +39,27 @@ export interface ByteStream {
    * Waits for the next bytes, and returns `undefined` at the end. It is called only after the
    * previous bytes have been written, so a slow reader never fills our memory.
    */
-  read(): Promise<Uint8Array | Pieces | undefined>;
+  read(): Promise<Uint8Array | BodySegments | undefined>;
   /** Ends a pending `read`. It is called, maybe twice, at the end or when the client has gone. */
   close(): void;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   /** The default is 200. */
   readonly status?: number;
   /** If the body is not empty, `Content-Type` defaults to JSON. */
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body: string | Uint8Array | Pieces | ByteStream;
+  readonly body: string | Uint8Array | BodySegments | ByteStream;
 }
 
-export function isByteStream(body: HttpAnswer["body"]): body is ByteStream {
+export function isByteStream(body: HttpResponse["body"]): body is ByteStream {
   return typeof body === "object" && "read" in body;
 }
 
 /** Returns a response with a JSON body. */
 export function json(
   value: unknown,
-  more: Omit<HttpAnswer, "body"> = {},
-): HttpAnswer {
+  more: Omit<HttpResponse, "body"> = {},
+): HttpResponse {
   return { ...more, body: `${JSON.stringify(value)}\n` };
 }

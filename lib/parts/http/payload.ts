@@ -4,7 +4,7 @@
  */
 
 import { payloadBytes, type PayloadJson } from "../journal/journal.ts";
-import { Problem } from "./problem.ts";
+import { HttpProblem } from "./problem.ts";
 import { optional, text } from "../../kit/schema.ts";
 
 /** The two fields, to be spread into the schema of a body. */
@@ -16,15 +16,15 @@ export const PAYLOAD = {
 /**
  * Returns the bytes of a payload.
  *
- * @throws {Problem} 400 if both fields are given, or if the base64 is invalid
+ * @throws {HttpProblem} 400 if both fields are given, or if the base64 is invalid
  */
 export function payloadOf(json: PayloadJson): Uint8Array {
   if (json.payload !== undefined && json.payload_base64 !== undefined) {
-    throw new Problem(400, "Send payload or payload_base64, not both");
+    throw new HttpProblem(400, "Send payload or payload_base64, not both");
   }
   try {
     return payloadBytes(json);
   } catch {
-    throw new Problem(400, "payload_base64 is not valid base64");
+    throw new HttpProblem(400, "payload_base64 is not valid base64");
   }
 }

@@ -4,7 +4,7 @@
  * Source: RFC 9457. We send no `type`, which means that the status identifies the problem.
  */
 
-import { type HttpAnswer, json } from "./message.ts";
+import { type HttpResponse, json } from "./message.ts";
 
 /** Names of the statuses that we send. Source: RFC 9110, section 15; RFC 6585. */
 export const STATUS_TEXTS: Readonly<Record<number, string>> = {
@@ -37,7 +37,7 @@ export const STATUS_TEXTS: Readonly<Record<number, string>> = {
 };
 
 /** An error that an endpoint throws, and that the client gets as its response. */
-export class Problem extends Error {
+export class HttpProblem extends Error {
   override name = "Problem";
 
   /** @param detail tells the author of the request what is wrong, and how to correct it */
@@ -55,7 +55,7 @@ export class Problem extends Error {
   }
 
   /** @param fields what the endpoint adds to all its problem documents */
-  toAnswer(fields: Readonly<Record<string, unknown>> = {}): HttpAnswer {
+  toResponse(fields: Readonly<Record<string, unknown>> = {}): HttpResponse {
     const { status, message: detail, options } = this;
     const title = STATUS_TEXTS[status] ?? "Error";
     return json({ title, status, detail, ...options.more, ...fields }, {

@@ -1,7 +1,7 @@
 /** The query parameters that select members, and how they open a view of those members. */
 
 import { compilerFor } from "../../control/where.ts";
-import { conditionOf, requireClearConditions } from "../../kit/conditions.ts";
+import { conditionOf, validateConditions } from "../../kit/conditions.ts";
 import {
   type Condition,
   selectionOf,
@@ -9,7 +9,7 @@ import {
   tagOf,
 } from "../../kit/selection.ts";
 import type { LiveView, ViewSource } from "../../views/published.ts";
-import { Problem } from "./problem.ts";
+import { HttpProblem } from "./problem.ts";
 import { type FieldValues, optional, record, text } from "../../kit/schema.ts";
 
 /** The parameters, to be spread into the `query` of an endpoint. */
@@ -52,7 +52,7 @@ export function conditionsIn(
 /**
  * Opens the view of the selected members. The caller must close it.
  *
- * @throws {Problem} 400 if an expression is malformed or too large
+ * @throws {HttpProblem} 400 if an expression is malformed or too large
  */
 export async function openView(
   views: ViewSource,
@@ -64,12 +64,12 @@ export async function openView(
     // always meant all members.
     const exclusions = conditions
       .filter(({ key, isNegated }) => isNegated && tagOf(key) === undefined);
-    requireClearConditions(exclusions, await compilerFor(exclusions));
+    validateConditions(exclusions, await compilerFor(exclusions));
     return await views.open(selectionOf(conditions));
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof RangeError)) {
       throw error;
     }
-    throw new Problem(400, error.message, { cause: error });
+    throw new HttpProblem(400, error.message, { cause: error });
   }
 }

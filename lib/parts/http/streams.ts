@@ -16,15 +16,15 @@
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
-import type { LastingCall } from "./endpoint.ts";
-import type { ByteStream, HttpAnswer, Pieces } from "./message.ts";
+import type { LongLivedCall } from "./endpoint.ts";
+import type { BodySegments, ByteStream, HttpResponse } from "./message.ts";
 
 export interface StreamRecord {
   readonly event: string;
   /** The position after this record, for `Last-Event-ID`. */
   readonly id?: string;
   /** The data as JSON, already encoded so that many readers can share it. */
-  readonly json: string | Pieces;
+  readonly json: string | BodySegments;
 }
 
 type Taken = readonly StreamRecord[] | undefined;
@@ -63,10 +63,10 @@ const QUIET_INTERVAL_MS = 7_500;
  * @throws {Problem} 503 if too many streams are open
  */
 export function streamOf(
-  call: LastingCall,
+  call: LongLivedCall,
   source: RecordSource,
   onEnd: () => void = () => {},
-): HttpAnswer & { readonly body: ByteStream } {
+): HttpResponse & { readonly body: ByteStream } {
   const isNdjson = call.request.headers.get("accept")?.includes(NDJSON) ??
     false;
   let release: () => void;
@@ -124,7 +124,7 @@ class RecordStream implements ByteStream {
     this.#wake?.();
   }
 
-  async read(): Promise<Uint8Array | Pieces | undefined> {
+  async read(): Promise<Uint8Array | BodySegments | undefined> {
     while (!this.#isClosed) {
       // Set this up before `take`, so that a record that arrives meanwhile wakes us.
       const woken = new Promise<void>((resolve) => this.#wake = resolve);
@@ -151,23 +151,23 @@ class RecordStream implements ByteStream {
     this.onClose();
   }
 
-  #bytesOf(records: readonly StreamRecord[]): Uint8Array | Pieces {
+  #bytesOf(records: readonly StreamRecord[]): Uint8Array | BodySegments {
     this.#isQuiet = this.#isProgressDue = false;
     let text = "";
-    const pieces: Uint8Array[] = [];
+    const segments: Uint8Array[] = [];
     for (const record of records) {
       const [before, after] = this.frameOf(record);
       text += before;
       if (typeof record.json === "string") text += record.json;
       else {
-        pieces.push(utf8Bytes(text), ...record.json);
+        segments.push(utf8Bytes(text), ...record.json);
         text = "";
       }
       text += after;
     }
-    return pieces.length === 0
+    return segments.length === 0
       ? sharedBytes(text)
-      : [...pieces, utf8Bytes(text)];
+      : [...segments, utf8Bytes(text)];
   }
 }
 

@@ -3,14 +3,14 @@
 import { parseDuration } from "../../kit/duration.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { takeTurn } from "../../net/turns.ts";
-import type { LastingCall } from "./endpoint.ts";
-import { Problem } from "./problem.ts";
+import type { LongLivedCall } from "./endpoint.ts";
+import { HttpProblem } from "./problem.ts";
 
 /**
  * Parses a duration such as `30s` into ms.
  *
  * @param name the name of the parameter, for the error
- * @throws {Problem} 400 if the duration is invalid or negative
+ * @throws {HttpProblem} 400 if the duration is invalid or negative
  */
 export function readDuration(text: string, name: string): number {
   try {
@@ -19,7 +19,10 @@ export function readDuration(text: string, name: string): number {
   } catch {
     // An invalid string gets the same error as a negative duration.
   }
-  throw new Problem(400, `${name} must be a duration such as 30s, not ${text}`);
+  throw new HttpProblem(
+    400,
+    `${name} must be a duration such as 30s, not ${text}`,
+  );
 }
 
 /**
@@ -32,10 +35,10 @@ const MEMBERS_PER_MS = 5;
 /**
  * Waits until the response has changed, the time is up, the client has gone, or the port closes.
  *
- * @throws {Problem} 503 if too many requests are waiting
+ * @throws {HttpProblem} 503 if too many requests are waiting
  */
 export async function waitForChange(
-  { request, reserveStream }: LastingCall,
+  { request, reserveStream }: LongLivedCall,
   options: {
     readonly limitMs: number;
     /** How many members the response lists. */

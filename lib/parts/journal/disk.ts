@@ -44,7 +44,12 @@ import {
   type Position,
   RecordReader,
 } from "./lines.ts";
-import { MODE, Runs, type StoredRecord, textOfRuns } from "./runs.ts";
+import {
+  JOURNAL_FILE_MODE,
+  Runs,
+  type StoredRecord,
+  textOfRuns,
+} from "./runs.ts";
 
 const SEGMENT_BYTES = 4_194_304;
 /**
@@ -86,17 +91,17 @@ const EMPTY_SEGMENT = /^(?:format .*\n)*(?:[f\d][^\n]*|\0*)$/;
  *
  * @throws {Error} if the directory cannot be used
  */
-export async function checkEventLog(folder: string): Promise<void> {
+export async function checkEventLog(directory: string): Promise<void> {
   await ignoreDiskFailure(() =>
-    checkUsable(folder, async () => {
-      await textOfRuns(folder);
-      await checkWritable(folder);
+    checkUsable(directory, async () => {
+      await textOfRuns(directory);
+      await checkWritable(directory);
     })
   );
 }
 
 export interface JournalDiskOptions {
-  readonly folder: string;
+  readonly directory: string;
   /** The size limit of all segments together. */
   readonly bytesMax: number;
   log(level: LogLevel, text: string): void;
@@ -133,12 +138,12 @@ export class JournalDisk {
    * @throws {Error} the system's error, unless the disk is full
    */
   static async open(options: JournalDiskOptions): Promise<JournalDisk> {
-    const { folder, log } = options;
-    const runs = await Runs.open(folder, (text) => log("WARN", text));
+    const { directory, log } = options;
+    const runs = await Runs.open(directory, (text) => log("WARN", text));
     const segmentStarts: number[] = [];
     await ignoreDiskFailure(async () => {
-      await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
-      for await (const { name } of Deno.readDir(folder)) {
+      await Deno.mkdir(directory, { recursive: true, mode: 0o700 });
+      for await (const { name } of Deno.readDir(directory)) {
         const [, first] = SEGMENT_NAME.exec(name) ?? [];
         if (first !== undefined) segmentStarts.push(Number(first));
       }
@@ -270,8 +275,8 @@ export class JournalDisk {
     const finished = this.#file && this.#segmentStarts.at(-1);
     await this.#file?.syncData();
     this.#closeSegment();
-    await Deno.mkdir(this.#options.folder, { recursive: true, mode: 0o700 });
-    const options = { append: true, create: true, mode: MODE };
+    await Deno.mkdir(this.#options.directory, { recursive: true, mode: 0o700 });
+    const options = { append: true, create: true, mode: JOURNAL_FILE_MODE };
     const path = this.#pathOf(first);
     this.#file = await Deno.open(path, options);
     try {
@@ -323,7 +328,7 @@ export class JournalDisk {
     const path = this.#pathOf(first);
     try {
       const text = await packFile(linesIn(await Deno.open(path), () => false));
-      await replaceFile(path, utf8Bytes(text), { mode: MODE });
+      await replaceFile(path, utf8Bytes(text), { mode: JOURNAL_FILE_MODE });
     } catch {
       // The segment stays unpacked, and can still be read.
     }
@@ -339,8 +344,8 @@ export class JournalDisk {
     try {
       await this.#file?.syncData();
       if (await this.#runs.restore()) {
-        const { folder } = this.#options;
-        this.#logLoss(`${folder} was deleted. A new log begins there`);
+        const { directory } = this.#options;
+        this.#logLoss(`${directory} was deleted. A new log begins there`);
       }
     } catch (error) {
       this.#logDiskState(error);
@@ -522,7 +527,7 @@ export class JournalDisk {
 
   #pathOf(first: number): string {
     const name = String(first).padStart(12, "0");
-    return pathIn(this.#options.folder, `${name}.jsonl`);
+    return pathIn(this.#options.directory, `${name}.jsonl`);
   }
 }
 

@@ -117,14 +117,14 @@ class RecentRecord implements JournalRecord {
     if (event === undefined || !isMemberEvent(event)) return;
     const { type, members } = event;
     if (members.length <= MEMBERS_AT_ONCE) return;
-    const pieces: string[] = [];
+    const chunks: string[] = [];
     for (let start = 0; start < members.length; start += MEMBERS_AT_ONCE) {
       if (start > 0) await yieldToSockets();
-      const piece = members.slice(start, start + MEMBERS_AT_ONCE);
-      pieces.push(JSON.stringify(piece.map(eventMemberJson)).slice(1, -1));
+      const chunk = members.slice(start, start + MEMBERS_AT_ONCE);
+      chunks.push(JSON.stringify(chunk.map(eventMemberJson)).slice(1, -1));
     }
     const none = JSON.stringify({ id, at: timeText(atMs), type, members: [] });
-    this.#json ??= `${none.slice(0, -2)}${pieces.join(",")}]}`;
+    this.#json ??= `${none.slice(0, -2)}${chunks.join(",")}]}`;
   }
 
   /** Estimates the length of the JSON without building it. */

@@ -1,6 +1,6 @@
 /** Opens the journal of an agent. The code for the disk is loaded only with `event_log`. */
 
-import type { Answers } from "../../control/port/answers.ts";
+import type { RpcHandlers } from "../../control/port/answers.ts";
 import type { AgentLog } from "../../log/log.ts";
 import { wallMs } from "../../net/clock.ts";
 import {
@@ -21,7 +21,7 @@ const RECORDED_LINE =
 
 export const part: LoadedPart<EventLogSettings, ProcessContext, Journal> = {
   failure: "Error opening the event log: ",
-  readers: {
+  validators: {
     async eventLog({ eventLog }) {
       const { checkEventLog } = await import("./disk.ts");
       await checkEventLog(eventLog);
@@ -39,7 +39,7 @@ export const part: LoadedPart<EventLogSettings, ProcessContext, Journal> = {
   },
 };
 
-function answersOf(journal: Journal): Pick<Answers, "readEvents"> {
+function answersOf(journal: Journal): Pick<RpcHandlers, "readEvents"> {
   return {
     async readEvents(query) {
       if (query.bytesMax !== undefined) {
@@ -58,18 +58,18 @@ function answersOf(journal: Journal): Pick<Answers, "readEvents"> {
  * @throws {Error} if the directory of the event log cannot be used
  */
 export async function openJournal(
-  { eventLog: folder, eventLogMib }: EventLogSettings,
+  { eventLog: directory, eventLogMib }: EventLogSettings,
   log: AgentLog,
 ): Promise<Journal> {
   const openDisk = async () => {
     const { JournalDisk } = await import("./disk.ts");
     return await JournalDisk.open({
-      folder,
+      directory,
       bytesMax: eventLogMib * 1_048_576,
       log: (level, text) => log.log(level, `agent.events: ${text}`),
     });
   };
-  const disk = folder === "" ? undefined : await openDisk();
+  const disk = directory === "" ? undefined : await openDisk();
   const journal = new Journal({ now: wallMs, disk });
   journal.addNote({ type: "start" });
   log.subscribe("INFO", (line) => {

@@ -31,7 +31,7 @@ const RUNS_MAX = 1_024;
 /**
  * Only the owner may read the files, because names and payloads may be secret.
  */
-export const MODE = 0o600;
+export const JOURNAL_FILE_MODE = 0o600;
 const LINE = /^([0-9a-f]{8}) (\d{1,15})$/;
 const FORMAT = /^format .*\n/;
 const RECORD_ID = /^\{"id":"([0-9a-f]{8})-/;
@@ -58,7 +58,7 @@ export interface StoredRecord {
 type Run = readonly [id: string, first: number];
 
 export class Runs {
-  readonly #folder: string;
+  readonly #directory: string;
   /**
    * The runs, oldest first. Without a readable file, the list is empty until
    * `begin`.
@@ -70,8 +70,8 @@ export class Runs {
    */
   #isSaved = true;
 
-  private constructor(folder: string, runs: readonly Run[]) {
-    this.#folder = folder;
+  private constructor(directory: string, runs: readonly Run[]) {
+    this.#directory = directory;
     this.#runs = runs;
   }
 
@@ -83,11 +83,11 @@ export class Runs {
    * @throws {Error} if the file of runs can neither be read nor set aside
    */
   static async open(
-    folder: string,
+    directory: string,
     warn: (text: string) => void,
   ): Promise<Runs> {
-    const text = await textOfRuns(folder);
-    if (text === undefined) return new Runs(folder, []);
+    const text = await textOfRuns(directory);
+    if (text === undefined) return new Runs(directory, []);
     const lines = text.replace(FORMAT, "").split("\n");
     const runs = lines.flatMap((line): Run[] => {
       const [, id, first] = LINE.exec(line) ?? [];
@@ -95,10 +95,10 @@ export class Runs {
     });
     // The final newline leaves an empty last element.
     const isWhole = runs.length > 0 && runs.length === lines.length - 1;
-    if (isWhole) return new Runs(folder, runs);
-    const path = runsPathIn(folder);
+    if (isWhole) return new Runs(directory, runs);
+    const path = runsPathIn(directory);
     warn(`${path} is damaged. It was renamed to ${await setAside(path)}`);
-    return new Runs(folder, []);
+    return new Runs(directory, []);
   }
 
   /**
@@ -140,17 +140,21 @@ export class Runs {
    */
   async restore(): Promise<boolean> {
     const wasSaved = this.#isSaved;
-    if (wasSaved && await textOfRuns(this.#folder) !== undefined) return false;
+    if (wasSaved && await textOfRuns(this.#directory) !== undefined) {
+      return false;
+    }
     await this.#save();
     return wasSaved;
   }
 
   async #save(): Promise<void> {
     this.#isSaved = false;
-    await Deno.mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    await Deno.mkdir(this.#directory, { recursive: true, mode: 0o700 });
     const lines = this.#runs.map(([id, first]) => `${id} ${first}\n`);
     const bytes = utf8Bytes(FORMAT_LINE + lines.join(""));
-    await replaceFile(runsPathIn(this.#folder), bytes, { mode: MODE });
+    await replaceFile(runsPathIn(this.#directory), bytes, {
+      mode: JOURNAL_FILE_MODE,
+    });
     this.#isSaved = true;
   }
 
@@ -185,8 +189,10 @@ export class Runs {
  * @throws {NewerFileError} for the journal of a newer release
  * @throws {Error} if the file exists but cannot be read
  */
-export async function textOfRuns(folder: string): Promise<string | undefined> {
-  const path = runsPathIn(folder);
+export async function textOfRuns(
+  directory: string,
+): Promise<string | undefined> {
+  const path = runsPathIn(directory);
   try {
     const text = await Deno.readTextFile(path);
     refuseNewer(path, text, "its folder");
@@ -197,6 +203,6 @@ export async function textOfRuns(folder: string): Promise<string | undefined> {
   }
 }
 
-function runsPathIn(folder: string): string {
-  return pathIn(folder, "runs");
+function runsPathIn(directory: string): string {
+  return pathIn(directory, "runs");
 }

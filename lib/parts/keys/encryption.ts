@@ -17,12 +17,12 @@
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { quoteText } from "../../kit/quote.ts";
-import { type Stage, stageOf, STAGES } from "./encryption_stages.ts";
+import { type EncryptionStage, stageOf, STAGES } from "./encryption_stages.ts";
 import {
   decodeStep,
   encodeStep,
   encodeStepAnswer,
-  type Step,
+  type StepRequest,
 } from "./steps.ts";
 import type { QueryEvent } from "../../serf/event.ts";
 import type { EncryptionRules } from "../../wire/codec_config.ts";
@@ -42,7 +42,9 @@ import type {
   PartAgent,
 } from "../part.ts";
 
-const RULES: Readonly<Record<Exclude<Stage, "plain">, EncryptionRules>> = {
+const RULES: Readonly<
+  Record<Exclude<EncryptionStage, "plain">, EncryptionRules>
+> = {
   prepared: { verifyIncoming: false, verifyOutgoing: false },
   // With `speaksBoth`, members that do not have the key yet still understand us.
   sending: { verifyIncoming: false, verifyOutgoing: true, speaksBoth: true },
@@ -155,7 +157,7 @@ export class Encryption implements OpenPart {
     return keyring !== undefined && keyring.size > 0 ? keyring : undefined;
   }
 
-  get #stage(): Stage {
+  get #stage(): EncryptionStage {
     const { verifyIncoming, verifyOutgoing } =
       this.#engine.swim.encryptionRules;
     return stageOf(
@@ -170,7 +172,7 @@ export class Encryption implements OpenPart {
    * @returns why the step is refused; `undefined` if this member has now reached the stage
    */
   #takeStep(
-    step: Step,
+    step: StepRequest,
     query: QueryEvent,
     settings: KeySettings,
     keyring: Keyring,
@@ -219,7 +221,7 @@ const PROOF_BYTES = 16;
  * @param ltime the Lamport time of the query that asks for the step
  */
 export function proofOf(
-  stage: Stage,
+  stage: EncryptionStage,
   ltime: bigint,
   key: Uint8Array,
 ): string {
@@ -228,7 +230,7 @@ export function proofOf(
 
 /** Whether the proof of a step was made with one of these keys. */
 export function isProven(
-  { stage, proof = "" }: Step,
+  { stage, proof = "" }: StepRequest,
   ltime: bigint,
   keys: readonly Uint8Array[],
 ): boolean {
@@ -242,7 +244,11 @@ export function isProven(
     keys.some((key) => timingSafeEqual(given, macOf(stage, ltime, key)));
 }
 
-function macOf(stage: Stage, ltime: bigint, key: Uint8Array): Uint8Array {
+function macOf(
+  stage: EncryptionStage,
+  ltime: bigint,
+  key: Uint8Array,
+): Uint8Array {
   const mac = createHmac("sha256", key)
     .update(`serf-encrypt ${stage} ${ltime}`).digest();
   return new Uint8Array(mac.subarray(0, PROOF_BYTES));

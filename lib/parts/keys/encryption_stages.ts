@@ -14,26 +14,26 @@
  * step or by a restart with other settings, once all members have reached the current stage.
  */
 
-import type { KeyHabits } from "../../serf/query/key_record.ts";
+import type { KeyCapabilities } from "../../serf/query/key_record.ts";
 
 export const STAGES = ["plain", "prepared", "sending", "encrypted"] as const;
 
-export type Stage = typeof STAGES[number];
+export type EncryptionStage = typeof STAGES[number];
 
 export function stageOf(
-  habits: Pick<KeyHabits, "isEncrypting" | "acceptsPlaintext">,
+  capabilities: Pick<KeyCapabilities, "isEncrypting" | "acceptsPlaintext">,
   hasKey: boolean,
-): Stage {
+): EncryptionStage {
   if (!hasKey) return "plain";
-  if (!habits.acceptsPlaintext) return "encrypted";
-  return habits.isEncrypting ? "sending" : "prepared";
+  if (!capabilities.acceptsPlaintext) return "encrypted";
+  return capabilities.isEncrypting ? "sending" : "prepared";
 }
 
-export interface Progress {
+export interface EncryptionProgress {
   /** The stage that all members have reached. */
-  readonly stage: Stage;
+  readonly stage: EncryptionStage;
   /** The stage after it, or `undefined` if it is the last. */
-  readonly next: Stage | undefined;
+  readonly next: EncryptionStage | undefined;
   /** Names of the members that are still at `stage`. */
   readonly behind: readonly string[];
   /** Names of the members that are two or more stages ahead, and cannot talk to those behind. */
@@ -45,7 +45,9 @@ export interface Progress {
  *
  * @param stages the stage of each member by name; there must be at least one
  */
-export function progressOf(stages: ReadonlyMap<string, Stage>): Progress {
+export function progressOf(
+  stages: ReadonlyMap<string, EncryptionStage>,
+): EncryptionProgress {
   const ranks = [...stages].map(([name, stage]) =>
     [name, STAGES.indexOf(stage)] as const
   );
@@ -53,7 +55,7 @@ export function progressOf(stages: ReadonlyMap<string, Stage>): Progress {
   const namesOf = (test: (rank: number) => boolean) =>
     ranks.filter(([, rank]) => test(rank)).map(([name]) => name);
   return {
-    stage: STAGES[lowest] as Stage,
+    stage: STAGES[lowest] as EncryptionStage,
     next: STAGES[lowest + 1],
     behind: namesOf((rank) => rank === lowest),
     apart: namesOf((rank) => rank > lowest + 1),

@@ -22,7 +22,7 @@
  */
 
 import type { RotationRecord } from "../../serf/query/key_record.ts";
-import { LEFT_LATELY_MS } from "../../serf/limits.ts";
+import { RECENTLY_LEFT_MS } from "../../serf/limits.ts";
 
 /**
  * How long all members must have used the new key before an old key is removed, ms. By then, any
@@ -117,17 +117,17 @@ export function nextStep(
 
 /** Returns the wait for members that are absent, or `undefined` if the old keys may be removed. */
 export function keepStep(
-  { startedMs, keepOldMs, keepLeftMs = LEFT_LATELY_MS }: RotationRecord,
+  { startedMs, keepOldMs, keepLeftMs = RECENTLY_LEFT_MS }: RotationRecord,
   { failed, left = new Map() }: Pick<ClusterKeys, "failed" | "left">,
   nowMs: number,
 ): Extract<RotationStep, { kind: "keep" }> | undefined {
   const members = [...failed];
-  let awayUntilMs = failed.length > 0 ? Infinity : -Infinity;
+  let absentUntilMs = failed.length > 0 ? Infinity : -Infinity;
   for (const [name, leftMs] of left) {
     if (nowMs >= leftMs + keepLeftMs) continue;
     members.push(name);
-    awayUntilMs = Math.max(awayUntilMs, leftMs + keepLeftMs);
+    absentUntilMs = Math.max(absentUntilMs, leftMs + keepLeftMs);
   }
-  const untilMs = Math.min(startedMs + keepOldMs, awayUntilMs);
+  const untilMs = Math.min(startedMs + keepOldMs, absentUntilMs);
   return nowMs < untilMs ? { kind: "keep", members, untilMs } : undefined;
 }

@@ -43,15 +43,15 @@ const STEP_ANSWER = openObject({
   ),
 });
 
-export type Step = ValueOf<typeof STEP>;
+export type StepRequest = ValueOf<typeof STEP>;
 export type StepAnswer = ValueOf<typeof STEP_ANSWER>;
 
-export function encodeStep({ stage, proof }: Step): Uint8Array {
+export function encodeStep({ stage, proof }: StepRequest): Uint8Array {
   return utf8Bytes(JSON.stringify({ stage, proof }));
 }
 
 /** Returns `undefined` if the payload is not a step. */
-export function decodeStep(payload: Uint8Array): Step | undefined {
+export function decodeStep(payload: Uint8Array): StepRequest | undefined {
   return decodeJson(STEP, payload);
 }
 

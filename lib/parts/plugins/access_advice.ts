@@ -12,14 +12,14 @@
  * allowlist already keeps working.
  */
 
-import { fileNameOf, folderOf, pathIn } from "../../net/disk/paths.ts";
+import { directoryOf, fileNameOf, pathIn } from "../../net/disk/paths.ts";
 import { isSystemError } from "../../net/system_error.ts";
 import { isListed, missingRootSteps } from "./as_root.ts";
 import { rootWriteLine } from "./check_and_reload.ts";
 import type { FilePlugin } from "./plugin.ts";
 
 /** The directory that the packaged service may always write. */
-const STATE_FOLDER = "/var/lib/serf";
+const STATE_DIRECTORY = "/var/lib/serf";
 /** New groups, and new writable paths of the unit, apply only to a new process. */
 const RESTART = "systemctl restart serf";
 /** The permission bits of a file's group. */
@@ -52,8 +52,8 @@ export async function ownWriteAdvice(
   error: unknown,
 ): Promise<string> {
   const { file } = plugin;
-  const folder = folderOf(file);
-  const state = await Deno.stat(STATE_FOLDER).catch(() => undefined);
+  const directory = directoryOf(file);
+  const state = await Deno.stat(STATE_DIRECTORY).catch(() => undefined);
   if (state === undefined || state.uid !== Deno.uid()) {
     return 'Set "file" to a path in a folder that the agent can write';
   }
@@ -61,21 +61,21 @@ export async function ownWriteAdvice(
   const isReadOnly = isSystemError(error, "EROFS");
   const group = isReadOnly
     ? undefined
-    : await groupWithAccess(folder, GROUP.write);
+    : await groupWithAccess(directory, GROUP.write);
   if (group !== undefined) return await joinAdvice([group]);
   const user = await userName();
   const isShared = plugin.part !== undefined;
-  if (isShared && await isAloneInFolder(file)) {
+  if (isShared && await isAloneInDirectory(file)) {
     const unit = isReadOnly
-      ? `add ReadWritePaths=${folder} with 'systemctl edit serf', and `
+      ? `add ReadWritePaths=${directory} with 'systemctl edit serf', and `
       : "";
-    return `To give the agent this folder, ${unit}run 'chown ${user} ${folder} && ${RESTART}'`;
+    return `To give the agent this folder, ${unit}run 'chown ${user} ${directory} && ${RESTART}'`;
   }
   // A directory of its own, because other programs may not list or watch the state directory.
-  const ownFolder = pathIn(STATE_FOLDER, fileNameOf(folder));
-  const ownFile = pathIn(ownFolder, fileNameOf(file));
+  const ownDirectory = pathIn(STATE_DIRECTORY, fileNameOf(directory));
+  const ownFile = pathIn(ownDirectory, fileNameOf(file));
   const copy = isShared
-    ? `run 'install -d -o ${user} ${ownFolder} && cp ${file} ${ownFolder}', and `
+    ? `run 'install -d -o ${user} ${ownDirectory} && cp ${file} ${ownDirectory}', and `
     : "";
   return `To use a folder of the agent, ${copy}set "file": "${ownFile}" ` +
     "in the plug-in's entry in /etc/serf. Then run 'serf reload', and point the other program there";
@@ -97,8 +97,8 @@ export async function groupWithAccess(
     return await nameIn("/etc/group", gid);
   } catch (error) {
     const isHidden = error instanceof Deno.errors.PermissionDenied;
-    return isHidden && folderOf(path) !== path
-      ? await groupWithAccess(folderOf(path), GROUP.search)
+    return isHidden && directoryOf(path) !== path
+      ? await groupWithAccess(directoryOf(path), GROUP.search)
       : undefined;
   }
 }
@@ -109,9 +109,9 @@ export async function joinAdvice(groups: readonly string[]): Promise<string> {
   return `To give the agent access, run '${command} && ${RESTART}'`;
 }
 
-async function isAloneInFolder(file: string): Promise<boolean> {
+async function isAloneInDirectory(file: string): Promise<boolean> {
   try {
-    const entries = await Array.fromAsync(Deno.readDir(folderOf(file)));
+    const entries = await Array.fromAsync(Deno.readDir(directoryOf(file)));
     return entries.every(({ name }) => name === fileNameOf(file));
   } catch {
     return false;

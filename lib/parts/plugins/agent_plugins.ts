@@ -32,7 +32,7 @@ export interface AgentPluginsOptions {
   /** The files from `serf config push`; absent if the agent does not accept any. */
   readonly pushedFiles?: PushedFiles | undefined;
   /** A directory of the agent that survives a restart; absent if it has none. */
-  readonly stateFolder?: string | undefined;
+  readonly stateDirectory?: string | undefined;
   log(level: LogLevel, text: string): void;
 }
 
@@ -122,12 +122,12 @@ export class AgentPlugins {
           const text = "the cache pool keeps it, with its share of the keys";
           return { plugin, level: "ok", text, isPool: true };
         }
-        const verdict = running.servers?.members.get(node);
-        if (verdict === undefined) return [];
+        const verifyResult = running.servers?.members.get(node);
+        if (verifyResult === undefined) return [];
         return {
           plugin,
-          level: verdict.isUp ? "ok" : "fail",
-          text: verdict.text,
+          level: verifyResult.isUp ? "ok" : "fail",
+          text: verifyResult.text,
         };
       },
     );
@@ -213,7 +213,8 @@ export class AgentPlugins {
 
   /** Starts one plug-in. If that fails, it logs the reason and returns `undefined`. */
   async #start(entry: CheckedEntry): Promise<RunningPlugin | undefined> {
-    const { views, cluster, metrics, pushedFiles, stateFolder } = this.#options;
+    const { views, cluster, metrics, pushedFiles, stateDirectory } =
+      this.#options;
     const log = (level: LogLevel, text: string) =>
       this.#options.log(level, `agent: Plug-in ${entry.name}: ${text}`);
     const onStatus = () => this.#updateGauges();
@@ -228,7 +229,7 @@ export class AgentPlugins {
         cluster,
         metrics,
         pushedFiles,
-        stateFolder,
+        stateDirectory,
         log,
         onStatus,
       };
@@ -243,7 +244,7 @@ export class AgentPlugins {
     const { configured, behind } = this.#options.metrics.of(PLUGIN_METRICS);
     const all = [...this.#running.values()];
     configured.set(all.length);
-    behind.set(all.filter(({ isInStep }) => !isInStep).length);
+    behind.set(all.filter(({ isInSync }) => !isInSync).length);
   }
 }
 

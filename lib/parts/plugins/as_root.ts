@@ -89,7 +89,7 @@ export function listingStep(line: string): string {
   return `add to ${ROOT_COMMANDS}: ${line}`;
 }
 
-export interface RootEnd {
+export interface RootResult {
   /** The exit status; `undefined` if root refused the command or could not be reached. */
   readonly code: number | undefined;
   /** The output of the command, or root's reason for a refusal. It may be empty. */
@@ -98,7 +98,7 @@ export interface RootEnd {
   readonly isCut?: true;
 }
 
-const ROOT_UNAVAILABLE: RootEnd = { code: undefined, output: "" };
+const ROOT_UNAVAILABLE: RootResult = { code: undefined, output: "" };
 
 /**
  * Sends one command to root's socket and waits for the result. It never rejects.
@@ -114,7 +114,7 @@ export async function runAsRoot(
     readonly outputBytesMax?: number;
     readonly content?: Uint8Array;
   } = {},
-): Promise<RootEnd> {
+): Promise<RootResult> {
   const line = rootLine(command);
   if (line === undefined) return ROOT_UNAVAILABLE;
   let conn: Deno.UnixConn;

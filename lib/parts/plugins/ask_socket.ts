@@ -13,14 +13,14 @@ const ANSWER_BYTES_MAX = 16 * 1_024 * 1_024;
 const RETRY_MS = 20;
 
 /** The other program has accepted the connection, but has not answered in time. */
-export class NoAnswerError extends Error {}
+export class ResponseTimeoutError extends Error {}
 
 /**
  * Sends a request, and reads the response until the other program closes the connection.
  *
  * @throws {Error} if the connection fails, or if the response is late or too long
  */
-export async function askSocket(
+export async function querySocket(
   at: Deno.ConnectOptions | Deno.UnixConnectOptions,
   question = "",
 ): Promise<string> {
@@ -41,7 +41,7 @@ export async function askSocket(
     }
     return utf8Text(concatBytes(parts));
   } catch (error) {
-    throw isLate ? new NoAnswerError("no answer") : error;
+    throw isLate ? new ResponseTimeoutError("no answer") : error;
   } finally {
     clearTimeout(timer);
     closeQuietly(conn);

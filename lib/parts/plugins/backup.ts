@@ -31,17 +31,17 @@ export interface Saved {
 /** The backup of one file. Calls of its methods must not overlap. */
 export class Backup {
   readonly #file: string;
-  readonly #fallbackFolder: string | undefined;
+  readonly #fallbackDirectory: string | undefined;
   #saved: Saved | undefined;
   /** Whether the disk has been searched for a backup from an earlier run of the agent. */
   #isLoaded = false;
   /** Where the current backup is on disk. */
   #path: string | undefined;
 
-  /** @param fallbackFolder a directory of the agent that survives a restart */
-  constructor(file: string, fallbackFolder: string | undefined) {
+  /** @param fallbackDirectory a directory of the agent that survives a restart */
+  constructor(file: string, fallbackDirectory: string | undefined) {
     this.#file = file;
-    this.#fallbackFolder = fallbackFolder;
+    this.#fallbackDirectory = fallbackDirectory;
   }
 
   /**
@@ -127,14 +127,14 @@ export class Backup {
     readonly [target: string, ...fallback: string[]]
   > {
     const target = await targetOf(this.#file).catch(() => this.#file);
-    if (this.#fallbackFolder === undefined) return [target];
+    if (this.#fallbackDirectory === undefined) return [target];
     // Files in different directories may have the same name.
     const name = new TextEncoder().encode(this.#file);
     const digest = await crypto.subtle.digest("SHA-256", name);
     const id = new Uint8Array(digest, 0, 8).toHex();
     return [
       target,
-      pathIn(this.#fallbackFolder, `${fileNameOf(target)}.${id}`),
+      pathIn(this.#fallbackDirectory, `${fileNameOf(target)}.${id}`),
     ];
   }
 }

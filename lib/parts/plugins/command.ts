@@ -15,7 +15,7 @@ import {
   type ProgramStartError,
   runProgram,
 } from "../../net/program.ts";
-import { Leftovers } from "../../net/program_io.ts";
+import { BackgroundJobs } from "../../net/program_io.ts";
 import {
   listingStep,
   missingRootSteps,
@@ -29,16 +29,16 @@ const OUTPUT_BYTES_MAX = 4_096;
 /** The most output that is read in order to parse it, bytes. */
 const PARSED_BYTES_MAX = 16 * 1_024 * 1_024;
 /** The maximum number of characters of such output that an error quotes. */
-export const COMPLAINT_MAX = 4_096;
+export const QUOTED_OUTPUT_MAX = 4_096;
 /** The default time limit of a command, ms. */
 const TIMEOUT_MS = 30_000;
 /** Debian installs HAProxy, nginx and others here, outside the `PATH` of ordinary users. */
-const SBIN_FOLDERS = ["/usr/sbin", "/sbin"];
+const SBIN_DIRECTORIES = ["/usr/sbin", "/sbin"];
 /** Matches what programs print if they lack a permission. */
-const LACK_OF_RIGHTS =
+const PERMISSION_ERROR =
   /permission denied|not permitted|access denied|read-only file system/i;
 /** The pipes that stay open after a command has ended, because it started a daemon. */
-const leftovers = new Leftovers();
+const leftovers = new BackgroundJobs();
 
 export interface CommandOptions {
   /** Kills the program and its children after this time, ms; 30 s unless given. */
@@ -54,7 +54,7 @@ export interface CommandOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export interface CommandEnd {
+export interface CommandResult {
   /** The exit status. If a signal ended the program, it is 128 plus the number of the signal. */
   readonly code: number;
   /** The end of standard output and standard error, without white space around it. */
@@ -93,7 +93,7 @@ export async function runCommand(
 export async function tryCommand(
   command: readonly string[],
   options: CommandOptions = {},
-): Promise<CommandEnd> {
+): Promise<CommandResult> {
   const { input, isParsed = false, env = {}, timeoutMs = TIMEOUT_MS } = options;
   const outputBytesMax = isParsed ? PARSED_BYTES_MAX : OUTPUT_BYTES_MAX;
   const limits = { timeoutMs, outputBytesMax };
@@ -114,7 +114,7 @@ async function rootAdvice(
   output: string,
 ): Promise<string> {
   const line = rootLine(command);
-  if (line === undefined || !LACK_OF_RIGHTS.test(output)) return "";
+  if (line === undefined || !PERMISSION_ERROR.test(output)) return "";
   const shown = `the plug-in's command for ${command[0]}`;
   const steps = await missingRootSteps(line, shown) ?? listingStep(shown);
   return `Root has not run it. To allow that, ${steps}`;
@@ -125,10 +125,10 @@ async function rootAdvice(
  *
  * @throws {PluginError} also if the output is too long
  */
-export async function askCommand(
+export async function captureCommand(
   command: readonly string[],
   env: Readonly<Record<string, string>> = {},
-): Promise<CommandEnd> {
+): Promise<CommandResult> {
   const end = await tryCommand(command, { isParsed: true, env });
   if (!end.isCut) return end;
   throw new PluginError(cutOutputText(command));
@@ -139,7 +139,7 @@ export function cutOutputText([program]: readonly string[]): string {
   return `${program} prints more than ${PARSED_BYTES_MAX} bytes`;
 }
 
-function endOf(code: number, output: string, isCut = false): CommandEnd {
+function endOf(code: number, output: string, isCut = false): CommandResult {
   return isCut ? { code, output: `...${output}`, isCut } : { code, output };
 }
 
@@ -152,7 +152,7 @@ async function runAsAgent(
     readonly timeoutMs: number;
     readonly outputBytesMax: number;
   },
-): Promise<CommandEnd> {
+): Promise<CommandResult> {
   const line = lineOf(command);
   const { end, output, errorOutput, isCut } = await runProgram(line, {
     input: input === undefined ? undefined : utf8Bytes(input),
@@ -192,7 +192,7 @@ export function startProgram(command: readonly string[]): Program {
 }
 
 function lineOf(command: readonly string[]): CommandLine {
-  return { ...commandLine(command), otherFolders: SBIN_FOLDERS };
+  return { ...commandLine(command), fallbackDirectories: SBIN_DIRECTORIES };
 }
 
 function startError(

@@ -62,7 +62,7 @@ export async function pluginWarnings(
   // An invalid entry is an error, which `parsePlugins` reports.
   const entries = await checkEntries(plugins).catch(() => []);
   const warnings: string[] = [];
-  for (const { name, plugin, likelyMistakes, whereWarnings } of entries) {
+  for (const { name, plugin, likelyErrors, whereWarnings } of entries) {
     const { warnings: others = [] } = plugin;
     const renderError = plugin.mode === "pushedFile"
       ? undefined
@@ -71,7 +71,7 @@ export async function pluginWarnings(
       warnings.push(`The plug-in ${name} changes nothing: ${renderError}`);
     }
     warnings.push(
-      ...[...whereWarnings, ...likelyMistakes, ...others].map((text) =>
+      ...[...whereWarnings, ...likelyErrors, ...others].map((text) =>
         `The plug-in ${name}: ${text}`
       ),
     );

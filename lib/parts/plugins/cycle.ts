@@ -38,7 +38,7 @@ import {
   type LivePlugin,
   type Plugin,
   PluginError,
-  type Verdict,
+  type VerifyResult,
 } from "./plugin.ts";
 import { backoffMs } from "./schedule.ts";
 import {
@@ -58,7 +58,7 @@ export interface CycleOutcome {
   /** Whether `apply` was called, even if it failed. */
   hasApplied: boolean;
   /** The last result of `verify`; absent if the cycle did not get that far. */
-  verdict?: Verdict;
+  verifyResult?: VerifyResult;
   /**
    * Why the cycle failed. It is absent after a success, and while a background write is running.
    */
@@ -124,17 +124,17 @@ export class Cycle {
 
   /**
    * @param onWriteEnd requests a cycle, because a write in the background has ended
-   * @param fallbackFolder holds the backup if the agent may not write next to the file
+   * @param fallbackDirectory holds the backup if the agent may not write next to the file
    */
   constructor(
     plugin: Plugin,
     onWriteEnd: () => void = () => {},
-    fallbackFolder?: string,
+    fallbackDirectory?: string,
   ) {
     this.#plugin = plugin;
     const ownsFile = plugin.mode === "ownFile" || plugin.mode === "pushedFile";
     this.#backup = ownsFile && plugin.apply !== undefined
-      ? new Backup(plugin.file, fallbackFolder)
+      ? new Backup(plugin.file, fallbackDirectory)
       : undefined;
     this.#onWriteEnd = onWriteEnd;
   }
@@ -275,8 +275,8 @@ export class Cycle {
     members: readonly ViewMember[],
     outcome: CycleOutcome,
   ): Promise<void> {
-    const ask = async (): Promise<Verdict> =>
-      outcome.verdict = await this.#plugin.verify?.(members) ??
+    const ask = async (): Promise<VerifyResult> =>
+      outcome.verifyResult = await this.#plugin.verify?.(members) ??
         { is: "unknown" };
     if (this.#phase !== "changed") {
       const { is } = await ask();
@@ -286,8 +286,10 @@ export class Cycle {
     if (this.#phase === "changed") {
       outcome.hasApplied = true;
       await this.#plugin.apply?.(members);
-      const verdict = await ask();
-      if (verdict.is === "different") throw new PluginError(verdict.text);
+      const verifyResult = await ask();
+      if (verifyResult.is === "different") {
+        throw new PluginError(verifyResult.text);
+      }
     }
     this.#phase = "applied";
   }

@@ -12,7 +12,7 @@
 import { wallMs } from "../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
 import type { Held } from "../../views/published.ts";
-import { NOBODY_SELECTED } from "./findings.ts";
+import { NO_MEMBER_SELECTED } from "./findings.ts";
 import { contentFor, type Plugin } from "./plugin.ts";
 import { readTarget } from "./target_file.ts";
 
@@ -44,7 +44,7 @@ export class EmptyListGuard {
       by: "cold",
       sinceMs: wallMs(),
       untilMs: undefined,
-      text: NOBODY_SELECTED,
+      text: NO_MEMBER_SELECTED,
     };
     return true;
   }

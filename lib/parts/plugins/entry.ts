@@ -8,9 +8,9 @@
 import { isSameFile } from "../../net/disk/path_info.ts";
 import {
   conditionOf,
-  emptyMistake,
-  mistakeText,
-  syntaxMistake,
+  conditionProblemText,
+  emptyValueProblem,
+  syntaxProblem,
 } from "../../kit/conditions.ts";
 import type { JsonRead } from "../../kit/json_reader.ts";
 import {
@@ -54,7 +54,7 @@ export interface CheckedEntry {
   /**
    * Probable errors in `where` and in the options, and errors that the plug-in itself has found.
    */
-  readonly likelyMistakes: readonly string[];
+  readonly likelyErrors: readonly string[];
   /** Conditions that probably select more members than was meant. */
   readonly whereWarnings: readonly string[];
 }
@@ -131,10 +131,10 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
   const selector = compileSelection(where, compile);
   const options = checkOptions(kind, raw);
   const plugin = kind.open(options, { log() {}, wake() {} });
-  const likelyMistakes = [
+  const likelyErrors = [
     statusWarning(where, selector) ?? [],
     optionWarnings(kind.options, options),
-    plugin.likelyMistakes ?? [],
+    plugin.likelyErrors ?? [],
   ].flat();
   // In a configuration file, an empty string is a supported way to select members without a tag.
   const whereWarnings = conditions
@@ -142,10 +142,10 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
       expression !== "" || isNegated || tagOf(key) === undefined
     )
     .flatMap((each) =>
-      (each.isNegated ? syntaxMistake(each, compile) : undefined) ??
-        emptyMistake(each, compile) ?? []
+      (each.isNegated ? syntaxProblem(each, compile) : undefined) ??
+        emptyValueProblem(each, compile) ?? []
     )
-    .map((mistake) => `in "where", ${mistakeText(mistake)}`);
+    .map((error) => `in "where", ${conditionProblemText(error)}`);
   const purpose = typeof kind.purpose === "string"
     ? kind.purpose
     : kind.purpose.of(options);
@@ -159,7 +159,7 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
     port,
     selector,
     plugin,
-    likelyMistakes,
+    likelyErrors,
     whereWarnings,
   };
 }

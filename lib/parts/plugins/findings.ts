@@ -18,7 +18,7 @@ export interface PluginFinding {
 }
 
 /** Why `EmptyListGuard` holds a list. */
-export const NOBODY_SELECTED =
+export const NO_MEMBER_SELECTED =
   "no member that it selects was seen since the start";
 
 /** The maximum number of servers that one finding names. */
@@ -34,9 +34,9 @@ const TEXT_MAX = 240;
 export function worstFinding(
   status: RpcPlugin,
 ): PluginFinding | undefined {
-  const { name: plugin, in_step: isInStep, held, error, servers } = status;
+  const { name: plugin, in_step: isInSync, held, error, servers } = status;
   if (held?.by === "cold") {
-    const text = held.text === NOBODY_SELECTED
+    const text = held.text === NO_MEMBER_SELECTED
       ? "its `where` has selected no member since the plug-in started, so its program keeps the old list"
       : waitingForClusterText(held.since);
     return { plugin, level: "fail", text };
@@ -51,7 +51,7 @@ export function worstFinding(
   if (down.length > 0 && up === 0) {
     return { plugin, level: "fail", text: `no server is up: ${text}` };
   }
-  if (!isInStep && error !== null) {
+  if (!isInSync && error !== null) {
     return { plugin, level: "fail", text: `not in step since ${error.since}` };
   }
   if (status.pool?.healthy === 0) {
@@ -87,14 +87,14 @@ export function lastingDown<T extends { readonly returning?: boolean }>(
  * is only applying a change is no problem: if that hangs, it gets an error.
  */
 export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
-  const { in_step: isInStep, held, error, warnings: [warning] = [] } = status;
-  if (!isInStep && error !== null && held?.by !== "cold") {
+  const { in_step: isInSync, held, error, warnings: [warning] = [] } = status;
+  if (!isInSync && error !== null && held?.by !== "cold") {
     return { level: "fail", text: error.text.replace(/\s*\n\s*/g, " ") };
   }
   const { level, text } = worstFinding(status) ?? {};
   if (level !== undefined && text !== undefined) return { level, text };
   if (warning !== undefined) return { level: "warn", text: warning };
-  return { level: "ok", text: isInStep ? "in step" : "applies a change" };
+  return { level: "ok", text: isInSync ? "in step" : "applies a change" };
 }
 
 /**

@@ -1,8 +1,8 @@
 /** Read-only checks of other programs, whose results `serf plugin install` shows. */
 
 import { pathIn } from "../../net/disk/paths.ts";
-import { askCommand } from "./command.ts";
-import type { Finding } from "./plugin.ts";
+import { captureCommand } from "./command.ts";
+import type { InspectionFinding } from "./plugin.ts";
 
 /**
  * Checks that a program is installed.
@@ -13,10 +13,10 @@ import type { Finding } from "./plugin.ts";
 export async function programFinding(
   command: readonly string[],
   debian: string,
-): Promise<Finding> {
+): Promise<InspectionFinding> {
   const [program = ""] = command;
   try {
-    const { output } = await askCommand(command);
+    const { output } = await captureCommand(command);
     const [line = ""] = output.split("\n");
     return { isGood: true, text: line === "" ? program : line };
   } catch (error) {
@@ -33,7 +33,7 @@ export async function programFinding(
 export async function settingFinding(
   setting: string,
   locations: readonly string[],
-): Promise<Finding> {
+): Promise<InspectionFinding> {
   for (const location of locations) {
     for (const path of await filesAt(location)) {
       const content = await Deno.readTextFile(path).catch(() => "");
@@ -53,7 +53,7 @@ export async function unitProperty(
   name: string,
 ): Promise<string> {
   const show = ["systemctl", "show", "--value", `--property=${name}`, unit];
-  const end = await askCommand(show).catch(() => undefined);
+  const end = await captureCommand(show).catch(() => undefined);
   return end?.code === 0 ? end.output : "";
 }
 

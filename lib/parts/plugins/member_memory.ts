@@ -42,7 +42,7 @@ export interface ClusterFacts extends Pick<SerfView, "member" | "departureOf"> {
   };
 }
 
-export interface MemberMemoryOptions {
+export interface MemberStoreOptions {
   readonly cluster: ClusterFacts;
   readonly selector: Selector;
   /** The `port` option of a pool; `undefined` for a monitor. */
@@ -62,8 +62,8 @@ interface StoredMember {
   readonly since: number;
 }
 
-export class MemberMemory {
-  readonly #options: MemberMemoryOptions;
+export class MemberStore {
+  readonly #options: MemberStoreOptions;
   /** The members of the last update; `undefined` before the first, unless the file had some. */
   #members: readonly ViewMember[] | undefined;
   /**
@@ -76,7 +76,7 @@ export class MemberMemory {
   #saving = Promise.resolve();
   #hasFailed = false;
 
-  constructor(options: MemberMemoryOptions) {
+  constructor(options: MemberStoreOptions) {
     this.#options = options;
   }
 

@@ -12,7 +12,7 @@ import {
   splitHostPort,
 } from "../../kit/address.ts";
 import { type OptionSpec, textOption } from "../../kit/options.ts";
-import { askNameServer } from "../../net/name_server_client.ts";
+import { queryNameServer } from "../../net/name_server_client.ts";
 import { TYPE } from "../../wire/dns/record.ts";
 import type { DnsQuestion, DnsResponse } from "../../wire/dns/response.ts";
 
@@ -68,7 +68,7 @@ export class NameServer {
 
   /** Asks one question. Returns `undefined` if the server does not answer. */
   async ask(question: DnsQuestion): Promise<DnsResponse | undefined> {
-    const [answer] = await askNameServer(this.#at, [question]);
+    const [answer] = await queryNameServer(this.#at, [question]);
     return answer;
   }
 
@@ -87,7 +87,7 @@ export class NameServer {
   async difference(): Promise<string | undefined> {
     const keys = [...new Set([...this.#changed.keys(), ...this.#wanted.keys()])]
       .slice(0, QUESTIONS_MAX);
-    const answers = await askNameServer(
+    const answers = await queryNameServer(
       this.#at,
       keys.map((key) => {
         const [name = "", type] = key.split(" ");

@@ -1,8 +1,8 @@
 /** Connects the plug-ins to an agent. */
 
-import type { Answers } from "../../control/port/answers.ts";
+import type { RpcHandlers } from "../../control/port/answers.ts";
 import { errorDetails } from "../../kit/error_details.ts";
-import { folderOf } from "../../net/disk/paths.ts";
+import { directoryOf } from "../../net/disk/paths.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
@@ -39,7 +39,7 @@ export const part: LoadedPart<
       },
       metrics: agent.metrics,
       pushedFiles: agent.exchange?.pushedFiles,
-      stateFolder: stateFolderOf(settings),
+      stateDirectory: stateDirectoryOf(settings),
       log: (level, text) => agent.log(level, text),
     });
     return {
@@ -69,7 +69,7 @@ export const part: LoadedPart<
 export function answersOf(
   plugins: Pick<AgentPlugins, "release" | "report">,
   { process }: Pick<HostingAgent, "process">,
-): Pick<Answers, "plugins" | "releasePlugin"> {
+): Pick<RpcHandlers, "plugins" | "releasePlugin"> {
   return {
     plugins() {
       const report = {
@@ -84,10 +84,10 @@ export function answersOf(
 }
 
 /** A directory of the agent that survives a restart; `undefined` if it has none. */
-function stateFolderOf(
+function stateDirectoryOf(
   { bodiesDir, eventLog, snapshotPath }: StatePaths,
 ): string | undefined {
   if (bodiesDir !== "") return bodiesDir;
   if (eventLog !== "") return eventLog;
-  return snapshotPath === "" ? undefined : folderOf(snapshotPath);
+  return snapshotPath === "" ? undefined : directoryOf(snapshotPath);
 }

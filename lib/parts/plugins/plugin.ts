@@ -41,7 +41,7 @@ export interface PluginKind<T extends OptionTable = OptionTable> {
    *
    * @param options may still lack required options, which a finding can supply
    */
-  inspect?(options: OptionsOf<T>): Promise<readonly Finding[]>;
+  inspect?(options: OptionsOf<T>): Promise<readonly InspectionFinding[]>;
   /**
    * Creates an instance. This must have no side effects, because `serf agent -check` calls it too.
    *
@@ -51,7 +51,7 @@ export interface PluginKind<T extends OptionTable = OptionTable> {
 }
 
 /** One result of `PluginKind.inspect`. */
-export interface Finding {
+export interface InspectionFinding {
   readonly isGood: boolean;
   /** What was found, such as "HAProxy 2.6.12 answers at /run/haproxy/admin.sock". */
   readonly text: string;
@@ -100,17 +100,17 @@ export interface ServerHealth {
   /** The number of servers that get traffic, including servers that were listed by hand. */
   readonly up: number;
   /** The members that should get traffic, by name. Members that we took out are absent. */
-  readonly members: ReadonlyMap<string, ServerVerdict>;
+  readonly members: ReadonlyMap<string, ServerCheckResult>;
 }
 
-export interface ServerVerdict {
+export interface ServerCheckResult {
   readonly isUp: boolean;
   /** A message for the user, such as "HAProxy has web3 DOWN: connection timed out". */
   readonly text: string;
 }
 
 /** The result of comparing what the other program serves with the desired state. */
-export type Verdict =
+export type VerifyResult =
   | { readonly is: "same"; readonly servers?: ServerHealth }
   /** The text names the difference, such as "HAProxy has web3 with the weight 1, not 5". */
   | {
@@ -218,7 +218,7 @@ interface BasePlugin {
    * Probable errors in the options or the template. An agent logs them and runs the plug-in;
    * `serf plugin install` and `serf plugin render` refuse the entry.
    */
-  readonly likelyMistakes?: readonly string[];
+  readonly likelyErrors?: readonly string[];
   /** Warnings for the status, such as a member without a port. They do not fail a cycle. */
   readonly warnings?: readonly string[];
   /**
@@ -247,7 +247,7 @@ interface BasePlugin {
    *
    * @throws {PluginError} if the program is unreachable, so that `apply` would be useless
    */
-  verify?(members: readonly ViewMember[]): Promise<Verdict>;
+  verify?(members: readonly ViewMember[]): Promise<VerifyResult>;
   /** Ends the plug-in's processes and connections. The other program keeps its last list. */
   close?(): Promise<void>;
 }

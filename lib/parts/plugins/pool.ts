@@ -14,7 +14,7 @@
 
 import type { RpcPlugin } from "../../control/protocol.ts";
 import { healthOf, roleOfMember, type ViewMember } from "../../views/member.ts";
-import { offerAt } from "../../views/traffic.ts";
+import { servicePortAt } from "../../views/traffic.ts";
 import { namesText } from "../../views/traffic_text.ts";
 
 export interface Pool {
@@ -51,14 +51,14 @@ export function poolOf(members: readonly ViewMember[], port: string): Pool {
  * slot does not return to its drained predecessor while the successor's agent restarts.
  */
 function rankOf(member: ViewMember, port: string): readonly number[] {
-  const offer = offerAt(port)(member);
+  const servicePort = servicePortAt(port)(member);
   const isAlive = member.status === "alive";
   return [
-    Number(offer.port === undefined),
+    Number(servicePort.port === undefined),
     Number(member.service.isDraining),
     Number(!isAlive),
     isAlive
-      ? Number(healthOf(member, offer.service).state === "critical")
+      ? Number(healthOf(member, servicePort.service).state === "critical")
       : -member.sinceMs,
   ];
 }
@@ -72,11 +72,13 @@ export function poolCounts(
   { members }: Pool,
   port: string,
 ): NonNullable<RpcPlugin["pool"]> {
-  const offerOf = offerAt(port);
-  const servers = members.filter((each) => offerOf(each).port !== undefined);
+  const servicePortOf = servicePortAt(port);
+  const servers = members.filter((each) =>
+    servicePortOf(each).port !== undefined
+  );
   const healthy = servers.filter((each) =>
     each.status === "alive" &&
-    healthOf(each, offerOf(each).service).state !== "critical"
+    healthOf(each, servicePortOf(each).service).state !== "critical"
   );
   const roles = [...new Set(servers.map(roleOfMember))];
   return { servers: servers.length, healthy: healthy.length, roles };

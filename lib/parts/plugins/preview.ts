@@ -41,7 +41,7 @@ export async function previewOf(
 /**
  * Reads a list that `serf members -format=json` or `/v1/members` has printed.
  *
- * @throws {SyntaxError} if it is something else; a `TextMistake` if it is not JSON
+ * @throws {SyntaxError} if it is something else; a `TextSyntaxError` if it is not JSON
  */
 export function readMemberList(text: string): ListedMember[] {
   let json: unknown;

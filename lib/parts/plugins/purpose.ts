@@ -18,22 +18,26 @@ import type { RpcPlugin } from "../../control/protocol.ts";
 import type { Selector } from "../../kit/selection.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
-import { type Held, type Published, withKept } from "../../views/published.ts";
+import {
+  type Held,
+  type Published,
+  withRetained,
+} from "../../views/published.ts";
 import { isHeld } from "../../views/shown.ts";
 import {
-  isKept,
-  offerAt,
-  type Traffic,
+  isRetained,
+  servicePortAt,
+  type TrafficDecision,
   trafficOf,
 } from "../../views/traffic.ts";
 import {
-  ALONE_REASON,
   FORCE_LEAVE_ADVICE,
-  keptText,
+  ISOLATED_REASON,
   namesText,
+  retainedText,
   shrinkHoldOf,
 } from "../../views/traffic_text.ts";
-import type { MemberMemory } from "./member_memory.ts";
+import type { MemberStore } from "./member_memory.ts";
 import { poolCounts, poolOf, poolWarnings } from "./pool.ts";
 
 export type Purpose =
@@ -45,7 +49,7 @@ export type Purpose =
   | "file";
 
 /** Whether drains, checks and failures decide which members the program sends requests to. */
-export function followsTrafficRule(purpose: Purpose): boolean {
+export function followsTrafficPolicy(purpose: Purpose): boolean {
   return purpose === "balancer" || purpose === "list";
 }
 
@@ -62,15 +66,15 @@ export interface Listing {
   readonly pool?: RpcPlugin["pool"];
 }
 
-export interface Reader {
+export interface PluginSubscriber {
   readonly purpose: Purpose;
   readonly selector: Selector;
   /** The `port` option; `undefined` if the kind has no such option. */
   readonly port: string | undefined;
-  readonly memory: Pick<MemberMemory, "update">;
+  readonly memory: Pick<MemberStore, "update">;
 }
 
-const NOBODY: Listing = {
+const EMPTY_LISTING: Listing = {
   members: [],
   count: 0,
   held: undefined,
@@ -78,38 +82,46 @@ const NOBODY: Listing = {
 };
 
 /** Returns the members for a plug-in. For pools and monitors, it updates `subscriber.memory`. */
-export function listingOf(published: Published, reader: Reader): Listing {
-  const { purpose } = reader;
+export function listingOf(
+  published: Published,
+  subscriber: PluginSubscriber,
+): Listing {
+  const { purpose } = subscriber;
   const { held } = published;
-  if (purpose === "file") return NOBODY;
-  if (held?.by === "cold") return { ...NOBODY, held };
+  if (purpose === "file") return EMPTY_LISTING;
+  if (held?.by === "cold") return { ...EMPTY_LISTING, held };
   switch (purpose) {
     case "balancer":
     case "list":
-      return trafficListing(published, reader);
+      return trafficListing(published, subscriber);
     case "pool":
-      return poolListing(published, reader);
+      return poolListing(published, subscriber);
     case "monitor":
-      return monitorListing(published, reader);
+      return monitorListing(published, subscriber);
     case "directory":
       return directoryListing(published);
   }
 }
 
-function trafficListing(published: Published, { port }: Reader): Listing {
-  const members = withKept(published);
+function trafficListing(
+  published: Published,
+  { port }: PluginSubscriber,
+): Listing {
+  const members = withRetained(published);
   const traffic = trafficOf(
     members,
-    port === undefined ? undefined : offerAt(port),
+    port === undefined ? undefined : servicePortAt(port),
   );
-  const kept = traffic.filter(isKept);
+  const retained = traffic.filter(isRetained);
   // The view evaluates its members by the `port` tag, so a list with another port has its own hold.
   const hasOwnHold = Boolean(port) &&
     (published.held?.by ?? "shrink") === "shrink";
   const held = hasOwnHold ? holdOf(traffic) : published.held;
-  const text = hasOwnHold ? keptText(kept, toWallMs) : published.keptText;
+  const text = hasOwnHold
+    ? retainedText(retained, toWallMs)
+    : published.retainedText;
   // The view's text also covers the per-role lists, which this plug-in may not use.
-  const isKeeping = kept.length > 0 && text !== "" && text !== held?.text;
+  const isRetaining = retained.length > 0 && text !== "" && text !== held?.text;
   return {
     members,
     count:
@@ -118,7 +130,7 @@ function trafficListing(published: Published, { port }: Reader): Listing {
       ).length,
     held,
     warnings: [
-      ...(isKeeping ? [`The list ${text}. ${FORCE_LEAVE_ADVICE}`] : []),
+      ...(isRetaining ? [`The list ${text}. ${FORCE_LEAVE_ADVICE}`] : []),
       ...published.members.flatMap(({ name, flapping }) =>
         flapping === undefined ? [] : [`${namesText([name])} ${flapping}`]
       ),
@@ -126,8 +138,8 @@ function trafficListing(published: Published, { port }: Reader): Listing {
   };
 }
 
-function holdOf(traffic: readonly Traffic[]): Held | undefined {
-  const hasHealthy = traffic.some(({ grade }) => grade === "A");
+function holdOf(traffic: readonly TrafficDecision[]): Held | undefined {
+  const hasHealthy = traffic.some(({ tier }) => tier === "A");
   const held = traffic.filter((each) => isHeld(each, hasHealthy));
   return held.length === 0 ? undefined : shrinkHoldOf(held, toWallMs);
 }
@@ -137,8 +149,11 @@ function toWallMs(ms: number): number {
 }
 
 /** A pool keeps failed members anyway, so it needs no hold while the agent is cut off. */
-function poolListing(published: Published, reader: Reader): Listing {
-  const { port = "", memory } = reader;
+function poolListing(
+  published: Published,
+  subscriber: PluginSubscriber,
+): Listing {
+  const { port = "", memory } = subscriber;
   const pool = poolOf(memory.update(published), port);
   const { members } = pool;
   const warnings = poolWarnings(pool);
@@ -153,9 +168,9 @@ function poolListing(published: Published, reader: Reader): Listing {
 
 function monitorListing(
   published: Published,
-  { selector, memory }: Reader,
+  { selector, memory }: PluginSubscriber,
 ): Listing {
-  const held = holdWhileAlone(published);
+  const held = holdWhileIsolated(published);
   const current = held === undefined
     ? published.current
     : published.members.map(realMember)
@@ -170,17 +185,17 @@ function monitorListing(
  * off from services that still run.
  */
 function directoryListing(published: Published): Listing {
-  const members = withKept(published).map(realMember);
+  const members = withRetained(published).map(realMember);
   const alive = members.filter(({ status }) => status === "alive");
-  const kept = trafficOf(members).filter(isKept)
+  const retained = trafficOf(members).filter(isRetained)
     .filter(({ member }) => member.status !== "alive")
     .map(({ member }) => member.name);
   return {
     members,
-    count: alive.length + kept.length,
-    held: holdWhileAlone(published),
-    warnings: kept.length === 0 ? [] : [
-      `Keeps the names of ${namesText(kept)}: their agents are lost, ` +
+    count: alive.length + retained.length,
+    held: holdWhileIsolated(published),
+    warnings: retained.length === 0 ? [] : [
+      `Keeps the names of ${namesText(retained)}: their agents are lost, ` +
       `but too few other members are healthy. ${FORCE_LEAVE_ADVICE}`,
     ],
   };
@@ -190,8 +205,8 @@ function realMember(member: ViewMember): ViewMember {
   return member.real ?? member;
 }
 
-function holdWhileAlone({ held }: Published): Held | undefined {
+function holdWhileIsolated({ held }: Published): Held | undefined {
   return held?.by === "alone"
-    ? { ...held, text: `ignores failures ${ALONE_REASON}` }
+    ? { ...held, text: `ignores failures ${ISOLATED_REASON}` }
     : undefined;
 }

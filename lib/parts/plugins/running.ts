@@ -35,8 +35,8 @@ import {
   type PluginTools,
   type ServerHealth,
 } from "./plugin.ts";
-import { type ClusterFacts, MemberMemory } from "./member_memory.ts";
-import { followsTrafficRule, type Listing, listingOf } from "./purpose.ts";
+import { type ClusterFacts, MemberStore } from "./member_memory.ts";
+import { followsTrafficPolicy, type Listing, listingOf } from "./purpose.ts";
 import { checksum } from "./servers.ts";
 import { ReturningServers } from "./returning_servers.ts";
 import { Schedule } from "./schedule.ts";
@@ -49,7 +49,7 @@ export interface PluginHost extends Omit<PluginTools, "wake"> {
   readonly cluster: ClusterFacts;
   readonly metrics: Metrics;
   /** A directory of the agent that survives a restart; absent if it has none. */
-  readonly stateFolder?: string | undefined;
+  readonly stateDirectory?: string | undefined;
   log(level: LogLevel, text: string): void;
   /** Called when the status has changed. */
   onStatus(): void;
@@ -62,7 +62,7 @@ export class RunningPlugin {
   /** Whether the output depends on the members. It is false for a pushed file. */
   readonly #followsMembers: boolean;
   /** Only pools and monitors use it. */
-  readonly #memory: MemberMemory;
+  readonly #memory: MemberStore;
   /** The members for the plug-in, as of the last change of the view or the last cycle. */
   #listing: Listing;
   readonly #emptyListGuard: EmptyListGuard;
@@ -89,15 +89,17 @@ export class RunningPlugin {
     host: PluginHost,
   ): Promise<RunningPlugin> {
     const { name, purpose, selector, port, plugin } = entry;
-    const { cluster, stateFolder } = host;
+    const { cluster, stateDirectory } = host;
     const remembers = purpose === "pool" || purpose === "monitor";
     // Several agents may share the directory, but not the plug-in's file.
     const file = `.${name}-${checksum(plugin.file ?? "")}.serf.members`;
-    const memory = new MemberMemory({
+    const memory = new MemberStore({
       cluster,
       selector,
       poolPort: purpose === "pool" ? port : undefined,
-      path: remembers && stateFolder ? pathIn(stateFolder, file) : undefined,
+      path: remembers && stateDirectory
+        ? pathIn(stateDirectory, file)
+        : undefined,
       wallMs,
       warn: (text) => host.log("WARN", text),
     });
@@ -108,7 +110,7 @@ export class RunningPlugin {
   private constructor(
     entry: CheckedEntry,
     host: PluginHost,
-    memory: MemberMemory,
+    memory: MemberStore,
   ) {
     this.entry = entry;
     this.#host = host;
@@ -126,7 +128,7 @@ export class RunningPlugin {
     this.#cycle = new Cycle(
       this.#plugin,
       () => this.requestCycle(),
-      host.stateFolder,
+      host.stateDirectory,
     );
     this.#schedule = new Schedule(this.#plugin, monotonicMs());
     if (this.#followsMembers) {
@@ -140,11 +142,11 @@ export class RunningPlugin {
   }
 
   /** Whether the other program has all members that the view shows. */
-  get isInStep(): boolean {
+  get isInSync(): boolean {
     return this.#error === null && this.#hasMembers;
   }
 
-  /** Like `isInStep`, but a problem with the program's files does not count. */
+  /** Like `isInSync`, but a problem with the program's files does not count. */
   get #hasMembers(): boolean {
     const isFailing = this.#error !== null &&
       this.#error.text !== this.#fileProblem;
@@ -174,7 +176,9 @@ export class RunningPlugin {
   ): string | undefined {
     const { purpose } = this.entry;
     // A monitor follows a drain, too: it turns off the member's alarms.
-    if (!followsTrafficRule(purpose) && purpose !== "monitor") return undefined;
+    if (!followsTrafficPolicy(purpose) && purpose !== "monitor") {
+      return undefined;
+    }
     const { members } = this.#listing;
     // A cold view is empty, but the other program has the members of the last run.
     const isConcerned = this.#held?.by === "cold" ||
@@ -186,10 +190,11 @@ export class RunningPlugin {
     if (!isConcerned) return undefined;
     if (this.#hasMembers && wrong.length === 0) {
       // A drain is over only when the program's own health check lets the member have traffic.
-      const verdicts = isDraining
+      const checkResults = isDraining
         ? []
         : [...nodes].map((node) => this.servers?.members.get(node));
-      return verdicts.find((verdict) => verdict?.isUp === false)?.text;
+      return checkResults.find((verifyResult) => verifyResult?.isUp === false)
+        ?.text;
     }
     if (this.#error !== null) return this.#error.text;
     for (const member of isDraining ? [] : wrong) {
@@ -203,13 +208,13 @@ export class RunningPlugin {
 
   /** The other program's health checks as of the last cycle; absent if it reports none. */
   get servers(): ServerHealth | undefined {
-    const { verdict } = this.#lastOutcome;
-    return verdict?.is === "unknown" ? undefined : verdict?.servers;
+    const { verifyResult } = this.#lastOutcome;
+    return verifyResult?.is === "unknown" ? undefined : verifyResult?.servers;
   }
 
   /** The current members of the view; absent unless the plug-in follows the traffic policy. */
   get list(): Published["current"] | undefined {
-    return followsTrafficRule(this.entry.purpose)
+    return followsTrafficPolicy(this.entry.purpose)
       ? this.#published.current
       : undefined;
   }
@@ -217,7 +222,7 @@ export class RunningPlugin {
   /** Whether the plug-in's list gives a member traffic; `undefined` if the member is not in it. */
   trafficStatusOf(node: string): TrafficStatus | undefined {
     const { purpose, port } = this.entry;
-    return followsTrafficRule(purpose)
+    return followsTrafficPolicy(purpose)
       ? this.#host.view.trafficStatusOf(node, { port })
       : undefined;
   }
@@ -231,7 +236,7 @@ export class RunningPlugin {
   get status(): RpcPlugin {
     const { name, kind: { name: use }, purpose, port = "" } = this.entry;
     const { file, warnings = [] } = this.#plugin;
-    const { fileError, error, verdict } = this.#lastOutcome;
+    const { fileError, error, verifyResult } = this.#lastOutcome;
     const { servers } = this;
     const { pool } = this.#listing;
     const hold = heldJson(this.#held);
@@ -251,8 +256,8 @@ export class RunningPlugin {
       name,
       use,
       ...(file !== undefined && { file }),
-      in_step: this.isInStep,
-      verified: this.isInStep && verdict?.is === "same",
+      in_step: this.isInSync,
+      verified: this.isInSync && verifyResult?.is === "same",
       ...(servers && {
         servers: {
           up: servers.up,
@@ -268,7 +273,9 @@ export class RunningPlugin {
         ...(fileError && error !== undefined
           ? [`The file cannot be updated. ${fileError.message}`]
           : []),
-        ...(verdict?.is === "unknown" && verdict.text ? [verdict.text] : []),
+        ...(verifyResult?.is === "unknown" && verifyResult.text
+          ? [verifyResult.text]
+          : []),
         ...warnings,
       ],
       members: this.#listing.count,

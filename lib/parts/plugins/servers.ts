@@ -24,9 +24,9 @@ import {
 } from "../../kit/address.ts";
 import { healthOf, type ViewMember } from "../../views/member.ts";
 import {
-  isKept,
-  offerAt,
-  type Traffic,
+  isRetained,
+  servicePortAt,
+  type TrafficDecision,
   trafficOf,
 } from "../../views/traffic.ts";
 import { type OptionSpec, portOption } from "../../kit/options.ts";
@@ -64,7 +64,7 @@ export function serversOf(
   members: readonly ViewMember[],
   port: string,
 ): Server[] {
-  return trafficOf(members, offerAt(port)).flatMap((traffic) => {
+  return trafficOf(members, servicePortAt(port)).flatMap((traffic) => {
     const { member } = traffic;
     return traffic.port === undefined ? [] : [{
       name: member.name,
@@ -77,10 +77,13 @@ export function serversOf(
   });
 }
 
-function stateOf({ member, state }: Traffic, port: string): ServerState {
+function stateOf(
+  { member, state }: TrafficDecision,
+  port: string,
+): ServerState {
   if (state !== "out") return "ready";
   const isThere = member.status === "alive" || member.status === "leaving";
-  const health = healthOf(member, offerAt(port)(member).service);
+  const health = healthOf(member, servicePortAt(port)(member).service);
   return isThere && health.state !== "critical" ? "draining" : "down";
 }
 
@@ -94,8 +97,8 @@ function listedMembers(
   members: readonly ViewMember[],
   port: string,
 ): ViewMember[] {
-  return trafficOf(members, offerAt(port))
-    .filter((each) => each.member.status !== "left" || isKept(each))
+  return trafficOf(members, servicePortAt(port))
+    .filter((each) => each.member.status !== "left" || isRetained(each))
     .map(({ member }) => member);
 }
 

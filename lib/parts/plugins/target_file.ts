@@ -5,11 +5,11 @@
  * `replaceFile`.
  */
 
-import { foreignBytes, foreignText } from "../../kit/foreign_text.ts";
+import { decodeLossless, encodeLossless } from "../../kit/foreign_text.ts";
 import { encodingOf } from "../../kit/saved_text.ts";
 import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
-import { fileNameOf, folderOf, pathIn } from "../../net/disk/paths.ts";
+import { directoryOf, fileNameOf, pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { PluginError } from "./plugin.ts";
 
@@ -20,7 +20,7 @@ const FILE_BYTES_MAX = 16 * 1_024 * 1_024;
  * agent's own files, while these files are meant for other programs.
  */
 const MODE = 0o644;
-const FOLDER_MODE = 0o755;
+const DIRECTORY_MODE = 0o755;
 const IS_WINDOWS = Deno.build.os === "windows";
 
 /**
@@ -39,7 +39,7 @@ export async function readTarget(path: string): Promise<string | undefined> {
         "save the file as UTF-8",
     );
   }
-  return foreignText(bytes);
+  return decodeLossless(bytes);
 }
 
 /**
@@ -114,7 +114,7 @@ export async function writeTarget(
     const old = await statIfThere(path);
     const real = await targetOf(path);
     // Some programs want a directory for our file alone.
-    if (old === undefined) await makeFolder(folderOf(real));
+    if (old === undefined) await makeDirectory(directoryOf(real));
     const model = like === undefined ? old : await statIfThere(like);
     const oldMode = model?.mode ?? undefined;
     const permissions = oldMode === undefined ? mode ?? MODE : oldMode & 0o777;
@@ -151,7 +151,7 @@ async function keepForeignFile(path: string, next: Uint8Array): Promise<void> {
 /** The first line, unless it is generic, such as a bracket. */
 function headingOf(bytes: Uint8Array): string {
   const end = bytes.indexOf(0x0a);
-  const line = foreignText(bytes.subarray(0, end < 0 ? bytes.length : end));
+  const line = decodeLossless(bytes.subarray(0, end < 0 ? bytes.length : end));
   return /[a-z]{3}/i.test(line) ? line.trim() : "";
 }
 
@@ -167,7 +167,7 @@ export function bytesToWrite(path: string, content: FileContent): Uint8Array {
 }
 
 export function bytesOf(content: FileContent): Uint8Array {
-  return typeof content === "string" ? foreignBytes(content) : content;
+  return typeof content === "string" ? encodeLossless(content) : content;
 }
 
 /**
@@ -200,7 +200,7 @@ export function siblingPath(
   path: string,
   kind: "new" | "old" | "backup" | "absent",
 ): string {
-  return pathIn(folderOf(path), `.${fileNameOf(path)}.serf.${kind}`);
+  return pathIn(directoryOf(path), `.${fileNameOf(path)}.serf.${kind}`);
 }
 
 /**
@@ -222,13 +222,13 @@ export async function checkWithTempFile(
 }
 
 /** Creates a directory and any missing parents. */
-async function makeFolder(path: string): Promise<void> {
+async function makeDirectory(path: string): Promise<void> {
   if (await statIfThere(path) !== undefined) return;
   // A file system root is its own parent, and on Windows it may be a drive that does not exist.
-  if (folderOf(path) !== path) await makeFolder(folderOf(path));
+  if (directoryOf(path) !== path) await makeDirectory(directoryOf(path));
   // Another plug-in may make it at the same time. The umask may have taken permissions away.
-  await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE });
-  if (!IS_WINDOWS) await Deno.chmod(path, FOLDER_MODE);
+  await Deno.mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+  if (!IS_WINDOWS) await Deno.chmod(path, DIRECTORY_MODE);
 }
 
 async function statIfThere(path: string): Promise<Deno.FileInfo | undefined> {

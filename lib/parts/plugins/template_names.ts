@@ -20,7 +20,7 @@ import {
   type ValueToken,
 } from "liquidjs";
 import { nearest } from "../../kit/nearest.ts";
-import { TextMistake } from "../../kit/saved_text.ts";
+import { TextSyntaxError } from "../../kit/saved_text.ts";
 
 /** Stands for a value of unknown shape, on which every property is accepted. */
 const ANY = Symbol("any");
@@ -79,22 +79,22 @@ type Names = Readonly<Record<string, unknown>>;
 type Expression = Pick<Value, "initial" | "filters">;
 
 /** Receives a warning: a construct that has no effect, but may be harmless. */
-type Report = (warning: TextMistake) => void;
+type Report = (warning: TextSyntaxError) => void;
 
 /**
  * Checks a parsed template.
  *
  * @param example has every value that a template may get, and one item in each list
  * @returns the warnings
- * @throws {TextMistake} for the first error that would make the file wrong
+ * @throws {TextSyntaxError} for the first error that would make the file wrong
  */
 export function checkNames(
   templates: readonly Template[],
   example: Names,
-): TextMistake[] {
+): TextSyntaxError[] {
   const own = Map.groupBy(variablesAssignedIn(templates), (name) => name);
   const names = { ...example, ...withUnknownShapes([...own.keys()]) };
-  const warnings: TextMistake[] = [];
+  const warnings: TextSyntaxError[] = [];
   const isOnce = (name: string) => own.get(name)?.length === 1;
   checkAll(templates, names, isOnce, (warning) => warnings.push(warning));
   return warnings;
@@ -164,7 +164,7 @@ function checkLoop(template: Template, report: Report): void {
     "",
   );
   if (remainder === "") return;
-  report(mistakeAt(
+  report(syntaxErrorAt(
     collection,
     `"${remainder.trim()}" has no effect behind the list of a loop`,
     remainder.startsWith("reverse")
@@ -182,7 +182,7 @@ export function childrenOf(template: Template): readonly Template[] {
 /**
  * Returns an example of what a value evaluates to.
  *
- * @throws {TextMistake} if the value uses an unknown name
+ * @throws {TextSyntaxError} if the value uses an unknown name
  */
 function exampleOf(
   value: Value | ValueToken,
@@ -205,7 +205,11 @@ function exampleOf(
     if (isNested) exampleOf(part, names, report);
     const name = "content" in part ? `${part.content}` : undefined;
     if (name === "") {
-      throw mistakeAt(part, "a name is missing", 'write it as in tags["a b"]');
+      throw syntaxErrorAt(
+        part,
+        "a name is missing",
+        'write it as in tags["a b"]',
+      );
     }
     example = propertyOf(example, name, part);
   }
@@ -224,7 +228,7 @@ function exampleOfExpression(
     } catch (error) {
       // With a default, the author has provided for a name that does not exist.
       const hasDefault = filters[0]?.name === "default";
-      if (!hasDefault || !(error instanceof TextMistake)) throw error;
+      if (!hasDefault || !(error instanceof TextSyntaxError)) throw error;
       report(error);
       return ANY;
     }
@@ -262,7 +266,7 @@ function checkOperandCount(
 ): void {
   const surplus = values.at(operators.length + 1);
   if (surplus !== undefined) {
-    throw mistakeAt(
+    throw syntaxErrorAt(
       surplus,
       `"${surplus.getText()}" stands where a value has ended already`,
       "put each value between {{ and }} of its own",
@@ -270,7 +274,7 @@ function checkOperandCount(
   }
   const [operator] = operators;
   if (operator === undefined || values.length > operators.length) return;
-  throw mistakeAt(
+  throw syntaxErrorAt(
     operator,
     `a value is missing beside "${operator.getText()}"`,
     'a text stands between quotes: "web"',
@@ -289,7 +293,7 @@ function checkTypes(
     operators.every((each) => /^[=!]=$/.test(each.getText().trim()));
   if (!isEquation || text === undefined || values.length !== 2) return;
   if (!examples.some((each) => typeof each === "number")) return;
-  report(mistakeAt(
+  report(syntaxErrorAt(
     text,
     `a number never equals the text ${text.getText()}`,
     "write the number without quotes",
@@ -300,7 +304,7 @@ function checkTypes(
  * Returns the example of a property.
  *
  * @param name `undefined` if it is computed when the template is rendered
- * @throws {TextMistake} if the value has no such property
+ * @throws {TextSyntaxError} if the value has no such property
  */
 function propertyOf(
   value: unknown,
@@ -329,7 +333,7 @@ function unknownName(
   token: Token,
   name: string,
   known: readonly string[],
-): TextMistake {
+): TextSyntaxError {
   const meant = nearest(name, known);
   const hint = meant !== undefined
     ? `did you mean "${meant}"? `
@@ -339,10 +343,14 @@ function unknownName(
   const names = known.length === 0
     ? "a text or number has no names"
     : `the names here are ${known.join(", ")}`;
-  return mistakeAt(token, `"${name}" does not exist`, hint + names);
+  return syntaxErrorAt(token, `"${name}" does not exist`, hint + names);
 }
 
-function mistakeAt(token: Token, message: string, remedy: string): TextMistake {
+function syntaxErrorAt(
+  token: Token,
+  message: string,
+  remedy: string,
+): TextSyntaxError {
   const [line, column] = token.getPosition();
-  return new TextMistake(message, line, column, remedy);
+  return new TextSyntaxError(message, line, column, remedy);
 }

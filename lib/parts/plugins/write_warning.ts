@@ -15,7 +15,7 @@ export async function writeWarning(
   try {
     // A plug-in validates its new file next to the old one, so it must be able to write the
     // directory.
-    await checkReplaceable(plugin.file, { needsFolder: true });
+    await checkReplaceable(plugin.file, { needsDirectory: true });
     return undefined;
   } catch (error) {
     // The directory may be created later.

@@ -24,7 +24,7 @@ const CONNECT_MS_MAX = 3_000;
 /** The longest wait for an invited member, ms. The largest file takes 45 minutes at 6 KiB/s. */
 const TAKE_MS_MAX = 3_600_000;
 /** How many times per timeout period an invitation polls whether the file is being sent. */
-const LOOKS = 30;
+const POLLS_PER_TIMEOUT = 30;
 
 /**
  * Downloads the missing end of a file from a member, and appends it to `into`. The caller checks
@@ -34,7 +34,7 @@ const LOOKS = 30;
  *   broke; `wrong` if the member's data does not fit the size of the file
  * @throws {Error} a system error if the file cannot be written
  */
-export async function askForFile(
+export async function downloadFile(
   from: HostPort,
   sha256: string,
   into: PartialFile,
@@ -42,7 +42,7 @@ export async function askForFile(
   signal: AbortSignal,
 ): Promise<"whole" | "unfinished" | "wrong"> {
   const request = { kind: "send", sha256, offset: into.offset } as const;
-  const { answer, conn } = await ask(from, request, sealer, signal);
+  const { answer, conn } = await sendRequest(from, request, sealer, signal);
   using _ = conn;
   if (answer?.kind !== "here") return "unfinished";
   if (answer.size !== into.size) return "wrong";
@@ -63,7 +63,7 @@ export async function askForFile(
  *
  * @returns whether the member now has the file
  */
-export async function askToTake(
+export async function inviteToFetch(
   to: HostPort,
   file: Omit<Extract<FileRequest, { kind: "take" }>, "kind">,
   sealer: FrameSealer,
@@ -78,8 +78,8 @@ export async function askToTake(
   const watch = setInterval(() => {
     if (isSending()) endMs = monotonicMs() + quietMs;
     else if (monotonicMs() >= endMs) quiet.abort();
-  }, quietMs / LOOKS);
-  const { answer, conn } = await ask(
+  }, quietMs / POLLS_PER_TIMEOUT);
+  const { answer, conn } = await sendRequest(
     to,
     { kind: "take", ...file },
     sealer,
@@ -92,12 +92,17 @@ export async function askToTake(
 }
 
 /** Asks a member which version of each config it has. Returns `undefined` if it does not answer. */
-export async function askForPushedTable(
+export async function fetchPushedTable(
   from: HostPort,
   sealer: FrameSealer,
   signal: AbortSignal,
 ): Promise<PushedVersion[] | undefined> {
-  const { answer, conn } = await ask(from, { kind: "configs" }, sealer, signal);
+  const { answer, conn } = await sendRequest(
+    from,
+    { kind: "configs" },
+    sealer,
+    signal,
+  );
   conn?.close();
   return answer?.kind === "configs"
     ? decodePushedTable(answer.text)
@@ -110,7 +115,7 @@ export async function askForPushedTable(
  * @param limitMs timeout for that frame
  * @returns the answer and the open connection, which the caller must close; neither after any error
  */
-async function ask(
+async function sendRequest(
   to: HostPort,
   request: FileRequest,
   sealer: FrameSealer,

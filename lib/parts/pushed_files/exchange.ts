@@ -30,10 +30,10 @@ import { errorDetails } from "../../kit/error_details.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { quoteText } from "../../kit/quote.ts";
-import { askForPushedTable, askToTake } from "./ask.ts";
+import { fetchPushedTable, inviteToFetch } from "./ask.ts";
 import {
+  type FileDependencies,
   FileFetcher,
-  type FileTools,
   shortDigest,
   type WantedFile,
 } from "./fetcher.ts";
@@ -53,8 +53,12 @@ import type {
 import type { QueryEvent, SerfEvent, UserEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { Keyring } from "../../wire/keyring.ts";
-import { MET_NOBODY } from "../away.ts";
-import { encodePushedStatus, FILES_TAG, NOT_TAKEN } from "./pushed_status.ts";
+import { NO_PEERS_YET } from "../away.ts";
+import {
+  encodePushedStatus,
+  FILES_TAG,
+  PUSH_NOT_ACCEPTED,
+} from "./pushed_status.ts";
 import type { Answerer } from "../part.ts";
 import type { FileSettings } from "./part.ts";
 import { PushedFileKeeper } from "./pushed_files.ts";
@@ -64,10 +68,10 @@ import { AgentStartError } from "../../net/start_error.ts";
 import { Uploads } from "./uploads.ts";
 
 /** The prefix of the error message if the file port cannot be opened. */
-export const LISTENING = "Error starting listener for bodies: ";
+export const LISTEN_ERROR_PREFIX = "Error starting listener for bodies: ";
 
 /** The longest backoff while we poll whether a push was accepted, ms. All waits add up to 5 s. */
-const TAKEN_PAUSE_MS_MAX = 2_560;
+const ACCEPT_BACKOFF_MS_MAX = 2_560;
 /** A client reads a config in chunks of this size, bytes. */
 const CONTENT_CHUNK_BYTES = 524_288;
 /** After this many members have failed to fetch a copy, the event is sent with fewer copies. */
@@ -97,7 +101,7 @@ export interface FileExchangeOptions {
 export class FileExchange implements AsyncDisposable {
   readonly pushedFiles: PushedFileKeeper;
 
-  readonly #tools: FileTools;
+  readonly #tools: FileDependencies;
   readonly #port: FilePort;
   readonly #closing = new AbortController();
   readonly #fetcher: FileFetcher;
@@ -129,7 +133,7 @@ export class FileExchange implements AsyncDisposable {
     } catch (cause) {
       const reason = listenErrorText("tcp", at, cause);
       const options = { cause, setting: "bodiesPort" } as const;
-      throw new AgentStartError(LISTENING + reason, options);
+      throw new AgentStartError(LISTEN_ERROR_PREFIX + reason, options);
     }
     // The table must be loaded before any plug-in asks for a config.
     try {
@@ -175,7 +179,7 @@ export class FileExchange implements AsyncDisposable {
         const peers = [...this.#peers()];
         const [from = "", at] = peers[tools.random.below(peers.length)] ?? [];
         const versions = at &&
-          await askForPushedTable(at, tools.sealer, this.#closing.signal);
+          await fetchPushedTable(at, tools.sealer, this.#closing.signal);
         return versions && { from, versions };
       },
       log: (level, text) => this.#host?.log(level, text),
@@ -198,7 +202,10 @@ export class FileExchange implements AsyncDisposable {
       this.#port.rebind(host);
     } catch (error) {
       const at = { host, port: this.#port.port };
-      this.#log("WARN", LISTENING + listenErrorText("tcp", at, error));
+      this.#log(
+        "WARN",
+        LISTEN_ERROR_PREFIX + listenErrorText("tcp", at, error),
+      );
     }
   }
 
@@ -228,7 +235,7 @@ export class FileExchange implements AsyncDisposable {
    *
    * @returns false for any other event, which the caller must pass to the handlers itself
    */
-  takes(event: SerfEvent): boolean {
+  interceptEvent(event: SerfEvent): boolean {
     const reference = referenceOf(event);
     if (reference === undefined) return false;
     this.#fetchFor(event as UserEvent, reference).catch((error) =>
@@ -321,7 +328,7 @@ export class FileExchange implements AsyncDisposable {
         this.pushedFiles.withdraw(version);
         const now = new Date(wallMs()).toISOString();
         throw new Error(
-          `${NOT_TAKEN}. Is the clock of the agent right? It says ${now}`,
+          `${PUSH_NOT_ACCEPTED}. Is the clock of the agent right? It says ${now}`,
         );
       }
     } else {
@@ -378,13 +385,13 @@ export class FileExchange implements AsyncDisposable {
     version: PushedVersion,
     members: readonly string[],
   ): Promise<boolean> {
-    for (let pauseMs = 10; pauseMs <= TAKEN_PAUSE_MS_MAX; pauseMs *= 2) {
+    for (let pauseMs = 10; pauseMs <= ACCEPT_BACKOFF_MS_MAX; pauseMs *= 2) {
       const answers = await this.#tablesOf(members);
-      const isTaken = answers.flat().some((theirs) =>
+      const isAccepted = answers.flat().some((theirs) =>
         theirs.name === version.name && !isNewer(version, theirs)
       );
       // If no member answers, they may all have stopped, and the push is not at fault.
-      if (isTaken || answers.length === 0) return true;
+      if (isAccepted || answers.length === 0) return true;
       await pause(pauseMs, this.#closing.signal);
     }
     return false;
@@ -397,7 +404,7 @@ export class FileExchange implements AsyncDisposable {
     const tables = await Promise.all(members.map((name) => {
       const at = this.#peers().get(name);
       return at &&
-        askForPushedTable(at, this.#tools.sealer, this.#closing.signal);
+        fetchPushedTable(at, this.#tools.sealer, this.#closing.signal);
     }));
     return tables.filter((table) => table !== undefined);
   }
@@ -414,7 +421,7 @@ export class FileExchange implements AsyncDisposable {
     theirs: readonly PushedVersion[] = [],
   ): void {
     if (this.#host?.hasMetNobody) {
-      throw new Error(`${MET_NOBODY}. Nothing was pushed`);
+      throw new Error(`${NO_PEERS_YET}. Nothing was pushed`);
     }
     checkName(name);
     // `Uploads` refuses an invalid size with a clearer message.
@@ -434,21 +441,21 @@ export class FileExchange implements AsyncDisposable {
     const { sealer } = this.#tools;
     const { signal } = this.#closing;
     const isSending = () => this.#port.isSending(sha256);
-    const takers: string[] = [];
+    const replicas: string[] = [];
     let refusals = 0;
-    const findTaker = async () => {
+    const findReplica = async () => {
       while (refusals < REFUSALS_MAX) {
         const [name, at] = peers.pop() ?? [];
         if (name === undefined || at === undefined) return;
-        if (await askToTake(at, file, sealer, signal, { isSending })) {
-          takers.push(name);
+        if (await inviteToFetch(at, file, sealer, signal, { isSending })) {
+          replicas.push(name);
           return;
         }
         refusals++;
       }
     };
-    await Promise.all(Array.from({ length: FIRST_REPLICAS }, findTaker));
-    return takers;
+    await Promise.all(Array.from({ length: FIRST_REPLICAS }, findReplica));
+    return replicas;
   }
 
   // --- Other members --------------------------------------------------------

@@ -26,7 +26,7 @@ import type { Random } from "../../kit/random.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import type { RateLimitedLog } from "../../net/rate_limited_log.ts";
-import { askForFile } from "./ask.ts";
+import { downloadFile } from "./ask.ts";
 import type { FileStore } from "./store.ts";
 
 export interface WantedFile {
@@ -42,7 +42,7 @@ export interface WantedFile {
 }
 
 /** The dependencies that the fetcher and the port share. */
-export interface FileTools {
+export interface FileDependencies {
   readonly store: FileStore;
   readonly sealer: FrameSealer;
   readonly metrics: FileMetrics;
@@ -59,7 +59,7 @@ export interface FetchResult {
 }
 
 export class FileFetcher {
-  readonly #tools: FileTools;
+  readonly #tools: FileDependencies;
   readonly #searchMsMax: number;
   /** Running searches by digest. */
   readonly #searches = new Map<
@@ -70,7 +70,7 @@ export class FileFetcher {
   /** The number of downloads in progress. */
   #transfers = 0;
 
-  constructor(tools: FileTools, searchMsMax = SEARCH_MS_MAX) {
+  constructor(tools: FileDependencies, searchMsMax = SEARCH_MS_MAX) {
     this.#tools = tools;
     this.#searchMsMax = searchMsMax;
   }
@@ -143,7 +143,7 @@ export class FileFetcher {
       this.#transfers++;
       try {
         const before = partial.offset;
-        const outcome = await askForFile(
+        const outcome = await downloadFile(
           from,
           sha256,
           partial,

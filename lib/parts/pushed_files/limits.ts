@@ -7,7 +7,7 @@ export const FILE_BYTES_MAX = 16 * 1_048_576;
 /**
  * The total size of the stored files, bytes. Beyond it, the least recently used file is evicted.
  */
-export const KEPT_BYTES_MAX = 64 * 1_048_576;
+export const STORED_BYTES_MAX = 64 * 1_048_576;
 /**
  * The total size of all configs, bytes. Other files never evict a config, and the largest file
  * still fits alongside them. Earlier versions get the space that the newest versions leave.
@@ -46,7 +46,7 @@ export const REQUESTS_PER_SOURCE: BudgetRate = { perSecond: 100, burst: 400 };
  */
 export const BYTES_PER_SOURCE: BudgetRate = {
   perSecond: FILE_BYTES_MAX,
-  burst: 2 * KEPT_BYTES_MAX,
+  burst: 2 * STORED_BYTES_MAX,
 };
 /** The maximum number of sources whose budgets are tracked. */
 export const SOURCES_MAX = 1_024;

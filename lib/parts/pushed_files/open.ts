@@ -5,7 +5,7 @@ import {
   KEY_HOLDERS,
   type OpenPort,
 } from "../../access/open_ports.ts";
-import type { AnswersTo } from "../../control/port/answers.ts";
+import type { RpcHandlersFor } from "../../control/port/answers.ts";
 import { formatEndpoint } from "../../kit/address.ts";
 import { checkUsable } from "../../net/disk/usable.ts";
 import { AgentStartError } from "../../net/start_error.ts";
@@ -14,19 +14,21 @@ import {
   type LoadedPart,
   nothingToReload,
 } from "../part.ts";
-import { FileExchange, LISTENING } from "./exchange.ts";
+import { FileExchange, LISTEN_ERROR_PREFIX } from "./exchange.ts";
 import type { FileSettings, pushedFiles } from "./part.ts";
 
 const PORT_MAX = 65_535;
 
 export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
   failure: "Error opening folder of bodies: ",
-  readers: {
+  validators: {
     bodiesDir: ({ bodiesDir }) =>
       checkUsable(bodiesDir, () => Array.fromAsync(Deno.readDir(bodiesDir))),
     bodiesPort({ bodiesPort }) {
       if (bodiesPort <= PORT_MAX) return;
-      throw new AgentStartError(`${LISTENING}invalid port ${bodiesPort}`);
+      throw new AgentStartError(
+        `${LISTEN_ERROR_PREFIX}invalid port ${bodiesPort}`,
+      );
     },
   },
 
@@ -46,7 +48,7 @@ export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
         keepConfig: (part) => exchange.keep(part),
         configVersions: ({ name }) => exchange.pushedFiles.versionsOf(name),
         configContent: (wanted) => exchange.contentOf(wanted),
-      } satisfies AnswersTo<typeof pushedFiles.requests>,
+      } satisfies RpcHandlersFor<typeof pushedFiles.requests>,
       answerer: () => exchange.answerer(),
       reload: nothingToReload,
       close: () => exchange[Symbol.asyncDispose](),

@@ -33,10 +33,10 @@ import { endpointOf, listenHostOf } from "../../net/system_address.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import { reportError } from "../../platform/mod.ts";
 import { FrameConn } from "./frame_conn.ts";
-import type { FileTools } from "./fetcher.ts";
+import type { FileDependencies } from "./fetcher.ts";
 import { chunksOf } from "./store.ts";
 
-export interface FilePortOptions extends FileTools {
+export interface FilePortOptions extends FileDependencies {
   /** Returns our table of configs, encoded for other members. */
   configs(): string;
   /** Fetches a file at the invitation of another member. Returns whether it is then stored. */

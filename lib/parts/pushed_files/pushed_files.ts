@@ -17,8 +17,8 @@
 
 import { errorDetails } from "../../kit/error_details.ts";
 import {
-  encodeKeptTable,
   encodePushedTable,
+  encodeStoredTable,
   isNewer,
   type Push,
   PushedTable,
@@ -81,13 +81,13 @@ export class PushedFileKeeper implements PushedFiles {
   /** The newest version of each config whose file is stored here. */
   readonly #stored = new PushedTable();
   /** The staged versions that the plug-ins of this member use now, by the name of the config. */
-  readonly #trials = new Map<string, PushedVersion>();
+  readonly #staged = new Map<string, PushedVersion>();
   /**
    * The most recent staged version. Its file is kept after a rollback, so that `-resume` can push
    * it if the first command was killed. A cluster stages only one version at a time.
    */
-  #lastTrial: PushedVersion | undefined;
-  #trialHolders: readonly string[] = [];
+  #lastStaged: PushedVersion | undefined;
+  #stagedHolders: readonly string[] = [];
   readonly #subscribers = new Subscribers();
   /** For each evicted config that a plug-in used, the name of the config that displaced it. */
   readonly #displacedBy = new Map<string, string>();
@@ -134,8 +134,8 @@ export class PushedFileKeeper implements PushedFiles {
   /** Whether a file belongs to a pushed or staged config, so that the store must not evict it. */
   needsFile(sha256: string): boolean {
     return this.#stored.hasFile(sha256) || this.#known.hasFile(sha256) ||
-      this.#lastTrial?.sha256 === sha256 ||
-      [...this.#trials.values()].some((trial) => trial.sha256 === sha256);
+      this.#lastStaged?.sha256 === sha256 ||
+      [...this.#staged.values()].some((staged) => staged.sha256 === sha256);
   }
 
   /** Returns the remembered versions of a config, the newest first. */
@@ -146,8 +146,8 @@ export class PushedFileKeeper implements PushedFiles {
 
   /** Finds a version that clients may read: a remembered version, or the last staged one. */
   readableVersion(name: string, sha256: string): Push | undefined {
-    const trial = this.#lastTrial?.name === name ? [this.#lastTrial] : [];
-    return [...this.versionsOf(name), ...trial]
+    const staged = this.#lastStaged?.name === name ? [this.#lastStaged] : [];
+    return [...this.versionsOf(name), ...staged]
       .find((each) => each.sha256 === sha256);
   }
 
@@ -180,11 +180,15 @@ export class PushedFileKeeper implements PushedFiles {
   checkCapacity(
     version: PushedVersion,
     mayDisplace: readonly string[],
-    theirs: readonly PushedVersion[] = [],
+    peerVersions: readonly PushedVersion[] = [],
   ): void {
     const table = new PushedTable();
     for (
-      const each of [...this.#stored.all(), ...this.#known.all(), ...theirs]
+      const each of [
+        ...this.#stored.all(),
+        ...this.#known.all(),
+        ...peerVersions,
+      ]
     ) {
       if (!isFromFuture(each)) table.put(each);
     }
@@ -247,10 +251,10 @@ export class PushedFileKeeper implements PushedFiles {
     for (const gone of displaced) this.#onDisplaced(gone, name);
     log("INFO", `agent: Config ${name} is now ${sha256.slice(0, 12)}`);
     this.#save();
-    const trial = this.#trials.get(name);
-    this.#trials.delete(name);
+    const staged = this.#staged.get(name);
+    this.#staged.delete(name);
     // If this version was already staged, the plug-ins would reload their programs needlessly.
-    if (trial?.sha256 !== sha256) this.#subscribers.wake(name);
+    if (staged?.sha256 !== sha256) this.#subscribers.wake(name);
     return "here";
   }
 
@@ -258,14 +262,14 @@ export class PushedFileKeeper implements PushedFiles {
    * Records the version of a staged push, so that `-resume` can read it even if no wave includes
    * this member.
    */
-  expectTrial(version: PushedVersion, holders: readonly string[]): void {
-    this.#lastTrial = version;
-    this.#trialHolders = holders;
+  expectStaged(version: PushedVersion, holders: readonly string[]): void {
+    this.#lastStaged = version;
+    this.#stagedHolders = holders;
   }
 
   /** Returns the known holders of a file, if it belongs to the most recent staged version. */
   holdersOf(sha256: string): readonly string[] {
-    return this.#lastTrial?.sha256 === sha256 ? this.#trialHolders : [];
+    return this.#lastStaged?.sha256 === sha256 ? this.#stagedHolders : [];
   }
 
   /**
@@ -275,7 +279,7 @@ export class PushedFileKeeper implements PushedFiles {
    * @param stopSignal ends the wait for the plug-ins
    * @returns why staging failed; `undefined` if all plug-ins use the version, or if there are none
    */
-  async tryOut(
+  async stage(
     version: PushedVersion,
     holders: readonly string[],
     stopSignal: AbortSignal,
@@ -289,15 +293,15 @@ export class PushedFileKeeper implements PushedFiles {
     if (newest !== undefined && isNewer(newest, version)) {
       return `${newest.sha256.slice(0, 12)} was pushed later`;
     }
-    this.#trials.set(name, version);
-    this.#lastTrial = version;
+    this.#staged.set(name, version);
+    this.#lastStaged = version;
     this.#subscribers.wake(name);
     const signal = AbortSignal.any([stopSignal, this.closeSignal]);
     while (true) {
       const use = this.#subscribers.useOf(name, sha256);
       if (use.is === "refused") return use.problem;
       if (use.is !== "pending") return undefined;
-      if (this.#trials.get(name) !== version) return "another push ended it";
+      if (this.#staged.get(name) !== version) return "another push ended it";
       if (!await pause(OUTCOME_EVERY_MS, signal)) return "aborted";
     }
   }
@@ -307,10 +311,10 @@ export class PushedFileKeeper implements PushedFiles {
    *
    * @returns false if the version is no longer staged, for example because it was pushed
    */
-  endTrial(version: PushedVersion): boolean {
+  unstage(version: PushedVersion): boolean {
     const { name, sha256 } = version;
-    if (this.#trials.get(name) !== version) return false;
-    this.#trials.delete(name);
+    if (this.#staged.get(name) !== version) return false;
+    this.#staged.delete(name);
     const digest = sha256.slice(0, 12);
     this.#options.log(
       "INFO",
@@ -325,7 +329,7 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   async read(name: string): Promise<PushedFile | undefined> {
-    const version = this.#trials.get(name) ?? this.#stored.get(name);
+    const version = this.#staged.get(name) ?? this.#stored.get(name);
     if (version === undefined) return undefined;
     const { sha256 } = version;
     const { store } = this.#options;
@@ -337,7 +341,7 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   absenceText(name: string): string {
-    if (this.#trials.has(name) || this.#stored.get(name) !== undefined) {
+    if (this.#staged.has(name) || this.#stored.get(name) !== undefined) {
       return `Cannot read the agent's copy of '${name}'`;
     }
     const problem = this.#fetchErrors.get(name);
@@ -375,15 +379,15 @@ export class PushedFileKeeper implements PushedFiles {
   /** Returns what this member reports to `serf config status`; see `pushed_status.ts`. */
   statusOf(name: string): PushedStatus {
     const known = this.#known.get(name);
-    const trial = this.#trials.get(name);
-    const here = trial ?? this.#stored.get(name);
+    const staged = this.#staged.get(name);
+    const here = staged ?? this.#stored.get(name);
     const version = {
       ...(here && { sha256: here.sha256, pushedMs: here.pushedMs }),
-      isTrial: trial !== undefined,
+      isTrial: staged !== undefined,
     };
     const missing = this.#fetchErrors.get(name);
     const isBehind = known !== undefined && known.sha256 !== here?.sha256;
-    if (trial === undefined && (isBehind || missing !== undefined)) {
+    if (staged === undefined && (isBehind || missing !== undefined)) {
       const problem = missing === undefined ? {} : { problem: missing };
       return { state: "fetching", ...version, ...problem };
     }
@@ -422,7 +426,7 @@ export class PushedFileKeeper implements PushedFiles {
     const { store, log } = this.#options;
     const save = async () => {
       this.#isSavePending = true;
-      const table = encodeKeptTable(this.#stored.all(), FORMAT_FIELDS);
+      const table = encodeStoredTable(this.#stored.all(), FORMAT_FIELDS);
       await store.writePushedTable(table);
       this.#isSavePending = false;
     };

@@ -14,7 +14,7 @@ import { cutText } from "../../kit/short_text.ts";
 export const FILES_TAG = "bodies";
 
 /** The prefix of the only push error that can occur after the push event was sent. */
-export const NOT_TAKEN = "No other member takes it";
+export const PUSH_NOT_ACCEPTED = "No other member takes it";
 
 /** The longest answer, bytes. A query response may have 1 KiB including its header. */
 const ANSWER_BYTES_MAX = 800;

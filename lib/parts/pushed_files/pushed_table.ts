@@ -159,7 +159,7 @@ export function encodePushedTable(versions: readonly PushedVersion[]): string {
  *
  * @param last an extra entry that states the format of the file
  */
-export function encodeKeptTable(
+export function encodeStoredTable(
   versions: readonly PushedVersion[],
   last: Readonly<Record<string, unknown>>,
 ): string {
@@ -190,7 +190,7 @@ function decodePush(value: unknown): Push[] {
 
 /** Reads the table of another member. Invalid entries and unknown fields are dropped. */
 export function decodePushedTable(text: string): PushedVersion[] {
-  return (decodeKeptTable(text) ?? []).map(({ more: _, ...version }) =>
+  return (decodeStoredTable(text) ?? []).map(({ more: _, ...version }) =>
     version
   );
 }
@@ -200,7 +200,7 @@ export function decodePushedTable(text: string): PushedVersion[] {
  *
  * @returns `undefined` if the text is not a JSON array
  */
-export function decodeKeptTable(text: string): PushedVersion[] | undefined {
+export function decodeStoredTable(text: string): PushedVersion[] | undefined {
   let entries: unknown;
   try {
     entries = JSON.parse(text);

@@ -21,7 +21,7 @@ import { SENDS_MAX } from "./limits.ts";
 /** The number of other members that get a copy before the origin sends the event. */
 export const FIRST_REPLICAS = 2;
 /** On average, this many members send their first request to each known holder. */
-const ASKERS_PER_HOLDER = 4;
+const REQUESTERS_PER_HOLDER = 4;
 /** The period in which a member sends one file about log2(N) times, s. */
 const COPIES_PERIOD_S = 10;
 /**
@@ -61,7 +61,7 @@ export function chooseHolder(
   const good = members.filter((name) => !avoided.has(name));
   const candidates = good.length > 0 ? good : members;
   const known = candidates.filter((name) => holders.includes(name));
-  const share = ASKERS_PER_HOLDER * known.length / candidates.length;
+  const share = REQUESTERS_PER_HOLDER * known.length / candidates.length;
   const isForHolder = isInvited ||
     (asked === 0 && random.chance(Math.min(1, share)));
   const from = isForHolder && known.length > 0 ? known : candidates;

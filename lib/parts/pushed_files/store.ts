@@ -12,15 +12,15 @@
 
 import { createHash } from "node:crypto";
 import { pathIn } from "../../net/disk/paths.ts";
-import { FETCHES_MAX, KEPT_BYTES_MAX } from "./limits.ts";
+import { FETCHES_MAX, STORED_BYTES_MAX } from "./limits.ts";
 import type { FileMetrics } from "./metrics.ts";
-import { decodeKeptTable, type PushedVersion } from "./pushed_table.ts";
+import { decodeStoredTable, type PushedVersion } from "./pushed_table.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
 import { readReplicated } from "../../net/disk/stored_format.ts";
 import { isShortage, usingFile } from "../../net/system_error.ts";
 
-const FOLDER_MODE = 0o700;
+const DIRECTORY_MODE = 0o700;
 const FILE_MODE = 0o600;
 const CONFIGS_FILE = "configs.json";
 const WHOLE_FILE = /^[0-9a-f]{64}$/;
@@ -30,12 +30,12 @@ const READ_BYTES = 262_144;
 type PartialKind = "part" | "new";
 
 export class FileStore {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #lru: FileLru;
   readonly #metrics: FileMetrics;
 
-  private constructor(folder: string, lru: FileLru, metrics: FileMetrics) {
-    this.#folder = folder;
+  private constructor(directory: string, lru: FileLru, metrics: FileMetrics) {
+    this.#directory = directory;
     this.#lru = lru;
     this.#metrics = metrics;
   }
@@ -47,14 +47,14 @@ export class FileStore {
    * @throws {Error} with the reason if the directory cannot be used
    */
   static async open(
-    folder: string,
+    directory: string,
     isPinned: (sha256: string) => boolean,
     metrics: FileMetrics,
   ): Promise<FileStore> {
-    const store = new FileStore(folder, new FileLru(isPinned), metrics);
-    await usingFile("open", folder, async () => {
-      await Deno.mkdir(folder, { recursive: true, mode: FOLDER_MODE });
-      await store.#readFolder();
+    const store = new FileStore(directory, new FileLru(isPinned), metrics);
+    await usingFile("open", directory, async () => {
+      await Deno.mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+      await store.#readDirectory();
     });
     return store;
   }
@@ -163,8 +163,8 @@ export class FileStore {
   async readPushedTable(
     warn: (text: string) => void,
   ): Promise<readonly PushedVersion[]> {
-    const path = pathIn(this.#folder, CONFIGS_FILE);
-    return await readReplicated(path, decodeKeptTable, warn) ?? [];
+    const path = pathIn(this.#directory, CONFIGS_FILE);
+    return await readReplicated(path, decodeStoredTable, warn) ?? [];
   }
 
   /**
@@ -173,7 +173,7 @@ export class FileStore {
    * @throws {Error} a system error; the old table is then unchanged
    */
   async writePushedTable(text: string): Promise<void> {
-    const path = pathIn(this.#folder, CONFIGS_FILE);
+    const path = pathIn(this.#directory, CONFIGS_FILE);
     await replaceFile(path, utf8Bytes(text), { mode: FILE_MODE });
   }
 
@@ -181,11 +181,11 @@ export class FileStore {
    * Registers the files of an earlier run, the oldest first. It deletes unfinished uploads, and all
    * but the newest unfinished downloads.
    */
-  async #readFolder(): Promise<void> {
+  async #readDirectory(): Promise<void> {
     const files: { name: string; size: number; changedMs: number }[] = [];
-    for await (const { name, isFile } of Deno.readDir(this.#folder)) {
+    for await (const { name, isFile } of Deno.readDir(this.#directory)) {
       if (!isFile) continue;
-      const { size, mtime } = await Deno.stat(pathIn(this.#folder, name));
+      const { size, mtime } = await Deno.stat(pathIn(this.#directory, name));
       files.push({ name, size, changedMs: mtime?.getTime() ?? 0 });
     }
     files.sort((a, b) => a.changedMs - b.changedMs);
@@ -210,14 +210,14 @@ export class FileStore {
 
   async #removeFile(name: string): Promise<void> {
     try {
-      await Deno.remove(pathIn(this.#folder, name));
+      await Deno.remove(pathIn(this.#directory, name));
     } catch {
       // The file is probably gone already.
     }
   }
 
   #pathOf(sha256: string): string {
-    return pathIn(this.#folder, sha256);
+    return pathIn(this.#directory, sha256);
   }
 }
 
@@ -234,7 +234,7 @@ export class FileLru {
 
   constructor(
     isPinned: (sha256: string) => boolean,
-    bytesMax: number = KEPT_BYTES_MAX,
+    bytesMax: number = STORED_BYTES_MAX,
   ) {
     this.#isPinned = isPinned;
     this.#bytesMax = bytesMax;

@@ -9,7 +9,7 @@
 import type { PushedSubscription } from "../plugins/plugin.ts";
 
 /** The combined outcome of a version. `unwanted` means that no plug-in uses the config. */
-export type Use =
+export type ConfigUse =
   | { readonly is: "unwanted" | "pending" | "used" }
   | { readonly is: "refused"; readonly problem: string };
 
@@ -50,7 +50,7 @@ export class Subscribers {
   }
 
   /** Combines the reports. If several plug-ins refuse, the earliest subscriber gives the reason. */
-  useOf(name: string, sha256: string): Use {
+  useOf(name: string, sha256: string): ConfigUse {
     const outcomes = this.#of(name)
       .map(({ outcome }) => outcome?.sha256 === sha256 ? outcome : undefined);
     if (outcomes.length === 0) return { is: "unwanted" };

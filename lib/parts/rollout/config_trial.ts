@@ -20,7 +20,7 @@ import type { RolloutPlan } from "./messages.ts";
 const POLL_INTERVAL_MS = 500;
 
 /** The version of a config that a staged push asks members to try. */
-export interface Trial {
+export interface StagedConfig {
   readonly version: PushedVersion;
   /** Names of members that have the file. */
   readonly holders: readonly string[];
@@ -30,7 +30,9 @@ export interface Trial {
  * Reads the staged config from a plan. Returns `undefined` for an ordinary rollout, which runs
  * handlers.
  */
-export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
+export function stagedConfigIn(
+  { name, payload }: RolloutPlan,
+): StagedConfig | undefined {
   const config = pushedNameOf(name);
   const reference = decodeFileReference(utf8Bytes(payload));
   if (config === undefined || reference?.pushedMs === undefined) {
@@ -47,10 +49,10 @@ export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
  * @param stopSignal ends the wait for the plug-ins
  * @param verify runs the health checks when a plug-in uses the version, and returns their failure
  */
-export async function tryConfig(
+export async function applyStagedConfig(
   files: PushedFileKeeper,
   rollout: MemberRollout,
-  { version, holders }: Trial,
+  { version, holders }: StagedConfig,
   stopSignal: AbortSignal,
   verify: () => Promise<string | undefined>,
 ): Promise<HandlerResult> {
@@ -59,15 +61,15 @@ export async function tryConfig(
     while (rollout.hasLease(monotonicMs())) {
       if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
     }
-    if (files.endTrial(version)) rollout.wentBack();
+    if (files.unstage(version)) rollout.rolledBack();
   };
   const isUsed = files.hasPlugin(version.name);
-  let failure = await files.tryOut(version, holders, stopSignal);
+  let failure = await files.stage(version, holders, stopSignal);
   if (failure === undefined) {
     followCommand().catch(reportError);
     if (isUsed) failure = await verify();
   }
-  if (failure !== undefined) files.endTrial(version);
+  if (failure !== undefined) files.unstage(version);
   const text = isUsed ? "in use" : "has it";
   return { output: utf8Bytes(text), ...(failure && { failure }) };
 }

@@ -19,7 +19,7 @@ import {
 } from "../../kit/schema.ts";
 import type { DrainStep } from "../../agent/tags/rollout_drain.ts";
 import { cutText } from "../../kit/short_text.ts";
-import type { TagChanges } from "../../control/requests.ts";
+import type { RpcTagChanges } from "../../control/requests.ts";
 import { DRAIN_TAG } from "../../views/member.ts";
 
 /** The answer on success. Any other answer is an error message. */
@@ -53,7 +53,7 @@ export type DrainReport = ValueOf<typeof REPORT>;
  *
  * @param reason why it is drained; if this is empty, an earlier reason stays
  */
-export function drainChanges(isDraining: boolean, reason = ""): TagChanges {
+export function drainChanges(isDraining: boolean, reason = ""): RpcTagChanges {
   if (!isDraining) return { set: new Map(), delete: [DRAIN_TAG] };
   const set = new Map([[DRAIN_TAG, "yes"]]);
   if (reason !== "") set.set(DRAIN_REASON_TAG, reason);

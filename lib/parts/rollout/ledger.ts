@@ -39,9 +39,9 @@ import { formatDuration } from "../../kit/duration.ts";
 import { forgetOldest } from "../../kit/newest.ts";
 import { cutText } from "../../kit/short_text.ts";
 import {
-  type MemberState,
   type PrintedText,
   type RolloutAnswer,
+  type RolloutMemberState,
   rolloutNameOf,
   type RolloutPlan,
   type RolloutRequest,
@@ -70,11 +70,11 @@ export const TEXT_MAX = 200;
 export const ABORTED_TEXT = "this rollout was aborted";
 
 /** What the state machine needs to know about its agent. */
-interface Abilities {
+interface MemberCapabilities {
   /** Returns why this member cannot be deployed, if it cannot. A reload may change the answer. */
   inability(plan: RolloutPlan): string | undefined;
   /** Whether the rollout is a staged push of a config, which this member can try. */
-  bringsConfig(plan: RolloutPlan): boolean;
+  isStagedPush(plan: RolloutPlan): boolean;
 }
 
 /**
@@ -83,7 +83,7 @@ interface Abilities {
 export interface MemberRollout {
   readonly id: string;
   readonly plan: RolloutPlan;
-  readonly state: MemberState;
+  readonly state: RolloutMemberState;
   /** The check that still fails after the handlers, while the service may be starting. */
   readonly waitsFor: string | undefined;
   /** Whether a command holds a lease that has not expired. */
@@ -106,13 +106,13 @@ export interface MemberRollout {
   /** Records the result of the handlers and checks, and how long they took. */
   ended(isOk: boolean, text: string, ms: number, printed?: PrintedText): void;
   /** Records that a staged config was rolled back, so that a resume must apply it again. */
-  wentBack(): void;
+  rolledBack(): void;
 }
 
 /** The state machine's own record of a rollout. */
 class RolloutRecord implements MemberRollout {
   /** The states of the members with HashiCorp's agent, by name. */
-  readonly notes = new Map<string, MemberState>();
+  readonly notes = new Map<string, RolloutMemberState>();
   /** The id of the command that runs the rollout, and when its lease expires. */
   lease: { readonly by: string; readonly untilMs: number } | undefined;
   /** The id of the command that last aborted the rollout. */
@@ -139,7 +139,7 @@ class RolloutRecord implements MemberRollout {
     readonly id: string,
     readonly begunMs: number,
     public plan: RolloutPlan,
-    public state: MemberState,
+    public state: RolloutMemberState,
   ) {
     this.text = state === "unknown"
       ? "was away when the rollout began, or has restarted since"
@@ -177,8 +177,8 @@ class RolloutRecord implements MemberRollout {
 
   drainTimeLeftMs(nowMs: number): number | undefined {
     if (this.state !== "draining" || this.isReleased) return undefined;
-    const heardMs = (this.lease?.untilMs ?? -Infinity) - LEASE_MS;
-    return Math.max(0, heardMs + DRAIN_TIMEOUT_MS - nowMs);
+    const lastRequestMs = (this.lease?.untilMs ?? -Infinity) - LEASE_MS;
+    return Math.max(0, lastRequestMs + DRAIN_TIMEOUT_MS - nowMs);
   }
 
   giveUp(): void {
@@ -207,7 +207,7 @@ class RolloutRecord implements MemberRollout {
     this.text = cutText(`was healthy at first, but ${failure}`, TEXT_MAX);
   }
 
-  wentBack(): void {
+  rolledBack(): void {
     if (this.state !== "ok") return;
     this.isUndone = true;
     this.text = "went back, because it was not pushed";
@@ -237,14 +237,14 @@ interface Decision {
   readonly task?: MemberTask;
 }
 
-export class RolloutLedger {
-  readonly #abilities: Abilities;
+export class RolloutStateMachine {
+  readonly #abilities: MemberCapabilities;
   /** The rollouts by id, the oldest first. */
   readonly #rollouts = new Map<string, RolloutRecord>();
   /** When the last drain ended, ms. */
   #drainEndMs = -Infinity;
 
-  constructor(abilities: Abilities) {
+  constructor(abilities: MemberCapabilities) {
     this.#abilities = abilities;
   }
 
@@ -315,7 +315,7 @@ export class RolloutLedger {
       : undefined;
     if (rollout === undefined || name === rollout.plan.name) return undefined;
     // Commands of earlier releases send no name, but they never push configs.
-    if (name === undefined && !this.#abilities.bringsConfig(rollout.plan)) {
+    if (name === undefined && !this.#abilities.isStagedPush(rollout.plan)) {
       return undefined;
     }
     const asked = name === undefined
@@ -391,9 +391,9 @@ export class RolloutLedger {
     for (const rollout of this.#rollouts.values()) {
       const { plan, isBusy, abortedBy } = rollout;
       // A repeated request gets the same answer.
-      const isOurs = plan.name === name &&
+      const isTarget = plan.name === name &&
         (isBusy || rollout.hasLease(nowMs) || abortedBy === by);
-      if (!isOurs) continue;
+      if (!isTarget) continue;
       rollout.abortedBy = by;
       rollout.lease = undefined;
       if (isBusy) {

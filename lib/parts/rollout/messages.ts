@@ -56,7 +56,7 @@ const STATE = oneOf(
   "What has happened at a member",
 );
 
-export type MemberState = ValueOf<typeof STATE>;
+export type RolloutMemberState = ValueOf<typeof STATE>;
 
 const NODES = list(text("Name"), "The members that the request is about");
 const NOTES = record(STATE, "States by member");
@@ -69,7 +69,7 @@ const RESULT = openObject({
 });
 
 /** The final state of one member. Members only record it, for their timelines. */
-export type MemberResult = ValueOf<typeof RESULT>;
+export type RolloutMemberResult = ValueOf<typeof RESULT>;
 
 const RESULTS = optional(list(RESULT, "Results that the command has just got"));
 

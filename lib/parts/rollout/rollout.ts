@@ -44,7 +44,7 @@ import { monotonicMs, pause, wallMs } from "../../net/clock.ts";
 import {
   type MemberRollout,
   type MemberTask,
-  RolloutLedger,
+  RolloutStateMachine,
   TEXT_MAX,
 } from "./ledger.ts";
 import {
@@ -70,7 +70,7 @@ import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { reportError } from "../../platform/mod.ts";
-import { leftLately } from "../../serf/query/meant_members.ts";
+import { recentlyLeft } from "../../serf/query/meant_members.ts";
 import { DRAIN, DRAIN_NOTE } from "../questions.ts";
 import {
   DRAIN_DONE,
@@ -80,7 +80,7 @@ import {
   drainReportOf,
   encodeDrainReport,
 } from "./drain.ts";
-import { trialIn, tryConfig } from "./config_trial.ts";
+import { applyStagedConfig, stagedConfigIn } from "./config_trial.ts";
 import { neededServer } from "./servers.ts";
 import { DeployVerifier } from "./verifier.ts";
 import { isDraining } from "../../views/member.ts";
@@ -114,7 +114,7 @@ interface DeployingAgent extends PartAgent {
 }
 
 /** The request that has started a deploy. */
-interface RunOrder {
+interface RunRequest {
   readonly query: QueryEvent;
   /** Whether a deploy without a drain may leave checks failing. */
   readonly isForced: boolean;
@@ -128,7 +128,7 @@ export const part = {
 class RolloutMember implements OpenPart<RolloutSettings> {
   readonly #agent: DeployingAgent;
   #settings: RolloutSettings;
-  readonly #ledger: RolloutLedger;
+  readonly #stateMachine: RolloutStateMachine;
   readonly #verifier = new DeployVerifier({
     checks: () => this.#agent.services.checks,
     isDrainedByOperator: () => this.#isDrainedByOperator,
@@ -148,13 +148,13 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const { handlers, exchange } = agent;
     this.#agent = agent;
     this.#settings = settings;
-    const bringsConfig = (plan: RolloutPlan) =>
-      exchange !== undefined && trialIn(plan) !== undefined;
-    this.#ledger = new RolloutLedger({
-      bringsConfig,
+    const isStagedPush = (plan: RolloutPlan) =>
+      exchange !== undefined && stagedConfigIn(plan) !== undefined;
+    this.#stateMachine = new RolloutStateMachine({
+      isStagedPush,
       inability: (plan) => {
         const { name, drainMs } = plan;
-        const isReady = bringsConfig(plan) ||
+        const isReady = isStagedPush(plan) ||
           handlers.hasHandlerFor({ type: "query", name });
         if (!isReady) return `it has no handler for query:${name}`;
         return drainMs === undefined || this.#settings.allowDrain
@@ -203,11 +203,12 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       );
       return;
     }
-    const decide = () => this.#ledger.handle(request, monotonicMs(), wallMs());
+    const decide = () =>
+      this.#stateMachine.handle(request, monotonicMs(), wallMs());
     const { answer, task } = decide();
     if (task !== undefined) this.#perform(task, query, request);
     if (request.do === "begin" && answer.refused === undefined) {
-      this.#expectTrial(request.plan);
+      this.#expectStagedConfig(request.plan);
     }
     if (task?.do === "kill") {
       this.#running?.end.then(() =>
@@ -228,11 +229,11 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /** Lets `-resume` on this member find the file of a staged push, even if no wave includes it. */
-  #expectTrial(plan: RolloutPlan): void {
-    const trial = trialIn(plan);
-    if (trial === undefined) return;
-    const holders = [...trial.holders, ...plan.canary ? [plan.canary] : []];
-    this.#agent.exchange?.pushedFiles.expectTrial(trial.version, holders);
+  #expectStagedConfig(plan: RolloutPlan): void {
+    const staged = stagedConfigIn(plan);
+    if (staged === undefined) return;
+    const holders = [...staged.holders, ...plan.canary ? [plan.canary] : []];
+    this.#agent.exchange?.pushedFiles.expectStaged(staged.version, holders);
   }
 
   /** Returns the member's drain and health, for the requests whose answers include them. */
@@ -317,7 +318,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       hasLists: plugins.lists().length > 0,
       ...(asks === "needed" &&
         this.#neededServerAmong(new Set(nodes), isDraining)),
-      ...(asks === "away" && { away: this.#leftLately(new Set(nodes)) }),
+      ...(asks === "away" && { away: this.#recentlyLeft(new Set(nodes)) }),
     };
     this.#agent.answer(query, encodeAnswer(answer));
   }
@@ -345,8 +346,8 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /** Returns the members among `nodes` that have recently left gracefully, as for a reboot. */
-  #leftLately(nodes: ReadonlySet<string>): string[] {
-    return leftLately(this.#agent.node.engine, monotonicMs())
+  #recentlyLeft(nodes: ReadonlySet<string>): string[] {
+    return recentlyLeft(this.#agent.node.engine, monotonicMs())
       .filter((name) => nodes.has(name));
   }
 
@@ -422,7 +423,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   /** Ends the rollout's own drain, when no handlers need it. An operator's drain stays. */
   #undrain({ plan }: MemberRollout, reason: string): void {
     this.#agent.log("INFO", `agent: ${reason}, so its drain ends here`);
-    this.#ledger.drainEnded(monotonicMs());
+    this.#stateMachine.drainEnded(monotonicMs());
     this.#agent.tags.stepRollout("giveBack", plan.name).catch((error) =>
       this.#agent.log(
         "ERR",
@@ -434,7 +435,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   /** Runs the handlers and then the checks. A drained member stays drained unless all succeed. */
   async #deploy(
     rollout: MemberRollout,
-    order: RunOrder,
+    order: RunRequest,
   ): Promise<HandlerResult> {
     const { query, stopSignal } = order;
     const { name, payload, drainMs } = rollout.plan;
@@ -461,7 +462,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       );
     }
     if (endsDrain) {
-      if (failure === undefined) this.#ledger.drainEnded(monotonicMs());
+      if (failure === undefined) this.#stateMachine.drainEnded(monotonicMs());
       await tags.stepRollout(failure === undefined ? "succeed" : "fail", name);
     }
     return { ...result, ...(failure !== undefined && { failure }) };
@@ -471,15 +472,15 @@ class RolloutMember implements OpenPart<RolloutSettings> {
    * Whether a deploy may stop the service: the operator has used `-force`, or has drained the
    * member. A drained canary is still checked, because the other members depend on its result.
    */
-  #isExempt({ plan }: MemberRollout, { isForced }: RunOrder): boolean {
+  #isExempt({ plan }: MemberRollout, { isForced }: RunRequest): boolean {
     const { name } = this.#agent.node.engine.localMember();
     return isForced || this.#isDrainedByOperator && plan.canary !== name;
   }
 
   /** Returns the verification for a staged config: the checks that pass now must pass again. */
-  #checksAfterTrial(
+  #checksAfterStaging(
     rollout: MemberRollout,
-    order: RunOrder,
+    order: RunRequest,
   ): () => Promise<string | undefined> {
     const attempt = this.#verifier.begin(rollout);
     return async () =>
@@ -498,7 +499,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /** Waits for `drainMs` if the plan has a drain, deploys the member, and records the result. */
-  async #run(rollout: MemberRollout, order: RunOrder): Promise<void> {
+  async #run(rollout: MemberRollout, order: RunRequest): Promise<void> {
     const { stopSignal } = order;
     const { id, plan } = rollout;
     const pushedFiles = this.#agent.exchange?.pushedFiles;
@@ -509,14 +510,14 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         if (!await pause(plan.drainMs, stopSignal)) return;
       }
       rollout.started();
-      const trial = pushedFiles && trialIn(plan);
-      result = trial
-        ? await tryConfig(
+      const staged = pushedFiles && stagedConfigIn(plan);
+      result = staged
+        ? await applyStagedConfig(
           pushedFiles,
           rollout,
-          trial,
+          staged,
           stopSignal,
-          this.#checksAfterTrial(rollout, order),
+          this.#checksAfterStaging(rollout, order),
         )
         : await this.#deploy(rollout, order);
     } catch (error) {

@@ -7,9 +7,9 @@
  */
 
 import type { ViewMember } from "../../views/member.ts";
-import { offerAt, trafficOf } from "../../views/traffic.ts";
+import { servicePortAt, trafficOf } from "../../views/traffic.ts";
 
-const NOBODY: ReadonlySet<string> = new Set();
+const NO_MEMBERS: ReadonlySet<string> = new Set();
 
 /**
  * Returns the names of the members that are healthy and get traffic. A member does not count if it
@@ -20,8 +20,8 @@ const NOBODY: ReadonlySet<string> = new Set();
  */
 export function serversOf(
   list: readonly ViewMember[],
-  drained: ReadonlySet<string> = NOBODY,
-  undrained: ReadonlySet<string> = NOBODY,
+  drained: ReadonlySet<string> = NO_MEMBERS,
+  undrained: ReadonlySet<string> = NO_MEMBERS,
 ): string[] {
   const assumed = list.map((member) => {
     const isDraining = drained.has(member.name);
@@ -29,8 +29,8 @@ export function serversOf(
       ? { ...member, service: { ...member.service, isDraining } }
       : member;
   });
-  return trafficOf(assumed, offerAt(""))
-    .filter((each) => each.state === "active" && each.grade === "A")
+  return trafficOf(assumed, servicePortAt(""))
+    .filter((each) => each.state === "active" && each.tier === "A")
     .map(({ member }) => member.name);
 }
 
@@ -46,5 +46,6 @@ export function neededServer(
   areDrained = false,
 ): string | undefined {
   if (serversOf(list, drained).length > 0) return undefined;
-  return serversOf(list, NOBODY, areDrained ? drained : NOBODY).sort().at(-1);
+  return serversOf(list, NO_MEMBERS, areDrained ? drained : NO_MEMBERS).sort()
+    .at(-1);
 }

@@ -1,7 +1,7 @@
 /** The snapshot file, which lets an agent rejoin its cluster after a restart. */
 
 import { PATH, type ValuesOf } from "../../kit/setting.ts";
-import type { BrokenRules, Part } from "../part.ts";
+import type { Part, RuleViolations } from "../part.ts";
 
 const SETTINGS = {
   snapshotPath: {
@@ -39,7 +39,7 @@ export const snapshot = {
 
 function checkRules(
   { rejoinAfterLeave, snapshotPath }: SnapshotSettings,
-): BrokenRules {
+): RuleViolations {
   if (!rejoinAfterLeave || snapshotPath !== "") return {};
   return { warnings: ["'RejoinAfterLeave' enabled without snapshot file"] };
 }

@@ -8,7 +8,7 @@ import type { SnapshotSettings } from "./part.ts";
 
 export const part: LoadedPart<SnapshotSettings, unknown, SnapshotStore> = {
   failure: startText("Failed to setup snapshot: "),
-  readers: {
+  validators: {
     snapshotPath: ({ snapshotPath }) => checkSnapshotFile(snapshotPath),
   },
 

@@ -100,7 +100,7 @@ const MONTHS = [
 
 export const part: LoadedPart<SyslogSettings, ProcessContext> = {
   failure: "Syslog setup failed: ",
-  readers: {
+  validators: {
     async syslogFacility({ syslogFacility: facility }) {
       using _ = await openSyslog({ facility, onDropped() {} });
     },
@@ -153,17 +153,17 @@ export async function openSyslog(
 ): Promise<Syslog> {
   const number = FACILITIES.indexOf(facility.toUpperCase());
   if (number < 0) throw new Error(`invalid syslog facility: ${facility}`);
-  const folder = await makeTempFolder();
+  const directory = await makeTempDirectory();
   let socket: Deno.DatagramConn;
   try {
     // Deno's datagram sockets need a path to bind to, which can be removed
     // right afterwards.
     socket = Deno.listenDatagram({
       transport: "unixpacket",
-      path: `${folder}/socket`,
+      path: `${directory}/socket`,
     });
   } finally {
-    await Deno.remove(folder, { recursive: true });
+    await Deno.remove(directory, { recursive: true });
   }
   const daemon = await listeningPath(socket, paths);
   if (daemon === undefined) {
@@ -197,7 +197,7 @@ export async function openSyslog(
  * to memory file systems, because a log must not keep the agent from starting.
  * The service may write to `/run/serf`, and root to `/run`.
  */
-async function makeTempFolder(): Promise<string> {
+async function makeTempDirectory(): Promise<string> {
   const options = { prefix: "serf-syslog-" };
   try {
     return await Deno.makeTempDir(options);

@@ -10,7 +10,7 @@
  */
 
 import {
-  Audience,
+  ListenerList,
   type Metric,
   type MetricKind,
   Sample,
@@ -34,7 +34,7 @@ const METRICS_MAX = 1_024;
 const KINDS: readonly MetricKind[] = ["gauge", "counter", "sample"];
 
 /** A tally reuses the arithmetic of `Sample`, but must not notify any subscriber. */
-const NO_SUBSCRIBERS = new Audience();
+const NO_SUBSCRIBERS = new ListenerList();
 
 /** Summarizes the values of one metric, of any kind, during one interval. */
 class Tally extends Sample {

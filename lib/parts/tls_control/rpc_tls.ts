@@ -8,7 +8,7 @@ import { resolveListenAddress } from "../../net/resolve.ts";
 import { formatRpcEndpoint } from "../../net/endpoint.ts";
 import type { RpcTarget } from "../../control/port/answers.ts";
 import { RpcServer } from "../../control/port/server.ts";
-import { controlPort } from "../../access/open_ports.ts";
+import { describeRpcPort } from "../../access/open_ports.ts";
 import {
   AgentCertificate,
   type CertificateFiles,
@@ -21,14 +21,14 @@ type Settings = TlsControlSettings & CertificateFiles;
 
 export const part: LoadedPart<Settings, PartAgent & RpcTarget> = {
   failure: "Error starting RPC listener with TLS: ",
-  readers: {
+  validators: {
     rpcTlsAddr: async ({ rpcTlsAddr }) =>
       await checkListen(await resolveListenAddress(rpcTlsAddr)),
     tlsCertFile: (settings) => AgentCertificate.open(settings),
   },
 
   port: ({ rpcTlsAddr }, tokens) =>
-    controlPort("rpc_tls", "control, TLS", rpcTlsAddr, tokens),
+    describeRpcPort("rpc_tls", "control, TLS", rpcTlsAddr, tokens),
   warnings: certificateWarnings,
 
   async open(agent, settings) {

@@ -12,7 +12,7 @@ type Settings = TokensSettings & { readonly rpcAuth: string };
 
 export const part: LoadedPart<Settings, ProcessContext, AgentAccess> = {
   failure: setupText(""),
-  readers: {
+  validators: {
     async tokensFile({ tokensFile }) {
       const { readTokensFile } = await import("../../access/access_file.ts");
       await readTokensFile(tokensFile);

@@ -13,17 +13,21 @@ import {
   anyOf,
   type Check,
   check,
+  type DoctorProblem,
   type DoctorReport,
   faults,
   type Level,
   listed,
   membersWho,
   NAMES_SHOWN,
-  type Problem,
 } from "./check.ts";
-import { type Observations, observe } from "./observations.ts";
+import { type DoctorInput, observe } from "./observations.ts";
 import { rolesCheck } from "./roles.ts";
-import { hasSymptom, type Trial, wantsWanProfile } from "./symptoms.ts";
+import {
+  type ConnectivityResult,
+  hasSymptom,
+  wantsWanProfile,
+} from "./symptoms.ts";
 import { type Cause, SILENT_TOGETHER } from "./words.ts";
 
 const TAG_BYTES_MAX = 512;
@@ -70,7 +74,7 @@ export async function examineAgent(
 }
 
 /** Runs all checks. The level of the report is that of the worst check. */
-export function examine(seen: Observations): DoctorReport {
+export function examine(seen: DoctorInput): DoctorReport {
   const checks = [
     ...pathChecks(seen),
     reachedByOthers(seen),
@@ -108,7 +112,7 @@ export function examine(seen: Observations): DoctorReport {
  * The text of a passing check that depends on recorded facts. Without facts, it
  * says that the result is unknown.
  */
-function ifFactsAreKept({ hasFacts }: Observations, okText: string): string {
+function ifFactsAreKept({ hasFacts }: DoctorInput, okText: string): string {
   return hasFacts
     ? okText
     : "Unknown: this agent keeps no facts; see the setting 'facts'";
@@ -119,9 +123,11 @@ function ifFactsAreKept({ hasFacts }: Observations, okText: string): string {
  * all members answer over TCP but none over UDP. UDP responses go to the advertised address, while
  * TCP responses use the connection.
  */
-function advertisesWrongAddress({ advertised, trials }: Observations): boolean {
-  return !advertised.isOurs && trials.size > 0 &&
-    trials.values().every(({ shortMs, stream }) =>
+function advertisesWrongAddress(
+  { advertised, testResults }: DoctorInput,
+): boolean {
+  return !advertised.isOurs && testResults.size > 0 &&
+    testResults.values().every(({ shortMs, stream }) =>
       shortMs === undefined && stream === "answered"
     );
 }
@@ -133,11 +139,11 @@ function advertisesWrongAddress({ advertised, trials }: Observations): boolean {
  *   as in "has failed"
  */
 function explained(
-  { verdicts }: Observations,
+  { verdicts }: DoctorInput,
   names: readonly string[],
   level: Level,
   fact: string,
-): Problem {
+): DoctorProblem {
   // Members that became unreachable together have one cause, and so get one sentence.
   const cut = names.filter((name) => verdicts.get(name)?.cause === "cut");
   const cutText = `Most likely: ${listed(cut)} ${SILENT_TOGETHER}`;
@@ -156,17 +162,21 @@ function explained(
 }
 
 /** Checks that UDP, TCP and long packets get through to the members that were tested. */
-function pathChecks(seen: Observations): Check[] {
-  const { trials, trials: { size } } = seen;
+function pathChecks(seen: DoctorInput): Check[] {
+  const { testResults, testResults: { size } } = seen;
   const problemOfMembers = (
     fact: string,
     level: Level,
-    isMissing: (trial: Trial) => boolean,
-  ): Problem => {
-    const lacking = [...trials].filter(([, trial]) => isMissing(trial));
+    isMissing: (testResult: ConnectivityResult) => boolean,
+  ): DoctorProblem => {
+    const lacking = [...testResults].filter(([, testResult]) =>
+      isMissing(testResult)
+    );
     return explained(seen, lacking.map(([name]) => name), level, fact);
   };
-  const far = [...trials].filter(([, trial]) => wantsWanProfile(trial)).map((
+  const far = [...testResults].filter(([, testResult]) =>
+    wantsWanProfile(testResult)
+  ).map((
     [name],
   ) => name);
   const ifTried = (okText: string) =>
@@ -189,7 +199,7 @@ function pathChecks(seen: Observations): Check[] {
       problemOfMembers(
         "loses packets",
         "warn",
-        (trial) => hasSymptom(trial, "lossy"),
+        (testResult) => hasSymptom(testResult, "lossy"),
       ),
       [
         far.length > 0,
@@ -204,8 +214,9 @@ function pathChecks(seen: Observations): Check[] {
       problemOfMembers(
         "accepts no connections",
         "fail",
-        (trial) =>
-          hasSymptom(trial, "refusal") || hasSymptom(trial, "tcpFiltered"),
+        (testResult) =>
+          hasSymptom(testResult, "refusal") ||
+          hasSymptom(testResult, "tcpFiltered"),
       ),
     ),
     check(
@@ -214,13 +225,13 @@ function pathChecks(seen: Observations): Check[] {
       problemOfMembers(
         "gets no packets of 1,400 bytes",
         "fail",
-        (trial) => hasSymptom(trial, "mtu"),
+        (testResult) => hasSymptom(testResult, "mtu"),
       ),
     ),
   ];
 }
 
-function reachedByOthers(seen: Observations): Check {
+function reachedByOthers(seen: DoctorInput): Check {
   const { accusers, advertised } = seen;
   return check(
     "reachable",
@@ -244,7 +255,7 @@ function reachedByOthers(seen: Observations): Check {
 }
 
 /** Checks that no member has failed, and that this agent is not alone. */
-function membersCheck(seen: Observations): Check {
+function membersCheck(seen: DoctorInput): Check {
   const { members, expect, seeds, advertised } = seen;
   const alive = members.filter(({ status }) => status === "alive").length;
   const failed = members.filter(({ status }) => status === "failed");
@@ -279,7 +290,7 @@ function membersCheck(seen: Observations): Check {
   );
 }
 
-function seedsOf({ seeds }: Observations): Check {
+function seedsOf({ seeds }: DoctorInput): Check {
   const okText = seeds.length === 0
     ? "No addresses to join are configured"
     : "All addresses to join can be resolved";
@@ -294,13 +305,13 @@ function seedsOf({ seeds }: Observations): Check {
  * have been corrected.
  */
 function stillUnanswered(
-  { trials }: Observations,
+  { testResults }: DoctorInput,
   senders: readonly string[],
 ): readonly string[] {
-  return senders.filter((name) => trials.get(name)?.shortMs === undefined);
+  return senders.filter((name) => testResults.get(name)?.shortMs === undefined);
 }
 
-function keysOf(seen: Observations): Check {
+function keysOf(seen: DoctorInput): Check {
   const otherKeys = stillUnanswered(seen, seen.otherKeys);
   const { nodes, counts, silent } = seen.keys ??
     { nodes: 0, counts: [], silent: 0 };
@@ -330,7 +341,7 @@ function keysOf(seen: Observations): Check {
   );
 }
 
-function labelOf(seen: Observations): Check {
+function labelOf(seen: DoctorInput): Check {
   const others = stillUnanswered(seen, seen.otherLabels);
   const okText = ifFactsAreKept(
     seen,
@@ -341,7 +352,7 @@ function labelOf(seen: Observations): Check {
   return check("label", okText, anyOf(others, "fail", advice, prefix));
 }
 
-function uniqueNames(seen: Observations): Check {
+function uniqueNames(seen: DoctorInput): Check {
   const prefix = "Names that are taken were claimed again: ";
   const advice = "Give each node a name of its own, with -node.";
   const problem = anyOf(seen.claims, "fail", advice, prefix);
@@ -352,18 +363,18 @@ function uniqueNames(seen: Observations): Check {
   );
 }
 
-function healthOfOthers(seen: Observations): Check {
-  const { testimonies, verdicts } = seen;
-  const lossy = [...testimonies].filter(([, { facts }]) =>
+function healthOfOthers(seen: DoctorInput): Check {
+  const { observations, verdicts } = seen;
+  const lossy = [...observations].filter(([, { facts }]) =>
     facts.some(({ kind }) => kind === FactKind.missed)
   ).map(([name]) => `${name} lost packets that it did not read in time`);
-  const affected = [...testimonies.keys()].filter((name) =>
+  const affected = [...observations.keys()].filter((name) =>
     SELF_REPORTED_CAUSES.some((cause) => cause === verdicts.get(name)?.cause)
   );
-  const okText = testimonies.size === 0
+  const okText = observations.size === 0
     ? "Other members were not asked; use -all"
     : `${
-      membersWho(testimonies.size, "does", "do")
+      membersWho(observations.size, "does", "do")
     } not report stalls, dropped packets or a full disk; \`serf doctor\` there checks more`;
   const disks = [...seen.otherDisks].map(([name, text]) =>
     `${name} has logged "${text}" in the last ten minutes`
@@ -382,11 +393,11 @@ function healthOfOthers(seen: Observations): Check {
  * Checks that this agent is not overloaded: its event loop, its gossip queues
  * and its health score.
  */
-function ownTimeliness(seen: Observations): Check {
-  const { loopDelayMs, healthScore, queued, members, trials } = seen;
+function ownTimeliness(seen: DoctorInput): Check {
+  const { loopDelayMs, healthScore, queued, members, testResults } = seen;
   // A member that is down raises our health score too, although nothing is wrong here.
   const isExplained = members.some(({ status }) => status === "failed") ||
-    trials.values().some(({ shortMs }) => shortMs === undefined);
+    testResults.values().some(({ shortMs }) => shortMs === undefined);
   return check(
     "work",
     "This agent runs on time",
@@ -411,14 +422,14 @@ function ownTimeliness(seen: Observations): Check {
   );
 }
 
-function lossesOf({ losses }: Observations): Check {
+function lossesOf({ losses }: DoctorInput): Check {
   const found = losses.map(({ what, count }) => `${what}: ${count}`);
   const advice = losses.map(({ cause }) => `Perhaps ${cause}.`).join(" ");
   const okText = "Nothing was lost in the last minute";
   return check("losses", okText, anyOf(found, "fail", advice));
 }
 
-function descriptorsOf({ descriptors }: Observations): Check {
+function descriptorsOf({ descriptors }: DoctorInput): Check {
   const name = "descriptors";
   if (descriptors === undefined) {
     return check(name, "Does not apply: this system does not count them");
@@ -434,7 +445,7 @@ function descriptorsOf({ descriptors }: Observations): Check {
   ]);
 }
 
-function bufferOf({ receiveBuffer }: Observations): Check {
+function bufferOf({ receiveBuffer }: DoctorInput): Check {
   const name = "buffer";
   if (receiveBuffer === undefined) {
     return check(name, "Does not apply: this system does not report it");
@@ -453,7 +464,7 @@ function bufferOf({ receiveBuffer }: Observations): Check {
   );
 }
 
-function filesOf({ files }: Observations): Check {
+function filesOf({ files }: DoctorInput): Check {
   const bad = faults(files.map(({ path, error }) => [path, error]));
   const advice =
     "Correct the rights of the file and its folder, or free space.";
@@ -462,8 +473,8 @@ function filesOf({ files }: Observations): Check {
 }
 
 /** Names the scripts that keep other events waiting. */
-function handlersOf({ blockedLanes }: Observations): Check {
-  const blocking = blockedLanes
+function handlersOf({ blockedQueues }: DoctorInput): Check {
+  const blocking = blockedQueues
     .filter(({ runningMs, waiting }) =>
       runningMs >= (waiting > 0 ? BLOCKING_MS : HANGING_MS)
     )
@@ -482,7 +493,7 @@ function handlersOf({ blockedLanes }: Observations): Check {
  * Reports recent errors only as a note, because a healthy agent logs errors
  * too: a handler may decline a query by failing.
  */
-function logOf({ logged }: Observations): Check {
+function logOf({ logged }: DoctorInput): Check {
   const { errors, warnings, isSecret } = logged;
   const lines = [...errors, ...warnings].slice(0, NAMES_SHOWN);
   const text = `The agent has logged errors in the last ten minutes`;
@@ -501,7 +512,7 @@ function logOf({ logged }: Observations): Check {
  * accepted the same configuration and it still works.
  */
 function configOf(
-  { configWarnings, logged: { isSecret } }: Observations,
+  { configWarnings, logged: { isSecret } }: DoctorInput,
 ): Check {
   const text = "The agent has warnings about its configuration";
   const lines = configWarnings.slice(0, NAMES_SHOWN);
@@ -517,7 +528,7 @@ function configOf(
   ]);
 }
 
-function servicesOf({ services, traffic }: Observations): Check {
+function servicesOf({ services, traffic }: DoctorInput): Check {
   const { length } = services;
   const okText = length === 0
     ? "No checks of services are configured"
@@ -535,7 +546,7 @@ function servicesOf({ services, traffic }: Observations): Check {
   );
 }
 
-function pluginsOf({ plugins, otherPlugins }: Observations): Check {
+function pluginsOf({ plugins, otherPlugins }: DoctorInput): Check {
   const okText = plugins.length === 0
     ? "No plug-ins are configured"
     : "All plug-ins are in step";
@@ -565,7 +576,7 @@ function pluginsOf({ plugins, otherPlugins }: Observations): Check {
 }
 
 /** Checks the Lamport clocks, which have nothing to do with the time of day. */
-function clocksOf({ clocks }: Observations): Check {
+function clocksOf({ clocks }: DoctorInput): Check {
   const far = clocks.find((time) => time > CLOCK_MAX);
   return check(
     "clocks",
@@ -579,7 +590,7 @@ function clocksOf({ clocks }: Observations): Check {
   );
 }
 
-function wallClocksOf({ aheadMs }: Observations): Check {
+function wallClocksOf({ aheadMs }: DoctorInput): Check {
   const wrong = [...aheadMs].flatMap(([name, ms]) => {
     const seconds = Math.round(Math.abs(ms) / 1_000);
     const time = formatDuration(seconds * 1_000);
@@ -594,7 +605,7 @@ function wallClocksOf({ aheadMs }: Observations): Check {
   return check("wall-clocks", okText, problem);
 }
 
-function namesOf({ members }: Observations): Check {
+function namesOf({ members }: DoctorInput): Check {
   const odd = members.filter(({ isFitForDns }) => !isFitForDns)
     .map(({ name }) => name);
   const advice = "If DNS is to show them, use letters, digits, '-' and '.'.";
@@ -602,7 +613,7 @@ function namesOf({ members }: Observations): Check {
   return check("names", "All names are valid in DNS", problem);
 }
 
-function tagsOf({ members }: Observations): Check {
+function tagsOf({ members }: DoctorInput): Check {
   const full = members.filter(({ tagBytes }) =>
     tagBytes > TAG_BYTES_MAX * TAG_WARN_SHARE
   ).map(({ name, tagBytes }) => `${name} (${tagBytes})`);

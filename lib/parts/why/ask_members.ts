@@ -10,7 +10,7 @@ import { KeyError, type NodeDriver } from "../../net/driver.ts";
 import { WHY_QUERY } from "../../serf/query/member_queries.ts";
 import type { RpcKeyReport } from "../../control/protocol.ts";
 import { PacedQueries } from "./paced_queries.ts";
-import { type Trials, tryMembers } from "./trials.ts";
+import { type ConnectivityResults, testConnectivity } from "./trials.ts";
 
 /**
  * How many members relay a copy of each response, in case its sender cannot reach
@@ -28,7 +28,7 @@ const TIMEOUT_MS = 5_000;
 const WHY_RATE: BudgetRate = { perSecond: 2, burst: 12 };
 const KEYS_RATE: BudgetRate = { perSecond: 1, burst: 4 };
 // One round of `why` tests up to 9 members, and one of `doctor` up to 37.
-const TRIALS_RATE: BudgetRate = { perSecond: 2, burst: 12 };
+const CONNECTIVITY_TEST_RATE: BudgetRate = { perSecond: 2, burst: 12 };
 const SELF_TEST_RATE: BudgetRate = { perSecond: 0.5, burst: 6 };
 
 /** One instant on the monotonic clock and on the wall clock. */
@@ -50,7 +50,7 @@ export interface Survey {
 
 /** The results of the tests of `serf doctor` that cost packets, processes or writes. */
 export interface SelfTest {
-  readonly trials: Trials;
+  readonly testResults: ConnectivityResults;
   readonly files: readonly { readonly path: string; readonly error?: string }[];
 }
 
@@ -58,7 +58,10 @@ export class MemberSurveys {
   readonly #stop = new AbortController();
   readonly #why = new PacedQueries<Survey>(WHY_RATE, this.#stop.signal);
   readonly #keys = new PacedQueries<RpcKeyReport>(KEYS_RATE, this.#stop.signal);
-  readonly #trials = new PacedQueries<Trials>(TRIALS_RATE, this.#stop.signal);
+  readonly #connectivityTests = new PacedQueries<ConnectivityResults>(
+    CONNECTIVITY_TEST_RATE,
+    this.#stop.signal,
+  );
   readonly #selfTests = new PacedQueries<SelfTest>(
     SELF_TEST_RATE,
     this.#stop.signal,
@@ -90,17 +93,17 @@ export class MemberSurveys {
    *
    * @throws {StateError} if too many other rounds are waiting
    */
-  async trials(names: readonly string[]): Promise<Trials> {
+  async testResults(names: readonly string[]): Promise<ConnectivityResults> {
     const driver = this.#driver;
     const known = names.filter((name) => driver.engine.member(name));
-    const trials = await this.#trials.resultFor(
+    const testResults = await this.#connectivityTests.resultFor(
       JSON.stringify(known.toSorted()),
-      () => tryMembers(driver, known),
+      () => testConnectivity(driver, known),
     );
     // Return the results in this request's order.
     return new Map(known.flatMap((name) => {
-      const trial = trials.get(name);
-      return trial === undefined ? [] : [[name, trial]];
+      const testResult = testResults.get(name);
+      return testResult === undefined ? [] : [[name, testResult]];
     }));
   }
 

@@ -4,9 +4,9 @@
  * its own.
  */
 
-import { mistakeIn, oneOf, openObject, text } from "../../kit/schema.ts";
+import { oneOf, openObject, schemaErrorIn, text } from "../../kit/schema.ts";
 import { notesIn } from "../../serf/query/why_query.ts";
-import type { TrafficVerdict } from "../../views/traffic_text.ts";
+import type { TrafficExplanation } from "../../views/traffic_text.ts";
 import type { PluginFinding } from "../plugins/findings.ts";
 import { listed } from "./check.ts";
 
@@ -47,7 +47,7 @@ export class ReportedFindings {
     if (agent === this.self) return;
     for (const note of notesIn(payload)) {
       if (this.#all.length >= FINDINGS_MAX) return;
-      if (mistakeIn(FINDING.json, note) !== undefined) continue;
+      if (schemaErrorIn(FINDING.json, note) !== undefined) continue;
       const { plugin, level, text, isPool } = note as PluginFinding;
       this.#all.push({
         agent,
@@ -81,9 +81,9 @@ export function isInPool(findings: readonly AgentFinding[]): boolean {
  * checks and flapping.
  */
 export function verdictInPool(
-  verdict: TrafficVerdict | undefined,
+  verdict: TrafficExplanation | undefined,
   check: { readonly name: string } | undefined,
-): TrafficVerdict | undefined {
+): TrafficExplanation | undefined {
   if (verdict === undefined || verdict.cause === "checkWarns") return verdict;
   if (verdict.cause === "flaps") return undefined;
   return {

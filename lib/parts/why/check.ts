@@ -63,7 +63,7 @@ export function membersWho(
  * A possible problem: whether it is present, how bad it is, and what to do
  * about it.
  */
-export type Problem = readonly [
+export type DoctorProblem = readonly [
   isPresent: boolean,
   level: Level,
   text: string,
@@ -81,7 +81,7 @@ export function anyOf(
   level: Level,
   advice: string,
   prefix = "",
-): Problem {
+): DoctorProblem {
   return [found.length > 0, level, prefix + listed(found, "; "), advice];
 }
 
@@ -100,7 +100,7 @@ export function faults(
 export function check(
   name: string,
   okText: string,
-  ...problems: readonly Problem[]
+  ...problems: readonly DoctorProblem[]
 ): Check {
   const found = problems.find(([isPresent]) => isPresent);
   const [, level, text, advice] = found ?? [true, "ok", okText, ""];

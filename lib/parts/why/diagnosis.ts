@@ -16,9 +16,9 @@ import type { FailedChecks } from "./ask_checks.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
 import {
-  companionsOf,
   type ListedTraffic,
-  TestimonyCollector,
+  ObservationCollector,
+  referenceMembersOf,
 } from "./evidence.ts";
 import { reportOf, type WhyReport } from "./report.ts";
 import { type RolesReport, rolesReport } from "./roles.ts";
@@ -26,7 +26,10 @@ import type { FailingCheck } from "../../views/traffic_text.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { AgentViews } from "../../views/agent_views.ts";
 import type { OwnDescriptors } from "../../agent/own_descriptors.ts";
-import type { Answers, AnswersTo } from "../../control/port/answers.ts";
+import type {
+  RpcHandlers,
+  RpcHandlersFor,
+} from "../../control/port/answers.ts";
 import type { RpcMetricsReport } from "../../control/protocol.ts";
 import type { Request } from "../../control/request.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";
@@ -42,19 +45,19 @@ interface ServiceCheck {
 }
 
 /** The requests of the optional `checks` part, which an agent may lack. */
-type ServiceAnswers = AnswersTo<{
+type ServiceAnswers = RpcHandlersFor<{
   checks: Request<void, readonly ServiceCheck[]>;
   runChecks: Request<{ readonly name: string }, unknown>;
 }>;
 
 export interface ExaminedAgent extends PartAgent {
-  readonly answers: Answers & Partial<ServiceAnswers>;
+  readonly answers: RpcHandlers & Partial<ServiceAnswers>;
   readonly process: {
     readonly descriptors: OwnDescriptors | undefined;
     readonly warnings: readonly string[];
     recentMetrics(): RpcMetricsReport;
   };
-  readonly handlers: Pick<EventHandlers, "blockedLanes">;
+  readonly handlers: Pick<EventHandlers, "blockedQueues">;
   readonly journal: Pick<Journal, "recent">;
   readonly services: {
     readonly plugins: Pick<
@@ -89,13 +92,13 @@ export async function whyOf(
   }
   const { engine } = driver;
   const own = engine.testimony(node, monotonicMs());
-  const companions = companionsOf(engine.members(), own, {
+  const referenceMembers = referenceMembersOf(engine.members(), own, {
     subject: node,
-    asker: self,
+    originator: self,
   });
-  const tried = surveys.trials([node, ...companions]);
+  const tried = surveys.testResults([node, ...referenceMembers]);
   const checked = failingChecks(agent, node, others);
-  const [trials, checks, survey] = await Promise.all([
+  const [testResults, checks, survey] = await Promise.all([
     tried,
     checked,
     all ? surveys.about(node) : undefined,
@@ -103,21 +106,21 @@ export async function whyOf(
   const nowMs = monotonicMs();
   // Measure from when the query was sent: the time that it waited for the rate
   // limit is not the member's delay.
-  const inquiry = new TestimonyCollector(
+  const collector = new ObservationCollector(
     node,
     self,
     survey?.asked.atMs ?? nowMs,
   );
   const reported = new ReportedFindings(self);
   for (const { from, payload, atMs } of survey?.answers ?? []) {
-    inquiry.answered(from, payload, atMs);
+    collector.answered(from, payload, atMs);
     reported.add(from, payload);
   }
-  const known = inquiry.end(engine.testimony(node, nowMs), nowMs);
+  const known = collector.end(engine.testimony(node, nowMs), nowMs);
   // A server list may retain a server that is no longer in the node's member table.
   const traffic = await trafficStatusOf(agent, node);
   const isKnown = engine.member(node) !== undefined || traffic !== undefined ||
-    [...known.testimonies.values()].some(({ facts, state }) =>
+    [...known.observations.values()].some(({ facts, state }) =>
       state !== "none" || facts.length > 0
     );
   if (!isKnown) {
@@ -134,7 +137,7 @@ export async function whyOf(
     agent: self,
   }));
   const balancers = [...here, ...reported.all];
-  return reportOf({ ...known, trials, checks, traffic, balancers });
+  return reportOf({ ...known, testResults, checks, traffic, balancers });
 }
 
 /**

@@ -11,7 +11,7 @@
 
 import { FactKind, type FactName } from "../../facts/kinds.ts";
 import {
-  decodeTestimony,
+  decodeObservations,
   type Testimony,
   type TimedFact,
 } from "../../facts/testimony.ts";
@@ -20,7 +20,7 @@ import type {
   FailingCheck,
 } from "../../views/traffic_text.ts";
 import type { AgentFinding } from "./balancers.ts";
-import { isAnswered, isTimely, type Trial } from "./symptoms.ts";
+import { type ConnectivityResult, isAnswered, isTimely } from "./symptoms.ts";
 
 /** Whether the subject gets traffic, and which of the originator's plug-ins list it. */
 export interface ListedTraffic extends DescribedTraffic {
@@ -32,13 +32,13 @@ export interface ListedTraffic extends DescribedTraffic {
 }
 
 /** Everything that was collected for one diagnosis. */
-export interface Case {
+export interface DiagnosisInput {
   readonly subject: string;
-  readonly asker: string;
+  readonly originator: string;
   /** The observations by observer name. The originator's own observations must be present. */
-  readonly testimonies: ReadonlyMap<string, Testimony>;
+  readonly observations: ReadonlyMap<string, Testimony>;
   /** The connectivity tests of the subject and its reference members by name, if any were run. */
-  readonly trials?: ReadonlyMap<string, Trial>;
+  readonly testResults?: ReadonlyMap<string, ConnectivityResult>;
   /**
    * How long the subject's response took. Its facts may be older than their reported ages, by up to
    * this time.
@@ -52,9 +52,9 @@ export interface Case {
 }
 
 /** A summary of the facts of some kinds. */
-export interface Sightings {
+export interface FactSummary {
   readonly count: number;
-  readonly witnesses: readonly string[];
+  readonly observers: readonly string[];
   /**
    * How long ago the first and the last fact was seen; `-Infinity` and
    * `Infinity` if there is none.
@@ -64,7 +64,7 @@ export interface Sightings {
   readonly newest: TimedFact | undefined;
 }
 
-const COMPANIONS_MAX = 8;
+const REFERENCE_MEMBERS_MAX = 8;
 
 /**
  * Chooses the reference members, spread evenly over the member list. If a test fails with all of
@@ -72,16 +72,16 @@ const COMPANIONS_MAX = 8;
  * partitioned. Members that failed long ago are left out, because their silence says nothing about
  * the present.
  */
-export function companionsOf(
+export function referenceMembersOf(
   members: readonly { readonly name: string; readonly status: string }[],
   own: Testimony,
-  { subject, asker }: Pick<Case, "subject" | "asker">,
+  { subject, originator }: Pick<DiagnosisInput, "subject" | "originator">,
 ): string[] {
   const names = members.filter(({ name, status }) =>
-    name !== subject && name !== asker &&
+    name !== subject && name !== originator &&
     (status === "alive" || own.lost.includes(name))
   ).map(({ name }) => name);
-  const step = Math.max(1, names.length / COMPANIONS_MAX);
+  const step = Math.max(1, names.length / REFERENCE_MEMBERS_MAX);
   return names.filter((_, i) =>
     Math.floor(i / step) > Math.floor((i - 1) / step)
   );
@@ -89,46 +89,49 @@ export function companionsOf(
 
 export class Evidence {
   readonly subject: string;
-  readonly asker: string;
+  readonly originator: string;
   /** The originator's own observations. */
   readonly own: Testimony;
   /** The subject's observations about itself; `undefined` if it did not answer. */
   readonly self: Testimony | undefined;
   /** The observations of all observers except the subject. */
   readonly others: readonly (readonly [string, Testimony])[];
-  readonly trial: Trial | undefined;
+  readonly testResult: ConnectivityResult | undefined;
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
   readonly traffic: ListedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
   /** The connectivity tests of the subject and of its reference members. */
-  readonly trials: readonly Trial[];
+  readonly testResults: readonly ConnectivityResult[];
   /** The connectivity tests of the reference members, by name. */
-  readonly companions: ReadonlyMap<string, Trial>;
+  readonly referenceMembers: ReadonlyMap<string, ConnectivityResult>;
   /**
    * The reference members that are completely silent: they answer no ping, and neither
    * accept nor refuse a connection.
    */
   readonly missing: readonly string[];
 
-  constructor(given: Case) {
-    const { subject, asker, testimonies } = given;
-    const trials = given.trials ?? new Map<string, Trial>();
-    this.trial = trials.get(subject);
+  constructor(given: DiagnosisInput) {
+    const { subject, originator, observations } = given;
+    const testResults = given.testResults ??
+      new Map<string, ConnectivityResult>();
+    this.testResult = testResults.get(subject);
     this.answerMs = given.answerMs ?? 0;
     this.check = given.checks?.[0];
     this.traffic = given.traffic;
     this.balancers = given.balancers ?? [];
     this.subject = subject;
-    this.asker = asker;
-    this.own = testimonies.get(asker) as Testimony;
-    this.self = testimonies.get(subject);
-    this.others = [...testimonies].filter(([name]) => name !== subject);
-    this.companions = new Map([...trials].filter(([name]) => name !== subject));
-    this.missing = [...this.companions].filter(([, trial]) =>
-      !isAnswered(trial) && trial.stream === "failed"
+    this.originator = originator;
+    this.own = observations.get(originator) as Testimony;
+    this.self = observations.get(subject);
+    this.others = [...observations].filter(([name]) => name !== subject);
+    this.referenceMembers = new Map(
+      [...testResults].filter(([name]) => name !== subject),
+    );
+    this.missing = [...this.referenceMembers].filter(([, testResult]) =>
+      !isAnswered(testResult) && testResult.stream === "failed"
     ).map(([name]) => name);
-    this.trials = [...trials.values()];
+    this.testResults = [...testResults.values()];
   }
 
   /**
@@ -136,32 +139,32 @@ export class Evidence {
    * to the originator itself.
    */
   get isLagging(): boolean {
-    return this.trials.length >= 2 && !this.trials.some(isTimely);
+    return this.testResults.length >= 2 && !this.testResults.some(isTimely);
   }
 
   /** Whether the originator has contact with no other member. */
   get isAlone(): boolean {
-    const hasWitness = this.others.length + Number(this.self !== undefined) >
-      1 + Number(this.subject === this.asker);
-    return this.own.live === 1 || this.isLagging && !hasWitness;
+    const hasObserver = this.others.length + Number(this.self !== undefined) >
+      1 + Number(this.subject === this.originator);
+    return this.own.live === 1 || this.isLagging && !hasObserver;
   }
 
   /** Whether the subject answers the originator now, over UDP or TCP. */
   get answers(): boolean {
-    if (this.subject === this.asker) return true;
-    if (this.trial === undefined) return this.own.state === "alive";
-    return isAnswered(this.trial);
+    if (this.subject === this.originator) return true;
+    if (this.testResult === undefined) return this.own.state === "alive";
+    return isAnswered(this.testResult);
   }
 
   /**
    * The outcome of a connection to the subject: from the connectivity test, or from recent
    * facts if there was no connectivity test.
    */
-  get stream(): Trial["stream"] {
-    if (this.trial?.stream === "refused" && this.#isRefusedByAll) {
+  get stream(): ConnectivityResult["stream"] {
+    if (this.testResult?.stream === "refused" && this.#isRefusedByAll) {
       return "failed";
     }
-    if (this.trial !== undefined) return this.trial.stream;
+    if (this.testResult !== undefined) return this.testResult.stream;
     const { newest } = this.seenByOthers("refused", "connected", "undialable");
     if (newest?.kind === FactKind.refused) return "refused";
     return newest?.kind === FactKind.connected ? "connected" : "failed";
@@ -172,53 +175,53 @@ export class Evidence {
    * of a crash.
    */
   get #isRefusedByAll(): boolean {
-    const running = [...this.companions.values()].filter(isAnswered);
+    const running = [...this.referenceMembers.values()].filter(isAnswered);
     return running.length >= 2 &&
       running.every(({ stream }) => stream === "refused");
   }
 
   /** What other members recorded about the subject. */
-  seenByOthers(...names: FactName[]): Sightings {
-    return sightings(this.others, names);
+  seenByOthers(...names: FactName[]): FactSummary {
+    return summarizeFacts(this.others, names);
   }
 
   /** What the subject recorded about itself. */
-  notedBySubject(...names: FactName[]): Sightings {
-    return sightings([[this.subject, this.self]], names);
+  notedBySubject(...names: FactName[]): FactSummary {
+    return summarizeFacts([[this.subject, this.self]], names);
   }
 
   /** What the subject recorded about the originator. */
-  notedAboutAsker(...names: FactName[]): Sightings {
+  notedAboutOriginator(...names: FactName[]): FactSummary {
     const { self, subject } = this;
-    return sightings([[subject, self && { facts: self.back }]], names);
+    return summarizeFacts([[subject, self && { facts: self.back }]], names);
   }
 
   /**
    * The number of members, apart from the subject, about which an observer recorded this kind of
    * fact in the last minute.
    */
-  static membersWith(testimony: Testimony, name: FactName): number {
+  static membersWith(observed: Testimony, name: FactName): number {
     const kind = FactKind[name];
-    return testimony.tallies.find((each) => each.kind === kind)?.members ?? 0;
+    return observed.tallies.find((each) => each.kind === kind)?.members ?? 0;
   }
 }
 
-function sightings(
-  testimonies: readonly (readonly [
+function summarizeFacts(
+  observations: readonly (readonly [
     witness: string,
     Pick<Testimony, "facts"> | undefined,
   ])[],
   names: readonly FactName[],
-): Sightings {
+): FactSummary {
   const kinds = names.map((name) => FactKind[name] as number);
   let count = 0;
   let firstAgoMs = -Infinity;
   let lastAgoMs = Infinity;
   let newest: TimedFact | undefined;
-  const witnesses: string[] = [];
-  for (const [witness, { facts } = { facts: [] }] of testimonies) {
+  const observers: string[] = [];
+  for (const [observer, { facts } = { facts: [] }] of observations) {
     const matching = facts.filter(({ kind }) => kinds.includes(kind));
-    if (matching.length > 0) witnesses.push(witness);
+    if (matching.length > 0) observers.push(observer);
     for (const fact of matching) {
       count += fact.count;
       firstAgoMs = Math.max(firstAgoMs, fact.firstAgoMs);
@@ -227,11 +230,11 @@ function sightings(
       newest = fact;
     }
   }
-  return { count, witnesses, firstAgoMs, lastAgoMs, newest };
+  return { count, observers, firstAgoMs, lastAgoMs, newest };
 }
 
 /** The maximum number of observers in one diagnosis. Further responses are ignored. */
-const WITNESSES_MAX = 1_024;
+const OBSERVERS_MAX = 1_024;
 
 /**
  * Collects the observations about a member, and builds a `DiagnosisInput` from them.
@@ -240,12 +243,12 @@ const WITNESSES_MAX = 1_024;
  * different times, so all ages are converted to the end of the collection. The transit time of a
  * response is unknown, so its facts may be older, by at most the time since the query was sent.
  */
-export class TestimonyCollector {
-  readonly #answers = new Map<string, { atMs: number; testimony: Testimony }>();
+export class ObservationCollector {
+  readonly #answers = new Map<string, { atMs: number; observed: Testimony }>();
 
   constructor(
     readonly subject: string,
-    readonly asker: string,
+    readonly originator: string,
     readonly askedMs: number,
   ) {}
 
@@ -254,13 +257,13 @@ export class TestimonyCollector {
    * ignored.
    */
   answered(from: string, payload: Uint8Array, nowMs: number): void {
-    const testimony = decodeTestimony(payload);
-    if (testimony !== undefined) this.add(from, testimony, nowMs);
+    const observed = decodeObservations(payload);
+    if (observed !== undefined) this.add(from, observed, nowMs);
   }
 
-  add(from: string, testimony: Testimony, nowMs: number): void {
-    if (this.#answers.size >= WITNESSES_MAX) return;
-    this.#answers.set(from, { atMs: nowMs, testimony });
+  add(from: string, observed: Testimony, nowMs: number): void {
+    if (this.#answers.size >= OBSERVERS_MAX) return;
+    this.#answers.set(from, { atMs: nowMs, observed });
   }
 
   /**
@@ -268,38 +271,38 @@ export class TestimonyCollector {
    *
    * @param own the originator's observations at this moment
    */
-  end(own: Testimony, nowMs: number): Case {
-    const { subject, asker, askedMs } = this;
+  end(own: Testimony, nowMs: number): DiagnosisInput {
+    const { subject, originator, askedMs } = this;
     const answeredMs = this.#answers.get(subject)?.atMs ?? askedMs;
-    this.#answers.set(asker, { atMs: nowMs, testimony: own });
+    this.#answers.set(originator, { atMs: nowMs, observed: own });
     return {
       subject,
-      asker,
-      testimonies: this.testimonies(nowMs),
-      answerMs: subject === asker ? 0 : answeredMs - askedMs,
+      originator,
+      observations: this.observations(nowMs),
+      answerMs: subject === originator ? 0 : answeredMs - askedMs,
     };
   }
 
-  testimonies(nowMs: number): Map<string, Testimony> {
+  observations(nowMs: number): Map<string, Testimony> {
     return new Map(
-      [...this.#answers].map(([name, { atMs, testimony }]) =>
-        [name, olderBy(testimony, nowMs - atMs)] as const
+      [...this.#answers].map(([name, { atMs, observed }]) =>
+        [name, olderBy(observed, nowMs - atMs)] as const
       ),
     );
   }
 }
 
-function olderBy(testimony: Testimony, ms: number): Testimony {
+function olderBy(observed: Testimony, ms: number): Testimony {
   const byMs = Math.round(ms);
-  if (byMs === 0) return testimony;
+  if (byMs === 0) return observed;
   const older = (fact: TimedFact) => ({
     ...fact,
     firstAgoMs: fact.firstAgoMs + byMs,
     lastAgoMs: fact.lastAgoMs + byMs,
   });
   return {
-    ...testimony,
-    facts: testimony.facts.map(older),
-    back: testimony.back.map(older),
+    ...observed,
+    facts: observed.facts.map(older),
+    back: observed.back.map(older),
   };
 }

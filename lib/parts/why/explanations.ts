@@ -1,6 +1,6 @@
 /** Handles the requests of `serf why` and `serf doctor` on the agent. */
 
-import type { AnswersTo } from "../../control/port/answers.ts";
+import type { RpcHandlersFor } from "../../control/port/answers.ts";
 import type { LoadedPart } from "../part.ts";
 import { AllChecks } from "./all_checks.ts";
 import { FailedChecks } from "./ask_checks.ts";
@@ -28,16 +28,16 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
           await rolesOf(agent, await dampedMembers(agent, others)),
         memberChecks: ({ node }) => allChecks.of(node),
         failedChecks: ({ nodes }) => others.of(nodes),
-        async doctor({ all }, asker) {
+        async doctor({ all }, caller) {
           const { examineAgent } = await import("./agent_doctor.ts");
           return await examineAgent(agent, current, {
             all,
-            asker,
+            caller,
             others,
             surveys,
           });
         },
-      } satisfies AnswersTo<typeof requests>,
+      } satisfies RpcHandlersFor<typeof requests>,
       reload: (next) => () => {
         current = next;
         return [];

@@ -9,13 +9,13 @@ import {
   hasTraceOf,
   isAnswered,
   isLate,
+  locateSymptom,
   type Symptom,
-  whoseSymptom,
 } from "./symptoms.ts";
 import type { Verdict } from "./words.ts";
 
 /** The fields of a verdict that differ from the defaults in `theories.ts`. */
-export type Finding = Partial<Omit<Verdict, "cause">>;
+export type CauseFinding = Partial<Omit<Verdict, "cause">>;
 
 /** An ongoing problem causes a fact to be recorded at least this often. */
 export const ONGOING_MS = 30_000;
@@ -27,7 +27,7 @@ export const ONGOING_MS = 30_000;
 export const SLACK_MS = 5_000;
 
 /** Other members do not notice a stall that is shorter than this. */
-const STANDSTILL_MS = 2_000;
+const STALL_MS = 2_000;
 
 /** Other members always notice a member that does not answer for this long. */
 const NOTICED_MS = 30_000;
@@ -36,50 +36,56 @@ const NOTICED_MS = 30_000;
 const PATTERN_COUNT_MIN = 3;
 
 /** If one in this many observers has a problem, it is a problem of the network. */
-const WITNESS_SHARE_DIVISOR = 4;
+const OBSERVER_SHARE_DIVISOR = 4;
 
 /**
  * Decides who is at fault for a symptom in the current connectivity tests; `undefined` if
  * it does not appear.
  */
-export function blameFor(e: Evidence, symptom: Symptom): Finding | undefined {
-  const { asker, trial, companions } = e;
-  const detail = asker;
-  switch (whoseSymptom(symptom, trial, [...companions.values()])) {
+export function blameFor(
+  e: Evidence,
+  symptom: Symptom,
+): CauseFinding | undefined {
+  const { originator, testResult, referenceMembers } = e;
+  const detail = originator;
+  switch (locateSymptom(symptom, testResult, [...referenceMembers.values()])) {
     case "nobody":
       return undefined;
     case "member":
       return { detail };
-    case "asker":
-      return { detail, blamed: [asker], isOwn: true };
+    case "originator":
+      return { detail, blamed: [originator], isOwn: true };
     case "either":
-      return { detail, blamed: [], doubt: uncomparedText(asker) };
+      return { detail, blamed: [], doubt: uncomparedText(originator) };
     case "several":
       return {
         detail,
         blamed: [],
         doubt:
-          `other members look the same from ${asker}, so the cause may be on a way that they share`,
+          `other members look the same from ${originator}, so the cause may be on a way that they share`,
       };
   }
 }
 
-export function uncomparedText(asker: string): string {
-  return `no other member could be compared, so the cause may also be at ${asker}`;
+export function uncomparedText(originator: string): string {
+  return `no other member could be compared, so the cause may also be at ${originator}`;
 }
 
 /**
  * Returns the finding about a member that does not answer. If all reference members fail in the
  * same way, it returns an uncertain finding instead.
  */
-export function unlessAllAlike(e: Evidence, finding: Finding): Finding {
-  const { companions, stream, asker } = e;
-  const isAlike = companions.size >= 2 &&
-    companions.values().every((each) =>
+export function unlessAllAlike(
+  e: Evidence,
+  finding: CauseFinding,
+): CauseFinding {
+  const { referenceMembers, stream, originator } = e;
+  const isAlike = referenceMembers.size >= 2 &&
+    referenceMembers.values().every((each) =>
       !isAnswered(each) && each.stream === stream
     );
   const doubt =
-    `all members look like that, so look first for a firewall or a proxy at ${asker}`;
+    `all members look like that, so look first for a firewall or a proxy at ${originator}`;
   return isAlike ? { blamed: [], doubt } : finding;
 }
 
@@ -87,15 +93,15 @@ export function unlessAllAlike(e: Evidence, finding: Finding): Finding {
  * Finds that the originator itself is slow: several members answer it late, and none
  * in time.
  */
-export function askerIsSlow(e: Evidence): Finding | undefined {
+export function originatorIsSlow(e: Evidence): CauseFinding | undefined {
   // A member that is cut off declares the others failed. A slow member still
   // counts most of them as alive.
   const isConfirmed = e.isLagging && e.own.live * 2 > e.own.known &&
     Evidence.membersWith(e.own, "answeredLate") +
-          e.trials.filter(isLate).length >= 2;
+          e.testResults.filter(isLate).length >= 2;
   if (!isConfirmed) return undefined;
-  const finding = { blamed: [e.asker], detail: "0" };
-  if (e.trials.some(isAnswered) || e.others.length > 1) return finding;
+  const finding = { blamed: [e.originator], detail: "0" };
+  if (e.testResults.some(isAnswered) || e.others.length > 1) return finding;
   return {
     ...finding,
     doubt: "nothing answers it now, so it may also be cut off",
@@ -106,9 +112,9 @@ export function askerIsSlow(e: Evidence): Finding | undefined {
  * Finds that the subject is slow: it has answered late recently, and the connectivity test
  * does not contradict that.
  */
-export function subjectIsSlow(e: Evidence): Finding | undefined {
-  const { trial, self, own } = e;
-  if (trial === undefined) return undefined;
+export function subjectIsSlow(e: Evidence): CauseFinding | undefined {
+  const { testResult, self, own } = e;
+  if (testResult === undefined) return undefined;
   const late = e.seenByOthers("answeredLate");
   const wasLate = late.lastAgoMs < ONGOING_MS;
   const refuted = e.notedBySubject("refuted").count;
@@ -116,12 +122,12 @@ export function subjectIsSlow(e: Evidence): Finding | undefined {
     isCertain: refuted >= PATTERN_COUNT_MIN,
     detail: String(refuted),
   };
-  if (isLate(trial)) return wasLate ? finding : undefined;
+  if (isLate(testResult)) return wasLate ? finding : undefined;
   // A slow member may look silent, because its response is still to come. Any
   // timely reaction rules slowness out.
-  const isContradicted = trial.shortMs !== undefined ||
-    trial.longMs !== undefined || trial.stream === "refused" ||
-    trial.isTurnedAway;
+  const isContradicted = testResult.shortMs !== undefined ||
+    testResult.longMs !== undefined || testResult.stream === "refused" ||
+    testResult.isTurnedAway;
   if (isContradicted || !wasLate) return undefined;
   if (self !== undefined) return finding;
   const isGone = own.state !== "alive" && own.state !== "suspect";
@@ -133,7 +139,7 @@ export function subjectIsSlow(e: Evidence): Finding | undefined {
 }
 
 /** A certain finding about a problem that has ended, and therefore blames no member. */
-export function pastFinding(agoMs: number, detail = ""): Finding {
+export function pastFinding(agoMs: number, detail = ""): CauseFinding {
   return { isCertain: true, blamed: [], agoMs, detail };
 }
 
@@ -169,7 +175,7 @@ export function isReachedByOthers(e: Evidence): boolean {
 export function restartFinding(
   e: Evidence,
   remembers: boolean,
-): Finding | undefined {
+): CauseFinding | undefined {
   const started = e.notedBySubject("started");
   const stillMs = e.notedBySubject("late").newest?.value ?? 0;
   const agoMs = started.lastAgoMs + e.answerMs;
@@ -179,7 +185,7 @@ export function restartFinding(
     facts.some(({ firstAgoMs }) => firstAgoMs > agoMs + 1_000 + stillMs)
   );
   const wasKnown = knew.length * 2 > e.others.length &&
-    stillMs < STANDSTILL_MS;
+    stillMs < STALL_MS;
   const hasMemory = (started.newest?.value ?? 0) > 0;
   const isAgain = started.newest !== undefined && (hasMemory || wasKnown);
   if (!isAgain || hasMemory !== remembers) return undefined;
@@ -195,7 +201,7 @@ export function restartFinding(
 /**
  * Detects that the originator recently marked the subject unreachable, although it responds now.
  */
-export function unreachableFinding(e: Evidence): Finding | undefined {
+export function unreachableFinding(e: Evidence): CauseFinding | undefined {
   const marks = e.own.facts.filter(({ kind }) => kind === FactKind.unreachable);
   if (!e.answers || marks.length === 0) return undefined;
   const count = marks.reduce((sum, each) => sum + each.count, 0);
@@ -203,14 +209,14 @@ export function unreachableFinding(e: Evidence): Finding | undefined {
   const ago = `${Math.round(agoMs / 1_000)} s ago`;
   return pastFinding(
     agoMs,
-    `${e.asker} took it out of its lists as unreachable ` +
+    `${e.originator} took it out of its lists as unreachable ` +
       (count === 1 ? ago : `${count} times, last ${ago}`),
   );
 }
 
-export function pauseFinding(e: Evidence): Finding | undefined {
+export function pauseFinding(e: Evidence): CauseFinding | undefined {
   const { newest, lastAgoMs } = e.notedBySubject("late");
-  if (newest === undefined || newest.value < STANDSTILL_MS) return undefined;
+  if (newest === undefined || newest.value < STALL_MS) return undefined;
   return pastFinding(lastAgoMs, String(newest.value));
 }
 
@@ -232,8 +238,8 @@ export function wasMissed(e: Evidence): boolean | undefined {
  * Finds packet loss in the whole network. Loss that observers recorded earlier counts as ended if
  * the current connectivity tests show none.
  */
-export function networkWideLoss(e: Evidence): Finding | undefined {
-  const isNow = e.trials.some((each) => hasTraceOf(each, "lossy"));
+export function networkWideLoss(e: Evidence): CauseFinding | undefined {
+  const isNow = e.testResults.some((each) => hasTraceOf(each, "lossy"));
   return isNow ? networkWideFinding(e, "answeredAround") : undefined;
 }
 
@@ -245,8 +251,8 @@ export function networkWideFinding(
   { own, others, self, answers }: Evidence,
   name: FactName,
   membersMin = 2,
-): Finding | undefined {
-  const all = others.map(([, testimony]) => testimony);
+): CauseFinding | undefined {
+  const all = others.map(([, observed]) => observed);
   if (self !== undefined && self !== own) all.push(self);
   const members = Evidence.membersWith;
   // Members that have failed or stalled cause these facts at every observer,
@@ -260,6 +266,6 @@ export function networkWideFinding(
     .reduce((sum, tally) => sum + tally.count, 0);
   const isConfirmed = answers && count >= PATTERN_COUNT_MIN &&
     affected.length >= 2 &&
-    affected.length * WITNESS_SHARE_DIVISOR >= all.length;
+    affected.length * OBSERVER_SHARE_DIVISOR >= all.length;
   return isConfirmed ? { blamed: [], agoMs: 1 } : undefined;
 }

@@ -36,26 +36,26 @@ import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
 import { diskErrorIn } from "../../log/disk_note.ts";
-import { TestimonyCollector } from "./evidence.ts";
-import type { Trial } from "./symptoms.ts";
+import { ObservationCollector } from "./evidence.ts";
+import type { ConnectivityResult } from "./symptoms.ts";
 import { reportOf } from "./report.ts";
 import { shownCommand } from "../../access/command_line.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
-import type { Asker } from "../../control/port/answers.ts";
+import type { RequestContext } from "../../control/port/answers.ts";
 import {
   dampedMembers,
   type ExaminedAgent,
   rolesOf,
   trafficStatusOf,
 } from "./diagnosis.ts";
-import { tryMembers } from "./trials.ts";
+import { testConnectivity } from "./trials.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";
 
 /**
  * The maximum number of live members that are tested. In a larger cluster they are chosen at
  * random.
  */
-const TRIED_MAX = 32;
+const TESTED_MAX = 32;
 
 /**
  * The longest wait for the health checks to run again. After it, their previous
@@ -92,11 +92,11 @@ export interface ExaminedSettings {
  * Everything that `serf doctor` evaluates. A field is `undefined` if the system or
  * the agent does not report it.
  */
-export type Observations = Awaited<ReturnType<typeof observeAll>>;
+export type DoctorInput = Awaited<ReturnType<typeof observeAll>>;
 
 export async function observe(
   ...given: Parameters<typeof observeAll>
-): Promise<Observations> {
+): Promise<DoctorInput> {
   return await observeAll(...given);
 }
 
@@ -108,9 +108,9 @@ export async function observe(
 async function observeAll(
   agent: ExaminedAgent,
   settings: ExaminedSettings,
-  { all, asker, others, surveys }: {
+  { all, caller, others, surveys }: {
     readonly all: boolean;
-    readonly asker: Asker;
+    readonly caller: RequestContext;
     readonly others: FailedChecks;
     readonly surveys: MemberSurveys;
   },
@@ -119,33 +119,33 @@ async function observeAll(
   const { engine } = node;
   const isEncrypted = engine.stats().get("encrypted") === "true";
   const selfTest = surveys.selfTest(async () => {
-    const [trials, files] = await Promise.all([
-      tryMembers(node, membersToTry(engine.members(), name)),
+    const [testResults, files] = await Promise.all([
+      testConnectivity(node, membersToTest(engine.members(), name)),
       checkFiles(settings),
-      waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, asker)),
+      waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, caller)),
     ]);
-    return { trials, files };
+    return { testResults, files };
   });
-  const [{ trials, files }, seeds, keys, delayMs, reported, damped] =
+  const [{ testResults, files }, seeds, keys, delayMs, reported, damped] =
     await Promise.all(
       [
         selfTest,
-        seedsOf(agent, asker),
+        seedsOf(agent, caller),
         keysOf(surveys, isEncrypted),
         loopDelay(),
         askMembers(node, name, all ? surveys : undefined),
         dampedMembers(agent, others),
       ],
     );
-  const services = (await answers.checks?.(undefined, asker) ?? []).flatMap((
+  const services = (await answers.checks?.(undefined, caller) ?? []).flatMap((
     { name, level, output },
   ) => level === undefined ? [] : [{ name, level, output }]);
   const isFailing = services.some(({ level }) => level === "critical");
   const traffic = isFailing ? await trafficStatusOf(agent, name) : undefined;
-  const plugins = pluginsOf(await answers.plugins(undefined, asker));
+  const plugins = pluginsOf(await answers.plugins(undefined, caller));
   const { roles } = await rolesOf(agent, damped);
   // Everything else is read from the agent's own state, at one moment.
-  const { testimonies } = reported;
+  const { observations } = reported;
   const stats = engine.stats();
   const members = engine.members();
   const nowMs = monotonicMs();
@@ -157,8 +157,8 @@ async function observeAll(
     (who) => engine.swim.member(who)?.address,
   );
   const names = [
-    ...trials.keys(),
-    ...testimonies.keys(),
+    ...testResults.keys(),
+    ...observations.keys(),
     ...suspicions.accusers,
   ];
   const isAlive = ([name]: readonly [string, unknown]) =>
@@ -185,8 +185,12 @@ async function observeAll(
     /** The advertised address, and whether this machine has it. */
     advertised: advertisedBy(node),
     /** The connectivity tests of the members that are still alive. */
-    trials: new Map([...trials].filter(isAlive)),
-    verdicts: verdictsOf(engine, name, nowMs, { names, trials, testimonies }),
+    testResults: new Map([...testResults].filter(isAlive)),
+    verdicts: verdictsOf(engine, name, nowMs, {
+      names,
+      testResults,
+      observations,
+    }),
     expect: settings.expect,
     loopDelayMs: Math.max(delayMs, node.overdueMs),
     healthScore: Number(stats.get("health_score")),
@@ -205,7 +209,7 @@ async function observeAll(
       ),
       warnings: linesOf(agent.recentProblems("WARN")),
       // As with `serf monitor`, only the `admin` scope may read the log.
-      isSecret: !asker.rights.allows("admin"),
+      isSecret: !caller.rights.allows("admin"),
     },
     // These warnings are from the last reload. For write errors, the plug-in's status is more
     // recent.
@@ -214,8 +218,8 @@ async function observeAll(
         text.startsWith(`The plug-in ${name} cannot write `)
       )
     ),
-    blockedLanes: agent.handlers.blockedLanes().map((lane) => (
-      { ...lane, script: shownCommand(lane.script, asker.rights) }
+    blockedQueues: agent.handlers.blockedQueues().map((queue) => (
+      { ...queue, script: shownCommand(queue.script, caller.rights) }
     )),
     losses: lossesOf(recent),
     descriptors: process.descriptors?.count(),
@@ -247,14 +251,14 @@ function isOfThisMachine(host: string): boolean {
   }
 }
 
-function membersToTry(members: readonly Member[], self: string): string[] {
+function membersToTest(members: readonly Member[], self: string): string[] {
   const namesWith = (status: string) =>
     members.filter((each) => each.status === status && each.name !== self)
       .map(({ name }) => name);
   const alive = namesWith("alive");
   seededRandom().shuffle(alive);
   return [
-    ...alive.slice(0, TRIED_MAX),
+    ...alive.slice(0, TESTED_MAX),
     ...namesWith("failed").slice(0, NAMES_SHOWN),
   ];
 }
@@ -271,14 +275,14 @@ async function askMembers(
   self: string,
   surveys: MemberSurveys | undefined,
 ) {
-  const inquiry = new TestimonyCollector("", "", monotonicMs());
+  const collector = new ObservationCollector("", "", monotonicMs());
   const aheadMs = new Map<string, number>();
   const findings = new ReportedFindings(self);
   const otherDisks = new Map<string, string>();
   if (surveys !== undefined) {
     const { asked, answers } = await surveys.about("");
     for (const { from, payload, atMs, wallMs } of answers) {
-      inquiry.answered(from, payload, atMs);
+      collector.answered(from, payload, atMs);
       const reportedMs = wallMsIn(payload);
       const isMember = driver.engine.member(from) !== undefined;
       if (isMember) findings.add(from, payload);
@@ -292,14 +296,14 @@ async function askMembers(
     }
   }
   return {
-    aheadMs: comparedWithMost(aheadMs),
+    aheadMs: relativeToMedian(aheadMs),
     /** The problems of the plug-ins of other members. */
     otherPlugins: findings.all,
     /**
      * The disk errors that other members have recently logged, by member name.
      */
     otherDisks,
-    testimonies: inquiry.testimonies(monotonicMs()),
+    observations: collector.observations(monotonicMs()),
   };
 }
 
@@ -307,7 +311,7 @@ async function askMembers(
  * Converts clock offsets from our clock into offsets from the median. Two
  * members have no majority, so our clock then stays the reference.
  */
-export function comparedWithMost(
+export function relativeToMedian(
   aheadMs: ReadonlyMap<string, number>,
 ): ReadonlyMap<string, number> {
   const sorted = [...aheadMs.values()].sort((a, b) => a - b);
@@ -324,17 +328,22 @@ function verdictsOf(
   engine: Pick<NodeDriver["engine"], "testimony">,
   self: string,
   nowMs: number,
-  { names, trials, testimonies }: {
+  { names, testResults, observations }: {
     readonly names: readonly string[];
-    readonly trials: ReadonlyMap<string, Trial>;
-    readonly testimonies: ReadonlyMap<string, Testimony>;
+    readonly testResults: ReadonlyMap<string, ConnectivityResult>;
+    readonly observations: ReadonlyMap<string, Testimony>;
   },
 ) {
   return new Map(names.flatMap((subject) => {
-    const reported = testimonies.get(subject);
+    const reported = observations.get(subject);
     const all = new Map([[self, engine.testimony(subject, nowMs)]]);
     if (reported !== undefined) all.set(subject, reported);
-    const given = { subject, asker: self, testimonies: all, trials };
+    const given = {
+      subject,
+      originator: self,
+      observations: all,
+      testResults,
+    };
     const { cause, certain, verdict, advice } = reportOf(given);
     if (cause === "healthy" || cause === "unknown") return [];
     const text = certain ? verdict : `Most likely: ${verdict}`;
@@ -362,8 +371,11 @@ export function senderAt(
 }
 
 /** The configured seeds, each with an error if it cannot be resolved now. */
-async function seedsOf({ name, answers }: ExaminedAgent, asker: Asker) {
-  const { seeds } = await answers.seeds(undefined, asker);
+async function seedsOf(
+  { name, answers }: ExaminedAgent,
+  caller: RequestContext,
+) {
+  const { seeds } = await answers.seeds(undefined, caller);
   return seeds.map(({ seed, error, places }) => ({
     address: seed,
     isOwn: places.length > 0 && places.every(({ member }) => member === name),
@@ -391,11 +403,11 @@ async function checkFiles(
   { snapshotPath, keyringFile, tagsFile, eventLog, bodiesDir }:
     ExaminedSettings,
 ): Promise<{ readonly path: string; readonly error?: string }[]> {
-  const inFolder = (path: string) => checkWritable(path, SAMPLE_BYTES);
+  const inDirectory = (path: string) => checkWritable(path, SAMPLE_BYTES);
   const kept = [
     ...[snapshotPath, keyringFile, tagsFile]
       .map((path) => [path, checkReplaceable] as const),
-    ...[eventLog, bodiesDir].map((path) => [path, inFolder] as const),
+    ...[eventLog, bodiesDir].map((path) => [path, inDirectory] as const),
   ];
   return await Promise.all(
     kept.filter(([path]) => path !== "").map(async ([path, check]) => {

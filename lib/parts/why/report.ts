@@ -6,7 +6,7 @@
 import { factName } from "../../facts/kinds.ts";
 import { type AgentFinding, findingsText, isInPool } from "./balancers.ts";
 import { listed } from "./check.ts";
-import type { Case, ListedTraffic } from "./evidence.ts";
+import type { DiagnosisInput, ListedTraffic } from "./evidence.ts";
 import { examinedText } from "./examined.ts";
 import { explain } from "./theories.ts";
 import {
@@ -83,8 +83,8 @@ export interface WhyReport {
 const MERGE_WITHIN_MS = 15_000;
 const LINES_MAX = 100;
 
-export function reportOf(given: Case): WhyReport {
-  const { subject, testimonies, traffic, balancers = [] } = given;
+export function reportOf(given: DiagnosisInput): WhyReport {
+  const { subject, observations, traffic, balancers = [] } = given;
   const [verdict, ...further] = explain(given);
   const also = further.map((each) => ({
     cause: each.cause,
@@ -99,7 +99,7 @@ export function reportOf(given: Case): WhyReport {
     blamed: verdict.blamed,
     ...(also.length > 0 && { also }),
     ...(isHealthy && { examined: examinedText(given) }),
-    witnesses: [...testimonies.keys()].sort(),
+    witnesses: [...observations.keys()].sort(),
     timeline: timelineOf(given),
     ...(traffic &&
       { work: correctedTraffic(traffic, given, [verdict, ...further]) }),
@@ -117,7 +117,7 @@ export function reportOf(given: Case): WhyReport {
  */
 function correctedTraffic(
   traffic: ListedTraffic,
-  { asker, balancers = [] }: Case,
+  { originator, balancers = [] }: DiagnosisInput,
   verdicts: readonly [Verdict, ...Verdict[]],
 ): WorkReport {
   if (isInPool(balancers)) {
@@ -130,41 +130,41 @@ function correctedTraffic(
   const isDown = ({ level }: AgentFinding) => level === "fail";
   const isDownIn = (list: string) =>
     balancers.some((each) =>
-      each.agent === asker && each.plugin === list && isDown(each)
+      each.agent === originator && each.plugin === list && isDown(each)
     );
   const getsNone = balancers.length > 0 && balancers.every(isDown) &&
     traffic.lists.every(isDownIn);
   // A plug-in that is out of sync may list the member although its program does not.
   const lists = traffic.lists.filter((list) =>
     !balancers.some(({ agent, plugin, level }) =>
-      agent === asker && plugin === list && level === "warn"
+      agent === originator && plugin === list && level === "warn"
     )
   );
   const report = trafficReport(
     getsNone
-      ? { ...traffic, getsTraffic: false, kept: undefined }
+      ? { ...traffic, getsTraffic: false, retained: undefined }
       : { ...traffic, lists },
     cause,
   );
   // If no plug-in here lists the member, the agent only knows what such a list
   // would do.
   if (
-    traffic.kept !== undefined && cause !== "held" &&
+    traffic.retained !== undefined && cause !== "held" &&
     traffic.lists.length + balancers.length === 0
   ) {
     const text =
-      `No plug-in at ${asker} has it in a list. A list of its role would keep it ${traffic.kept}`;
+      `No plug-in at ${originator} has it in a list. A list of its role would keep it ${traffic.retained}`;
     return { ...report, text };
   }
   // Only some of the lists that retain the member still send it requests.
   const sending = lists.filter((list) => !isDownIn(list));
   const listsText =
-    !getsNone && traffic.kept !== undefined && traffic.lists.some(isDownIn)
+    !getsNone && traffic.retained !== undefined && traffic.lists.some(isDownIn)
       ? sending.length === 0
         ? "It gets no traffic from the plug-ins of this agent"
         : `Only ${
           listed(sending.map((list) => `plug-in ${list}`))
-        } may still send it traffic, ${traffic.kept}`
+        } may still send it traffic, ${traffic.retained}`
       : report.text;
   const isInVerdict = ({ level }: AgentFinding) =>
     level === "fail" && says("balancerDown") ||
@@ -173,7 +173,7 @@ function correctedTraffic(
     !says("unselected");
   const text = [
     says("noPort") || says("unreachable") ? "" : listsText,
-    isUnselected ? `No load balancer at ${asker} selects it` : "",
+    isUnselected ? `No load balancer at ${originator} selects it` : "",
     findingsText(balancers.filter((each) => !isInVerdict(each)))
       .replace(/^the /, "The "),
   ].filter((each) => each !== "").join(". ");
@@ -191,9 +191,9 @@ interface DraftLine {
   readonly predicate: string;
 }
 
-function timelineOf({ subject, testimonies }: Case): WhyLine[] {
-  const notes = [...testimonies].flatMap(([witness, { facts }]) =>
-    facts.map((fact) => ({ witness, fact }))
+function timelineOf({ subject, observations }: DiagnosisInput): WhyLine[] {
+  const notes = [...observations].flatMap(([observer, { facts }]) =>
+    facts.map((fact) => ({ witness: observer, fact }))
   ).sort((a, b) => b.fact.firstAgoMs - a.fact.firstAgoMs);
   const drafts: DraftLine[] = [];
   /**
@@ -201,13 +201,13 @@ function timelineOf({ subject, testimonies }: Case): WhyLine[] {
    * are too old to merge with.
    */
   const latest = new Map<string, DraftLine>();
-  for (const { witness, fact } of notes) {
+  for (const { witness: observer, fact } of notes) {
     const name = factName(fact.kind);
     if (name === undefined) continue;
     const { firstAgoMs, lastAgoMs, count, other, value } = fact;
     const predicate = FACT_WORDS[name](subject, other, value);
     const isActOfOther = ACTS_OF_OTHERS.has(name);
-    const actor = isActOfOther ? other : witness;
+    const actor = isActOfOther ? other : observer;
     const key = name === "answeredLate" ? name : `${name} ${predicate}`;
     let draft = latest.get(key);
     if (draft === undefined || draft.lastMs - firstAgoMs > MERGE_WITHIN_MS) {
@@ -228,7 +228,7 @@ function timelineOf({ subject, testimonies }: Case): WhyLine[] {
     // count observers.
     draft.count = isActOfOther ? 1 : draft.count + count;
     draft.actors.add(actor);
-    draft.witnesses.add(witness);
+    draft.witnesses.add(observer);
   }
   return drafts.slice(-LINES_MAX).map((draft) => ({
     ago_ms: draft.firstMs,

@@ -22,7 +22,7 @@ import {
   pluginState,
   worstFinding,
 } from "../plugins/findings.ts";
-import { type Check, check, listed, type Problem } from "./check.ts";
+import { type Check, check, type DoctorProblem, listed } from "./check.ts";
 
 /** The state of the roles and of the plug-ins, as one agent sees it. */
 export interface RolesReport {
@@ -174,15 +174,15 @@ function rolesIn(
 
 /** The `roles` check of `serf doctor`. It has a line for each role whose level is not `ok`. */
 export function rolesCheck(roles: readonly RoleSummary[]): Check {
-  const unwell = roles.filter(({ level }) => level !== "ok");
-  const problem = (level: SummaryLevel, advice: string): Problem => [
-    unwell[0]?.level === level,
+  const unhealthy = roles.filter(({ level }) => level !== "ok");
+  const problem = (level: SummaryLevel, advice: string): DoctorProblem => [
+    unhealthy[0]?.level === level,
     level === "note" ? "ok" : level,
-    listed(unwell.map(roleText), "\n"),
+    listed(unhealthy.map(roleText), "\n"),
     advice,
   ];
   const why = "`serf why NODE` explains a member.";
-  const broken = unwell.flatMap(({ members }) => members.filter(isBroken));
+  const broken = unhealthy.flatMap(({ members }) => members.filter(isBroken));
   const isOnlyDamped = broken.length > 0 &&
     broken.every(({ state }) => state === "damped");
   const wait =

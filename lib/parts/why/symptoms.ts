@@ -12,7 +12,7 @@ import type { OperationResult } from "../../serf/output.ts";
  * The result of testing a member with short pings, a long ping and a TCP
  * connection.
  */
-export type Trial = NonNullable<OperationResult["trial"]> & {
+export type ConnectivityResult = NonNullable<OperationResult["trial"]> & {
   /**
    * Present if the originator's own system refused to send to this address during
    * the connectivity test.
@@ -37,24 +37,26 @@ const LATE_MS_MIN = 500;
 const LOST_MIN = 3;
 
 /** Whether the member answered over UDP or TCP. */
-export function isAnswered({ shortMs, longMs, stream }: Trial): boolean {
+export function isAnswered(
+  { shortMs, longMs, stream }: ConnectivityResult,
+): boolean {
   return (shortMs ?? longMs) !== undefined || stream === "answered";
 }
 
-function lateMs({ timeoutMs = 0 }: Trial): number {
+function lateMs({ timeoutMs = 0 }: ConnectivityResult): number {
   return Math.max(LATE_MS_MIN, timeoutMs);
 }
 
 /**
  * Whether the response was late for our profile, but would have been in time with `-profile=wan`.
  */
-export function wantsWanProfile(trial: Trial): boolean {
+export function wantsWanProfile(testResult: ConnectivityResult): boolean {
   // A connectivity test takes three timeouts, so with `lan` and `local` it ends before the timeout
   // of `wan`.
-  return isLate(trial) && lateMs(trial) === LATE_MS_MIN;
+  return isLate(testResult) && lateMs(testResult) === LATE_MS_MIN;
 }
 
-function firstAnswerMs({ shortMs, longMs }: Trial): number {
+function firstAnswerMs({ shortMs, longMs }: ConnectivityResult): number {
   return Math.min(shortMs ?? Infinity, longMs ?? Infinity);
 }
 
@@ -62,20 +64,21 @@ function firstAnswerMs({ shortMs, longMs }: Trial): number {
  * Whether the member answered a ping in time, or its machine refused the
  * connection.
  */
-export function isTimely(trial: Trial): boolean {
-  return trial.stream === "refused" || firstAnswerMs(trial) <= lateMs(trial);
+export function isTimely(testResult: ConnectivityResult): boolean {
+  return testResult.stream === "refused" ||
+    firstAnswerMs(testResult) <= lateMs(testResult);
 }
 
 /**
  * Whether pings were answered, but none in time. A member that never answers is
  * not late.
  */
-export function isLate(trial: Trial): boolean {
-  const ms = firstAnswerMs(trial);
-  return ms > lateMs(trial) && ms < Infinity;
+export function isLate(testResult: ConnectivityResult): boolean {
+  const ms = firstAnswerMs(testResult);
+  return ms > lateMs(testResult) && ms < Infinity;
 }
 
-function unansweredPings({ pings }: Trial): number {
+function unansweredPings({ pings }: ConnectivityResult): number {
   return pings === undefined ? 0 : pings.sent - pings.answered;
 }
 
@@ -83,13 +86,16 @@ function unansweredPings({ pings }: Trial): number {
  * Whether the first ping was answered in time, and nearly all pings were
  * answered.
  */
-export function isSteady(trial: Trial): boolean {
-  return firstAnswerMs(trial) <= lateMs(trial) &&
-    unansweredPings(trial) < LOST_MIN;
+export function isSteady(testResult: ConnectivityResult): boolean {
+  return firstAnswerMs(testResult) <= lateMs(testResult) &&
+    unansweredPings(testResult) < LOST_MIN;
 }
 
-export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
-  const { shortMs, longMs, stream, isTurnedAway = false } = trial;
+export function hasSymptom(
+  testResult: ConnectivityResult,
+  symptom: Symptom,
+): boolean {
+  const { shortMs, longMs, stream, isTurnedAway = false } = testResult;
   if (shortMs === undefined) {
     return symptom === "udpFiltered" && longMs === undefined &&
       stream === "answered";
@@ -100,15 +106,16 @@ export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
     case "lossy":
       // If only the last pings are unanswered, they may be waiting at a stalled
       // member instead of being lost.
-      return unansweredPings(trial) >= LOST_MIN && (trial.pings?.lost ?? 0) > 0;
+      return unansweredPings(testResult) >= LOST_MIN &&
+        (testResult.pings?.lost ?? 0) > 0;
     case "refusal":
       return stream === "refused" || isTurnedAway;
     // The next two need a steady path: where short pings are lost or late,
     // connections and long pings fail by chance.
     case "tcpFiltered":
-      return isSteady(trial) && stream === "failed";
+      return isSteady(testResult) && stream === "failed";
     case "mtu":
-      return isSteady(trial) && longMs === undefined;
+      return isSteady(testResult) && longMs === undefined;
   }
 }
 
@@ -122,21 +129,21 @@ export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
  * @returns "several" if some reference members have the symptom too, and "either" if
  *   there is no reference member to compare with
  */
-export function whoseSymptom(
+export function locateSymptom(
   symptom: Symptom,
-  trial: Trial | undefined,
-  companions: readonly Trial[],
-): "nobody" | "member" | "asker" | "several" | "either" {
-  const others = companions.filter(isAnswered);
-  const all = trial !== undefined && isAnswered(trial)
-    ? [trial, ...others]
+  testResult: ConnectivityResult | undefined,
+  referenceMembers: readonly ConnectivityResult[],
+): "nobody" | "member" | "originator" | "several" | "either" {
+  const others = referenceMembers.filter(isAnswered);
+  const all = testResult !== undefined && isAnswered(testResult)
+    ? [testResult, ...others]
     : others;
-  const has = (each: Trial) => hasSymptom(each, symptom);
+  const has = (each: ConnectivityResult) => hasSymptom(each, symptom);
   const isEverywhere = all.every((each) =>
     has(each) || hasTraceOf(each, symptom)
   );
-  if (all.filter(has).length >= 2 && isEverywhere) return "asker";
-  if (trial === undefined || !has(trial)) return "nobody";
+  if (all.filter(has).length >= 2 && isEverywhere) return "originator";
+  if (testResult === undefined || !has(testResult)) return "nobody";
   if (others.length === 0) return "either";
   const traces = others.filter((each) => hasTraceOf(each, symptom)).length;
   return others.some(has) || traces * 2 >= others.length ? "several" : "member";
@@ -146,22 +153,27 @@ export function whoseSymptom(
  * Whether a connectivity test shows any packet loss. Loss is random, so a path that shares
  * the fault may lose only a few pings.
  */
-export function hasTraceOf(trial: Trial, symptom: Symptom): boolean {
-  return symptom === "lossy" && trial.shortMs !== undefined &&
-    unansweredPings(trial) > 0;
+export function hasTraceOf(
+  testResult: ConnectivityResult,
+  symptom: Symptom,
+): boolean {
+  return symptom === "lossy" && testResult.shortMs !== undefined &&
+    unansweredPings(testResult) > 0;
 }
 
 /**
  * Sums up the members that answered any ping, as in `9 of 24 pings got no
  * answer in time`.
  */
-export function lossText(trials: readonly (Trial | undefined)[]): string {
+export function lossText(
+  testResults: readonly (ConnectivityResult | undefined)[],
+): string {
   let lost = 0;
   let sent = 0;
-  for (const trial of trials) {
-    if (trial?.shortMs === undefined) continue;
-    lost += unansweredPings(trial);
-    sent += trial.pings?.sent ?? 0;
+  for (const testResult of testResults) {
+    if (testResult?.shortMs === undefined) continue;
+    lost += unansweredPings(testResult);
+    sent += testResult.pings?.sent ?? 0;
   }
   return `${lost} of ${sent} pings got no answer in time`;
 }

@@ -25,15 +25,15 @@
  */
 
 import { findingsText, isInPool, verdictInPool } from "./balancers.ts";
-import { type Case, Evidence } from "./evidence.ts";
+import { type DiagnosisInput, Evidence } from "./evidence.ts";
 import {
-  askerIsSlow,
   blameFor,
-  type Finding,
+  type CauseFinding,
   isReachedByOthers,
   networkWideFinding,
   networkWideLoss,
   ONGOING_MS,
+  originatorIsSlow,
   pastFinding,
   pauseFinding,
   restartFinding,
@@ -52,7 +52,7 @@ import {
   type WorkCause,
 } from "../../views/traffic_text.ts";
 
-interface Theory {
+interface Hypothesis {
   /**
    * The causes that are dropped if this hypothesis holds, because they explain less
    * of the same facts.
@@ -62,7 +62,7 @@ interface Theory {
    * Returns the details of the cause, or `undefined` if the evidence does not
    * support it.
    */
-  holds(evidence: Evidence): Finding | undefined;
+  holds(evidence: Evidence): CauseFinding | undefined;
 }
 
 /**
@@ -103,7 +103,7 @@ const BACKGROUND: readonly Cause[] = [
   "keysChanged",
 ];
 
-const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
+const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
   // --- It does not answer ---------------------------------------------------------
 
   left: {
@@ -121,7 +121,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   forced: {
     beats: ["left", ...SILENCE],
     holds(e) {
-      const { witnesses: [operator], lastAgoMs } = e.seenByOthers("forced");
+      const { observers: [operator], lastAgoMs } = e.seenByOthers("forced");
       const isOver = e.answers ||
         lastAgoMs > e.seenByOthers("joined").lastAgoMs;
       if (operator === undefined || isOver) return undefined;
@@ -143,16 +143,16 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       if (e.answers || e.stream !== "refused") return undefined;
       // A firewall between two members refuses connections too, so certainty
       // needs a second observer, unless the cluster has only two members.
-      const { witnesses } = e.seenByOthers("refused");
-      const isCertain = e.trial !== undefined &&
-        (witnesses.length > 1 || e.own.known === 2);
+      const { observers } = e.seenByOthers("refused");
+      const isCertain = e.testResult !== undefined &&
+        (observers.length > 1 || e.own.known === 2);
       return unlessAllAlike(e, { isCertain });
     },
   },
   hung: {
     holds(e) {
       if (e.answers || e.stream !== "connected") return undefined;
-      const isCertain = e.seenByOthers("connected").witnesses.length > 1;
+      const isCertain = e.seenByOthers("connected").observers.length > 1;
       return unlessAllAlike(e, { isCertain });
     },
   },
@@ -160,15 +160,17 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     // A process that hangs does not close connections.
     beats: ["hung"],
     holds: (e) =>
-      !e.answers && e.trial?.isTurnedAway ? unlessAllAlike(e, {}) : undefined,
+      !e.answers && e.testResult?.isTurnedAway
+        ? unlessAllAlike(e, {})
+        : undefined,
   },
   silent: {
     holds(e) {
-      const isKnown = e.trial !== undefined ||
+      const isKnown = e.testResult !== undefined ||
         e.seenByOthers("silent", "undialable", "failed").count > 0;
       if (e.answers || e.stream !== "failed" || !isKnown) return undefined;
-      const isCompared = e.companions.size > 0 || e.others.length > 1;
-      return isCompared ? {} : { doubt: uncomparedText(e.asker) };
+      const isCompared = e.referenceMembers.size > 0 || e.others.length > 1;
+      return isCompared ? {} : { doubt: uncomparedText(e.originator) };
     },
   },
   cannotSend: {
@@ -184,14 +186,16 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       ...BACKGROUND,
     ],
     holds(e) {
-      const trials = e.trial === undefined ? e.trials : [e.trial];
-      const { sendError } = trials.find((each) => each.sendError) ?? {};
-      const isAsked = e.trial !== undefined || e.subject === e.asker;
+      const testResults = e.testResult === undefined
+        ? e.testResults
+        : [e.testResult];
+      const { sendError } = testResults.find((each) => each.sendError) ?? {};
+      const isAsked = e.testResult !== undefined || e.subject === e.originator;
       if (sendError === undefined || !isAsked) return undefined;
       const { address, text } = sendError;
       const family = address.startsWith("[") ? "IPv6" : "IPv4";
       const detail = `the ${family} address ${address}: ${text}`;
-      return { isCertain: true, blamed: [e.asker], detail };
+      return { isCertain: true, blamed: [e.originator], detail };
     },
   },
   cut: {
@@ -205,7 +209,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   gossipBlocked: {
     beats: ["silent", "cut"],
     holds: (e) =>
-      !e.answers && e.trial?.stream === "failed" && e.traffic?.portAnswers
+      !e.answers && e.testResult?.stream === "failed" && e.traffic?.portAnswers
         ? {}
         : undefined,
   },
@@ -213,9 +217,9 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     beats: SILENCE,
     holds(e) {
       // A machine that refuses a connection proves that the network works.
-      const isCutOff = e.trials.length >= 2 &&
-        e.trials.every(({ stream }) => stream === "failed");
-      return e.isAlone && isCutOff ? { blamed: [e.asker] } : undefined;
+      const isCutOff = e.testResults.length >= 2 &&
+        e.testResults.every(({ stream }) => stream === "failed");
+      return e.isAlone && isCutOff ? { blamed: [e.originator] } : undefined;
     },
   },
   keyDiffers: unreadable("keyDiffers"),
@@ -247,23 +251,24 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   },
   slow: {
     beats: ["isolated", "oneWay", "link", "lossy", ...SILENCE, ...BACKGROUND],
-    holds: (e) => askerIsSlow(e) ?? subjectIsSlow(e),
+    holds: (e) => originatorIsSlow(e) ?? subjectIsSlow(e),
   },
   link: {
     beats: SILENCE,
     holds: (e) =>
       isReachedByOthers(e)
-        ? { blamed: [e.subject, e.asker], detail: e.asker }
+        ? { blamed: [e.subject, e.originator], detail: e.originator }
         : undefined,
   },
   oneWay: {
     beats: ["link", ...SILENCE],
     holds(e) {
       if (!isReachedByOthers(e)) return undefined;
-      const isHeardThere = e.notedAboutAsker("heard").lastAgoMs < ONGOING_MS;
+      const isHeardThere =
+        e.notedAboutOriginator("heard").lastAgoMs < ONGOING_MS;
       const isHeardHere = e.seenByOthers("heard").lastAgoMs < ONGOING_MS;
       if (isHeardThere === isHeardHere) return undefined;
-      const blamed = [e.subject, e.asker];
+      const blamed = [e.subject, e.originator];
       const [from, to] = isHeardThere ? blamed : blamed.toReversed();
       return { isCertain: true, blamed, detail: `${from} > ${to}` };
     },
@@ -286,7 +291,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
           undefined;
       if (isCommon) return undefined;
       const isOwn = finding.isOwn === true;
-      const detail = lossText(isOwn ? e.trials : [e.trial]);
+      const detail = lossText(isOwn ? e.testResults : [e.testResult]);
       // One observer cannot tell a lossy network from its own bad cable, so no member is blamed.
       return { ...finding, detail, ...(isOwn && { blamed: [] }) };
     },
@@ -303,11 +308,11 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       return { isCertain: true, blamed: [], detail: findingsText(behind) };
     },
   },
-  drained: trafficTheory("drained"),
-  held: trafficTheory("held"),
-  checkFails: trafficTheory("checkFails"),
-  checkWarns: trafficTheory("checkWarns"),
-  flaps: trafficTheory("flaps"),
+  drained: trafficHypothesis("drained"),
+  held: trafficHypothesis("held"),
+  checkFails: trafficHypothesis("checkFails"),
+  checkWarns: trafficHypothesis("checkWarns"),
+  flaps: trafficHypothesis("flaps"),
   balancerDown: {
     // `held` and `checkWarns` would claim that the member gets traffic. The
     // other traffic causes stay, because they explain why it gets none.
@@ -327,13 +332,13 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       };
     },
   },
-  noPort: obstacleTheory("port"),
-  unreachable: obstacleTheory("unreachable"),
+  noPort: obstacleHypothesis("port"),
+  unreachable: obstacleHypothesis("unreachable"),
   unselected: {
     beats: BACKGROUND,
-    holds({ answers, traffic, subject, asker }) {
+    holds({ answers, traffic, subject, originator }) {
       const [plugin] = traffic?.emptyLists ?? [];
-      if (!answers || plugin === undefined || subject === asker) {
+      if (!answers || plugin === undefined || subject === originator) {
         return undefined;
       }
       return { blamed: [], detail: `plug-in ${plugin} selects no member` };
@@ -391,19 +396,23 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
  * Applies all hypotheses. Returns the best verdict, followed by any others that
  * apply now.
  */
-export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
+export function explain(
+  given: DiagnosisInput,
+): readonly [Verdict, ...Verdict[]] {
   const evidence = new Evidence(given);
-  const { subject, answers, trial } = evidence;
+  const { subject, answers, testResult } = evidence;
   const usual = { isCertain: false, blamed: [subject], agoMs: 0, detail: "" };
-  const causes = Object.keys(THEORIES) as Cause[];
+  const causes = Object.keys(HYPOTHESES) as Cause[];
   const found = causes.flatMap((cause): Verdict[] => {
-    const holding = THEORIES[cause]?.holds(evidence);
+    const holding = HYPOTHESES[cause]?.holds(evidence);
     if (holding === undefined) return [];
     const verdict = { ...usual, ...holding, cause };
     const isCertain = verdict.isCertain && verdict.doubt === undefined;
     return [{ ...verdict, isCertain }];
   });
-  const beaten = new Set(found.flatMap(({ cause }) => THEORIES[cause]?.beats));
+  const beaten = new Set(
+    found.flatMap(({ cause }) => HYPOTHESES[cause]?.beats),
+  );
   const [best, ...rest] = found.filter(({ cause }) => !beaten.has(cause))
     .sort((a, b) =>
       a.agoMs - b.agoMs || Number(a.isOwn ?? false) - Number(b.isOwn ?? false)
@@ -411,8 +420,8 @@ export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
   if (best !== undefined) {
     return [best, ...rest.filter(({ agoMs }) => agoMs === 0)];
   }
-  const isFlawless = trial === undefined ||
-    trial.stream === "answered" && isSteady(trial);
+  const isFlawless = testResult === undefined ||
+    testResult.stream === "answered" && isSteady(testResult);
   const cause = answers ? "healthy" : "unknown";
   const isRemembered = !answers && given.traffic !== undefined &&
     evidence.own.state === "none";
@@ -425,7 +434,7 @@ export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
  *
  * @param beats the causes that it beats, in addition to `BACKGROUND`
  */
-function blockedPath(symptom: Symptom, ...beats: readonly Cause[]): Theory {
+function blockedPath(symptom: Symptom, ...beats: readonly Cause[]): Hypothesis {
   return {
     beats: [...beats, ...BACKGROUND],
     holds: (e) => blameFor(e, symptom),
@@ -436,13 +445,13 @@ function blockedPath(symptom: Symptom, ...beats: readonly Cause[]): Theory {
  * The hypothesis that the other side is running, but the originator cannot read its
  * messages because of its key or label.
  */
-function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
+function unreadable(kind: "keyDiffers" | "labelDiffers"): Hypothesis {
   return {
     beats: ["isolated", "left", ...SILENCE],
     holds(e) {
       if (e.stream === "refused") return undefined;
       if (e.isAlone && Evidence.membersWith(e.own, kind) > 0) {
-        return { isCertain: true, blamed: [e.asker] };
+        return { isCertain: true, blamed: [e.originator] };
       }
       const { newest, lastAgoMs } = e.seenByOthers(kind);
       const isLast = lastAgoMs < e.seenByOthers("joined").lastAgoMs &&
@@ -458,7 +467,7 @@ function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
  * The hypothesis that a member answers, but its checks, a drain or a view affect
  * its traffic.
  */
-function trafficTheory(cause: WorkCause): Theory {
+function trafficHypothesis(cause: WorkCause): Hypothesis {
   return {
     beats: ["slow", ...BACKGROUND],
     holds(e) {
@@ -472,7 +481,7 @@ function trafficTheory(cause: WorkCause): Theory {
 }
 
 /** The hypothesis that a member answers, but the lists leave it out for this reason. */
-function obstacleTheory(obstacle: "port" | "unreachable"): Theory {
+function obstacleHypothesis(obstacle: "port" | "unreachable"): Hypothesis {
   return {
     beats: BACKGROUND,
     holds: ({ answers, traffic }) =>

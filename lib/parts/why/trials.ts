@@ -7,25 +7,25 @@
 import { formatEndpoint } from "../../kit/address.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
-import type { Trial } from "./symptoms.ts";
+import type { ConnectivityResult } from "./symptoms.ts";
 
 /** The results by member. Unknown members are missing. */
-export type Trials = ReadonlyMap<string, Trial>;
+export type ConnectivityResults = ReadonlyMap<string, ConnectivityResult>;
 
 /** Runs connectivity tests against these members concurrently, skipping the local member. */
-export async function tryMembers(
+export async function testConnectivity(
   driver: NodeDriver,
   names: readonly string[],
-): Promise<Trials> {
+): Promise<ConnectivityResults> {
   const self = driver.engine.localMember().name;
   const others = names.filter((name) => name !== self);
   const startMs = monotonicMs();
   const tried = await Promise.all(others.map(async (name) => {
-    const { trial } = await driver.request((engine, nowMs) =>
+    const { trial: testResult } = await driver.request((engine, nowMs) =>
       engine.tryMember(name, nowMs)
     );
-    if (trial === undefined) return [];
-    return [[name, withSendError(driver, name, trial, startMs)] as const];
+    if (testResult === undefined) return [];
+    return [[name, withSendError(driver, name, testResult, startMs)] as const];
   }));
   return new Map(tried.flat());
 }
@@ -37,14 +37,15 @@ export async function tryMembers(
 function withSendError(
   driver: NodeDriver,
   name: string,
-  trial: Trial,
+  testResult: ConnectivityResult,
   startMs: number,
-): Trial {
+): ConnectivityResult {
   const member = driver.engine.member(name);
-  const isOpen = trial.shortMs !== undefined && trial.stream !== "failed";
-  if (member === undefined || isOpen) return trial;
+  const isOpen = testResult.shortMs !== undefined &&
+    testResult.stream !== "failed";
+  if (member === undefined || isOpen) return testResult;
   const address = formatEndpoint(member.ip, member.port);
   const error = driver.sendErrors.get(address);
-  if (error === undefined || error.atMs < startMs) return trial;
-  return { ...trial, sendError: { address, text: error.text } };
+  if (error === undefined || error.atMs < startMs) return testResult;
+  return { ...testResult, sendError: { address, text: error.text } };
 }

@@ -6,7 +6,7 @@ import { join, sep, win32 } from "node:path";
 import type {
   FileInfo,
   OpenFile,
-  OpenOptions,
+  OpenFileOptions,
   PathRules,
 } from "../contract.ts";
 
@@ -21,13 +21,13 @@ export function hasMandatoryLocks(): boolean {
 
 export async function openFile(
   path: string,
-  options: OpenOptions,
+  options: OpenFileOptions,
 ): Promise<OpenFile> {
   const { mode } = options;
   return new NodeFile(await fs.open(path, flagsOf(options), mode));
 }
 
-function flagsOf(options: OpenOptions): number {
+function flagsOf(options: OpenFileOptions): number {
   const { read, write, append, create, createNew } = options;
   const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_WRONLY } = constants;
   const writes = write || append;
@@ -96,10 +96,10 @@ export async function stat(path: string): Promise<FileInfo> {
 }
 
 export async function makeTempFile(
-  folder: string,
+  directory: string,
   prefix: string,
 ): Promise<string> {
-  const path = join(folder, prefix + crypto.randomUUID());
+  const path = join(directory, prefix + crypto.randomUUID());
   await fs.writeFile(path, "", { flag: "wx", mode: 0o600 });
   return path;
 }

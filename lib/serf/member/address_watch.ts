@@ -26,7 +26,7 @@
  */
 
 /** The shortest time between two checks of the machine's addresses, ms. */
-const LOOK_INTERVAL_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /**
  * How long the addresses must stay the same before we act, ms. A lost address often returns at
  * once.
@@ -36,12 +36,12 @@ const SETTLE_MS = 2_000;
  * Consecutive connectivity tests that an address must fail before we abandon it, if it has never
  * worked.
  */
-const FAILED_TRIALS_MIN = 3;
+const FAILED_TESTS_MIN = 3;
 /**
  * How long we wait for a lost address before we take one of another interface or family, ms.
  * Two moves in quick succession leave the handlers of HashiCorp's agents with the first address.
  */
-const STOPGAP_MS = 30_000;
+const FALLBACK_DELAY_MS = 30_000;
 /**
  * How long we wait for a successful connectivity test before we move to a new DHCP lease without
  * one, ms.
@@ -128,11 +128,11 @@ export class AddressWatch {
   #hasWorked = false;
   /** A summary of the last check, to notice changes, and since when it has been the same. */
   #seen: { readonly text: string; readonly sinceMs: number } | undefined;
-  #lookMs = -Infinity;
-  #trial: (MovePlan & { readonly current: string }) | undefined;
-  #failedTrials = 0;
+  #lastCheckMs = -Infinity;
+  #runningTest: (MovePlan & { readonly current: string }) | undefined;
+  #failedTests = 0;
   #nextTryMs = 0;
-  #backoffMs = LOOK_INTERVAL_MS;
+  #backoffMs = CHECK_INTERVAL_MS;
 
   constructor(source: AddressSource) {
     this.#source = source;
@@ -143,7 +143,7 @@ export class AddressWatch {
    * enough.
    */
   get nextMs(): number {
-    return this.#isLost ? this.#lookMs + LOOK_INTERVAL_MS : Infinity;
+    return this.#isLost ? this.#lastCheckMs + CHECK_INTERVAL_MS : Infinity;
   }
 
   /**
@@ -152,19 +152,23 @@ export class AddressWatch {
    *
    * @returns the step that the driver must take, if any
    */
-  look(situation: AddressSituation, nowMs: number): AddressStep | undefined {
+  check(situation: AddressSituation, nowMs: number): AddressStep | undefined {
     const { current, isAnswered, hasMembers } = situation;
     // A driver that only rebinds its sockets reports responses, but no members to run a test with.
     this.#hasWorked ||= isAnswered && !hasMembers && !this.#isLost;
-    const needsTrial = !this.#hasWorked && this.#source.choices !== undefined;
-    const isHealthy = isAnswered && !needsTrial && !this.#isLost &&
+    const needsTest = !this.#hasWorked && this.#source.choices !== undefined;
+    const isHealthy = isAnswered && !needsTest && !this.#isLost &&
       this.#home === undefined;
-    if (isHealthy || nowMs - this.#lookMs < LOOK_INTERVAL_MS) return undefined;
-    this.#lookMs = nowMs;
+    if (isHealthy || nowMs - this.#lastCheckMs < CHECK_INTERVAL_MS) {
+      return undefined;
+    }
+    this.#lastCheckMs = nowMs;
     const addresses = this.#addresses();
     if (addresses === undefined) return undefined;
     this.#noteAddresses(addresses, situation, nowMs);
-    if (this.#trial !== undefined || nowMs < this.#nextTryMs) return undefined;
+    if (this.#runningTest !== undefined || nowMs < this.#nextTryMs) {
+      return undefined;
+    }
     if (this.#source.choices === undefined) return this.#report();
 
     const plan = this.#planMove(addresses, situation, nowMs);
@@ -183,7 +187,7 @@ export class AddressWatch {
     if (best !== undefined && !hasMembers) {
       return { kind: "move", host: best.address, reason, isReached: false };
     }
-    this.#trial = { ...plan, current };
+    this.#runningTest = { ...plan, current };
     return { kind: "try", hosts };
   }
 
@@ -193,17 +197,17 @@ export class AddressWatch {
    * @param reached the addresses at which a member has reached us
    * @returns the move that the driver must make, if any
    */
-  tried(reached: readonly string[], nowMs: number): Move | undefined {
-    const trial = this.#trial;
-    if (trial === undefined) return undefined;
-    this.#trial = undefined;
+  finishTest(reached: readonly string[], nowMs: number): Move | undefined {
+    const test = this.#runningTest;
+    if (test === undefined) return undefined;
+    this.#runningTest = undefined;
     this.#backOff(nowMs);
-    const { reason, choices, current } = trial;
+    const { reason, choices, current } = test;
     const best = choices.find(({ address }) => reached.includes(address));
     if (reason === "unanswered") {
       this.#hasWorked ||= reached.includes(current);
-      this.#failedTrials++;
-      if (this.#hasWorked || this.#failedTrials < FAILED_TRIALS_MIN) {
+      this.#failedTests++;
+      if (this.#hasWorked || this.#failedTests < FAILED_TESTS_MIN) {
         return undefined;
       }
     }
@@ -228,7 +232,7 @@ export class AddressWatch {
     this.#own = this.#addresses()?.find(({ address }) => address === host);
     this.#isLost = false;
     this.#hasWorked = isReached;
-    this.#failedTrials = 0;
+    this.#failedTests = 0;
   }
 
   #noteAddresses(
@@ -253,7 +257,7 @@ export class AddressWatch {
     const hasChanged = this.#seen !== undefined || hasMembers || this.#isLost;
     this.#seen = { text, sinceMs: nowMs };
     this.#nextTryMs = hasChanged ? nowMs + SETTLE_MS : Infinity;
-    this.#backoffMs = LOOK_INTERVAL_MS;
+    this.#backoffMs = CHECK_INTERVAL_MS;
   }
 
   #report(): AddressStep | undefined {
@@ -276,7 +280,7 @@ export class AddressWatch {
         Number(choice.address === lost?.address) +
         Number(isAlike(choice, lost));
       const takesAny = hasMembers &&
-        nowMs - (this.#seen?.sinceMs ?? nowMs) >= STOPGAP_MS;
+        nowMs - (this.#seen?.sinceMs ?? nowMs) >= FALLBACK_DELAY_MS;
       const choices = this.#choices()
         .filter((choice) =>
           closeness(choice) > 0 || (takesAny && choice.isForOthers)
@@ -290,7 +294,7 @@ export class AddressWatch {
     if (!this.#hasWorked && hasMembers) {
       // Members may log that they cannot reach an address, so the first connectivity test covers
       // only the current address.
-      const all = this.#failedTrials === 0 ? [] : this.#choices();
+      const all = this.#failedTests === 0 ? [] : this.#choices();
       const choices = all.filter(({ address }) => address !== current);
       return { reason: "unanswered", choices };
     }

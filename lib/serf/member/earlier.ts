@@ -20,7 +20,7 @@ export interface RestoredMember {
 }
 
 /** The snapshot operations that the member table uses. */
-export interface EarlierMembers {
+export interface SnapshotMembers {
   /**
    * Like `MemberTable.awaySince`. If a member is also in the member table, the table takes
    * precedence.

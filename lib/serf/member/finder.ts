@@ -55,7 +55,7 @@ const QUICK_WAIT_MS = 750;
 /** The longest wait between two attempts, ms, unless the configured interval is longer. */
 const BACKOFF_MS_MAX = 5 * 60_000;
 /** How many members of a large snapshot are tried in each round, on average. */
-const TRIED_OF_MANY = 16;
+const SNAPSHOT_SAMPLE_SIZE = 16;
 
 /** The known reasons why a node may have failed to find its cluster. */
 export interface Obstacles {
@@ -122,7 +122,7 @@ export function withJitter(waitMs: number, random: Random): number {
   return waitMs * (0.75 + random.fraction() / 2);
 }
 
-export class Finder {
+export class AutoJoiner {
   readonly #core: SerfCore;
   readonly #joins: Pick<Joins, "seek">;
   readonly #snapshot: { forget(name: string): void } | undefined;
@@ -212,11 +212,11 @@ export class Finder {
 
   /** Whether another member may be at a seed that has not answered. */
   get isSearching(): boolean {
-    const { name, roster } = this.#core;
+    const { name, memberTable } = this.#core;
     return this.#options.isIncomplete === true ||
       [...this.#candidates.values()].some(({ from, error, target }) =>
         from === "seed" && error !== "" &&
-        roster.entryAt(target.address)?.node.name !== name
+        memberTable.entryAt(target.address)?.node.name !== name
       );
   }
 
@@ -233,10 +233,12 @@ export class Finder {
    */
   reconnect(): void {
     const core = this.#core;
-    const { roster } = core;
-    const failed = roster.failedTargets();
+    const { memberTable } = core;
+    const failed = memberTable.failedTargets();
     if (failed.length === 0) return;
-    if (core.random.fraction() > failed.length / Math.max(1, roster.upCount)) {
+    if (
+      core.random.fraction() > failed.length / Math.max(1, memberTable.upCount)
+    ) {
       core.log("DEBUG", "forgoing reconnect for random throttling");
       return;
     }
@@ -256,8 +258,9 @@ export class Finder {
       const { random } = this.#core;
       // Joining any one member reveals the whole cluster, so a sample of a large snapshot is
       // enough.
-      const isTurn = random.fraction() * this.#candidates.size < TRIED_OF_MANY;
-      if (!isTurn) return this.#missed(candidate);
+      const isTurn =
+        random.fraction() * this.#candidates.size < SNAPSHOT_SAMPLE_SIZE;
+      if (!isTurn) return this.#scheduleRetry(candidate);
     }
     this.#waiting.push(candidate);
     this.advance();
@@ -286,7 +289,8 @@ export class Finder {
       const ignoreOld = from !== "snapshot" && this.#options.ignoreOld;
       const attempt = { candidate };
       this.#running.add(attempt);
-      const onEnd: JoinListener = (outcome) => this.#tried(attempt, outcome);
+      const onEnd: JoinListener = (outcome) =>
+        this.#onAttemptEnded(attempt, outcome);
       this.#joins.seek(this.#guarded(candidate), ignoreOld, onEnd);
     }
   }
@@ -316,13 +320,13 @@ export class Finder {
       // A new seed, or any seed of a lone node, counts as an explicit join request. Other seeds may
       // be outdated.
       const isRequested = core.nowMs < seed.quickUntilMs ||
-        !core.roster.hasOthersAlive();
+        !core.memberTable.hasOthersAlive();
       return isRequested
         ? this.firstJoinTarget(target)
         : this.#withNameCheck(target);
     }
     // A pruned member was forced to leave, although we have never seen it as left.
-    if (core.roster.isPruned(last.name)) last.hasFailed = false;
+    if (core.memberTable.isPruned(last.name)) last.hasFailed = false;
     if (last.hasFailed || tellsClustersApart(core)) {
       return this.#withNameCheck(target);
     }
@@ -351,7 +355,7 @@ export class Finder {
 
   /** The member table entry at the address of a candidate. For a seed, it is also remembered. */
   #memberAt({ from, target: { address } }: Candidate): KnownEntry | undefined {
-    const entry = this.#core.roster.entryAt(address);
+    const entry = this.#core.memberTable.entryAt(address);
     if (entry !== undefined && from === "seed") {
       const { node: { name }, status } = entry;
       const last = { name, hasFailed: status === "failed" };
@@ -367,17 +371,17 @@ export class Finder {
   /** Whether a candidate needs no join. For a seed with a live member, this resets the backoff. */
   #isFound(candidate: Candidate): boolean {
     const { from, target: { name = "" } } = candidate;
-    const { roster } = this.#core;
+    const { memberTable } = this.#core;
     const status = this.#memberAt(candidate)?.status;
     // A known member is no longer a candidate: if it has failed, `reconnect` tries it.
-    if (from !== "seed") return status !== undefined || roster.has(name);
+    if (from !== "seed") return status !== undefined || memberTable.has(name);
     if (status !== "alive") return false;
     candidate.quickUntilMs = -Infinity;
     candidate.misses = 0;
     return true;
   }
 
-  #tried(attempt: Attempt, { contacted, errors }: JoinOutcome): void {
+  #onAttemptEnded(attempt: Attempt, { contacted, errors }: JoinOutcome): void {
     if (!this.#running.delete(attempt)) return;
     const { candidate } = attempt;
     if (!this.#isListed(candidate)) return this.advance();
@@ -393,7 +397,7 @@ export class Finder {
       if (isReached) return this.#rejoined();
       if (candidate.isUntried && --this.#unanswered === 0) this.#noneAnswered();
     }
-    this.#missed(candidate);
+    this.#scheduleRetry(candidate);
     this.advance();
   }
 
@@ -408,7 +412,7 @@ export class Finder {
       if (!isOther(attempt.candidate)) this.#running.delete(attempt);
     }
     this.#unanswered = 0;
-    const known = new Set(core.roster.addresses());
+    const known = new Set(core.memberTable.addresses());
     for (const candidate of this.#candidates.values()) {
       if (isOther(candidate)) continue;
       candidate.isUntried = false;
@@ -421,14 +425,14 @@ export class Finder {
 
   /** Ends the first round, because no member of the snapshot has answered. */
   #noneAnswered(): void {
-    this.#core.roster.listEarlierMembers();
+    this.#core.memberTable.listSnapshotMembers();
     this.#logNoAnswer();
   }
 
   /** Schedules the next check of a candidate at which no member was found, with backoff. */
-  #missed(candidate: Candidate): void {
+  #scheduleRetry(candidate: Candidate): void {
     if (candidate.from === "mdns") return this.#drop(candidate);
-    const { config, roster, nowMs } = this.#core;
+    const { config, memberTable, nowMs } = this.#core;
     const intervalMs = candidate.from === "seed"
       ? this.#options.intervalMs
       : config.reconnectIntervalMs;
@@ -438,7 +442,7 @@ export class Finder {
       return this.#checkAfter(waitMs, candidate);
     }
     const waitMs = intervalMs * 2 ** Math.min(candidate.misses, 30);
-    const isComplete = roster.aliveCount >= (this.#options.expect ?? 0);
+    const isComplete = memberTable.aliveCount >= (this.#options.expect ?? 0);
     candidate.misses = isComplete ? candidate.misses + 1 : 0;
     const longestMs = Math.max(intervalMs, BACKOFF_MS_MAX);
     this.#checkAfter(Math.min(waitMs, longestMs), candidate);

@@ -1,7 +1,7 @@
 /**
  * Runs the joins that the application requests, one at a time, and automatic joins.
  *
- * Each join specifies whether past events are replayed; see `past.ts`. We cannot tell which join a
+ * Each join specifies whether past events are replayed; see `oldEventFilter.ts`. We cannot tell which join a
  * push/pull state belongs to, so one join runs at a time.
  *
  * A node that has reached others announces itself. They may have removed it on request while it was
@@ -27,7 +27,7 @@ interface Join {
 }
 
 /** A join that the auto-joiner has started. `ignoreOld` is `undefined` for a reconnect. */
-interface Search {
+interface AutoJoin {
   readonly ignoreOld: boolean | undefined;
 }
 
@@ -36,7 +36,7 @@ export class Joins {
   readonly #intents: OwnIntents;
   readonly #waiting: Join[] = [];
   #running: Join | undefined;
-  readonly #searches = new Set<Search>();
+  readonly #autoJoins = new Set<AutoJoin>();
 
   constructor(core: SerfCore, intents: OwnIntents) {
     this.#core = core;
@@ -53,8 +53,8 @@ export class Joins {
     exchange: { readonly isJoin: boolean; readonly isReply: boolean },
   ): boolean | undefined {
     if (!exchange.isJoin) return undefined;
-    const [search] = exchange.isReply ? this.#searches : [];
-    return this.#running?.ignoreOld ?? search?.ignoreOld;
+    const [autoJoin] = exchange.isReply ? this.#autoJoins : [];
+    return this.#running?.ignoreOld ?? autoJoin?.ignoreOld;
   }
 
   /**
@@ -78,7 +78,7 @@ export class Joins {
 
   /**
    * Joins an auto-join candidate, concurrently with the requested joins. Gossiped events do not
-   * wait for its state (see `past.ts`), or an unresponsive address would make us drop them.
+   * wait for its state (see `oldEventFilter.ts`), or an unresponsive address would make us drop them.
    *
    * @param ignoreOld `undefined` for a reconnect to a member that we know
    */
@@ -87,11 +87,11 @@ export class Joins {
     ignoreOld: boolean | undefined,
     onEnd?: JoinListener,
   ): void {
-    const search = { ignoreOld };
-    this.#searches.add(search);
+    const autoJoin = { ignoreOld };
+    this.#autoJoins.add(autoJoin);
     this.#join([target], (outcome) => {
       if (this.#hasMet(outcome)) this.#intents.renewJoin();
-      this.#searches.delete(search);
+      this.#autoJoins.delete(autoJoin);
       onEnd?.(outcome);
     });
   }
@@ -99,7 +99,7 @@ export class Joins {
   /** @param onEnd called when the join has ended and the states that it brought are merged */
   #join(targets: readonly JoinTarget[], onEnd: JoinListener): void {
     const { swim } = this.#core;
-    swim.join(targets, (outcome) => swim.afterChores(() => onEnd(outcome)));
+    swim.join(targets, (outcome) => swim.afterTasks(() => onEnd(outcome)));
   }
 
   /**
@@ -115,7 +115,7 @@ export class Joins {
     const { contacted, errors } = outcome;
     if (this.#hasMet(outcome)) this.#intents.announceJoin();
     this.#running = undefined;
-    this.#core.past.joinEnded();
+    this.#core.oldEventFilter.joinEnded();
     const hasFailed = contacted === 0 && errors.length > 0;
     this.#core.finish(join.operation, {
       contacted,
@@ -134,7 +134,7 @@ export class Joins {
         this.#core.finish(join.operation, { contacted: 0, errors: [], error });
         continue;
       }
-      if (join.ignoreOld) this.#core.past.joinStarted();
+      if (join.ignoreOld) this.#core.oldEventFilter.joinStarted();
       this.#running = join;
       this.#join(join.targets, (outcome) => this.#ended(join, outcome));
     }

@@ -57,14 +57,16 @@ function sharesMembers(core: SerfCore, states: readonly NodeState[]): boolean {
     if (!hasAddress(node)) continue;
     if (knownAddress(core, node.name) !== nodeAddress(node)) continue;
     if (++shared === 2) return true;
-    if (node.name === core.name && !core.roster.hasOthersAlive()) return true;
+    if (node.name === core.name && !core.memberTable.hasOthersAlive()) {
+      return true;
+    }
   }
   return false;
 }
 
 /** A member's address according to the member table, or else the snapshot. */
 function knownAddress(core: SerfCore, name: string): string | undefined {
-  const entry = core.roster.entry(name);
+  const entry = core.memberTable.entry(name);
   if (entry !== undefined) return nodeAddress(entry.node);
   const { members, failed } = core.config.snapshot?.restored ?? {};
   return members?.get(name) ?? failed?.get(name);

@@ -30,7 +30,7 @@ export class OwnIntents {
   announceJoin(): void {
     const { clock, name: node } = this.#core;
     const ltime = clock.time;
-    this.#core.roster.joinIntent(node, ltime);
+    this.#core.memberTable.joinIntent(node, ltime);
     const body = encodeSerfMessage({ kind: "join", ltime, node });
     this.#core.queues.put("Intent", userMessage(body), "own", { ltime });
   }
@@ -51,7 +51,7 @@ export class OwnIntents {
    */
   renewJoin(): void {
     const { clock, name } = this.#core;
-    const newest = this.#core.roster.entry(name)?.statusLTime ?? 0n;
+    const newest = this.#core.memberTable.entry(name)?.statusLTime ?? 0n;
     if (nextLTime(newest) !== clock.time) this.announceJoin();
   }
 
@@ -72,9 +72,9 @@ export class OwnIntents {
     if (clock.time === 0n) clock.increment();
     const intent = { kind: "leave", ltime: clock.time, node, prune } as const;
     clock.increment();
-    const verdict = this.#core.roster.leaveIntent(intent);
-    if (verdict === "refute") this.announceJoin();
-    if (!this.#core.roster.hasOthersAlive()) return undefined;
+    const decision = this.#core.memberTable.leaveIntent(intent);
+    if (decision === "refute") this.announceJoin();
+    if (!this.#core.memberTable.hasOthersAlive()) return undefined;
     const message = userMessage(encodeSerfMessage(intent));
     this.#core.queues.putLeave("own", message, onSpread);
     return message;

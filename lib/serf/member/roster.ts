@@ -29,7 +29,7 @@ import type { LeaveIntent } from "../../wire/serf_messages.ts";
 import type { Coordinates } from "../coordinates.ts";
 import type { SerfBase } from "../base.ts";
 import type { MemberEventType } from "../event.ts";
-import type { EarlierMembers, RestoredMember } from "./earlier.ts";
+import type { RestoredMember, SnapshotMembers } from "./earlier.ts";
 import { RecentIntents } from "./intent.ts";
 import {
   type Member,
@@ -59,11 +59,11 @@ const GAUGES = {
  * The result of a leave intent. The caller rebroadcasts a `new` intent. `refute` means a false
  * intent about this node, which the caller refutes with a join intent.
  */
-export type LeaveVerdict = "new" | "known" | "refute";
+export type LeaveIntentResult = "new" | "known" | "refute";
 
 /** The writable record of one member. Simulations have millions of these, so it must stay small. */
-export class RosterEntry {
-  /** A type brand: a read-only `KnownEntry` cannot be passed as a writable `RosterEntry`. */
+export class MemberEntry {
+  /** A type brand: a read-only `KnownEntry` cannot be passed as a writable `MemberEntry`. */
   declare protected readonly isOwn: true;
   /**
    * The *status Lamport time*: the Lamport time of the newest intent that was applied to this
@@ -79,16 +79,16 @@ export class RosterEntry {
 /**
  * A read-only entry. Simulated nodes share frozen entries, which `#change` copies before a write.
  */
-export type KnownEntry = Readonly<RosterEntry>;
+export type KnownEntry = Readonly<MemberEntry>;
 
-export class Roster {
+export class MemberTable {
   readonly #core: SerfBase;
   readonly #coordinates: Coordinates;
   readonly #intents = new RecentIntents();
   readonly #pruned = new PrunedNames();
   /** Absent without a snapshot. */
-  #earlier: EarlierMembers | undefined;
-  /** The members known only from the snapshot; absent before `listEarlierMembers`. */
+  #snapshotMembers: SnapshotMembers | undefined;
+  /** The members known only from the snapshot; absent before `listSnapshotMembers`. */
   #restored: Map<string, RestoredMember> | undefined;
   readonly #entries: Map<string, KnownEntry>;
   /**
@@ -257,21 +257,23 @@ export class Roster {
     if (status === "failed") return;
     // Members known only from the snapshot count as left, which keeps the wait short: they may have
     // been retired meanwhile.
-    for (const [name, goneMs] of this.#earlier?.awaySince() ?? []) {
+    for (const [name, goneMs] of this.#snapshotMembers?.awaySince() ?? []) {
       if (!this.#entries.has(name)) yield [name, goneMs];
     }
   }
 
   /** Tells the member table which members the snapshot remembers from before our start. */
-  setEarlierMembers(earlier: EarlierMembers): void {
-    this.#earlier = earlier;
+  setSnapshotMembers(snapshotMembers: SnapshotMembers): void {
+    this.#snapshotMembers = snapshotMembers;
   }
 
-  /** Begins to list the members known only from the snapshot; see `earlier.ts`. */
-  listEarlierMembers(): void {
-    if (this.#earlier === undefined || this.#restored !== undefined) return;
+  /** Begins to list the members known only from the snapshot; see `snapshotMembers.ts`. */
+  listSnapshotMembers(): void {
+    if (this.#snapshotMembers === undefined || this.#restored !== undefined) {
+      return;
+    }
     this.#restored = new Map();
-    for (const restored of this.#earlier.members()) {
+    for (const restored of this.#snapshotMembers.members()) {
       const { name } = restored.member;
       if (!this.#entries.has(name)) this.#restored.set(name, restored);
     }
@@ -352,7 +354,7 @@ export class Roster {
     this.#pruned.delete(node.name);
     this.#restored?.delete(node.name);
     const known = this.#change(node.name);
-    const entry = known ?? new RosterEntry(node);
+    const entry = known ?? new MemberEntry(node);
     if (known === undefined) {
       this.#entries.set(node.name, entry);
       const intent = this.#intents.get(node.name);
@@ -428,7 +430,7 @@ export class Roster {
   joinIntent(name: string, ltime: bigint): boolean {
     this.#core.clock.witness(ltime);
     const isNew = this.#applyJoin(name, ltime);
-    this.#followClock();
+    this.#handleClockWrap();
     return isNew;
   }
 
@@ -438,33 +440,33 @@ export class Roster {
       return this.#intents.upsert(name, "join", ltime, this.#core.nowMs);
     }
     if (ltime <= known.statusLTime) return false;
-    const entry = this.#change(name) as RosterEntry;
+    const entry = this.#change(name) as MemberEntry;
     entry.statusLTime = ltime;
     if (entry.status === "leaving") this.#become(entry, "alive");
     return true;
   }
 
   /** Handles an intent that a member is leaving, from itself or another member. */
-  leaveIntent(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
+  leaveIntent(intent: Omit<LeaveIntent, "kind">): LeaveIntentResult {
     const entry = this.#entries.get(intent.node);
     const wasGone = entry === undefined || this.#goneMs(entry) !== undefined;
-    const verdict = this.#takeLeave(intent);
+    const decision = this.#takeLeave(intent);
     // A member that is gone sends nothing, so this must be a forced leave.
-    if (wasGone && verdict === "new") {
+    if (wasGone && decision === "new") {
       if (this.#entries.has(intent.node)) this.#forcedOut.add(intent.node);
-      this.#removeEarlier(intent.node);
+      this.#removeRestored(intent.node);
     }
-    return verdict;
+    return decision;
   }
 
-  #takeLeave(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
+  #takeLeave(intent: Omit<LeaveIntent, "kind">): LeaveIntentResult {
     this.#core.clock.witness(intent.ltime);
-    const verdict = this.#applyLeave(intent);
-    this.#followClock();
-    return verdict;
+    const decision = this.#applyLeave(intent);
+    this.#handleClockWrap();
+    return decision;
   }
 
-  #applyLeave(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
+  #applyLeave(intent: Omit<LeaveIntent, "kind">): LeaveIntentResult {
     const core = this.#core;
     const { node: name, ltime, prune } = intent;
     const entry = this.#change(name);
@@ -507,27 +509,27 @@ export class Roster {
    *
    * @param ltime one more than the status Lamport time in the peer's state
    */
-  leftElsewhere(node: string, ltime: bigint): LeaveVerdict {
+  leftElsewhere(node: string, ltime: bigint): LeaveIntentResult {
     const entry = this.#entries.get(node);
     if (entry?.status === "left") return "known";
     if (entry !== undefined) {
       return this.#takeLeave({ ltime, node, prune: false });
     }
     this.#core.clock.witness(ltime);
-    this.#earlier?.leftElsewhere(node);
-    if (this.member(node)?.status === "failed") this.#removeEarlier(node);
+    this.#snapshotMembers?.leftElsewhere(node);
+    if (this.member(node)?.status === "failed") this.#removeRestored(node);
     this.#intents.upsert(node, "left", ltime, this.#core.nowMs);
-    this.#followClock();
+    this.#handleClockWrap();
     return "known";
   }
 
   /** After a wrap of the clock, the old status Lamport times would hide all new intents. */
-  #followClock(): void {
+  #handleClockWrap(): void {
     const { wraps } = this.#core.clock;
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;
     for (const name of this.#entries.keys()) {
-      (this.#change(name) as RosterEntry).statusLTime = 0n;
+      (this.#change(name) as MemberEntry).statusLTime = 0n;
     }
     this.#intents.clear();
     this.#pruned.clear();
@@ -589,7 +591,7 @@ export class Roster {
       if (!isStuck) continue;
       const { name } = entry.node;
       core.log("INFO", `${name} has not left, and is alive again`);
-      this.#become(this.#change(name) as RosterEntry, "alive");
+      this.#become(this.#change(name) as MemberEntry, "alive");
     }
   }
 
@@ -608,12 +610,12 @@ export class Roster {
       const timeoutMs = member.status === "left"
         ? config.tombstoneTimeoutMs
         : config.reconnectTimeoutMs;
-      if (nowMs - goneMs > timeoutMs) this.#removeEarlier(name);
+      if (nowMs - goneMs > timeoutMs) this.#removeRestored(name);
     }
   }
 
-  #removeEarlier(name: string): void {
-    this.#earlier?.remove(name);
+  #removeRestored(name: string): void {
+    this.#snapshotMembers?.remove(name);
     if (this.#restored?.delete(name)) this.#noteListChange();
   }
 
@@ -635,12 +637,12 @@ export class Roster {
   }
 
   /** The entry of a member, for writing. A frozen, shared entry is first replaced by a copy. */
-  #change(name: string): RosterEntry | undefined {
+  #change(name: string): MemberEntry | undefined {
     const entry = this.#entries.get(name);
     if (entry === undefined || !Object.isFrozen(entry)) {
-      return entry as RosterEntry | undefined;
+      return entry as MemberEntry | undefined;
     }
-    const own = Object.assign(new RosterEntry(entry.node), entry);
+    const own = Object.assign(new MemberEntry(entry.node), entry);
     this.#entries.set(name, own);
     return own;
   }
@@ -658,7 +660,7 @@ export class Roster {
   /**
    * Changes the status of a member. This is the only place that does, so counts and tables agree.
    */
-  #become(entry: RosterEntry, status: MemberStatus): void {
+  #become(entry: MemberEntry, status: MemberStatus): void {
     const { nowMs } = this.#core;
     const goneMs = this.#goneMs(entry);
     if (status !== entry.status) {

@@ -62,7 +62,7 @@ export function successorProblem(
  * moved, so its name is enough. A live member must also have the same address.
  */
 function isOurMember(core: SerfCore, node: NodeDescriptor): boolean {
-  const entry = core.roster.entry(node.name);
+  const entry = core.memberTable.entry(node.name);
   if (entry === undefined) {
     const { members, failed } = core.config.snapshot?.restored ?? {};
     return [members, failed].some((table) => table?.has(node.name));

@@ -9,12 +9,12 @@ import { META_BYTES_MAX, pushesEagerly } from "../../swim/config.ts";
 import type { OperationId } from "../../swim/output.ts";
 import {
   announceMarks,
+  announceRingForwarding,
   encodeTags,
-  markEcho,
 } from "../../wire/serf_messages.ts";
 import { type SerfCore, StateError } from "../core.ts";
 
-export class OwnTags {
+export class AnnouncedTags {
   readonly #core: SerfCore;
   #meta: Uint8Array;
 
@@ -56,7 +56,9 @@ export class OwnTags {
     const { clusterName, protocolVersion, swim } = this.#core.config;
     let meta = metaOf(tags, protocolVersion);
     if (clusterName !== "") meta = announceMarks(meta, META_BYTES_MAX);
-    return pushesEagerly(swim) ? markEcho(meta, META_BYTES_MAX) : meta;
+    return pushesEagerly(swim)
+      ? announceRingForwarding(meta, META_BYTES_MAX)
+      : meta;
   }
 }
 

@@ -50,8 +50,8 @@ export class OwnEvents {
    * @throws {RangeError} when the event is too long; nothing has changed
    */
   send(event: Pick<UserEvent, "name" | "payload" | "coalesce">): void {
-    const { config, past, swim, userEvents } = this.#core;
-    const { isSynced, awaitsState } = past;
+    const { config, oldEventFilter, swim, userEvents } = this.#core;
+    const { isSynced, awaitsState } = oldEventFilter;
     const sent = userEvents.send(event);
     if (!isSynced && (awaitsState || !swim.hasGossipTargets)) {
       if (this.#early.push(sent) > config.queueDepthMax) this.#early.shift();
@@ -59,7 +59,7 @@ export class OwnEvents {
     }
     // Early events must not get new times after this one, or they would be delivered after it.
     this.#early = [];
-    if (isSynced) past.runs(sent.message.ltime);
+    if (isSynced) oldEventFilter.noteDelivered(sent.message.ltime);
     this.#gossip(sent);
   }
 
@@ -67,14 +67,14 @@ export class OwnEvents {
    * Sends the early events once the state of a peer has set our event clock. Call this before the
    * events of that state are merged.
    *
-   * @param comesToUs whether the peer is joining us; it has then got our early events in our state
+   * @param isJoiningUs whether the peer is joining us; it has then got our early events in our state
    */
-  stateArrived(comesToUs: boolean): void {
-    const { past, userEvents } = this.#core;
-    if (!past.isSynced) return;
+  stateArrived(isJoiningUs: boolean): void {
+    const { oldEventFilter, userEvents } = this.#core;
+    if (!oldEventFilter.isSynced) return;
     const { waiting } = this;
     this.#early = [];
-    if (comesToUs) return;
+    if (isJoiningUs) return;
     for (const sent of userEvents.sendAgain(waiting)) this.#gossip(sent);
   }
 

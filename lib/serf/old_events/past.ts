@@ -64,19 +64,19 @@ type Phase =
   | { readonly kind: "met" | "synced"; readonly sinceMs: number };
 
 /** The state that a node needs to distinguish old events from new events. */
-export interface Horizon {
+export interface FilterState {
   readonly phase: Phase;
   /** Whether the node wants events from before its arrival: with `-replay`, or with a snapshot. */
   readonly replays: boolean;
   /** An event with a lower Lamport time is old, unless it was sent after `atMs`. */
-  readonly boundary: { readonly ltime: bigint; readonly atMs: number };
+  readonly cutoff: { readonly ltime: bigint; readonly atMs: number };
   /** A Lamport time that the cluster has reached while we were a member, if we know one. */
   readonly presentFrom: bigint | undefined;
   /**
    * Whether we delivered an event with the cluster's first Lamport time, and have not classified
    * any event as old.
    */
-  readonly sharesBeginning: boolean;
+  readonly sawFirstEvent: boolean;
   /** Until when a running join is expected to bring the first state, ms. */
   readonly stateByMs: number;
   /** After this time in the cluster, the old members should have found us, ms. */
@@ -93,7 +93,7 @@ export interface Route {
 /**
  * An `undecided` event is dropped without being recorded: gossip repeats it, and states carry it.
  */
-export type Verdict = "new" | "old" | "undecided";
+export type EventDecision = "new" | "old" | "undecided";
 
 /**
  * Classifies an event as new or old. The first matching row decides.
@@ -110,27 +110,27 @@ export type Verdict = "new" | "old" | "undecided";
  * | saw the first event       | has the second Lamport time  | yes                                |
  * | any                       | any                          | once old members have found us     |
  */
-export function judge(
-  horizon: Horizon,
+export function classifyEvent(
+  state: FilterState,
   ltime: bigint,
   route: Route,
   nowMs: number,
-): Verdict {
-  const { phase, boundary, presentFrom } = horizon;
+): EventDecision {
+  const { phase, cutoff, presentFrom } = state;
   const isGossip = route.via === "gossip";
   const sentMs = route.ageMs === undefined ? undefined : nowMs - route.ageMs;
-  if (isGossip && awaitsState(horizon, nowMs)) return "undecided";
-  if (ltime < boundary.ltime) {
-    return newIf(sentMs !== undefined && sentMs > boundary.atMs);
+  if (isGossip && awaitsState(state, nowMs)) return "undecided";
+  if (ltime < cutoff.ltime) {
+    return newIf(sentMs !== undefined && sentMs > cutoff.atMs);
   }
-  if (isGossip || horizon.replays || phase.kind === "alone") return "new";
+  if (isGossip || state.replays || phase.kind === "alone") return "new";
   if (sentMs !== undefined) return newIf(sentMs >= phase.sinceMs);
   if (presentFrom !== undefined && ltime >= presentFrom) return "new";
-  if (horizon.sharesBeginning && ltime === FIRST_LTIME + 1n) return "new";
-  return newIf(nowMs - phase.sinceMs >= horizon.foundAfterMs);
+  if (state.sawFirstEvent && ltime === FIRST_LTIME + 1n) return "new";
+  return newIf(nowMs - phase.sinceMs >= state.foundAfterMs);
 }
 
-function newIf(isNew: boolean): Verdict {
+function newIf(isNew: boolean): EventDecision {
   return isNew ? "new" : "old";
 }
 
@@ -138,12 +138,12 @@ function newIf(isNew: boolean): Verdict {
  * Whether gossiped events must wait for our first state. The peer of a join may tell others about
  * us, so their gossip can arrive before its state does.
  */
-function awaitsState(horizon: Horizon, nowMs: number): boolean {
-  const { phase, replays, stateByMs } = horizon;
+function awaitsState(state: FilterState, nowMs: number): boolean {
+  const { phase, replays, stateByMs } = state;
   return phase.kind !== "synced" && !replays && nowMs < stateByMs;
 }
 
-const NO_BOUNDARY = { ltime: 0n, atMs: Number.NEGATIVE_INFINITY };
+const NO_CUTOFF = { ltime: 0n, atMs: Number.NEGATIVE_INFINITY };
 
 /** The parts of a peer's push/pull state that update the filter. */
 export interface ArrivedState {
@@ -156,9 +156,9 @@ export interface ArrivedState {
 }
 
 /** Maintains a node's `FilterState`, and applies it to incoming events. */
-export class Past {
+export class OldEventFilter {
   readonly #core: SerfBase;
-  readonly #horizon: { -readonly [Key in keyof Horizon]: Horizon[Key] };
+  readonly #state: { -readonly [Key in keyof FilterState]: FilterState[Key] };
   /** The events from push/pull states that we classified as old, by `linkKey`. */
   readonly #oldEvents = new Map<string, true>();
   /** The event clock's wrap count when we last checked it. */
@@ -172,31 +172,31 @@ export class Past {
     // Even if we never try to reconnect, others may.
     const reconnectsMs = RECONNECTS * reconnectIntervalMs || Infinity;
     this.#core = core;
-    this.#horizon = {
+    this.#state = {
       phase: isFormed ? { kind: "synced", sinceMs: 0 } : { kind: "alone" },
       replays: replaysPast === true || wasHere || isFormed,
-      boundary: NO_BOUNDARY,
+      cutoff: NO_CUTOFF,
       presentFrom: undefined,
-      sharesBeginning: false,
+      sawFirstEvent: false,
       stateByMs: Number.NEGATIVE_INFINITY,
       foundAfterMs: Math.min(reconnectsMs, FOUND_MS_MAX),
     };
   }
 
   /** Events with a lower Lamport time are old, so we may lack them without having missed them. */
-  get boundaryTime(): bigint {
-    this.#followClock();
-    return this.#horizon.boundary.ltime;
+  get cutoffTime(): bigint {
+    this.#handleClockWrap();
+    return this.#state.cutoff.ltime;
   }
 
   /** Whether the state of another member has reached us, and has set our event clock. */
   get isSynced(): boolean {
-    return this.#horizon.phase.kind === "synced";
+    return this.#state.phase.kind === "synced";
   }
 
   /** Whether a running join is about to bring our first state. */
   get awaitsState(): boolean {
-    return awaitsState(this.#horizon, this.#core.nowMs);
+    return awaitsState(this.#state, this.#core.nowMs);
   }
 
   /**
@@ -204,29 +204,29 @@ export class Past {
    * before.
    */
   restored(ltime: bigint): void {
-    this.#raiseBoundary(ltime, Number.NEGATIVE_INFINITY);
+    this.#raiseCutoff(ltime, Number.NEGATIVE_INFINITY);
   }
 
   /** Call this when the node starts. After a restart, ages are not trusted for `GOSSIP_MS`. */
   started(): void {
-    const { ltime } = this.#horizon.boundary;
+    const { ltime } = this.#state.cutoff;
     if (ltime <= FIRST_LTIME) return;
-    this.#raiseBoundary(ltime, this.#core.nowMs + GOSSIP_MS);
+    this.#raiseCutoff(ltime, this.#core.nowMs + GOSSIP_MS);
   }
 
   /** Call this whenever another member joins. Only the first call changes the phase. */
   met(): void {
-    if (this.#horizon.phase.kind !== "alone") return;
-    this.#horizon.phase = { kind: "met", sinceMs: this.#core.nowMs };
+    if (this.#state.phase.kind !== "alone") return;
+    this.#state.phase = { kind: "met", sinceMs: this.#core.nowMs };
   }
 
   /** Call this when a join with `ignoreOld` begins. Gossiped events then wait for its state. */
   joinStarted(): void {
-    this.#horizon.stateByMs = this.#core.nowMs + FIRST_STATE_MS;
+    this.#state.stateByMs = this.#core.nowMs + FIRST_STATE_MS;
   }
 
   joinEnded(): void {
-    this.#horizon.stateByMs = Number.NEGATIVE_INFINITY;
+    this.#state.stateByMs = Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -237,15 +237,15 @@ export class Past {
    * or a partition has healed, and the peer has the events of the other side.
    */
   stateArrived({ eventLTime, ignoreOld, isMember }: ArrivedState): void {
-    const horizon = this.#horizon;
-    const { phase } = horizon;
-    if (ignoreOld === false) horizon.replays = true;
-    const isFirst = phase.kind !== "synced" && !horizon.replays;
+    const state = this.#state;
+    const { phase } = state;
+    if (ignoreOld === false) state.replays = true;
+    const isFirst = phase.kind !== "synced" && !state.replays;
     // A node that is still alone has joined itself.
-    if (phase.kind === "met") horizon.phase = { ...phase, kind: "synced" };
+    if (phase.kind === "met") state.phase = { ...phase, kind: "synced" };
     if (!isFirst && !(ignoreOld && !isMember)) return;
     this.#notePresent(eventLTime);
-    this.#raiseBoundary(eventLTime, this.#core.nowMs);
+    this.#raiseCutoff(eventLTime, this.#core.nowMs);
   }
 
   /**
@@ -258,23 +258,23 @@ export class Past {
   ): boolean {
     const { ltime, name, payload } = event;
     const { eventClock, nowMs } = this.#core;
-    const isBelowBoundary = ltime < this.boundaryTime;
-    const verdict = judge(this.#horizon, ltime, route, nowMs);
+    const isBelowCutoff = ltime < this.cutoffTime;
+    const decision = classifyEvent(this.#state, ltime, route, nowMs);
     if (route.via === "gossip") {
-      if (verdict === "new") this.runs(ltime);
-      return verdict === "new";
+      if (decision === "new") this.noteDelivered(ltime);
+      return decision === "new";
     }
-    if (verdict === "new" && !isBelowBoundary) {
-      this.runs(ltime);
+    if (decision === "new" && !isBelowCutoff) {
+      this.noteDelivered(ltime);
       return true;
     }
     const key = linkKey({ ltime, hash: eventId(name, payload) });
-    if (verdict === "new" && !this.#oldEvents.has(key)) return true;
-    this.#horizon.sharesBeginning = false;
+    if (decision === "new" && !this.#oldEvents.has(key)) return true;
+    this.#state.sawFirstEvent = false;
     putNewest(this.#oldEvents, key, true, OLD_EVENTS_MAX);
     // The cut-off never passes our clock, because an unknown peer may list any time.
     const next = ltime < eventClock.time ? nextLTime(ltime) : eventClock.time;
-    this.#raiseBoundary(next, Number.NEGATIVE_INFINITY);
+    this.#raiseCutoff(next, Number.NEGATIVE_INFINITY);
     return false;
   }
 
@@ -284,8 +284,8 @@ export class Past {
    * @param sentByMs the latest time at which it was sent
    */
   mayBeNew(event: LinkedEvent, sentByMs: number): boolean {
-    if (event.ltime >= this.boundaryTime) return true;
-    return sentByMs > this.#horizon.boundary.atMs &&
+    if (event.ltime >= this.cutoffTime) return true;
+    return sentByMs > this.#state.cutoff.atMs &&
       !this.#oldEvents.has(linkKey(event));
   }
 
@@ -293,31 +293,31 @@ export class Past {
    * Records that we deliver an event of the cluster, so the events that follow it are not old
    * either.
    */
-  runs(ltime: bigint): void {
+  noteDelivered(ltime: bigint): void {
     this.#notePresent(ltime);
     if (ltime !== FIRST_LTIME || this.#oldEvents.size > 0) return;
-    this.#horizon.sharesBeginning = true;
+    this.#state.sawFirstEvent = true;
   }
 
   #notePresent(ltime: bigint): void {
-    if (ltime > FIRST_LTIME) this.#horizon.presentFrom ??= ltime;
+    if (ltime > FIRST_LTIME) this.#state.presentFrom ??= ltime;
   }
 
-  #raiseBoundary(ltime: bigint, atMs: number): void {
+  #raiseCutoff(ltime: bigint, atMs: number): void {
     if (this.#core.eventClock.isFarAhead(ltime)) return;
-    const before = this.boundaryTime;
-    this.#horizon.boundary = {
+    const before = this.cutoffTime;
+    this.#state.cutoff = {
       ltime: ltime > before ? ltime : before,
-      atMs: Math.max(atMs, this.#horizon.boundary.atMs),
+      atMs: Math.max(atMs, this.#state.cutoff.atMs),
     };
   }
 
   /** After a wrap of the clock, earlier Lamport times have no meaning. */
-  #followClock(): void {
+  #handleClockWrap(): void {
     const { wraps } = this.#core.eventClock;
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;
-    this.#horizon.boundary = { ...this.#horizon.boundary, ltime: 0n };
+    this.#state.cutoff = { ...this.#state.cutoff, ltime: 0n };
     this.#oldEvents.clear();
   }
 }

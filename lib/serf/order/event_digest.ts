@@ -38,7 +38,7 @@ export interface DigestedEvents {
   confirmed(from: bigint, to: bigint): void;
 }
 
-export class EventDigest {
+export class EventDigester {
   readonly #core: SerfBase;
   readonly #events: DigestedEvents;
   /** When the last event arrived. */

@@ -35,7 +35,7 @@ type Recipient = Pick<
   "ltime" | "id" | "sourceNode" | "sourceAddr" | "sourcePort" | "relayFactor"
 >;
 
-export class Answers {
+export class ReplySender {
   readonly #core: SerfCore;
   readonly #handleOwn: (response: QueryResponse) => void;
   readonly #answered = new WeakSet<QueryEvent>();
@@ -55,8 +55,10 @@ export class Answers {
     if (!isMemberQuery(name)) return true;
     const core = this.#core;
     const address = datagramAddress({ addr, port });
-    const asker = address && { name: sourceNode, address };
-    if (asker && core.swim.mayReply(MEMBER_QUERIES[name].budget, asker)) {
+    const originator = address && { name: sourceNode, address };
+    if (
+      originator && core.swim.mayReply(MEMBER_QUERIES[name].budget, originator)
+    ) {
       return true;
     }
     const from = address ?? "nowhere";
@@ -208,7 +210,7 @@ export class Answers {
   #relay(query: Recipient, message: QueryResponse): string | undefined {
     const core = this.#core;
     const { relayFactor, sourceAddr, sourcePort, sourceNode } = query;
-    if (relayFactor === 0 || core.roster.size < relayFactor + 1) {
+    if (relayFactor === 0 || core.memberTable.size < relayFactor + 1) {
       return undefined;
     }
     const frame = encodeSerfMessage({
@@ -223,14 +225,14 @@ export class Answers {
     }
     const address = datagramAddress({ addr: sourceAddr, port: sourcePort });
     if (address === undefined) return "no such address";
-    const asker = { name: sourceNode, address };
+    const originator = { name: sourceNode, address };
     // The direct response has been sent, so a copy dropped here is seldom missed.
     let copies = 0;
     while (
-      copies < relayFactor && core.swim.mayReply("queryCopies", asker)
+      copies < relayFactor && core.swim.mayReply("queryCopies", originator)
     ) copies++;
     if (copies === 0) return undefined;
-    for (const relay of core.roster.pickRelays(copies)) {
+    for (const relay of core.memberTable.pickRelays(copies)) {
       core.swim.sendUserMessage(relay, frame);
     }
     return undefined;

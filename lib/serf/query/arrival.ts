@@ -29,9 +29,9 @@ import { copyBytes } from "../../kit/bytes.ts";
 import { millisecondsOf } from "../../kit/duration.ts";
 import type { CompileExpression } from "../../kit/expression.ts";
 import { QueryFlag, type QueryMessage } from "../../wire/serf_messages.ts";
-import type { Answers } from "./answer.ts";
-import { echoes } from "../../wire/serf_tags.ts";
-import type { Confirmations, Verdict } from "./confirmation.ts";
+import type { ReplySender } from "./answer.ts";
+import { hasRingForwarding } from "../../wire/serf_tags.ts";
+import type { LeaseResult, QueryLeases } from "./confirmation.ts";
 import type { SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 import { Expressions, type QuerySource } from "./expressions.ts";
@@ -50,12 +50,12 @@ const WAITING_MAX = 64;
 
 export interface ArrivalParts {
   readonly core: SerfCore;
-  readonly answers: Answers;
-  readonly confirmations: Confirmations;
+  readonly replySender: ReplySender;
+  readonly leases: QueryLeases;
   /** Is notified of each matching query for results, and of each query that gets no lease. */
   readonly results: {
     open(query: QueryEvent, flags: number): void;
-    refuse(query: QueryEvent, verdict: Verdict): void;
+    refuse(query: QueryEvent, decision: LeaseResult): void;
     hasResult(query: QueryEvent): boolean;
   };
   /** Handlers of the internal queries, by full name. */
@@ -79,7 +79,7 @@ export class ArrivedQueries {
   /**
    * Queries below this Lamport time may be old. The value is invalid once the clock wraps again.
    */
-  #boundary = { ltime: 0n, wraps: 0 };
+  #cutoff = { ltime: 0n, wraps: 0 };
   #hasState: boolean;
 
   constructor(parts: ArrivalParts) {
@@ -106,11 +106,11 @@ export class ArrivedQueries {
   }
 
   /** From now on, a query with a lower Lamport time may be old. */
-  raiseBoundary(ltime: bigint): void {
+  raiseCutoff(ltime: bigint): void {
     const { time, wraps } = this.#parts.core.queryClock;
     // A time that is still ahead of the clock was rejected as invalid, so ignore it here too.
-    if (ltime <= time && !this.#isBelowBoundary(ltime)) {
-      this.#boundary = { ltime, wraps };
+    if (ltime <= time && !this.#isBelowCutoff(ltime)) {
+      this.#cutoff = { ltime, wraps };
     }
   }
 
@@ -119,19 +119,19 @@ export class ArrivedQueries {
     const isFirst = !this.#hasState;
     if (!isFirst && !isJoin) return;
     this.#hasState = true;
-    this.raiseBoundary(queryLTime);
-    if (isFirst) this.#parts.confirmations.joined();
+    this.raiseCutoff(queryLTime);
+    if (isFirst) this.#parts.leases.joined();
   }
 
-  #isBelowBoundary(ltime: bigint): boolean {
+  #isBelowCutoff(ltime: bigint): boolean {
     const { wraps } = this.#parts.core.queryClock;
-    return wraps === this.#boundary.wraps && ltime < this.#boundary.ltime;
+    return wraps === this.#cutoff.wraps && ltime < this.#cutoff.ltime;
   }
 
   #mayBeOld({ event, source, mayHaveExpired }: WaitingQuery): boolean {
     if (source === undefined || isReadOnly(event.name)) return false;
     return mayHaveExpired || !this.#hasState ||
-      this.#isBelowBoundary(event.ltime);
+      this.#isBelowCutoff(event.ltime);
   }
 
   /** Call this before each packet, because the work for filters is limited per packet. */
@@ -177,13 +177,13 @@ export class ArrivedQueries {
   #evaluate(query: WaitingQuery): void {
     const { core } = this.#parts;
     const test = this.#expressions.forQuery(query.source, core.nowMs);
-    const verdict = evaluateFilters(query.filters, core, test);
-    switch (verdict.kind) {
+    const decision = evaluateFilters(query.filters, core, test);
+    switch (decision.kind) {
       case "match":
-        return this.#confirm(query);
+        return this.#deliverWhenLeased(query);
       case "noMatch":
-        if (verdict.complaint === undefined) return;
-        core.refuse("WARN", verdict.complaint);
+        if (decision.complaint === undefined) return;
+        core.refuse("WARN", decision.complaint);
         return;
       case "overBudget": {
         core.metrics.filtersRefused.add();
@@ -211,32 +211,36 @@ export class ArrivedQueries {
   }
 
   /** Delivers a matching query, after obtaining a lease if it needs one. */
-  #confirm(given: WaitingQuery): void {
-    const { core, confirmations, results } = this.#parts;
+  #deliverWhenLeased(given: WaitingQuery): void {
+    const { core, leases, results } = this.#parts;
     // The filters are views into a packet, and the query is kept longer than that.
     const query = { ...given, filters: [] };
     const { event, flags, source } = query;
-    const isAlways = source !== undefined &&
+    const alwaysNeedsLease = source !== undefined &&
       (flags & QueryFlag.confirmed) !== 0;
     if (event.wantsResult) results.open(event, flags);
-    if (!isAlways && !this.#mayBeOld(query)) return this.#deliver(query);
-    if (!isAlways && !this.#hasState) core.swim.wantPushPull("query", source);
-    const onEnd = (verdict: Verdict) => {
-      if (verdict.kind !== "confirmed") {
+    if (!alwaysNeedsLease && !this.#mayBeOld(query)) {
+      return this.#deliver(query);
+    }
+    if (!alwaysNeedsLease && !this.#hasState) {
+      core.swim.wantPushPull("query", source);
+    }
+    const onEnd = (decision: LeaseResult) => {
+      if (decision.kind !== "confirmed") {
         core.log("DEBUG", `Not running the old query ${event.name}`);
-        return results.refuse(event, verdict);
+        return results.refuse(event, decision);
       }
       // The originator's last retransmission request may have overtaken its lease grant.
       if (results.hasResult(event)) return;
-      const { deadlineMs } = verdict;
+      const { deadlineMs } = decision;
       // The originator treats our lease request as an ack.
-      const rest = isAlways ? flags & ~QueryFlag.ack : flags;
+      const rest = alwaysNeedsLease ? flags & ~QueryFlag.ack : flags;
       this.#deliver({ ...query, event: { ...event, deadlineMs }, flags: rest });
     };
-    confirmations.ask(event, {
+    leases.request(event, {
       untilMs: Math.max(event.deadlineMs, core.nowMs + QUERY_LIFETIME_MS_MIN),
       onEnd,
-      ...(!isAlways && {
+      ...(!alwaysNeedsLease && {
         isCleared: () => !this.#mayBeOld(query),
         mayAsk: () => this.#mayAsk(event.sourceNode),
       }),
@@ -249,18 +253,18 @@ export class ArrivedQueries {
    * originator is still unknown then, we send the request: a join leaves out the members that are
    * suspected or failed.
    */
-  #mayAsk(asker: string): boolean {
-    const meta = this.#parts.core.roster.entry(asker)?.node.meta;
-    return meta === undefined ? this.#hasState : echoes(meta);
+  #mayAsk(originator: string): boolean {
+    const meta = this.#parts.core.memberTable.entry(originator)?.node.meta;
+    return meta === undefined ? this.#hasState : hasRingForwarding(meta);
   }
 
   #deliver(query: WaitingQuery): void {
-    const { core, answers, internal } = this.#parts;
+    const { core, replySender, internal } = this.#parts;
     const { event, flags, source } = query;
     // The ack goes first, so that the originator knows that we have the query.
-    if ((flags & QueryFlag.ack) !== 0) answers.ack(event);
+    if ((flags & QueryFlag.ack) !== 0) replySender.ack(event);
     const isOwn = source === undefined;
-    if (!isOwn && !answers.admits(event)) return;
+    if (!isOwn && !replySender.admits(event)) return;
     if (!event.name.startsWith(INTERNAL_PREFIX)) {
       return core.deliver(event);
     }

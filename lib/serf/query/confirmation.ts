@@ -22,20 +22,20 @@
 
 import type { Timer } from "../../kit/deadlines.ts";
 import {
-  type Confirmation,
-  CONFIRMATION_ID_BIT,
-  decodeConfirmation,
-  encodeConfirmation,
+  decodeLeaseMessage,
+  encodeLeaseMessage,
+  LEASE_ID_BIT,
+  type LeaseMessage,
 } from "../../wire/query_results.ts";
 import { type QueryResponse, ResponseFlag } from "../../wire/serf_messages.ts";
 import type { SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
-import type { Answers } from "./answer.ts";
+import type { ReplySender } from "./answer.ts";
 
-type Lease = NonNullable<Confirmation["lease"]>;
+type Lease = NonNullable<LeaseMessage["lease"]>;
 
 /** Maximum number of pending lease requests. Beyond this, the oldest fails. */
-const WAITS_MAX = 1_024;
+const PENDING_MAX = 1_024;
 /** The longest wait for a lease, and between two requests, ms. */
 const WAIT_MS_MAX = 60_000;
 const PAUSE_MS_MAX = 2_000;
@@ -47,11 +47,11 @@ const DIRECT_TRIES = 2;
  * The result of a lease request. `deadlineMs` is the originator's deadline, or slightly earlier, on
  * the local clock.
  */
-export type Verdict =
+export type LeaseResult =
   | { readonly kind: "confirmed"; readonly deadlineMs: number }
   | { readonly kind: "beforeJoin" | "over" | "unanswered" };
 
-export interface WaitOptions {
+export interface LeaseRequestOptions {
   /** When to give up, ms. */
   readonly untilMs: number;
   /**
@@ -61,27 +61,27 @@ export interface WaitOptions {
   isCleared?(): boolean;
   /** Whether the originator supports lease requests, as far as we know; true by default. */
   mayAsk?(): boolean;
-  onEnd(verdict: Verdict): void;
+  onEnd(decision: LeaseResult): void;
 }
 
-interface Wait extends WaitOptions {
+interface PendingLease extends LeaseRequestOptions {
   readonly query: QueryEvent;
   readonly nonce: number;
   readonly timer: Timer;
   tries: number;
 }
 
-export class Confirmations {
+export class QueryLeases {
   readonly #core: SerfCore;
-  readonly #answers: Answers;
+  readonly #replySender: ReplySender;
   /** By nonce, oldest first. */
-  readonly #waits = new Map<number, Wait>();
+  readonly #pending = new Map<number, PendingLease>();
   #startedMs = -Infinity;
   #joinedMs = -Infinity;
 
-  constructor(core: SerfCore, answers: Answers) {
+  constructor(core: SerfCore, replySender: ReplySender) {
     this.#core = core;
-    this.#answers = answers;
+    this.#replySender = replySender;
   }
 
   /** Call this when the node starts. */
@@ -92,48 +92,48 @@ export class Confirmations {
   /** Call this when the first state of another member has arrived. */
   joined(): void {
     this.#joinedMs = this.#core.nowMs;
-    for (const wait of [...this.#waits.values()]) this.#request(wait);
+    for (const pending of [...this.#pending.values()]) this.#request(pending);
   }
 
   // --- The member ---------------------------------------------------------------
 
   /** Requests a lease. For a query of our own, `onEnd` is called before this returns. */
-  ask(query: QueryEvent, options: WaitOptions): void {
+  request(query: QueryEvent, options: LeaseRequestOptions): void {
     const { deadlines, nowMs, random } = this.#core;
-    const [oldest] = this.#waits.values();
-    if (oldest !== undefined && this.#waits.size >= WAITS_MAX) {
+    const [oldest] = this.#pending.values();
+    if (oldest !== undefined && this.#pending.size >= PENDING_MAX) {
       this.#end(oldest, { kind: "unanswered" });
     }
     let nonce = random.uint32();
-    while (this.#waits.has(nonce)) nonce = random.uint32();
-    const wait: Wait = {
+    while (this.#pending.has(nonce)) nonce = random.uint32();
+    const pending: PendingLease = {
       ...options,
       untilMs: Math.min(options.untilMs, nowMs + WAIT_MS_MAX),
       query,
       nonce,
-      timer: deadlines.add(Infinity, () => this.#request(wait)),
+      timer: deadlines.add(Infinity, () => this.#request(pending)),
       tries: 0,
     };
-    this.#waits.set(nonce, wait);
-    this.#request(wait);
+    this.#pending.set(nonce, pending);
+    this.#request(pending);
   }
 
-  #request(wait: Wait): void {
+  #request(pending: PendingLease): void {
     const { config, nowMs, random } = this.#core;
-    const { query, nonce, untilMs } = wait;
-    if (wait.isCleared?.()) {
+    const { query, nonce, untilMs } = pending;
+    if (pending.isCleared?.()) {
       const { deadlineMs } = query;
-      return this.#end(wait, { kind: "confirmed", deadlineMs });
+      return this.#end(pending, { kind: "confirmed", deadlineMs });
     }
-    if (nowMs >= untilMs) return this.#end(wait, { kind: "unanswered" });
+    if (nowMs >= untilMs) return this.#end(pending, { kind: "unanswered" });
     const firstMs = config.swim.profile.probeTimeoutMs / 2;
-    const pauseMs = Math.min(firstMs * BACKOFF ** wait.tries, PAUSE_MS_MAX);
+    const pauseMs = Math.min(firstMs * BACKOFF ** pending.tries, PAUSE_MS_MAX);
     // The jitter keeps the members of a large cluster from overflowing the originator's socket
     // again.
     const atMs = nowMs + pauseMs * (1 - random.fraction() / 4);
-    wait.timer.set(Math.min(atMs, untilMs));
-    const isRelayed = wait.tries++ >= DIRECT_TRIES;
-    if (wait.mayAsk?.() === false) return;
+    pending.timer.set(Math.min(atMs, untilMs));
+    const isRelayed = pending.tries++ >= DIRECT_TRIES;
+    if (pending.mayAsk?.() === false) return;
     const request = { nonce, sentMs: nowMs, isRelayed };
     this.#send(query, ResponseFlag.confirmationRequest, request, "charged");
   }
@@ -142,33 +142,36 @@ export class Confirmations {
    * Handles the originator's response. A duplicate or late response matches no pending request, and
    * is ignored.
    */
-  handleConfirmation({ ltime, payload }: QueryResponse): void {
+  handleLeaseResponse({ ltime, payload }: QueryResponse): void {
     const { nowMs } = this.#core;
-    const confirmation = this.#core.read(() => decodeConfirmation(payload));
-    const wait = confirmation && this.#waits.get(confirmation.nonce);
-    if (confirmation === undefined || wait?.query.ltime !== ltime) return;
-    const { sentMs, lease } = confirmation;
-    if (lease === undefined) return this.#end(wait, { kind: "over" });
+    const message = this.#core.read(() => decodeLeaseMessage(payload));
+    const pending = message && this.#pending.get(message.nonce);
+    if (message === undefined || pending?.query.ltime !== ltime) return;
+    const { sentMs, lease } = message;
+    if (lease === undefined) return this.#end(pending, { kind: "over" });
     // The originator has read its clock at some instant between our request and now.
     const earliestMs = sentMs - lease.ageMs;
     const latestMs = nowMs - lease.ageMs;
     // The other members know us up to a round trip before we get their state.
     const joinedMs = this.#joinedMs - (nowMs - sentMs);
     if (latestMs < Math.max(this.#startedMs, joinedMs)) {
-      return this.#end(wait, { kind: "beforeJoin" });
+      return this.#end(pending, { kind: "beforeJoin" });
     }
     // If the response was too slow to establish both guarantees, the next request decides.
-    const deadlineMs = Math.min(sentMs + lease.leftMs, wait.query.deadlineMs);
+    const deadlineMs = Math.min(
+      sentMs + lease.leftMs,
+      pending.query.deadlineMs,
+    );
     const isInTime = nowMs < Math.min(sentMs + lease.beginMs, deadlineMs);
     if (earliestMs >= this.#startedMs && isInTime) {
-      this.#end(wait, { kind: "confirmed", deadlineMs });
+      this.#end(pending, { kind: "confirmed", deadlineMs });
     }
   }
 
-  #end(wait: Wait, verdict: Verdict): void {
-    wait.timer.close();
-    this.#waits.delete(wait.nonce);
-    wait.onEnd(verdict);
+  #end(pending: PendingLease, decision: LeaseResult): void {
+    pending.timer.close();
+    this.#pending.delete(pending.nonce);
+    pending.onEnd(decision);
   }
 
   // --- The originator -----------------------------------------------------------
@@ -184,10 +187,10 @@ export class Confirmations {
     grant: (ltime: bigint, id: number, member: string) => Lease | undefined,
   ): void {
     const core = this.#core;
-    const node = core.roster.entry(from)?.node;
-    const request = core.read(() => decodeConfirmation(payload));
+    const node = core.memberTable.entry(from)?.node;
+    const request = core.read(() => decodeLeaseMessage(payload));
     if (node === undefined || request === undefined) return;
-    const queryId = (id & ~CONFIRMATION_ID_BIT) >>> 0;
+    const queryId = (id & ~LEASE_ID_BIT) >>> 0;
     const lease = grant(ltime, queryId, from);
     const { nonce, sentMs, isRelayed } = request;
     this.#send(
@@ -207,16 +210,19 @@ export class Confirmations {
   }
 
   #send(
-    to: Parameters<Answers["exchange"]>[0],
+    to: Parameters<ReplySender["exchange"]>[0],
     flags: number,
-    confirmation: Confirmation,
+    message: LeaseMessage,
     cost: "charged" | "free",
   ): void {
-    const id = (to.id | CONFIRMATION_ID_BIT) >>> 0;
-    const relayFactor = confirmation.isRelayed
-      ? Math.max(to.relayFactor, 1)
-      : 0;
-    const payload = encodeConfirmation(confirmation);
-    this.#answers.exchange({ ...to, id, relayFactor }, flags, payload, cost);
+    const id = (to.id | LEASE_ID_BIT) >>> 0;
+    const relayFactor = message.isRelayed ? Math.max(to.relayFactor, 1) : 0;
+    const payload = encodeLeaseMessage(message);
+    this.#replySender.exchange(
+      { ...to, id, relayFactor },
+      flags,
+      payload,
+      cost,
+    );
   }
 }

@@ -29,7 +29,7 @@ import {
   encodeConflictResponse,
   type MemberRecord,
 } from "../../wire/serf_messages.ts";
-import type { Answers } from "./answer.ts";
+import type { ReplySender } from "./answer.ts";
 import { refusalOf, type SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 import type { QueryReply } from "../output.ts";
@@ -42,7 +42,7 @@ const VOTE_PAUSE_MS = 30_000;
 
 export interface ConflictParts {
   readonly core: SerfCore;
-  readonly answers: Answers;
+  readonly replySender: ReplySender;
   /** @throws {RangeError | StateError} when the query cannot be sent */
   ask(request: QueryRequest): void;
   onLost(): void;
@@ -87,14 +87,14 @@ export class NameConflicts {
 
   /** Responds to a conflict query with our record for the disputed name. */
   answer(query: QueryEvent): void {
-    const { core, answers } = this.#parts;
+    const { core, replySender } = this.#parts;
     const name = utf8Text(query.payload);
     // It is about our own name, so our response would not count.
     if (name === core.name) return;
     core.log("DEBUG", `Got conflict resolution query for '${name}'`);
-    const member = core.roster.member(name);
+    const member = core.memberTable.member(name);
     const record = encodeConflictResponse(member && recordOf(member));
-    answers.respondInternally(query, record, "conflict");
+    replySender.respondInternally(query, record, "conflict");
   }
 
   #startVote(): void {
@@ -146,7 +146,7 @@ class Vote {
    */
   isLost(): boolean {
     let [voters, responses, matching] = [0, 0, 0];
-    for (const name of this.#core.roster.upNames()) {
+    for (const name of this.#core.memberTable.upNames()) {
       if (name === this.#core.name) continue;
       voters++;
       const isForUs = this.#answers.get(name);

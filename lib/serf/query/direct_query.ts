@@ -116,8 +116,8 @@ export class DirectQuery {
   }
 
   #sendCopy(name: string): void {
-    const { roster, swim } = this.#core;
-    const member = roster.member(name);
+    const { memberTable, swim } = this.#core;
+    const member = memberTable.member(name);
     if (member?.status !== "alive" && member?.status !== "leaving") return;
     swim.sendUserMessage(
       formatEndpoint(member.ip, member.port),

@@ -21,13 +21,13 @@ export interface FilterSubject {
   readonly tags: ReadonlyMap<string, string>;
 }
 
-export interface FilterVerdict {
+export interface FilterResult {
   readonly kind: Exclude<TestOutcome, "tooLarge">;
   /** What is wrong with the filters, if anything; then they do not match. */
   readonly complaint?: string;
 }
 
-const TOO_MANY: FilterVerdict = {
+const TOO_MANY: FilterResult = {
   kind: "noMatch",
   complaint: "query has too many filters",
 };
@@ -41,7 +41,7 @@ export function evaluateFilters(
   encoded: readonly Uint8Array[],
   subject: FilterSubject,
   test: TestExpression,
-): FilterVerdict {
+): FilterResult {
   let tagFilters = 0;
   for (const bytes of encoded) {
     let filter: Filter;
@@ -57,8 +57,8 @@ export function evaluateFilters(
     }
     tagFilters++;
     if (tagFilters > TAG_FILTERS_MAX) return TOO_MANY;
-    const verdict = evaluateTag(filter, subject, test);
-    if (verdict.kind !== "match") return verdict;
+    const decision = evaluateTag(filter, subject, test);
+    if (decision.kind !== "match") return decision;
   }
   return { kind: "match" };
 }
@@ -67,7 +67,7 @@ function evaluateTag(
   { tag, expr }: Extract<Filter, { kind: "tag" }>,
   subject: FilterSubject,
   test: TestExpression,
-): FilterVerdict {
+): FilterResult {
   try {
     const kind = test(expr, subject.tags.get(tag) ?? "");
     return kind === "tooLarge" ? TOO_MANY : { kind };

@@ -23,15 +23,15 @@ import type { Timer } from "../../kit/deadlines.ts";
 import { formatDuration, nanosecondsOf } from "../../kit/duration.ts";
 import { formatEndpoint } from "../../kit/address.ts";
 import {
-  decodeReminder,
+  CHUNKS_AT_ONCE_MAX,
+  decodeRetransmissionRequest,
   encodeReport,
-  PIECE_BYTES,
-  PIECES_AT_ONCE_MAX,
-  type Reminder,
-  type Report,
+  RESULT_CHUNK_BYTES,
   RESULT_OUTPUT_BYTES_MAX,
   RESULT_STDERR_BYTES_MAX,
   type ResultHead,
+  type ResultReport,
+  type RetransmissionRequest,
 } from "../../wire/query_results.ts";
 import {
   decodeSerfMessage,
@@ -40,14 +40,14 @@ import {
 } from "../../wire/serf_messages.ts";
 import type { SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
-import { type Answers, datagramAddress } from "./answer.ts";
+import { datagramAddress, type ReplySender } from "./answer.ts";
 import { eventOf } from "./arrival.ts";
-import type { Verdict } from "./confirmation.ts";
-import { WRAP_UP_MS_MAX } from "./result_collector.ts";
+import type { LeaseResult } from "./confirmation.ts";
+import { FINAL_COLLECTION_MS_MAX } from "./result_collector.ts";
 
 const QUERIES_MAX = 1_024;
 export const BYTES_MAX = 8 * 1024 * 1024;
-const NOT_CONFIRMED = "the asking agent has not confirmed the query in time";
+const NO_LEASE = "the asking agent has not confirmed the query in time";
 const JUST_STARTED = "its agent has just started, and knows nothing of it";
 const FORGOTTEN = "its agent has forgotten the result";
 const NO_HANDLER = "it has no handler for this query";
@@ -59,7 +59,7 @@ const ERROR_BYTES_MAX = 240;
  */
 const TRANSIT_MS = 500;
 /** How long a result is kept after the deadline, ms. The originator may fetch it for that long. */
-const KEPT_MS = WRAP_UP_MS_MAX;
+const RETENTION_MS = FINAL_COLLECTION_MS_MAX;
 /** The largest number that the field for the duration holds. */
 const DURATION_MS_MAX = 0xffff_ffff;
 
@@ -106,7 +106,7 @@ interface Entry {
   /** When the query arrived, or when it reached the handlers after its lease was granted. */
   arrivedMs: number;
   /** Whether the originator grants leases. */
-  readonly isConfirmed: boolean;
+  readonly usesLeases: boolean;
   /** Removes the entry. */
   readonly timer: Timer;
   progress: "received" | "running" | Handling;
@@ -115,17 +115,17 @@ interface Entry {
   result?: Result;
 }
 
-export class KeptResults {
+export class ResultStore {
   readonly #core: SerfCore;
-  readonly #answers: Answers;
+  readonly #replySender: ReplySender;
   /** Oldest first. */
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
   #startedMs = 0;
 
-  constructor(core: SerfCore, answers: Answers) {
+  constructor(core: SerfCore, replySender: ReplySender) {
     this.#core = core;
-    this.#answers = answers;
+    this.#replySender = replySender;
   }
 
   /** Notes when the node starts. It cannot know whether it ran a query from before that time. */
@@ -142,9 +142,9 @@ export class KeptResults {
     const entry: Entry = {
       key,
       arrivedMs: nowMs,
-      isConfirmed: (flags & QueryFlag.confirmed) !== 0,
+      usesLeases: (flags & QueryFlag.confirmed) !== 0,
       timer: deadlines.add(
-        query.deadlineMs + KEPT_MS,
+        query.deadlineMs + RETENTION_MS,
         () => this.#forget(entry),
       ),
       progress: "received",
@@ -156,7 +156,7 @@ export class KeptResults {
 
   /** Whether a handler of this query needs a lease to begin. A forgotten query may need one. */
   needsLease(query: QueryEvent): boolean {
-    return this.#entries.get(keyOf(query))?.isConfirmed ?? true;
+    return this.#entries.get(keyOf(query))?.usesLeases ?? true;
   }
 
   hasResult(query: QueryEvent): boolean {
@@ -164,14 +164,14 @@ export class KeptResults {
   }
 
   /** Stores the result of a query that got no lease, if it is a query for results. */
-  refuse(query: QueryEvent, { kind }: Verdict): void {
+  refuse(query: QueryEvent, { kind }: LeaseResult): void {
     const entry = this.#entries.get(keyOf(query));
     if (entry === undefined || entry.result !== undefined) return;
     // An earlier process may have run it, so we never say that it has not begun.
-    const why = kind === "beforeJoin" ? JUST_STARTED : NOT_CONFIRMED;
+    const why = kind === "beforeJoin" ? JUST_STARTED : NO_LEASE;
     entry.result = lostResult(why);
     if (kind !== "beforeJoin") return;
-    this.#answers.repeat(query, encodeReport(pieceOf(entry.result, 0)));
+    this.#replySender.repeat(query, encodeReport(chunkOf(entry.result, 0)));
   }
 
   /**
@@ -181,12 +181,12 @@ export class KeptResults {
    *   passed
    */
   respond(query: QueryEvent, output: Uint8Array): void {
-    this.#answers.checkOpen(query);
+    this.#replySender.checkOpen(query);
     const entry = this.open(query);
     if (typeof entry.progress === "string") {
       return this.report(query, { state: "ok", output });
     }
-    this.#answers.markAnswered(query);
+    this.#replySender.markAnswered(query);
     if (entry.result !== undefined) return;
     // The additional byte shows that the output is too long.
     entry.answer = output.slice(-RESULT_OUTPUT_BYTES_MAX - 1);
@@ -208,10 +208,10 @@ export class KeptResults {
       return;
     }
     const result = this.#store(entry, progress);
-    this.#answers.markAnswered(query);
+    this.#replySender.markAnswered(query);
     // An originator running 0.2.1 would log a warning about a late report.
-    if (isOver && !entry.isConfirmed) return;
-    this.#answers.announce(query, encodeReport(pieceOf(result, 0)));
+    if (isOver && !entry.usesLeases) return;
+    this.#replySender.announce(query, encodeReport(chunkOf(result, 0)));
   }
 
   #store(entry: Entry, outcome: Outcome): Result {
@@ -233,24 +233,26 @@ export class KeptResults {
    *
    * @returns the query embedded in the request, if we may have missed it
    */
-  handleReminder(message: QueryMessage): QueryMessage | undefined {
+  handleRetransmissionRequest(message: QueryMessage): QueryMessage | undefined {
     const core = this.#core;
     if (!this.#isFromLiveMember(message)) return undefined;
-    const reminder = core.read(() => decodeReminder(message.payload));
-    if (reminder === undefined) return undefined;
-    const { ltime, id, ageMs, query, pieces, isLast } = reminder;
-    const asker = { ...eventOf(message, core.nowMs), ltime, id };
-    const send = (report: Report) =>
-      this.#answers.repeat(asker, encodeReport(report));
-    const entry = this.#entries.get(keyOf(asker));
+    const request = core.read(() =>
+      decodeRetransmissionRequest(message.payload)
+    );
+    if (request === undefined) return undefined;
+    const { ltime, id, ageMs, query, pieces, isLast } = request;
+    const originator = { ...eventOf(message, core.nowMs), ltime, id };
+    const send = (report: ResultReport) =>
+      this.#replySender.repeat(originator, encodeReport(report));
+    const entry = this.#entries.get(keyOf(originator));
     if (entry === undefined) {
-      const missed = query.length > 0 ? this.#missedQuery(reminder) : undefined;
+      const missed = query.length > 0 ? this.#missedQuery(request) : undefined;
       const mayBeOlder = core.nowMs - this.#startedMs < ageMs + TRANSIT_MS;
       // An originator running 0.2.1 grants no lease, so we cannot determine the query's exact age.
-      const isConfirmed = ((missed?.flags ?? 0) & QueryFlag.confirmed) !== 0;
-      if (isConfirmed || !mayBeOlder && query.length > 0) return missed;
+      const usesLeases = ((missed?.flags ?? 0) & QueryFlag.confirmed) !== 0;
+      if (usesLeases || !mayBeOlder && query.length > 0) return missed;
       const why = mayBeOlder ? JUST_STARTED : FORGOTTEN;
-      send(pieceOf(lostResult(why), 0));
+      send(chunkOf(lostResult(why), 0));
       return undefined;
     }
     if (isLast) this.#cutShort(entry, ageMs);
@@ -260,8 +262,8 @@ export class KeptResults {
       send({ index: 0, piece: EMPTY_BYTES, isRunning });
       return undefined;
     }
-    for (const index of pieces.slice(0, PIECES_AT_ONCE_MAX)) {
-      const report = pieceOf(result, index);
+    for (const index of pieces.slice(0, CHUNKS_AT_ONCE_MAX)) {
+      const report = chunkOf(result, index);
       if (index === 0 || report.piece.length > 0) send(report);
     }
     return undefined;
@@ -280,19 +282,21 @@ export class KeptResults {
   }
 
   /** The query in a retransmission request, with the time that it has left. */
-  #missedQuery({ query, ageMs }: Reminder): QueryMessage | undefined {
+  #missedQuery(
+    { query, ageMs }: RetransmissionRequest,
+  ): QueryMessage | undefined {
     const message = this.#core.read(() => decodeSerfMessage(query));
     if (message?.kind !== "query") return undefined;
     const timeoutNs = message.timeoutNs - nanosecondsOf(ageMs);
-    const isReminder = (message.flags & QueryFlag.reminder) !== 0;
+    const isRetransmissionRequest = (message.flags & QueryFlag.reminder) !== 0;
     const flags = message.flags | QueryFlag.noBroadcast;
-    return isReminder || timeoutNs <= 0n
+    return isRetransmissionRequest || timeoutNs <= 0n
       ? undefined
       : { ...message, flags, timeoutNs };
   }
 
   #isFromLiveMember(message: QueryMessage): boolean {
-    const member = this.#core.roster.member(message.sourceNode);
+    const member = this.#core.memberTable.member(message.sourceNode);
     if (member?.status !== "alive" && member?.status !== "leaving") {
       return false;
     }
@@ -361,8 +365,11 @@ function lostResult(error: string): Result {
   return { head, body: EMPTY_BYTES };
 }
 
-function pieceOf({ head, body }: Result, index: number): Report {
-  const piece = body.subarray(index * PIECE_BYTES, (index + 1) * PIECE_BYTES);
+function chunkOf({ head, body }: Result, index: number): ResultReport {
+  const piece = body.subarray(
+    index * RESULT_CHUNK_BYTES,
+    (index + 1) * RESULT_CHUNK_BYTES,
+  );
   return index === 0 ? { index, piece, head } : { index, piece };
 }
 

@@ -27,7 +27,10 @@ import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { WireError } from "../../wire/wire_error.ts";
 import { refusalOf, type SerfCore, StateError } from "../core.ts";
 import type { KeyReport, QueryReply } from "../output.ts";
-import { type InternalQueryName, KEY_HABITS_QUERY } from "./member_queries.ts";
+import {
+  type InternalQueryName,
+  KEY_CAPABILITIES_QUERY,
+} from "./member_queries.ts";
 import type { QueryParams, QueryRequest, QuerySink } from "./running_query.ts";
 
 /** A change of the keys of the cluster, or a request to list them. */
@@ -83,7 +86,7 @@ const QUERY_NAMES = {
   use: "_serf_use-key",
   remove: "_serf_remove-key",
   list: "_serf_list-keys",
-  habits: KEY_HABITS_QUERY,
+  habits: KEY_CAPABILITIES_QUERY,
 } as const satisfies Record<KeyRequestParams["kind"], InternalQueryName>;
 
 interface Waiting {
@@ -145,7 +148,7 @@ export class KeyManager {
 
   #ask(request: Waiting): void {
     const core = this.#core;
-    const isLogged = request.params.name !== KEY_HABITS_QUERY;
+    const isLogged = request.params.name !== KEY_CAPABILITIES_QUERY;
     const tally = new Tally(core, core.swim.liveCount, isLogged);
     const sink: QuerySink = {
       reply: (reply) => tally.count(reply),
@@ -217,7 +220,7 @@ class Tally {
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.report.errors++;
-      this.report.messages.set(from, complaintAbout(payload));
+      this.report.messages.set(from, invalidResponseText(payload));
       return;
     }
     this.#add(from, response);
@@ -245,7 +248,7 @@ function increment(counts: Map<string, number>, key: string): void {
 }
 
 /** Describes a response that cannot be read. Bytes are shown as Go shows them. */
-function complaintAbout(payload: Uint8Array): string {
+function invalidResponseText(payload: Uint8Array): string {
   const shown = payload.subarray(0, SHOWN_BYTES_MAX).join(" ");
   const rest = payload.length > SHOWN_BYTES_MAX ? " ..." : "";
   const what = payload[0] === SerfMessageType.keyResponse

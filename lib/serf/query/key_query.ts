@@ -27,14 +27,14 @@ import {
 import { base64Text, utf8Text } from "../../kit/bytes.ts";
 import { cutText } from "../../kit/short_text.ts";
 import {
-  type AwayMembers,
+  type AbsentMemberList,
   decodeRecord,
-  encodeHabits,
+  encodeKeyCapabilities,
   isNewer,
-  type KeyHabits,
+  type KeyCapabilities,
   type RotationRecord,
 } from "./key_record.ts";
-import type { Answers } from "./answer.ts";
+import type { ReplySender } from "./answer.ts";
 import type { SerfCore } from "../core.ts";
 import { KeySaves, NOT_SAVED } from "./key_saves.ts";
 import type { QueryEvent } from "../event.ts";
@@ -42,7 +42,7 @@ import {
   INTERNAL_PREFIX,
   type InternalHandler,
   type InternalQueryName,
-  KEY_HABITS_QUERY,
+  KEY_CAPABILITIES_QUERY,
 } from "./member_queries.ts";
 
 /** The reason of a failed save is cut to this length, so that the response fits. */
@@ -52,15 +52,15 @@ const LISTED_KEY_BYTES_MIN = 25;
 /**
  * Maximum number of temporarily absent members that a response lists. More than this rarely fit.
  */
-const AWAY_NAMES_MAX = 32;
+const ABSENT_NAMES_MAX = 32;
 
 /**
  * The error for a key change while we accept plaintext, when any unknown peer could request one.
  */
-const KEYS_ARE_OPEN =
+const ACCEPTS_PLAINTEXT_ERROR =
   "Keys are changed only while plaintext is refused: `serf keys -encrypt` sees to that";
 /** The error for a key listing while we still send plaintext to some members. */
-const KEYS_ARE_SECRET = "Keys are told only when all members encrypt";
+const SENDS_PLAINTEXT_ERROR = "Keys are told only when all members encrypt";
 
 /** The method of the keyring that each query calls, and what the log says if it throws. */
 const CHANGES = {
@@ -73,14 +73,14 @@ type KeyringChange = typeof CHANGES[keyof typeof CHANGES];
 export class KeyQueries {
   #savesKeyring: boolean;
   readonly #core: SerfCore;
-  readonly #answers: Answers;
+  readonly #replySender: ReplySender;
   readonly #saves: KeySaves;
   /** The newest key rotation record. */
   #record: RotationRecord | undefined;
 
-  constructor(core: SerfCore, answers: Answers) {
+  constructor(core: SerfCore, replySender: ReplySender) {
     this.#core = core;
-    this.#answers = answers;
+    this.#replySender = replySender;
     this.#saves = new KeySaves(core, () => this.#saveAgain());
     this.#record = core.config.keyRecord;
     this.#savesKeyring = core.config.savesKeyring;
@@ -94,7 +94,7 @@ export class KeyQueries {
   handlers(): Map<string, InternalHandler> {
     const handlers = new Map<string, InternalHandler>([
       ["_serf_list-keys", (query) => this.#list(query)],
-      [KEY_HABITS_QUERY, (query) => this.#tellHabits(query)],
+      [KEY_CAPABILITIES_QUERY, (query) => this.#handleCapabilitiesQuery(query)],
     ]);
     for (const [name, change] of Object.entries(CHANGES)) {
       handlers.set(name, (query) => this.#change(query, change));
@@ -110,8 +110,8 @@ export class KeyQueries {
   saved(saveId: number, error: string | undefined): void {
     const query = this.#saves.end(saveId, error);
     if (query === undefined) return;
-    if (query.name === KEY_HABITS_QUERY) {
-      return this.#respondHabits(query);
+    if (query.name === KEY_CAPABILITIES_QUERY) {
+      return this.#respondCapabilities(query);
     }
     if (error === undefined) return this.#respond(query, SUCCESS);
     const reason = error.length > REASON_LENGTH_MAX
@@ -139,7 +139,9 @@ export class KeyQueries {
       return this.#fail(query, "No keyring to modify (encryption not enabled)");
     }
     this.#logReceived(query);
-    if (!this.#isAuthenticated) return this.#fail(query, KEYS_ARE_OPEN);
+    if (!this.#isAuthenticated) {
+      return this.#fail(query, ACCEPTS_PLAINTEXT_ERROR);
+    }
     const savesKeyring = this.#savesKeyring;
     if (savesKeyring && this.#saves.isFull) {
       return this.#fail(
@@ -172,7 +174,7 @@ export class KeyQueries {
    * local record. The response has our record and the contents of our keyring file, so it waits
    * until the driver has read that file.
    */
-  #tellHabits(query: QueryEvent): void {
+  #handleCapabilitiesQuery(query: QueryEvent): void {
     const bytes = this.#core.read(() => decodeKeyRequest(query.payload));
     const record = bytes && decodeRecord(utf8Text(bytes));
     const isTaken = record !== undefined && this.#isAuthenticated &&
@@ -180,16 +182,16 @@ export class KeyQueries {
     if (isTaken) this.#record = record;
     const keys = this.#core.keyring?.keys();
     if (!this.#savesKeyring || keys === undefined || this.#saves.isFull) {
-      return this.#respondHabits(query);
+      return this.#respondCapabilities(query);
     }
     this.#saves.begin({ keys, record: this.#record, query });
   }
 
-  #respondHabits(query: QueryEvent): void {
+  #respondCapabilities(query: QueryEvent): void {
     const keys = this.#core.keyring?.keys();
     const savesKeyring = this.#savesKeyring;
     const { verifyIncoming, verifyOutgoing } = this.#core.swim.encryptionRules;
-    const habits: KeyHabits = {
+    const capabilities: KeyCapabilities = {
       savesKeys: savesKeyring,
       isEncrypting: this.#core.keyring !== undefined && verifyOutgoing,
       acceptsPlaintext: this.#core.keyring === undefined || !verifyIncoming,
@@ -197,28 +199,34 @@ export class KeyQueries {
       record: this.#record,
       file: savesKeyring && keys ? this.#saves.fileFor(keys) : undefined,
     };
-    const { failed, left } = this.#awayMembers();
+    const { failed, left } = this.#absentMembers();
     // Failed members are waited for longest, so they are the last to be left out.
-    for (let count = AWAY_NAMES_MAX; count >= 1; count /= 2) {
+    for (let count = ABSENT_NAMES_MAX; count >= 1; count /= 2) {
       const away = {
         failed: failed.slice(0, count),
         left: left.slice(0, Math.max(0, count - failed.length)),
       };
-      const message = encodeHabits({ ...habits, away });
+      const message = encodeKeyCapabilities({ ...capabilities, away });
       const response = { ...SUCCESS, message };
       if (this.#fits(query, response)) return this.#respond(query, response);
     }
-    this.#respond(query, { ...SUCCESS, message: encodeHabits(habits) });
+    this.#respond(query, {
+      ...SUCCESS,
+      message: encodeKeyCapabilities(capabilities),
+    });
   }
 
   /**
    * The members that have failed or left. The originator may have started later, and not know them.
    */
-  #awayMembers(): AwayMembers {
-    const { roster, nowMs } = this.#core;
-    const failed = [...roster.awaySince("failed")].slice(0, AWAY_NAMES_MAX);
-    const left = [...roster.awaySince("left")]
-      .sort(([, a], [, b]) => b - a).slice(0, AWAY_NAMES_MAX);
+  #absentMembers(): AbsentMemberList {
+    const { memberTable, nowMs } = this.#core;
+    const failed = [...memberTable.awaySince("failed")].slice(
+      0,
+      ABSENT_NAMES_MAX,
+    );
+    const left = [...memberTable.awaySince("left")]
+      .sort(([, a], [, b]) => b - a).slice(0, ABSENT_NAMES_MAX);
     return {
       failed: failed.map(([name]) => name),
       left: left.map(([name, goneMs]) => (
@@ -236,7 +244,7 @@ export class KeyQueries {
     this.#logReceived(query);
     const { verifyOutgoing, speaksBoth } = this.#core.swim.encryptionRules;
     if (!verifyOutgoing || speaksBoth) {
-      return this.#respond(query, failure(KEYS_ARE_SECRET));
+      return this.#respond(query, failure(SENDS_PLAINTEXT_ERROR));
     }
     const keys = keyring.keys().map(base64Text);
     const [primaryKey = ""] = keys;
@@ -275,12 +283,12 @@ export class KeyQueries {
   }
 
   #fits(query: QueryEvent, response: KeyResponse): boolean {
-    return this.#answers.fits(query, encodeKeyResponse(response));
+    return this.#replySender.fits(query, encodeKeyResponse(response));
   }
 
   #respond(query: QueryEvent, response: KeyResponse): void {
     const payload = encodeKeyResponse(response);
-    this.#answers.respondInternally(query, payload, "key");
+    this.#replySender.respondInternally(query, payload, "key");
   }
 }
 

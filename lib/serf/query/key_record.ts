@@ -18,11 +18,11 @@ import {
   flag,
   integer,
   list,
-  mistakeIn,
   openObject,
   optional,
   parseJson,
   type Schema,
+  schemaErrorIn,
   text,
   type ValueOf,
 } from "../../kit/schema.ts";
@@ -55,7 +55,7 @@ export interface RotationRecord {
   /** How long after the start old keys stay installed for temporarily absent members, ms. */
   readonly keepOldMs: number;
   /**
-   * How long after its leave a member counts as temporarily absent, ms; `LEFT_LATELY_MS` if absent.
+   * How long after its leave a member counts as temporarily absent, ms; `RECENTLY_LEFT_MS` if absent.
    * Agents of earlier releases drop this field from their copy of the record.
    */
   readonly keepLeftMs?: number;
@@ -86,7 +86,7 @@ const KEY_FILE = openObject({
 export type KeyFile = ValueOf<typeof KEY_FILE>;
 
 /** The failed and left members that a member knows, as many as fit into its response. */
-const AWAY_MEMBERS = openObject({
+const ABSENT_MEMBERS = openObject({
   failed: list(text("Name"), "Members that have failed"),
   left: list(
     openObject({
@@ -97,10 +97,10 @@ const AWAY_MEMBERS = openObject({
   ),
 });
 
-export type AwayMembers = ValueOf<typeof AWAY_MEMBERS>;
+export type AbsentMemberList = ValueOf<typeof ABSENT_MEMBERS>;
 
 /** A member's response to `_serf_key-habits`: how it stores and uses its keys. */
-export interface KeyHabits {
+export interface KeyCapabilities {
   /** Whether it saves changed keys, so that they survive a restart. */
   readonly savesKeys: boolean;
   /** Whether it encrypts what it sends. */
@@ -113,7 +113,7 @@ export interface KeyHabits {
   /** Absent if it has no keyring file, or runs an earlier release that does not report the file. */
   readonly file: KeyFile | undefined;
   /** Absent from earlier releases, and if not even one name fits into the response. */
-  readonly away?: AwayMembers;
+  readonly away?: AbsentMemberList;
 }
 
 /**
@@ -146,17 +146,24 @@ export function isNewer(
   return encodeRecord(record) > encodeRecord(known);
 }
 
-export function encodeHabits({ file, ...habits }: KeyHabits): string {
+export function encodeKeyCapabilities(
+  { file, ...capabilities }: KeyCapabilities,
+): string {
   const trouble = file && cutText(file.trouble, TROUBLE_LENGTH_MAX);
-  return JSON.stringify({ ...habits, file: file && { ...file, trouble } });
+  return JSON.stringify({
+    ...capabilities,
+    file: file && { ...file, trouble },
+  });
 }
 
 /** @returns `undefined` if the text is not a JSON object */
-export function decodeHabits(text: string): KeyHabits | undefined {
+export function decodeKeyCapabilities(
+  text: string,
+): KeyCapabilities | undefined {
   const value = parsed(text);
   if (typeof value !== "object" || value === null) return undefined;
   const fields = value as Readonly<Record<string, unknown>>;
-  const away = valueFor(AWAY_MEMBERS, fields.away);
+  const away = valueFor(ABSENT_MEMBERS, fields.away);
   return {
     savesKeys: fields.savesKeys === true,
     isEncrypting: fields.isEncrypting === true,
@@ -191,7 +198,7 @@ function normalized(record: RotationRecord): RotationRecord {
 }
 
 function valueFor<T>({ json }: Schema<T>, value: unknown): T | undefined {
-  return value !== undefined && mistakeIn(json, value) === undefined
+  return value !== undefined && schemaErrorIn(json, value) === undefined
     ? value as T
     : undefined;
 }

@@ -15,30 +15,30 @@
 import type { CompileExpression } from "../../kit/expression.ts";
 import { filterMembers, needsCompiler } from "../../kit/selection.ts";
 import { type SerfCore, StateError } from "../core.ts";
-import { LEFT_LATELY_MS } from "../limits.ts";
-import type { Roster } from "../member/roster.ts";
+import { RECENTLY_LEFT_MS } from "../limits.ts";
+import type { MemberTable } from "../member/roster.ts";
 import type { QueryParams } from "./running_query.ts";
 
 /** A member table, or an engine. */
-interface Members extends Pick<Roster, "member"> {
+interface Members extends Pick<MemberTable, "member"> {
   awaySince(status: "left"): Iterable<[string, number]>;
 }
 
 /** The members that are expected back, although they are not listed as failed. */
-export function leftLately(members: Members, nowMs: number): string[] {
+export function recentlyLeft(members: Members, nowMs: number): string[] {
   return [...members.awaySince("left")]
-    .filter(([, leftMs]) => leftMs >= nowMs - LEFT_LATELY_MS)
+    .filter(([, leftMs]) => leftMs >= nowMs - RECENTLY_LEFT_MS)
     .map(([name]) => name);
 }
 
 /** The members in `recentlyLeft` that are known only from the snapshot and not listed yet. */
 export function unmetMembers(members: Members, nowMs: number): string[] {
-  return leftLately(members, nowMs)
+  return recentlyLeft(members, nowMs)
     .filter((name) => members.member(name) === undefined);
 }
 
 /** The target members of a query for results. */
-export interface MeantMembers {
+export interface TargetMembers {
   /** The members that each get a result. A node filter may name members that do not exist. */
   readonly asked: readonly string[];
   /** See `unmetMembers`. */
@@ -58,11 +58,11 @@ export function namesMembers(params: QueryParams): boolean {
  * @throws {SyntaxError} if an expression is malformed or too large
  * @throws {StateError} if an expression needs the compiler, and there is none
  */
-export function meantMembers(
-  { config, nowMs, roster }: SerfCore,
+export function targetMembers(
+  { config, nowMs, memberTable }: SerfCore,
   params: QueryParams,
   compile: CompileExpression | undefined,
-): MeantMembers {
+): TargetMembers {
   const { filterNodes = [], filterTags: tags = new Map() } = params;
   if (compile === undefined && needsCompiler({ tags })) {
     throw new StateError("Cannot match tags before there is a compiler");
@@ -70,23 +70,23 @@ export function meantMembers(
   const named = new Set(filterNodes);
   const isListed = (name: string) => named.size === 0 || named.has(name);
   const isNamed = namesMembers(params);
-  const away = new Set(leftLately(roster, nowMs));
-  const unmet = new Set(unmetMembers(roster, nowMs));
-  const candidates = roster.members().filter(({ name, status }) =>
-    isListed(name) && (isNamed || status !== "left" || away.has(name))
+  const absent = new Set(recentlyLeft(memberTable, nowMs));
+  const unmet = new Set(unmetMembers(memberTable, nowMs));
+  const candidates = memberTable.members().filter(({ name, status }) =>
+    isListed(name) && (isNamed || status !== "left" || absent.has(name))
   );
   const matching = filterMembers(candidates, { tags }, compile, {
     isWhole: false,
   }).map(({ name }) => name);
   if (isNamed) {
-    const unknown = [...named].filter((name) => !roster.member(name));
+    const unknown = [...named].filter((name) => !memberTable.member(name));
     return { asked: [...matching, ...unknown], unmet, left: [] };
   }
   const hasLeft = (name: string) =>
     unmet.has(name)
       ? config.snapshot?.restored.left?.has(name) === true
-      : roster.member(name)?.status === "left";
-  const meant = [...matching, ...[...unmet].filter(isListed)];
-  const asked = meant.filter((name) => !hasLeft(name));
-  return { asked, unmet, left: meant.filter(hasLeft) };
+      : memberTable.member(name)?.status === "left";
+  const targets = [...matching, ...[...unmet].filter(isListed)];
+  const asked = targets.filter((name) => !hasLeft(name));
+  return { asked, unmet, left: targets.filter(hasLeft) };
 }

@@ -25,7 +25,7 @@ export const WHY_QUERY = `${INTERNAL_PREFIX}why`;
  * Requests key capabilities, and distributes the rotation record. Only this implementation
  * responds.
  */
-export const KEY_HABITS_QUERY = `${INTERNAL_PREFIX}key-habits`;
+export const KEY_CAPABILITIES_QUERY = `${INTERNAL_PREFIX}key-habits`;
 
 /** The definition of a query between members. `deno task docs` writes a table of them. */
 export interface MemberQuery {
@@ -69,7 +69,7 @@ export const MEMBER_QUERIES = {
   "_serf_install-key": { ...KEY_CHANGE, changes: "one more key" },
   "_serf_use-key": { ...KEY_CHANGE, changes: "the key that it encrypts with" },
   "_serf_remove-key": { ...KEY_CHANGE, changes: "one key less" },
-  [KEY_HABITS_QUERY]: {
+  [KEY_CAPABILITIES_QUERY]: {
     ...KEY_CHANGE,
     needsKey: "to change",
     changes: "what it remembers of a change of the key",

@@ -24,7 +24,10 @@
 
 import { concatBytes, copyBytes } from "../../kit/bytes.ts";
 import type { Timer } from "../../kit/deadlines.ts";
-import { PIECE_BYTES, PIECES_AT_ONCE_MAX } from "../../wire/query_results.ts";
+import {
+  CHUNKS_AT_ONCE_MAX,
+  RESULT_CHUNK_BYTES,
+} from "../../wire/query_results.ts";
 import type { SerfCore } from "../core.ts";
 
 /** Maximum output that all queries of a node are fetching at a time, bytes. */
@@ -77,7 +80,7 @@ class Window {
 /** The output of one member, while it is being fetched. */
 export class Fetch {
   /** By index; `undefined` for missing chunks. */
-  readonly pieces: (Uint8Array | undefined)[];
+  readonly chunks: (Uint8Array | undefined)[];
   /** When each missing chunk was requested; `undefined` if that has happened more than once. */
   readonly askedMs = new Map<number, number | undefined>();
   /** The missing chunks of the last request. */
@@ -97,20 +100,20 @@ export class Fetch {
     public timeoutMs: number,
   ) {
     this.fastestMs = options.firstMs;
-    const count = Math.ceil(options.bytes / PIECE_BYTES);
-    this.pieces = new Array(count).fill(undefined);
+    const count = Math.ceil(options.bytes / RESULT_CHUNK_BYTES);
+    this.chunks = new Array(count).fill(undefined);
     // A chunk is a view into a packet, and is kept longer than that.
-    this.pieces[0] = copyBytes(options.first);
+    this.chunks[0] = copyBytes(options.first);
   }
 
   get missing(): number[] {
-    return [...this.pieces.keys()].filter((index) => !this.pieces[index]);
+    return [...this.chunks.keys()].filter((index) => !this.chunks[index]);
   }
 
   /** The output up to the first missing chunk. */
   get received(): Uint8Array {
-    const pieces = this.pieces.slice(0, this.missing[0]);
-    return concatBytes(pieces as Uint8Array[]);
+    const chunks = this.chunks.slice(0, this.missing[0]);
+    return concatBytes(chunks as Uint8Array[]);
   }
 }
 
@@ -164,12 +167,15 @@ export class OutputFetcher {
   }
 
   /** Handles a chunk. A duplicate, or a chunk of the wrong length, is ignored. */
-  handlePiece(fetch: Fetch, index: number, piece: Uint8Array): void {
+  handleChunk(fetch: Fetch, index: number, chunk: Uint8Array): void {
     const { nowMs } = this.#core;
-    const { options, pieces, askedMs, expected } = fetch;
-    const length = Math.min(PIECE_BYTES, options.bytes - index * PIECE_BYTES);
-    if (!askedMs.has(index) || piece.length !== length) return;
-    pieces[index] = copyBytes(piece);
+    const { options, chunks, askedMs, expected } = fetch;
+    const length = Math.min(
+      RESULT_CHUNK_BYTES,
+      options.bytes - index * RESULT_CHUNK_BYTES,
+    );
+    if (!askedMs.has(index) || chunk.length !== length) return;
+    chunks[index] = copyBytes(chunk);
     this.#progressMs = nowMs;
     fetch.isAnswered = true;
     this.#windowOf(fetch).due.delete(fetch);
@@ -179,7 +185,7 @@ export class OutputFetcher {
     if (expected.delete(index) && fetch.countedIn) fetch.countedIn.expected--;
     if (expected.size > 0) return fetch.timer.set(nowMs + fetch.timeoutMs);
     fetch.timer.clear();
-    if (pieces.includes(undefined)) this.#windowOf(fetch).due.add(fetch);
+    if (chunks.includes(undefined)) this.#windowOf(fetch).due.add(fetch);
     else options.onComplete();
   }
 
@@ -228,7 +234,7 @@ export class OutputFetcher {
         const room = Math.min(
           Math.floor(window.size - window.expected),
           WINDOW_MAX - this.#far.expected - this.#local.expected,
-          PIECES_AT_ONCE_MAX,
+          CHUNKS_AT_ONCE_MAX,
         );
         // A large window is filled with few large requests, which cost less CPU time.
         if (room < Math.max(BATCH, Math.floor(window.size / 4))) break;

@@ -33,9 +33,9 @@ import {
   encodeResult,
   RESULTS_TIMEOUT_MS,
 } from "../../wire/query_results.ts";
-import { Answers } from "./answer.ts";
+import { ReplySender } from "./answer.ts";
 import { NameConflicts } from "./conflict.ts";
-import { Confirmations } from "./confirmation.ts";
+import { QueryLeases } from "./confirmation.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import {
   CONFLICT_QUERY,
@@ -44,12 +44,15 @@ import {
   WHY_QUERY,
 } from "./member_queries.ts";
 import type { QueryEvent } from "../event.ts";
-import { KeptResults, type Progress } from "./kept_results.ts";
-import { meantMembers, namesMembers } from "./meant_members.ts";
+import { type Progress, ResultStore } from "./kept_results.ts";
+import { namesMembers, targetMembers } from "./meant_members.ts";
 import { OutputFetcher } from "./output_fetcher.ts";
 import { copyFor } from "./direct_query.ts";
 import { hasWantedStatus } from "./recipients.ts";
-import { ResultCollector, WRAP_UP_MS_MAX } from "./result_collector.ts";
+import {
+  FINAL_COLLECTION_MS_MAX,
+  ResultCollector,
+} from "./result_collector.ts";
 import { KeyManager, type KeyRequestParams } from "./key_manager.ts";
 import { KeyQueries } from "./key_query.ts";
 import { whyHandler } from "./why_query.ts";
@@ -65,16 +68,16 @@ import {
 const NOT_JOINED = "This node has seeds, but has not met another member yet. " +
   "No query was sent";
 /** The result that is reported for a member that has recently left. */
-const AWAY = {
+const RECENTLY_LEFT_RESULT = {
   ...bareResult("no-answer", "the member has left"),
   isAway: true,
 };
 
 export class Queries {
   readonly #running: RunningQueries;
-  readonly #answers: Answers;
+  readonly #replySender: ReplySender;
   readonly #arrived: ArrivedQueries;
-  readonly #kept: KeptResults;
+  readonly #resultStore: ResultStore;
   readonly #conflicts: NameConflicts;
   readonly #keyQueries: KeyQueries;
   readonly #keyManager: KeyManager;
@@ -83,7 +86,7 @@ export class Queries {
   readonly #ltimes = new Map<OperationId, bigint>();
   /** The collectors of the running queries for results. */
   readonly #collectors = new Map<OperationId, ResultCollector>();
-  readonly #confirmations: Confirmations;
+  readonly #leases: QueryLeases;
   readonly #fetcher: OutputFetcher;
   readonly #isSearching: () => boolean;
 
@@ -99,45 +102,48 @@ export class Queries {
     this.#core = core;
     this.#isSearching = isSearching;
     this.#running = new RunningQueries(core);
-    this.#answers = new Answers(core, (own) => this.handleResponse(own));
-    this.#confirmations = new Confirmations(core, this.#answers);
-    this.#kept = new KeptResults(core, this.#answers);
+    this.#replySender = new ReplySender(
+      core,
+      (own) => this.handleResponse(own),
+    );
+    this.#leases = new QueryLeases(core, this.#replySender);
+    this.#resultStore = new ResultStore(core, this.#replySender);
     this.#fetcher = new OutputFetcher(core);
     const ask = (request: QueryRequest) =>
       this.#send(this.#running.start(request));
     this.#conflicts = new NameConflicts({
       core,
-      answers: this.#answers,
+      replySender: this.#replySender,
       ask,
       onLost: onNameLost,
     });
-    this.#keyQueries = new KeyQueries(core, this.#answers);
+    this.#keyQueries = new KeyQueries(core, this.#replySender);
     this.#keyManager = new KeyManager(core, ask);
     const internal = new Map<string, InternalHandler>([
       // It only asks for an ack, which has been sent.
       [PING_QUERY, () => {}],
       [CONFLICT_QUERY, (query) => this.#conflicts.answer(query)],
-      [WHY_QUERY, whyHandler(core, this.#answers)],
+      [WHY_QUERY, whyHandler(core, this.#replySender)],
       ...this.#keyQueries.handlers(),
     ]);
     this.#arrived = new ArrivedQueries({
       core,
-      answers: this.#answers,
+      replySender: this.#replySender,
       internal,
-      confirmations: this.#confirmations,
-      results: this.#kept,
+      leases: this.#leases,
+      results: this.#resultStore,
     });
   }
 
   /** Call this when the node starts. */
   start(): void {
-    this.#kept.start();
-    this.#confirmations.start();
+    this.#resultStore.start();
+    this.#leases.start();
   }
 
   /** Notes that queries with a lower Lamport time may have run here before a restart. */
   restored(ltime: bigint): void {
-    this.#arrived.raiseBoundary(ltime);
+    this.#arrived.raiseCutoff(ltime);
   }
 
   /**
@@ -174,9 +180,9 @@ export class Queries {
   /** Handles an ack or a response to one of our queries, a lease grant, or a lease request. */
   handleResponse(response: QueryResponse): void {
     if ((response.flags & ResponseFlag.confirmation) !== 0) {
-      this.#confirmations.handleConfirmation(response);
+      this.#leases.handleLeaseResponse(response);
     } else if ((response.flags & ResponseFlag.confirmationRequest) !== 0) {
-      this.#confirmations.handleRequest(
+      this.#leases.handleRequest(
         response,
         (ltime, id, member) => this.#running.grant(ltime, id, member),
       );
@@ -188,8 +194,8 @@ export class Queries {
    *
    * @returns the query embedded in the request, if we may have missed it
    */
-  handleReminder(reminder: QueryMessage): QueryMessage | undefined {
-    return this.#kept.handleReminder(reminder);
+  handleRetransmissionRequest(request: QueryMessage): QueryMessage | undefined {
+    return this.#resultStore.handleRetransmissionRequest(request);
   }
 
   /** Handles a node that claims the name of a member from another address. */
@@ -221,21 +227,21 @@ export class Queries {
 
   /** Reports the progress of a query's handlers to the originator; see `SerfEngine.report`. */
   report(query: QueryEvent, progress: Progress): void {
-    this.#kept.report(query, progress);
+    this.#resultStore.report(query, progress);
   }
 
   /** Requests a lease for a handler that was queued; see `SerfEngine.confirmQuery`. */
-  confirm(query: QueryEvent): OperationId {
+  requestLease(query: QueryEvent): OperationId {
     const core = this.#core;
     const operation = core.begin();
     const end = (mayBegin: boolean) =>
       core.finish(operation, mayBegin ? {} : { error: "The query is over" });
     if (core.nowMs >= query.deadlineMs) end(false);
-    else if (!this.#kept.needsLease(query)) end(true);
+    else if (!this.#resultStore.needsLease(query)) end(true);
     else {
       // Limit the wait, because other handlers may be queued behind this handler.
       const limitMs = core.nowMs + this.#running.timeoutMs(undefined);
-      this.#confirmations.ask(query, {
+      this.#leases.request(query, {
         untilMs: Math.min(query.deadlineMs, limitMs),
         onEnd: ({ kind }) => end(kind === "confirmed"),
       });
@@ -263,7 +269,7 @@ export class Queries {
     const query = this.#running.start({ params, sink, hasAnswers });
     const operation = core.begin();
     this.#ltimes.set(operation, query.message.ltime);
-    if (query.isForNobody) this.#running.complete(query.message.ltime);
+    if (query.hasNoRecipients) this.#running.complete(query.message.ltime);
     else this.#send(query);
     return operation;
   }
@@ -274,7 +280,7 @@ export class Queries {
     if (timeoutMs < 0) {
       throw new RangeError(`Cannot wait ${timeoutMs} ms for results`);
     }
-    const meant = meantMembers(core, given, this.#arrived.compiler);
+    const targets = targetMembers(core, given, this.#arrived.compiler);
     if (this.hasMetNobody && !namesMembers(given)) {
       throw new StateError(NOT_JOINED);
     }
@@ -285,7 +291,7 @@ export class Queries {
     };
     const sink: QuerySink = {
       reply: (reply) => core.emit({ kind: "queryReply", operation, reply }),
-      hear: (response) => collector.hear(response),
+      handleResponse: (response) => collector.handleResponse(response),
       grant: (member, untilMs) => collector.grant(member, untilMs),
       done: (error) => {
         collector.end(error);
@@ -297,31 +303,38 @@ export class Queries {
     const query = this.#running.start({
       params,
       sink,
-      overtimeMs: WRAP_UP_MS_MAX,
+      overtimeMs: FINAL_COLLECTION_MS_MAX,
     });
     const { message } = query;
     const operation = core.begin();
     this.#ltimes.set(operation, message.ltime);
     const isCounted = (name: string) =>
-      hasWantedStatus(core.roster, given, name);
+      hasWantedStatus(core.memberTable, given, name);
     const collector = new ResultCollector({
       core,
       query: message,
       queryFor: (name) => query.direct ? copyFor(message, name) : message,
       isCounted,
-      patienceMs: this.#running.timeoutMs(timeoutMs),
+      responseTimeoutMs: this.#running.timeoutMs(timeoutMs),
       timeoutMs: params.timeoutMs,
       fetcher: this.#fetcher,
       reply: sink.reply,
-      remindSelf: (reminder) => void this.#kept.handleReminder(reminder),
+      requestLocally: (request) =>
+        void this.#resultStore.handleRetransmissionRequest(request),
       onComplete: () => this.#running.complete(message.ltime),
     });
     this.#collectors.set(operation, collector);
-    for (const from of given.wantsAway ? meant.left.filter(isCounted) : []) {
-      sink.reply({ kind: "response", from, payload: encodeResult(AWAY) });
+    for (const from of given.wantsAway ? targets.left.filter(isCounted) : []) {
+      sink.reply({
+        kind: "response",
+        from,
+        payload: encodeResult(RECENTLY_LEFT_RESULT),
+      });
     }
     // If no live member matches, nothing is sent.
-    if (collector.begin({ ...meant, asked: meant.asked.filter(isCounted) })) {
+    if (
+      collector.begin({ ...targets, asked: targets.asked.filter(isCounted) })
+    ) {
       this.#send(query);
     }
     return operation;
@@ -329,13 +342,13 @@ export class Queries {
 
   /** Answers a query; see `SerfEngine.respond`. */
   respond(query: QueryEvent, payload: Uint8Array): void {
-    if (!query.wantsResult) return this.#answers.respond(query, payload);
-    this.#kept.respond(query, payload);
+    if (!query.wantsResult) return this.#replySender.respond(query, payload);
+    this.#resultStore.respond(query, payload);
   }
 
   /** Moves the deadline of a query for results to now; see `SerfEngine.wrapUpQuery`. */
-  wrapUp(operation: OperationId): void {
-    this.#collectors.get(operation)?.wrapUp();
+  startFinalCollection(operation: OperationId): void {
+    this.#collectors.get(operation)?.startFinalCollection();
   }
 
   /** Ends a query early; see `SerfEngine.giveUpQuery`. */

@@ -23,7 +23,7 @@
  * begins after we have reported (`confirmation.ts`).
  *
  * At the deadline the *final collection* begins: members report what their handlers have printed so
- * far. The query ends when nothing has arrived for `QUIET_MS`, and after `WRAP_UP_MS_MAX` at the
+ * far. The query ends when nothing has arrived for `QUIET_MS`, and after `FINAL_COLLECTION_MS_MAX` at the
  * latest.
  *
  * `meant_members.ts` selects the target members. Any other member that replies is added then,
@@ -42,13 +42,13 @@ import { NAME_LENGTH_MAX } from "../../swim/config.ts";
 import {
   bareResult,
   decodeReport,
-  encodeReminder,
   encodeResult,
-  PIECE_BYTES,
-  type Report,
+  encodeRetransmissionRequest,
+  RESULT_CHUNK_BYTES,
   RESULT_OUTPUT_BYTES_MAX,
   RESULT_STDERR_BYTES_MAX,
   type ResultHead,
+  type ResultReport,
   type WholeResult,
 } from "../../wire/query_results.ts";
 import {
@@ -61,7 +61,7 @@ import {
 } from "../../wire/serf_messages.ts";
 import type { SerfCore } from "../core.ts";
 import type { QueryReply } from "../output.ts";
-import type { MeantMembers } from "./meant_members.ts";
+import type { TargetMembers } from "./meant_members.ts";
 import type { Fetch, OutputFetcher } from "./output_fetcher.ts";
 import { SPARE_REPLIES } from "./running_query.ts";
 
@@ -71,7 +71,7 @@ export const QUERY_BYTES_MAX = 16 * 1024 * 1024;
  * Maximum number of retransmission requests that wait for a response. This leaves room for pings in
  * the socket's buffer.
  */
-const REMINDED_MAX = 64;
+const IN_FLIGHT_MAX = 64;
 /** Longest pause between two retransmission requests to a member, ms. */
 const PAUSE_MS_MAX = 2_000;
 /**
@@ -83,10 +83,10 @@ const QUICK_TRIES = 12;
  * The `id` of every retransmission request. It cannot collide with that of a query, which has only
  * 31 bits.
  */
-const REMINDER_ID = 0x8000_0000;
+const RETRANSMISSION_REQUEST_ID = 0x8000_0000;
 /** The final collection ends when nothing has arrived for this long, ms. */
 const QUIET_MS = 2_000;
-export const WRAP_UP_MS_MAX = 30_000;
+export const FINAL_COLLECTION_MS_MAX = 30_000;
 const RETURN_MS = 60_000;
 
 export interface CollectorOptions {
@@ -95,7 +95,7 @@ export interface CollectorOptions {
   /** How long handlers may take, ms. */
   readonly timeoutMs: number;
   /** How long to wait for members that do not report a running handler, ms. */
-  readonly patienceMs: number;
+  readonly responseTimeoutMs: number;
   readonly fetcher: OutputFetcher;
   /** The query to embed in a retransmission request to this member. */
   queryFor(name: string): QueryMessage;
@@ -104,7 +104,7 @@ export interface CollectorOptions {
   /** Gets an ack for each target member, and a response with its result. */
   reply(reply: QueryReply): void;
   /** Delivers a retransmission request to this node without the network. */
-  remindSelf(reminder: QueryMessage): void;
+  requestLocally(request: QueryMessage): void;
   /** Called when every member has a result, or the final collection has ended. */
   onComplete(): void;
 }
@@ -149,16 +149,16 @@ export class ResultCollector {
   /** Members that get a retransmission request as soon as the in-flight limit allows, in order. */
   readonly #due = new Set<Awaited>();
   /** Members with a retransmission request in flight. */
-  readonly #reminded = new Set<Awaited>();
+  readonly #inFlight = new Set<Awaited>();
   /** Fires at the deadline, and then at the end of the final collection. */
   readonly #timer: Timer;
   /** How old the query was when the final collection began, ms. */
-  #wrapUpAgeMs: number | undefined;
+  #finalCollectionAgeMs: number | undefined;
   /** When the last result header arrived, or the final collection began. */
-  #heardMs = -Infinity;
+  #lastResultMs = -Infinity;
   #askedMax = 0;
   #fetchedBytes = 0;
-  #isReminding = false;
+  #isRequesting = false;
 
   constructor(options: CollectorOptions) {
     const { core, timeoutMs } = options;
@@ -167,7 +167,7 @@ export class ResultCollector {
     this.#beganMs = core.nowMs;
     this.#retryMs = core.config.swim.profile.probeTimeoutMs / 2;
     this.#timer = core.deadlines.add(core.nowMs + timeoutMs, () => {
-      if (this.#wrapUpAgeMs === undefined) this.wrapUp();
+      if (this.#finalCollectionAgeMs === undefined) this.startFinalCollection();
       else this.#endIfQuiet();
     });
   }
@@ -177,16 +177,16 @@ export class ResultCollector {
    *
    * @returns whether a live member is among them; otherwise the query is already complete
    */
-  begin({ asked, unmet }: MeantMembers): boolean {
-    const { roster } = this.#core;
-    this.#askedMax = asked.length + roster.size + SPARE_REPLIES;
+  begin({ asked, unmet }: TargetMembers): boolean {
+    const { memberTable } = this.#core;
+    this.#askedMax = asked.length + memberTable.size + SPARE_REPLIES;
     // All members are reported before the first result, so that a client never mistakes the first
     // results for all of them.
     const absences = asked.map((name) => {
       const why = unmet.has(name)
         ? "the asking agent has not met it since its start"
         : "there is no such member";
-      const absence = roster.member(name)
+      const absence = memberTable.member(name)
         ? this.#absence(name)
         : bareResult("no-answer", why);
       return [this.#add(name), absence] as const;
@@ -207,13 +207,13 @@ export class ResultCollector {
    */
   grant(name: string, untilMs: number): boolean {
     if (!this.#asked.has(name) && !this.#options.isCounted(name)) return false;
-    const member = this.#wrapUpAgeMs === undefined && this.#find(name);
+    const member = this.#finalCollectionAgeMs === undefined && this.#find(name);
     if (!member || member.phase.kind === "fetching") return false;
     if (this.#absence(name) !== undefined) return false;
     // Otherwise a member that receives none of our lease grants would keep us waiting.
-    const isDeaf = member.phase.kind !== "running" &&
+    const isMissingLeases = member.phase.kind !== "running" &&
       member.tries >= 2 * QUICK_TRIES;
-    if (isDeaf && this.#isPatienceOver) return false;
+    if (isMissingLeases && this.#hasResponseTimedOut) return false;
     member.leasedUntilMs = untilMs;
     member.firstLeaseMs ??= this.#core.nowMs;
     this.#onAck(member, "received");
@@ -221,13 +221,13 @@ export class ResultCollector {
   }
 
   /** Handles an ack, a response or a report. */
-  hear({ from, flags, payload }: QueryResponse): void {
+  handleResponse({ from, flags, payload }: QueryResponse): void {
     const member = this.#find(from);
     if (member === undefined) return;
-    const isOurs = (flags & ResponseFlag.report) !== 0;
+    const supportsResults = (flags & ResponseFlag.report) !== 0;
     if ((flags & ResponseFlag.ack) !== 0) {
-      this.#onAck(member, isOurs ? "received" : "foreign");
-    } else if (isOurs) {
+      this.#onAck(member, supportsResults ? "received" : "foreign");
+    } else if (supportsResults) {
       const report = this.#core.read(() => decodeReport(payload));
       if (report !== undefined) this.#onReport(member, report);
     } else {
@@ -241,11 +241,11 @@ export class ResultCollector {
   /**
    * Starts the final collection: stops granting leases, and requests the members' output so far.
    */
-  wrapUp(): void {
-    if (this.#wrapUpAgeMs !== undefined) return;
+  startFinalCollection(): void {
+    if (this.#finalCollectionAgeMs !== undefined) return;
     const { nowMs } = this.#core;
-    this.#wrapUpAgeMs = Math.min(this.#ageMs, this.#options.timeoutMs);
-    this.#heardMs = nowMs;
+    this.#finalCollectionAgeMs = Math.min(this.#ageMs, this.#options.timeoutMs);
+    this.#lastResultMs = nowMs;
     this.#timer.set(nowMs + QUIET_MS);
     for (const member of [...this.#awaited.values()]) {
       const { kind } = member.phase;
@@ -274,7 +274,7 @@ export class ResultCollector {
   }
 
   #endIfQuiet(): void {
-    let endMs = this.#heardMs + QUIET_MS;
+    let endMs = this.#lastResultMs + QUIET_MS;
     for (const { phase, leasedUntilMs } of this.#awaited.values()) {
       const fetchedUntilMs = phase.kind === "fetching"
         ? this.#options.fetcher.progressMs + QUIET_MS
@@ -289,13 +289,13 @@ export class ResultCollector {
     return this.#core.nowMs - this.#beganMs;
   }
 
-  get #isPatienceOver(): boolean {
-    return this.#ageMs >= this.#options.patienceMs;
+  get #hasResponseTimedOut(): boolean {
+    return this.#ageMs >= this.#options.responseTimeoutMs;
   }
 
   /** The pause before the next retransmission request grows with the age of the query. */
   get #pauseMs(): number {
-    if (this.#wrapUpAgeMs !== undefined) return this.#retryMs;
+    if (this.#finalCollectionAgeMs !== undefined) return this.#retryMs;
     return Math.max(this.#retryMs, Math.min(this.#ageMs / 4, PAUSE_MS_MAX));
   }
 
@@ -329,12 +329,12 @@ export class ResultCollector {
     member.phase = { kind };
   }
 
-  #onReport(member: Awaited, report: Report): void {
+  #onReport(member: Awaited, report: ResultReport): void {
     const { phase } = member;
     const { head, index, piece, isRunning } = report;
     if (phase.kind === "fetching") {
       if (head?.state !== "unknown") {
-        return this.#options.fetcher.handlePiece(phase.fetch, index, piece);
+        return this.#options.fetcher.handleChunk(phase.fetch, index, piece);
       }
       // The member has restarted, or has dropped the result to make room.
       const { received } = phase.fetch;
@@ -348,7 +348,7 @@ export class ResultCollector {
       member.tries = 0;
       // A 0.2.1 agent sends nothing further. Later versions respond to the final retransmission
       // request with a result header.
-      const isLast = this.#wrapUpAgeMs !== undefined &&
+      const isLast = this.#finalCollectionAgeMs !== undefined &&
         member.firstLeaseMs === undefined && member.name !== this.#core.name;
       if (isLast) this.#conclude(member, this.#substitute(member));
       else this.#pause(member);
@@ -358,13 +358,13 @@ export class ResultCollector {
   #onHead(member: Awaited, head: ResultHead, first: Uint8Array): void {
     const bytes = sizeOf(head);
     this.#core.metrics.queryResponses.add();
-    this.#heardMs = this.#core.nowMs;
-    if (bytes === first.length && bytes <= PIECE_BYTES) {
+    this.#lastResultMs = this.#core.nowMs;
+    if (bytes === first.length && bytes <= RESULT_CHUNK_BYTES) {
       return this.#conclude(member, withOutput(head, first));
     }
     const isWanted = head.outputBytes <= RESULT_OUTPUT_BYTES_MAX &&
       head.stderrBytes <= RESULT_STDERR_BYTES_MAX &&
-      bytes > PIECE_BYTES && first.length === PIECE_BYTES &&
+      bytes > RESULT_CHUNK_BYTES && first.length === RESULT_CHUNK_BYTES &&
       this.#fetchedBytes + bytes <= QUERY_BYTES_MAX;
     const fetch: Fetch | undefined = !isWanted
       ? undefined
@@ -373,7 +373,7 @@ export class ResultCollector {
         first,
         firstMs: this.#core.nowMs - (member.firstLeaseMs ?? -Infinity) -
           (head.ms ?? 0),
-        request: (pieces) => this.#remind(member, pieces),
+        request: (pieces) => this.#requestRetransmission(member, pieces),
         onComplete: () => this.#conclude(member, this.#substitute(member)),
       });
     if (fetch === undefined) {
@@ -392,20 +392,20 @@ export class ResultCollector {
 
   #onTimer(member: Awaited): void {
     const { name, phase: { kind }, tries, leasedUntilMs } = member;
-    const isAtWork = kind === "running" || kind === "fetching";
+    const isActive = kind === "running" || kind === "fetching";
     // The member has answered the last retransmission request, or has ignored enough of them.
-    const hadItsChance = kind === "foreign" || tries >= QUICK_TRIES ||
+    const isDoneRetrying = kind === "foreign" || tries >= QUICK_TRIES ||
       tries === 0 && kind === "received";
     const isAbsent = this.#noteAbsence(member) !== undefined;
-    const mayHaveBegun = isAtWork || member.firstLeaseMs !== undefined;
+    const mayHaveBegun = isActive || member.firstLeaseMs !== undefined;
     const isGivenUp = isAbsent && !(mayHaveBegun && this.#mayReturn(name)) ||
-      !isAtWork && hadItsChance && this.#isPatienceOver;
+      !isActive && isDoneRetrying && this.#hasResponseTimedOut;
     // While results keep arriving, this result may be in the same queue. A retransmission request
     // would duplicate it.
     const { nowMs } = this.#core;
-    const mayBeQueued = nowMs < this.#heardMs + this.#retryMs / 2;
+    const mayBeQueued = nowMs < this.#lastResultMs + this.#retryMs / 2;
     const backsOff = mayBeQueued && kind !== "silent" ||
-      this.#reminded.has(member) && tries >= QUICK_TRIES;
+      this.#inFlight.has(member) && tries >= QUICK_TRIES;
     if (isGivenUp && nowMs >= leasedUntilMs) {
       this.#conclude(member, this.#substitute(member));
     } else if (kind === "foreign" || kind === "fetching" || backsOff) {
@@ -415,13 +415,13 @@ export class ResultCollector {
   }
 
   #pause(member: Awaited): void {
-    this.#reminded.delete(member);
+    this.#inFlight.delete(member);
     this.#due.delete(member);
     member.timer.set(this.#core.nowMs + this.#pauseMs);
   }
 
   #enqueue(member: Awaited): void {
-    this.#reminded.delete(member);
+    this.#inFlight.delete(member);
     member.timer.clear();
     this.#due.add(member);
   }
@@ -432,34 +432,34 @@ export class ResultCollector {
    */
   #proceed(): void {
     // Our own reports arrive while their retransmission request is being sent.
-    if (this.#isReminding) return;
-    this.#isReminding = true;
+    if (this.#isRequesting) return;
+    this.#isRequesting = true;
     for (const member of this.#due) {
-      if (this.#reminded.size >= REMINDED_MAX) break;
+      if (this.#inFlight.size >= IN_FLIGHT_MAX) break;
       this.#due.delete(member);
-      this.#reminded.add(member);
+      this.#inFlight.add(member);
       member.tries++;
       member.timer.set(this.#core.nowMs + this.#retryMs);
-      this.#remind(member, [0]);
+      this.#requestRetransmission(member, [0]);
     }
     this.#options.fetcher.proceed();
-    this.#isReminding = false;
+    this.#isRequesting = false;
     if (this.#awaited.size === 0) this.#options.onComplete();
   }
 
-  #remind(member: Awaited, pieces: readonly number[]): void {
-    const { query, queryFor, remindSelf } = this.#options;
-    const { name, queryClock, roster, swim } = this.#core;
+  #requestRetransmission(member: Awaited, pieces: readonly number[]): void {
+    const { query, queryFor, requestLocally } = this.#options;
+    const { name, queryClock, memberTable, swim } = this.#core;
     const isSilent = member.phase.kind === "silent";
-    const reminder: QueryMessage = {
+    const request: QueryMessage = {
       ...query,
       // Agents that treat this as an ordinary query would log a warning about an old Lamport time.
       ltime: queryClock.time > 0n ? queryClock.time - 1n : 0n,
-      id: REMINDER_ID,
+      id: RETRANSMISSION_REQUEST_ID,
       filters: [encodeFilter({ kind: "node", nodes: [] })],
       flags: QueryFlag.reminder | QueryFlag.noBroadcast,
       name: "_serf_reminder",
-      payload: encodeReminder({
+      payload: encodeRetransmissionRequest({
         ltime: query.ltime,
         id: query.id,
         pieces,
@@ -467,25 +467,25 @@ export class ResultCollector {
           ? encodeSerfMessage(queryFor(member.name))
           : EMPTY_BYTES,
         ageMs: Math.min(
-          Math.ceil(this.#wrapUpAgeMs ?? this.#ageMs),
+          Math.ceil(this.#finalCollectionAgeMs ?? this.#ageMs),
           0xffff_ffff,
         ),
-        ...(this.#wrapUpAgeMs !== undefined && { isLast: true }),
+        ...(this.#finalCollectionAgeMs !== undefined && { isLast: true }),
       }),
     };
-    if (member.name === name) return remindSelf(reminder);
-    const known = roster.member(member.name);
+    if (member.name === name) return requestLocally(request);
+    const known = memberTable.member(member.name);
     if (known === undefined) return;
     const address = formatEndpoint(known.ip, known.port);
-    swim.sendUserMessage(address, encodeSerfMessage(reminder));
+    swim.sendUserMessage(address, encodeSerfMessage(request));
   }
 
   // --- Results ----------------------------------------------------------------
 
   /** The result of a member that has failed or left; `undefined` if it has not. */
   #absence(name: string): WholeResult | undefined {
-    const { nowMs, roster, dependencies } = this.#core;
-    const status = roster.member(name)?.status;
+    const { nowMs, memberTable, dependencies } = this.#core;
+    const status = memberTable.member(name)?.status;
     if (status === "left") {
       return bareResult("no-answer", "the member has left");
     }
@@ -493,12 +493,12 @@ export class ResultCollector {
     const result = bareResult("no-answer", "the member has failed");
     const wallMs = dependencies.wallMs?.();
     if (wallMs === undefined) return result;
-    const goneMs = roster.goneForMs(name, nowMs) ?? 0;
+    const goneMs = memberTable.goneForMs(name, nowMs) ?? 0;
     return { ...result, failedSinceMs: Math.round(wallMs - goneMs) };
   }
 
   #noteAbsence(member: Awaited): WholeResult | undefined {
-    if (this.#core.roster.has(member.name)) {
+    if (this.#core.memberTable.has(member.name)) {
       member.absence = this.#absence(member.name);
     }
     return member.absence;
@@ -506,10 +506,10 @@ export class ResultCollector {
 
   /** Whether a member has failed so recently that we still wait for it. */
   #mayReturn(name: string): boolean {
-    const { nowMs, roster } = this.#core;
-    return this.#wrapUpAgeMs === undefined &&
-      roster.member(name)?.status === "failed" &&
-      (roster.goneForMs(name, nowMs) ?? Infinity) < RETURN_MS;
+    const { nowMs, memberTable } = this.#core;
+    return this.#finalCollectionAgeMs === undefined &&
+      memberTable.member(name)?.status === "failed" &&
+      (memberTable.goneForMs(name, nowMs) ?? Infinity) < RETURN_MS;
   }
 
   /** The result of a member for which we wait no longer; see the table above. */
@@ -543,7 +543,7 @@ export class ResultCollector {
             "it has the query, but has stopped answering",
           );
         }
-        const ms = Math.round(this.#wrapUpAgeMs ?? this.#ageMs);
+        const ms = Math.round(this.#finalCollectionAgeMs ?? this.#ageMs);
         const error =
           `still running after ${formatDuration(ms)}, or waiting: ` +
           "an agent of 0.2.1 may begin it later";
@@ -555,7 +555,7 @@ export class ResultCollector {
   #conclude(member: Awaited, result: WholeResult): void {
     const { name, phase, timer } = member;
     timer.close();
-    this.#reminded.delete(member);
+    this.#inFlight.delete(member);
     this.#due.delete(member);
     this.#awaited.delete(name);
     if (phase.kind === "fetching") this.#options.fetcher.close(phase.fetch);

@@ -56,7 +56,7 @@ import {
   type QueryResponse,
   ResponseFlag,
 } from "../../wire/serf_messages.ts";
-import type { Confirmation } from "../../wire/query_results.ts";
+import type { LeaseMessage } from "../../wire/query_results.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { QueryReply } from "../output.ts";
 import { userMessage } from "../queues.ts";
@@ -126,7 +126,7 @@ export interface QueryParams {
 export interface QuerySink {
   reply(reply: QueryReply): void;
   /** If present, gets every response as it arrives, duplicates included, instead of `reply`. */
-  hear?(response: QueryResponse): void;
+  handleResponse?(response: QueryResponse): void;
   /** Whether to grant a member a lease until this instant; true by default. */
   grant?(member: string, untilMs: number): boolean;
   /** Whether the query may end although responses are still outstanding. */
@@ -159,7 +159,7 @@ export interface StartedQuery {
   /** Present if each member gets its own copy. */
   readonly direct: DirectQuery | undefined;
   /** Whether the filters select no member. Such a query must not be sent. */
-  readonly isForNobody: boolean;
+  readonly hasNoRecipients: boolean;
 }
 
 const QUERIES_MAX = 1_024;
@@ -201,7 +201,7 @@ export class RunningQueries {
     const core = this.#core;
     const { params, overtimeMs = 0 } = request;
     const timeoutMs = this.timeoutMs(params.timeoutMs, request.timeoutMsMin);
-    const recipients = recipientsOf(core.roster, params);
+    const recipients = recipientsOf(core.memberTable, params);
     const message = this.#message(params, recipients, timeoutMs);
     const direct = this.#directQuery(message, recipients ?? []);
     const gossiped = direct === undefined ? message : clockQueryOf(message);
@@ -220,15 +220,15 @@ export class RunningQueries {
       beganMs: core.nowMs,
       deadlineMs: core.nowMs + timeoutMs,
       timer: core.deadlines.add(core.nowMs + timeoutMs + overtimeMs, timedOut),
-      repliesMax: core.roster.size + SPARE_REPLIES,
+      repliesMax: core.memberTable.size + SPARE_REPLIES,
       ackedBy: new Set(),
       answeredBy: new Set(),
       hasEnded: false,
     };
     this.#queries.set(ltime, query);
     const { broadcast } = query;
-    const isForNobody = recipients?.length === 0;
-    return { message, gossiped, broadcast, direct, isForNobody };
+    const hasNoRecipients = recipients?.length === 0;
+    return { message, gossiped, broadcast, direct, hasNoRecipients };
   }
 
   /**
@@ -268,7 +268,7 @@ export class RunningQueries {
     query.direct?.heard(from);
     if (query.hasEnded || core.nowMs > query.timer.atMs) return;
     const { params, sink } = query.request;
-    if (sink.hear !== undefined) return sink.hear(response);
+    if (sink.handleResponse !== undefined) return sink.handleResponse(response);
     const isAck = (response.flags & ResponseFlag.ack) !== 0;
     // Copies always ask for acks.
     if (isAck && query.direct !== undefined && !params.requestAck) return;
@@ -292,7 +292,7 @@ export class RunningQueries {
    *
    * @returns `undefined` if the query is over, at least for this member
    */
-  grant(ltime: bigint, id: number, member: string): Confirmation["lease"] {
+  grant(ltime: bigint, id: number, member: string): LeaseMessage["lease"] {
     const { nowMs } = this.#core;
     const query = this.#queries.get(ltime);
     if (query?.id !== id || query.hasEnded) return undefined;
@@ -430,8 +430,8 @@ export class RunningQueries {
     if (!isDone(this.#core.name)) return false;
     // This cheap test avoids the loop for all but the last replies.
     const repliers = hasAnswers ? answeredBy : ackedBy;
-    if (repliers.size < this.#core.roster.upCount) return false;
-    for (const name of this.#core.roster.upNames()) {
+    if (repliers.size < this.#core.memberTable.upCount) return false;
+    for (const name of this.#core.memberTable.upNames()) {
       if (!isDone(name)) return false;
     }
     return true;

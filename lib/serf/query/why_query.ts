@@ -14,14 +14,14 @@
  */
 
 import {
-  encodeTestimony,
-  testify,
+  collectObservations,
+  encodeObservations,
   type Testimony,
 } from "../../facts/testimony.ts";
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import type { SwimEngine } from "../../swim/engine.ts";
 import type { SerfCore } from "../core.ts";
-import type { Answers } from "./answer.ts";
+import type { ReplySender } from "./answer.ts";
 import type { InternalHandler } from "./member_queries.ts";
 
 /** Maximum number of bytes of notes. The rest of a response is for the observations. */
@@ -29,11 +29,11 @@ const NOTES_BYTES_MAX = 400;
 /** What a relay message adds to a response, without the name of the originator. */
 const RELAY_BYTES = 128;
 
-export function testimonyOf(
+export function observationsOf(
   swim: SwimEngine,
   name: string,
   nowMs: number,
-  asker?: string,
+  originator?: string,
 ): Testimony {
   const member = swim.member(name);
   const members = swim.members();
@@ -46,7 +46,7 @@ export function testimonyOf(
     );
     if (isAlone) addresses.push(address.slice(0, address.lastIndexOf(":")));
   }
-  return testify(
+  return collectObservations(
     swim.facts,
     { name, addresses },
     {
@@ -55,7 +55,7 @@ export function testimonyOf(
       known: members.length,
     },
     nowMs,
-    asker,
+    originator,
   );
 }
 
@@ -102,29 +102,35 @@ export function notesIn(answer: Uint8Array): readonly unknown[] {
  * Creates the handler of `_serf_why`. It sends no response if the recording of facts is switched
  * off.
  */
-export function whyHandler(core: SerfCore, answers: Answers): InternalHandler {
+export function whyHandler(
+  core: SerfCore,
+  replySender: ReplySender,
+): InternalHandler {
   return (query) => {
     const { swim, dependencies: { wallMs } } = core;
     const { facts, local } = swim;
     if (facts === undefined) return;
     const self = local?.name ?? "";
     const name = utf8Text(query.payload) || self;
-    const asker = name === self ? query.sourceNode : "";
-    const testimony = testimonyOf(swim, name, core.nowMs, asker);
+    const originator = name === self ? query.sourceNode : "";
+    const observations = observationsOf(swim, name, core.nowMs, originator);
     const answerWith = (notes: readonly unknown[]): Uint8Array | undefined => {
       const lastItem = lastItemOf(wallMs?.(), notes);
       // Leave room for the relay header, so that relayed copies fit too.
       const wrapBytes = RELAY_BYTES +
         utf8Bytes(query.sourceNode + lastItem).length;
-      const payload = encodeTestimony(
-        testimony,
-        ({ length }) => answers.fits(query, new Uint8Array(length + wrapBytes)),
+      const payload = encodeObservations(
+        observations,
+        ({ length }) =>
+          replySender.fits(query, new Uint8Array(length + wrapBytes)),
       );
       return payload &&
         utf8Bytes(`${utf8Text(payload).slice(0, -1)}${lastItem}]`);
     };
     const notes = core.whyNotes?.(utf8Text(query.payload)) ?? [];
-    const told = answerWith(notes) ?? answerWith([]);
-    if (told !== undefined) answers.respondInternally(query, told, "why");
+    const response = answerWith(notes) ?? answerWith([]);
+    if (response !== undefined) {
+      replySender.respondInternally(query, response, "why");
+    }
   };
 }

@@ -255,14 +255,14 @@ class Reader {
   line(bytes: Uint8Array): void {
     this.#lineNumber++;
     if (bytes.length > LINE_BYTES_MAX) {
-      return this.#complain(
+      return this.#report(
         "WARN",
         `Snapshot line of ${bytes.length} bytes is too long`,
       );
     }
     const text = decodeText(bytes);
     // No member has such a name, because the SWIM layer refuses it.
-    if (text === undefined) this.#complainAboutLine();
+    if (text === undefined) this.#reportUnknownLine();
     else this.#read(text);
   }
 
@@ -311,7 +311,7 @@ class Reader {
       const info = line.slice(ALIVE_PREFIX.length);
       const { membersMax = MEMBERS_MAX } = this.#options;
       if (this.#readMember(info, this.#members, membersMax)) return;
-      this.#complain("WARN", `Failed to parse address: ${shown(line)}`);
+      this.#report("WARN", `Failed to parse address: ${shown(line)}`);
     } else if (line.startsWith(NOT_ALIVE_PREFIX)) {
       this.#remove(line.slice(NOT_ALIVE_PREFIX.length));
     } else if (clock !== undefined) {
@@ -333,7 +333,7 @@ class Reader {
     } else if (line.startsWith(DETAILS_PREFIX)) {
       this.#readDetails(line);
     } else if (!line.startsWith(COMMENT_PREFIX)) {
-      this.#complainAboutLine();
+      this.#reportUnknownLine();
     }
   }
 
@@ -379,7 +379,7 @@ class Reader {
     const why = isTooLarge ? "value out of range" : "invalid syntax";
     const { noun } = CLOCK_LINES[name];
     const parsing = `strconv.ParseUint: parsing ${quoteText(shown(text))}`;
-    this.#complain(
+    this.#report(
       "WARN",
       `Failed to convert ${noun} time: ${parsing}: ${why}`,
     );
@@ -387,7 +387,7 @@ class Reader {
 
   #readLeave(): void {
     if (this.#options.rejoinAfterLeave) {
-      return this.#complain("INFO", "Ignoring previous leave in snapshot");
+      return this.#report("INFO", "Ignoring previous leave in snapshot");
     }
     this.#members.clear();
     this.#failed.clear();
@@ -398,11 +398,11 @@ class Reader {
     this.#clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
   }
 
-  #complainAboutLine(): void {
-    this.#complain("WARN", `Unrecognized snapshot line ${this.#lineNumber}`);
+  #reportUnknownLine(): void {
+    this.#report("WARN", `Unrecognized snapshot line ${this.#lineNumber}`);
   }
 
-  #complain(level: LogLevel, text: string): void {
+  #report(level: LogLevel, text: string): void {
     if (this.#complaints.length < COMPLAINTS_MAX) {
       this.#complaints.push({ level, text });
     } else {

@@ -43,9 +43,9 @@ import type { MemberEventType, SerfEvent } from "../event.ts";
 import { type LamportClock, nextLTime } from "../lamport.ts";
 import type { Member } from "../member/member.ts";
 import {
-  type EarlierMembers,
   parseAddress,
   type RestoredMember,
+  type SnapshotMembers,
 } from "../member/earlier.ts";
 import { detailsLine, type MemberDetails } from "./details.ts";
 import {
@@ -115,7 +115,7 @@ class RecordedClock {
   }
 }
 
-export class Snapshot implements EarlierMembers {
+export class Snapshot implements SnapshotMembers {
   readonly #core: SerfCore;
   readonly #compactBytesMin: number;
   /** The members that are alive according to the file, or were when we left. */
@@ -135,7 +135,7 @@ export class Snapshot implements EarlierMembers {
   /** Size of the file when it was last rewritten, bytes. */
   #compactedBytes = 0;
   #hasLeft = false;
-  #hasComplained = false;
+  #hasWarned = false;
   /** When to write the member clock. */
   readonly #clockTimer: Timer;
 
@@ -157,7 +157,7 @@ export class Snapshot implements EarlierMembers {
     this.#failed = new Map(restored.failed);
     this.#left = new Map(restored.left);
     this.#details = new Map(restored.details);
-    core.roster.setEarlierMembers(this);
+    core.memberTable.setSnapshotMembers(this);
     this.#bytes = restored.bytes;
     for (const { level, text } of restored.complaints) core.log(level, text);
     const clockOf = (name: ClockName) =>
@@ -165,7 +165,7 @@ export class Snapshot implements EarlierMembers {
     this.#clock = clockOf("clock");
     this.#eventClock = clockOf("eventClock");
     this.#queryClock = clockOf("queryClock");
-    core.past.restored(nextLTime(this.#eventClock.time));
+    core.oldEventFilter.restored(nextLTime(this.#eventClock.time));
     queries.restored(nextLTime(this.#queryClock.time));
     // A handler that makes its agent leave must not run again after the next start.
     const { queryClockAtLeave = 0n } = restored;
@@ -368,8 +368,8 @@ export class Snapshot implements EarlierMembers {
   #isWritable(name: string, line: string): boolean {
     const { length } = utf8Bytes(line);
     if (!UNWRITABLE.test(name) && length <= LINE_BYTES_MAX) return true;
-    if (!this.#hasComplained) {
-      this.#hasComplained = true;
+    if (!this.#hasWarned) {
+      this.#hasWarned = true;
       this.#core.log(
         "WARN",
         `Cannot record members with a name like ${

@@ -38,15 +38,15 @@ import type { Cluster, ClusterObserver, Lifecycle } from "../cluster.ts";
 import {
   CalledDeadChecker,
   EventChecker,
+  OldEventChecker,
   OrderChecker,
-  PastChecker,
 } from "./event_checkers.ts";
 import type { Action } from "../actions.ts";
 import { VPN_IP } from "../machines.ts";
 import type { SimNode } from "../node.ts";
 import { metMembers, type SimEngine } from "../sim_engine.ts";
 import { checkOwnCluster } from "./stranger_checker.ts";
-import type { Report, Violation } from "./violation.ts";
+import type { ReportViolation, Violation } from "./violation.ts";
 
 /** The statistics count three queues as one: our leaves, other leaves, other intents. */
 const INTENT_QUEUES = 3;
@@ -81,12 +81,12 @@ export class Checkers implements ClusterObserver {
   readonly #isSmall: boolean;
   readonly #isForeign: (node: SimNode) => boolean;
   readonly #tables: TableChecker;
-  readonly #numbers: NumberChecker;
+  readonly #clocksAndLimits: ClockAndLimitChecker;
   readonly #events: EventChecker;
   readonly #order: OrderChecker;
-  readonly #past: PastChecker;
+  readonly #oldEvents: OldEventChecker;
   readonly #calledDead: CalledDeadChecker;
-  readonly #report: Report = (rule, text) => this.report(rule, text);
+  readonly #report: ReportViolation = (rule, text) => this.report(rule, text);
   #settled = 0;
   #nextCalledDeadMs = 0;
 
@@ -109,17 +109,17 @@ export class Checkers implements ClusterObserver {
     const indexOf = (name: string) => cluster.byName(name)?.index;
     const isSampled = !this.#isSmall;
     this.#tables = new TableChecker(nodes.length, indexOf, report, isSampled);
-    this.#numbers = new NumberChecker(cluster, report);
+    this.#clocksAndLimits = new ClockAndLimitChecker(cluster, report);
     this.#events = new EventChecker(nodes.length, indexOf, report);
     this.#order = new OrderChecker(report, WAIT_MAX_MS);
-    this.#past = new PastChecker(report);
+    this.#oldEvents = new OldEventChecker(report);
     this.#calledDead = new CalledDeadChecker(cluster, report);
     cluster.observers.push(this);
   }
 
   /** The largest share of each limit that was used so far. */
   get used(): Omit<UsedLimits, "agreement"> {
-    const { queues, streams } = this.#numbers.used;
+    const { queues, streams } = this.#clocksAndLimits.used;
     return { calledDead: this.#calledDead.longest, queues, streams };
   }
 
@@ -132,7 +132,7 @@ export class Checkers implements ClusterObserver {
 
   onAction(action: Action): void {
     if (action.kind === "jumpClock") {
-      this.#past.jumps(this.#cluster.node(action.node), action.byMs);
+      this.#oldEvents.jumps(this.#cluster.node(action.node), action.byMs);
     }
     if (action.kind !== "userEvent") return;
     const node = this.#cluster.node(action.node);
@@ -140,22 +140,22 @@ export class Checkers implements ClusterObserver {
     // An event from before the first join may wait for it.
     const isAlone = node.engine && metMembers(node.engine).length === 1;
     const waitMs = isAlone ? EARLY_MS_MAX : 0;
-    this.#past.hears(action.name, this.#cluster.nowMs + waitMs);
+    this.#oldEvents.recordSpreading(action.name, this.#cluster.nowMs + waitMs);
     if (this.#isForeign(node)) return;
     this.#order.sends(node, action.name, this.#cluster.nowMs);
   }
 
   onLifecycle(node: SimNode, change: Lifecycle): void {
     this.#calledDead.disturb(node);
-    this.#numbers.disturb(node);
+    this.#clocksAndLimits.disturb(node);
     if (change !== "started") return;
     this.#tables.forget(node.index);
-    this.#numbers.forget(node);
+    this.#clocksAndLimits.forget(node);
     // Events in the snapshot are not delivered again, unless a leave emptied it.
     const remembers = node.disk !== "" && !node.hasLeft;
     this.#events.forget(node.index, remembers);
     this.#order.forget(node.index);
-    this.#past.starts(node, this.#cluster.nowMs);
+    this.#oldEvents.starts(node, this.#cluster.nowMs);
     this.#calledDead.forget(node);
   }
 
@@ -180,7 +180,7 @@ export class Checkers implements ClusterObserver {
     if (!checkOwnCluster(node, event, this.#report)) return;
     if (event.type === "user") {
       const isForeign = this.#isForeign(node);
-      this.#past.check(node, event, this.#cluster.nowMs, isForeign);
+      this.#oldEvents.check(node, event, this.#cluster.nowMs, isForeign);
       if (isForeign) return;
       this.#order.check(node, event, this.#cluster.nowMs);
     }
@@ -204,7 +204,7 @@ export class Checkers implements ClusterObserver {
       this.#tables.check(node, engine.swim);
       // An engine writes its statistics as text, which takes longer than many inputs.
       if (!this.#isSmall || this.#settled++ % INPUTS_PER_STATISTICS === 0) {
-        this.#numbers.check(node, engine);
+        this.#clocksAndLimits.check(node, engine);
       }
     }
     if (this.#cluster.nowMs >= this.#nextCalledDeadMs) {
@@ -221,7 +221,7 @@ export class Checkers implements ClusterObserver {
 }
 
 /** A node's record of a member, as of the last check. */
-interface Held {
+interface CheckedRecord {
   /** The engine's own record. A new object means that the member was forgotten meanwhile. */
   readonly record: SwimMember;
   incarnation: number;
@@ -245,11 +245,11 @@ type Owner =
 /** Rules 1 to 3: what member tables may hold. */
 export class TableChecker {
   readonly #indexOf: (name: string) => number | undefined;
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   /** The records of the last check, by observer and member name. */
-  readonly #held: Map<string, Held>[];
+  readonly #held: Map<string, CheckedRecord>[];
   /** The same records in the order of each table, which seldom changes. This saves a look-up. */
-  readonly #heldInOrder: Held[][];
+  readonly #heldInOrder: CheckedRecord[][];
   /** Highest incarnation that the owner of a name has given itself, across all restarts. */
   readonly #announced: number[];
   readonly #isSampled: boolean;
@@ -258,7 +258,7 @@ export class TableChecker {
   constructor(
     nodes: number,
     indexOf: (name: string) => number | undefined,
-    report: Report,
+    report: ReportViolation,
     isSampled = false,
   ) {
     this.#indexOf = indexOf;
@@ -283,11 +283,11 @@ export class TableChecker {
   }
 
   check(observer: Owner, view: Pick<SwimView, "members">): void {
-    const held = this.#held[observer.index] as Map<string, Held>;
-    const inOrder = this.#heldInOrder[observer.index] as Held[];
+    const held = this.#held[observer.index] as Map<string, CheckedRecord>;
+    const inOrder = this.#heldInOrder[observer.index] as CheckedRecord[];
     let position = 0;
     for (const record of view.members()) {
-      let known: Held | undefined = inOrder[position];
+      let known: CheckedRecord | undefined = inOrder[position];
       if (known?.record !== record) known = held.get(record.name);
       const { incarnation, state, address } = record;
       if (known?.record !== record) {
@@ -308,7 +308,7 @@ export class TableChecker {
     }
   }
 
-  #checkOrder(observer: Owner, before: Held, after: SwimMember): void {
+  #checkOrder(observer: Owner, before: CheckedRecord, after: SwimMember): void {
     if (after.incarnation > before.incarnation) return;
     // Another machine may take a free name; its incarnations start at 1.
     const wasFree = this.#isSampled || STATE_RANKS[before.state] === 2;
@@ -354,18 +354,18 @@ const STREAM_SLACK_MS = 1_000;
 const CLOCKS = ["member_time", "event_time", "query_time"] as const;
 
 /** Rules 7 and 8: clocks, queues and streams. */
-class NumberChecker {
+class ClockAndLimitChecker {
   /** The largest shares of their limits so far, see `UsedLimits`. */
   #queues = 0;
   #streams = 0;
   readonly #cluster: Cluster;
   readonly #config: SerfConfig;
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   readonly #clocks = new Map<SimNode, readonly bigint[]>();
   /** Last instant at which a node was started, paused or resumed, ms. */
   readonly #disturbedMs = new Map<SimNode, number>();
 
-  constructor(cluster: Cluster, report: Report) {
+  constructor(cluster: Cluster, report: ReportViolation) {
     this.#cluster = cluster;
     this.#config = cluster.configOf(cluster.node(0));
     this.#report = report;

@@ -15,7 +15,7 @@ import {
 import type { Cluster } from "../cluster.ts";
 import type { SimNode } from "../node.ts";
 import { repairMs } from "./bounds.ts";
-import type { Report } from "./violation.ts";
+import type { ReportViolation } from "./violation.ts";
 
 /** A member's state according to its events so far. */
 const LISTINGS = ["absent", "present", "failed", "left"] as const;
@@ -40,7 +40,7 @@ const EVENT_RULES: Readonly<
 export class EventChecker {
   readonly #nodes: number;
   readonly #indexOf: (name: string) => number | undefined;
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   /** By observer and subject, as indexes into LISTINGS. */
   readonly #listings: Uint8Array;
   readonly #delivered: Set<string>[];
@@ -48,7 +48,7 @@ export class EventChecker {
   constructor(
     nodes: number,
     indexOf: (name: string) => number | undefined,
-    report: Report,
+    report: ReportViolation,
   ) {
     this.#nodes = nodes;
     this.#indexOf = indexOf;
@@ -109,13 +109,13 @@ export class CalledDeadChecker {
   #longest = 0;
   readonly #cluster: Cluster;
   readonly #limitMs: number;
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   /** For each node, the members that it lists as dead, and since when, ms. */
   readonly #dead = new Map<SimNode, Map<SimNode, number>>();
   /** When a node or its links last changed, ms. */
   readonly #disturbedMs = new Map<SimNode, number>();
 
-  constructor(cluster: Cluster, report: Report) {
+  constructor(cluster: Cluster, report: ReportViolation) {
     this.#cluster = cluster;
     const config = cluster.configOf(cluster.node(0));
     this.#limitMs = repairMs(config, cluster.nodes.length);
@@ -190,7 +190,7 @@ interface Sent {
  * Receivers wait only `waitMs` for a missing event, so one that takes longer may come late.
  */
 export class OrderChecker {
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   readonly #waitMs: number;
   /** By name; `undefined` for names that were used again. */
   readonly #sent = new Map<string, Sent | undefined>();
@@ -198,7 +198,7 @@ export class OrderChecker {
   readonly #newest = new Map<number, Map<string, Sent>>();
 
   /** @param waitMs how long an event waits for an earlier one */
-  constructor(report: Report, waitMs: number) {
+  constructor(report: ReportViolation, waitMs: number) {
     this.#report = report;
     this.#waitMs = waitMs;
   }
@@ -247,23 +247,26 @@ const UNDER_WAY_MS = 10_000;
  * while one of them receives it for the first time. This exception does not apply to our agents,
  * even after a pause.
  */
-export class PastChecker {
-  readonly #report: Report;
+export class OldEventChecker {
+  readonly #report: ReportViolation;
   /**
    * By event name: when it was sent, or when it last reached a node of another implementation that
    * was already running and did not have it yet.
    */
-  readonly #heardMs = new Map<string, number>();
+  readonly #spreadingUntilMs = new Map<string, number>();
   /** Start times by observer; absent for nodes that started with a snapshot. */
   readonly #startedMs = new Map<number, number>();
 
-  constructor(report: Report) {
+  constructor(report: ReportViolation) {
     this.#report = report;
   }
 
   /** Records that the event is still spreading at this time. */
-  hears(name: string, atMs: number): void {
-    this.#heardMs.set(name, Math.max(atMs, this.#heardMs.get(name) ?? atMs));
+  recordSpreading(name: string, atMs: number): void {
+    this.#spreadingUntilMs.set(
+      name,
+      Math.max(atMs, this.#spreadingUntilMs.get(name) ?? atMs),
+    );
   }
 
   starts({ index, disk }: Pick<SimNode, "index" | "disk">, atMs: number): void {
@@ -284,17 +287,17 @@ export class PastChecker {
     nowMs: number,
     isForeign = false,
   ): void {
-    const heardMs = this.#heardMs.get(name);
+    const spreadingUntilMs = this.#spreadingUntilMs.get(name);
     const startedMs = this.#startedMs.get(observer.index) ?? -Infinity;
-    if (heardMs === undefined) return;
-    if (heardMs + UNDER_WAY_MS >= startedMs) {
-      if (isForeign) this.hears(name, nowMs);
+    if (spreadingUntilMs === undefined) return;
+    if (spreadingUntilMs + UNDER_WAY_MS >= startedMs) {
+      if (isForeign) this.recordSpreading(name, nowMs);
       return;
     }
     if (isForeign) return;
     this.#report(
       "nothing old",
-      `${observer.name}, started at ${startedMs} ms, delivers ${name}, which was spreading until ${heardMs} ms`,
+      `${observer.name}, started at ${startedMs} ms, delivers ${name}, which was spreading until ${spreadingUntilMs} ms`,
     );
   }
 }

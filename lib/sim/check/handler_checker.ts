@@ -21,7 +21,7 @@ import type { Member } from "../../serf/member/member.ts";
 import type { Cluster, ClusterObserver, Lifecycle } from "../cluster.ts";
 import type { SimNode } from "../node.ts";
 import { EventChecker } from "./event_checkers.ts";
-import type { Report } from "./violation.ts";
+import type { ReportViolation } from "./violation.ts";
 
 const RULE = "handlers' history";
 
@@ -34,12 +34,12 @@ interface Handler {
 
 export class HandlerChecker implements ClusterObserver {
   readonly #cluster: Cluster;
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   readonly #order: EventChecker;
   readonly #handlers = new Map<SimNode, Handler>();
 
   /** @param cluster with all its nodes, before any has started */
-  constructor(cluster: Cluster, report: Report) {
+  constructor(cluster: Cluster, report: ReportViolation) {
     this.#cluster = cluster;
     this.#report = report;
     this.#order = new EventChecker(

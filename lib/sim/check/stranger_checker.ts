@@ -5,19 +5,21 @@
 
 import { isMemberEvent, type SerfEvent } from "../../serf/event.ts";
 import type { SimNode } from "../node.ts";
-import { STRANGER } from "../strangers.ts";
-import type { Report } from "./violation.ts";
+import { FOREIGN_MARKER } from "../strangers.ts";
+import type { ReportViolation } from "./violation.ts";
 
 /** @returns whether the event belongs to the cluster of the node */
 export function checkOwnCluster(
   node: SimNode,
   event: SerfEvent,
-  report: Report,
+  report: ReportViolation,
 ): boolean {
-  const isStranger = node.stranger !== undefined;
+  const isForeignNode = node.stranger !== undefined;
   const foreign = isMemberEvent(event)
-    ? event.members.find(({ tags }) => tags.has(STRANGER) !== isStranger)
-    : (event.name === STRANGER) !== isStranger
+    ? event.members.find(({ tags }) =>
+      tags.has(FOREIGN_MARKER) !== isForeignNode
+    )
+    : (event.name === FOREIGN_MARKER) !== isForeignNode
     ? event
     : undefined;
   if (foreign === undefined) return true;

@@ -16,7 +16,7 @@
 
 import type { Cluster, ClusterObserver, Lifecycle } from "../cluster.ts";
 import type { SimNode } from "../node.ts";
-import type { Report } from "./violation.ts";
+import type { ReportViolation } from "./violation.ts";
 
 /**
  * How long after a fault has ended it may still cause a mark, ms. A noisy network delays packets by
@@ -26,7 +26,7 @@ const OUTDATED_MS = 7_000;
 
 export class TrafficChecker implements ClusterObserver {
   readonly #cluster: Cluster;
-  readonly #report: Report;
+  readonly #report: ReportViolation;
   /** Since when each node is healthy, ms; absent while it is not. */
   readonly #healthyMs = new Map<SimNode, number>();
   /** Until when two nodes were cut off from each other, ms, by `pairOf`; infinite while they are. */
@@ -34,7 +34,7 @@ export class TrafficChecker implements ClusterObserver {
   /** The marks of each node at its last input. */
   readonly #marked = new Map<SimNode, readonly string[]>();
 
-  constructor(cluster: Cluster, report: Report) {
+  constructor(cluster: Cluster, report: ReportViolation) {
     this.#cluster = cluster;
     this.#report = report;
     cluster.observers.push(this);
@@ -110,6 +110,6 @@ export class TrafficChecker implements ClusterObserver {
   }
 }
 
-function pairOf(reader: SimNode, subject: SimNode): string {
-  return `${reader.index}>${subject.index}`;
+function pairOf(observer: SimNode, subject: SimNode): string {
+  return `${observer.index}>${subject.index}`;
 }

@@ -7,4 +7,4 @@ export interface Violation {
   readonly text: string;
 }
 
-export type Report = (rule: string, text: string) => void;
+export type ReportViolation = (rule: string, text: string) => void;

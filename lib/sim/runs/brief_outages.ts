@@ -12,7 +12,7 @@
 import { equalBytes } from "../../kit/bytes.ts";
 import { Random } from "../../kit/random.ts";
 import type { Action } from "../actions.ts";
-import type { Report } from "../check/violation.ts";
+import type { ReportViolation } from "../check/violation.ts";
 import type { Cluster } from "../cluster.ts";
 import { deriveSeed } from "../fingerprint.ts";
 
@@ -26,7 +26,7 @@ const CUTS = 3;
 /** Runs the outages on a cluster without other faults, and reports each false failure. */
 export function runBriefOutages(
   cluster: Cluster,
-  { seed, report }: { readonly seed: number; readonly report: Report },
+  { seed, report }: { readonly seed: number; readonly report: ReportViolation },
 ): void {
   const { profile } = cluster.configOf(cluster.node(0)).swim;
   const suspicionMs = profile.suspicionMult * profile.probeIntervalMs;

@@ -80,7 +80,7 @@ const CHOICES = [
   "leave",
 ] as const;
 
-const STRANGERS = ["unnamed", "named", "namesake"] as const;
+const FOREIGN_KINDS = ["unnamed", "named", "namesake"] as const;
 
 type Add = (atMs: number, action: Action) => void;
 
@@ -105,7 +105,7 @@ export function drawFaultPlan(options: FaultPlanOptions): Plan {
   if (mask.has("refusal")) addRefusals(options, add);
   if (mask.has("firewall")) addFirewall(options, add);
   if (mask.has("reset")) addResets(options, add);
-  addStrangers(options, add);
+  addForeignClusters(options, add);
   if (mask.has("addressLoss")) addAddressLosses(options, add);
   for (let node = 0; node < nodes; node++) {
     add(toMs, { kind: "slow", node, byMs: 0 });
@@ -168,7 +168,7 @@ function addResets(
  * runs, a member becomes the seed of all nodes, stops, and returns at another address. Foreign
  * clusters take over the abandoned addresses.
  */
-function addStrangers(
+function addForeignClusters(
   { seed, nodes, fromMs, toMs, mask }: FaultPlanOptions,
   add: Add,
 ): void {
@@ -183,7 +183,7 @@ function addStrangers(
   const goneMs = fromMs + (1 + random.fraction()) * (toMs - fromMs) / 8;
   const isGraceful = random.chance(0.3);
   const reusedMs = goneMs + (isGraceful ? LEAVE_MS : FAULT_MIN_MS);
-  const by = STRANGERS[random.below(STRANGERS.length)] as StrangerKind;
+  const by = FOREIGN_KINDS[random.below(FOREIGN_KINDS.length)] as StrangerKind;
   add(goneMs, { kind: "makeSeed", node });
   add(goneMs, { kind: isGraceful ? "leave" : "crash", node, fault });
   add(reusedMs, { kind: "reuseAddress", node, by });

@@ -8,7 +8,7 @@
 
 import { Random } from "../../kit/random.ts";
 import { convergenceMs } from "../check/bounds.ts";
-import type { Report } from "../check/violation.ts";
+import type { ReportViolation } from "../check/violation.ts";
 import type { Cluster } from "../cluster.ts";
 import type { FaultMask } from "../faults.ts";
 import { deriveSeed } from "../fingerprint.ts";
@@ -31,7 +31,7 @@ const ALONE_NODES_MAX = 32;
 export function runLateJoins(
   cluster: Cluster,
   { seed, mask }: { readonly seed: number; readonly mask: FaultMask },
-  report: Report,
+  report: ReportViolation,
 ): void {
   const random = new Random(deriveSeed(seed, 0x4c41_54));
   const hasCut = random.chance(SCENARIO_SHARE) && mask.has("joinDuringCut");
@@ -51,7 +51,7 @@ export function runLateJoins(
 function joinDuringCut(
   cluster: Cluster,
   keepsDisk: boolean,
-  report: Report,
+  report: ReportViolation,
 ): void {
   const serving = cluster.nodes.filter(({ isServing }) => isServing);
   const [seed, booting, cutOff] = serving;
@@ -93,7 +93,7 @@ function joinDuringCut(
  * empty disk joins through its seeds, and must deliver neither. Rule 10 of `checkers.ts` checks
  * the event.
  */
-function comeAfterLongAlone(cluster: Cluster, report: Report): void {
+function comeAfterLongAlone(cluster: Cluster, report: ReportViolation): void {
   const [last, ...others] = cluster.nodes.filter(({ isServing }) => isServing);
   const [late] = others;
   if (last === undefined || late === undefined) return;

@@ -45,14 +45,14 @@
 import { putNewest } from "../../kit/newest.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { Descriptor, Member } from "../protocol/member.ts";
+import type { Descriptor, SwimRecord } from "../protocol/member.ts";
 import type { ProbeReport } from "../protocol/probe_report.ts";
 import type { HashRing } from "../ring/hash_ring.ts";
 import type { RoundTrips } from "../round_trips/round_trips.ts";
 import { RateBudget } from "../transport/replies.ts";
 import type { DialOutcome } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
-import { Inquiry, type InquiryEnd } from "./inquiry.ts";
+import { CrashCheck, type CrashCheckResult } from "./inquiry.ts";
 
 /** Refusals after which we accuse the member, and after which we may declare it dead. */
 const REFUSALS_TO_ACCUSE = 2;
@@ -72,7 +72,7 @@ const UNCONFIRMED_MS = 2_500;
  * Maximum duration of a crash check, in probe timeouts, but at least twice `UNCONFIRMED_MS`.
  * Without enough accusers by then, the ordinary suspicion timeout applies.
  */
-const INQUIRY_TIMEOUTS_MAX = 10;
+const CHECK_TIMEOUTS_MAX = 10;
 /** The wait between two dials is at least this share of the time since the first refusal. */
 const WAIT_SHARE = 1 / 8;
 /** How many members on each side of a suspect on the hash ring verify a suspicion of it. */
@@ -85,9 +85,9 @@ const PORT_CLOSE_MS = 20;
  * A dying process may close its connections well before its port, so a dial can connect and get no
  * ack. After a watch connection has closed, a crash check tolerates this many such dials.
  */
-const SILENCES_AFTER_CLOSE = 2;
+const UNANSWERED_DIALS_AFTER_CLOSE = 2;
 /** Maximum number of concurrent crash checks. Further members are left to ordinary suspicion. */
-const INQUIRIES_MAX = 256;
+const CHECKS_MAX = 256;
 /** Maximum number of members that have their own budget for crash checks. */
 const SUSPECTS_MAX = 64;
 /** Maximum number of crashes that we remember having detected; the oldest is dropped first. */
@@ -102,14 +102,14 @@ type Trigger = "refusal" | "accusation" | "watchClosed";
 /** What this file needs to know about watch connections. */
 export interface WatchStatus {
   /** Whether we have an open watch connection to the member, whichever side opened it. */
-  isOpenTo(member: Member): boolean;
+  isOpenTo(member: SwimRecord): boolean;
   /** The members that should have a watch connection to this member. */
-  watchersOf(member: Member): Descriptor[];
+  watchersOf(member: SwimRecord): Descriptor[];
 }
 
 /** The evidence that one crash check has collected about a member that may have crashed. */
-interface Case {
-  readonly inquiry: Inquiry;
+interface CheckState {
+  readonly check: CrashCheck;
   readonly name: string;
   /** The member's incarnation when the check began. A newer one is a sign of life. */
   readonly incarnation: number;
@@ -119,14 +119,14 @@ interface Case {
   hasAccused: boolean;
   refusals: number;
   /** Dials that were neither answered nor refused. */
-  silences: number;
+  unansweredDials: number;
   /** Instants of the first and of the latest refusal, ms. */
   firstMs: number;
   latestMs: number;
 }
 
 /** The mechanisms that crash detection works with. */
-export interface CrashEvidenceParts {
+export interface CrashDetectorDependencies {
   readonly claims: Claims;
   readonly streams: Streams;
   readonly report: ProbeReport;
@@ -135,19 +135,19 @@ export interface CrashEvidenceParts {
   readonly watches: WatchStatus;
 }
 
-export class CrashEvidence {
+export class CrashDetector {
   readonly #core: SwimCore;
-  readonly #parts: CrashEvidenceParts;
+  readonly #dependencies: CrashDetectorDependencies;
   /** The running crash checks, by the member's name. */
-  readonly #cases = new Map<string, Case>();
+  readonly #checks = new Map<string, CheckState>();
   /** By name, the incarnation for which we have our own evidence of a crash. */
   readonly #crashed = new Map<string, number>();
   /** Limits the crash checks that forged accusations and watch connections can cause. */
   readonly #budget: RateBudget;
 
-  constructor(core: SwimCore, parts: CrashEvidenceParts) {
+  constructor(core: SwimCore, dependencies: CrashDetectorDependencies) {
     this.#core = core;
-    this.#parts = parts;
+    this.#dependencies = dependencies;
     const { verifications } = core.config.limits;
     this.#budget = new RateBudget(verifications, SUSPECTS_MAX);
   }
@@ -159,14 +159,14 @@ export class CrashEvidence {
   }
 
   /** Whether we have our own evidence that the member's present incarnation has crashed. */
-  hasCrashed({ name, incarnation }: Member): boolean {
+  hasCrashed({ name, incarnation }: SwimRecord): boolean {
     return this.#crashed.get(name) === incarnation;
   }
 
   /** Returns the members whose check has neither a timer nor a dial. The simulator expects none. */
   stalled(): string[] {
-    if (this.#cases.size === 0) return [];
-    return [...this.#cases.values()].filter(({ inquiry }) => inquiry.isStalled)
+    if (this.#checks.size === 0) return [];
+    return [...this.#checks.values()].filter(({ check }) => check.isStalled)
       .map(({ name }) => name);
   }
 
@@ -177,7 +177,7 @@ export class CrashEvidence {
    * inbound traffic may still let the member's pings out.
    */
   answered(name: string): void {
-    this.#cases.get(name)?.inquiry.end("answered");
+    this.#checks.get(name)?.check.end("answered");
   }
 
   /** Checks a member that another member suspects, if we are near it on the hash ring. */
@@ -185,11 +185,11 @@ export class CrashEvidence {
     const { members, nowMs, self } = this.#core;
     const suspect = members.get(name);
     if (self === undefined || suspect === undefined) return;
-    if (suspect.state !== "suspect" || this.#cases.has(name)) return;
+    if (suspect.state !== "suspect" || this.#checks.has(name)) return;
     if (!this.#verifiersOf(suspect).includes(self.node)) return;
     if (!this.#budget.take(suspect.address, nowMs)) return;
-    const found = this.#open(suspect, "accusation");
-    if (found !== undefined) this.#dial(found);
+    const state = this.#open(suspect, "accusation");
+    if (state !== undefined) this.#dial(state);
   }
 
   /** Begins a crash check because a watch connection to the member has closed. */
@@ -197,16 +197,16 @@ export class CrashEvidence {
     const core = this.#core;
     const member = core.members.get(name);
     if (!member?.isLive || this.#isWatched(member)) return;
-    const running = this.#cases.get(member.name);
+    const running = this.#checks.get(member.name);
     if (running !== undefined) {
       running.hasLostWatch = true;
       return;
     }
     if (!this.#budget.take(member.address, core.nowMs)) return;
-    const inquiry = this.#open(member, "watchClosed")?.inquiry;
-    if (inquiry === undefined) return;
-    core.sendPing(member, inquiry.ping);
-    inquiry.timer.set(core.nowMs + PORT_CLOSE_MS);
+    const check = this.#open(member, "watchClosed")?.check;
+    if (check === undefined) return;
+    core.sendPing(member, check.ping);
+    check.timer.set(core.nowMs + PORT_CLOSE_MS);
   }
 
   /**
@@ -215,37 +215,37 @@ export class CrashEvidence {
    * @param dialer the state of the crash check that made the dial, if any
    */
   dialEnded(
-    member: Member | undefined,
+    member: SwimRecord | undefined,
     outcome: DialOutcome,
-    dialer?: Case,
+    dialer?: CheckState,
   ): void {
     if (member === undefined) return;
     const { nowMs } = this.#core;
-    const { report, roundTrips } = this.#parts;
-    const found = this.#cases.get(member.name);
+    const { report, roundTrips } = this.#dependencies;
+    const state = this.#checks.get(member.name);
     report.dialEnded(member, outcome);
     switch (outcome) {
       case "connected":
         // After a watch connection has closed, the port may linger, so only an ack proves life.
-        if (!found?.hasLostWatch) {
+        if (!state?.hasLostWatch) {
           this.answered(member.name);
           return;
         }
-        if (found !== dialer || this.#countSilence(found)) return;
-        found.inquiry.timer.set(nowMs + roundTrips.waitMs(member.name));
+        if (state !== dialer || this.#countUnansweredDial(state)) return;
+        state.check.timer.set(nowMs + roundTrips.waitMs(member.name));
         return;
       case "refused":
-        this.#refused(member, found);
+        this.#refused(member, state);
         return;
       case "failed":
-        if (found === undefined || found !== dialer) return;
-        if (!this.#countSilence(found)) this.#dial(found);
+        if (state === undefined || state !== dialer) return;
+        if (!this.#countUnansweredDial(state)) this.#dial(state);
     }
   }
 
   /** The wait covers two round trips: the dial, and the ping over the stream. */
-  #dial({ inquiry, name }: Case): void {
-    inquiry.dial(2 * this.#parts.roundTrips.waitMs(name));
+  #dial({ check, name }: CheckState): void {
+    check.dial(2 * this.#dependencies.roundTrips.waitMs(name));
   }
 
   /**
@@ -254,98 +254,101 @@ export class CrashEvidence {
    *
    * @returns whether the check has ended
    */
-  #countSilence(found: Case): boolean {
-    const { hasLostWatch, refusals } = found;
-    const tolerated = refusals + (hasLostWatch ? SILENCES_AFTER_CLOSE : 0);
-    if (++found.silences <= tolerated) return false;
-    found.inquiry.end("unclear");
+  #countUnansweredDial(state: CheckState): boolean {
+    const { hasLostWatch, refusals } = state;
+    const tolerated = refusals +
+      (hasLostWatch ? UNANSWERED_DIALS_AFTER_CLOSE : 0);
+    if (++state.unansweredDials <= tolerated) return false;
+    state.check.end("unclear");
     return true;
   }
 
   /** Starts a crash check, unless it is not allowed or a watch connection is still open. */
-  #open(known: Member, trigger: Trigger): Case | undefined {
+  #open(known: SwimRecord, trigger: Trigger): CheckState | undefined {
     const core = this.#core;
     const isWanted = this.isOn && known.isLive && !core.isSelf(known.name);
-    if (!isWanted || this.#cases.size >= INQUIRIES_MAX) return undefined;
+    if (!isWanted || this.#checks.size >= CHECKS_MAX) return undefined;
     if (this.#isWatched(known)) return undefined;
     const { name, incarnation } = known;
-    const inquiry = new Inquiry(core, this.#parts.streams, known, {
-      onDue: () => this.#dial(found),
-      onDial: (dialed, outcome) => this.dialEnded(dialed, outcome, found),
+    const check = new CrashCheck(core, this.#dependencies.streams, known, {
+      onDue: () => this.#dial(state),
+      onDial: (dialed, outcome) => this.dialEnded(dialed, outcome, state),
       onAnswer: () => this.answered(name),
-      onEnd: (how) => this.#ended(found, how),
+      onEnd: (how) => this.#ended(state, how),
     });
-    const found: Case = {
-      inquiry,
+    const state: CheckState = {
+      check,
       name,
       incarnation,
       trigger,
       hasLostWatch: trigger === "watchClosed",
       hasAccused: false,
       refusals: 0,
-      silences: 0,
+      unansweredDials: 0,
       firstMs: 0,
       latestMs: Number.NEGATIVE_INFINITY,
     };
     if (trigger === "accusation") core.metrics.verifications.add();
-    this.#cases.set(name, found);
-    return found;
+    this.#checks.set(name, state);
+    return state;
   }
 
   /** Counts a refused dial, and takes the next step in the drawing at the top of this file. */
-  #refused(member: Member, known: Case | undefined): void {
-    const found = known ?? this.#open(member, "refusal");
-    if (found === undefined) return;
-    const { inquiry } = found;
+  #refused(member: SwimRecord, known: CheckState | undefined): void {
+    const state = known ?? this.#open(member, "refusal");
+    if (state === undefined) return;
+    const { check } = state;
     if (this.#isWatched(member)) {
-      inquiry.end("unclear");
+      check.end("unclear");
       return;
     }
     const core = this.#core;
     const { nowMs } = core;
-    const overdueMs = this.#parts.roundTrips.waitMs(member.name);
+    const overdueMs = this.#dependencies.roundTrips.waitMs(member.name);
     // Concurrent dials count as one refusal. The check's own dial may also be too early, if
     // `overdueMs` has grown since the last one; the timer then repeats it.
-    const countsFromMs = found.latestMs + overdueMs;
+    const countsFromMs = state.latestMs + overdueMs;
     if (nowMs < countsFromMs) {
-      if (!inquiry.timer.isSet) inquiry.timer.set(countsFromMs);
+      if (!check.timer.isSet) check.timer.set(countsFromMs);
       return;
     }
-    if (found.refusals++ === 0) found.firstMs = nowMs;
-    found.latestMs = nowMs;
-    const { refusals, hasLostWatch } = found;
+    if (state.refusals++ === 0) state.firstMs = nowMs;
+    state.latestMs = nowMs;
+    const { refusals, hasLostWatch } = state;
     const mayAccuse = hasLostWatch || member.state === "suspect";
-    if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(found);
+    if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(state);
     if (hasLostWatch && REFUSALS_TO_ASK.includes(refusals)) {
-      this.#askWatchers(member, inquiry);
+      this.#askWatchers(member, check);
     }
-    if (refusals >= REFUSALS_TO_DECLARE && found.hasAccused) {
-      if (hasLostWatch && this.#isConfirmed(member, found)) {
-        this.#declareDead(found);
+    if (refusals >= REFUSALS_TO_DECLARE && state.hasAccused) {
+      if (hasLostWatch && this.#isConfirmed(member, state)) {
+        this.#declareDead(state);
         return;
       }
-      this.#askVerifier(member, found);
+      this.#askVerifier(member, state);
     }
-    const sinceMs = nowMs - found.firstMs;
-    const longestMs = INQUIRY_TIMEOUTS_MAX * core.config.profile.probeTimeoutMs;
+    const sinceMs = nowMs - state.firstMs;
+    const longestMs = CHECK_TIMEOUTS_MAX * core.config.profile.probeTimeoutMs;
     if (sinceMs > Math.max(longestMs, 2 * UNCONFIRMED_MS)) {
-      inquiry.end("unclear");
+      check.end("unclear");
       return;
     }
-    core.sendPing(member, inquiry.ping);
+    core.sendPing(member, check.ping);
     const waitMs = Math.max(overdueMs, sinceMs * WAIT_SHARE);
-    inquiry.timer.set(nowMs + waitMs);
+    check.timer.set(nowMs + waitMs);
   }
 
   /** An open watch connection shows that the process still runs, even if dials are refused. */
-  #isWatched(member: Member): boolean {
-    return this.#parts.watches.isOpenTo(member);
+  #isWatched(member: SwimRecord): boolean {
+    return this.#dependencies.watches.isOpenTo(member);
   }
 
   /** Asks the other watchers. If one has an open connection, its ack ends the check. */
-  #askWatchers(member: Member, { seqNo }: Inquiry): void {
+  #askWatchers(member: SwimRecord, { seqNo }: CrashCheck): void {
     const core = this.#core;
-    for (const { name, address } of this.#parts.watches.watchersOf(member)) {
+    for (
+      const { name, address } of this.#dependencies.watches.watchersOf(member)
+    ) {
       if (core.isSelf(name)) continue;
       core.sendAlone(address, {
         kind: "indirectPing",
@@ -360,46 +363,50 @@ export class CrashEvidence {
     }
   }
 
-  #accuse(found: Case): void {
-    if (found.hasAccused) return;
-    found.hasAccused = true;
+  #accuse(state: CheckState): void {
+    if (state.hasAccused) return;
+    state.hasAccused = true;
     this.#core.metrics.crashEvidence.add();
-    putNewest(this.#crashed, found.name, found.incarnation, CRASHED_MAX);
-    this.#parts.claims.accuse(this.#core.claim("suspect", found));
+    putNewest(this.#crashed, state.name, state.incarnation, CRASHED_MAX);
+    this.#dependencies.claims.accuse(this.#core.claim("suspect", state));
   }
 
   /** The members that verify a suspicion of the given member. */
-  #verifiersOf(member: Member): Descriptor[] {
+  #verifiersOf(member: SwimRecord): Descriptor[] {
     const { members } = this.#core;
     const isAlive = ({ name }: Descriptor) =>
       members.get(name)?.state === "alive";
-    return this.#parts.ring.nearest(member.node, VERIFIERS_PER_SIDE, isAlive);
+    return this.#dependencies.ring.nearest(
+      member.node,
+      VERIFIERS_PER_SIDE,
+      isAlive,
+    );
   }
 
   /**
    * Sends our accusation to another verifier, in case we have missed the dead message. A verifier
    * with its own evidence of the crash answers with that message.
    */
-  #askVerifier(member: Member, found: Case): void {
+  #askVerifier(member: SwimRecord, state: CheckState): void {
     const core = this.#core;
     const others = this.#verifiersOf(member)
       .filter(({ name }) => !core.isSelf(name));
-    const other = others[found.refusals % others.length];
+    const other = others[state.refusals % others.length];
     if (other === undefined) return;
-    core.sendAlone(other.address, core.claim("suspect", found));
+    core.sendAlone(other.address, core.claim("suspect", state));
   }
 
   /**
    * Whether enough other members accuse the member: two, or all of them if there are fewer. Members
    * that seem to have crashed as well are not expected to confirm.
    */
-  #isConfirmed(member: Member, { firstMs, latestMs }: Case): boolean {
+  #isConfirmed(member: SwimRecord, { firstMs, latestMs }: CheckState): boolean {
     const { config, members } = this.#core;
     if (members.liveCount === 2) return latestMs - firstMs >= UNCONFIRMED_MS;
     let others = members.liveCount - 2;
-    for (const found of this.#cases.values()) {
-      const isCrashed = found.refusals >= REFUSALS_TO_ACCUSE;
-      if (isCrashed && found.name !== member.name) others--;
+    for (const state of this.#checks.values()) {
+      const isCrashed = state.refusals >= REFUSALS_TO_ACCUSE;
+      if (isCrashed && state.name !== member.name) others--;
     }
     // At least one accuser is needed: if all others seem to have crashed, we are probably cut off.
     const wanted = Math.min(
@@ -410,21 +417,21 @@ export class CrashEvidence {
     return (accusers ?? 0) >= wanted;
   }
 
-  #declareDead(found: Case): void {
+  #declareDead(state: CheckState): void {
     const core = this.#core;
-    found.inquiry.end("confirmed");
+    state.check.end("confirmed");
     core.metrics.crashDeclared.add();
     core.log(
       "INFO",
-      `Marking ${found.name} as failed, it does not answer and its machine refuses connections`,
+      `Marking ${state.name} as failed, it does not answer and its machine refuses connections`,
     );
-    this.#parts.claims.dead(core.claim("dead", found));
+    this.#dependencies.claims.dead(core.claim("dead", state));
   }
 
   /** Removes a finished check, and counts its outcome if it verified an accusation. */
-  #ended({ name, trigger, refusals }: Case, how: InquiryEnd): void {
+  #ended({ name, trigger, refusals }: CheckState, how: CrashCheckResult): void {
     const { metrics } = this.#core;
-    this.#cases.delete(name);
+    this.#checks.delete(name);
     if (trigger !== "accusation") return;
     if (how === "answered") metrics.verificationsAnswered.add();
     else if (refusals >= REFUSALS_TO_ACCUSE) {

@@ -8,7 +8,7 @@ import { assert } from "../../kit/assert.ts";
 import type { Timer } from "../../kit/deadlines.ts";
 import type { Ping } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 import type { DialListener } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
 
@@ -19,9 +19,9 @@ import type { Streams } from "../transport/streams.ts";
  * - `answered`: the member has shown a sign of life.
  * - `unclear`: the check was inconclusive, so the ordinary suspicion timeout applies.
  */
-export type InquiryEnd = "confirmed" | "answered" | "unclear";
+export type CrashCheckResult = "confirmed" | "answered" | "unclear";
 
-export interface InquiryListener {
+export interface CrashCheckListener {
   /** The timer has fired, and the member has shown no sign of life. */
   onDue(): void;
   /** A dial of this check has ended, perhaps after the check. */
@@ -29,10 +29,10 @@ export interface InquiryListener {
   /** The member has answered over a stream, perhaps after this check and during another. */
   onAnswer(): void;
   /** Called once. */
-  onEnd(how: InquiryEnd): void;
+  onEnd(how: CrashCheckResult): void;
 }
 
-export class Inquiry {
+export class CrashCheck {
   readonly name: string;
   /** The member's incarnation at the start. A newer one is a sign of life. */
   readonly incarnation: number;
@@ -44,7 +44,7 @@ export class Inquiry {
   readonly #address: string;
   readonly #core: SwimCore;
   readonly #streams: Streams;
-  readonly #listener: InquiryListener;
+  readonly #listener: CrashCheckListener;
   /** Dials that have no outcome yet. */
   #dials = 0;
 
@@ -52,8 +52,8 @@ export class Inquiry {
   constructor(
     core: SwimCore,
     streams: Streams,
-    member: Member,
-    listener: InquiryListener,
+    member: SwimRecord,
+    listener: CrashCheckListener,
   ) {
     this.#core = core;
     this.#streams = streams;
@@ -98,7 +98,7 @@ export class Inquiry {
   }
 
   /** Does nothing if the check is over. */
-  end(how: InquiryEnd): void {
+  end(how: CrashCheckResult): void {
     if (this.timer.isClosed) return;
     this.#core.acks.forget(this.seqNo);
     this.timer.close();

@@ -34,8 +34,8 @@ import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import type { Timer } from "../../kit/deadlines.ts";
 import type { IndirectPing, Ping } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { CrashEvidence, WatchStatus } from "./crash_evidence.ts";
-import type { Descriptor, Member } from "../protocol/member.ts";
+import type { CrashDetector, WatchStatus } from "./crash_evidence.ts";
+import type { Descriptor, SwimRecord } from "../protocol/member.ts";
 import type { HashRing } from "../ring/hash_ring.ts";
 import type { RoundTrips } from "../round_trips/round_trips.ts";
 import type { Stream } from "../transport/stream.ts";
@@ -81,7 +81,7 @@ interface OutboundWatch extends Watch {
 export class WatchConnections implements WatchStatus {
   readonly #core: SwimCore;
   readonly #streams: Streams;
-  readonly #evidence: CrashEvidence;
+  readonly #crashDetector: CrashDetector;
   readonly #ring: HashRing;
   readonly #roundTrips: RoundTrips;
   /** The connections that we open, and those that others have opened, by the member's name. */
@@ -98,13 +98,13 @@ export class WatchConnections implements WatchStatus {
   constructor(
     core: SwimCore,
     streams: Streams,
-    evidence: CrashEvidence,
+    crashDetector: CrashDetector,
     ring: HashRing,
     roundTrips: RoundTrips,
   ) {
     this.#core = core;
     this.#streams = streams;
-    this.#evidence = evidence;
+    this.#crashDetector = crashDetector;
     this.#ring = ring;
     this.#roundTrips = roundTrips;
   }
@@ -114,7 +114,7 @@ export class WatchConnections implements WatchStatus {
    */
   wake(): void {
     const { deadlines, nowMs } = this.#core;
-    const ringChanges = this.#evidence.isOn ? this.#ring.changes : 0;
+    const ringChanges = this.#crashDetector.isOn ? this.#ring.changes : 0;
     if (ringChanges === this.#ringChanges && !this.#hasStale()) return;
     this.#ringChanges = ringChanges;
     if (this.#isReconcileScheduled) return;
@@ -123,16 +123,16 @@ export class WatchConnections implements WatchStatus {
     deadlines.add(atMs, () => this.#reconcile());
   }
 
-  isOpenTo({ name, address }: Member): boolean {
+  isOpenTo({ name, address }: SwimRecord): boolean {
     return [this.#outbound.get(name), this.#inbound.get(name)].some((watch) =>
       watch?.stream !== undefined && watch.address === address
     );
   }
 
   /** Returns the members that should have a watch connection to a member, in either direction. */
-  watchersOf({ node }: Member): Descriptor[] {
-    const after = this.#ring.nextEchoing(node, OUTBOUND_WATCHES);
-    const before = this.#ring.nextEchoing(node, OUTBOUND_WATCHES, -1);
+  watchersOf({ node }: SwimRecord): Descriptor[] {
+    const after = this.#ring.nextForwarders(node, OUTBOUND_WATCHES);
+    const before = this.#ring.nextForwarders(node, OUTBOUND_WATCHES, -1);
     return [...new Set([...after, ...before])];
   }
 
@@ -161,7 +161,9 @@ export class WatchConnections implements WatchStatus {
     const former = inbound.get(name)?.stream;
     const hasCapacity = former !== undefined ||
       inbound.size < INBOUND_WATCHES_MAX;
-    if (!this.#evidence.isOn || !member?.isLive || !hasCapacity) return false;
+    if (!this.#crashDetector.isOn || !member?.isLive || !hasCapacity) {
+      return false;
+    }
     if (former !== undefined) this.#streams.endWithGoodbye(former);
     const { address } = member;
     inbound.set(name, { address, stream });
@@ -184,7 +186,7 @@ export class WatchConnections implements WatchStatus {
     const { config, deadlines, members, metrics, nowMs } = this.#core;
     if (!hasSaidGoodbye) {
       metrics.linesClosed.add();
-      this.#evidence.watchClosed(name);
+      this.#crashDetector.watchClosed(name);
       return;
     }
     if (this.#saidGoodbye.has(name)) return;
@@ -197,7 +199,7 @@ export class WatchConnections implements WatchStatus {
       const { self } = this.#core;
       if (member === undefined || self === undefined) return;
       if (this.watchersOf(member).includes(self.node)) {
-        this.#evidence.watchClosed(name);
+        this.#crashDetector.watchClosed(name);
       }
     });
   }
@@ -221,12 +223,12 @@ export class WatchConnections implements WatchStatus {
   #reconcile(): void {
     this.#isReconcileScheduled = false;
     const { deadlines, members, nowMs, self } = this.#core;
-    if (!this.#evidence.isOn || !self?.isLive) {
+    if (!this.#crashDetector.isOn || !self?.isLive) {
       this.close();
       return;
     }
-    const neighbours = this.#ring.nextEchoing(self.node, OUTBOUND_WATCHES)
-      .map(({ name }) => members.get(name) as Member);
+    const neighbours = this.#ring.nextForwarders(self.node, OUTBOUND_WATCHES)
+      .map(({ name }) => members.get(name) as SwimRecord);
     this.#closeUnwanted(
       this.#outbound,
       (member, watch) => neighbours.includes(member) && !this.#isStale(watch),
@@ -252,7 +254,7 @@ export class WatchConnections implements WatchStatus {
   /** Closes the connections to members that have moved, are forgotten, or fail `isWanted`. */
   #closeUnwanted<Kind extends Watch & Partial<OutboundWatch>>(
     watches: Map<string, Kind>,
-    isWanted: (member: Member, watch: Kind) => boolean,
+    isWanted: (member: SwimRecord, watch: Kind) => boolean,
   ): void {
     const { members } = this.#core;
     for (const [name, watch] of watches) {

@@ -37,7 +37,7 @@ import { type Origin, retransmitLimit } from "../protocol/broadcast_queue.ts";
 import type { SwimCore } from "../protocol/core.ts";
 import type { Gossiper } from "../protocol/gossip.ts";
 import type { GossipTargets } from "../protocol/hooks.ts";
-import type { Descriptor, Member } from "../protocol/member.ts";
+import type { Descriptor, SwimRecord } from "../protocol/member.ts";
 import {
   BOTH_SIDES,
   type HashRing,
@@ -65,7 +65,7 @@ export interface EagerPushHost {
 }
 
 /** The parts of the eager push that are in use. Only the simulator switches any off. */
-export interface EagerPushParts {
+export interface EagerPushFeatures {
   readonly hasNeighbours: boolean;
   readonly hasLegacyPeers: boolean;
   readonly hasImplicitAcks: boolean;
@@ -76,7 +76,7 @@ export class EagerPush {
   readonly #gossiper: Gossiper;
   readonly #ring: HashRing;
   readonly #host: EagerPushHost;
-  readonly #parts: EagerPushParts;
+  readonly #features: EagerPushFeatures;
   readonly #eagerRate: BudgetRate;
   readonly #budget: Budget;
   readonly #eagerTimer: Timer;
@@ -90,13 +90,13 @@ export class EagerPush {
     gossiper: Gossiper,
     ring: HashRing,
     host: EagerPushHost,
-    parts: EagerPushParts,
+    features: EagerPushFeatures,
   ) {
     this.#core = core;
     this.#gossiper = gossiper;
     this.#ring = ring;
     this.#host = host;
-    this.#parts = parts;
+    this.#features = features;
     this.#eagerRate = core.config.limits.news;
     this.#budget = new Budget(this.#eagerRate);
     this.#eagerTimer = core.deadlines.add(Infinity, () => this.#pushFresh());
@@ -116,7 +116,7 @@ export class EagerPush {
   /** Returns on which sides the member at this address is our neighbour, so that its copy is an ack. */
   sidesOf(address: string): RingSides {
     const { self } = this.#core;
-    if (self === undefined || !this.#parts.hasImplicitAcks) return 0;
+    if (self === undefined || !this.#features.hasImplicitAcks) return 0;
     return this.#ring.sidesOf(address, self.node);
   }
 
@@ -191,11 +191,11 @@ export class EagerPush {
     sides = BOTH_SIDES,
   ): GossipTargets {
     const { self, members } = this.#core;
-    const neighbours = self === undefined || !this.#parts.hasNeighbours
+    const neighbours = self === undefined || !this.#features.hasNeighbours
       ? []
       : this.#ring.neighbours(self.node, sides).slice(0, count);
     const chosen = [...neighbours, ...legacyPeers]
-      .map(({ name }) => members.get(name) as Member);
+      .map(({ name }) => members.get(name) as SwimRecord);
     const random = this.#gossiper.pickRandom(count)
       .filter((member) => !chosen.includes(member))
       .slice(0, Math.max(0, count - chosen.length));
@@ -212,7 +212,7 @@ export class EagerPush {
    */
   #pickLegacyPeers(): Descriptor[] {
     const { self, members, random, config } = this.#core;
-    if (self === undefined || !this.#parts.hasLegacyPeers) return [];
+    if (self === undefined || !this.#features.hasLegacyPeers) return [];
     const count = retransmitLimit(members.size, config.profile.retransmitMult);
     return this.#ring.legacyPeers(self.node, { count, random });
   }

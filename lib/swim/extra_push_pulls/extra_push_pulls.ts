@@ -32,7 +32,7 @@ import type { NodeState, PushPull } from "../../wire/messages.ts";
 import { isUtf8 } from "../../wire/text.ts";
 import { EXTRA_PUSH_PULLS } from "../limits.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 import type { PushPullStreams } from "../protocol/push_pull_streams.ts";
 import type { NamedAddress } from "../transport/replies.ts";
 
@@ -53,7 +53,7 @@ export type PushPullReason =
   | "gap"
   | "query";
 
-interface Wish {
+interface PendingRequest {
   /** The earliest instant for the push/pull, ms. */
   readonly fromMs: number;
   /** Called when the request is served. Returns `undefined` if no push/pull is needed any more. */
@@ -67,7 +67,7 @@ export class ExtraPushPulls {
   readonly #budget = new Budget(EXTRA_PUSH_PULLS);
   readonly #timer: Timer;
   /** The pending requests, in the order in which they are served. */
-  readonly #wishes = new Map<PushPullReason, Wish>();
+  readonly #pending = new Map<PushPullReason, PendingRequest>();
   /** The earliest instant of the next turn, ms. */
   #nextTurnMs = Number.NEGATIVE_INFINITY;
   #movedUntilMs = 0;
@@ -88,7 +88,7 @@ export class ExtraPushPulls {
 
   /** Asks for a push/pull with the live member at an address, or else with a random member. */
   wantPushPull(reason: PushPullReason, address?: string): void {
-    this.#want(
+    this.#enqueue(
       reason,
       () =>
         address === undefined ? this.#randomMember() : this.#memberAt(address),
@@ -106,7 +106,7 @@ export class ExtraPushPulls {
     const isUnknown = () => members.get(name) === undefined;
     // We refuse members whose names are not UTF-8, so a push/pull would not help.
     if (name === "" || isLeaving || !isUnknown() || !isUtf8(name)) return;
-    this.#want(
+    this.#enqueue(
       "stranger",
       () =>
         isUnknown() && !this.#memberAt(address) ? { name, address } : undefined,
@@ -136,14 +136,14 @@ export class ExtraPushPulls {
 
   #introduce([first, ...others]: readonly NamedAddress[]): void {
     if (first === undefined) return;
-    this.#want("introduction", () => {
+    this.#enqueue("introduction", () => {
       this.#introduce(others);
       return first;
     });
   }
 
   /** Checks whether the reply of a peer lists us as suspect or dead at another address. */
-  heardOfSelf({ node, state }: NodeState): void {
+  checkOwnEntry({ node, state }: NodeState): void {
     const core = this.#core;
     const isElsewhere =
       core.self?.node.isAt(node.addr, core.portOf(node.port)) === false;
@@ -153,21 +153,21 @@ export class ExtraPushPulls {
   /** Starts or extends the repeated push/pulls that announce our new address. */
   moved(): void {
     this.#movedUntilMs = this.#core.nowMs + MOVED_DURATION_MS;
-    if (!this.#wishes.has("move")) this.#announceMove();
+    if (!this.#pending.has("move")) this.#announceMove();
   }
 
   #announceMove(): void {
-    this.#want("move", () => {
+    this.#enqueue("move", () => {
       if (this.#core.nowMs < this.#movedUntilMs) this.#announceMove();
       return this.#randomMember();
     }, MOVED_INTERVAL_MS);
   }
 
-  #randomMember(): Member | undefined {
+  #randomMember(): SwimRecord | undefined {
     return this.#core.members.pick(1, ({ state }) => state === "alive")[0];
   }
 
-  #memberAt(sought: string): Member | undefined {
+  #memberAt(sought: string): SwimRecord | undefined {
     const core = this.#core;
     return core.members.all().find(({ name, address, isLive }) =>
       address === sought && isLive && !core.isSelf(name)
@@ -177,13 +177,13 @@ export class ExtraPushPulls {
   // --- The timer and the budget -------------------------------------------------
 
   /** Queues a request. It replaces a pending request for the same reason, in the same position. */
-  #want(
+  #enqueue(
     reason: PushPullReason,
-    findPartner: Wish["findPartner"],
+    findPartner: PendingRequest["findPartner"],
     delayMs = 0,
   ): void {
     if (!this.#isOn(reason)) return;
-    this.#wishes.set(reason, {
+    this.#pending.set(reason, {
       fromMs: this.#core.nowMs + delayMs,
       findPartner,
     });
@@ -191,17 +191,17 @@ export class ExtraPushPulls {
   }
 
   #planTurn(): void {
-    const times = [...this.#wishes.values()].map(({ fromMs }) => fromMs);
+    const times = [...this.#pending.values()].map(({ fromMs }) => fromMs);
     this.#timer.set(Math.max(Math.min(...times), this.#nextTurnMs));
   }
 
   #takeTurn(): void {
     const { nowMs } = this.#core;
-    const due = [...this.#wishes].find(([, { fromMs }]) => fromMs <= nowMs);
+    const due = [...this.#pending].find(([, { fromMs }]) => fromMs <= nowMs);
     if (due !== undefined) {
-      const [reason, wish] = due;
-      this.#wishes.delete(reason);
-      const partner = wish.findPartner();
+      const [reason, request] = due;
+      this.#pending.delete(reason);
+      const partner = request.findPartner();
       if (partner !== undefined) {
         this.#budget.take(1, nowMs);
         this.#pushPulls.start(partner);

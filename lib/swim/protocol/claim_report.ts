@@ -7,7 +7,7 @@ import { FactKind } from "../../facts/kinds.ts";
 import type { Alive, Dead, Suspect } from "../../wire/messages.ts";
 import { NAME_LENGTH_MAX } from "../config.ts";
 import type { SwimCore } from "./core.ts";
-import type { Member } from "./member.ts";
+import type { SwimRecord } from "./member.ts";
 import type { Suspicion } from "./suspicion.ts";
 
 /** Numbers of the states in memberlist's log lines. */
@@ -42,7 +42,7 @@ export class ClaimReport {
   }
 
   /** Reports a false claim about this node, which we are about to refute. */
-  contradicted({ address }: Member, claim: Alive | Suspect | Dead): void {
+  contradicted({ address }: SwimRecord, claim: Alive | Suspect | Dead): void {
     const { facts, metrics, nowMs } = this.#core;
     if (claim.kind === "alive") {
       this.#core.logLimited(
@@ -60,7 +60,7 @@ export class ClaimReport {
   }
 
   /** Reports that a dead or left member has come back at another address. */
-  moved({ name, address }: Member, toAddress: string): void {
+  moved({ name, address }: SwimRecord, toAddress: string): void {
     this.#core.log(
       "INFO",
       `Updating address for left or failed node ${name} from ${address} to ${toAddress}`,
@@ -69,7 +69,7 @@ export class ClaimReport {
   }
 
   /** Reports that a node at another address claims the name of a member. */
-  conflict({ name, address, state }: Member, otherAddress: string): void {
+  conflict({ name, address, state }: SwimRecord, otherAddress: string): void {
     const { facts, metrics, nowMs } = this.#core;
     metrics.conflicts.add();
     facts?.addForgeable(FactKind.claimed, nowMs, name, otherAddress);
@@ -87,7 +87,7 @@ export class ClaimReport {
    */
   alive(
     name: string,
-    state: Member["state"] | undefined,
+    state: SwimRecord["state"] | undefined,
     incarnation: number,
   ): void {
     const { facts, metrics, nowMs } = this.#core;

@@ -30,9 +30,9 @@ import {
   isNearEnd,
   isNewer,
   isOlder,
-  type Member,
   type MemberFields,
   precedence,
+  type SwimRecord,
 } from "./member.ts";
 import { Suspicion, suspicionTimeoutMs } from "./suspicion.ts";
 
@@ -223,7 +223,7 @@ export class Claims {
    * Handles a known name at another address. This is a conflict, unless the member has left or has
    * been dead for `deadNodeReclaimMs`.
    */
-  #aliveElsewhere(member: Member, claim: Alive): void {
+  #aliveElsewhere(member: SwimRecord, claim: Alive): void {
     const core = this.#core;
     const { deadNodeReclaimMs } = core.config;
     const described = core.describe(claim.node);
@@ -240,7 +240,7 @@ export class Claims {
   }
 
   /** Refutes an alive message about this node unless it matches what we have announced. */
-  #aliveAboutSelf(self: Member, claim: Alive): void {
+  #aliveAboutSelf(self: SwimRecord, claim: Alive): void {
     const { node, incarnation } = claim;
     const isTrue = incarnation === this.#core.incarnation &&
       self.node.isSame(node, this.#core.portOf(node.port));
@@ -248,7 +248,7 @@ export class Claims {
   }
 
   #becomeAlive(
-    known: Member,
+    known: SwimRecord,
     claim: Alive,
     node: Descriptor,
     onSpread?: () => void,
@@ -267,7 +267,7 @@ export class Claims {
   }
 
   #broadcastAlive(
-    member: Member,
+    member: SwimRecord,
     claim: Alive,
     onSpread?: () => void,
   ): void {
@@ -284,7 +284,7 @@ export class Claims {
   }
 
   /** Returns the member's stored descriptor if the claim matches it, to avoid a copy. */
-  #describe(member: Member, node: NodeDescriptor): Descriptor {
+  #describe(member: SwimRecord, node: NodeDescriptor): Descriptor {
     const core = this.#core;
     return member.node.isSame(node, core.portOf(node.port))
       ? member.node
@@ -297,7 +297,7 @@ export class Claims {
   accuse(claim: Suspect): void {
     const { hooks, members } = this.#core;
     if (this.suspect(claim)) {
-      hooks.onOwnSuspicion(members.get(claim.node) as Member);
+      hooks.onOwnSuspicion(members.get(claim.node) as SwimRecord);
     }
   }
 
@@ -328,7 +328,7 @@ export class Claims {
     }
   }
 
-  #becomeSuspect(known: Member, claim: Suspect): void {
+  #becomeSuspect(known: SwimRecord, claim: Suspect): void {
     const core = this.#core;
     const { profile } = core.config;
     const { node: name, incarnation } = claim;
@@ -360,7 +360,7 @@ export class Claims {
   }
 
   /** A further accuser shortens the suspicion, and only then is its message gossiped on. */
-  #confirmSuspicion(member: Member, claim: Suspect): void {
+  #confirmSuspicion(member: SwimRecord, claim: Suspect): void {
     const { hooks, nowMs } = this.#core;
     const suspicion = member.suspicion as Suspicion;
     if (suspicion.confirm(claim.from)) {
@@ -421,10 +421,10 @@ export class Claims {
 
   /** Changes the state of a member, which ends a running suspicion. Returns the current record. */
   #become(
-    known: Member,
-    state: Member["state"],
+    known: SwimRecord,
+    state: SwimRecord["state"],
     change: Partial<MemberFields>,
-  ): Member {
+  ): SwimRecord {
     const { hooks, members, nowMs } = this.#core;
     const { suspicion: ended } = known;
     const member = members.update(known.name, {

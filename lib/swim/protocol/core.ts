@@ -6,7 +6,7 @@
 import { FactKind } from "../../facts/kinds.ts";
 import { FactRing } from "../../facts/fact_ring.ts";
 import { mappedIp } from "../../kit/address.ts";
-import { Chores } from "../../kit/chores.ts";
+import { TaskRunner } from "../../kit/chores.ts";
 import { EngineCore, type Moment } from "../../kit/engine_core.ts";
 import { type Counter, Metrics } from "../../kit/metrics.ts";
 import type { Random } from "../../kit/random.ts";
@@ -39,15 +39,15 @@ import type { SwimHost } from "../host.ts";
 import { type Hooks, PLAIN_SWIM } from "./hooks.ts";
 import {
   type Descriptor,
-  type Member,
   nextIncarnation,
   type SwimMember,
+  type SwimRecord,
 } from "./member.ts";
 import { Membership, type SharedMembers } from "./membership.ts";
 import { SWIM_METRICS, type SwimMetrics } from "../metrics.ts";
 import { OtherKeys } from "../transport/other_keys.ts";
 import type { SwimOutput } from "../output.ts";
-import { Replies } from "../transport/replies.ts";
+import { ReplyLimiter } from "../transport/replies.ts";
 
 /**
  * The dependencies of an engine, mainly its randomness. Apart from them, an engine is a pure
@@ -105,9 +105,9 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** The announcement of our leave; sent before `broadcasts`. */
   readonly departures: BroadcastQueue;
   readonly awareness: Awareness;
-  readonly replies: Replies;
+  readonly replies: ReplyLimiter;
   readonly acks = new Acks();
-  readonly chores = new Chores(this.deadlines, this.moment);
+  readonly tasks = new TaskRunner(this.deadlines, this.moment);
   /** Recent observations, for `serf why`; `undefined` if `factsMax` is 0. */
   readonly facts: FactRing | undefined;
   /** Whether our alive messages have an IPv4 address in 16 bytes; see `address_form.ts`. */
@@ -166,13 +166,13 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     };
     this.broadcasts = new BroadcastQueue(queueOptions);
     this.departures = new BroadcastQueue(queueOptions);
-    this.replies = new Replies(this);
+    this.replies = new ReplyLimiter(this);
     const { factsMax } = config;
     this.facts = factsMax > 0 ? new FactRing(factsMax) : undefined;
   }
 
   /** Our own record in the member table; `undefined` before the engine has started. */
-  get self(): Member | undefined {
+  get self(): SwimRecord | undefined {
     return this.members.self;
   }
 
@@ -274,7 +274,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
    * message in the same packet, so that it can refute at once. Source: Lifeguard (arXiv
    * 1707.00788), section IV-C, the buddy system.
    */
-  sendPing(target: Member, ping: Ping): void {
+  sendPing(target: SwimRecord, ping: Ping): void {
     if (target.state !== "suspect") {
       this.sendWithBroadcasts(target.address, ping);
       return;

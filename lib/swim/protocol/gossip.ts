@@ -13,7 +13,7 @@ import type { Timer } from "../../kit/deadlines.ts";
 import type { TakeOptions } from "./broadcast_queue.ts";
 import type { SwimCore } from "./core.ts";
 import type { GossipTargets } from "./hooks.ts";
-import type { Member } from "./member.ts";
+import type { SwimRecord } from "./member.ts";
 
 export class Gossiper {
   readonly #core: SwimCore;
@@ -60,7 +60,7 @@ export class Gossiper {
     this.send(targets, "any");
   }
 
-  pickRandom(count: number): Member[] {
+  pickRandom(count: number): SwimRecord[] {
     return this.#core.members.pick(count, (member) => this.#isTarget(member));
   }
 
@@ -68,7 +68,7 @@ export class Gossiper {
    * Recently dead members get gossip, too, so that they can refute their death. Members that have
    * left since then get none, because their address may already belong to another cluster.
    */
-  #isTarget({ name, isLive, state, stateChangedMs }: Member): boolean {
+  #isTarget({ name, isLive, state, stateChangedMs }: SwimRecord): boolean {
     const { config: { profile }, host, nowMs } = this.#core;
     return isLive ||
       (state === "dead" &&

@@ -14,11 +14,11 @@ import type {
   PushPull,
   Suspect,
 } from "../../wire/messages.ts";
-import type { Descriptor, Member } from "./member.ts";
+import type { Descriptor, SwimRecord } from "./member.ts";
 
 /** The members that get one packet of gossip. */
 export interface GossipTargets {
-  readonly members: readonly Member[];
+  readonly members: readonly SwimRecord[];
   /** Passed on to the queues; see `TakeOptions`. */
   readonly reachesLegacyPeers?: boolean;
 }
@@ -35,14 +35,14 @@ export interface Hooks {
     after: Descriptor | undefined,
   ): void;
   /** A dead or left member was removed from the table. */
-  onForgotten(member: Member): void;
+  onForgotten(member: SwimRecord): void;
 
   // --- Probes -----------------------------------------------------------------
 
   /** Called once per probe interval. Returns a member to probe instead of the next in order. */
-  onProbeTurn(): Member | undefined;
+  onProbeTurn(): SwimRecord | undefined;
   /** How long to wait for a direct ack, ms, if less than the probe timeout may be enough. */
-  ackWaitMs(target: Member): number;
+  ackWaitMs(target: SwimRecord): number;
   /** The first direct ack of a probe has arrived, perhaps after the end of the probe. */
   onRoundTrip(name: string, rttMs: number): void;
   /** A member has answered a probe, or has pinged us. */
@@ -67,18 +67,18 @@ export interface Hooks {
    * @param from source address of the packet, if the claim came in one
    */
   onStaleClaim(
-    member: Member,
+    member: SwimRecord,
     claim: Alive | Suspect | Dead,
     from?: string,
   ): void;
   /** A suspect message has begun a suspicion, or concerns the one that is running. */
-  onAccused(member: Member, claim: Suspect): void;
+  onAccused(member: SwimRecord, claim: Suspect): void;
   /** A suspicion has begun because of what we have seen ourselves. */
-  onOwnSuspicion(member: Member): void;
+  onOwnSuspicion(member: SwimRecord): void;
   /** A suspicion has ended. The table has the member's new state. */
-  onSuspicionEnd(member: Member): void;
+  onSuspicionEnd(member: SwimRecord): void;
   /** Whether an extension takes over a dead message that another member has gossiped. */
-  postponesDeath(member: Member, claim: Dead): boolean;
+  postponesDeath(member: SwimRecord, claim: Dead): boolean;
 
   // --- Gossip -----------------------------------------------------------------
 
@@ -105,7 +105,7 @@ export interface Hooks {
    */
   onMemberMerged(
     remote: NodeState,
-    stateBefore: Member["state"] | undefined,
+    stateBefore: SwimRecord["state"] | undefined,
     isReply: boolean,
   ): void;
   /** All members of a peer's state were merged, and `learned` of them were new to us. */

@@ -54,7 +54,7 @@ export interface MemberFields {
  * The record of a member. Only `Membership.update` changes it, and may replace it in doing so. Code
  * that follows a member over time therefore keeps its name, and looks the record up again.
  */
-export class Member implements SwimMember, MemberFields {
+export class SwimRecord implements SwimMember, MemberFields {
   readonly state: NodeStateName = "alive";
   readonly stateChangedMs: number = Number.NEGATIVE_INFINITY;
   readonly suspicion: Suspicion | undefined = undefined;
@@ -119,7 +119,7 @@ export function isOlder(claimed: number, held: number): boolean {
 }
 
 /** What to do with a claim: apply it, count it as a confirmation of a suspicion, or ignore it. */
-export type Verdict = "apply" | "confirm" | "ignore";
+export type ClaimDecision = "apply" | "confirm" | "ignore";
 
 /**
  * Decides whether a claim replaces the state that we hold. `Claims.alive` applies the first column
@@ -141,7 +141,7 @@ export function precedence(
     readonly kind: "alive" | "suspect" | "dead";
     readonly incarnation: number;
   },
-): Verdict {
+): ClaimDecision {
   if (isOlder(claim.incarnation, held.incarnation)) return "ignore";
   if (claim.kind === "alive") {
     return isNewer(claim.incarnation, held.incarnation) ? "apply" : "ignore";

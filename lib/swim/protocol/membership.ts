@@ -7,14 +7,19 @@ import { assert, defined } from "../../kit/assert.ts";
 import type { Random } from "../../kit/random.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
 import type { Hooks } from "./hooks.ts";
-import { Descriptor, isOlder, Member, type MemberFields } from "./member.ts";
+import {
+  Descriptor,
+  isOlder,
+  type MemberFields,
+  SwimRecord,
+} from "./member.ts";
 
 type TableListener = Pick<Hooks, "onLiveChange" | "onForgotten">;
 
 export class Membership {
-  readonly #byName: Map<string, Member>;
+  readonly #byName: Map<string, SwimRecord>;
   /** All members, in the order in which we probe them. */
-  readonly #order: Member[];
+  readonly #order: SwimRecord[];
   readonly #random: Random;
   readonly #ownName: string;
   readonly #listener: TableListener;
@@ -23,7 +28,7 @@ export class Membership {
   #liveCount: number;
   #suspectCount = 0;
   #nextProbe = 0;
-  #self: Member | undefined;
+  #self: SwimRecord | undefined;
 
   constructor(
     random: Random,
@@ -64,15 +69,15 @@ export class Membership {
   }
 
   /** This node's own record, if it is in the table. */
-  get self(): Member | undefined {
+  get self(): SwimRecord | undefined {
     return this.#self;
   }
 
-  get(name: string): Member | undefined {
+  get(name: string): SwimRecord | undefined {
     return this.#byName.get(name);
   }
 
-  all(): readonly Member[] {
+  all(): readonly SwimRecord[] {
     return this.#order;
   }
 
@@ -82,8 +87,8 @@ export class Membership {
   }
 
   /** Adds an alive member at a random position of the probe order, and returns its record. */
-  add(node: Descriptor, incarnation: number): Member {
-    const record = new Member(node, incarnation);
+  add(node: Descriptor, incarnation: number): SwimRecord {
+    const record = new SwimRecord(node, incarnation);
     const member = this.#shared.shareRow?.(record) ?? record;
     this.#put(member);
     const index = this.#random.below(this.#order.length + 1);
@@ -97,7 +102,7 @@ export class Membership {
   }
 
   /** Changes the record of a member that is in the table, and returns the current record. */
-  update(name: string, change: Partial<MemberFields>): Member {
+  update(name: string, change: Partial<MemberFields>): SwimRecord {
     const member = this.#unshared(name);
     const { node, state, incarnation, isLive } = member;
     Object.assign(member, change);
@@ -120,16 +125,16 @@ export class Membership {
     return member;
   }
 
-  #unshared(name: string): Member {
+  #unshared(name: string): SwimRecord {
     const member = defined(this.#byName.get(name), "a member to update");
     if (!Object.isFrozen(member)) return member;
-    const own = new Member(member.node, member.incarnation);
+    const own = new SwimRecord(member.node, member.incarnation);
     this.#put(own);
     this.#order[this.#order.indexOf(member)] = own;
     return own;
   }
 
-  #put(member: Member): void {
+  #put(member: SwimRecord): void {
     this.#byName.set(member.name, member);
     if (member.name === this.#ownName) this.#self = member;
   }
@@ -138,7 +143,7 @@ export class Membership {
    * The next member to probe: every live one except ourselves, once per round, in an order that
    * is shuffled after each round. Source: SWIM, section 4.3.
    */
-  nextToProbe(): Member | undefined {
+  nextToProbe(): SwimRecord | undefined {
     for (let seen = 0; seen <= this.#order.length; seen++) {
       if (this.#nextProbe >= this.#order.length) {
         this.#random.shuffle(this.#order);
@@ -172,8 +177,8 @@ export class Membership {
    * large cluster it samples instead of scanning, which is cheap if most members pass. If few do, it
    * gives up after three draws per member, and may return too few. Source: memberlist `kRandomNodes`.
    */
-  pick(count: number, accept: (member: Member) => boolean): Member[] {
-    const picked: Member[] = [];
+  pick(count: number, accept: (member: SwimRecord) => boolean): SwimRecord[] {
+    const picked: SwimRecord[] = [];
     const total = this.#order.length;
     if (total < 3 * count) {
       const candidates = this.#order.filter((member) =>
@@ -183,7 +188,7 @@ export class Membership {
       return candidates.slice(0, count);
     }
     for (let draw = 0; draw < 3 * total && picked.length < count; draw++) {
-      const member = this.#order[this.#random.below(total)] as Member;
+      const member = this.#order[this.#random.below(total)] as SwimRecord;
       const isWanted = accept(member) && member.name !== this.#ownName;
       if (isWanted && !picked.includes(member)) picked.push(member);
     }
@@ -199,7 +204,7 @@ export interface SharedMembers {
   /** Returns a shared descriptor that equals this description. */
   internNode?(node: NodeDescriptor, port: number): Descriptor;
   /** Returns a shared record that equals this one. */
-  shareRow?(record: Member): Member;
+  shareRow?(record: SwimRecord): SwimRecord;
   /** The members that are alive from the start, this node included. The table takes over the map. */
-  readonly formed?: Map<string, Member>;
+  readonly formed?: Map<string, SwimRecord>;
 }

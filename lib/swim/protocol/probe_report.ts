@@ -9,7 +9,7 @@ import { RecurringLine } from "../../kit/recurring_line.ts";
 import { ipOfEndpoint } from "../../kit/source.ts";
 import type { DialOutcome } from "../transport/stream.ts";
 import type { SwimCore } from "./core.ts";
-import type { Member } from "./member.ts";
+import type { SwimRecord } from "./member.ts";
 import type { ProbeOutcome, ProbeRound } from "./probe_round.ts";
 
 /** An ack is worth a fact if it takes at least this long, ms, and this many times the mean. */
@@ -86,7 +86,7 @@ export class ProbeReport {
   }
 
   /** Reports a dial. A successful one is only worth a fact while the member's acks are overdue. */
-  dialEnded({ name }: Member, outcome: DialOutcome): void {
+  dialEnded({ name }: SwimRecord, outcome: DialOutcome): void {
     const { facts, nowMs } = this.#core;
     if (outcome === "connected" && !this.#overdue.has(name)) return;
     facts?.add(DIAL_FACTS[outcome], nowMs, name);
@@ -96,7 +96,7 @@ export class ProbeReport {
    * Reports a ping from a member that does not answer ours, with its source IP if that is not the
    * announced one. The name in a ping may be forged, so only `serf why` uses this fact.
    */
-  pinged({ name, address }: Member, from: string): void {
+  pinged({ name, address }: SwimRecord, from: string): void {
     if (!this.#overdue.has(name)) return;
     const { facts, nowMs } = this.#core;
     const ip = ipOfEndpoint(from);

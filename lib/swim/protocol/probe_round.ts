@@ -20,7 +20,7 @@
  * Source: SWIM (Das et al. 2002), section 3.1; Lifeguard (arXiv 1707.00788), section IV-A.
  */
 
-import type { Member } from "./member.ts";
+import type { SwimRecord } from "./member.ts";
 
 /** How a round has ended. */
 export type ProbeOutcome =
@@ -49,7 +49,7 @@ export class ProbeRound {
    */
   #nackedBy: Set<string> | undefined;
 
-  constructor(readonly target: Member, readonly sentMs: number) {
+  constructor(readonly target: SwimRecord, readonly sentMs: number) {
     this.incarnation = target.incarnation;
   }
 

@@ -8,12 +8,16 @@
  * Source: memberlist `state.go` (pushPullTrigger, mergeState), `util.go` (pushPullScale).
  */
 
-import { type Chore, KNOWN_MEMBER, NEW_MEMBER } from "../../kit/chores.ts";
+import {
+  type IncrementalTask,
+  KNOWN_MEMBER_COST,
+  NEW_MEMBER_COST,
+} from "../../kit/chores.ts";
 import type { NodeState, PushPull } from "../../wire/messages.ts";
 import { stateProblem } from "./acceptance.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
-import type { Member } from "./member.ts";
+import type { SwimRecord } from "./member.ts";
 
 /** Above this cluster size, the interval grows. */
 const SCALE_THRESHOLD = 32;
@@ -50,7 +54,7 @@ export class PushPullRules {
   }
 
   /** Returns a random alive member for a push/pull, or `undefined` if there is none. */
-  pickPartner(): Member | undefined {
+  pickPartner(): SwimRecord | undefined {
     return this.#core.members.pick(1, ({ state }) => state === "alive")[0];
   }
 
@@ -114,7 +118,7 @@ export class PushPullRules {
   *merge(
     remote: PushPull,
     reply?: { readonly address: string; readonly isSingleJoin: boolean },
-  ): Chore<string | undefined> {
+  ): IncrementalTask<string | undefined> {
     const core = this.#core;
     const { states } = remote;
     const isReply = reply !== undefined;
@@ -133,11 +137,11 @@ export class PushPullRules {
       this.#mergeMember(state, { isReply, spread });
       const isNew = core.members.liveCount > liveBefore;
       if (isNew) learned++;
-      yield isNew ? NEW_MEMBER : KNOWN_MEMBER;
+      yield isNew ? NEW_MEMBER_COST : KNOWN_MEMBER_COST;
     }
     core.hooks.onStateMerged(remote, learned);
     if (remote.userState.length === 0) return undefined;
-    yield states.length * KNOWN_MEMBER;
+    yield states.length * KNOWN_MEMBER_COST;
     core.emit({
       kind: "remoteState",
       body: remote.userState,

@@ -14,7 +14,7 @@
  * Source: memberlist `state.go` (pushPullTrigger, pushPullNode), `memberlist.go` (Join).
  */
 
-import type { Chore } from "../../kit/chores.ts";
+import type { IncrementalTask } from "../../kit/chores.ts";
 import type { PushPull, StreamMessage } from "../../wire/messages.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
@@ -77,11 +77,11 @@ export class PushPullStreams {
   start(partner: NamedAddress | undefined = this.#rules.pickPartner()): void {
     if (partner === undefined) return;
     const { name, address } = partner;
-    const isStranger = this.#core.members.get(name) === undefined;
+    const isUnknownPeer = this.#core.members.get(name) === undefined;
     this.#dial(
       { name, address },
       undefined,
-      isStranger && this.#isNamedCluster,
+      isUnknownPeer && this.#isNamedCluster,
     );
   }
 
@@ -145,13 +145,17 @@ export class PushPullStreams {
       this.#streams.fail(stream, "the address was withdrawn");
       return;
     }
-    const { chores, config, nowMs } = this.#core;
+    const { tasks, config, nowMs } = this.#core;
     stream.timer.set(nowMs + config.profile.streamTimeoutMs);
     if (isHandshake) this.#streams.write(stream, this.#rules.handshake());
-    else chores.start(this.#sendState(stream, join !== undefined));
+    else tasks.start(this.#sendState(stream, join !== undefined));
   }
 
-  *#sendState(stream: Stream, isJoin: boolean, request?: PushPull): Chore {
+  *#sendState(
+    stream: Stream,
+    isJoin: boolean,
+    request?: PushPull,
+  ): IncrementalTask {
     const state = this.#rules.state(isJoin, request);
     yield* this.#streams.writeState(stream, state);
   }
@@ -190,11 +194,11 @@ export class PushPullStreams {
         return;
       }
       streams.end(stream);
-      this.#core.chores.start(this.#merge(attempt, message));
+      this.#core.tasks.start(this.#merge(attempt, message));
     }
   }
 
-  *#merge(attempt: Attempt, reply: PushPull): Chore {
+  *#merge(attempt: Attempt, reply: PushPull): IncrementalTask {
     const isSingleJoin = attempt.join?.whole.targets.length === 1;
     const { address } = attempt.target;
     const problem = yield* this.#rules.merge(reply, { address, isSingleJoin });
@@ -226,8 +230,8 @@ export class PushPullStreams {
   answer(stream: Stream, state: PushPull, from: string): void {
     const problem = this.#core.hooks.refusesPeer(state);
     if (problem === undefined) {
-      const chore = this.#answerAndMerge(stream, state, from);
-      this.#core.chores.start(chore);
+      const task = this.#answerAndMerge(stream, state, from);
+      this.#core.tasks.start(task);
       return;
     }
     const text = state.join
@@ -238,7 +242,11 @@ export class PushPullStreams {
     this.#streams.end(stream);
   }
 
-  *#answerAndMerge(stream: Stream, state: PushPull, from: string): Chore {
+  *#answerAndMerge(
+    stream: Stream,
+    state: PushPull,
+    from: string,
+  ): IncrementalTask {
     // The peer gets our state as it was before the merge.
     yield* this.#sendState(stream, state.join, state);
     this.#streams.end(stream);

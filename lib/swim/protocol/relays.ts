@@ -25,8 +25,8 @@ const NACK_SHARE = 0.8;
 const RELAYS_MAX = 1_024;
 
 interface Relay {
-  readonly asker: ReplyAddress;
-  readonly askerSeqNo: number;
+  readonly caller: ReplyAddress;
+  readonly callerSeqNo: number;
   /** The sequence number of our own ping to the target. */
   readonly seqNo: number;
   /** Whether we still have to send a nack. */
@@ -63,8 +63,8 @@ export class Relays {
     const waitMs = probeTimeoutMs * (owesNack ? NACK_SHARE : 1);
     const timedOut = () => this.#timedOut(relay);
     const relay: Relay = {
-      asker: core.replies.replyAddress(request, from),
-      askerSeqNo: request.seqNo,
+      caller: core.replies.replyAddress(request, from),
+      callerSeqNo: request.seqNo,
       seqNo,
       owesNack,
       endMs: core.nowMs + probeTimeoutMs,
@@ -76,21 +76,21 @@ export class Relays {
   }
 
   #answered(relay: Relay): void {
-    const { asker, askerSeqNo: seqNo, timer } = relay;
+    const { caller, callerSeqNo: seqNo, timer } = relay;
     this.#end(relay);
     timer.close();
     const payload = EMPTY_BYTES;
-    this.#core.replies.send(asker, { kind: "ack", seqNo, payload });
+    this.#core.replies.send(caller, { kind: "ack", seqNo, payload });
   }
 
   /** Sends a nack, but still passes on an ack that arrives in the remaining time. */
   #timedOut(relay: Relay): void {
-    const { asker, askerSeqNo: seqNo, endMs, owesNack } = relay;
+    const { caller, callerSeqNo: seqNo, endMs, owesNack } = relay;
     if (!owesNack || this.#core.nowMs >= endMs) this.#end(relay);
     else relay.timer.set(endMs);
     if (!owesNack) return;
     relay.owesNack = false;
-    this.#core.replies.send(asker, { kind: "nack", seqNo });
+    this.#core.replies.send(caller, { kind: "nack", seqNo });
   }
 
   #end({ seqNo }: Relay): void {

@@ -29,7 +29,7 @@ interface Delivery {
   readonly message: Uint8Array;
   readonly onAck: ReceiptListener;
   /** Members that have the message for sure. */
-  readonly heardBy: Set<string>;
+  readonly ackedBy: Set<string>;
   /** Starts the next attempt. It is closed when the delivery is over. */
   readonly timer: Timer;
 }
@@ -54,7 +54,7 @@ export class Receipts {
     const delivery: Delivery = {
       message,
       onAck,
-      heardBy: new Set(),
+      ackedBy: new Set(),
       timer: this.#core.deadlines.add(Infinity, () => this.#ask(delivery)),
     };
     this.#delivery = delivery;
@@ -64,7 +64,7 @@ export class Receipts {
   /** Sends the message to a few members and schedules the next attempt. */
   #ask(delivery: Delivery): void {
     const core = this.#core;
-    const { message, heardBy, timer } = delivery;
+    const { message, ackedBy, timer } = delivery;
     const { gossipIntervalMs, probeTimeoutMs } = core.config.profile;
     const waitMs = gossipIntervalMs > 0 ? gossipIntervalMs : probeTimeoutMs;
     timer.set(core.nowMs + waitMs);
@@ -81,7 +81,7 @@ export class Receipts {
     }
     const targets = core.members.pick(
       PINGS_AT_ONCE,
-      ({ isLive, name }) => isLive && !heardBy.has(name),
+      ({ isLive, name }) => isLive && !ackedBy.has(name),
     );
     for (const target of targets) {
       const seqNo = core.acks.expect(() => this.#acked(target.name, delivery));
@@ -91,12 +91,12 @@ export class Receipts {
     }
   }
 
-  #acked(name: string, { heardBy, onAck, timer }: Delivery): void {
-    if (timer.isClosed || heardBy.has(name)) return;
-    heardBy.add(name);
+  #acked(name: string, { ackedBy, onAck, timer }: Delivery): void {
+    if (timer.isClosed || ackedBy.has(name)) return;
+    ackedBy.add(name);
     const { members, self } = this.#core;
     const others = members.liveCount - (self?.isLive ? 1 : 0);
-    const isEnough = heardBy.size >= Math.min(PINGS_AT_ONCE, others);
+    const isEnough = ackedBy.size >= Math.min(PINGS_AT_ONCE, others);
     if (isEnough) this.giveUp();
     this.#core.emit({ kind: "result", callback: () => onAck(isEnough) });
   }

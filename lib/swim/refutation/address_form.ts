@@ -26,7 +26,7 @@ import type {
 } from "../../wire/messages.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import { isNewer, type Member } from "../protocol/member.ts";
+import { isNewer, type SwimRecord } from "../protocol/member.ts";
 
 /**
  * `starting`: before our first push/pull. `asking`: waiting for a follow-up push/pull with one of
@@ -35,25 +35,29 @@ import { isNewer, type Member } from "../protocol/member.ts";
 type Phase = "starting" | "asking" | "running";
 
 /** The dependencies on other extensions and on the layer above. */
-export interface AddressFormParts {
+export interface AddressFormDependencies {
   /** Whether a member runs our agent, and not HashiCorp's. */
-  isOurs(node: NodeDescriptor): boolean;
-  prompt(node: NodeDescriptor, incarnation: number): void;
+  runsOurAgent(node: NodeDescriptor): boolean;
+  requestRefutation(node: NodeDescriptor, incarnation: number): void;
   wantPushPull(address: string): void;
 }
 
 export class AddressForm {
   readonly #core: SwimCore;
   readonly #claims: Claims;
-  readonly #parts: AddressFormParts;
+  readonly #dependencies: AddressFormDependencies;
   #phase: Phase = "starting";
   /** Whether to ask one of HashiCorp's agents when the present merge is over. */
   #shouldAsk = false;
 
-  constructor(core: SwimCore, claims: Claims, parts: AddressFormParts) {
+  constructor(
+    core: SwimCore,
+    claims: Claims,
+    dependencies: AddressFormDependencies,
+  ) {
     this.#core = core;
     this.#claims = claims;
-    this.#parts = parts;
+    this.#dependencies = dependencies;
   }
 
   /**
@@ -64,7 +68,7 @@ export class AddressForm {
   beforeMerge({ states, join }: PushPull, dialed?: string): void {
     if (this.#checkOwnEntry(states, dialed)) this.#shouldAsk = true;
     if (!join || dialed !== undefined) return;
-    for (const state of states) this.#promptIfChanged(state);
+    for (const state of states) this.#requestRefutationIfChanged(state);
   }
 
   afterMerge(): void {
@@ -105,16 +109,16 @@ export class AddressForm {
     const { members, random, self } = this.#core;
     const legacy = members.all().filter((member) =>
       member !== self && member.state === "alive" &&
-      !this.#parts.isOurs(member.node)
+      !this.#dependencies.runsOurAgent(member.node)
     );
     if (legacy.length === 0) return;
     this.#phase = "asking";
-    const { address } = legacy[random.below(legacy.length)] as Member;
-    this.#parts.wantPushPull(address);
+    const { address } = legacy[random.below(legacy.length)] as SwimRecord;
+    this.#dependencies.wantPushPull(address);
   }
 
   /** Handles an entry in the state of a peer that joins us. Call it before the entry is merged. */
-  #promptIfChanged({ node, state, incarnation }: NodeState): void {
+  #requestRefutationIfChanged({ node, state, incarnation }: NodeState): void {
     const core = this.#core;
     const known = core.members.get(node.name);
     if (known === undefined || known.node.addr.length === node.addr.length) {
@@ -123,7 +127,9 @@ export class AddressForm {
     const isOutdated = state === "alive" && !core.isSelf(node.name) &&
       known.node.isAt(node.addr, core.portOf(node.port)) &&
       !isNewer(incarnation, known.incarnation);
-    if (isOutdated) this.#parts.prompt(node, known.incarnation);
+    if (isOutdated) {
+      this.#dependencies.requestRefutation(node, known.incarnation);
+    }
   }
 
   #isLegacyPeerAt(
@@ -133,7 +139,7 @@ export class AddressForm {
     const core = this.#core;
     return address !== undefined &&
       states.some(({ node, state }) =>
-        state === "alive" && !this.#parts.isOurs(node) &&
+        state === "alive" && !this.#dependencies.runsOurAgent(node) &&
         formatEndpoint(formatIp(node.addr), core.portOf(node.port)) === address
       );
   }

@@ -8,14 +8,14 @@
  */
 
 import type { SwimCore } from "../protocol/core.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 
 /** Pings a suspect until its present suspicion ends. `sendPing` adds the suspect message. */
-export function remindSuspect(core: SwimCore, suspect: Member): void {
+export function resendSuspicion(core: SwimCore, suspect: SwimRecord): void {
   const { name, suspicion } = suspect;
   core.deadlines.add(core.nowMs + core.config.profile.probeTimeoutMs, () => {
     if (suspicion?.isOver !== false) return;
     core.sendPing(suspect, core.pingTo(name, core.acks.nextSeqNo()));
-    remindSuspect(core, suspect);
+    resendSuspicion(core, suspect);
   });
 }

@@ -9,7 +9,7 @@
 import type { Dead } from "../../wire/messages.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import { isNewer, type Member } from "../protocol/member.ts";
+import { isNewer, type SwimRecord } from "../protocol/member.ts";
 import type { Suspicion } from "../protocol/suspicion.ts";
 
 /** How long we must have suspected a member before we accept its death, in probe timeouts. */
@@ -27,7 +27,7 @@ export class ReportedDeaths {
   }
 
   /** Returns whether the member still has time to refute. If it does not, we apply the claim then. */
-  postpones(member: Member, claim: Dead): boolean {
+  postpones(member: SwimRecord, claim: Dead): boolean {
     const core = this.#core;
     const { node: name, incarnation } = claim;
     const hasLeft = name === claim.from;

@@ -19,10 +19,10 @@ import { Budget } from "../../kit/budget.ts";
 import { putNewest } from "../../kit/newest.ts";
 import type { Alive, NodeDescriptor, NodeState } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import { isNewer, type Member } from "../protocol/member.ts";
+import { isNewer, type SwimRecord } from "../protocol/member.ts";
 
 /** Limits refutation requests. If one is skipped, a later push/pull causes another. */
-const PROMPTS = { perSecond: 32, burst: 64 };
+const REFUTATION_REQUESTS = { perSecond: 32, burst: 64 };
 /** Maximum number of forgotten members whose incarnation we keep; the oldest is dropped first. */
 const FORGOTTEN_MAX = 8_192;
 /**
@@ -39,7 +39,7 @@ export interface RestartsHost {
 export class RestartedMembers {
   readonly #core: SwimCore;
   readonly #host: RestartsHost;
-  readonly #budget = new Budget(PROMPTS);
+  readonly #budget = new Budget(REFUTATION_REQUESTS);
   /**
    * The last incarnation of each member that was removed from the table. Other members may still
    * remember the departure of a member that rejoins through us. And an alive message about a pruned
@@ -52,7 +52,7 @@ export class RestartedMembers {
     this.#host = host;
   }
 
-  forgotten({ name, incarnation }: Member): void {
+  forgotten({ name, incarnation }: SwimRecord): void {
     putNewest(this.#forgotten, name, incarnation, FORGOTTEN_MAX);
   }
 
@@ -61,7 +61,7 @@ export class RestartedMembers {
    * interval. The probability is chosen so that each dead member gets about one request per
    * interval from the whole cluster.
    */
-  promptDeadMember(): void {
+  contactDeadMember(): void {
     const { members, random } = this.#core;
     const { liveCount } = members;
     const departedCount = members.size - liveCount;
@@ -69,14 +69,16 @@ export class RestartedMembers {
       return;
     }
     const [member] = members.pick(1, ({ state }) => state === "dead");
-    if (member !== undefined) this.prompt(member.node, member.incarnation);
+    if (member !== undefined) {
+      this.requestRefutation(member.node, member.incarnation);
+    }
   }
 
   /** Handles an outdated alive message: if the member is dead or has left, it may have restarted. */
-  staleAlive(member: Member): void {
+  staleAlive(member: SwimRecord): void {
     const isInFlight = this.#core.nowMs - member.stateChangedMs < IN_FLIGHT_MS;
     if (member.isLive || isInFlight) return;
-    this.prompt(member.node, member.incarnation);
+    this.requestRefutation(member.node, member.incarnation);
   }
 
   /**
@@ -85,7 +87,7 @@ export class RestartedMembers {
    */
   merged(
     { node, state, incarnation }: NodeState,
-    stateBefore: Member["state"] | undefined,
+    stateBefore: SwimRecord["state"] | undefined,
   ): void {
     const { members } = this.#core;
     if (state === "alive" && stateBefore === undefined) {
@@ -93,13 +95,13 @@ export class RestartedMembers {
       const known = this.#forgotten.get(node.name) ?? 0;
       const isBack = incarnation <= known &&
         members.get(node.name) !== undefined;
-      if (isBack) this.prompt(node, known);
+      if (isBack) this.requestRefutation(node, known);
     } else if (
       state === "left" && (stateBefore === "alive" || stateBefore === "suspect")
     ) {
       // The leave may be that of a previous process of a member that has just rejoined.
       if (members.get(node.name)?.state === "left") {
-        this.prompt(node, incarnation);
+        this.requestRefutation(node, incarnation);
       }
     }
   }
@@ -114,12 +116,12 @@ export class RestartedMembers {
     if (isNewer(incarnation, known) || !this.#host.isPruned(node.name)) {
       return false;
     }
-    this.prompt(node, known);
+    this.requestRefutation(node, known);
     return true;
   }
 
   /** Sends a node a suspect message about itself, so that it refutes with a higher incarnation. */
-  prompt(node: NodeDescriptor, incarnation: number): void {
+  requestRefutation(node: NodeDescriptor, incarnation: number): void {
     const core = this.#core;
     if (!this.#budget.take(1, core.nowMs)) return;
     const address = formatEndpoint(formatIp(node.addr), core.portOf(node.port));

@@ -9,10 +9,10 @@
 
 import type { Dead, Suspect } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 
 export interface StaleClaim {
-  readonly member: Member;
+  readonly member: SwimRecord;
   readonly claim: Suspect | Dead;
   /** Source address of the packet. */
   readonly from: string;

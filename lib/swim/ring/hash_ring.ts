@@ -45,16 +45,16 @@ export class HashRing {
   /**
    * The forwarders. This is the same object as `#all` until a non-forwarder is added.
    */
-  #echoing = this.#all;
+  #forwarders = this.#all;
   /**
    * The last result of `#neighbourhoodOf`. A node mostly asks about itself, so one entry is enough.
    */
   #cached: Neighbourhood | undefined;
-  readonly #echoes: (member: Descriptor) => boolean;
+  readonly #isForwarder: (member: Descriptor) => boolean;
   #changes = 0;
 
-  constructor(echoes: (member: Descriptor) => boolean = () => true) {
-    this.#echoes = echoes;
+  constructor(isForwarder: (member: Descriptor) => boolean = () => true) {
+    this.#isForwarder = isForwarder;
   }
 
   /** How often a member was added or deleted. Users compare it to detect a change cheaply. */
@@ -68,18 +68,20 @@ export class HashRing {
 
   add(member: Descriptor): void {
     this.#noteChange(member);
-    const echoes = this.#echoes(member);
-    if (!echoes && this.#echoing === this.#all) {
-      this.#echoing = this.#all.copy();
+    const isForwarder = this.#isForwarder(member);
+    if (!isForwarder && this.#forwarders === this.#all) {
+      this.#forwarders = this.#all.copy();
     }
     this.#all.add(member);
-    if (echoes && this.#echoing !== this.#all) this.#echoing.add(member);
+    if (isForwarder && this.#forwarders !== this.#all) {
+      this.#forwarders.add(member);
+    }
   }
 
   delete(member: Descriptor): void {
     this.#noteChange(member);
     this.#all.delete(member);
-    if (this.#echoing !== this.#all) this.#echoing.delete(member);
+    if (this.#forwarders !== this.#all) this.#forwarders.delete(member);
   }
 
   /**
@@ -98,10 +100,12 @@ export class HashRing {
   /** Follows a change of the member table; see `Hooks.onLiveChange`. */
   update(before: Descriptor | undefined, after: Descriptor | undefined): void {
     // The meta says whether a member is a forwarder, which decides whose neighbour it is.
-    if (before && after && this.#echoes(before) === this.#echoes(after)) {
+    if (
+      before && after && this.#isForwarder(before) === this.#isForwarder(after)
+    ) {
       this.#cached = undefined;
       this.#all.replace(before, after);
-      this.#echoing.replace(before, after);
+      this.#forwarders.replace(before, after);
       return;
     }
     if (before !== undefined) this.delete(before);
@@ -118,7 +122,7 @@ export class HashRing {
    *
    * @param direction -1 for the members before it
    */
-  nextEchoing(
+  nextForwarders(
     member: Descriptor,
     count: number,
     direction: 1 | -1 = 1,
@@ -126,7 +130,7 @@ export class HashRing {
     const found = new Set<Descriptor>();
     let next: Descriptor | undefined = member;
     while (found.size < count) {
-      next = this.#echoing.adjacent(next, direction);
+      next = this.#forwarders.adjacent(next, direction);
       if (next === undefined || next === member || found.has(next)) break;
       found.add(next);
     }
@@ -177,8 +181,8 @@ export class HashRing {
 
   #neighbourhoodOf(member: Descriptor): Neighbourhood {
     if (this.#cached?.member === member) return this.#cached;
-    const successor = this.#echoing.adjacent(member, 1);
-    const predecessor = this.#echoing.adjacent(member, -1);
+    const successor = this.#forwarders.adjacent(member, 1);
+    const predecessor = this.#forwarders.adjacent(member, -1);
     const legacyCounts = this.#countLegacyPeers(member, successor, predecessor);
     const isOnRing = this.#all.has(member);
     return this.#cached = {

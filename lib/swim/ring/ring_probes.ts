@@ -10,7 +10,7 @@
  */
 
 import type { SwimCore } from "../protocol/core.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 import type { HashRing } from "./hash_ring.ts";
 
 /** One probe in this many goes to the successor. */
@@ -34,7 +34,7 @@ export class RingProbes {
   }
 
   /** Returns our successor if it is its turn. Call this once per probe interval. */
-  nextTarget(): Member | undefined {
+  nextTarget(): SwimRecord | undefined {
     const every = this.#core.members.suspectCount === 1
       ? RING_EVERY_WITH_ONE_SUSPECT
       : RING_EVERY;
@@ -48,7 +48,7 @@ export class RingProbes {
   }
 
   /** The next member on the ring that is not suspect. */
-  #successor(): Member | undefined {
+  #successor(): SwimRecord | undefined {
     const { members, self } = this.#core;
     let node = self && this.#ring.successor(self.node);
     // We are not on the ring after a leave, so the walk may never come back to us.

@@ -15,7 +15,7 @@
  */
 
 import type { SwimCore } from "../protocol/core.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 
 /** The lower limit of a wait, as a share of the probe timeout: 100 ms with `lan`, 600 with `wan`. */
 const WAIT_SHARE_MIN = 0.2;
@@ -59,7 +59,7 @@ export class RoundTrips {
   }
 
   /** Pings a member that we have not measured yet. Its first probe may be minutes away. */
-  measure({ name, address }: Member): void {
+  measure({ name, address }: SwimRecord): void {
     if (this.#latestMs.has(name)) return;
     const core = this.#core;
     const { acks, config, deadlines, nowMs: sentMs } = core;

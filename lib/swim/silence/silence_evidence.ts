@@ -25,10 +25,10 @@
 import { FactKind } from "../../facts/kinds.ts";
 import type { Timer } from "../../kit/deadlines.ts";
 import type { Suspect } from "../../wire/messages.ts";
-import { SILENCE_CHECKS } from "../limits.ts";
+import { UNREACHABILITY_CHECKS } from "../limits.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 import type { Suspicion } from "../protocol/suspicion.ts";
 import type { RoundTrips } from "../round_trips/round_trips.ts";
 import { RateBudget } from "../transport/replies.ts";
@@ -57,8 +57,8 @@ const CONTROLS = 3;
 const SMALL_CLUSTER = 32;
 
 /** One check of a suspect's machine. */
-interface Check {
-  readonly member: Member;
+interface ReachabilityCheck {
+  readonly member: SwimRecord;
   readonly suspicion: Suspicion;
   readonly stepMs: number;
   /** The sequence numbers of our pings to the suspect, and of those to other members. */
@@ -70,13 +70,13 @@ interface Check {
   controlStep: number | undefined;
 }
 
-export class SilenceEvidence {
+export class UnreachabilityDetector {
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #streams: Streams;
   readonly #roundTrips: RoundTrips;
   readonly #hasJustPaused: () => boolean;
-  readonly #budget = new RateBudget(SILENCE_CHECKS);
+  readonly #budget = new RateBudget(UNREACHABILITY_CHECKS);
   /** The suspicions whose check is running or has had a result. */
   readonly #checked = new WeakSet<Suspicion>();
   /** The suspicions for which we have gossiped that an accuser's dial was unanswered. */
@@ -84,7 +84,7 @@ export class SilenceEvidence {
   /** The names of the unreachable members. */
   readonly #marks = new Set<string>();
   readonly #measuring: Timer;
-  #isReader = false;
+  #isSubscriber = false;
 
   /** @param hasJustPaused whether our own process was paused a moment ago */
   constructor(
@@ -115,8 +115,8 @@ export class SilenceEvidence {
 
   /** Makes this agent a subscriber, which checks whether suspects are reachable. */
   watch(): void {
-    if (this.#isReader) return;
-    this.#isReader = true;
+    if (this.#isSubscriber) return;
+    this.#isSubscriber = true;
     this.planMeasuring();
     for (const member of this.#core.members.all()) this.#check(member);
   }
@@ -129,7 +129,7 @@ export class SilenceEvidence {
    * not know us yet, so each would answer our ping with a push/pull.
    */
   planMeasuring(): void {
-    if (!this.#isReader) return;
+    if (!this.#isSubscriber) return;
     const { config, nowMs } = this.#core;
     this.#measuring.set(nowMs + config.profile.probeTimeoutMs);
   }
@@ -156,7 +156,7 @@ export class SilenceEvidence {
   }
 
   /** Handles a suspect message about a member that is now suspect. */
-  accused(member: Member, claim: Suspect): void {
+  accused(member: SwimRecord, claim: Suspect): void {
     const suspicion = member.suspicion as Suspicion;
     // The protocol gossips only the first accusers, and their messages may lack `isSilent`.
     if (claim.isSilent && !this.#passedOn.has(suspicion)) {
@@ -167,7 +167,7 @@ export class SilenceEvidence {
   }
 
   /** Clears a member's unreachable mark, if it has one. */
-  unmark({ name, isLive }: Member): void {
+  unmark({ name, isLive }: SwimRecord): void {
     if (!this.#marks.delete(name) || !isLive) return;
     this.#core.log("INFO", `${name} no longer counts as unreachable`);
     this.#core.emit({ kind: "reachability", name });
@@ -177,14 +177,16 @@ export class SilenceEvidence {
   wake(): void {
     if (this.#marks.size === 0 || this.#isOn) return;
     const { members } = this.#core;
-    for (const name of this.#marks) this.unmark(members.get(name) as Member);
+    for (const name of this.#marks) {
+      this.unmark(members.get(name) as SwimRecord);
+    }
   }
 
   /** Begins the check of a suspect, once in each suspicion. */
-  #check(member: Member): void {
+  #check(member: SwimRecord): void {
     const core = this.#core;
     const { name, address, suspicion } = member;
-    if (!this.#isReader || !this.#isOn) return;
+    if (!this.#isSubscriber || !this.#isOn) return;
     if (suspicion === undefined || this.#checked.has(suspicion)) return;
     // A short check cannot distinguish a member with very late acks from an unreachable member, so
     // leave it to the suspicion timeout.
@@ -201,7 +203,7 @@ export class SilenceEvidence {
       this.#roundTrips.waitMs(name),
       Math.min(...controls.map(({ name }) => this.#roundTrips.waitMs(name))),
     );
-    const check: Check = {
+    const check: ReachabilityCheck = {
       member,
       suspicion,
       stepMs: waitMs / STEPS_PER_WAIT,
@@ -215,12 +217,12 @@ export class SilenceEvidence {
   }
 
   /** Each step picks new controls, because the previous ones may be unreachable too. */
-  #randomControls(): Member[] {
+  #randomControls(): SwimRecord[] {
     const { members } = this.#core;
     return members.pick(CONTROLS, ({ state }) => state === "alive");
   }
 
-  #step(check: Check, index: number): void {
+  #step(check: ReachabilityCheck, index: number): void {
     const { deadlines, nowMs } = this.#core;
     // Give our last dial as much time as the control needed. Otherwise a slow node would receive
     // the ack for its first control ping, but no response to any of its dials.
@@ -234,7 +236,7 @@ export class SilenceEvidence {
     deadlines.add(nowMs + check.stepMs, () => this.#step(check, index + 1));
   }
 
-  #ask(check: Check, index: number): void {
+  #ask(check: ReachabilityCheck, index: number): void {
     const core = this.#core;
     const { member, stepMs, seqNo } = check;
     const ping = core.pingTo(member.name, seqNo);
@@ -255,7 +257,7 @@ export class SilenceEvidence {
     }
   }
 
-  #end(check: Check): void {
+  #end(check: ReachabilityCheck): void {
     const core = this.#core;
     const { member: { name }, suspicion } = check;
     core.acks.forget(check.seqNo);

@@ -169,13 +169,13 @@ export class InboundStreams {
   ): InboundStream {
     this.#lookUpMembers(nowMs);
     const members: InboundStream[] = [];
-    const strangers: InboundStream[] = [];
+    const unknownPeers: InboundStream[] = [];
     for (const stream of streams.values()) {
-      (this.#memberIps.has(stream.ip) ? members : strangers).push(stream);
+      (this.#memberIps.has(stream.ip) ? members : unknownPeers).push(stream);
     }
     const sum = (some: readonly InboundStream[]) =>
       some.reduce((total, stream) => total + weigh(stream), 0);
-    const losers = sum(members) > sum(strangers) ? members : strangers;
+    const losers = sum(members) > sum(unknownPeers) ? members : unknownPeers;
     const bySource = new Map<string, number>();
     for (const stream of losers) {
       const { source } = stream;

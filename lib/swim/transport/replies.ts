@@ -67,7 +67,7 @@ export interface NamedAddress {
   readonly address: string;
 }
 
-/** The part of `SwimCore` that `Replies` uses. */
+/** The part of `SwimCore` that `ReplyLimiter` uses. */
 export interface ReplyingNode {
   readonly config: Pick<SwimConfig, "limits">;
   readonly members: Pick<Membership, "get" | "all">;
@@ -98,15 +98,15 @@ export class RateBudget {
   }
 }
 
-export class Replies {
+export class ReplyLimiter {
   readonly #node: ReplyingNode;
   readonly #limits: SwimLimits;
   readonly #full: RateBudget;
   readonly #relayedPings: RateBudget;
-  readonly #strangerPings: Budget;
+  readonly #unknownPeerPings: Budget;
   readonly #staleClaims: RateBudget;
   readonly #toMembers: Readonly<Record<HostReply, RateBudget>>;
-  readonly #toStrangers: Readonly<Record<HostReply, RateBudget>>;
+  readonly #toUnknownPeers: Readonly<Record<HostReply, RateBudget>>;
   /** The requests in the current packet so far. */
   #requestCounts: RequestCounts | undefined;
 
@@ -116,7 +116,7 @@ export class Replies {
     this.#limits = limits;
     this.#full = new RateBudget(limits.fullReplies);
     this.#relayedPings = new RateBudget(limits.relayedPings);
-    this.#strangerPings = new Budget(limits.strangerPings);
+    this.#unknownPeerPings = new Budget(limits.strangerPings);
     this.#staleClaims = new RateBudget(limits.staleClaims);
     this.#toMembers = {
       queryReplies: new RateBudget(limits.queryReplies),
@@ -126,7 +126,7 @@ export class Replies {
       queryCopies: new RateBudget(limits.queryCopies),
       forwards: new RateBudget(limits.forwards),
     };
-    this.#toStrangers = {
+    this.#toUnknownPeers = {
       queryReplies: new RateBudget(limits.strangerReplies),
       internalReplies: new RateBudget(limits.strangerInternalReplies),
       keyReplies: new RateBudget(limits.strangerInternalReplies),
@@ -159,7 +159,7 @@ export class Replies {
     const { nowMs } = this.#node;
     if (
       this.#admit("indirectPing") && this.#relayedPings.take(from, nowMs) &&
-      (this.#isMember(target) || this.#strangerPings.take(1, nowMs))
+      (this.#isMember(target) || this.#unknownPeerPings.take(1, nowMs))
     ) return true;
     this.#refuse(
       `Too many indirect pings, dropping one to ${target.address} from=${from}`,
@@ -184,7 +184,7 @@ export class Replies {
    * @param to the receiver, as the request names it
    */
   admitHostReply(kind: HostReply, to: NamedAddress): boolean {
-    const budgets = this.#isMember(to) ? this.#toMembers : this.#toStrangers;
+    const budgets = this.#isMember(to) ? this.#toMembers : this.#toUnknownPeers;
     if (budgets[kind].take(to.address, this.#node.nowMs)) return true;
     this.#node.metrics.repliesRefused.add();
     return false;

@@ -5,7 +5,7 @@ import type { StreamMessage } from "../../wire/messages.ts";
 import type { StreamReader } from "../../wire/stream_frame.ts";
 import type { InboundStream } from "./inbound_streams.ts";
 import type { JoinTarget } from "../protocol/join.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 import type { StreamId } from "../output.ts";
 
 /**
@@ -15,7 +15,7 @@ export type DialOutcome = "connected" | "refused" | "failed";
 
 /** @param member the dialed member; `undefined` if no member has both its name and its address */
 export type DialListener = (
-  member: Member | undefined,
+  member: SwimRecord | undefined,
   outcome: DialOutcome,
 ) => void;
 

@@ -17,7 +17,7 @@
 
 import { FactKind } from "../../facts/kinds.ts";
 import { release } from "../../kit/bytes.ts";
-import { atOnce, type Chore } from "../../kit/chores.ts";
+import { type IncrementalTask, runToCompletion } from "../../kit/chores.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import {
   MessageType,
@@ -42,7 +42,7 @@ import {
   streamDeadlineMs,
 } from "./inbound_streams.ts";
 import { startKeySearch } from "./key_search.ts";
-import type { Member } from "../protocol/member.ts";
+import type { SwimRecord } from "../protocol/member.ts";
 import type { DialFailure, StreamId } from "../output.ts";
 import type { NamedAddress } from "./replies.ts";
 import type {
@@ -184,7 +184,7 @@ export class Streams {
   }
 
   /** Tells the host how a dial has ended. This is the default for `OutboundRequest.onDial`. */
-  reportDial(member: Member | undefined, outcome: DialOutcome): void {
+  reportDial(member: SwimRecord | undefined, outcome: DialOutcome): void {
     this.#host.onDial(member, outcome);
   }
 
@@ -210,15 +210,18 @@ export class Streams {
       }
       stream.isComplete = true;
       if (stream.receivedBytes <= SHORT_BYTES) {
-        this.#messageArrived(stream, atOnce(message));
-      } else this.#core.chores.start(this.#readLong(stream, message));
+        this.#messageArrived(stream, runToCompletion(message));
+      } else this.#core.tasks.start(this.#readLong(stream, message));
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.#unreadable(stream, error);
     }
   }
 
-  *#readLong(stream: Stream, message: Chore<StreamMessage>): Chore {
+  *#readLong(
+    stream: Stream,
+    message: IncrementalTask<StreamMessage>,
+  ): IncrementalTask {
     try {
       const read = yield* message;
       if (this.isOpen(stream)) this.#messageArrived(stream, read);
@@ -431,11 +434,11 @@ export class Streams {
     const body = encodeStreamMessage(
       isMarked ? { ...message, clusterMark } : message,
     );
-    this.#writeBytes(stream, atOnce(this.#seal(stream, body)));
+    this.#writeBytes(stream, runToCompletion(this.#seal(stream, body)));
   }
 
   /** Encodes and writes a push/pull state as an incremental task, because it may be large. */
-  *writeState(stream: Stream, state: PushPull): Chore {
+  *writeState(stream: Stream, state: PushPull): IncrementalTask {
     const { members, metrics } = this.#core;
     const latest = (record: NodeState) =>
       members.get(record.node.name) ?? record;
@@ -447,7 +450,7 @@ export class Streams {
     this.#writeBytes(stream, bytes);
   }
 
-  #seal(stream: Stream, body: Uint8Array): Chore<Uint8Array> {
+  #seal(stream: Stream, body: Uint8Array): IncrementalTask<Uint8Array> {
     const { outbound, reader } = stream;
     const { codecConfig, otherKeys } = this.#core;
     if (outbound === undefined) {

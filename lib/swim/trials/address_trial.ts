@@ -27,7 +27,7 @@ const TRIES = 3;
 const NO_SOURCE = { sourceAddr: EMPTY_BYTES, sourcePort: 0, sourceNode: "" };
 
 /** @param isReached for each address, whether a member has reached us there */
-export type AddressTrialListener = (isReached: readonly boolean[]) => void;
+export type AddressTestListener = (isReached: readonly boolean[]) => void;
 
 /** A member that we ask to ping us. */
 interface Helper extends NamedAddress {
@@ -42,11 +42,11 @@ interface Candidate {
   isReached: boolean;
 }
 
-export class AddressTrial {
+export class AddressTest {
   readonly #core: SwimCore;
   readonly #helpers: readonly Helper[];
   readonly #candidates: readonly Candidate[];
-  readonly #onEnd: AddressTrialListener;
+  readonly #onEnd: AddressTestListener;
   readonly #timer: Timer;
   #tries = 0;
 
@@ -60,7 +60,7 @@ export class AddressTrial {
     core: SwimCore,
     members: readonly NamedAddress[],
     addrs: readonly Uint8Array[],
-    onEnd: AddressTrialListener,
+    onEnd: AddressTestListener,
   ) {
     this.#core = core;
     this.#onEnd = onEnd;

@@ -45,13 +45,13 @@ const CLOSINGS = 3;
 /** Space that the long ping leaves for the IPv4 and UDP headers, bytes. */
 const HEADER_BYTES = 28;
 /** Maximum number of concurrent tests. Further tests end at once, without a result. */
-const TRIALS_MAX = 256;
+const TESTS_MAX = 256;
 
 /** @param result missing if there were too many concurrent tests */
-export type TrialListener = (result?: TrialResult) => void;
+export type ConnectivityTestListener = (result?: TrialResult) => void;
 
-interface Trial {
-  readonly onEnd: TrialListener;
+interface ConnectivityTest {
+  readonly onEnd: ConnectivityTestListener;
   readonly member: Descriptor;
   readonly seqNos: { readonly short: number; readonly long: number };
   tries: number;
@@ -70,10 +70,10 @@ interface Trial {
   readonly timer: Timer;
 }
 
-export class Trials {
+export class ConnectivityTests {
   readonly #core: SwimCore;
   readonly #streams: Streams;
-  readonly #trials = new Set<Trial>();
+  readonly #tests = new Set<ConnectivityTest>();
 
   constructor(core: SwimCore, streams: Streams) {
     this.#core = core;
@@ -85,20 +85,20 @@ export class Trials {
    *
    * @param node need not be in the member table, which forgets dead members sooner than Serf does
    */
-  start(node: NodeDescriptor, onEnd: TrialListener): void {
+  start(node: NodeDescriptor, onEnd: ConnectivityTestListener): void {
     const core = this.#core;
-    if (this.#trials.size >= TRIALS_MAX) {
+    if (this.#tests.size >= TESTS_MAX) {
       core.emit({ kind: "result", callback: () => onEnd() });
       return;
     }
     const startedMs = core.nowMs;
     const expect = (answer: "shortMs" | "longMs") =>
       core.acks.expect(() => {
-        trial[answer] ??= core.nowMs - startedMs;
-        if (answer === "shortMs") this.#answeredShort(trial);
-        this.#finishIfComplete(trial);
+        test[answer] ??= core.nowMs - startedMs;
+        if (answer === "shortMs") this.#answeredShort(test);
+        this.#finishIfComplete(test);
       });
-    const trial: Trial = {
+    const test: ConnectivityTest = {
       onEnd,
       member: new Descriptor(node),
       seqNos: { short: expect("shortMs"), long: expect("longMs") },
@@ -111,10 +111,10 @@ export class Trials {
       shortMs: undefined,
       longMs: undefined,
       stream: undefined,
-      timer: core.deadlines.add(Infinity, () => this.#try(trial)),
+      timer: core.deadlines.add(Infinity, () => this.#try(test)),
     };
-    this.#trials.add(trial);
-    this.#try(trial);
+    this.#tests.add(test);
+    this.#try(test);
   }
 
   get #timeMs(): number {
@@ -122,52 +122,52 @@ export class Trials {
   }
 
   /** Repeats the pings and the dial that got no answer, or ends the test after the last try. */
-  #try(trial: Trial): void {
+  #try(test: ConnectivityTest): void {
     const core = this.#core;
-    if (trial.tries++ === TRIES) {
-      this.#finish(trial);
+    if (test.tries++ === TRIES) {
+      this.#finish(test);
       return;
     }
-    this.#sendPings(trial);
+    this.#sendPings(test);
     const stepMs = this.#timeMs / TRIES;
     // Dial again after a failure, which a pause of our own process can cause, and in every second
     // try while a dial is pending, because one late packet can delay a dial for long.
-    const isHeldUp = trial.stream === undefined && trial.tries % 2 === 0;
-    if (trial.tries === 1 || trial.stream === "failed" || isHeldUp) {
-      trial.stream = undefined;
-      this.#dial(trial, core.nowMs + (TRIES + 1 - trial.tries) * stepMs);
+    const isHeldUp = test.stream === undefined && test.tries % 2 === 0;
+    if (test.tries === 1 || test.stream === "failed" || isHeldUp) {
+      test.stream = undefined;
+      this.#dial(test, core.nowMs + (TRIES + 1 - test.tries) * stepMs);
     }
-    trial.timer.set(core.nowMs + stepMs);
+    test.timer.set(core.nowMs + stepMs);
   }
 
-  #sendPings(trial: Trial): void {
-    const { tries, shortMs, longMs } = trial;
+  #sendPings(test: ConnectivityTest): void {
+    const { tries, shortMs, longMs } = test;
     const isGivenUp = shortMs === undefined && tries > EAGER_TRIES;
-    const quietMs = this.#core.nowMs - trial.answeredMs;
+    const quietMs = this.#core.nowMs - test.answeredMs;
     // While answers arrive, each of them sends the next ping.
-    const isDue = wantsSample(trial) && quietMs > this.#timeMs / TRIES / 2;
-    if (shortMs === undefined || isDue) this.#sendShort(trial);
+    const isDue = wantsSample(test) && quietMs > this.#timeMs / TRIES / 2;
+    if (shortMs === undefined || isDue) this.#sendShort(test);
     // A second ping makes it less likely that loss is mistaken for delay.
-    if (tries > 1 && !isGivenUp && isDue) this.#sendShort(trial);
-    if (longMs === undefined && !isGivenUp) this.#sendLong(trial);
+    if (tries > 1 && !isGivenUp && isDue) this.#sendShort(test);
+    if (longMs === undefined && !isGivenUp) this.#sendLong(test);
   }
 
-  #dial(trial: Trial, endMs: number): void {
-    const ping = this.#core.pingTo(trial.member.name, trial.seqNos.short);
-    this.#streams.ping(trial.member, ping, endMs, {
-      onDial: (_member, outcome) => this.#dialed(trial, outcome),
-      onAnswer: () => this.#answeredByStream(trial),
+  #dial(test: ConnectivityTest, endMs: number): void {
+    const ping = this.#core.pingTo(test.member.name, test.seqNos.short);
+    this.#streams.ping(test.member, ping, endMs, {
+      onDial: (_member, outcome) => this.#dialed(test, outcome),
+      onAnswer: () => this.#answeredByStream(test),
       onClosed: () => {
-        const isOver = trial.timer.isClosed || trial.stream === "answered";
-        if (++trial.closings < CLOSINGS && !isOver) this.#dial(trial, endMs);
+        const isOver = test.timer.isClosed || test.stream === "answered";
+        if (++test.closings < CLOSINGS && !isOver) this.#dial(test, endMs);
       },
     });
   }
 
-  #sendShort(trial: Trial): void {
-    const { member: { address, name }, seqNos, shortMs } = trial;
+  #sendShort(test: ConnectivityTest): void {
+    const { member: { address, name }, seqNos, shortMs } = test;
     const ping = this.#core.pingTo(name, seqNos.short);
-    trial.sent++;
+    test.sent++;
     // Later pings omit our name, so that the member does not use up its gossip on the acks.
     this.#core.sendAlone(
       address,
@@ -175,19 +175,19 @@ export class Trials {
     );
   }
 
-  #answeredShort(trial: Trial): void {
+  #answeredShort(test: ConnectivityTest): void {
     // The network may deliver an answer twice.
-    trial.answered = Math.min(trial.answered + 1, trial.sent);
-    trial.answeredMs = this.#core.nowMs;
-    trial.lost = trial.sent - trial.answered;
-    if (wantsSample(trial)) this.#sendShort(trial);
+    test.answered = Math.min(test.answered + 1, test.sent);
+    test.answeredMs = this.#core.nowMs;
+    test.lost = test.sent - test.answered;
+    if (wantsSample(test)) this.#sendShort(test);
   }
 
   /**
    * Sends a ping that is padded to a full packet. Receivers skip the unknown field, and its bytes
    * are random so that compression does not shrink them.
    */
-  #sendLong({ member: { address, name }, seqNos }: Trial): void {
+  #sendLong({ member: { address, name }, seqNos }: ConnectivityTest): void {
     const core = this.#core;
     const ping = core.pingTo(name, seqNos.long);
     const paddingBytes = core.codec.piggybackRoomBytes(
@@ -198,41 +198,41 @@ export class Trials {
     core.sendAlone(address, { ...ping, padding });
   }
 
-  #dialed(trial: Trial, outcome: DialOutcome): void {
-    if (trial.stream === "answered") return;
+  #dialed(test: ConnectivityTest, outcome: DialOutcome): void {
+    if (test.stream === "answered") return;
     // A later dial may have succeeded before this one failed.
-    if (outcome !== "failed") trial.stream = outcome;
-    else trial.stream ??= outcome;
-    if (outcome === "refused") this.#finishIfComplete(trial);
+    if (outcome !== "failed") test.stream = outcome;
+    else test.stream ??= outcome;
+    if (outcome === "refused") this.#finishIfComplete(test);
   }
 
-  #answeredByStream(trial: Trial): void {
-    trial.stream = "answered";
-    this.#finishIfComplete(trial);
+  #answeredByStream(test: ConnectivityTest): void {
+    test.stream = "answered";
+    this.#finishIfComplete(test);
   }
 
-  #finishIfComplete(trial: Trial): void {
-    const { shortMs, longMs, stream } = trial;
+  #finishIfComplete(test: ConnectivityTest): void {
+    const { shortMs, longMs, stream } = test;
     // A stream may still report after the test has ended.
-    if (trial.timer.isClosed) return;
+    if (test.timer.isClosed) return;
     const isStreamOver = stream === "answered" || stream === "refused";
-    const isCounted = shortMs !== undefined && trial.answered === trial.sent;
-    if (isStreamOver && isCounted && longMs !== undefined) this.#finish(trial);
+    const isCounted = shortMs !== undefined && test.answered === test.sent;
+    if (isStreamOver && isCounted && longMs !== undefined) this.#finish(test);
   }
 
-  #finish(trial: Trial): void {
-    const { onEnd, shortMs, longMs, stream = "failed", timer } = trial;
+  #finish(test: ConnectivityTest): void {
+    const { onEnd, shortMs, longMs, stream = "failed", timer } = test;
     const core = this.#core;
-    this.#trials.delete(trial);
-    core.acks.forget(trial.seqNos.short);
-    core.acks.forget(trial.seqNos.long);
+    this.#tests.delete(test);
+    core.acks.forget(test.seqNos.short);
+    core.acks.forget(test.seqNos.long);
     timer.close();
     const result: TrialResult = {
       shortMs,
       longMs,
       stream,
-      pings: { sent: trial.sent, answered: trial.answered, lost: trial.lost },
-      isTurnedAway: stream === "connected" && trial.closings >= CLOSINGS,
+      pings: { sent: test.sent, answered: test.answered, lost: test.lost },
+      isTurnedAway: stream === "connected" && test.closings >= CLOSINGS,
       timeoutMs: core.config.profile.probeTimeoutMs,
     };
     core.emit({ kind: "result", callback: () => onEnd(result) });
@@ -240,7 +240,7 @@ export class Trials {
 }
 
 /** Whether to send another short ping to measure the loss. */
-function wantsSample({ tries, sent }: Trial): boolean {
+function wantsSample({ tries, sent }: ConnectivityTest): boolean {
   return tries <= SAMPLING_TRIES &&
     sent < (tries === 1 ? SAMPLES : SAMPLES_MAX);
 }

@@ -22,7 +22,7 @@ export const UDP_BYTES_MAX = 1_232;
 const POINTER_MAX = 0x3fff;
 const POINTER = 0xc000;
 const FIRST_BYTES = 512;
-const TXT_PIECE_BYTES = 255;
+const TXT_CHUNK_BYTES = 255;
 /** The length of the OPT record that `edns` writes. */
 export const EDNS_BYTES = 11;
 
@@ -37,7 +37,7 @@ export const SECTION = {
 export class PacketWriter {
   readonly #bytesMax: number;
   /** In a writer from `forChunks`, the offset of the first record; otherwise 0. */
-  #firstPiece = 0;
+  #firstChunk = 0;
   /** The offset of each name and suffix written so far, for compression pointers. */
   readonly #nameOffsets = new Map<string, number>();
   /** The number of records in each section. */
@@ -59,21 +59,21 @@ export class PacketWriter {
    *
    * @param records of one name
    */
-  static forPieces([record]: readonly DnsRecord[]): PacketWriter {
+  static forChunks([record]: readonly DnsRecord[]): PacketWriter {
     const writer = new PacketWriter(Infinity);
     writer.ask(record?.name ?? "", 0);
-    writer.#firstPiece = writer.length;
+    writer.#firstChunk = writer.length;
     return writer;
   }
 
   /** The length of all records of a writer from `forChunks`, bytes. */
-  get piecesLength(): number {
-    return this.length - this.#firstPiece;
+  get chunksLength(): number {
+    return this.length - this.#firstChunk;
   }
 
   /** The encoded records of a writer from `forChunks`, to be passed to `copy`. */
-  get pieces(): Uint8Array {
-    return this.#bytes.slice(this.#firstPiece, this.length);
+  get chunks(): Uint8Array {
+    return this.#bytes.slice(this.#firstChunk, this.length);
   }
 
   /** How many more bytes fit into the packet. */
@@ -171,10 +171,10 @@ export class PacketWriter {
   }
 
   #text(bytes: Uint8Array): void {
-    for (let at = 0; at === 0 || at < bytes.length; at += TXT_PIECE_BYTES) {
-      const piece = bytes.subarray(at, at + TXT_PIECE_BYTES);
-      this.#uint8(piece.length);
-      this.#raw(piece);
+    for (let at = 0; at === 0 || at < bytes.length; at += TXT_CHUNK_BYTES) {
+      const chunk = bytes.subarray(at, at + TXT_CHUNK_BYTES);
+      this.#uint8(chunk.length);
+      this.#raw(chunk);
     }
   }
 
@@ -202,7 +202,7 @@ export class PacketWriter {
   /** Writes the labels of a name up to the index `end`, which must be the start of a label. */
   #labels(name: string, end: number): void {
     if (end === 0 || name === "") return;
-    if (this.#firstPiece === 0) this.#note(name, this.length, end);
+    if (this.#firstChunk === 0) this.#note(name, this.length, end);
     for (let start = 0; start < end;) {
       const dot = name.indexOf(".", start);
       const stop = dot < 0 ? name.length : dot;

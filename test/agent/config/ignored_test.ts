@@ -131,7 +131,7 @@ Deno.test("-check names the line of a wrong item, and settings that exclude each
     const { problems } = await checkConfiguration({
       paths: [path],
       flags: {},
-      flagMistakes: [],
+      flagErrors: [],
       world: { hostname: () => "host" },
     });
     return problems.map((text) => text.split("\n").at(-1));

@@ -302,7 +302,7 @@ async function said(config: object): Promise<readonly string[]> {
   const { problems, notes } = await checkConfiguration({
     paths: [folder.at("serf.json")],
     flags: {},
-    flagMistakes: [],
+    flagErrors: [],
     world: { hostname: () => "host" },
   });
   return [...problems, ...notes]

@@ -23,7 +23,7 @@ function given(
     paths,
     localConfig,
     flags: { bind: "127.0.0.1:0", rpcAddr: "127.0.0.1:0", ...flags },
-    flagMistakes: [],
+    flagErrors: [],
     world: { hostname: () => "host" },
   };
 }

@@ -15,7 +15,7 @@ async function resolveIn(
   const sources = new SettingsSources({
     paths: [folder.at("etc")],
     flags,
-    flagMistakes: [],
+    flagErrors: [],
     world: WORLD,
   });
   return await sources.resolve(await sources.merge());

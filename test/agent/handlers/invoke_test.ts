@@ -11,7 +11,10 @@ import {
   runProgram,
   shellLine,
 } from "../../../lib/net/program.ts";
-import { Leftovers, OUTPUT_BYTES_MAX } from "../../../lib/net/program_io.ts";
+import {
+  BackgroundJobs,
+  OUTPUT_BYTES_MAX,
+} from "../../../lib/net/program_io.ts";
 import { run as runTool } from "../../tools/run.ts";
 import { until } from "../../tools/until.ts";
 import { HeldTimers } from "../held_timers.ts";
@@ -209,7 +212,7 @@ test("runScript() lets a job that holds the output print on, into nothing", asyn
   // The job waits for a line that only this test writes.
   const fifo = `${file.path}.fifo`;
   await new Deno.Command("mkfifo", { args: [fifo] }).output();
-  const leftovers = new Leftovers();
+  const leftovers = new BackgroundJobs();
   try {
     const job = [
       `read x <${fifo}`,
@@ -228,9 +231,9 @@ test("runScript() lets a job that holds the output print on, into nothing", asyn
   }
 });
 
-test("Leftovers close the oldest pipe beyond 64, and all at the end", async () => {
+test("BackgroundJobs close the oldest pipe beyond 64, and all at the end", async () => {
   await using file = new PidFile();
-  const leftovers = new Leftovers();
+  const leftovers = new BackgroundJobs();
   const script = `
   (trap 'exit 1' PIPE; while sleep 0.1; do echo on; done) &
   echo $! >>${file.path}`;
@@ -280,7 +283,7 @@ test("runScript() kills the whole group when the time is over", async () => {
 
 test("runScript() kills a job that outlives its shell when the time is over", async () => {
   await using file = new PidFile();
-  const leftovers = new Leftovers();
+  const leftovers = new BackgroundJobs();
   const script = `sleep 1000 & echo $! >>${file.path}; exit 3`;
   const killed: (string | undefined)[] = [];
   using timers = holdHour();

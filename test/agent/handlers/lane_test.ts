@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import {
-  HandlerLane,
+  HandlerQueue,
   WAITING_HARD_MAX,
   WAITING_MAX,
 } from "../../../lib/parts/handlers/lane.ts";
@@ -8,14 +8,14 @@ import type { OnFull } from "../../../lib/parts/handlers/spec.ts";
 
 /** A lane of numbers. The test ends the runs. */
 class TestLane {
-  readonly lane: HandlerLane<number>;
+  readonly lane: HandlerQueue<number>;
   readonly begun: number[] = [];
   readonly lines: string[] = [];
   nowMs = 0;
   readonly #ends = new Map<number, () => void>();
 
   constructor(onFull: OnFull, concurrency = 1) {
-    this.lane = new HandlerLane({
+    this.lane = new HandlerQueue({
       concurrency,
       onFull,
       label: "x",
@@ -51,7 +51,7 @@ class TestLane {
   }
 }
 
-Deno.test("HandlerLane runs one event at a time, in order", async () => {
+Deno.test("HandlerQueue runs one event at a time, in order", async () => {
   const t = new TestLane("wait");
   t.push(1, 3);
   assert.deepEqual(t.begun, [1]);
@@ -65,7 +65,7 @@ Deno.test("HandlerLane runs one event at a time, in order", async () => {
   assert.deepEqual(t.lines, []);
 });
 
-Deno.test("HandlerLane runs up to its limit concurrently", async () => {
+Deno.test("HandlerQueue runs up to its limit concurrently", async () => {
   const t = new TestLane("wait", 3);
   t.push(1, 6);
   assert.deepEqual(t.begun, [1, 2, 3]);
@@ -138,7 +138,7 @@ Deno.test("a closed lane drops waiting events and ignores new ones", async () =>
   assert.deepEqual(t.begun, [1]);
 });
 
-Deno.test("HandlerLane.finish() waits for what it has, and ignores the rest", async () => {
+Deno.test("HandlerQueue.finish() waits for what it has, and ignores the rest", async () => {
   const t = new TestLane("wait", 2);
   let isFinished = false;
   t.push(1, 3);
@@ -157,10 +157,10 @@ function numbers(from: number, to: number): number[] {
   return Array.from({ length: to - from + 1 }, (_, index) => from + index);
 }
 
-Deno.test("HandlerLane continues after a run that throws", async () => {
+Deno.test("HandlerQueue continues after a run that throws", async () => {
   const lines: string[] = [];
   const second = Promise.withResolvers<void>();
-  const lane = new HandlerLane<number>({
+  const lane = new HandlerQueue<number>({
     concurrency: 1,
     onFull: "wait",
     label: "x",

@@ -54,7 +54,7 @@ class Story implements AsyncDisposable {
     await this.#stop();
     this.runs = [];
     const disk = await JournalDisk.open({
-      folder: this.folder,
+      directory: this.folder,
       bytesMax: 1_048_576,
       log: (_, text) => this.lines.push(text),
     });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import {
   holderOf,
-  lockPathInFolder,
+  lockPathInDirectory,
   takeLock,
 } from "../../../lib/net/disk/file_lock.ts";
 import { freeAddress } from "../../tools/e2e/ports.ts";
@@ -101,8 +101,8 @@ Deno.test("a lock that could not be made, or was deleted, is taken again", async
   await using a = await TestAgent.start("a", layer);
   const locks = [
     folder.at("snapshot.serf-lock"),
-    lockPathInFolder(layer.eventLog, "event-log"),
-    lockPathInFolder(layer.bodiesDir, "bodies"),
+    lockPathInDirectory(layer.eventLog, "event-log"),
+    lockPathInDirectory(layer.bodiesDir, "bodies"),
   ] as const;
   for (const path of [locks[0], locks[1], layer.bodiesDir]) {
     Deno.removeSync(path, { recursive: true });

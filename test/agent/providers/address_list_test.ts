@@ -74,7 +74,7 @@ Deno.test("parseAddressList() names the line and what is right", () => {
   for (const [line, message, column, remedy] of cases) {
     assert.throws(
       () => parseAddressList(`# seeds\n10.0.0.1\n${line}\n`),
-      { name: "TextMistake", message, line: 3, column, remedy },
+      { name: "TextSyntaxError", message, line: 3, column, remedy },
     );
   }
 });

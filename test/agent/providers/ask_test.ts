@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { askSeed } from "../../../lib/agent/providers/ask.ts";
+import { resolveProviderSeed } from "../../../lib/agent/providers/ask.ts";
 import {
-  askKubernetes,
   POD_VARIABLES,
+  seedsFromKubernetes,
 } from "../../../lib/agent/providers/kubernetes.ts";
-import { ANSWER_BYTES_MAX } from "../../../lib/agent/providers/lists.ts";
+import { RESPONSE_BYTES_MAX } from "../../../lib/agent/providers/lists.ts";
 import { parseProvider } from "../../../lib/agent/providers/spec.ts";
 import { freeAddress } from "../../tools/e2e/ports.ts";
 import { until } from "../../tools/until.ts";
@@ -24,7 +24,7 @@ async function ask(
   signal = new AbortController().signal,
 ): Promise<string[]> {
   const options = { defaultPort: 7946, signal };
-  return [...await askSeed(seed, options)].sort();
+  return [...await resolveProviderSeed(seed, options)].sort();
 }
 
 /** Waits for the whole answer: a part of it is taken if a packet is lost. */
@@ -130,7 +130,7 @@ Deno.test("http: takes lists, and nothing else", async () => {
     "/endless": () =>
       new Response(
         new ReadableStream({
-          pull: (to) => to.enqueue(new Uint8Array(ANSWER_BYTES_MAX / 4)),
+          pull: (to) => to.enqueue(new Uint8Array(RESPONSE_BYTES_MAX / 4)),
         }),
       ),
   };
@@ -217,8 +217,8 @@ Deno.test("k8s: asks the Kubernetes API with the token of the pod", async () => 
   Deno.env.set("KUBERNETES_SERVICE_HOST", "127.0.0.1");
   Deno.env.set("KUBERNETES_SERVICE_PORT_HTTPS", `${server.addr.port}`);
   const askAt = (seed: string) =>
-    askKubernetes(
-      parseProvider(seed) as Parameters<typeof askKubernetes>[0],
+    seedsFromKubernetes(
+      parseProvider(seed) as Parameters<typeof seedsFromKubernetes>[0],
       { defaultPort: 7946, signal: new AbortController().signal },
       folder.path,
     );

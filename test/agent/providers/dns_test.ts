@@ -1,7 +1,7 @@
 /** DNS seeds against a stub name server, so that this file also runs where BIND is missing. */
 
 import assert from "node:assert/strict";
-import { askSeed } from "../../../lib/agent/providers/ask.ts";
+import { resolveProviderSeed } from "../../../lib/agent/providers/ask.ts";
 import { read, response } from "../../tools/dns/dns_packet.ts";
 
 /** Resolves an SRV record with this target. Every host name has the address 127.0.0.2. */
@@ -27,10 +27,13 @@ async function resolveSrv(target: string): Promise<readonly string[]> {
   const served = serve();
   try {
     const { port } = socket.addr as Deno.NetAddr;
-    return await askSeed(`srv:_serf._udp.example.com@127.0.0.1:${port}`, {
-      defaultPort: 7946,
-      signal: new AbortController().signal,
-    });
+    return await resolveProviderSeed(
+      `srv:_serf._udp.example.com@127.0.0.1:${port}`,
+      {
+        defaultPort: 7946,
+        signal: new AbortController().signal,
+      },
+    );
   } finally {
     socket.close();
     await served;

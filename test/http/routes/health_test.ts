@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import {
-  type Check,
   delayCheck,
+  type ReadinessCheck,
   readyChecks,
 } from "../../../lib/parts/http/routes/health.ts";
 import type { Held } from "../../../lib/views/published.ts";
@@ -10,7 +10,7 @@ import { FakeTarget, viewMember } from "../../tools/fake_agent.ts";
 import { FakeViews } from "../../tools/fake_views.ts";
 import { servePort } from "../../tools/http_port.ts";
 
-function failedOf(checks: readonly Check[]): string[] {
+function failedOf(checks: readonly ReadinessCheck[]): string[] {
   return checks.filter(({ ok }) => !ok).map(({ name, text }) =>
     `${name}: ${text}`
   );
@@ -53,7 +53,7 @@ Deno.test("readyChecks() say what is missing", () => {
 Deno.test("readyChecks() count the members that do not answer yet count as alive", () => {
   const connected = (othersAlive: number, suspects: number) => {
     const { ok, text } = readyChecks({ ...READY, othersAlive, suspects })
-      .at(-1) as Check;
+      .at(-1) as ReadinessCheck;
     return `${ok ? "ok" : "missing"}: ${text}`;
   };
   assert.equal(connected(8, 0), "ok: Reaches the others");

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { choiceOf, hashOf } from "../../../lib/parts/http/ui/address.js";
 import { Ages } from "../../../lib/parts/http/ui/ages.js";
-import { verdictOf } from "../../../lib/parts/http/ui/verdict.js";
+import { overallStatusOf } from "../../../lib/parts/http/ui/verdict.js";
 import { conditionOf, whereOf } from "../../../lib/parts/http/ui/where.js";
 
 function member(
@@ -71,7 +71,7 @@ Deno.test("the header is green only if the page knows that all is well", () => {
     { report: undefined },
     { failure: { text: "", needsToken: false } },
     { checks: [{ name: "alone", ok: false, text: "Is alone" }] },
-  ].map((change) => verdictOf({ ...well, ...change }).level);
+  ].map((change) => overallStatusOf({ ...well, ...change }).level);
   assert.deepEqual(levels, ["ok", "unknown", "unknown", "warn"]);
 });
 

@@ -9,7 +9,7 @@ import { FakeViews } from "../../tools/fake_views.ts";
 import { lacksPackages } from "../../tools/fetched.ts";
 import { servePort } from "../../tools/http_port.ts";
 import { lacks } from "../../tools/programs.ts";
-import { PATIENCE_MS } from "../../tools/until.ts";
+import { WAIT_TIMEOUT_MS } from "../../tools/until.ts";
 
 const FAILED = { status: "failed" } as const;
 const SCREENS = [[1366, 768], [390, 844], [360, 640]] as const;
@@ -60,7 +60,7 @@ Deno.test("the dashboard shows an outage at a glance", {
   await using port = await servePort(outage());
   await using browser = await openBrowser();
   const page = await (await browser.newContext()).newPage();
-  page.setDefaultTimeout(PATIENCE_MS);
+  page.setDefaultTimeout(WAIT_TIMEOUT_MS);
   await page.goto(`${port.url}/ui/`);
   await page.locator(".summary").getByText("10 problems").waitFor();
   const problems = page.locator("#problems");

@@ -74,7 +74,7 @@ Deno.test("replaceFile() writes in place what lies in a folder of others", {
     }
     // Nobody could check the new contents first.
     const check = () => Promise.resolve();
-    const options = { needsFolder: true };
+    const options = { needsDirectory: true };
     await assert.rejects(checkReplaceable(path("tags"), options));
     await assert.rejects(
       replaceFile(path("tags"), utf8Bytes("unchecked"), { mode: 0, check }),

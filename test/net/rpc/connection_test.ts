@@ -9,9 +9,9 @@ import { concatBytes } from "../../../lib/kit/bytes.ts";
 import { KeyError, type QueryListener } from "../../../lib/net/driver.ts";
 import { RPC_METRICS } from "../../../lib/net/metrics.ts";
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
-import { Connection } from "../../../lib/control/port/connection.ts";
+import { RpcConnection } from "../../../lib/control/port/connection.ts";
 import { dialRpc } from "../../../lib/net/endpoint.ts";
-import { ClientLines } from "../../../lib/control/port/client_lines.ts";
+import { ClientLogLimiter } from "../../../lib/control/port/client_lines.ts";
 import { ClientSlots } from "../../../lib/control/client_slots.ts";
 import {
   encodeEvent,
@@ -27,7 +27,10 @@ import {
   encodeStream,
 } from "../../tools/rpc/bodies.ts";
 import { RPC_LIMITS } from "../../../lib/control/limits.ts";
-import { RESPONSE_LIMITS, ValueCutter } from "../../../lib/control/protocol.ts";
+import {
+  MsgpackFramer,
+  RESPONSE_LIMITS,
+} from "../../../lib/control/protocol.ts";
 import { NO_KEY_REPORT } from "../../../lib/serf/query/key_manager.ts";
 import {
   decodeValue,
@@ -40,7 +43,7 @@ import { until } from "../../tools/until.ts";
 import { HeldClock } from "../held_clock.ts";
 
 function valuesOf(bytes: Uint8Array): MsgpackValue[] {
-  const cutter = new ValueCutter(RESPONSE_LIMITS);
+  const cutter = new MsgpackFramer(RESPONSE_LIMITS);
   cutter.push(bytes);
   const values: MsgpackValue[] = [];
   for (let value; (value = cutter.next()) !== undefined;) {
@@ -181,16 +184,16 @@ Deno.test("a client that half-closes after a leave still receives the result", (
   }));
 
 /** A client whose connection is not a real one. */
-function connectionOf(conn: NarrowConn, target: FakeTarget): Connection {
+function connectionOf(conn: NarrowConn, target: FakeTarget): RpcConnection {
   const counts = target.metrics.of(RPC_METRICS);
-  return new Connection(conn as unknown as RpcConn, {
+  return new RpcConnection(conn as unknown as RpcConn, {
     endpoint: { path: "/narrow" },
     target,
     limits: RPC_LIMITS,
     counts,
     slots: new ClientSlots(RPC_LIMITS),
     fit: (usualMax) => usualMax,
-    lines: new ClientLines(target, counts.unloggedLines, RPC_LIMITS),
+    lines: new ClientLogLimiter(target, counts.unloggedLines, RPC_LIMITS),
     refused: new Set(),
   });
 }
@@ -326,7 +329,7 @@ Deno.test("the end of a query is delayed only after a reply", async () => {
 
 /** How many whole values are in the bytes. */
 function countValues(bytes: Uint8Array): number {
-  const cutter = new ValueCutter(RESPONSE_LIMITS);
+  const cutter = new MsgpackFramer(RESPONSE_LIMITS);
   cutter.push(bytes);
   let count = 0;
   while (cutter.next() !== undefined) count++;

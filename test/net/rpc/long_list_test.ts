@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { concatBytes } from "../../../lib/kit/bytes.ts";
-import { EncodedAnswer } from "../../../lib/control/port/answers.ts";
+import { EncodedResponse } from "../../../lib/control/port/answers.ts";
 import { encodedMembers } from "../../../lib/control/port/long_list.ts";
 import { encode } from "../../../lib/control/request.ts";
 import { members } from "../../../lib/control/requests.ts";
@@ -12,14 +12,14 @@ Deno.test("encodedMembers() encodes many members as one answer would, once for a
     (_, i) => member(`member-${i}`, { tags: { role: "web", rev: `${i}` } }),
   );
   const answer = await encodedMembers(list);
-  assert.ok(answer instanceof EncodedAnswer);
+  assert.ok(answer instanceof EncodedResponse);
   assert.ok(members.answer);
   assert.deepEqual(concatBytes(answer.body), encode(members.answer, list));
   assert.equal(await encodedMembers(list), answer);
   const few = list.slice(0, 100);
   const short = encodedMembers(few);
   assert.ok(
-    short instanceof EncodedAnswer,
+    short instanceof EncodedResponse,
     "nobody has to wait for a short one",
   );
   assert.deepEqual(concatBytes(short.body), encode(members.answer, few));

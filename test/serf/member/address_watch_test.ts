@@ -56,14 +56,17 @@ class Machine {
       );
     const changes: string[] = [];
     for (let left = seconds; left > 0; left--, this.#nowMs += 1_000) {
-      let step = this.#watch.look({
+      let step = this.#watch.check({
         current: this.#current,
         isAnswered: isReached(this.#current),
         hasMembers: this.hasMembers,
       }, this.#nowMs);
       if (step?.kind === "try") {
         this.trials++;
-        step = this.#watch.tried(step.hosts.filter(isReached), this.#nowMs);
+        step = this.#watch.finishTest(
+          step.hosts.filter(isReached),
+          this.#nowMs,
+        );
       }
       if (step?.kind === "lost") changes.push("lost");
       if (step?.kind !== "move") continue;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
-import { atOnce } from "../../../lib/kit/chores.ts";
+import { runToCompletion } from "../../../lib/kit/chores.ts";
 import { MsgpackWriter } from "../../../lib/wire/msgpack_writer.ts";
 import {
   decodePushPull,
@@ -50,7 +50,7 @@ Deno.test("decodePushPull() leaves out only the events whose names are not UTF-8
     name,
     payload: EMPTY_BYTES,
   }));
-  const state = atOnce(decodePushPull(encodePushPull({
+  const state = runToCompletion(decodePushPull(encodePushPull({
     ltime: 2n,
     eventLTime: 2n,
     queryLTime: 1n,

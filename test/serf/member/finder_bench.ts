@@ -1,6 +1,6 @@
-/** A `Finder` with a SWIM layer that only takes notes. */
+/** A `AutoJoiner` with a SWIM layer that only takes notes. */
 
-import { Finder } from "../../../lib/serf/member/finder.ts";
+import { AutoJoiner } from "../../../lib/serf/member/finder.ts";
 import type { JoinListener } from "../../../lib/swim/engine.ts";
 import { Parts, type SerfOptions } from "../../tools/serf/parts.ts";
 import { readText } from "../../tools/serf/snapshots.ts";
@@ -10,7 +10,7 @@ export class FinderBench {
   /** When each address was tried, ms. */
   readonly tries: [atMs: number, address: string][] = [];
   readonly givenUp: string[] = [];
-  readonly finder: Finder;
+  readonly finder: AutoJoiner;
   readonly #joins: (JoinListener | undefined)[] = [];
   #ended = 0;
 
@@ -18,7 +18,7 @@ export class FinderBench {
   constructor(snapshot = "", options: SerfOptions = {}) {
     const restored = readText(snapshot);
     this.parts = new Parts({ snapshot: { restored }, ...options });
-    this.finder = new Finder(this.parts.core, {
+    this.finder = new AutoJoiner(this.parts.core, {
       seek: ({ address }, _ignoreOld, onEnd) => {
         this.tries.push([this.parts.core.nowMs, address]);
         this.#joins.push(onEnd);

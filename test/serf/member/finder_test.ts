@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
 import { type SeedOptions } from "../../../lib/serf/member/finder.ts";
-import type { KnownEntry, Roster } from "../../../lib/serf/member/roster.ts";
+import type {
+  KnownEntry,
+  MemberTable,
+} from "../../../lib/serf/member/roster.ts";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 import { FinderBench } from "./finder_bench.ts";
 
@@ -78,7 +81,7 @@ class Bench extends FinderBench {
 
   constructor(seeds: readonly string[], options: Partial<SeedOptions> = {}) {
     super();
-    const roster: Partial<Roster> = {
+    const roster: Partial<MemberTable> = {
       aliveCount: 1,
       addresses: () => this.alive,
       has: () => false,
@@ -122,7 +125,7 @@ function assertWaits(pauses: readonly number[], expected: readonly number[]) {
   }
 }
 
-Deno.test("Finder tries a new candidate about every second at first, then with growing waits", () => {
+Deno.test("AutoJoiner tries a new candidate about every second at first, then with growing waits", () => {
   const bench = new Bench(["10.0.0.1:7946"]);
   bench.run(NEW_MS);
   assert.ok(bench.tries.length >= 25 && bench.tries.length <= 45);
@@ -138,7 +141,7 @@ Deno.test("Finder tries a new candidate about every second at first, then with g
   ]);
 });
 
-Deno.test("Finder does not try a candidate where a live member is, and soon does when it is gone", () => {
+Deno.test("AutoJoiner does not try a candidate where a live member is, and soon does when it is gone", () => {
   const bench = new Bench(["10.0.0.1:7946", "10.0.0.2:7946"]);
   bench.alive.add("10.0.0.1:7946").add("10.0.0.2:7946");
   bench.run(60 * MINUTE_MS);
@@ -150,7 +153,7 @@ Deno.test("Finder does not try a candidate where a live member is, and soon does
   assert.ok(triedMs <= 60 * MINUTE_MS + 1.25 * INTERVAL_MS);
 });
 
-Deno.test("Finder does not let the waits grow while expected members are missing", () => {
+Deno.test("AutoJoiner does not let the waits grow while expected members are missing", () => {
   const bench = new Bench(["10.0.0.1:7946"], { expect: 3 });
   bench.run(60 * MINUTE_MS);
   const waits = bench.pauses.filter((ms) => ms > 1_000);
@@ -158,7 +161,7 @@ Deno.test("Finder does not let the waits grow while expected members are missing
   assertWaits(waits, waits.map(() => INTERVAL_MS));
 });
 
-Deno.test("Finder keeps the waits of seeds that are named again, and forgets the others", () => {
+Deno.test("AutoJoiner keeps the waits of seeds that are named again, and forgets the others", () => {
   const bench = new Bench(["10.0.0.1:7946", "10.0.0.2:7946"]);
   bench.run(60 * MINUTE_MS);
   bench.tries.length = 0;
@@ -173,7 +176,7 @@ Deno.test("Finder keeps the waits of seeds that are named again, and forgets the
   );
 });
 
-Deno.test("Finder never again tries a seed that is withdrawn while it is tried, or waits for that", () => {
+Deno.test("AutoJoiner never again tries a seed that is withdrawn while it is tried, or waits for that", () => {
   const seeds = Array.from({ length: 20 }, (_, i) => `10.0.0.${i}:7946`);
   const bench = new Bench(seeds);
   bench.parts.nowMs = 1_000;
@@ -184,7 +187,7 @@ Deno.test("Finder never again tries a seed that is withdrawn while it is tried, 
   assert.equal(bench.tries.length, 16);
 });
 
-Deno.test("Finder tries many candidates a few at a time", () => {
+Deno.test("AutoJoiner tries many candidates a few at a time", () => {
   const seeds = Array.from({ length: 100 }, (_, i) => `10.0.0.${i}:7946`);
   const bench = new Bench(seeds);
   bench.parts.nowMs = 1_000;
@@ -202,7 +205,7 @@ Deno.test("Finder tries many candidates a few at a time", () => {
   );
 });
 
-Deno.test("Finder tries what is discovered once each time, a few at a time", () => {
+Deno.test("AutoJoiner tries what is discovered once each time, a few at a time", () => {
   const bench = new Bench([]);
   const addresses = Array.from({ length: 40 }, (_, i) => `10.0.0.${i}:7946`);
   bench.alive.add("10.0.0.0:7946");
@@ -229,7 +232,7 @@ Deno.test("Finder tries what is discovered once each time, a few at a time", () 
   assert.equal(bench.tries.length, 39 + 16);
 });
 
-Deno.test("Finder limits how many discovered addresses wait", () => {
+Deno.test("AutoJoiner limits how many discovered addresses wait", () => {
   const bench = new Bench([]);
   for (let i = 0; i < 5_000; i++) {
     bench.finder.discovered(`10.0.${i >> 8}.${i & 255}:7946`, true);

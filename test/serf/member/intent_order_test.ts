@@ -119,7 +119,7 @@ const cases = intentLists.chain((intents) =>
   })
 );
 
-Deno.test("Roster: for a live member, the newest intent wins, in any order", () => {
+Deno.test("MemberTable: for a live member, the newest intent wins, in any order", () => {
   fc.assert(
     fc.property(cases, ({ intents, order, places: [place] }) => {
       const newest = newestOf(intents);
@@ -135,7 +135,7 @@ Deno.test("Roster: for a live member, the newest intent wins, in any order", () 
   );
 });
 
-Deno.test("Roster: a member that is gone has left if its newest intent is a leave, and failed if there is none", () => {
+Deno.test("MemberTable: a member that is gone has left if its newest intent is a leave, and failed if there is none", () => {
   fc.assert(
     fc.property(cases, ({ intents, order, places: [up, gone] }) => {
       const newest = newestOf(intents);
@@ -154,7 +154,7 @@ Deno.test("Roster: a member that is gone has left if its newest intent is a leav
   );
 });
 
-Deno.test("Roster: an exchange of state makes two members agree about one that is gone", () => {
+Deno.test("MemberTable: an exchange of state makes two members agree about one that is gone", () => {
   const both = cases.chain((one) =>
     fc.tuple(fc.constant(one), shuffled(one.intents))
   );

@@ -29,7 +29,7 @@ function leave(
   return { node, ltime, prune };
 }
 
-Deno.test("Roster applies a leave intent that came before the member", async (t) => {
+Deno.test("MemberTable applies a leave intent that came before the member", async (t) => {
   const parts = start();
   const { roster } = parts;
   await t.step("`leave_intent_before_join`", () => {
@@ -62,7 +62,7 @@ Deno.test("Roster applies a leave intent that came before the member", async (t)
   });
 });
 
-Deno.test("Roster.leftElsewhere() learns who has left, and does not count it again", () => {
+Deno.test("MemberTable.leftElsewhere() learns who has left, and does not count it again", () => {
   const { roster, core } = start();
   roster.leftElsewhere("z", 10n);
   assert.equal(core.clock.time, 11n);
@@ -78,7 +78,7 @@ Deno.test("Roster.leftElsewhere() learns who has left, and does not count it aga
 
 // The original holds its table locked for 400 ms here, and so shows only
 // member-join and member-reap.
-Deno.test("Roster prunes a leaving member later, without stalling (`prune_of_alive`)", () => {
+Deno.test("MemberTable prunes a leaving member later, without stalling (`prune_of_alive`)", () => {
   const parts = start({ broadcastTimeoutMs: 300, leavePropagateDelayMs: 100 });
   const { roster } = parts;
   roster.joined(nodeOf("y"));
@@ -100,7 +100,7 @@ Deno.test("Roster prunes a leaving member later, without stalling (`prune_of_ali
   assert.equal(roster.member("y"), undefined);
 });
 
-Deno.test("Roster erases a leaving member that was never reported gone", () => {
+Deno.test("MemberTable erases a leaving member that was never reported gone", () => {
   const parts = start({ broadcastTimeoutMs: 300, leavePropagateDelayMs: 100 });
   parts.roster.joined(nodeOf("y"));
   parts.roster.leaveIntent(leave("y", 30n, true));
@@ -117,7 +117,7 @@ Deno.test("Roster erases a leaving member that was never reported gone", () => {
   assert.equal(parts.core.deadlines.size, 0);
 });
 
-Deno.test("Roster keeps a member that refutes being pruned", () => {
+Deno.test("MemberTable keeps a member that refutes being pruned", () => {
   const parts = start({ broadcastTimeoutMs: 300, leavePropagateDelayMs: 100 });
   parts.roster.joined(nodeOf("y"));
   parts.roster.leaveIntent(leave("y", 30n, true));
@@ -129,7 +129,7 @@ Deno.test("Roster keeps a member that refutes being pruned", () => {
   assert.equal(parts.roster.member("y")?.status, "alive");
 });
 
-Deno.test("Roster does not prune a member that has come back", () => {
+Deno.test("MemberTable does not prune a member that has come back", () => {
   const parts = start({ broadcastTimeoutMs: 300, leavePropagateDelayMs: 100 });
   const { roster } = parts;
   roster.joined(nodeOf("y"));
@@ -148,7 +148,7 @@ Deno.test("Roster does not prune a member that has come back", () => {
   assert.equal(roster.member("y")?.status, "alive");
 });
 
-Deno.test("Roster.leaveIntent() about ourselves is refuted while we are alive", () => {
+Deno.test("MemberTable.leaveIntent() about ourselves is refuted while we are alive", () => {
   const parts = start();
   const { roster, intents, queues, core } = parts;
   // `self_leave_refuted`
@@ -163,7 +163,7 @@ Deno.test("Roster.leaveIntent() about ourselves is refuted while we are alive", 
   ]);
 });
 
-Deno.test("Roster passes on intents about unknown members once (`intent_zero`)", () => {
+Deno.test("MemberTable passes on intents about unknown members once (`intent_zero`)", () => {
   const { roster } = start();
   assert.equal(roster.joinIntent("q", 0n), true);
   assert.equal(roster.joinIntent("q", 0n), false);
@@ -171,7 +171,7 @@ Deno.test("Roster passes on intents about unknown members once (`intent_zero`)",
   assert.equal(roster.leaveIntent(leave("q", 1n)), "new");
 });
 
-Deno.test("Roster: an intent near 2^64 wraps the clock and stays valid", () => {
+Deno.test("MemberTable: an intent near 2^64 wraps the clock and stays valid", () => {
   const { roster, core } = start();
   roster.joined(nodeOf("b"));
   const last = 2n ** 64n - 1n;
@@ -181,7 +181,7 @@ Deno.test("Roster: an intent near 2^64 wraps the clock and stays valid", () => {
   assert.equal(roster.member("b")?.status, "leaving");
 });
 
-Deno.test("Roster.gone() marks a member as failed unless it was leaving", () => {
+Deno.test("MemberTable.gone() marks a member as failed unless it was leaving", () => {
   const parts = start();
   const { roster } = parts;
   for (const name of ["b", "c"]) roster.joined(nodeOf(name, 2));
@@ -207,7 +207,7 @@ Deno.test("Roster.gone() marks a member as failed unless it was leaving", () => 
   ]);
 });
 
-Deno.test("Roster logs tags that do not decode", () => {
+Deno.test("MemberTable logs tags that do not decode", () => {
   const parts = start();
   parts.roster.joined({ ...nodeOf("b"), meta: Uint8Array.of(0xff, 0x81) });
   assert.match(
@@ -217,7 +217,7 @@ Deno.test("Roster logs tags that do not decode", () => {
   assert.deepEqual(parts.takeEvents(), ["member-join: b(alive)"]);
 });
 
-Deno.test("Roster.reap() forgets after the timeouts, not at them", () => {
+Deno.test("MemberTable.reap() forgets after the timeouts, not at them", () => {
   const parts = start({ reconnectTimeoutMs: 100, tombstoneTimeoutMs: 200 });
   const { roster } = parts;
   for (const name of ["b", "c"]) roster.joined(nodeOf(name));
@@ -244,7 +244,7 @@ Deno.test("Roster.reap() forgets after the timeouts, not at them", () => {
   assert.deepEqual(roster.members().map(({ name }) => name), [SELF]);
 });
 
-Deno.test("Roster.reap() counts from the failure, also after a forced leave", () => {
+Deno.test("MemberTable.reap() counts from the failure, also after a forced leave", () => {
   const parts = start({ tombstoneTimeoutMs: 200 });
   parts.roster.joined(nodeOf("b"));
   parts.nowMs = 1_000;
@@ -259,7 +259,7 @@ Deno.test("Roster.reap() counts from the failure, also after a forced leave", ()
   assert.equal(parts.roster.member("b"), undefined);
 });
 
-Deno.test("Roster knows when a member got its status", () => {
+Deno.test("MemberTable knows when a member got its status", () => {
   const parts = start();
   const { roster } = parts;
   parts.nowMs = 10;
@@ -284,7 +284,7 @@ Deno.test("Roster knows when a member got its status", () => {
   assert.equal(roster.entry("c")?.statusMs, undefined);
 });
 
-Deno.test("Roster lists agree with the statuses after any sequence", () => {
+Deno.test("MemberTable lists agree with the statuses after any sequence", () => {
   const name = fc.constantFrom("a", "b", "c");
   const step = fc.oneof(
     fc.record({ do: fc.constant("join" as const), name }),
@@ -347,7 +347,7 @@ Deno.test("Roster lists agree with the statuses after any sequence", () => {
   }));
 });
 
-Deno.test("Roster.takeChanged() has the names of changed and forgotten members", () => {
+Deno.test("MemberTable.takeChanged() has the names of changed and forgotten members", () => {
   const { roster } = start();
   roster.joined(nodeOf("y"));
   assert.deepEqual([...roster.takeChanged()], []);
@@ -359,7 +359,7 @@ Deno.test("Roster.takeChanged() has the names of changed and forgotten members",
   assert.deepEqual([...roster.takeChanged()], []);
 });
 
-Deno.test("Roster.changes grows with every change of the members, also without an event", () => {
+Deno.test("MemberTable.changes grows with every change of the members, also without an event", () => {
   const parts = start();
   const { roster } = parts;
   let seen = { changes: roster.changes, members: roster.members() };

@@ -11,9 +11,12 @@
 import assert from "node:assert/strict";
 import fc, { ANY_CHARACTER } from "../../properties.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
-import { OwnTags } from "../../../lib/serf/member/tags.ts";
+import { AnnouncedTags } from "../../../lib/serf/member/tags.ts";
 import type { SwimEngine } from "../../../lib/swim/engine.ts";
-import { decodeTags, echoes } from "../../../lib/wire/serf_messages.ts";
+import {
+  decodeTags,
+  hasRingForwarding,
+} from "../../../lib/wire/serf_messages.ts";
 import { Parts } from "../../tools/serf/parts.ts";
 
 type Tags = ReadonlyMap<string, string>;
@@ -56,7 +59,7 @@ const longRoles = fc.tuple(
   return new Map([["role", text.padEnd(text.length + bytes % 2, "y")]]);
 });
 
-Deno.test("OwnTags announces tags that fit unchanged, and refuses others", () => {
+Deno.test("AnnouncedTags announces tags that fit unchanged, and refuses others", () => {
   const seen = { fits: 0, tooLong: 0 };
   fc.assert(
     fc.property(
@@ -65,7 +68,7 @@ Deno.test("OwnTags announces tags that fit unchanged, and refuses others", () =>
       (protocolVersion, changes) => {
         const { core } = new Parts({ protocolVersion });
         Object.assign(core, { swim: SWIM });
-        const own = new OwnTags(core);
+        const own = new AnnouncedTags(core);
         for (const tags of changes) {
           const before = { tags: core.tags, meta: own.meta };
           const bytes = metaBytes(tags, protocolVersion);
@@ -83,7 +86,7 @@ Deno.test("OwnTags announces tags that fit unchanged, and refuses others", () =>
           assert.deepEqual(core.tags, tags);
           const hasMark = protocolVersion >= 3 && bytes < META_BYTES_MAX;
           assert.equal(own.meta.length, bytes + Number(hasMark));
-          assert.equal(echoes(own.meta), hasMark);
+          assert.equal(hasRingForwarding(own.meta), hasMark);
           const announced = protocolVersion < 3
             ? new Map([["role", tags.get("role") ?? ""]])
             : tags;

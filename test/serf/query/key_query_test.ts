@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
-import { decodeHabits } from "../../../lib/serf/query/key_record.ts";
+import { decodeKeyCapabilities } from "../../../lib/serf/query/key_record.ts";
 import { Keyring } from "../../../lib/wire/keyring.ts";
 import {
   decodeKeyResponse,
@@ -276,7 +276,7 @@ function toldFile(node: Asked, error?: string): unknown {
   const [save] = node.parts.take("saveKeyring");
   assert.equal(save?.isRepeated, true);
   node.parts.queries.keyringSaved(save?.saveId ?? 0, error);
-  return decodeHabits(node.answers()[0]?.message ?? "")?.file;
+  return decodeKeyCapabilities(node.answers()[0]?.message ?? "")?.file;
 }
 
 Deno.test("KeyQueries tells which keys the file has, and why it lacks others", () => {
@@ -298,7 +298,7 @@ Deno.test("KeyQueries tells which keys the file has, and why it lacks others", (
   assert.deepEqual(toldFile(node, "keys was deleted"), gone);
   const forgetful = new Asked(new Keyring([key(1)]));
   const { message } = forgetful.answer("key-habits", encodeKeyRequest(key(0)));
-  assert.equal(decodeHabits(message)?.file, undefined);
+  assert.equal(decodeKeyCapabilities(message)?.file, undefined);
 });
 
 Deno.test("KeyQueries saves again after 30 s what could not be saved", () => {

@@ -10,7 +10,7 @@ import { BYTES_MAX } from "../../../lib/serf/query/kept_results.ts";
 import { QUERY_BYTES_MAX } from "../../../lib/serf/query/result_collector.ts";
 import { encodeMessage } from "../../../lib/wire/messages.ts";
 import {
-  encodeReminder,
+  encodeRetransmissionRequest,
   RESULT_OUTPUT_BYTES_MAX,
 } from "../../../lib/wire/query_results.ts";
 import {
@@ -249,7 +249,7 @@ function remind(
     sourceNode: sender.name,
     addr: sender.addr,
     flags: QueryFlag.reminder,
-    payload: encodeReminder({
+    payload: encodeRetransmissionRequest({
       ltime,
       id,
       pieces,

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { FactRing } from "../../../lib/facts/fact_ring.ts";
 import { FactKind } from "../../../lib/facts/kinds.ts";
-import { decodeTestimony } from "../../../lib/facts/testimony.ts";
+import { decodeObservations } from "../../../lib/facts/testimony.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import type { SerfCore } from "../../../lib/serf/core.ts";
 import type { QueryEvent } from "../../../lib/serf/event.ts";
-import type { Answers } from "../../../lib/serf/query/answer.ts";
+import type { ReplySender } from "../../../lib/serf/query/answer.ts";
 import {
   notesIn,
   wallMsIn,
@@ -27,7 +27,7 @@ function answersTo(
   const answers = {
     fits: (_: QueryEvent, bytes: Uint8Array) => bytes.length < 1_000,
     respondInternally: (_: QueryEvent, bytes: Uint8Array) => sent.push(bytes),
-  } as unknown as Answers;
+  } as unknown as ReplySender;
   const swim = {
     facts,
     local: undefined,
@@ -53,7 +53,7 @@ Deno.test("a testimony leaves room for the name of the asker in copies", () => {
   }
   const [answer = new Uint8Array()] = answersTo(facts, 1);
   assert.ok(answer.length > 500 && answer.length < 1_000 - 128);
-  assert.ok((decodeTestimony(answer)?.facts.length ?? 0) > 10);
+  assert.ok((decodeObservations(answer)?.facts.length ?? 0) > 10);
 });
 
 Deno.test("testimonies need facts", () => {
@@ -67,7 +67,7 @@ Deno.test("an answer has the wall clock, which earlier releases pass over", () =
   assert.equal(wallMsIn(answer), wallMs);
   const [earlier = EMPTY_BYTES] = answersTo(new FactRing(1), 1);
   assert.equal(wallMsIn(earlier), undefined);
-  assert.deepEqual(decodeTestimony(answer), decodeTestimony(earlier));
+  assert.deepEqual(decodeObservations(answer), decodeObservations(earlier));
   for (const strange of ["", "{}", "[]", "[null]", '[{"wallMs":"x"}]']) {
     assert.equal(wallMsIn(utf8Bytes(strange)), undefined);
   }
@@ -84,7 +84,7 @@ Deno.test("an answer has as many notes as fit beside the testimony", () => {
   const [answer = EMPTY_BYTES] = answersTo(facts, 1, () => 1, notesOn);
   assert.deepEqual(notesIn(answer), notesOn("web").slice(0, 2));
   assert.ok(answer.length < 1_000 - 128);
-  assert.ok((decodeTestimony(answer)?.facts.length ?? 0) > 5);
+  assert.ok((decodeObservations(answer)?.facts.length ?? 0) > 5);
   assert.equal(wallMsIn(answer), 1);
   for (const strange of ["", "[null]", "[1]", '[{"notes":"x"}]']) {
     assert.deepEqual(notesIn(utf8Bytes(strange)), []);

@@ -16,7 +16,7 @@ function members(count: number, kind: "alive" | "failed" = "alive"): string {
   return Array.from({ length: count }, (_, i) => line(i)).join("");
 }
 
-Deno.test("Finder tries the members of a snapshot four at a time, each once, in random order", () => {
+Deno.test("AutoJoiner tries the members of a snapshot four at a time, each once, in random order", () => {
   const bench = new FinderBench(members(30));
   assert.equal(bench.tried.length, 4);
   for (let i = 1; i <= 30; i++) {
@@ -38,7 +38,7 @@ Deno.test("Finder tries the members of a snapshot four at a time, each once, in 
 
 const MINUTE_MS = 60_000;
 
-Deno.test("Finder looks for the members of a snapshot again, quickly at first", () => {
+Deno.test("AutoJoiner looks for the members of a snapshot again, quickly at first", () => {
   const bench = new FinderBench(members(3));
   bench.failAll();
   bench.run(25_000);
@@ -54,7 +54,7 @@ Deno.test("Finder looks for the members of a snapshot again, quickly at first", 
   assert.equal(log.length, 4);
 });
 
-Deno.test("Finder tries a few of very many missing members at a time", () => {
+Deno.test("AutoJoiner tries a few of very many missing members at a time", () => {
   const bench = new FinderBench(members(200) + members(100, "failed"));
   bench.failAll();
   assert.equal(bench.tried.length, 300);
@@ -68,7 +68,7 @@ Deno.test("Finder tries a few of very many missing members at a time", () => {
   assert.equal(new Set(bench.tried).size, 300, "all have their turn");
 });
 
-Deno.test("Finder forgets members of a snapshot that are members again, under any name", () => {
+Deno.test("AutoJoiner forgets members of a snapshot that are members again, under any name", () => {
   const bench = new FinderBench(members(3) + members(1, "failed"));
   bench.failAll();
   const { roster, core } = bench.parts;
@@ -87,7 +87,7 @@ Deno.test("Finder forgets members of a snapshot that are members again, under an
   assert.deepEqual(bench.givenUp, []);
 });
 
-Deno.test("Finder gives up when failed members would be forgotten, and at a leave", () => {
+Deno.test("AutoJoiner gives up when failed members would be forgotten, and at a leave", () => {
   const bench = new FinderBench(members(1) + members(1, "failed"));
   bench.failAll();
   bench.run(24 * 60 * MINUTE_MS - 1);
@@ -103,7 +103,7 @@ Deno.test("Finder gives up when failed members would be forgotten, and at a leav
   assert.equal(leaving.parts.core.deadlines.nextMs(), undefined);
 });
 
-Deno.test("Finder tries members of a snapshot once if the reconnect interval is 0", () => {
+Deno.test("AutoJoiner tries members of a snapshot once if the reconnect interval is 0", () => {
   const bench = new FinderBench(members(3), { reconnectIntervalMs: 0 });
   bench.failAll();
   assert.equal(bench.parts.core.deadlines.nextMs(), undefined);
@@ -145,7 +145,7 @@ Deno.test("SerfEngine: two halves that start apart with their snapshots meet", (
   );
 });
 
-Deno.test("Finder ends when we leave or shut down", () => {
+Deno.test("AutoJoiner ends when we leave or shut down", () => {
   for (const state of ["leaving", "left", "shutdown"] as const) {
     const bench = new FinderBench(members(30));
     bench.parts.core.become(state);
@@ -156,7 +156,7 @@ Deno.test("Finder ends when we leave or shut down", () => {
   }
 });
 
-Deno.test("Finder, after a restart, stops at the first success", () => {
+Deno.test("AutoJoiner, after a restart, stops at the first success", () => {
   const bench = new FinderBench(members(30));
   bench.end(2, 1);
   for (const other of [1, 3, 4]) bench.end(other, other % 2);
@@ -169,7 +169,7 @@ Deno.test("Finder, after a restart, stops at the first success", () => {
   assert.match(said[0] as string, /INFO.*Re-joined/);
 });
 
-Deno.test("Finder skips invalid addresses, and logs only a few of them", () => {
+Deno.test("AutoJoiner skips invalid addresses, and logs only a few of them", () => {
   const bad = ["", "x", "1.1.1.1", "host:7946", "1.1.1.1:0", "1.1.1.1:x"];
   const lines = bad.map((address, i) => `alive: n${i} ${address}\n`);
   const bench = new FinderBench(

@@ -5,7 +5,7 @@ import type { Member } from "../../../lib/serf/member/member.ts";
 import { TableChecker } from "../../../lib/sim/check/checkers.ts";
 import {
   EventChecker,
-  PastChecker,
+  OldEventChecker,
 } from "../../../lib/sim/check/event_checkers.ts";
 import type { SwimMember } from "../../../lib/swim/protocol/member.ts";
 import type { NodeStateName } from "../../../lib/wire/messages.ts";
@@ -173,12 +173,12 @@ Deno.test("EventChecker remembers deliveries in all lives that share a snapshot"
   assert.deepEqual(broken, ["at most once"]);
 });
 
-Deno.test("PastChecker excuses an old event only after a foreign node got it late", () => {
+Deno.test("OldEventChecker excuses an old event only after a foreign node got it late", () => {
   for (const isForeign of [false, true]) {
     const broken: string[] = [];
-    const checker = new PastChecker((rule) => broken.push(rule));
+    const checker = new OldEventChecker((rule) => broken.push(rule));
     const event = { name: "deploy" };
-    checker.hears(event.name, 0);
+    checker.recordSpreading(event.name, 0);
     checker.check({ index: 0, name: "paused" }, event, 30_000, isForeign);
     checker.starts({ index: 1, disk: "" }, 29_000);
     checker.check({ index: 1, name: "new" }, event, 30_100);

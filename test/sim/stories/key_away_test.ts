@@ -39,7 +39,7 @@ class AwayStory extends Story {
     const operator = this.operatorAt(index);
     const planned = await planChange(operator, task, await operator.survey());
     const record = { ...planned, startedMs: 0 };
-    assert.ok(await operator.note(record));
+    assert.ok(await operator.publishRecord(record));
     return await operator.run(record, (step) => {
       if (step.kind !== "keep") return;
       this.keptFor = step.members;

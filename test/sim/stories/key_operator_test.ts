@@ -8,7 +8,7 @@
  */
 
 import assert from "node:assert/strict";
-import type { KeyOperator } from "../../../lib/parts/keys/operator/keys.ts";
+import type { KeyRotator } from "../../../lib/parts/keys/operator/keys.ts";
 import type { RotationRecord } from "../../../lib/serf/query/key_record.ts";
 import type { RotationStep } from "../../../lib/parts/keys/rotation.ts";
 import { OLD_KEY, Story } from "./key_story.ts";
@@ -18,7 +18,7 @@ const NEW_KEY = new Uint8Array(16).fill(2);
 /** Stops an operator, as a killed command would. */
 class Killed extends Error {}
 
-function begin(operator: KeyOperator): RotationRecord {
+function begin(operator: KeyRotator): RotationRecord {
   const to = operator.learn(NEW_KEY.toBase64());
   const from = [operator.learn(OLD_KEY.toBase64())];
   const times = { startedMs: 0, keepOldMs: 86_400_000 };
@@ -30,7 +30,7 @@ Deno.test("60 nodes that lose 5 % of all packets change their key, though each s
   const story = new Story(nodes, 0.05);
   const first = story.operatorAt(0);
   const record = begin(first);
-  assert.ok(await first.note(record));
+  assert.ok(await first.publishRecord(record));
   const steps: RotationStep["kind"][] = [];
   let operator = first;
   for (

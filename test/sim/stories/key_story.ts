@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import {
   type KeyClient,
-  KeyOperator,
+  KeyRotator,
 } from "../../../lib/parts/keys/operator/keys.ts";
 import { KeyError } from "../../../lib/api/rpc_client.ts";
 import type { KeyReport, OperationResult } from "../../../lib/serf/output.ts";
@@ -46,7 +46,7 @@ export class Story {
   }
 
   /** An operator at a node; its requests take virtual time only. */
-  operatorAt(index: number): KeyOperator {
+  operatorAt(index: number): KeyRotator {
     const { cluster } = this;
     const node = cluster.node(index);
     const ask = (params: KeyRequestParams): Promise<KeyReport> => {
@@ -75,7 +75,7 @@ export class Story {
         (await details({ kind: "habits", record })).messages,
       members: () => Promise.resolve([...node.engine?.members() ?? []]),
     };
-    return new KeyOperator(client, {
+    return new KeyRotator(client, {
       nowMs: () => cluster.nowMs,
       pause: (ms) => {
         cluster.runUntil(cluster.nowMs + ms);

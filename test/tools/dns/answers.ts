@@ -2,7 +2,7 @@
 
 import { answerQuery } from "../../../lib/parts/dns/answer.ts";
 import { decodeQuery } from "../../../lib/wire/dns/query.ts";
-import { Zone, type ZoneOptions } from "../../../lib/parts/dns/zone.ts";
+import { DnsZone, type ZoneOptions } from "../../../lib/parts/dns/zone.ts";
 import { Random } from "../../../lib/kit/random.ts";
 import type { ViewMember } from "../../../lib/views/member.ts";
 import { viewMember } from "../fake_agent.ts";
@@ -11,8 +11,8 @@ import { line, type OraclePacket, question, read } from "./dns_packet.ts";
 export function zoneOf(
   members: readonly ViewMember[],
   options: Partial<ZoneOptions> = {},
-): Zone {
-  return new Zone(members, {
+): DnsZone {
+  return new DnsZone(members, {
     domain: "serf",
     serial: 100,
     ttlS: 0,
@@ -44,7 +44,7 @@ export interface AskOptions {
 }
 
 export function ask(
-  zone: Zone,
+  zone: DnsZone,
   name: string,
   type: string,
   options: AskOptions = {},
@@ -65,6 +65,6 @@ export function answers({ rcode, answers }: OraclePacket): string {
     .sort().join(", ") || "no records";
 }
 
-export function short(zone: Zone, name: string, type: string): string {
+export function short(zone: DnsZone, name: string, type: string): string {
   return answers(ask(zone, name, type));
 }

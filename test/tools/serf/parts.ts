@@ -15,9 +15,9 @@ import { OwnEvents } from "../../../lib/serf/old_events/own_events.ts";
 import { PushPulls } from "../../../lib/serf/push_pull.ts";
 import { Queries } from "../../../lib/serf/query/query.ts";
 import type { Queues } from "../../../lib/serf/queues.ts";
-import type { Roster } from "../../../lib/serf/member/roster.ts";
+import type { MemberTable } from "../../../lib/serf/member/roster.ts";
 import type { UserEvents } from "../../../lib/serf/user_events.ts";
-import { atOnce } from "../../../lib/kit/chores.ts";
+import { runToCompletion } from "../../../lib/kit/chores.ts";
 import type { TakeOptions } from "../../../lib/swim/protocol/broadcast_queue.ts";
 import type { SwimEngine } from "../../../lib/swim/engine.ts";
 import type { HostReply } from "../../../lib/swim/transport/replies.ts";
@@ -69,7 +69,7 @@ export class Parts {
   readonly core: SerfCore;
   readonly recent: Pick<RecentIntents, "get">;
   readonly coordinates: Coordinates;
-  readonly roster: Roster;
+  readonly roster: MemberTable;
   readonly queues: Queues;
   readonly userEvents: UserEvents;
   readonly queries: Queries;
@@ -127,7 +127,7 @@ export class Parts {
       () => fake as SwimEngine,
     );
     this.coordinates = this.core.coordinates;
-    this.roster = this.core.roster;
+    this.roster = this.core.memberTable;
     this.recent = this.roster.intents;
     this.queues = this.core.queues;
     this.userEvents = this.core.userEvents;
@@ -193,5 +193,5 @@ export function mergeState(
   isReply = false,
   states: readonly NodeState[] = [],
 ): boolean {
-  return atOnce(pushPulls.merge(body, { ignoreOld, isReply, states }));
+  return runToCompletion(pushPulls.merge(body, { ignoreOld, isReply, states }));
 }

@@ -16,9 +16,9 @@ import type { SimNode } from "../../../lib/sim/node.ts";
 import { startPlan } from "../../../lib/sim/runs/simulate.ts";
 import type { TrialResult } from "../../../lib/swim/output.ts";
 import {
-  type Case,
-  companionsOf,
-  TestimonyCollector,
+  type DiagnosisInput,
+  ObservationCollector,
+  referenceMembersOf,
 } from "../../../lib/parts/why/evidence.ts";
 import { explain } from "../../../lib/parts/why/theories.ts";
 import type { Cause, Verdict } from "../../../lib/parts/why/words.ts";
@@ -46,7 +46,7 @@ interface Question {
 
 export interface Cell extends Question {
   readonly verdict: Verdict;
-  readonly given: Case;
+  readonly given: DiagnosisInput;
   readonly isRight: boolean;
   /** Whether somebody healthy is blamed. */
   readonly isSlander: boolean;
@@ -152,14 +152,14 @@ function collect(
   asker: SimNode,
   subject: SimNode,
   all: boolean,
-): Case {
+): DiagnosisInput {
   const engine = asker.engine as SerfEngine;
   const nowMs = () => asker.clockMs(cluster.nowMs);
-  const inquiry = new TestimonyCollector(subject.name, asker.name, nowMs());
-  const trials = new Map<string, TrialResult>();
+  const inquiry = new ObservationCollector(subject.name, asker.name, nowMs());
+  const testResults = new Map<string, TrialResult>();
   const pending = new Map<unknown, string>();
   const before = engine.testimony(subject.name, nowMs());
-  const companions = companionsOf(engine.members(), before, inquiry);
+  const companions = referenceMembersOf(engine.members(), before, inquiry);
   for (const name of [subject.name, ...companions]) {
     if (name === asker.name) continue;
     const trial = cluster.call(asker, (_, ms) => engine.tryMember(name, ms));
@@ -184,11 +184,11 @@ function collect(
     onDone(node, done) {
       const name = pending.get(done.operation);
       if (node !== asker || !pending.delete(done.operation)) return;
-      if (name && done.trial) trials.set(name, done.trial);
+      if (name && done.trial) testResults.set(name, done.trial);
     },
   });
   cluster.runUntil(cluster.nowMs + 6_000, () => pending.size === 0);
   cluster.observers.pop();
   const own = engine.testimony(subject.name, nowMs());
-  return { ...inquiry.end(own, nowMs()), trials };
+  return { ...inquiry.end(own, nowMs()), testResults };
 }

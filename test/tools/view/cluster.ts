@@ -1,7 +1,7 @@
 /** A cluster that exists only as a list of members, for tests of views. */
 
 import type { ViewDriverOptions } from "../../../lib/views/view_driver.ts";
-import type { Dial, Replies } from "../../../lib/views/dials.ts";
+import type { PortProbe, PortReplies } from "../../../lib/views/dials.ts";
 import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
 import {
@@ -61,7 +61,7 @@ export function rosterOf(
 }
 
 /** The dials of a view driver whose members are made up: every machine is up. */
-export function acceptDial(): Promise<Replies> {
+export function acceptDial(): Promise<PortReplies> {
   return Promise.resolve({ service: "accepted" });
 }
 
@@ -74,7 +74,7 @@ export class FakeCluster {
   #epochs = 0;
   nowMs = 0;
   /** Set it to have members dialed. Otherwise all count as answering. */
-  replies: ((dial: Dial) => Replies) | undefined;
+  replies: ((dial: PortProbe) => PortReplies) | undefined;
 
   /** @param rules those that differ from `RULES` */
   constructor(rules: Partial<ViewSettings> = {}) {
@@ -131,8 +131,8 @@ export class FakeCluster {
       const { engine, replies, nowMs } = this;
       engine.handleTimeout(nowMs);
       if (replies === undefined) continue;
-      engine.handleDials(
-        engine.takeDials(nowMs).map((dial) => [dial, replies(dial)]),
+      engine.handleProbeResults(
+        engine.takeProbes(nowMs).map((dial) => [dial, replies(dial)]),
         nowMs,
       );
     }
@@ -140,7 +140,7 @@ export class FakeCluster {
   }
 
   get #nextMs(): number {
-    const dialMs = this.replies ? this.engine.nextDialMs : Infinity;
+    const dialMs = this.replies ? this.engine.nextProbeMs : Infinity;
     return Math.min(this.engine.nextDeadlineMs() ?? Infinity, dialMs);
   }
 }

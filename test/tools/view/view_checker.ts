@@ -23,7 +23,7 @@ import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
 import { acceptsTraffic } from "../../../lib/views/member.ts";
 import type { Published } from "../../../lib/views/published.ts";
 import type { ViewSettings } from "../../../lib/views/settings.ts";
-import type { Report } from "../../../lib/sim/check/violation.ts";
+import type { ReportViolation } from "../../../lib/sim/check/violation.ts";
 
 export interface ViewCheckerOptions {
   readonly rules: ViewSettings;
@@ -31,7 +31,7 @@ export interface ViewCheckerOptions {
   readonly startedMs: number;
   /** Whether the view selects a member. It must accept every status. */
   selects(member: Member): boolean;
-  readonly report: Report;
+  readonly report: ReportViolation;
 }
 
 /** What a list says about its members. */
@@ -345,11 +345,13 @@ function stateOf(member: Member | undefined): string {
 
 /** The published members, without forgotten ones that stay because they are the last servers. */
 function knownIn(
-  { members, kept }: Published,
+  { members, retained }: Published,
   known: readonly Member[],
 ): readonly Member[] {
   const names = new Set(known.map(({ name }) => name));
-  return members.filter((each) => names.has(each.name) || !kept.includes(each));
+  return members.filter((each) =>
+    names.has(each.name) || !retained.includes(each)
+  );
 }
 
 function shownBy(members: readonly Member[], atMs: number): Shown {

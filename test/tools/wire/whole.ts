@@ -1,6 +1,9 @@
 /** The codecs of long messages, without their pauses. */
 
-import { atOnce, type Chore } from "../../../lib/kit/chores.ts";
+import {
+  type IncrementalTask,
+  runToCompletion,
+} from "../../../lib/kit/chores.ts";
 import * as compression from "../../../lib/wire/compress.ts";
 import * as lzw from "../../../lib/wire/lzw.ts";
 import type { StreamMessage } from "../../../lib/wire/messages.ts";
@@ -9,9 +12,9 @@ import * as body from "../../../lib/wire/stream_body.ts";
 import * as frame from "../../../lib/wire/stream_frame.ts";
 
 function whole<Args extends unknown[], Result>(
-  work: (...args: Args) => Chore<Result>,
+  work: (...args: Args) => IncrementalTask<Result>,
 ): (...args: Args) => Result {
-  return (...args) => atOnce(work(...args));
+  return (...args) => runToCompletion(work(...args));
 }
 
 export const compress = whole(compression.compress);
@@ -32,5 +35,5 @@ export function push(
   bytes: Uint8Array,
 ): StreamMessage | undefined {
   const message = reader.add(bytes);
-  return message && atOnce(message);
+  return message && runToCompletion(message);
 }

@@ -93,7 +93,7 @@ export const ADDRESSES: readonly Situation[] = [
     title: "all get new addresses, the seed is a name",
     promises: ["lost"],
     // An agent waits for 30 to 50 s before it takes an address at which nobody answers it.
-    patienceSeconds: 100,
+    timeoutSeconds: 100,
     async play(site) {
       const [a1, a2, a3] = await site.machines("a1", "a2", "a3");
       site.name("seed.test", a1);
@@ -136,7 +136,7 @@ export const ADDRESSES: readonly Situation[] = [
     name: "address-kubernetes",
     title: "a public address, and `kube-ipvs0`",
     promises: ["lost"],
-    patienceSeconds: 10,
+    timeoutSeconds: 10,
     async play(site) {
       const [a1, a2] = await site.machines("a1", "a2");
       for (const [i, each] of [a1, a2].entries()) {
@@ -157,7 +157,7 @@ export const ADDRESSES: readonly Situation[] = [
     name: "address-temporary",
     title: "temporary and deprecated IPv6 addresses",
     promises: ["lost"],
-    patienceSeconds: 10,
+    timeoutSeconds: 10,
     async play(site) {
       const [a1, a2] = await site.machines("a1", "a2");
       for (const [i, each] of [a1, a2].entries()) {

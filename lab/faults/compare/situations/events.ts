@@ -21,7 +21,7 @@ export const EVENTS: readonly Situation[] = [
     name: "event-before-join",
     title: "an event is sent before the seed answers",
     promises: ["missed"],
-    patienceSeconds: 20,
+    timeoutSeconds: 20,
     async play(site) {
       const [a1, a2, a3] = await site.machines("a1", "a2", "a3");
       await a1.start();
@@ -39,7 +39,7 @@ export const EVENTS: readonly Situation[] = [
   {
     name: "event-each-boot",
     title: "the same event is sent right after each of four starts",
-    patienceSeconds: 15,
+    timeoutSeconds: 15,
     async play(site) {
       const [a1] = await site.cluster("a1", "a2");
       const [a3] = await site.machines("a3");

@@ -127,7 +127,7 @@ export const FIREWALLS: readonly Situation[] = [
     name: "only-tcp",
     title: "only TCP reaches a member",
     // Only push/pull brings the event, after a random part of its interval.
-    patienceSeconds: 65,
+    timeoutSeconds: 65,
     async play(site) {
       const [a1, , a3] = await site.cluster("a1", "a2", "a3");
       await a3.filter("input", "meta l4proto udp drop");
@@ -138,7 +138,7 @@ export const FIREWALLS: readonly Situation[] = [
   {
     name: "udp-forbidden",
     title: "a member may not send UDP",
-    patienceSeconds: 65,
+    timeoutSeconds: 65,
     async play(site) {
       const [, , a3] = await site.cluster("a1", "a2", "a3");
       await a3.filter("output", "meta l4proto udp drop");

@@ -166,7 +166,7 @@ export const MEMBERS: readonly Situation[] = [
     name: "name-not-utf8",
     title: "a member's name is not UTF-8",
     knownWorse: ["lost"],
-    patienceSeconds: 15,
+    timeoutSeconds: 15,
     async play(site) {
       await joinOddMember(site, "-node=a2-M\\374nchen");
     },
@@ -201,7 +201,7 @@ export const MEMBERS: readonly Situation[] = [
   {
     name: "snapshot-deleted",
     title: "a snapshot is deleted, and its agent restarts",
-    patienceSeconds: 15,
+    timeoutSeconds: 15,
     async play(site) {
       const [a1, a2] = await site.machines("a1", "a2");
       await a1.start("-snapshot=a1.snapshot");

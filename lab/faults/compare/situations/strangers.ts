@@ -38,7 +38,7 @@ async function sendInBoth(
   }
 }
 
-export const STRANGERS: readonly Situation[] = [
+export const FOREIGN_NODES: readonly Situation[] = [
   {
     name: "named-clusters",
     title: "a crashed member's address goes to a named cluster",
@@ -122,7 +122,7 @@ export const STRANGERS: readonly Situation[] = [
     name: "seed-halves",
     title: "two halves with the same seeds start during a cut",
     promises: ["lost"],
-    patienceSeconds: 25,
+    timeoutSeconds: 25,
     async play(site) {
       const [a1, a2, a3, a4] = await site.machines("a1", "a2", "a3", "a4");
       site.cut(a3, a4);

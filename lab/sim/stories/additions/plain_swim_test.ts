@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import type { SimNode } from "../../../../lib/sim/node.ts";
 import { eventTimes } from "./event_scenes.ts";
-import { Scene, type Take } from "./scene.ts";
+import { ExtensionScenario, type Variant } from "./scene.ts";
 
-const PLAIN: Take = { seed: 1, without: ["all"] };
+const PLAIN: Variant = { seed: 1, without: ["all"] };
 
 Deno.test("plain SWIM takes in a member, refutes a suspicion, and notices a crash", () => {
-  const scene = new Scene(PLAIN, { nodes: 8, spare: 1 });
+  const scene = new ExtensionScenario(PLAIN, { nodes: 8, spare: 1 });
   const { cluster, members, spares } = scene;
   const [observer, paused, crashed] = members as [SimNode, SimNode, SimNode];
   const stateOf = ({ name }: SimNode) =>

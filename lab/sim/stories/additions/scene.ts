@@ -4,24 +4,24 @@ import { Random } from "../../../../lib/kit/random.ts";
 import { SerfEngine } from "../../../../lib/serf/engine.ts";
 import { Cluster, type ClusterOptions } from "../../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../../lib/sim/node.ts";
-import type { Addition } from "../../../../lib/swim/additions.ts";
+import type { Extension } from "../../../../lib/swim/additions.ts";
 import {
-  isOriginal,
-  originalConfig,
-  OriginalEngine,
+  isUpstream,
+  upstreamConfig,
+  UpstreamEngine,
 } from "../../original_engine.ts";
 
 /** An extension, or one of the two that have a setting. */
-export type Switch = Addition | "crashEvidence" | "silenceEvidence";
+export type Switch = Extension | "crashEvidence" | "silenceEvidence";
 
 /** The same run with and without an extension differs only in `without`. */
-export interface Take {
+export interface Variant {
   readonly seed: number;
   readonly without: readonly Switch[];
 }
 
-/** What HashiCorp's agents lack, besides what `originalConfig` switches off. */
-const NOT_IN_ORIGINAL: ReadonlySet<Addition> = new Set([
+/** What HashiCorp's agents lack, besides what `upstreamConfig` switches off. */
+const NOT_IN_UPSTREAM: ReadonlySet<Extension> = new Set([
   "reminders",
   "staleClaims",
   "reportedDeaths",
@@ -36,7 +36,7 @@ const NOT_IN_ORIGINAL: ReadonlySet<Addition> = new Set([
 /** The longest wait for anything, ms. A figure of this size means "not within that time". */
 export const LIMIT_MS = 120_000;
 
-export interface SceneOptions
+export interface ExtensionScenarioOptions
   extends Omit<ClusterOptions, "seed" | "makeEngine"> {
   readonly nodes: number;
   /** Whether every second node follows the rules of HashiCorp's agents. */
@@ -47,17 +47,17 @@ export interface SceneOptions
 
 /** The options of a cluster whose nodes lack these extensions. */
 export function optionsWithout(
-  { seed, without }: Take,
+  { seed, without }: Variant,
   isMixed = false,
 ): ClusterOptions {
   const off = new Set<string>(without);
   return {
     seed,
     makeEngine(config, seeds) {
-      if (isMixed && isOriginal(config.swim)) {
-        return new OriginalEngine(originalConfig(config), {
+      if (isMixed && isUpstream(config.swim)) {
+        return new UpstreamEngine(upstreamConfig(config), {
           ...seeds,
-          without: NOT_IN_ORIGINAL,
+          without: NOT_IN_UPSTREAM,
         });
       }
       const swim = {
@@ -71,7 +71,7 @@ export function optionsWithout(
 }
 
 /** A cluster that has formed on a good network. Its own loss begins when the scenario does. */
-export class Scene {
+export class ExtensionScenario {
   readonly cluster: Cluster;
   readonly members: readonly SimNode[];
   /** The members that run our agent. */
@@ -79,7 +79,7 @@ export class Scene {
   readonly spares: readonly SimNode[];
   readonly random: Random;
 
-  constructor(take: Take, options: SceneOptions) {
+  constructor(take: Variant, options: ExtensionScenarioOptions) {
     const { nodes, isMixed = false, spare = 0 } = options;
     const cluster = this.cluster = new Cluster({
       ...options,
@@ -88,7 +88,7 @@ export class Scene {
     const all = cluster.addNodes(nodes + spare);
     const members = this.members = all.slice(0, nodes);
     this.spares = all.slice(nodes);
-    this.ours = members.filter((node) => !isMixed || !isOriginal(node));
+    this.ours = members.filter((node) => !isMixed || !isUpstream(node));
     this.random = new Random(take.seed);
     cluster.network.setNoise(false);
     if (!isMixed) cluster.startFormed(members);

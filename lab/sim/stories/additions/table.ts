@@ -3,7 +3,7 @@
 import { percentile } from "../lifeguard.ts";
 import {
   eventTimes,
-  gapAmongOriginals,
+  gapAmongUpstreamNodes,
   lastEventMissed,
   packetsPerEvent,
   reversedPairs,
@@ -20,7 +20,7 @@ import {
   returnThroughNewcomer,
   silenceTime,
 } from "./member_scenes.ts";
-import type { Switch, Take } from "./scene.ts";
+import type { Switch, Variant } from "./scene.ts";
 
 /** How the samples of all seeds become one figure. The first three are times, ms. */
 export type Summary = "median" | "9 of 10" | "mean" | "sum";
@@ -33,7 +33,7 @@ export interface Row {
   readonly measure: string;
   readonly summary: Summary;
   readonly seeds: number;
-  readonly play: (take: Take) => number[];
+  readonly play: (take: Variant) => number[];
 }
 
 const HUNDRED = { nodes: 100 };
@@ -205,7 +205,7 @@ export const ROWS: readonly Row[] = [
     measure: "missed event, among HashiCorp's agents",
     summary: "median",
     seeds: 30,
-    play: gapAmongOriginals,
+    play: gapAmongUpstreamNodes,
   },
   {
     title: "event links",

@@ -15,9 +15,9 @@ import {
 } from "../../../kit/schema.ts";
 import { DRAIN_TAG } from "../../../views/member.ts";
 import { type App, perform } from "../app.ts";
-import type { Action } from "../member_actions.ts";
+import type { MemberAction } from "../member_actions.ts";
 import { json } from "../message.ts";
-import { Problem } from "../problem.ts";
+import { HttpProblem } from "../problem.ts";
 
 const PATH = "/v1/members/{name}/actions";
 
@@ -47,7 +47,7 @@ const OUTCOME = object({
 });
 
 /** The equivalent CLI commands, which name the actions in the audit log. */
-const COMMANDS: Readonly<Record<Action, string>> = {
+const COMMANDS: Readonly<Record<MemberAction, string>> = {
   drain: "drain",
   undo: "drain -undo",
   forget: "force-leave -prune",
@@ -58,7 +58,7 @@ export function addActions(app: App): void {
   const load = () => import("../member_actions.ts");
 
   /** Returns the scopes that the command for an action needs. */
-  const scopesFor = (action: Action, name: string): readonly Scope[] =>
+  const scopesFor = (action: MemberAction, name: string): readonly Scope[] =>
     action === "forget" ? ["force-leave"] : [
       "read",
       name === agent.name ? `tags:${DRAIN_TAG}` : "query:serf-drain",
@@ -77,7 +77,7 @@ export function addActions(app: App): void {
     answer: OFFERS,
   }, async (call) => {
     const { caller, path: { name } } = call;
-    const offers = await (await load()).offersFor(agent, call, name);
+    const offers = await (await load()).availableActions(agent, call, name);
     return json({
       actions: offers.map(({ action, warnings }) => ({
         action,
@@ -103,7 +103,7 @@ export function addActions(app: App): void {
   }, async (call) => {
     const { body: { action, reason = "" }, path: { name } } = call;
     if (action !== "drain" && reason !== "") {
-      throw new Problem(400, "Only the action drain takes a reason");
+      throw new HttpProblem(400, "Only the action drain takes a reason");
     }
     await perform(() => checkDrainReason(reason));
     const { changeDrain, forget } = await load();

@@ -7,8 +7,8 @@ import { VERSION } from "../../../kit/version.ts";
 import { DRAIN_TAG } from "../../../views/member.ts";
 import type { RpcStats } from "../../../control/protocol.ts";
 import { type App, perform } from "../app.ts";
-import { type HttpAnswer, json } from "../message.ts";
-import { Problem } from "../problem.ts";
+import { type HttpResponse, json } from "../message.ts";
+import { HttpProblem } from "../problem.ts";
 import {
   flag,
   integer,
@@ -47,11 +47,11 @@ async function explainTimeout(
   } catch (cause) {
     const { message } = cause as Error;
     if (!/^timeout (while )?waiting for /.test(message)) throw cause;
-    throw new Problem(502, `${message}; ${effect}`, { cause });
+    throw new HttpProblem(502, `${message}; ${effect}`, { cause });
   }
 }
 
-function ownTags(stats: RpcStats): HttpAnswer {
+function ownTags(stats: RpcStats): HttpResponse {
   return json(Object.fromEntries(stats.get("tags") ?? []));
 }
 
@@ -64,8 +64,8 @@ async function drainHeaders(
   { agent }: App,
   { rights }: Caller,
 ): Promise<Record<string, string>> {
-  const asker = { rights, pendingQuery: () => undefined, openQuery() {} };
-  const stats = await agent.answers.stats(undefined, asker);
+  const callContext = { rights, pendingQuery: () => undefined, openQuery() {} };
+  const stats = await agent.answers.stats(undefined, callContext);
   const warning = stats.get("drain")?.get("warning");
   if (warning === undefined) return {};
   // The warning may contain a file name, but a header allows only printable ASCII.

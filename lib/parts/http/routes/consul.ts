@@ -15,7 +15,7 @@ import { VERSION } from "../../../kit/version.ts";
 import type { LiveView } from "../../../views/published.ts";
 import type { App } from "../app.ts";
 import { json } from "../message.ts";
-import { Problem } from "../problem.ts";
+import { HttpProblem } from "../problem.ts";
 import { type FieldValues, list, optional, text } from "../../../kit/schema.ts";
 
 /** Consul's name for the only datacenter of a new installation. */
@@ -23,7 +23,7 @@ export const DATACENTER = "dc1";
 /** The only namespace and partition of Consul's free edition. */
 const DEFAULT = "default";
 /** The value of `near` by which a client means the agent that it is asking. */
-export const ASKED_AGENT = "_agent";
+export const LOCAL_AGENT = "_agent";
 /** Serf has no leader. Clients only test that the response is not empty, so a constant will do. */
 const LEADER = "127.0.0.1:8300";
 
@@ -67,7 +67,7 @@ const SERVICES_QUERY = {
 const MEMBERS_QUERY = {
   ...SERVICES_QUERY,
   near: optional(
-    text(`The nearest to this member first; ${ASKED_AGENT} is this agent`),
+    text(`The nearest to this member first; ${LOCAL_AGENT} is this agent`),
   ),
 };
 const SERVICE_QUERY = {
@@ -97,7 +97,7 @@ export type ConsulQuery = FieldValues<typeof HEALTH_QUERY>;
  * The paths that support blocking queries, each with its summary and its parameters.
  * `consul_answers.ts` makes their responses.
  */
-const FOLLOWED = {
+const BLOCKING_PATHS = {
   "/catalog/datacenters": ["List the only datacenter", QUERY],
   "/catalog/services": ["List the roles as services", SERVICES_QUERY],
   "/catalog/node/{name}": ["Describe a member", NODE_QUERY],
@@ -116,7 +116,7 @@ const FOLLOWED = {
   "/kv/{+key}": ["Answer 404 for every key", KEY_QUERY],
 } as const;
 
-export type ConsulPath = keyof typeof FOLLOWED;
+export type ConsulPath = keyof typeof BLOCKING_PATHS;
 
 export function addConsul(app: App): void {
   app.add("GET", consulPaths("/agent/self"), {
@@ -151,7 +151,7 @@ export function addConsul(app: App): void {
   const load = async () =>
     new (await import("./consul_answers.ts")).ConsulAnswers(app.agent);
   let answers: ReturnType<typeof load> | undefined;
-  for (const [path, [about, query]] of Object.entries(FOLLOWED)) {
+  for (const [path, [about, query]] of Object.entries(BLOCKING_PATHS)) {
     app.add("GET", consulPaths(path), {
       about: `${about}, as Consul does`,
       scope: "read",
@@ -177,21 +177,21 @@ export function consulPaths<const P extends string>(
  * Checks that a request is for the only datacenter, namespace and partition that we have, and has
  * no filter that we cannot apply.
  *
- * @throws {Problem} 500 for another datacenter, as in Consul, and otherwise 400
+ * @throws {HttpProblem} 500 for another datacenter, as in Consul, and otherwise 400
  */
 export function requireSupported(query: FieldValues<typeof NODE_QUERY>): void {
   const { dc = "", ns = "", partition = "" } = query;
   if (dc !== "" && dc !== DATACENTER) {
-    throw new Problem(500, `No path to datacenter; there is ${DATACENTER}`);
+    throw new HttpProblem(500, `No path to datacenter; there is ${DATACENTER}`);
   }
   for (const [name, value] of Object.entries({ ns, partition })) {
     if (value !== "" && value !== DEFAULT) {
-      throw new Problem(400, `${name} can only be ${DEFAULT}`);
+      throw new HttpProblem(400, `${name} can only be ${DEFAULT}`);
     }
   }
   for (const [name, value] of Object.entries(query)) {
     if (value !== "" && Object.hasOwn(UNSUPPORTED_FILTERS, name)) {
-      throw new Problem(400, `${name} is not supported`);
+      throw new HttpProblem(400, `${name} is not supported`);
     }
   }
 }

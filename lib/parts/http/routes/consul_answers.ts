@@ -5,17 +5,17 @@ import { utf8Bytes } from "../../../kit/bytes.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { type LiveView, withForgotten } from "../../../views/published.ts";
 import { WeakMemo } from "../weak_memo.ts";
-import type { AnyCall, HttpTarget, LastingCall } from "../endpoint.ts";
+import type { AnyCall, HttpPortAgent, LongLivedCall } from "../endpoint.ts";
 import { MemberLists } from "../member_lists.ts";
-import type { HttpAnswer, Pieces } from "../message.ts";
-import { Problem } from "../problem.ts";
+import type { BodySegments, HttpResponse } from "../message.ts";
+import { HttpProblem } from "../problem.ts";
 import { rttMs } from "./coordinates.ts";
 import { readDuration, waitForChange } from "../wait.ts";
 import {
-  ASKED_AGENT,
   type ConsulPath,
   type ConsulQuery,
   DATACENTER,
+  LOCAL_AGENT,
 } from "./consul.ts";
 import { ConsulCatalog, consulTags, type Indexed } from "./consul_catalog.ts";
 import { CheckOutputs } from "./consul_outputs.ts";
@@ -38,7 +38,7 @@ const WAIT_MAX_MS = 600_000;
  */
 const UNKNOWN_INDEX_WAIT_MAX_MS = 10_000;
 
-interface ConsulCall extends LastingCall, Pick<AnyCall, "ask"> {
+interface ConsulCall extends LongLivedCall, Pick<AnyCall, "ask"> {
   readonly path: Readonly<Record<string, string>>;
   readonly query: ConsulQuery;
 }
@@ -49,7 +49,7 @@ interface Result {
   /** How many members it lists, for the rate limit. Absent if the response is short. */
   readonly members?: number;
   /** Encodes the response. This is lazy, because a waiting request needs only the index. */
-  body(): string | Promise<Pieces>;
+  body(): string | Promise<BodySegments>;
 }
 
 type Members = readonly ViewMember[];
@@ -86,14 +86,14 @@ export class ConsulAnswers {
   readonly #selected = new WeakMemo<Members, Members, string>();
   readonly #services = new WeakMemo<ConsulCatalog, string, number>();
 
-  constructor(readonly target: HttpTarget) {
+  constructor(readonly target: HttpPortAgent) {
     this.#view = target.views.open({});
   }
 
   /**
    * Answers a request. With `index`, it first waits until the response changes or the time is up.
    */
-  async answer(path: ConsulPath, call: ConsulCall): Promise<HttpAnswer> {
+  async answer(path: ConsulPath, call: ConsulCall): Promise<HttpResponse> {
     const { wait = "", pretty } = call.query;
     const known = readIndex(call.query.index);
     const waitMs = wait === ""
@@ -121,7 +121,7 @@ export class ConsulAnswers {
     const { held } = view.published;
     // Answer like a Consul without a leader, so that clients keep the list that they have.
     if (held?.by === "cold") {
-      throw new Problem(500, `No cluster leader: ${held.text}`);
+      throw new HttpProblem(500, `No cluster leader: ${held.text}`);
     }
     const result = read();
     const body = await result.body();
@@ -167,7 +167,9 @@ export class ConsulAnswers {
         const index = catalog.startIndex;
         const body = () => {
           const headers = headersOf(index);
-          throw new Problem(404, "Serf has no key-value store", { headers });
+          throw new HttpProblem(404, "Serf has no key-value store", {
+            headers,
+          });
         };
         return { index, body };
       }
@@ -248,7 +250,7 @@ function headersOf(index: number): Readonly<Record<string, string>> {
 /** Parses the `index` parameter. It returns 0 for a client that does not want to wait. */
 function readIndex(index = "0"): number {
   if (/^\d{0,20}$/.test(index)) return Number(index);
-  throw new Problem(400, "index must be the X-Consul-Index of an answer");
+  throw new HttpProblem(400, "index must be the X-Consul-Index of an answer");
 }
 
 /** Encodes an element of a list with the indentation that it would have in the whole list. */
@@ -275,10 +277,10 @@ function isWanted(
 function sortedByDistance(
   members: readonly ViewMember[],
   near: string | undefined,
-  target: Pick<HttpTarget, "name" | "coordinate">,
+  target: Pick<HttpPortAgent, "name" | "coordinate">,
 ): readonly ViewMember[] {
   if (near === undefined) return members;
-  const from = target.coordinate(near === ASKED_AGENT ? target.name : near);
+  const from = target.coordinate(near === LOCAL_AGENT ? target.name : near);
   const distances = new Map(
     members.map((member) => [
       member,

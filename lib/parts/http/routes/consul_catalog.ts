@@ -24,13 +24,17 @@
  */
 
 import {
-  asWorking,
+  asHealthy,
   isCheckTag,
   ROLE_TAG,
   roleOfMember,
   type ViewMember,
 } from "../../../views/member.ts";
-import { isKept, type Traffic, trafficByRole } from "../../../views/traffic.ts";
+import {
+  isRetained,
+  trafficByRole,
+  type TrafficDecision,
+} from "../../../views/traffic.ts";
 
 export interface CatalogMember extends ViewMember {
   /** Why the member gets no traffic, if neither its status nor its checks show that. */
@@ -91,7 +95,7 @@ export class ConsulCatalog {
     const instances = traffic.filter(({ member }) =>
       roleOfMember(member) !== ""
     )
-      .map((each) => isKept(each) ? asWorking(each.member) : asNode(each))
+      .map((each) => isRetained(each) ? asHealthy(each.member) : asNode(each))
       .filter(isInCatalog)
       .map((each) => entryOf(each, this.#instances.get(each.name), index));
     const nodes = updated(this.nodes, entries.map(memberOf), index);
@@ -157,7 +161,7 @@ export class ConsulCatalog {
 }
 
 /** Adds the reason to a member that gets no traffic although its checks may pass. */
-function asNode({ member, state, obstacle }: Traffic): CatalogMember {
+function asNode({ member, state, obstacle }: TrafficDecision): CatalogMember {
   const unused = roleOfMember(member) === ""
     ? undefined
     : obstacle === "port"

@@ -3,7 +3,7 @@
 import { type Coordinate, distanceNs } from "../../../coordinate/coordinate.ts";
 import type { App } from "../app.ts";
 import { json } from "../message.ts";
-import { Problem } from "../problem.ts";
+import { HttpProblem } from "../problem.ts";
 import {
   list,
   number,
@@ -37,14 +37,14 @@ export function addCoordinates(app: App): void {
     const [a, b] = [from, to].map((name) => {
       const coordinate = app.agent.coordinate(name);
       if (coordinate !== undefined) return coordinate;
-      throw new Problem(
+      throw new HttpProblem(
         404,
         `This agent does not know the coordinate of ${name} yet`,
       );
     });
     const estimate = rttMs(a, b);
     if (estimate === undefined) {
-      throw new Problem(
+      throw new HttpProblem(
         409,
         `The coordinates of ${from} and ${to} are incompatible`,
       );

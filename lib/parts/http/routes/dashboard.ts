@@ -1,8 +1,8 @@
 /** `/ui/`: serves the dashboard. Its files are embedded in the program, and loaded on first use. */
 
 import type { App } from "../app.ts";
-import type { HttpAnswer } from "../message.ts";
-import { Problem } from "../problem.ts";
+import type { HttpResponse } from "../message.ts";
+import { HttpProblem } from "../problem.ts";
 
 /**
  * The page may load only its own files, talk only to this agent, and not be framed. So even a bug
@@ -44,11 +44,14 @@ export function addDashboard(app: App): void {
   }, ({ path }) => fileAnswer(path.file));
 }
 
-async function fileAnswer(name: string): Promise<HttpAnswer> {
+async function fileAnswer(name: string): Promise<HttpResponse> {
   const { FILES } = await import("../ui/files.ts");
   const body = FILES.get(name);
   if (body === undefined) {
-    throw new Problem(404, `The dashboard has no file ${name}; it is at /ui/`);
+    throw new HttpProblem(
+      404,
+      `The dashboard has no file ${name}; it is at /ui/`,
+    );
   }
   return {
     headers: {

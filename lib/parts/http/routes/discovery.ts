@@ -4,7 +4,7 @@ import { utf8Bytes } from "../../../kit/bytes.ts";
 import { readNumber } from "../../../kit/service_tags.ts";
 import type { App } from "../app.ts";
 import { MemberLists } from "../member_lists.ts";
-import { Problem } from "../problem.ts";
+import { HttpProblem } from "../problem.ts";
 import { list, object, optional, record, text } from "../../../kit/schema.ts";
 import { openView, SELECTION } from "../selection.ts";
 import { targetsOf } from "../../../views/prometheus_targets.ts";
@@ -36,13 +36,13 @@ export function addDiscovery(app: App): void {
   }, async (call) => {
     const { query } = call;
     if (/^\d+$/.test(query.port ?? "") && !(readNumber(query.port) > 0)) {
-      throw new Problem(400, "port is a number from 1 to 65535, or a NAME");
+      throw new HttpProblem(400, "port is a number from 1 to 65535, or a NAME");
     }
     const view = await openView(app.agent.views, query);
     const { members, held } = view.published;
     view.close();
     // Prometheus keeps its targets after an error, but an empty list would remove them.
-    if (held?.by === "cold") throw new Problem(503, held.text);
+    if (held?.by === "cold") throw new HttpProblem(503, held.text);
     const targets = await lists.encode(members, query.port);
     return { body: [...targets, utf8Bytes("\n")] };
   });

@@ -10,7 +10,7 @@ import { eventMemberJson } from "../../../views/member_json.ts";
 import { type App, perform } from "../app.ts";
 import { readEvents, readJournal, shownRecord } from "../journal_reader.ts";
 import { PAYLOAD, payloadOf } from "../payload.ts";
-import { Problem } from "../problem.ts";
+import { HttpProblem } from "../problem.ts";
 import { flag, integer, object, optional, text } from "../../../kit/schema.ts";
 import { RESUMABLE, streamOf } from "../streams.ts";
 
@@ -46,7 +46,7 @@ export function addEvents(app: App): void {
     const { types = "", recent = 0 } = call.query;
     const filters = parseEventFilters(types);
     if (filters === undefined) {
-      throw new Problem(
+      throw new HttpProblem(
         400,
         `types must be a list of member-join, member-leave, member-failed, ` +
           `member-update, member-reap, user, user:NAME, query and query:NAME, not ${types}`,

@@ -15,8 +15,8 @@ import type { MemberStatus } from "../../../serf/member/member.ts";
 import { isDraining } from "../../../views/member.ts";
 import type { Held, LiveView } from "../../../views/published.ts";
 import type { App } from "../app.ts";
-import { type HttpAnswer, json } from "../message.ts";
-import { Problem } from "../problem.ts";
+import { type HttpResponse, json } from "../message.ts";
+import { HttpProblem } from "../problem.ts";
 import {
   flag,
   list,
@@ -102,7 +102,10 @@ export function addHealth(app: App): void {
     });
     const names = query.plugins?.split(",") ?? [];
     if (names.length > PLUGINS_MAX) {
-      throw new Problem(400, `plugins may have at most ${PLUGINS_MAX} names`);
+      throw new HttpProblem(
+        400,
+        `plugins may have at most ${PLUGINS_MAX} names`,
+      );
     }
     const { plugins } = await ask(requests.plugins, undefined);
     return reportOf([
@@ -112,19 +115,23 @@ export function addHealth(app: App): void {
   });
 }
 
-function reportOf(checks: readonly Check[]): HttpAnswer {
+function reportOf(checks: readonly ReadinessCheck[]): HttpResponse {
   const ok = checks.every((check) => check.ok);
   return json({ ok, checks }, { status: ok ? 200 : 503 });
 }
 
-export type Check = ValueOf<typeof CHECK>;
+export type ReadinessCheck = ValueOf<typeof CHECK>;
 
-function check(name: string, ok: boolean, text: string): Check {
+function check(name: string, ok: boolean, text: string): ReadinessCheck {
   return { name, ok, text };
 }
 
 /** Returns a check that fails if something is `DELAY_MAX_MS` or more late. */
-export function delayCheck(name: string, what: string, delayMs: number): Check {
+export function delayCheck(
+  name: string,
+  what: string,
+  delayMs: number,
+): ReadinessCheck {
   return delayMs < DELAY_MAX_MS
     ? check(name, true, `${what} on time`)
     : check(name, false, `${what} ${Math.round(delayMs)} ms late`);
@@ -148,7 +155,7 @@ interface Readiness {
 /** Returns the checks of `/readyz`, apart from those of plug-ins. */
 export function readyChecks(
   { status, isDraining, held, othersAlive, suspects }: Readiness,
-): Check[] {
+): ReadinessCheck[] {
   return [
     held?.by === "cold"
       ? check("seed", false, held.text)
@@ -186,7 +193,7 @@ export function readyChecks(
 function pluginCheck(
   name: string,
   plugins: readonly Pick<RpcPlugin, "name" | "in_step" | "servers">[],
-): Check {
+): ReadinessCheck {
   const plugin = plugins.find((each) => each.name === name);
   const { up = 0, down = [] } = plugin?.servers ?? {};
   if (up === 0 && down.length > 0) {

@@ -4,8 +4,8 @@ import * as requests from "../../../control/requests.ts";
 import { KeyError } from "../../../net/key_error.ts";
 import type { RpcKeyReport } from "../../../control/protocol.ts";
 import type { App } from "../app.ts";
-import { type HttpAnswer, json } from "../message.ts";
-import { Problem } from "../problem.ts";
+import { type HttpResponse, json } from "../message.ts";
+import { HttpProblem } from "../problem.ts";
 import {
   integer,
   object,
@@ -63,19 +63,19 @@ export function addKeys(app: App): void {
 /**
  * Runs a key request, and answers with its report.
  *
- * @throws {Problem} with the report, if the request did not succeed on every member
+ * @throws {HttpProblem} with the report, if the request did not succeed on every member
  */
 async function answerWith(
   change: () => Promise<RpcKeyReport>,
   hasKeys: boolean,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   try {
     return json(reportJson(await change(), hasKeys));
   } catch (problem) {
     const { cause } = problem as Error;
     if (!(cause instanceof KeyError)) throw problem;
     const { nodes } = cause.report;
-    throw new Problem(nodes === 0 ? 400 : 502, cause.message, {
+    throw new HttpProblem(nodes === 0 ? 400 : 502, cause.message, {
       cause,
       more: { report: reportJson(cause.report, hasKeys) },
     });

@@ -13,13 +13,13 @@ import {
 } from "../member_changes.ts";
 import { MemberLists } from "../member_lists.ts";
 import { HELD, MEMBER } from "../member_schema.ts";
-import type { HttpAnswer, HttpRequest } from "../message.ts";
-import { Problem } from "../problem.ts";
+import type { HttpRequest, HttpResponse } from "../message.ts";
+import { HttpProblem } from "../problem.ts";
 import { rttMs } from "./coordinates.ts";
 import { flag, list, object, optional, text } from "../../../kit/schema.ts";
 import { openView, SELECTION } from "../selection.ts";
 import { RESUMABLE, streamOf } from "../streams.ts";
-import type { HttpTarget } from "../endpoint.ts";
+import type { HttpPortAgent } from "../endpoint.ts";
 import { readDuration, waitForChange } from "../wait.ts";
 
 const MEMBERS = object({
@@ -131,7 +131,7 @@ export function addMembers(app: App): void {
     }),
   }, async ({ path: { name } }, ask) => {
     if (!app.agent.members().some((member) => member.name === name)) {
-      throw new Problem(404, `There is no member ${name}`);
+      throw new HttpProblem(404, `There is no member ${name}`);
     }
     await ask();
   });
@@ -139,8 +139,8 @@ export function addMembers(app: App): void {
 
 /** Returns the function that makes the responses of `/v1/members`, with a cache for all clients. */
 function listAnswers(
-  target: HttpTarget,
-): (published: Published) => Promise<HttpAnswer> {
+  target: HttpPortAgent,
+): (published: Published) => Promise<HttpResponse> {
   const lists = new MemberLists((member, own: Coordinate | undefined) =>
     memberText(member, rttMs(own, target.coordinate(member.name)))
   );

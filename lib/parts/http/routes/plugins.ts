@@ -1,7 +1,7 @@
 /** `/v1/plugins`: the status of this agent's plug-ins, and the release of a held list. */
 
 import * as requests from "../../../control/requests.ts";
-import { type App, found } from "../app.ts";
+import { type App, orNotFound } from "../app.ts";
 import { HELD } from "../member_schema.ts";
 import { json } from "../message.ts";
 import { SUMMARY } from "./roles.ts";
@@ -79,6 +79,6 @@ export function addPlugins(app: App): void {
     forwards: requests.releasePlugin,
     args: ({ path }) => path,
   }, async (_, ask) => {
-    await found(ask);
+    await orNotFound(ask);
   });
 }

@@ -9,7 +9,10 @@ import {
   needsCompiler,
   selectMembers,
 } from "../../../kit/selection.ts";
-import { type Known, whyNobody } from "../../../kit/selection_advice.ts";
+import {
+  emptySelectionReason,
+  type SelectionContext,
+} from "../../../kit/selection_advice.ts";
 import type { ArgsOf } from "../../../control/request.ts";
 import {
   checkedFilters,
@@ -27,7 +30,7 @@ import { json } from "../message.ts";
 import { type App, perform } from "../app.ts";
 import { readEvents } from "../journal_reader.ts";
 import { PAYLOAD, payloadOf } from "../payload.ts";
-import { Problem } from "../problem.ts";
+import { HttpProblem } from "../problem.ts";
 import { queryRecords } from "../query_replies.ts";
 import {
   flag,
@@ -43,7 +46,7 @@ import {
 } from "../../../kit/schema.ts";
 import { conditionsIn, SELECTION } from "../selection.ts";
 import { RESUMABLE, STREAM_TYPES, streamOf } from "../streams.ts";
-import type { HttpTarget } from "../endpoint.ts";
+import type { HttpPortAgent } from "../endpoint.ts";
 import { readDuration } from "../wait.ts";
 
 const QUERY = object({
@@ -132,9 +135,9 @@ export function addQueries(app: App): void {
     types: STREAM_TYPES,
     args: ({ body }) => queryOf(body),
   }, async (call) => {
-    const { query, isForNobody } = await resolve(call.body, app.agent, false);
+    const { query, hasNoTargets } = await resolve(call.body, app.agent, false);
     const replies = queryRecords(
-      isForNobody ? [] : await expectedResponders(query, app.agent),
+      hasNoTargets ? [] : await expectedResponders(query, app.agent),
     );
     let giveUp = () => {};
     // The stream comes first, so that a query is not sent and then refused for lack of a slot.
@@ -159,7 +162,7 @@ export function addQueries(app: App): void {
     answer: RESULTS,
     args: ({ body }) => queryOf(body),
   }, async ({ ask, body, caller, reserveStream, request }) => {
-    const { query, isForNobody, warnings } = await resolve(
+    const { query, hasNoTargets, warnings } = await resolve(
       body,
       app.agent,
       true,
@@ -173,7 +176,7 @@ export function addQueries(app: App): void {
       await ask(requests.queryResults, { ...query, wantsAway: true }, {
         openQuery(start) {
           // The scopes are checked and the request is audited, even if no member is targeted.
-          if (isForNobody) return end();
+          if (hasNoTargets) return end();
           giveUp = start({ onReply: (reply) => list.add(reply), onDone: end });
         },
       });
@@ -229,10 +232,13 @@ export function addQueries(app: App): void {
   }, async ({ ask, path: { id }, body }) => {
     const event = app.agent.journal.eventOf(id);
     if (event === undefined || !("deadlineMs" in event)) {
-      throw new Problem(404, `There is no query ${id}, or it was long ago`);
+      throw new HttpProblem(404, `There is no query ${id}, or it was long ago`);
     }
     if (monotonicMs() > event.deadlineMs) {
-      throw new Problem(410, `The time for answers to the query ${id} is over`);
+      throw new HttpProblem(
+        410,
+        `The time for answers to the query ${id} is over`,
+      );
     }
     await ask(requests.respond, { id: 0n, payload: payloadOf(body) }, {
       pendingQuery: () => event,
@@ -255,7 +261,7 @@ function queryOf(body: ValueOf<typeof QUERY>): RpcQuery {
 
 interface ResolvedQuery {
   readonly query: RpcQuery & ArgsOf<typeof requests.queryResults>;
-  readonly isForNobody: boolean;
+  readonly hasNoTargets: boolean;
   readonly warnings: readonly string[];
 }
 
@@ -263,18 +269,18 @@ interface ResolvedQuery {
  * Builds the query of a body, and converts its `where` to filters.
  *
  * @param wantsResults whether an empty list of `nodes` means no members instead of all members
- * @throws {Problem} 400 if a condition is malformed, or would reach more members than intended
+ * @throws {HttpProblem} 400 if a condition is malformed, or would reach more members than intended
  */
 async function resolve(
   body: ValueOf<typeof QUERY>,
-  target: HttpTarget,
+  target: HttpPortAgent,
   wantsResults: boolean,
 ): Promise<ResolvedQuery> {
   const query = queryOf(body);
   const nodes = wantsResults || body.nodes?.length ? body.nodes : undefined;
   const where = conditionsFrom(Object.entries(body.where ?? {}));
   if (where.length === 0) {
-    return { query, isForNobody: nodes?.length === 0, warnings: [] };
+    return { query, hasNoTargets: nodes?.length === 0, warnings: [] };
   }
   const { filters, warnings } = await perform(async () => {
     if (wantsResults) await checkResultFilters(query.filterTags);
@@ -294,7 +300,7 @@ async function resolve(
       areNodesMatched,
       ...(byStatus && { byStatus }),
     },
-    isForNobody: statuses?.length === 0,
+    hasNoTargets: statuses?.length === 0,
     warnings,
   };
 }
@@ -302,25 +308,25 @@ async function resolve(
 /** Checks the targets of a query, and collects the warnings for the caller. */
 function review(
   targets: QueryTargets,
-  known: Known,
+  known: SelectionContext,
 ): { filters: QueryFilters; warnings: string[] } {
   const warnings: string[] = [];
   const filters = checkedFilters(targets, known, (text) => warnings.push(text));
   return {
     filters,
-    warnings: [...warnings, ...whyNobody(targets.where, known)],
+    warnings: [...warnings, ...emptySelectionReason(targets.where, known)],
   };
 }
 
 /**
  * Returns the names of the members that a query selects, as far as this agent knows them.
  *
- * @throws {Problem} 400 if an expression is malformed or too large
+ * @throws {HttpProblem} 400 if an expression is malformed or too large
  */
 async function expectedResponders(
   { filterNodes, filterTags, byStatus, areNodesMatched }:
     ResolvedQuery["query"],
-  target: HttpTarget,
+  target: HttpPortAgent,
 ): Promise<readonly string[]> {
   if (byStatus?.statuses.includes("alive") === false) return [];
   // Without a tag filter, named members are expected to answer even if this agent does not know

@@ -5,7 +5,7 @@ import { Budget, SourceBudgets } from "../../../kit/budget.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import type { App } from "../app.ts";
 import { json } from "../message.ts";
-import { Problem } from "../problem.ts";
+import { HttpProblem } from "../problem.ts";
 import {
   flag,
   integer,
@@ -105,9 +105,13 @@ export function addWhy(app: App): void {
   const spend = (source: string): void => {
     const nowMs = monotonicMs();
     if (sources.take(source, 1, nowMs) && total.take(1, nowMs)) return;
-    throw new Problem(429, "Too many such questions; try again in a second", {
-      headers: { "Retry-After": "1" },
-    });
+    throw new HttpProblem(
+      429,
+      "Too many such questions; try again in a second",
+      {
+        headers: { "Retry-After": "1" },
+      },
+    );
   };
 
   app.add("GET", "/v1/why/{name}", {

@@ -97,19 +97,19 @@ export function heldOf(held) {
 
 /**
  * @param {import("./stream.js").Message} message
- * @param {import("./story.js").Story} story has received the earlier messages
+ * @param {import("./story.js").TimelineFormatter} formatter has received the earlier messages
  * @returns {Entry[]} oldest first
  */
-export function entriesOf({ event, id = "", data }, story) {
+export function entriesOf({ event, id = "", data }, formatter) {
   const shared = { id, ms: Date.parse(data.at) };
   if (event === "gap") {
-    story.skip();
+    formatter.skip();
     const names = ["Some events are missing"];
     return [{ id, ms: Date.now(), kind: "gap", names, text: data.reason }];
   }
-  const told = (story.tell(event, data) ?? [])
+  const lines = (formatter.format(event, data) ?? [])
     .map((line, i) => ({ ...shared, ...line, id: `${id}/${i}` }));
-  if (event !== "user" && event !== "query") return told;
+  if (event !== "user" && event !== "query") return lines;
   const entry = {
     ...shared,
     kind: event === "user" ? "event" : "query",
@@ -117,7 +117,7 @@ export function entriesOf({ event, id = "", data }, story) {
     text: payloadText(data),
     isInternal: event === "query" && isInternalQuery(data.name),
   };
-  return [entry, ...told];
+  return [entry, ...lines];
 }
 
 /** @param {{ payload?: string, payload_base64?: string }} data */

@@ -36,9 +36,9 @@ import {
   retry,
   userToken,
 } from "./stream.js";
-import { Story } from "./story.js";
+import { TimelineFormatter } from "./story.js";
 import { chartEnd, Timeline, withEntries } from "./timeline.js";
-import { problemsOf, verdictOf } from "./verdict.js";
+import { overallStatusOf, problemsOf } from "./verdict.js";
 
 /** @typedef {import("./state.js").State} State */
 
@@ -61,7 +61,7 @@ class App extends Component {
   state = { ...INITIAL, ...choiceOf(location.hash) };
   #ages = new Ages();
   #isAskingForReport = false;
-  #story = new Story();
+  #formatter = new TimelineFormatter();
 
   componentDidMount() {
     follow(
@@ -100,7 +100,7 @@ class App extends Component {
     if (hash !== hashOf(before)) {
       history.replaceState(null, "", hash || location.pathname);
     }
-    const { level, count } = verdictOf(this.state);
+    const { level, count } = overallStatusOf(this.state);
     const mark = level === "unknown" ? "… " : count > 0 ? `(${count}) ` : "";
     document.title = `${mark}${visible(this.state.self) || "serf"} · serf`;
   }
@@ -133,7 +133,7 @@ class App extends Component {
   /** @param {import("./stream.js").Message} message */
   #onEvent(message) {
     this.#ages.seeEvent(message);
-    const added = entriesOf(message, this.#story);
+    const added = entriesOf(message, this.#formatter);
     if (added.length === 0) return;
     this.setState(({ entries }) => ({ entries: withEntries(entries, added) }));
   }
@@ -244,7 +244,7 @@ class App extends Component {
       <div class=${failure === undefined ? "app" : "app stale"} data-tab=${tab}>
         <header class="bar">
           <h1>serf <span><bdi>${self}</bdi></span></h1>
-          <${Verdict} ...${verdictOf(state)} />
+          <${OverallStatus} ...${overallStatusOf(state)} />
           <p role="status" class=${failure === undefined
             ? "link"
             : "link lost"}>
@@ -255,7 +255,7 @@ class App extends Component {
             onClick=${() => this.setState({ isSending: true })}
           >Send…</button>
         </header>
-        ${failure !== undefined && html`<${Lost} ...${failure} />`}
+        ${failure !== undefined && html`<${Disconnected} ...${failure} />`}
         <nav aria-label="Panels">
           ${TABS.map(([name, title]) =>
             html`
@@ -287,8 +287,8 @@ class App extends Component {
   }
 }
 
-/** @param {ReturnType<typeof verdictOf>} props */
-function Verdict({ level, text }) {
+/** @param {ReturnType<typeof overallStatusOf>} props */
+function OverallStatus({ level, text }) {
   return html`
     <p role="status" class=${`summary ${level}`} title=${text}>
       <${Mark} kind=${LEVEL_MARKS[level]} />
@@ -311,7 +311,7 @@ async function read(path) {
  *
  * @param {import("./stream.js").Failure} props
  */
-function Lost({ text, needsToken }) {
+function Disconnected({ text, needsToken }) {
   if (!needsToken) {
     return html`
       <p class="notice lost" role="alert">

@@ -1,7 +1,7 @@
 /** The icons for statuses and events. They differ in shape, not only in colour. */
 
 import { html } from "./html.js";
-import { placeOf, severityOf } from "./states.js";
+import { rankOf, severityOf } from "./states.js";
 
 const HALF = html`
   <circle r="3.75" class="hollow" />
@@ -57,7 +57,7 @@ export const LEVEL_MARKS = {
  * @param {{ kind: string }} props
  */
 export function Shape({ kind }) {
-  const severity = placeOf(kind) < 0 ? undefined : severityOf(kind);
+  const severity = rankOf(kind) < 0 ? undefined : severityOf(kind);
   const shape = SHAPES[kind] ?? (severity && SEVERITY_SHAPES[severity]);
   return html`<g class=${`shape ${kind} ${severity ?? ""}`}>${shape}</g>`;
 }

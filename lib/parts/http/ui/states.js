@@ -12,7 +12,7 @@
  *
  * @typedef {"broken" | "notice" | "idle" | "healthy"} Severity
  *
- * @typedef {object} MemberState
+ * @typedef {object} RolloutMemberState
  * @property {string} word
  * @property {Severity} severity
  * @property {string} meaning
@@ -21,29 +21,41 @@
 /**
  * All states, in the order in which members are listed.
  *
- * @type {readonly MemberState[]}
+ * @type {readonly RolloutMemberState[]}
  */
 export const STATES = [
-  row("failed", "broken", "its agent does not answer"),
-  row("unreachable", "broken", "its agent has just stopped answering"),
-  row("critical", "broken", "a health check fails"),
-  row("deploy-failed", "broken", "a failed deploy left it drained"),
-  row("damped", "broken", "its checks pass again, but still count as failed"),
-  row("down", "broken", "a load balancer's own check fails"),
-  row("flapping", "broken", "it is kept out because it keeps failing"),
-  row("leaving", "idle", "it is leaving the cluster"),
-  row("no-port", "notice", "its tags name no port"),
-  row("warning", "notice", "a check warns, or a side service fails its check"),
-  row("recovered", "notice", "it has failed often lately, but is needed"),
-  row("drained", "idle", "it was taken out of service"),
-  row("weight-0", "idle", "its weight is 0"),
-  row("standby", "healthy", "it is a backup that is not needed now"),
-  row("alive", "healthy", "nothing is wrong"),
-  row("left", "idle", "it has left the cluster"),
-  row("none", "idle", "it has no status"),
+  defineState("failed", "broken", "its agent does not answer"),
+  defineState("unreachable", "broken", "its agent has just stopped answering"),
+  defineState("critical", "broken", "a health check fails"),
+  defineState("deploy-failed", "broken", "a failed deploy left it drained"),
+  defineState(
+    "damped",
+    "broken",
+    "its checks pass again, but still count as failed",
+  ),
+  defineState("down", "broken", "a load balancer's own check fails"),
+  defineState("flapping", "broken", "it is kept out because it keeps failing"),
+  defineState("leaving", "idle", "it is leaving the cluster"),
+  defineState("no-port", "notice", "its tags name no port"),
+  defineState(
+    "warning",
+    "notice",
+    "a check warns, or a side service fails its check",
+  ),
+  defineState(
+    "recovered",
+    "notice",
+    "it has failed often lately, but is needed",
+  ),
+  defineState("drained", "idle", "it was taken out of service"),
+  defineState("weight-0", "idle", "its weight is 0"),
+  defineState("standby", "healthy", "it is a backup that is not needed now"),
+  defineState("alive", "healthy", "nothing is wrong"),
+  defineState("left", "idle", "it has left the cluster"),
+  defineState("none", "idle", "it has no status"),
 ];
 
-const PLACES = new Map(STATES.map(({ word }, place) => [word, place]));
+const RANKS = new Map(STATES.map(({ word }, rank) => [word, rank]));
 
 /**
  * Created on first use, because it takes milliseconds.
@@ -56,9 +68,9 @@ let names;
  * @param {string} word
  * @param {Severity} severity
  * @param {string} meaning
- * @returns {MemberState}
+ * @returns {RolloutMemberState}
  */
-function row(word, severity, meaning) {
+function defineState(word, severity, meaning) {
   return { word, severity, meaning };
 }
 
@@ -68,8 +80,8 @@ function row(word, severity, meaning) {
  * @param {string} state
  * @returns {number}
  */
-export function placeOf(state) {
-  return PLACES.get(state) ?? -1;
+export function rankOf(state) {
+  return RANKS.get(state) ?? -1;
 }
 
 /**
@@ -77,7 +89,7 @@ export function placeOf(state) {
  * @returns {Severity}
  */
 export function severityOf(state) {
-  return STATES[placeOf(state)]?.severity ?? "notice";
+  return STATES[rankOf(state)]?.severity ?? "notice";
 }
 
 /**
@@ -89,6 +101,6 @@ export function severityOf(state) {
  */
 export function byStateAndName(a, b) {
   names ??= new Intl.Collator("en", { numeric: true });
-  return placeOf(a.state) - placeOf(b.state) || names.compare(a.name, b.name) ||
+  return rankOf(a.state) - rankOf(b.state) || names.compare(a.name, b.name) ||
     Number(a.name > b.name) - Number(a.name < b.name);
 }

@@ -50,7 +50,7 @@ export function isInternalQuery(name) {
   return INTERNAL_QUERY.test(name);
 }
 
-export class Story {
+export class TimelineFormatter {
   /**
    * The last tags of each member that has not been forgotten.
    *
@@ -76,9 +76,9 @@ export class Story {
    * @param {any} record its fields
    * @returns {Line[] | undefined} `undefined` for any other record
    */
-  tell(type, record) {
+  format(type, record) {
     if (type === "query" && isInternalQuery(record.name)) {
-      return this.#tellQuery(record);
+      return this.#formatQuery(record);
     }
     // A command repeats `begin` for unresponsive members, and the audit log has each attempt.
     if (type === "change" && / change="rollout /.test(record.text)) {
@@ -105,7 +105,7 @@ export class Story {
    * @param {{ name: string, from: string, payload?: string }} query
    * @returns {Line[]}
    */
-  #tellQuery({ name, from, payload = "" }) {
+  #formatQuery({ name, from, payload = "" }) {
     if (name === "serf-drain") {
       const what = payload === "yes" ? "drain" : "end its drain";
       const text = `asks this member to ${what}`;
@@ -114,7 +114,7 @@ export class Story {
     if (name !== "serf-rollout") return [];
     try {
       const request = JSON.parse(payload);
-      const lines = this.#tellRollout(request, from);
+      const lines = this.#formatRollout(request, from);
       // Only the results of `hold` are never sent twice.
       if (lines.length === 0 || request.do === "hold") return lines;
       const key = `${request.do} ${request.by}`;
@@ -129,7 +129,7 @@ export class Story {
    * @param {string} from
    * @returns {Line[]}
    */
-  #tellRollout(request, from) {
+  #formatRollout(request, from) {
     const { id, plan, results = [] } = request;
     if (request.do === "begin") {
       // The payload of a pushed file only describes the file for the agents.
@@ -185,12 +185,12 @@ function beginningOf({ plan: { total, canary }, isResumed, retries }) {
  * @returns {Line[]}
  */
 function resultLines({ node, state, ms, text: reason }, title) {
-  const told = RESULTS.get(state);
-  if (told === undefined) return [];
+  const wording = RESULTS.get(state);
+  if (wording === undefined) return [];
   const took = ms < 1_000 ? `${ms} ms` : `${(ms / 1_000).toFixed(1)} s`;
   const time = ms > 0 ? ` after ${took}` : "";
-  const text = `${told.text} ${title}${time}${reason ? `: ${reason}` : ""}`;
-  return [{ kind: told.kind, names: [`${node}`], text }];
+  const text = `${wording.text} ${title}${time}${reason ? `: ${reason}` : ""}`;
+  return [{ kind: wording.kind, names: [`${node}`], text }];
 }
 
 /**

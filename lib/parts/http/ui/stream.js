@@ -65,7 +65,7 @@ export function storeToken(token) {
  * @param {string} path
  * @param {RequestInit & { headers?: Record<string, string> }} options
  * @param {number} [otherStatus] an error status whose response is returned instead of thrown
- * @throws {RefusedError}
+ * @throws {HttpStatusError}
  */
 export async function ask(path, { headers, ...options } = {}, otherStatus) {
   const token = userToken();
@@ -78,7 +78,7 @@ export async function ask(path, { headers, ...options } = {}, otherStatus) {
   });
   if (answer.ok || answer.status === otherStatus) return answer;
   const problem = await answer.json().catch(() => ({}));
-  throw new RefusedError(
+  throw new HttpStatusError(
     problem.detail ?? `The agent answers ${answer.status}`,
     answer.status,
   );
@@ -141,7 +141,7 @@ export function retry() {
 }
 
 /** The agent has answered with an error. The message is for the user. */
-export class RefusedError extends Error {
+export class HttpStatusError extends Error {
   /**
    * @param {string} message
    * @param {number} status
@@ -157,7 +157,7 @@ export class RefusedError extends Error {
  * @returns {Failure}
  */
 export function failureOf(error) {
-  return error instanceof RefusedError
+  return error instanceof HttpStatusError
     ? {
       text: error.message,
       needsToken: error.status === 401 || error.status === 403,

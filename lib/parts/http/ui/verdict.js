@@ -71,7 +71,7 @@ export function problemsOf({ report, checks, held }) {
  * @returns {{ level: import("./state.js").Level | "unknown", text: string, count: number }}
  * `count` is the number of problems
  */
-export function verdictOf(state) {
+export function overallStatusOf(state) {
   const { report, failure, members } = state;
   if (report === undefined || failure !== undefined) {
     return { level: "unknown", text: "The state is unknown", count: 0 };

@@ -3,10 +3,10 @@
  *
  * The member list of our own agent is not enough. It lacks members that failed or left before the
  * agent started, and it shows neither when a member left nor whether it was forced to. So all
- * members report which members are absent (`AwayMembers`), and one report is enough.
+ * members report which members are absent (`AbsentMemberList`), and one report is enough.
  */
 
-import type { AwayMembers } from "../../../serf/query/key_record.ts";
+import type { AbsentMemberList } from "../../../serf/query/key_record.ts";
 
 export interface Absences {
   readonly failed: readonly string[];
@@ -26,7 +26,7 @@ export interface Absences {
  */
 export function findAbsences(
   members: readonly { readonly name: string; readonly status: string }[],
-  reported: readonly AwayMembers[],
+  reported: readonly AbsentMemberList[],
   nowMs: number,
   before: Absences["left"] = new Map(),
 ): Absences {

@@ -11,13 +11,13 @@
 
 import type { RpcClient } from "../../../api/rpc_client.ts";
 import { pause, wallMs } from "../../../net/clock.ts";
-import { type Stage, stageOf, STAGES } from "../encryption_stages.ts";
+import { type EncryptionStage, stageOf, STAGES } from "../encryption_stages.ts";
 import { SETTLE_MS } from "../rotation.ts";
 import type { StepAnswer } from "../steps.ts";
 import { STEP } from "../../questions.ts";
-import { LEFT_LATELY_MS } from "../../../serf/limits.ts";
-import { ask } from "../../ask.ts";
-import { KeyOperator, type KeySurvey } from "./keys.ts";
+import { RECENTLY_LEFT_MS } from "../../../serf/limits.ts";
+import { queryMembers } from "../../ask.ts";
+import { KeyRotator, type KeySurvey } from "./keys.ts";
 
 /** How many times a step is tried before the command gives up. */
 const ATTEMPTS_MAX = 8;
@@ -25,7 +25,7 @@ const RETRY_MS = 1_000;
 /** The maximum number of queries to a member within one attempt, to tolerate packet loss. */
 const ROUNDS = 3;
 /** HashiCorp's agents have no stages: with a key, they encrypt and refuse plaintext. */
-const HASHICORP_HABITS = { isEncrypting: true, acceptsPlaintext: false };
+const HASHICORP_CAPABILITIES = { isEncrypting: true, acceptsPlaintext: false };
 
 const HASHICORP_REMEDY =
   "runs HashiCorp's agent: restart it with this key, -encrypt=KEY or -keyring-file=FILE";
@@ -44,7 +44,7 @@ export interface StageSurvey extends KeySurvey {
 }
 
 export interface EncryptionStep {
-  readonly stage: Stage;
+  readonly stage: EncryptionStage;
   /** Names of the members that can take this step, and have not yet. */
   readonly members: readonly string[];
   /** The members that block this step, each with what the operator must do about it. */
@@ -53,22 +53,25 @@ export interface EncryptionStep {
 
 /** Asks all live members for their keys and their stages. */
 export async function surveyStages(client: RpcClient): Promise<StageSurvey> {
-  const keys = await new KeyOperator(client).survey();
-  const { keyrings, unknown, habits } = keys;
-  const able = [...habits].filter(([, { takesSteps }]) => takesSteps)
+  const keys = await new KeyRotator(client).survey();
+  const { keyrings, unknown, capabilities } = keys;
+  const able = [...capabilities].filter(([, { takesSteps }]) => takesSteps)
     .map(([name]) => name);
   const answers = await askForStep(client, "plain", able);
   const memberStageOf = (name: string): MemberStage => {
     const answer = answers.get(name);
     if (answer !== undefined) return answer;
     const [key = ""] = keyrings.get(name) ?? [];
-    const habit = habits.get(name) ?? HASHICORP_HABITS;
-    const hasKey = key !== "" || habits.get(name)?.acceptsPlaintext === false;
-    const member = { key, stage: stageOf(habit, hasKey) };
+    const memberCapabilities = capabilities.get(name) ?? HASHICORP_CAPABILITIES;
+    const hasKey = key !== "" ||
+      capabilities.get(name)?.acceptsPlaintext === false;
+    const member = { key, stage: stageOf(memberCapabilities, hasKey) };
     if (able.includes(name)) return { ...member, problem: "no answer" };
     return {
       ...member,
-      remedy: habits.has(name) ? EARLIER_RELEASE_REMEDY : HASHICORP_REMEDY,
+      remedy: capabilities.has(name)
+        ? EARLIER_RELEASE_REMEDY
+        : HASHICORP_REMEDY,
     };
   };
   const names = [...keyrings.keys(), ...unknown.keys()].sort();
@@ -78,11 +81,11 @@ export async function surveyStages(client: RpcClient): Promise<StageSurvey> {
 
 async function askForStep(
   client: RpcClient,
-  stage: Stage,
+  stage: EncryptionStage,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, StepAnswer>> {
   const options = { of: names, rounds: ROUNDS };
-  return (await ask(client, STEP, { stage }, options)).answers;
+  return (await queryMembers(client, STEP, { stage }, options)).answers;
 }
 
 /** Returns the members that keep the command from starting, each with the reason. */
@@ -109,8 +112,8 @@ export function nextStep(
   { members, failed, left }: Pick<StageSurvey, "members" | "failed" | "left">,
   nowMs: number = wallMs(),
 ): EncryptionStep | undefined {
-  const leftLately = [...left].filter(([, leftMs]) =>
-    nowMs < leftMs + LEFT_LATELY_MS
+  const recentlyLeft = [...left].filter(([, leftMs]) =>
+    nowMs < leftMs + RECENTLY_LEFT_MS
   )
     .map(([name]) => name);
   for (const [rank, stage] of STAGES.entries()) {
@@ -124,14 +127,16 @@ export function nextStep(
           ? [[name, remedy] as const]
           : []
       ),
-      ...[...failed, ...leftLately].map((name) => [name, AWAY_REMEDY] as const),
+      ...[...failed, ...recentlyLeft].map((name) =>
+        [name, ABSENT_REMEDY] as const
+      ),
     ];
     return { stage, members: behind, late: new Map(late) };
   }
   return undefined;
 }
 
-const AWAY_REMEDY =
+const ABSENT_REMEDY =
   "is away: wait until it is back, or remove it with `serf force-leave`";
 
 /**
@@ -151,7 +156,7 @@ export async function encryptAll(
   readonly isLate?: boolean;
 }> {
   const members = new Map(survey.members);
-  let shown: Stage | undefined;
+  let shown: EncryptionStage | undefined;
   let attempts = 0;
   while (true) {
     const step = nextStep({ ...survey, members });

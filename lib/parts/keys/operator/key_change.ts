@@ -6,7 +6,7 @@ import {
   OLD_KEYS_MAX,
   type RotationRecord,
 } from "../../../serf/query/key_record.ts";
-import type { KeyOperator, KeySurvey } from "./keys.ts";
+import type { KeyRotator, KeySurvey } from "./keys.ts";
 
 /** The size of a generated key, for AES-256. */
 const NEW_KEY_BYTES = 32;
@@ -34,7 +34,7 @@ export type KeyTask =
  * @throws {Error} with a message for the user
  */
 export async function planChange(
-  operator: KeyOperator,
+  rotator: KeyRotator,
   task: KeyTask,
   survey: KeySurvey,
 ): Promise<RotationRecord> {
@@ -46,7 +46,7 @@ export async function planChange(
       [...survey.keyrings.values()].every(([primary]) =>
         primary === running.to
       );
-    if (isFree) return newChange(operator, task, survey);
+    if (isFree) return newChange(rotator, task, survey);
     throw new Error(
       `a change to key ${running.to} is under way. Continue it with -rotate ` +
         "-resume, or undo it with -rotate -abort",
@@ -62,8 +62,8 @@ export async function planChange(
     : task.waits === undefined
     ? running
     : changed;
-  if (operator.knows(record.to)) return record;
-  await operator.note({ ...running, revision, isDone: true });
+  if (rotator.knows(record.to)) return record;
+  await rotator.publishRecord({ ...running, revision, isDone: true });
   throw new Error(
     `no member has key ${record.to} yet, so nothing has changed. Begin ` +
       "again with -rotate",
@@ -71,11 +71,13 @@ export async function planChange(
 }
 
 function newChange(
-  operator: KeyOperator,
+  rotator: KeyRotator,
   { key, waits }: Extract<KeyTask, { kind: "new" }>,
-  { keyrings, habits, record: known }: KeySurvey,
+  { keyrings, capabilities, record: known }: KeySurvey,
 ): RotationRecord {
-  const withoutFile = [...habits].filter(([, { savesKeys }]) => !savesKeys)
+  const withoutFile = [...capabilities].filter(([, { savesKeys }]) =>
+    !savesKeys
+  )
     .map(([name]) => name).sort();
   if (key === undefined && withoutFile.length > 0) {
     const names = shortList(withoutFile);
@@ -84,7 +86,7 @@ function newChange(
         "Give the key with -new, and write it into their configuration",
     );
   }
-  const to = operator.learn(
+  const to = rotator.learn(
     key ?? crypto.getRandomValues(new Uint8Array(NEW_KEY_BYTES)).toBase64(),
   );
   const from = oldKeys(keyrings, to);

@@ -17,10 +17,10 @@ import {
   type SavedKeyring,
 } from "../rotation.ts";
 import {
-  decodeHabits,
+  decodeKeyCapabilities,
   encodeRecord,
   isNewer,
-  type KeyHabits,
+  type KeyCapabilities,
   type RotationRecord,
 } from "../../../serf/query/key_record.ts";
 import { type Absences, findAbsences } from "./away_members.ts";
@@ -41,7 +41,7 @@ export interface KeySurvey extends ClusterKeys, Absences {
   readonly left: Absences["left"];
   readonly files: ReadonlyMap<string, SavedKeyring>;
   /** How each member stores and uses its keys, by name. HashiCorp's agents do not report it. */
-  readonly habits: ReadonlyMap<string, KeyHabits>;
+  readonly capabilities: ReadonlyMap<string, KeyCapabilities>;
   /** The newest record of a rotation that any member has. */
   readonly record: RotationRecord | undefined;
 }
@@ -61,7 +61,7 @@ export interface RotationEnd {
 const ATTEMPTS_MAX = 8;
 const RETRY_MS = 1_000;
 /** The maximum number of attempts for each query of a survey while a member does not respond. */
-const QUESTIONS_MAX = 5;
+const QUERY_ATTEMPTS_MAX = 5;
 /** The interval between surveys while the rotation waits, ms. */
 const POLL_INTERVAL_MS = 5_000;
 /** The reason that is shown for a member that has given none. */
@@ -69,7 +69,7 @@ export const NO_ANSWER = "no answer";
 /** The prefix of the error from a member that could not persist its keys. */
 const NOT_SAVED = "Failed to write keyring file";
 
-export class KeyOperator {
+export class KeyRotator {
   /** The keys in base64, by fingerprint. */
   readonly #keys = new Map<string, string>();
   /** The members' errors from our last request, by name. Undefined before the first request. */
@@ -77,7 +77,7 @@ export class KeyOperator {
   /** Names of the members that have ever reported the contents of their keyring files. */
   readonly #fileReporters = new Set<string>();
   /** Names of the members that have ever reported their key capabilities. */
-  readonly #habitReporters = new Set<string>();
+  readonly #capabilityReporters = new Set<string>();
   /** When members left, as the previous survey found it. */
   #left: Absences["left"] | undefined;
 
@@ -112,12 +112,17 @@ export class KeyOperator {
       for (const [name, keys] of keyrings) reported.set(name, keys);
       for (const [name, text] of messages) errors.set(name, text);
     }, (name) => reported.has(name) || errors.has(name));
-    const habits = new Map<string, KeyHabits>();
+    const capabilities = new Map<string, KeyCapabilities>();
     // HashiCorp's agents never report key capabilities, so wait only for members that have reported
     // them before.
-    const members = await this.#askAll(async () => {
-      for (const [name, habit] of await this.#ask()) habits.set(name, habit);
-    }, (name) => habits.has(name) || !this.#habitReporters.has(name));
+    const members = await this.#askAll(
+      async () => {
+        for (
+          const [name, memberCapabilities] of await this.#queryCapabilities()
+        ) capabilities.set(name, memberCapabilities);
+      },
+      (name) => capabilities.has(name) || !this.#capabilityReporters.has(name),
+    );
 
     const keyrings = new Map<string, readonly string[]>();
     const files = new Map<string, SavedKeyring>();
@@ -131,14 +136,14 @@ export class KeyOperator {
       }
       try {
         const keyring = keys.map((key) => this.learn(key));
-        const file = this.#fileOf(name, keyring, habits.get(name));
+        const file = this.#fileOf(name, keyring, capabilities.get(name));
         keyrings.set(name, keyring);
         if (file !== undefined) files.set(name, file);
       } catch {
         unknown.set(name, "it has reported keys that are not base64");
       }
     }
-    const away = [...habits.values()].flatMap(({ away }) => away ?? []);
+    const away = [...capabilities.values()].flatMap(({ away }) => away ?? []);
     const absences = findAbsences(
       members,
       away,
@@ -147,10 +152,12 @@ export class KeyOperator {
     );
     this.#left = absences.left;
     let record: RotationRecord | undefined;
-    for (const habit of habits.values()) {
-      if (habit.record && isNewer(habit.record, record)) record = habit.record;
+    for (const memberCapabilities of capabilities.values()) {
+      if (
+        memberCapabilities.record && isNewer(memberCapabilities.record, record)
+      ) record = memberCapabilities.record;
     }
-    return { keyrings, files, unknown, habits, record, ...absences };
+    return { keyrings, files, unknown, capabilities, record, ...absences };
   }
 
   /**
@@ -179,13 +186,13 @@ export class KeyOperator {
     ask: () => Promise<void>,
     isKnown: (name: string) => boolean,
   ): Promise<Awaited<ReturnType<KeyClient["members"]>>> {
-    for (let questions = 1;; questions++) {
+    for (let attempts = 1;; attempts++) {
       await ask();
       const members = await this.client.members();
       const isComplete = members.every(({ name, status }) =>
         status !== "alive" || isKnown(name)
       );
-      if (isComplete || questions === QUESTIONS_MAX) return members;
+      if (isComplete || attempts === QUERY_ATTEMPTS_MAX) return members;
     }
   }
 
@@ -199,9 +206,9 @@ export class KeyOperator {
   #fileOf(
     name: string,
     keyring: readonly string[],
-    habit: KeyHabits | undefined,
+    memberCapabilities: KeyCapabilities | undefined,
   ): SavedKeyring | undefined {
-    const file = habit?.file;
+    const file = memberCapabilities?.file;
     if (file !== undefined) {
       const has = file.has.flatMap((at) => keyring[at] ?? []);
       return file.trouble === ""
@@ -216,24 +223,26 @@ export class KeyOperator {
   }
 
   /** Sends the record of a rotation to the members. Returns whether any of them now has it. */
-  async note(record: RotationRecord): Promise<boolean> {
-    const habits = await this.#ask(encodeRecord(record));
-    return [...habits.values()].some((habit) =>
-      habit.record?.revision === record.revision
+  async publishRecord(record: RotationRecord): Promise<boolean> {
+    const capabilities = await this.#queryCapabilities(encodeRecord(record));
+    return [...capabilities.values()].some((memberCapabilities) =>
+      memberCapabilities.record?.revision === record.revision
     );
   }
 
   /** Asks the members for their key capabilities, and sends them a record if one is given. */
-  async #ask(record = ""): Promise<ReadonlyMap<string, KeyHabits>> {
-    const habits = new Map<string, KeyHabits>();
+  async #queryCapabilities(
+    record = "",
+  ): Promise<ReadonlyMap<string, KeyCapabilities>> {
+    const capabilities = new Map<string, KeyCapabilities>();
     for (const [name, text] of await this.client.keyHabits(record)) {
-      const habit = decodeHabits(text);
-      if (habit === undefined) continue;
-      habits.set(name, habit);
-      this.#habitReporters.add(name);
-      if (habit.file !== undefined) this.#fileReporters.add(name);
+      const memberCapabilities = decodeKeyCapabilities(text);
+      if (memberCapabilities === undefined) continue;
+      capabilities.set(name, memberCapabilities);
+      this.#capabilityReporters.add(name);
+      if (memberCapabilities.file !== undefined) this.#fileReporters.add(name);
     }
-    return habits;
+    return capabilities;
   }
 
   /**
@@ -278,7 +287,7 @@ export class KeyOperator {
       }
       if (step.kind === "done") {
         const revision = record.revision + 1;
-        await this.note({ ...record, revision, isDone: true });
+        await this.publishRecord({ ...record, revision, isDone: true });
         return { keys };
       }
       if (step.kind === "settle" || step.kind === "keep") {

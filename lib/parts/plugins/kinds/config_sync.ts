@@ -92,7 +92,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     return {
       mode: "pushedFile",
       file,
-      likelyMistakes: isPushedName(config) ? [] : [
+      likelyErrors: isPushedName(config) ? [] : [
         '"config" must be a name of 1 to 64 letters, digits, "_", "." and "-"',
       ],
       fileMode: parseInt(mode, 8),

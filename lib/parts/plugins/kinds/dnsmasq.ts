@@ -10,7 +10,7 @@
  */
 
 import { pathOption } from "../../../kit/options.ts";
-import { folderOf } from "../../../net/disk/paths.ts";
+import { directoryOf } from "../../../net/disk/paths.ts";
 import { CLASS_CHAOS } from "../../../wire/dns/response.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
 import { signalByPidFile, signalCommand } from "../pid_file.ts";
@@ -22,7 +22,11 @@ import {
   readNameOptions,
 } from "../host_names.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
-import { type Finding, PluginError, type PluginKind } from "../plugin.ts";
+import {
+  type InspectionFinding,
+  PluginError,
+  type PluginKind,
+} from "../plugin.ts";
 import { NameServer, nameTableOf, SERVER } from "../name_server.ts";
 
 const HEADING = "# Written by the Serf agent";
@@ -54,14 +58,14 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   instructions: ({ file, domain }) =>
     [
       "Add to /etc/dnsmasq.d/serf.conf, and restart dnsmasq once:",
-      `  hostsdir=${folderOf(file)}`,
+      `  hostsdir=${directoryOf(file)}`,
       // Without this line, dnsmasq forwards questions about departed members upstream.
       ...(domain ? [`  local=/${domain}/`] : []),
     ].join("\n"),
   rootCommands: ({ pid_file: path }) => [signalCommand(path, "SIGHUP")],
   inspect: async ({ file, server }) => [
     await programFinding(["dnsmasq", "--version"], "dnsmasq"),
-    await settingFinding(`hostsdir=${folderOf(file)}`, CONFIG),
+    await settingFinding(`hostsdir=${directoryOf(file)}`, CONFIG),
     await versionFinding(new NameServer("dnsmasq", server)),
   ],
 
@@ -140,7 +144,7 @@ function needsSighup(version: string): boolean {
   return major < 2 || major === 2 && minor < 88;
 }
 
-async function versionFinding(server: NameServer): Promise<Finding> {
+async function versionFinding(server: NameServer): Promise<InspectionFinding> {
   const version = await versionOf(server);
   if (version === undefined) {
     return {

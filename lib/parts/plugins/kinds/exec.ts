@@ -22,7 +22,7 @@ import { pause } from "../../../net/clock.ts";
 import { failureText, type Program } from "../../../net/program.ts";
 import { memberJson } from "../../../views/member_json.ts";
 import type { ViewMember } from "../../../views/member.ts";
-import { offerAt, trafficOf } from "../../../views/traffic.ts";
+import { servicePortAt, trafficOf } from "../../../views/traffic.ts";
 import { runCommand, startProgram } from "../command.ts";
 import {
   commandOption,
@@ -97,7 +97,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 
 /** Formats the line of JSON that the program gets, and that previews show. */
 function lineOf(members: readonly ViewMember[]): string {
-  const list = trafficOf(members, offerAt("")).map(({ member, state }) => ({
+  const list = trafficOf(members, servicePortAt("")).map((
+    { member, state },
+  ) => ({
     ...memberJson(member),
     gets_work: state === "active",
   }));
@@ -165,7 +167,7 @@ class PersistentProgram {
     const program = this.#running?.program;
     this.#running = undefined;
     if (program === undefined) return;
-    program.askToEnd();
+    program.terminate();
     if (await endsInTime(program) && !withChildren) return;
     const { killError } = program.kill();
     if (killError !== undefined) {
@@ -230,7 +232,7 @@ async function ask(
   // The write is not awaited. If the program exits without reading, the missing answer shows it.
   stdin.write(utf8Bytes(line)).catch(() => {});
   const { value, done } = await answers.next();
-  if (!done) return readAnswer(value);
+  if (!done) return parseResponse(value);
   const end = await program.ended;
   throw new PluginError(
     "code" in end
@@ -239,7 +241,7 @@ async function ask(
   );
 }
 
-function readAnswer(line: string): string | undefined {
+function parseResponse(line: string): string | undefined {
   let answer: { readonly ok?: unknown; readonly error?: unknown } = {};
   try {
     answer = Object(parseJson(line));

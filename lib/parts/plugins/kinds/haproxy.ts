@@ -38,7 +38,7 @@ import {
   PluginError,
   type PluginKind,
   type RootWrite,
-  type Verdict,
+  type VerifyResult,
 } from "../plugin.ts";
 import { PORT, proxyServers, scaledWeights, type Server } from "../servers.ts";
 import { readBlock, writeBlock } from "../block.ts";
@@ -59,29 +59,32 @@ import {
   slotsOf,
 } from "./haproxy_config.ts";
 import { wordsOf } from "./haproxy_grammar.ts";
-import { askForHealth } from "./haproxy_health.ts";
+import { fetchHealth } from "./haproxy_health.ts";
 import { replacementId, serverIds } from "./haproxy_ids.ts";
 import { fileFindings, processFindings } from "./haproxy_inspect.ts";
 import {
-  askForBackend,
-  askForStatistics,
-  askHaproxy,
-  type Difference,
   differences,
+  fetchBackend,
+  fetchStatistics,
   type HaproxyServer,
   matchesArguments,
   type Mode,
+  queryHaproxy,
   replacementOf,
   retirementCommands,
   type RunningServer,
+  type ServerDifference,
 } from "./haproxy_process.ts";
 import {
   NOT_ADDED,
-  readAnswer,
+  parseResponse,
   refusalText,
   shown,
 } from "./haproxy_refusals.ts";
-import { NO_SURROUNDINGS, SurroundingsReader } from "./haproxy_surroundings.ts";
+import {
+  ConfigContextReader,
+  NO_CONFIG_CONTEXT,
+} from "./haproxy_surroundings.ts";
 import {
   backupOrderWarnings,
   fileWarnings,
@@ -184,8 +187,8 @@ class Haproxy implements LivePlugin {
   /** The last content of the file, for which `#backend` caches the parsed backend. */
   #text: string | undefined;
   #backend: Backend | undefined;
-  readonly #reader: SurroundingsReader;
-  #surroundings = NO_SURROUNDINGS;
+  readonly #reader: ConfigContextReader;
+  #configContext = NO_CONFIG_CONTEXT;
   /** The `TUNING_ARGS` of `default-server` that the running HAProxy has refused. */
   readonly #refusedArgs = new Map<string, number>();
   /** HAProxy's process id at the last comparison; empty before the first. */
@@ -208,13 +211,13 @@ class Haproxy implements LivePlugin {
   constructor(options: Options) {
     const { file, backend, slots, server_args: args } = options;
     this.#options = options;
-    this.#reader = new SurroundingsReader(options);
+    this.#reader = new ConfigContextReader(options);
     this.file = file;
     this.part = `backend ${backend}`;
     this.rootWrite = {
       check: rootCheckOf(options),
       hasOnlyServers: true,
-      reasonIn: (output) => reasonIn(output, this.#surroundings),
+      reasonIn: (output) => reasonIn(output, this.#configContext),
     };
     if (!/^[\w.:-]+$/.test(backend)) {
       throw new SyntaxError('"backend" must be the name of a backend');
@@ -241,9 +244,9 @@ class Haproxy implements LivePlugin {
   }
 
   async prepare(current = ""): Promise<void> {
-    const surroundings = await this.#reader.read(current);
-    if (surroundings !== this.#surroundings) this.#text = undefined;
-    this.#surroundings = surroundings;
+    const configContext = await this.#reader.read(current);
+    if (configContext !== this.#configContext) this.#text = undefined;
+    this.#configContext = configContext;
   }
 
   render(members: readonly ViewMember[], current?: string): string {
@@ -252,7 +255,7 @@ class Haproxy implements LivePlugin {
     const text = current ?? `backend ${name}\n`;
     const block = readBlock(text, name);
     if (text !== this.#text) {
-      this.#backend = readBackend(this.file, block, this.#surroundings);
+      this.#backend = readBackend(this.file, block, this.#configContext);
       this.#text = text;
     }
     const backend = this.#backend;
@@ -324,7 +327,7 @@ class Haproxy implements LivePlugin {
   renderAgain(current?: string): string {
     const { backend: name } = this.#options;
     const block = readBlock(current ?? `backend ${name}\n`, name);
-    const backend = readBackend(this.file, block, this.#surroundings);
+    const backend = readBackend(this.file, block, this.#configContext);
     if (backend === undefined) throw this.#noBackend();
     return writeBlock(
       block,
@@ -390,7 +393,7 @@ class Haproxy implements LivePlugin {
   }
 
   check(candidate: string): Promise<void> {
-    return checkConfiguration(candidate, this.#surroundings);
+    return checkConfiguration(candidate, this.#configContext);
   }
 
   async apply(): Promise<void> {
@@ -408,7 +411,7 @@ class Haproxy implements LivePlugin {
         refusals.set(server, `${NOT_ADDED}, because ${obstacle}`);
         continue;
       }
-      const answer = readAnswer(await askHaproxy(socket, commands));
+      const answer = parseResponse(await queryHaproxy(socket, commands));
       if (this.#omitArgument(answer.refusedArgument)) return await this.apply();
       this.#hasStaticWeights ||= answer.hasStaticWeights;
       if (answer.error !== undefined) refusals.set(server, answer.error);
@@ -434,7 +437,7 @@ class Haproxy implements LivePlugin {
     return true;
   }
 
-  async verify(): Promise<Verdict> {
+  async verify(): Promise<VerifyResult> {
     const { found, running } = await this.#compare();
     await this.#retireServers(running);
     const backend = this.#backend;
@@ -444,7 +447,7 @@ class Haproxy implements LivePlugin {
         ? staticWeightWarnings(this.#wanted, running)
         : []),
     ];
-    const servers = await askForHealth(
+    const servers = await fetchHealth(
       this.#options.socket,
       this.#expectedUp,
       running,
@@ -460,13 +463,13 @@ class Haproxy implements LivePlugin {
 
   /** Compares the running HAProxy with the wanted servers. */
   async #compare(): Promise<{
-    readonly found: readonly Difference[];
+    readonly found: readonly ServerDifference[];
     readonly running: ReadonlyMap<string, RunningServer>;
   }> {
     const { backend, slots } = this.#options;
     const wanted = this.#wanted;
     const names = new Set(wanted.map(({ name }) => name));
-    const { processId, running } = await askForBackend(
+    const { processId, running } = await fetchBackend(
       this.#options,
       (name) => !names.has(name) && !this.#isForeign(name),
     );
@@ -536,7 +539,7 @@ class Haproxy implements LivePlugin {
     const backendId = unknown[0]?.[1].backendId;
     if (backendId === undefined) return;
     const wanted = new Map(this.#wanted.map((each) => [each.name, each]));
-    const statistics = await askForStatistics(this.#options.socket, backendId);
+    const statistics = await fetchStatistics(this.#options.socket, backendId);
     for (const [name, actual] of unknown) {
       const server = wanted.get(name);
       const facts = statistics.get(name);
@@ -571,7 +574,7 @@ class Haproxy implements LivePlugin {
       const commands = retirementCommands(serverId, server, nowMs - sinceMs);
       // The response is ignored. HAProxy refuses to delete a server with idle connections, and a
       // later cycle tries again.
-      if (commands.length > 0) await askHaproxy(socket, commands);
+      if (commands.length > 0) await queryHaproxy(socket, commands);
     }
   }
 

@@ -1,10 +1,10 @@
 /** Lets `haproxy -c` check a new version of the plug-in's file. */
 
 import { shortText } from "../../../kit/short_text.ts";
-import { askCommand, COMPLAINT_MAX } from "../command.ts";
+import { captureCommand, QUOTED_OUTPUT_MAX } from "../command.ts";
 import { PluginError } from "../plugin.ts";
 import { candidateOf } from "../target_file.ts";
-import type { Surroundings } from "./haproxy_surroundings.ts";
+import type { ConfigContext } from "./haproxy_surroundings.ts";
 
 /**
  * Checks what HAProxy would read at its next reload, with the candidate in the place of the file.
@@ -13,13 +13,13 @@ import type { Surroundings } from "./haproxy_surroundings.ts";
  */
 export async function checkConfiguration(
   candidate: string,
-  surroundings: Surroundings,
+  configContext: ConfigContext,
 ): Promise<void> {
-  const { program, before, after, env } = surroundings.check;
+  const { program, before, after, env } = configContext.check;
   const files = [...before, candidate, ...after];
   const command = [...program, "-c", ...files.flatMap((path) => ["-f", path])];
-  const { code, output } = await askCommand(command, env);
-  if (code !== 0) throw new PluginError(reasonIn(output, surroundings));
+  const { code, output } = await captureCommand(command, env);
+  if (code !== 0) throw new PluginError(reasonIn(output, configContext));
 }
 
 /**
@@ -41,7 +41,7 @@ export function rootCheckOf(
 }
 
 /** Extracts the errors from the output of `haproxy -c`. */
-export function reasonIn(output: string, { check }: Surroundings): string {
+export function reasonIn(output: string, { check }: ConfigContext): string {
   // Root gives its own reasons. They come first, because they say what to do, and a long
   // warning is cut short.
   const errors = [
@@ -51,6 +51,8 @@ export function reasonIn(output: string, { check }: Surroundings): string {
     .flatMap((pattern) => [...output.matchAll(pattern)])
     .map(([, text = ""]) => text);
   const text = errors.join("; ") || output.replace(/^\[NOTICE\].*\n/gm, "");
-  const reason = `HAProxy refuses the file: ${shortText(text, COMPLAINT_MAX)}`;
+  const reason = `HAProxy refuses the file: ${
+    shortText(text, QUOTED_OUTPUT_MAX)
+  }`;
   return check.gap === undefined ? reason : `${reason} (${check.gap})`;
 }

@@ -27,7 +27,10 @@ import {
   wordsOf,
 } from "./haproxy_grammar.ts";
 import type { HaproxyServer } from "./haproxy_process.ts";
-import { NO_SURROUNDINGS, type Surroundings } from "./haproxy_surroundings.ts";
+import {
+  type ConfigContext,
+  NO_CONFIG_CONTEXT,
+} from "./haproxy_surroundings.ts";
 
 /** A server that the user has listed by hand, outside of our block. */
 export interface ListedServer {
@@ -82,7 +85,7 @@ const FOR_SERVERS = ["default-server", "cookie", "dynamic-cookie-key"];
 export function readBackend(
   path: string,
   { name, others, at, lines: blockLines }: Block,
-  { before, gap, facts }: Surroundings = NO_SURROUNDINGS,
+  { before, gap, facts }: ConfigContext = NO_CONFIG_CONTEXT,
 ): Backend | undefined {
   // Empty lines keep the line numbers in messages right.
   const lines = at === undefined

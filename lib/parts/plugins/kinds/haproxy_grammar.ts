@@ -20,7 +20,7 @@ export interface Facts {
   readonly askBuild: AskBuild;
 }
 
-export interface ConfigFile {
+export interface HaproxyConfigFile {
   readonly path: string;
   readonly lines: readonly string[];
 }
@@ -84,7 +84,7 @@ export const NO_FACTS: Facts = { env: undefined, askBuild: () => undefined };
 
 /** Reads the sections of files, which must be in HAProxy's order. */
 export function readSections(
-  files: readonly ConfigFile[],
+  files: readonly HaproxyConfigFile[],
   facts: Facts = NO_FACTS,
 ): Section[] {
   const variables = new Variables(files, facts.env);
@@ -92,7 +92,7 @@ export function readSections(
 }
 
 function sectionsIn(
-  { path, lines }: ConfigFile,
+  { path, lines }: HaproxyConfigFile,
   variables: Variables,
   { askBuild }: Facts,
 ): Section[] {
@@ -172,7 +172,7 @@ class Variables {
   #removals: (readonly string[])[];
 
   constructor(
-    files: readonly ConfigFile[],
+    files: readonly HaproxyConfigFile[],
     final: ReadonlyMap<string, string> | undefined,
   ) {
     this.#final = final;

@@ -8,10 +8,10 @@
 
 import { shortText } from "../../../kit/short_text.ts";
 import { oneLine } from "../../../kit/visible.ts";
-import type { ServerHealth, ServerVerdict } from "../plugin.ts";
+import type { ServerCheckResult, ServerHealth } from "../plugin.ts";
 import {
-  askForStatistics,
-  type Row,
+  fetchStatistics,
+  type HaproxyTableRow,
   type RunningServer,
 } from "./haproxy_process.ts";
 
@@ -31,19 +31,19 @@ const REASONS: Readonly<Record<string, string>> = {
  * @param expected maps each server that should get traffic to the name of its member
  * @throws {PluginError} if HAProxy cannot be reached
  */
-export async function askForHealth(
+export async function fetchHealth(
   socket: string,
   expected: ReadonlyMap<string, string>,
   running: ReadonlyMap<string, RunningServer>,
 ): Promise<ServerHealth> {
-  const members = new Map<string, ServerVerdict>();
-  let statistics: ReadonlyMap<string, Row> | undefined;
+  const members = new Map<string, ServerCheckResult>();
+  let statistics: ReadonlyMap<string, HaproxyTableRow> | undefined;
   for (const [name, member] of expected) {
     const server = running.get(name);
     // A missing or disabled server is not a health problem; the plug-in corrects it.
     if (server?.mode !== "ready") continue;
     const { isUp } = server;
-    if (!isUp) statistics ??= await askForStatistics(socket, server.backendId);
+    if (!isUp) statistics ??= await fetchStatistics(socket, server.backendId);
     const state = isUp ? "UP" : downText(statistics?.get(name));
     members.set(member, {
       isUp,
@@ -55,7 +55,7 @@ export async function askForHealth(
 }
 
 /** The state of a server that gets no traffic, with the reason: "DOWN: connection refused". */
-export function downText(statistics: Row | undefined): string {
+export function downText(statistics: HaproxyTableRow | undefined): string {
   const cell = (name: string) => statistics?.get(name) ?? "";
   // A count such as "1/2" follows the status while checks pass again. A status of "UP" means that
   // the server recovered after we saw it down.

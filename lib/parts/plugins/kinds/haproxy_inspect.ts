@@ -1,13 +1,13 @@
 /** Inspects HAProxy's file and socket for `serf plugin install haproxy`. */
 
 import { fileErrorText } from "../../../net/system_error.ts";
-import type { Finding } from "../plugin.ts";
+import type { InspectionFinding } from "../plugin.ts";
 import { readBlock } from "../block.ts";
 import { backendNameOf, isBackendUsed, readBackend } from "./haproxy_config.ts";
 import { readSections } from "./haproxy_grammar.ts";
-import { askHaproxy, versionIn, versionProblem } from "./haproxy_process.ts";
+import { queryHaproxy, versionIn, versionProblem } from "./haproxy_process.ts";
 import { LEVEL_ADVICE, SLOTS_ADVICE } from "./haproxy_refusals.ts";
-import { SurroundingsReader } from "./haproxy_surroundings.ts";
+import { ConfigContextReader } from "./haproxy_surroundings.ts";
 
 /**
  * Checks that the file has the backend, that a frontend uses it, and that it is set up well.
@@ -22,7 +22,7 @@ export async function fileFindings(
     readonly backend?: string;
     readonly slots?: number;
   },
-): Promise<Finding[]> {
+): Promise<InspectionFinding[]> {
   const { file, backend, slots = 0 } = options;
   let text: string;
   try {
@@ -34,8 +34,8 @@ export async function fileFindings(
       advice: 'Install HAProxy, or give its file with "file"',
     }];
   }
-  const surroundings = await new SurroundingsReader(options).read(text);
-  const { before, after, facts } = surroundings;
+  const configContext = await new ConfigContextReader(options).read(text);
+  const { before, after, facts } = configContext;
   const own = { path: file, lines: text.split("\n") };
   const sections = readSections([...before, own, ...after], facts);
   const backends = sections.filter(({ heading }) => heading.path === file)
@@ -44,7 +44,7 @@ export async function fileFindings(
   const isGiven = backend !== undefined;
   const name = isGiven ? backend : backends.length === 1 ? only : "";
   const { servers = [], redispatches = true, balancing, hasExternalCheck } =
-    readBackend(file, readBlock(text, name), surroundings) ?? {};
+    readBackend(file, readBlock(text, name), configContext) ?? {};
   const obstacle = hasExternalCheck
     ? '"option external-check"'
     : balancing === "static" && "a static balancing method";
@@ -89,10 +89,10 @@ export async function fileFindings(
 /** Checks that HAProxy answers at its socket, is new enough, and accepts changes there. */
 export async function processFindings(
   { socket, slots = 0 }: { readonly socket: string; readonly slots?: number },
-): Promise<Finding[]> {
+): Promise<InspectionFinding[]> {
   let info: string;
   try {
-    info = await askHaproxy(socket, ["show info", "show cli level"]);
+    info = await queryHaproxy(socket, ["show info", "show cli level"]);
   } catch (error) {
     return [{
       isGood: false,

@@ -18,7 +18,7 @@
 
 import { formatEndpoint, formatIp, parseIp } from "../../../kit/address.ts";
 import { systemErrorText } from "../../../net/system_error.ts";
-import { askSocket } from "../ask_socket.ts";
+import { querySocket } from "../ask_socket.ts";
 import { PluginError } from "../plugin.ts";
 import { hasFlag, runtimeArguments, valueOf } from "./haproxy_arguments.ts";
 import { SLOTS_ADVICE } from "./haproxy_refusals.ts";
@@ -68,7 +68,7 @@ export interface RunningServer {
   readonly mode: Mode;
   readonly check: CheckState;
   readonly agentCheck: CheckState;
-  /** The number of its sessions. It is 0 unless a server is being retired; see `askForBackend`. */
+  /** The number of its sessions. It is 0 unless a server is being retired; see `fetchBackend`. */
   readonly connections: number;
   /** Whether the server reuses idle connections. */
   readonly reuses: boolean;
@@ -82,7 +82,7 @@ type CheckState = "none" | "off" | "on";
 
 // --- What is different --------------------------------------------------------
 
-export interface Difference {
+export interface ServerDifference {
   readonly server: string;
   /** A message for the user that follows the server's name: "has the weight 1, not 5". */
   readonly text: string;
@@ -107,9 +107,9 @@ export interface Comparison {
  * Lists the differences between the wanted and the running servers, each with its commands. An
  * unwanted server counts only while it is ready; the caller goes on with `retirementCommands`.
  */
-export function differences(comparison: Comparison): Difference[] {
+export function differences(comparison: Comparison): ServerDifference[] {
   const { backend, wanted, running, isForeign } = comparison;
-  const found: Difference[] = [];
+  const found: ServerDifference[] = [];
   // Commands take effect one by one, so we enable servers before we disable others.
   const { ready = [], others = [] } = Object.groupBy(
     wanted,
@@ -151,7 +151,7 @@ export function replacementOf(
 function additionOf(
   { name, id, ip, port, weight, mode, allArgs }: HaproxyServer,
   { backend, hasDynamicCookies = false }: Comparison,
-): Difference {
+): ServerDifference {
   const serverId = `${backend}/${name}`;
   // The runtime API has no quoting, so separators are escaped with a backslash.
   const args = runtimeArguments(allArgs)
@@ -177,9 +177,9 @@ function changesOf(
   { name, ip, port, weight, mode }: HaproxyServer,
   actual: RunningServer,
   { backend, hasStaticWeights = false }: Comparison,
-): Difference[] {
+): ServerDifference[] {
   const serverId = `${backend}/${name}`;
-  const found: Difference[] = [];
+  const found: ServerDifference[] = [];
   const note = (isSame: boolean, text: string, ...commands: string[]) => {
     if (!isSame) found.push({ server: name, text, commands });
   };
@@ -261,7 +261,7 @@ export function versionIn(info: string): string {
  * @param isRetiring whether a server is unwanted. Only then do we need the numbers of sessions
  * @throws {PluginError} if HAProxy is unreachable, is too old or does not know the backend
  */
-export async function askForBackend(
+export async function fetchBackend(
   { socket: path, backend, slots }: {
     readonly socket: string;
     readonly backend: string;
@@ -274,7 +274,7 @@ export async function askForBackend(
   readonly processId: string;
   readonly running: ReadonlyMap<string, RunningServer>;
 }> {
-  const answer = await askHaproxy(path, [
+  const answer = await queryHaproxy(path, [
     "show info",
     `show servers state ${backend}`,
     // Only added servers may fail to reuse connections, and HAProxy before 2.2 lacks the command.
@@ -296,7 +296,7 @@ export async function askForBackend(
     [];
   if (retiring !== undefined) {
     // "show servers conn" is no substitute: it omits connections that cannot be reused, as in mode tcp.
-    const statistics = await askForStatistics(path, retiring.backendId);
+    const statistics = await fetchStatistics(path, retiring.backendId);
     for (const [name, server] of running) {
       const connections = Number(statistics.get(name)?.get("scur") ?? 0);
       running.set(name, { ...server, connections });
@@ -343,14 +343,14 @@ export function readRunningServers(output: string): Map<string, RunningServer> {
 }
 
 /** The operational states 1 and 2 are "warming up" and "running"; 0 and 3 get no new clients. */
-function isUp(row: Row): boolean {
+function isUp(row: HaproxyTableRow): boolean {
   return ["1", "2"].includes(row.get("srv_op_state") ?? "") &&
     (Number(row.get("srv_admin_state")) & OUT_OF_SERVICE) === 0 &&
     Number(row.get("srv_uweight")) > 0;
 }
 
 /** The cells of a row by the names of their columns. */
-export type Row = ReadonlyMap<string, string>;
+export type HaproxyTableRow = ReadonlyMap<string, string>;
 
 /**
  * Parses a table in HAProxy's output; `undefined` if it is not there.
@@ -361,7 +361,7 @@ function readTable(
   output: string,
   first: string,
   separator = " ",
-): Row[] | undefined {
+): HaproxyTableRow[] | undefined {
   const begin = `\n${output}`.indexOf(`\n# ${first}${separator}`);
   if (begin === -1) return undefined;
   const [names = "", ...rows] = output.slice(begin + 2).split("\n");
@@ -381,12 +381,12 @@ function cellsOf(row: string, separator: string): string[] {
 }
 
 /** Reads the output of "show stat" for the servers of a backend, by the server's name. */
-export async function askForStatistics(
+export async function fetchStatistics(
   path: string,
   backendId: number,
-): Promise<ReadonlyMap<string, Row>> {
+): Promise<ReadonlyMap<string, HaproxyTableRow>> {
   // Without the "#", HAProxy would first look for a proxy whose name is this number.
-  const answer = await askHaproxy(path, [`show stat #${backendId} 4 -1`]);
+  const answer = await queryHaproxy(path, [`show stat #${backendId} 4 -1`]);
   const rows = readTable(answer, "pxname", ",") ?? [];
   return new Map(rows.map((row) => [row.get("svname") ?? "", row]));
 }
@@ -397,7 +397,7 @@ export async function askForStatistics(
  */
 export function matchesArguments(
   { reuses, usesTls }: RunningServer,
-  statistics: Row,
+  statistics: HaproxyTableRow,
   allArgs: readonly string[],
   needsCookie: boolean,
 ): boolean {
@@ -429,13 +429,13 @@ function checkStateOf(flags: number): CheckState {
  * @returns their responses, one after the other
  * @throws {PluginError} if HAProxy cannot be reached or does not answer in time
  */
-export async function askHaproxy(
+export async function queryHaproxy(
   path: string,
   commands: readonly string[],
 ): Promise<string> {
   const line = `${commands.join(";")}\n`;
   try {
-    return await askSocket({ transport: "unix", path }, line);
+    return await querySocket({ transport: "unix", path }, line);
   } catch (cause) {
     const reason = systemErrorText(cause);
     throw new PluginError(`HAProxy at ${path}: ${reason}`, { cause });

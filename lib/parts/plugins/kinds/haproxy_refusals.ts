@@ -19,7 +19,7 @@ const NOT_DYNAMIC = /'([\w-]+)' option is not accepted for dynamic server/;
 /** Matches HAProxy's response if the weights of a backend can change only by a reload. */
 const STATIC_WEIGHTS = /^Backend is using a static LB algorithm /;
 
-export interface Answer {
+export interface HaproxyResponse {
   readonly isAdded: boolean;
   /**
    * Whether a weight was refused because the balancing method is static. That does not count as an
@@ -33,7 +33,7 @@ export interface Answer {
 }
 
 /** Reads the response to the commands for one server. */
-export function readAnswer(text: string): Answer {
+export function parseResponse(text: string): HaproxyResponse {
   const lines = text.split("\n");
   return {
     isAdded: text.includes("New server registered."),

@@ -16,17 +16,17 @@ import { tryCommand } from "../command.ts";
 import { isSameFile } from "../../../net/disk/path_info.ts";
 import { readTarget } from "../target_file.ts";
 import {
-  type ConfigFile,
   type Facts,
+  type HaproxyConfigFile,
   NO_FACTS,
   readSections,
 } from "./haproxy_grammar.ts";
-import { askHaproxy } from "./haproxy_process.ts";
+import { queryHaproxy } from "./haproxy_process.ts";
 
-export interface Surroundings {
+export interface ConfigContext {
   /** The files that HAProxy reads before the plug-in's file, and after it. */
-  readonly before: readonly ConfigFile[];
-  readonly after: readonly ConfigFile[];
+  readonly before: readonly HaproxyConfigFile[];
+  readonly after: readonly HaproxyConfigFile[];
   /** Set if an earlier file is missing. `before` then has only the files that follow it. */
   readonly gap: string | undefined;
   readonly facts: Facts;
@@ -47,7 +47,7 @@ export interface CheckInputs {
 }
 
 /** The context of a file that is read on its own, as for a preview. */
-export const NO_SURROUNDINGS: Surroundings = {
+export const NO_CONFIG_CONTEXT: ConfigContext = {
   before: [],
   after: [],
   gap: undefined,
@@ -64,13 +64,13 @@ interface Options {
 /** The maximum number of predicates evaluated per configuration. The rest count as unknown. */
 const PREDICATES_MAX = 64;
 
-export class SurroundingsReader {
+export class ConfigContextReader {
   readonly #options: Options;
   /** The last response to `show env`. It is kept while HAProxy is down. */
   #envText = "";
   /** Everything that `#last` was computed from. */
   #inputs: readonly (string | undefined)[] = [];
-  #last = NO_SURROUNDINGS;
+  #last = NO_CONFIG_CONTEXT;
 
   constructor(options: Options) {
     this.#options = options;
@@ -81,9 +81,9 @@ export class SurroundingsReader {
    *
    * @param own the content of the plug-in's file
    */
-  async read(own: string): Promise<Surroundings> {
+  async read(own: string): Promise<ConfigContext> {
     const { file, socket } = this.#options;
-    this.#envText = await askHaproxy(socket, ["show env"])
+    this.#envText = await queryHaproxy(socket, ["show env"])
       .catch(() => this.#envText);
     const env = envIn(this.#envText);
     const paths = await otherPaths(this.#options, env);
@@ -149,7 +149,7 @@ export class SurroundingsReader {
 
   /** Asks the program for each predicate that the files need. */
   async #factsFor(
-    files: readonly ConfigFile[],
+    files: readonly HaproxyConfigFile[],
     env: Facts["env"],
   ): Promise<Facts> {
     const answers = new Map<string, boolean | undefined>();

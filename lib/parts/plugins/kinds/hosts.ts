@@ -24,7 +24,7 @@ import {
 } from "../host_names.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
 import { pathOption, textOption } from "../../../kit/options.ts";
-import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
+import { PluginError, type PluginKind, type VerifyResult } from "../plugin.ts";
 import { readBlock, writeBlock } from "../block.ts";
 
 /** The file that the system's resolver reads. */
@@ -92,7 +92,7 @@ function isKnownToRoot(file: string): boolean {
 }
 
 /** Verifies that the system's resolver returns the addresses in the last lines of the block. */
-async function lookUp(lines: readonly string[]): Promise<Verdict> {
+async function lookUp(lines: readonly string[]): Promise<VerifyResult> {
   for (const line of lines.slice(-LOOKUPS_MAX)) {
     const [address = "", name = ""] = line.split(" ");
     const found = await lookupHost(name).catch((): string[] => []);

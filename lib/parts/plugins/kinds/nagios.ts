@@ -17,12 +17,12 @@
 
 import { monotonicMs, wallMs } from "../../../net/clock.ts";
 import { isSameFile } from "../../../net/disk/path_info.ts";
-import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
+import { directoryOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
 import { isCheckTag, type ViewMember } from "../../../views/member.ts";
 import { shortText } from "../../../kit/short_text.ts";
 import { GROUP, groupWithAccess, joinAdvice } from "../access_advice.ts";
-import { askCommand, COMPLAINT_MAX } from "../command.ts";
+import { captureCommand, QUOTED_OUTPUT_MAX } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
@@ -37,7 +37,7 @@ import {
   type OwnFilePlugin,
   PluginError,
   type PluginKind,
-  type Verdict,
+  type VerifyResult,
 } from "../plugin.ts";
 import { checksum, safeNames } from "../servers.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
@@ -175,25 +175,25 @@ class Nagios implements OwnFilePlugin {
    * @throws {PluginError} if Nagios would exit after a restart with this file
    */
   async #checkWith(file: string, config: readonly string[]): Promise<void> {
-    const folder = folderOf(file);
+    const directory = directoryOf(file);
     const lines = config.filter((line) => line !== this.#ownLine)
       // The check needs writable directories here, and only Nagios' user may write the real ones.
       .map((line) =>
         line.replace(
           /^\s*(check_result_path|temp_path)\s*=.*/,
-          (_, key) => `${key}=${folder}`,
+          (_, key) => `${key}=${directory}`,
         )
       );
     const text = [...lines, `cfg_file=${file}`, ""].join("\n");
     await checkWithTempFile(file, text, async (path) => {
       const command = [...this.#options.nagios, "-v", path];
-      const { code, output } = await askCommand(command);
+      const { code, output } = await captureCommand(command);
       if (code === 0) return;
       throw new PluginError(await accessProblem(config) ?? reasonIn(output));
     });
   }
 
-  async verify(): Promise<Verdict> {
+  async verify(): Promise<VerifyResult> {
     if (!await this.#isLoaded()) {
       return { is: "different", text: `Nagios has not loaded ${this.file}` };
     }
@@ -256,7 +256,7 @@ class Nagios implements OwnFilePlugin {
    *
    * @returns the result "unknown" if the states could not be read; otherwise `undefined`
    */
-  async #readStates(): Promise<Verdict | undefined> {
+  async #readStates(): Promise<VerifyResult | undefined> {
     if (!this.#options.report) return undefined;
     try {
       const text = await readTarget(await this.#setting("status_file")) ?? "";
@@ -320,12 +320,12 @@ class Nagios implements OwnFilePlugin {
     const { config } = this.#options;
     const text = await readTarget(config);
     if (text === undefined) throw new PluginError(`There is no ${config}`);
-    const folder = folderOf(config);
+    const directory = directoryOf(config);
     const lines = text.split("\n").map((line) =>
       line.replace(
         /^\s*(cfg_file|cfg_dir|resource_file)\s*=\s*(.*?)\s*$/,
         (_, key, path) =>
-          `${key}=${isAbsolute(path) ? path : pathIn(folder, path)}`,
+          `${key}=${isAbsolute(path) ? path : pathIn(directory, path)}`,
       )
     );
     return await Promise.all(lines.map(async (line) => {
@@ -389,7 +389,7 @@ async function accessProblem(
 function reasonIn(output: string): string {
   const errors = output.split("\n").map((line) => line.trim())
     .filter((line) => /^(Error|Unable)/.test(line));
-  const reason = shortText(errors.join("; ") || output, COMPLAINT_MAX);
+  const reason = shortText(errors.join("; ") || output, QUOTED_OUTPUT_MAX);
   return `Nagios refuses the configuration: ${reason}`;
 }
 
@@ -538,11 +538,11 @@ async function hostsOfOthers(
 }
 
 /** Lists the configuration files in a directory, recursively, as Nagios does. */
-async function filesIn(folder: string): Promise<string[]> {
+async function filesIn(directory: string): Promise<string[]> {
   const files: string[] = [];
   try {
-    for await (const { name, isDirectory } of Deno.readDir(folder)) {
-      const path = pathIn(folder, name);
+    for await (const { name, isDirectory } of Deno.readDir(directory)) {
+      const path = pathIn(directory, name);
       if (isDirectory) files.push(...await filesIn(path));
       else if (/^[^.].*\.cfg$/.test(name)) files.push(path);
     }
@@ -570,10 +570,10 @@ async function sendCommands(
     // The pipe is opened without blocking, because otherwise we would hang while Nagios is down.
     file = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
   } catch (cause) {
-    const isAway = ["ENXIO", "ENOENT"].some((code) =>
+    const isNotRunning = ["ENXIO", "ENOENT"].some((code) =>
       isSystemError(cause, code)
     );
-    const text = isAway
+    const text = isNotRunning
       ? `Nagios does not run, or takes no commands at ${path}`
       : fileErrorText("open", path, cause);
     throw new PluginError(text, { cause });

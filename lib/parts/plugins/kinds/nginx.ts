@@ -18,9 +18,9 @@ import { fileNameOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
 import {
-  askCommand,
-  COMPLAINT_MAX,
+  captureCommand,
   cutOutputText,
+  QUOTED_OUTPUT_MAX,
   runCommand,
   tryCommand,
 } from "../command.ts";
@@ -37,12 +37,12 @@ import {
   textOption,
 } from "../../../kit/options.ts";
 import {
-  type Finding,
+  type InspectionFinding,
   type OwnFilePlugin,
   PluginError,
   type PluginKind,
   type RootWrite,
-  type Verdict,
+  type VerifyResult,
 } from "../plugin.ts";
 import {
   normalEndpoint,
@@ -52,7 +52,7 @@ import {
   type Server,
 } from "../servers.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
-import { type ConfigFile, NginxConfig, readFile } from "./nginx_config.ts";
+import { NginxConfig, type NginxConfigFile, readFile } from "./nginx_config.ts";
 import { ReloadTracker } from "./nginx_workers.ts";
 
 /**
@@ -253,7 +253,7 @@ class Nginx implements OwnFilePlugin {
     );
   }
 
-  async verify(): Promise<Verdict> {
+  async verify(): Promise<VerifyResult> {
     this.#pidFile ??= await this.#readConfig();
     const pid = await this.#pid();
     // The `pid` directive may be in the part of the configuration that we could not read.
@@ -308,7 +308,7 @@ class Nginx implements OwnFilePlugin {
         this.#hasBackups = false;
       }
       // An error in another file is not a reason to roll back our file.
-      throw new PluginError(output.slice(-COMPLAINT_MAX).toWellFormed(), {
+      throw new PluginError(output.slice(-QUOTED_OUTPUT_MAX).toWellFormed(), {
         isRefusal: output.includes(`${name}:`),
       });
     }
@@ -336,9 +336,9 @@ class Nginx implements OwnFilePlugin {
 async function ownFilesIn(
   { files }: NginxConfig,
   path: string,
-): Promise<ConfigFile[]> {
+): Promise<NginxConfigFile[]> {
   const content = (await readTarget(path))?.trim();
-  const own: ConfigFile[] = [];
+  const own: NginxConfigFile[] = [];
   for (const file of files) {
     // The content is compared first, because resolving the links of thousands of paths is slow.
     if (!file.text.trimStart().startsWith(content ?? "")) continue;
@@ -352,7 +352,7 @@ async function ownFilesIn(
 /** The addresses of the other servers in all upstreams that include our file. */
 function serversBeside(
   config: NginxConfig,
-  own: readonly ConfigFile[],
+  own: readonly NginxConfigFile[],
 ): ReadonlySet<string> {
   const servers = config.upstreams()
     .filter((upstream) => upstream.some(({ file }) => own.includes(file)))
@@ -371,7 +371,7 @@ async function pidFileOf(
     ...config?.main ?? [],
   ].find(({ words }) => words[0] === "pid")?.words[1];
   if (given !== undefined && isAbsolute(given)) return given;
-  const { output } = await askCommand([...nginx, "-V"]);
+  const { output } = await captureCommand([...nginx, "-V"]);
   const builtWith = (name: string) => {
     const pattern = new RegExp(` --${name}=(?:'([^']*)'|(\\S+))`);
     const [, quoted, plain] = pattern.exec(output) ?? [];
@@ -396,9 +396,11 @@ function flagValue(
 }
 
 /** Checks for `serf plugin install` that nginx includes the file. */
-async function includeFinding(options: Options): Promise<Finding> {
+async function includeFinding(options: Options): Promise<InspectionFinding> {
   const { file } = options;
-  const end = await askCommand(configCommand(options)).catch(() => undefined);
+  const end = await captureCommand(configCommand(options)).catch(() =>
+    undefined
+  );
   // `nginx -T` fails without root, and if it includes a file that we have not written yet.
   if (end?.code !== 0) return await settingFinding(`include ${file}`, CONFIG);
   const own = await ownFilesIn(new NginxConfig(end.output), file);

@@ -26,7 +26,7 @@ export interface Directive {
   readonly block: readonly Directive[];
 }
 
-export interface ConfigFile {
+export interface NginxConfigFile {
   readonly path: string;
   readonly text: string;
   /** `NginxConfig` leaves them out if none is a block, `include`, `pid` or `server`. */
@@ -37,24 +37,24 @@ export interface ConfigFile {
 
 /** A directive with the file that has it. */
 export interface Placed extends Directive {
-  readonly file: ConfigFile;
+  readonly file: NginxConfigFile;
 }
 
 const FILE_HEADING = /^# configuration file (.+):\r?\n/m;
 
 export class NginxConfig {
   /** Each file once; the first is the main file. */
-  readonly files: readonly ConfigFile[];
+  readonly files: readonly NginxConfigFile[];
   /** The directory of the main file with its slash, to which includes are relative. */
-  readonly #folder: string;
+  readonly #directory: string;
   /** The files that each `include` names, by its absolute path or mask. */
-  readonly #included = new Map<string, ConfigFile[]>();
+  readonly #included = new Map<string, NginxConfigFile[]>();
 
   /** @param dump the output of `nginx -T`. Messages before the first file are ignored */
   constructor(dump: string) {
     const [, ...parts] = dump.split(FILE_HEADING);
-    this.#folder = (parts[0] ?? "").replace(/[^/\\]*$/, "");
-    const files: ConfigFile[] = [];
+    this.#directory = (parts[0] ?? "").replace(/[^/\\]*$/, "");
+    const files: NginxConfigFile[] = [];
     const paths = new Set<string>();
     const includes = new MaskSet();
     /** Whether a file before the last one was not understood. */
@@ -109,8 +109,8 @@ export class NginxConfig {
   /** @param including the files that are being resolved, which must not include themselves */
   #resolve(
     directives: readonly Directive[],
-    file: ConfigFile,
-    including: readonly ConfigFile[],
+    file: NginxConfigFile,
+    including: readonly NginxConfigFile[],
   ): Placed[] {
     return directives.flatMap((directive) => {
       const [name, given = ""] = directive.words;
@@ -124,12 +124,12 @@ export class NginxConfig {
   }
 
   #absolute(given: string): string {
-    return isAbsolute(given) ? given : this.#folder + given;
+    return isAbsolute(given) ? given : this.#directory + given;
   }
 }
 
 /** Tables for `geo` and `map` can have megabytes, and reading them would hold up the agent. */
-function readIfNeeded(path: string, text: string): ConfigFile {
+function readIfNeeded(path: string, text: string): NginxConfigFile {
   return /include|pid|server|[{}]/.test(text)
     ? readFile(path, text)
     : { path, text, directives: [], unclearAt: undefined };
@@ -160,7 +160,7 @@ const CONTROLS: Readonly<Record<string, string>> = {
 };
 
 /** Parses a file, or the directives after `nginx -g`. Includes are not resolved. */
-export function readFile(path: string, text: string): ConfigFile {
+export function readFile(path: string, text: string): NginxConfigFile {
   const directives: Directive[] = [];
   const open: Directive[][] = [directives];
   let words: string[] = [];

@@ -14,7 +14,7 @@
  */
 
 import { wallMs } from "../../../net/clock.ts";
-import { askCommand } from "../command.ts";
+import { captureCommand } from "../command.ts";
 import { readTarget } from "../target_file.ts";
 
 /**
@@ -150,7 +150,13 @@ async function contentsOf(
 ): Promise<ReadonlyMap<string, string>> {
   if (paths.length === 0) return new Map();
   // The exit status does not count, because a worker may end meanwhile.
-  const { output } = await askCommand(["head", "-v", "-c", "65536", ...paths]);
+  const { output } = await captureCommand([
+    "head",
+    "-v",
+    "-c",
+    "65536",
+    ...paths,
+  ]);
   const [, ...parts] = output.split(/^==> (\/proc\/\S+) <==(?:\n|$)/m);
   const contents = new Map<string, string>();
   for (let i = 0; i < parts.length; i += 2) {

@@ -19,7 +19,7 @@ import { programFinding, settingFinding } from "../inspect.ts";
 import { utf8Text } from "../../../kit/bytes.ts";
 import { httpGet } from "../../../net/http_request.ts";
 import { pathOption, textOption } from "../../../kit/options.ts";
-import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
+import { PluginError, type PluginKind, type VerifyResult } from "../plugin.ts";
 import { PORT } from "../servers.ts";
 import { writeTarget } from "../target_file.ts";
 
@@ -110,7 +110,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 };
 
 /** Whether Prometheus has read the current file. */
-async function verifyFileIsRead(file: string, url: string): Promise<Verdict> {
+async function verifyFileIsRead(
+  file: string,
+  url: string,
+): Promise<VerifyResult> {
   let metrics: string;
   try {
     const { status, body, end } = await httpGet(`${url}/metrics`, {

@@ -16,7 +16,7 @@
  */
 
 import { Liquid, type LiquidError, type Template } from "liquidjs";
-import { savedText, TextMistake } from "../../../kit/saved_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../../kit/saved_text.ts";
 import { fileErrorText } from "../../../net/system_error.ts";
 import { type ViewMember, viewMemberOf } from "../../../views/member.ts";
 import { memberJson } from "../../../views/member_json.ts";
@@ -101,9 +101,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let parsed: Template[] = [];
     /** The error that makes the current template unusable, if it has one. */
     let renderError: PluginError | undefined;
-    let likelyMistakes: readonly string[] = [];
+    let likelyErrors: readonly string[] = [];
     const errorOf = (cause: unknown) =>
-      new PluginError(mistakeOf(cause).textIn(template), { cause });
+      new PluginError(syntaxErrorOf(cause).textIn(template), { cause });
 
     /** Reads the template, and parses it if it has changed. */
     const parse = () => {
@@ -116,16 +116,16 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       }
       let text = "";
       try {
-        text = savedText(bytes);
+        text = decodeTextFile(bytes);
         if (text === source) return;
         parsed = liquid.parse(text);
       } catch (cause) {
-        throw errorOf(withLikelyCause(mistakeOf(cause), text));
+        throw errorOf(withLikelyCause(syntaxErrorOf(cause), text));
       }
       source = text;
       const found = findingsIn(text, parsed);
-      renderError = found.mistake && errorOf(found.mistake);
-      likelyMistakes = found.likelyMistakes.map((warning) =>
+      renderError = found.error && errorOf(found.error);
+      likelyErrors = found.likelyErrors.map((warning) =>
         warning.textIn(template)
       );
       if (format === "words") escapeJoinedItems(parsed, liquid);
@@ -144,8 +144,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       get renderError() {
         return renderError?.message;
       },
-      get likelyMistakes() {
-        return likelyMistakes;
+      get likelyErrors() {
+        return likelyErrors;
       },
       get warnings() {
         const ofCheck = checkWarnings(check);
@@ -197,7 +197,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 };
 
 /** The limit on how many likely errors are reported for one template. */
-const LIKELY_MISTAKES_MAX = 5;
+const LIKELY_ERRORS_MAX = 5;
 
 /**
  * Checks a template that Liquid has parsed. Returns the first definite error, or else the likely
@@ -207,23 +207,23 @@ function findingsIn(
   text: string,
   parsed: readonly Template[],
 ): {
-  readonly mistake?: TextMistake;
-  readonly likelyMistakes: readonly TextMistake[];
+  readonly error?: TextSyntaxError;
+  readonly likelyErrors: readonly TextSyntaxError[];
 } {
   if (text.trim() === "") {
     const remedy = "if it was copied here, copy it again; `serf plugin new` " +
       "writes an example";
-    const mistake = new TextMistake("the template is empty", 1, 1, remedy);
-    return { mistake, likelyMistakes: [] };
+    const error = new TextSyntaxError("the template is empty", 1, 1, remedy);
+    return { error, likelyErrors: [] };
   }
   try {
     return {
-      likelyMistakes: checkNames(parsed, EXAMPLE).slice(0, LIKELY_MISTAKES_MAX),
+      likelyErrors: checkNames(parsed, EXAMPLE).slice(0, LIKELY_ERRORS_MAX),
     };
   } catch (cause) {
     return {
-      mistake: withLikelyCause(mistakeOf(cause), text),
-      likelyMistakes: [],
+      error: withLikelyCause(syntaxErrorOf(cause), text),
+      likelyErrors: [],
     };
   }
 }
@@ -297,20 +297,23 @@ const GO_TEMPLATE =
 const SMART_QUOTES = /[\u2018-\u201f]/;
 
 /** Explains two common causes that Liquid's messages hide: Go's syntax, and typographic quotes. */
-function withLikelyCause(mistake: TextMistake, text: string): TextMistake {
-  const { message, line, column } = mistake;
+function withLikelyCause(
+  error: TextSyntaxError,
+  text: string,
+): TextSyntaxError {
+  const { message, line, column } = error;
   if (GO_TEMPLATE.test(text)) {
     const reason =
       "the template is in the language of Go, as for consul-template, not in Liquid";
     const remedy =
       "write {% for server in servers %}{{ server.name }}{% endfor %}; " +
       "`serf plugin new` writes an example";
-    return new TextMistake(reason, line, column, remedy);
+    return new TextSyntaxError(reason, line, column, remedy);
   }
-  if (!SMART_QUOTES.test(text.split("\n")[line - 1] ?? "")) return mistake;
+  if (!SMART_QUOTES.test(text.split("\n")[line - 1] ?? "")) return error;
   const remedy =
     'this line has a quotation mark of a word processor or web page; type " instead';
-  return new TextMistake(message, line, column, remedy);
+  return new TextSyntaxError(message, line, column, remedy);
 }
 
 /**
@@ -318,8 +321,8 @@ function withLikelyCause(mistake: TextMistake, text: string): TextMistake {
  *
  * @throws {unknown} the error itself if it is not from Liquid
  */
-function mistakeOf(cause: unknown): TextMistake {
-  if (cause instanceof TextMistake) return cause;
+function syntaxErrorOf(cause: unknown): TextSyntaxError {
+  if (cause instanceof TextSyntaxError) return cause;
   const { name, message, token } = cause as LiquidError;
   // Liquid reports an exceeded limit as an `AssertionError`, without a position.
   if (token === undefined && name !== "AssertionError") throw cause;
@@ -329,7 +332,7 @@ function mistakeOf(cause: unknown): TextMistake {
   const remedy = open === undefined
     ? REMEDIES.find(([pattern]) => pattern.test(text))?.[1]
     : `its end is missing: {% end${open} %}`;
-  return new TextMistake(text, line, column, remedy);
+  return new TextSyntaxError(text, line, column, remedy);
 }
 
 const REMEDIES: readonly (readonly [message: RegExp, remedy: string])[] = [

@@ -22,7 +22,7 @@ import {
   pathOption,
   textOption,
 } from "../../../kit/options.ts";
-import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
+import { PluginError, type PluginKind, type VerifyResult } from "../plugin.ts";
 import { slotOf } from "../pool.ts";
 import { PORT, proxyServers } from "../servers.ts";
 import { type Block, readBlock, writeBlock } from "../block.ts";
@@ -101,7 +101,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let lines: readonly string[] = [];
     const checkFile = (path: string) =>
       runCommand([...options.nutcracker, "-t", "-c", path]);
-    const verify = async (): Promise<Verdict> => {
+    const verify = async (): Promise<VerifyResult> => {
       if (restart !== undefined) return await statistics.verify(lines);
       if (!await own.hasRead(await readTarget(file) ?? "")) {
         return { is: "different", text: `twemproxy has not read ${file}` };
@@ -114,7 +114,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       mode: "sharedFile",
       file,
       part: `pool ${pool}`,
-      likelyMistakes: isPort
+      likelyErrors: isPort
         ? []
         : ['"stats_port" must be a port from 1 to 65534'],
       applyEveryMs: options.restart_every,

@@ -1,17 +1,19 @@
 /** Checks how systemd would treat a twemproxy that the agent runs itself. */
 
 import { unitProperty } from "../inspect.ts";
-import type { Finding } from "../plugin.ts";
+import type { InspectionFinding } from "../plugin.ts";
 
 /** Returns the problems only, so nothing on a machine without systemd. */
-export async function systemdFindings(): Promise<Finding[]> {
-  const [debiansUnit, agentsUnit, killMode, keepsFolder] = await Promise.all([
-    unitProperty("nutcracker", "UnitFileState"),
-    unitProperty("serf", "UnitFileState"),
-    unitProperty("serf", "KillMode"),
-    unitProperty("serf", "RuntimeDirectoryPreserve"),
-  ]);
-  const findings: Finding[] = [];
+export async function systemdFindings(): Promise<InspectionFinding[]> {
+  const [debiansUnit, agentsUnit, killMode, keepsDirectory] = await Promise.all(
+    [
+      unitProperty("nutcracker", "UnitFileState"),
+      unitProperty("serf", "UnitFileState"),
+      unitProperty("serf", "KillMode"),
+      unitProperty("serf", "RuntimeDirectoryPreserve"),
+    ],
+  );
+  const findings: InspectionFinding[] = [];
   if (debiansUnit === "enabled") {
     findings.push({
       isGood: false,
@@ -20,7 +22,9 @@ export async function systemdFindings(): Promise<Finding[]> {
       advice: "Run 'systemctl disable --now nutcracker'",
     });
   }
-  if (agentsUnit !== "" && (killMode !== "process" || keepsFolder !== "yes")) {
+  if (
+    agentsUnit !== "" && (killMode !== "process" || keepsDirectory !== "yes")
+  ) {
     findings.push({
       isGood: false,
       text: "twemproxy would stop at each restart of serf.service",

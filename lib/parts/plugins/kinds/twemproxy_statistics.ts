@@ -6,8 +6,8 @@
  * not compared with the file's time, because the clock may have been set back in between.
  */
 
-import { askSocket, NoAnswerError } from "../ask_socket.ts";
-import { PluginError, type Verdict } from "../plugin.ts";
+import { querySocket, ResponseTimeoutError } from "../ask_socket.ts";
+import { PluginError, type VerifyResult } from "../plugin.ts";
 import { pollUntil } from "../poll_until.ts";
 
 /** How long we wait for a process to become a second old, and how often we poll meanwhile, ms. */
@@ -49,11 +49,11 @@ export class TwemproxyStatistics {
 
   /**
    * @param lines the lines of our block in the pool
-   * @throws {PluginError} as `askStatistics`
+   * @throws {PluginError} as `fetchStatistics`
    */
-  async verify(lines: readonly string[]): Promise<Verdict> {
+  async verify(lines: readonly string[]): Promise<VerifyResult> {
     const { file, pool, stats_port: port } = this.#options;
-    const statistics = await askStatistics(port);
+    const statistics = await fetchStatistics(port);
     if (statistics === undefined) {
       const text =
         `twemproxy has no statistics at 127.0.0.1:${port} (stats_port)`;
@@ -83,7 +83,7 @@ export class TwemproxyStatistics {
 
   /** A frozen process counts as absent here, so that it can still be restarted. */
   #ask(): Promise<Statistics | undefined> {
-    return askStatistics(this.#options.stats_port).catch(() => undefined);
+    return fetchStatistics(this.#options.stats_port).catch(() => undefined);
   }
 
   async #modifiedMs(): Promise<number> {
@@ -95,13 +95,13 @@ export class TwemproxyStatistics {
  * @returns `undefined` if no twemproxy listens at the port
  * @throws {PluginError} if the process is frozen
  */
-export async function askStatistics(
+export async function fetchStatistics(
   port: number,
 ): Promise<Statistics | undefined> {
   try {
-    return JSON.parse(await askSocket({ hostname: "127.0.0.1", port }));
+    return JSON.parse(await querySocket({ hostname: "127.0.0.1", port }));
   } catch (cause) {
-    if (!(cause instanceof NoAnswerError)) return undefined;
+    if (!(cause instanceof ResponseTimeoutError)) return undefined;
     throw new PluginError(
       `twemproxy does not answer at 127.0.0.1:${port}. Kill or restart it`,
       { cause },

@@ -17,7 +17,7 @@ import { readPid } from "../pid_file.ts";
 import { PluginError } from "../plugin.ts";
 import { pollUntil } from "../poll_until.ts";
 import { readTarget, runExclusive, writeTarget } from "../target_file.ts";
-import { askStatistics } from "./twemproxy_statistics.ts";
+import { fetchStatistics } from "./twemproxy_statistics.ts";
 
 /** How long a replaced process serves its clients, ms. */
 const DRAIN_MS = 10_000;
@@ -82,7 +82,7 @@ export class TwemproxySupervisor {
   /** @throws {PluginError} if the newest process is frozen */
   async requireAnswer(): Promise<void> {
     const [newest] = await this.#running();
-    if (newest !== undefined) await askStatistics(newest.statsPort);
+    if (newest !== undefined) await fetchStatistics(newest.statsPort);
   }
 
   /** Starts a process with the configuration in a file, unless one already runs with it. */

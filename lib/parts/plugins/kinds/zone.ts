@@ -33,8 +33,8 @@ import {
 import { wallMs } from "../../../net/clock.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
 import type { ViewMember } from "../../../views/member.ts";
-import { offerAt, trafficOf } from "../../../views/traffic.ts";
-import { askCommand, type CommandEnd, runCommand } from "../command.ts";
+import { servicePortAt, trafficOf } from "../../../views/traffic.ts";
+import { captureCommand, type CommandResult, runCommand } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
 import {
   hostsOf,
@@ -44,10 +44,10 @@ import {
 } from "../host_names.ts";
 import { programFinding } from "../inspect.ts";
 import {
-  type Finding,
+  type InspectionFinding,
   PluginError,
   type PluginKind,
-  type Verdict,
+  type VerifyResult,
 } from "../plugin.ts";
 import { NameServer, nameTableOf, SERVER } from "../name_server.ts";
 import { readTarget } from "../target_file.ts";
@@ -89,7 +89,7 @@ const OPTIONS = {
 };
 type Options = OptionsOf<typeof OPTIONS>;
 /** The validated options. All names are in lower case, without a trailing dot. */
-export type Zone = Pick<
+export type ZonePluginOptions = Pick<
   Options,
   "zone" | "shared_name" | "name_servers" | "ttl"
 >;
@@ -133,7 +133,12 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       : views.map((view) => ["IN", view]);
 
     const rndc = async (word: string, viewArgs: readonly string[]) => {
-      const end = await askCommand([...options.rndc, word, zone, ...viewArgs]);
+      const end = await captureCommand([
+        ...options.rndc,
+        word,
+        zone,
+        ...viewArgs,
+      ]);
       if (!hasSeveralViews(end)) return end;
       throw new PluginError(
         `BIND has ${zone} in several views. Set "views" to those that read ${file}`,
@@ -149,7 +154,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       }
       return true;
     };
-    const answers = async (): Promise<Verdict> => {
+    const answers = async (): Promise<VerifyResult> => {
       const soa = await server.ask({ name: zone, type: TYPE.SOA });
       if (!soa?.isAuthoritative) {
         const text = `BIND has loaded the zone, but ${server.address} ` +
@@ -213,7 +218,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-function hasSeveralViews({ output }: CommandEnd): boolean {
+function hasSeveralViews({ output }: CommandResult): boolean {
   return output.includes("found in multiple views");
 }
 
@@ -225,9 +230,11 @@ function tableIn(text: string, zone: string): ReturnType<typeof nameTableOf> {
   );
 }
 
-async function zoneFinding({ rndc, zone }: Options): Promise<Finding> {
+async function zoneFinding(
+  { rndc, zone }: Options,
+): Promise<InspectionFinding> {
   try {
-    const end = await askCommand([...rndc, "zonestatus", `${zone}`]);
+    const end = await captureCommand([...rndc, "zonestatus", `${zone}`]);
     if (hasSeveralViews(end)) return await viewsFinding(`${zone}`);
     const { code, output } = end;
     const text = code === 0
@@ -240,8 +247,8 @@ async function zoneFinding({ rndc, zone }: Options): Promise<Finding> {
 }
 
 /** Finds the views that have the zone from a file, and not from another view. */
-async function viewsFinding(zone: string): Promise<Finding> {
-  const { output } = await askCommand(["named-checkconf", "-l"]);
+async function viewsFinding(zone: string): Promise<InspectionFinding> {
+  const { output } = await captureCommand(["named-checkconf", "-l"]);
   const views = output.split("\n").map((line) => line.split(" "))
     .filter(([name, , , type]) => name === zone && type === "primary")
     .map(([, , view = ""]) => view);
@@ -260,7 +267,7 @@ async function viewsFinding(zone: string): Promise<Finding> {
  *
  * @throws {SyntaxError} if a name is invalid, or a name server lies inside the zone
  */
-function readZone(options: Options): Zone {
+function readZone(options: Options): ZonePluginOptions {
   const nameOf = (key: string, value: string) =>
     readHostName(key, value).toLowerCase();
   const zone = nameOf("zone", options.zone);
@@ -298,7 +305,7 @@ function readZone(options: Options): Zone {
  * @param current the current zone file
  */
 export function renderZone(
-  zone: Zone,
+  zone: ZonePluginOptions,
   records: readonly string[],
   { current, nowSeconds }: {
     readonly current: string;
@@ -326,7 +333,7 @@ function serialOf(text: string): number {
 }
 
 function headOf(
-  { zone, name_servers: nameServers, ttl }: Zone,
+  { zone, name_servers: nameServers, ttl }: ZonePluginOptions,
   serial: number,
 ): string[] {
   return [
@@ -352,7 +359,7 @@ function headOf(
  */
 export function recordsOf(
   members: readonly ViewMember[],
-  { zone, shared_name: sharedName }: Zone,
+  { zone, shared_name: sharedName }: ZonePluginOptions,
   sharedMax = Infinity,
 ): {
   readonly records: readonly string[];
@@ -361,7 +368,7 @@ export function recordsOf(
 } {
   const hosts = hostsOf(members, zone, [sharedName]);
   const ports = new Map(
-    trafficOf(members, offerAt("")).filter(({ state }) => state !== "out")
+    trafficOf(members, servicePortAt("")).filter(({ state }) => state !== "out")
       .map(({ member, port }) => [member, port]),
   );
   const sharing = sharedName === ""

@@ -21,12 +21,12 @@ import { pushEventName } from "../file_reference.ts";
 import { FILES_TAG, type PushedStatus } from "../pushed_status.ts";
 import { PUSHED } from "../../questions.ts";
 import type { RolloutPlan } from "../../rollout/messages.ts";
-import { ask } from "../../ask.ts";
+import { queryMembers } from "../../ask.ts";
 import { unlistedMembers } from "../../../operator/members.ts";
 import { pollUntilClear } from "../../../operator/polling.ts";
 
 /** How long a member of an earlier release may take to refuse a version, ms. */
-const EARLIER_MS = 5_000;
+const LEGACY_REFUSAL_MS = 5_000;
 
 /** The status of one config at one member. */
 export interface NodeStatus extends Omit<PushedStatus, "state"> {
@@ -56,7 +56,7 @@ export function fileReceivers(
  * Returns the names of the members that receive files, but are not alive now. Members that have
  * left count, because an agent also leaves when its service restarts.
  */
-export function awayFileReceivers(
+export function absentFileReceivers(
   members: readonly RpcMember[],
 ): readonly string[] {
   return fileReceivers(members.filter((member) => !isAlive(member)));
@@ -74,11 +74,11 @@ export async function versionsAt(
   rounds = 1,
 ): Promise<ReadonlyMap<string, PushedStatus>> {
   const options = { of, toAll: "ifMany", rounds } as const;
-  return (await ask(client, PUSHED, name, options)).answers;
+  return (await queryMembers(client, PUSHED, name, options)).answers;
 }
 
 /** The live members that a staged push can ask to try a version. */
-export interface TrialMembers {
+export interface StagingMembers {
   /** The members whose release can try a version before it is pushed to all. */
   readonly able: ReadonlySet<string>;
   /**
@@ -87,10 +87,10 @@ export interface TrialMembers {
   readonly users: ReadonlySet<string>;
 }
 
-export async function trialMembers(
+export async function stagingMembers(
   client: RpcClient,
   name: string,
-): Promise<TrialMembers> {
+): Promise<StagingMembers> {
   const nodes = fileReceivers(await client.members({ status: "alive" }));
   // Ask three times, because a member whose answer is lost would get the file unstaged.
   const able = [...await versionsAt(client, name, nodes, 3)]
@@ -143,7 +143,7 @@ export async function planWaves(
  *
  * @returns the members that have not confirmed this within `limitMs`
  */
-export async function awaitReturn(
+export async function awaitRollback(
   client: RpcClient,
   name: string,
   nodes: readonly string[],
@@ -182,7 +182,7 @@ export function statusOf(
 }
 
 /** Whether a member has the newest version and has not refused it, or receives no files at all. */
-export function isFine({ state, isNewest }: NodeStatus): boolean {
+export function isUpToDate({ state, isNewest }: NodeStatus): boolean {
   return state === "unable" || (isNewest && state !== "refused");
 }
 
@@ -207,8 +207,8 @@ export async function awaitUse(
   const sha256 = await digestOf(content);
   // If the agent does not list its versions, the time of our push is unknown, and counts as 0.
   const versions = await client.call(configVersions, { name }).catch(() => []);
-  const ours = versions.find((each) => each.sha256 === sha256);
-  const pushedMs = ours?.pushedMs ?? 0;
+  const ourVersion = versions.find((each) => each.sha256 === sha256);
+  const pushedMs = ourVersion?.pushedMs ?? 0;
   const unlisted = await unlistedMembers(client);
   // Live and absent members come from one list, or a returning member could be in neither.
   const all = await client.members();
@@ -246,7 +246,7 @@ export async function awaitUse(
         : each
     ),
     away: [
-      ...awayFileReceivers(all),
+      ...absentFileReceivers(all),
       ...unlisted.filter((name) => !all.some((each) => each.name === name)),
     ],
     successor: successorOf()?.sha256,
@@ -266,7 +266,7 @@ function hasDecided(
   // A member that could not store the file tries again, but only after about 30 s.
   if (!isNewest) return state === "fetching" && problem !== undefined;
   return state === "used" || state === "refused" ||
-    state === "kept" && !(hasPlugin ?? waitedMs < EARLIER_MS);
+    state === "kept" && !(hasPlugin ?? waitedMs < LEGACY_REFUSAL_MS);
 }
 
 /**

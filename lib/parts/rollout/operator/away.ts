@@ -7,17 +7,17 @@
 import type { ViewMember } from "../../../views/member.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import type { Rollout } from "./state.ts";
-import type { Census } from "./waves.ts";
+import type { MemberSnapshot } from "./waves.ts";
 
 /** Lists the members that are alive or expected back, and which of them match `where`. */
-export async function takeCensus(
+export async function takeMemberSnapshot(
   cluster: RolloutCluster,
   where: Readonly<Record<string, string>>,
-): Promise<Census> {
+): Promise<MemberSnapshot> {
   const all = await cluster.members();
   const left = all.filter(({ status }) => status === "left")
     .map(({ name }) => name);
-  const expected = new Set(await cluster.leftLately(left));
+  const expected = new Set(await cluster.recentlyLeft(left));
   const members = all.filter(({ name, status }) =>
     status !== "left" || expected.has(name)
   );
@@ -34,7 +34,7 @@ export async function takeCensus(
  * @returns their statuses, sorted by name
  */
 export function missedMembers(
-  { members, matching }: Census,
+  { members, matching }: MemberSnapshot,
   reached: Rollout["members"],
 ): ReadonlyMap<string, string> {
   return statusesOf(
@@ -48,8 +48,8 @@ export function missedMembers(
  *
  * @returns their statuses, sorted by name
  */
-export function awayOthers(
-  { members, matching }: Census,
+export function absentNonTargets(
+  { members, matching }: MemberSnapshot,
 ): ReadonlyMap<string, string> {
   return statusesOf(
     members.filter(({ name, status }) =>

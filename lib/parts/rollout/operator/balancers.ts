@@ -74,10 +74,10 @@ export class Balancers {
         !ready.has(agent) && (acksOnly.get(agent) ?? 0) < ACKS_MAX
       );
       // The load balancer of an absent agent probably still runs, with its old list.
-      const away = this.#withLists().find((agent) =>
+      const absent = this.#withLists().find((agent) =>
         !ready.has(agent) && !alive.includes(agent) && this.isAwaited(agent)
       );
-      let lateText = away && `${away} has plug-ins, and its agent is away`;
+      let lateText = absent && `${absent} has plug-ins, and its agent is away`;
       const groups = nodes.length === 0 ? [[]] : groupsOf(nodes, NAMES_BYTES);
       for (const names of groups) {
         if (asked.length === 0) break;

@@ -7,7 +7,11 @@ import { monotonicMs, pause } from "../../../net/clock.ts";
 import { ROLLOUT } from "../../questions.ts";
 import type { RolloutAnswer, RolloutRequest } from "../messages.ts";
 import type { ViewMember } from "../../../views/member.ts";
-import { type Answers, ask, type AskOptions } from "../../ask.ts";
+import {
+  type MemberQueryOptions,
+  type MemberResponses,
+  queryMembers,
+} from "../../ask.ts";
 import { listMembers, unlistedMembers } from "../../../operator/members.ts";
 
 /**
@@ -68,7 +72,7 @@ export class ClientCluster {
    * Given members that have left, returns the members that left recently and were not force-left.
    * If our agent cannot report this, as in earlier releases, it returns all of them.
    */
-  async leftLately(names: readonly string[]): Promise<readonly string[]> {
+  async recentlyLeft(names: readonly string[]): Promise<readonly string[]> {
     const unknown = names.filter((name) => !this.#longGone.has(name));
     if (unknown.length === 0) return [];
     const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
@@ -98,12 +102,17 @@ export class ClientCluster {
   /** Sends a request, and waits a few seconds for the answers of the members in `options.of`. */
   async ask(
     request: RolloutRequest,
-    options: Pick<AskOptions, "of" | "rounds" | "toAll">,
-  ): Promise<Answers<RolloutAnswer>> {
-    const replies = await ask(this.client, ROLLOUT, this.#named(request), {
-      ...options,
-      timeoutMs: this.#answerMs,
-    });
+    options: Pick<MemberQueryOptions, "of" | "rounds" | "toAll">,
+  ): Promise<MemberResponses<RolloutAnswer>> {
+    const replies = await queryMembers(
+      this.client,
+      ROLLOUT,
+      this.#named(request),
+      {
+        ...options,
+        timeoutMs: this.#answerMs,
+      },
+    );
     const isSlow = options.of.some((node) =>
       !replies.acks.has(node) && !replies.answers.has(node)
     );
@@ -133,7 +142,8 @@ export class ClientCluster {
     // These agents send each answer only once, so two other members relay a copy.
     const handlers = { name, encode: utf8Bytes, decode: utf8Text };
     const question = { ...handlers, relays: 2 };
-    return (await ask(this.client, question, payload, options)).answers;
+    return (await queryMembers(this.client, question, payload, options))
+      .answers;
   }
 
   #named(request: RolloutRequest): RolloutRequest {

@@ -3,9 +3,9 @@
 import { groupsOf } from "../../../kit/name_groups.ts";
 import { newRunId } from "../../../net/entropy.ts";
 import type {
-  MemberState,
   PrintedText,
   RolloutAnswer,
+  RolloutMemberState,
   RolloutPlan,
   RolloutRequest,
 } from "../messages.ts";
@@ -18,7 +18,7 @@ const ROUNDS = 3;
 const REACH_MS = 30_000;
 
 /** The states that a note can have, in the order in which they follow each other. */
-const NOTED_STATES: readonly MemberState[] = [
+const NOTED_STATES: readonly RolloutMemberState[] = [
   "waiting",
   "unknown",
   "running",
@@ -46,7 +46,7 @@ export async function findRollout(
   name: string,
 ): Promise<FoundRollout> {
   const request = { do: "look", ...(name !== "" && { name }) } as const;
-  const answers = await askEverybody(cluster, request, []);
+  const answers = await queryAllMembers(cluster, request, []);
   const remembered = [...answers.values()]
     .filter(({ plan }) => plan !== undefined)
     .sort(byTime);
@@ -133,7 +133,7 @@ export function goneCount(
  * @param needed the members that must at least send an ack
  * @throws {RolloutError} if one of them has not within `REACH_MS`
  */
-export async function askEverybody(
+export async function queryAllMembers(
   cluster: RolloutCluster,
   request: RolloutRequest,
   needed: readonly string[],
@@ -142,17 +142,19 @@ export async function askEverybody(
   const acks = new Set<string>();
   const answers = new Map<string, RolloutAnswer>();
   const endMs = cluster.now() + REACH_MS;
-  let lost = needed;
+  let unreached = needed;
   for (let round = 0; silent.length > 0; round++) {
-    if (round >= ROUNDS && (lost.length === 0 || cluster.now() >= endMs)) break;
+    if (round >= ROUNDS && (unreached.length === 0 || cluster.now() >= endMs)) {
+      break;
+    }
     const replies = await cluster.ask(request, { of: silent, toAll: "always" });
     for (const node of replies.acks) acks.add(node);
     for (const [node, answer] of replies.answers) answers.set(node, answer);
     silent = silent.filter((node) => !answers.has(node));
-    lost = needed.filter((node) => !acks.has(node) && !answers.has(node));
+    unreached = needed.filter((node) => !acks.has(node) && !answers.has(node));
   }
-  if (lost.length === 0) return answers;
-  throw new RolloutError(`No answer from ${lost.join(", ")}`);
+  if (unreached.length === 0) return answers;
+  throw new RolloutError(`No answer from ${unreached.join(", ")}`);
 }
 
 /** The space for names in a message that also has their states, bytes. */
@@ -162,7 +164,7 @@ const NOTED_NAMES_BYTES = 480;
  * Splits members into groups whose states fit into one message. A group has at most ten members,
  * and at most `NOTED_NAMES_BYTES` of names.
  */
-export function* groupsOfTen(
+export function* messageSizedGroups(
   nodes: readonly string[],
 ): Generator<readonly string[]> {
   for (const some of groupsOf(nodes, NOTED_NAMES_BYTES)) {
@@ -181,9 +183,9 @@ export async function recallStates(
   id: string,
   nodes: readonly string[],
   recorders: readonly string[],
-): Promise<ReadonlyMap<string, MemberState>> {
-  const known = new Map<string, MemberState>();
-  for (const some of groupsOfTen(nodes)) {
+): Promise<ReadonlyMap<string, RolloutMemberState>> {
+  const known = new Map<string, RolloutMemberState>();
+  for (const some of messageSizedGroups(nodes)) {
     const { answers } = await cluster.ask(
       { do: "recall", id, nodes: some },
       { of: recorders, toAll: "always" },
@@ -200,7 +202,7 @@ export async function recallStates(
 }
 
 /** Converts a note into a report. A handler noted as `running` may have finished since. */
-export function notedReport(state: MemberState): MemberReport {
+export function notedReport(state: RolloutMemberState): MemberReport {
   return state === "running"
     ? { state: "unknown", text: "its answer was not seen" }
     : { state };
@@ -219,8 +221,8 @@ export async function abortRollouts(
 ): Promise<ReadonlyMap<string, MemberReport>> {
   const alive = [...await cluster.alive()].sort();
   const request = { do: "abort", by: newRunId(), name } as const;
-  const answers = await askEverybody(cluster, request, alive);
-  const latest = await askEverybody(cluster, { do: "look", name }, []);
+  const answers = await queryAllMembers(cluster, request, alive);
+  const latest = await queryAllMembers(cluster, { do: "look", name }, []);
   const reports = new Map<string, MemberReport>();
   for (const node of alive) {
     const answer = answers.get(node);

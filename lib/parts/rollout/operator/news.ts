@@ -11,7 +11,7 @@
 
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import { cutText } from "../../../kit/short_text.ts";
-import type { MemberResult, RolloutOutcome } from "../messages.ts";
+import type { RolloutMemberResult, RolloutOutcome } from "../messages.ts";
 import { hasEnded, type MemberReport, namesIn, type Rollout } from "./state.ts";
 
 /** The space for results in one request, bytes. With its other fields, it must fit into 1 KiB. */
@@ -19,26 +19,28 @@ const RESULTS_BYTES_MAX = 400;
 /** The space for the reason of a failure in JSON, bytes. */
 const TEXT_BYTES_MAX = 140;
 
-export class RolloutNews {
+export class ProgressEvents {
   /** The results that have not been sent, in groups that each fit into a request. */
-  #groups: MemberResult[][] = [];
+  #groups: RolloutMemberResult[][] = [];
 
   /** Records the new state of a member, if it is final. */
   add(node: string, report: MemberReport): void {
     if (!hasEnded(report)) return;
     const { state, text, ms = 0 } = report;
-    const result: MemberResult = { node, state, ms };
-    const told = state === "ok" || !text
+    const result: RolloutMemberResult = { node, state, ms };
+    const published = state === "ok" || !text
       ? result
-      : { ...result, text: fitted(withoutOutput(text)) };
+      : { ...result, text: truncateReason(withoutOutput(text)) };
     const last = this.#groups.at(-1);
-    if (last !== undefined && sizeOf([...last, told]) <= RESULTS_BYTES_MAX) {
-      last.push(told);
-    } else this.#groups.push([told]);
+    if (
+      last !== undefined && sizeOf([...last, published]) <= RESULTS_BYTES_MAX
+    ) {
+      last.push(published);
+    } else this.#groups.push([published]);
   }
 
   /** Returns and clears the pending results, one group for each request. */
-  drain(): MemberResult[][] {
+  drain(): RolloutMemberResult[][] {
     return this.#groups.splice(0);
   }
 }
@@ -52,7 +54,8 @@ export function outcomeOf(
   return {
     ok: namesIn(members, "ok").length,
     total: members.size + gone,
-    ...(error !== undefined && { error: fitted(error.replaceAll("\n", " ")) }),
+    ...(error !== undefined &&
+      { error: truncateReason(error.replaceAll("\n", " ")) }),
   };
 }
 
@@ -67,7 +70,7 @@ function withoutOutput(reason: string): string {
     : first;
 }
 
-function fitted(text: string): string {
+function truncateReason(text: string): string {
   let kept = cutText(text, TEXT_BYTES_MAX);
   while (sizeOf(kept) > TEXT_BYTES_MAX) kept = cutText(kept, kept.length - 4);
   return kept === text ? text : `${kept}...`;

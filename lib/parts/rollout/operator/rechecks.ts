@@ -76,7 +76,7 @@ export class Rechecks {
     const request = { do: "run", id, by, recheck: newRunId() } as const;
     const startMs = cluster.now();
     const latest = new Map<string, RolloutAnswer>();
-    const heardMs = new Map<string, number>();
+    const lastResponseMs = new Map<string, number>();
     const finished = new Set<string>();
     let pending = await this.#choose();
     this.#unchecked.clear();
@@ -90,7 +90,7 @@ export class Rechecks {
           this.onWait(node, waitsFor);
         }
         latest.set(node, answer);
-        heardMs.set(node, cluster.now());
+        lastResponseMs.set(node, cluster.now());
         if (isChecking) continue;
         finished.add(node);
         if (state === "ok" || state === "failed") results.set(node, answer);
@@ -98,7 +98,7 @@ export class Rechecks {
       const alive = new Set(await cluster.alive());
       pending = pending.filter((node) =>
         !finished.has(node) && alive.has(node) &&
-        cluster.now() < (heardMs.get(node) ?? startMs) + SILENCE_MS
+        cluster.now() < (lastResponseMs.get(node) ?? startMs) + SILENCE_MS
       );
       return pending.length === 0 ? undefined : pending;
     }, cluster);

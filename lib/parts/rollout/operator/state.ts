@@ -2,7 +2,11 @@
 
 import { oneLine, shortList } from "../../../kit/visible.ts";
 import { ABORTED_TEXT } from "../ledger.ts";
-import type { MemberState, RolloutAnswer, RolloutPlan } from "../messages.ts";
+import type {
+  RolloutAnswer,
+  RolloutMemberState,
+  RolloutPlan,
+} from "../messages.ts";
 
 export type MemberReport = Pick<
   RolloutAnswer,
@@ -63,7 +67,7 @@ export function hasEnded({ state }: MemberReport): boolean {
 /** Returns the names of the members that are in one of these states. */
 export function namesIn(
   members: Rollout["members"],
-  ...states: readonly MemberState[]
+  ...states: readonly RolloutMemberState[]
 ): string[] {
   return [...members].filter(([, { state }]) => states.includes(state))
     .map(([node]) => node);

@@ -29,23 +29,23 @@ import { formatDuration } from "../../../kit/duration.ts";
 import { newRunId } from "../../../net/entropy.ts";
 import { LEASE_MS } from "../ledger.ts";
 import type {
-  MemberResult,
-  MemberState,
   RolloutAnswer,
+  RolloutMemberResult,
+  RolloutMemberState,
   RolloutPlan,
 } from "../messages.ts";
 import { POLL_MS_MAX, pollUntilClear } from "../../../operator/polling.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import {
-  askEverybody,
   currentMembers,
   findRollout,
   goneCount,
-  groupsOfTen,
+  messageSizedGroups,
   notedReport,
+  queryAllMembers,
   recallStates,
 } from "./memory.ts";
-import { outcomeOf, RolloutNews } from "./news.ts";
+import { outcomeOf, ProgressEvents } from "./news.ts";
 import { type ExpectedPlan, requireExpectedPlan } from "./resume.ts";
 import {
   AbortedError,
@@ -72,7 +72,7 @@ export interface RolloutScreen {
   remark(node: string, text: string): void;
 }
 
-export interface SteeringOptions {
+export interface CoordinatorOptions {
   readonly screen?: RolloutScreen | undefined;
   /** Receives each warning, as a sentence without its period. */
   readonly warn?: (text: string) => void;
@@ -81,7 +81,7 @@ export interface SteeringOptions {
 }
 
 /** Either a new rollout, or the remainder of an earlier one. */
-export type Task =
+export type RolloutTask =
   | { readonly kind: "new"; readonly plan: RolloutPlan }
   | {
     readonly kind: "resume";
@@ -92,7 +92,7 @@ export type Task =
   };
 
 /** Runs one rollout. After `run`, its getters describe the outcome, even if `run` has thrown. */
-export class Steering {
+export class RolloutCoordinator {
   /** The id of this command, under which it holds the lease. */
   readonly #by = newRunId();
   readonly #members = new Map<string, MemberReport>();
@@ -106,7 +106,7 @@ export class Steering {
   #rollout: Rollout | undefined;
   #traffic: RolloutTraffic | undefined;
   readonly #late: string[] = [];
-  readonly #news = new RolloutNews();
+  readonly #progressEvents = new ProgressEvents();
   /** Why the command has not succeeded, for the members' timelines. */
   #error: string | undefined = "Interrupted";
   #needsForce = false;
@@ -116,7 +116,7 @@ export class Steering {
 
   constructor(
     private readonly cluster: RolloutCluster,
-    private readonly options: SteeringOptions = {},
+    private readonly options: CoordinatorOptions = {},
   ) {}
 
   /** The rollout with the current states of its members. Undefined until it has begun. */
@@ -161,7 +161,7 @@ export class Steering {
    * @throws {RolloutError} if the rollout cannot begin, stops early, or fails at a member
    */
   async run(
-    task: Task,
+    task: RolloutTask,
     conclude?: (plan: RolloutPlan) => Promise<void>,
   ): Promise<void> {
     const rollout = await this.#begin(task);
@@ -198,9 +198,9 @@ export class Steering {
     if (this.#ended.signal.aborted) return;
     this.#ended.abort();
     if (this.#id === "") return;
-    const groups = this.#news.drain();
+    const groups = this.#progressEvents.drain();
     // Send the last results with `end`, so that no timeline shows them after the end.
-    const news = {
+    const progress = {
       results: groups.pop() ?? [],
       outcome: outcomeOf(this.#rollout, this.#error),
     };
@@ -213,7 +213,7 @@ export class Steering {
     } as const;
     const rounds = namesIn(this.#members, "draining").length > 0 ? 3 : 1;
     const { answers } = await this.#askRecorders(
-      { ...request, ...news },
+      { ...request, ...progress },
       rounds,
     )
       // With long names or a low `query_size_limit`, only the bare request fits.
@@ -227,7 +227,7 @@ export class Steering {
 
   // --- The beginning ----------------------------------------------------------
 
-  async #begin(task: Task): Promise<Rollout> {
+  async #begin(task: RolloutTask): Promise<Rollout> {
     const isResumed = task.kind === "resume";
     const retries = isResumed && task.retries;
     const { id, plan: given, begunMs, selected } = await this.#select(task);
@@ -256,7 +256,7 @@ export class Steering {
       isResumed ? LEASE_MS + POLL_MS_MAX : 0,
       async () => {
         this.#requireRunning();
-        answers = await askEverybody(this.cluster, request, selected);
+        answers = await queryAllMembers(this.cluster, request, selected);
         this.#recorders = [...answers.keys()];
         return [...answers].find(([, { refused }]) => refused);
       },
@@ -266,7 +266,7 @@ export class Steering {
       if (refusal !== undefined) {
         throw new RolloutError(`${refusal[0]} is ${refusal[1].refused}`);
       }
-      refuseUnable(plan, selected, answers);
+      requireDeployable(plan, selected, answers);
       await this.#readStates(selected, answers, { isResumed, retries });
     } catch (error) {
       this.#error = (error as Error).message;
@@ -279,7 +279,7 @@ export class Steering {
 
   /** Finds the plan and the live members of a rollout. It changes nothing on the members. */
   async #select(
-    task: Task,
+    task: RolloutTask,
   ): Promise<
     Pick<Rollout, "id" | "plan" | "begunMs"> & { selected: readonly string[] }
   > {
@@ -397,7 +397,7 @@ export class Steering {
       (node) => this.#recorders.includes(node) ? "ours" : "hashicorp",
     );
     await Promise.all([
-      this.#runOurs(plan, traffic, ours),
+      this.#runOurMembers(plan, traffic, ours),
       this.#runHashiCorp(plan, hashicorp),
     ]);
   }
@@ -431,7 +431,7 @@ export class Steering {
   }
 
   /** Deploys members that run our agent, and polls them until they have ended or the time is up. */
-  async #runOurs(
+  async #runOurMembers(
     { drainMs, timeoutMs }: RolloutPlan,
     traffic: RolloutTraffic,
     nodes: readonly string[],
@@ -535,15 +535,18 @@ export class Steering {
    * Stores the state of members with HashiCorp's agent on our members. Returns whether each note
    * was stored.
    */
-  async #note(nodes: readonly string[], state: MemberState): Promise<boolean> {
-    let isTaken = true;
-    for (const some of groupsOfTen(nodes)) {
+  async #note(
+    nodes: readonly string[],
+    state: RolloutMemberState,
+  ): Promise<boolean> {
+    let isStored = true;
+    for (const some of messageSizedGroups(nodes)) {
       const notes = Object.fromEntries(some.map((node) => [node, state]));
       const request = { do: "note", ...this.#sender, notes } as const;
       const { answers } = await this.#askRecorders(request);
-      isTaken &&= [...answers.values()].some(({ refused }) => !refused);
+      isStored &&= [...answers.values()].some(({ refused }) => !refused);
     }
-    return isTaken;
+    return isStored;
   }
 
   // --- Small steps ----------------------------------------------------------------
@@ -563,7 +566,7 @@ export class Steering {
 
   #inState(
     nodes: readonly string[],
-    ...states: readonly MemberState[]
+    ...states: readonly RolloutMemberState[]
   ): string[] {
     return nodes.filter((node) =>
       states.some((state) => this.#members.get(node)?.state === state)
@@ -574,12 +577,12 @@ export class Steering {
     if (this.#members.get(node)?.state === report.state) return;
     this.#members.set(node, report);
     this.screen?.changed(node, report);
-    this.#news.add(node, report);
+    this.#progressEvents.add(node, report);
   }
 
   /** Sends results to all members. A failure only loses entries in their timelines. */
   async #announce(
-    groups: readonly MemberResult[][] = this.#news.drain(),
+    groups: readonly RolloutMemberResult[][] = this.#progressEvents.drain(),
   ): Promise<void> {
     for (const results of groups) {
       await this.cluster.broadcast({ do: "hold", ...this.#sender, results })
@@ -615,7 +618,7 @@ export class Steering {
  *
  * @throws {RolloutError} with one line for each member that cannot
  */
-function refuseUnable(
+function requireDeployable(
   { drainMs }: RolloutPlan,
   selected: readonly string[],
   answers: ReadonlyMap<string, RolloutAnswer>,

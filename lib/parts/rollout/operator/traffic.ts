@@ -23,7 +23,7 @@ import { batchSize } from "../waves.ts";
 import { healthOf, type ViewMember } from "../../../views/member.ts";
 import { Balancers, type NeededServer } from "./balancers.ts";
 import { pollUntilClear } from "../../../operator/polling.ts";
-import { awayOthers, missedMembers, takeCensus } from "./away.ts";
+import { absentNonTargets, missedMembers, takeMemberSnapshot } from "./away.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import {
   LastServerError,
@@ -32,7 +32,7 @@ import {
   RolloutError,
   statusList,
 } from "./state.ts";
-import { type Census, Roles, type Wave } from "./waves.ts";
+import { type MemberSnapshot, Roles, type Wave } from "./waves.ts";
 
 /** The longest wait until all load balancers have seen a drain, or its end, ms. */
 const BALANCERS_MS = 60_000;
@@ -44,7 +44,7 @@ const CRITICAL_MS = 20_000;
 export class RolloutTraffic {
   readonly #balancers: Balancers;
   readonly #isConfig: boolean;
-  #census: Census = { members: [], matching: new Set() };
+  #snapshot: MemberSnapshot = { members: [], matching: new Set() };
   /** The members that were already drained before the current wave began. */
   #drainedBefore: ReadonlySet<string> = new Set();
   #missedAtFirst: ReadonlyMap<string, string> = new Map();
@@ -90,8 +90,8 @@ export class RolloutTraffic {
       this.warn(`away, and not deployed: ${statusList(this.missedAtFirst)}`);
     }
     if (!this.#drains) return await this.#balancers.refreshDown(ours);
-    this.#warnOfAwayBalancers();
-    await this.awaitReturn([]);
+    this.#warnOfAbsentBalancers();
+    await this.awaitTrafficRestored([]);
   }
 
   /**
@@ -105,7 +105,7 @@ export class RolloutTraffic {
       !members.has(name)
     );
     return new Map([
-      ...missedMembers(await this.#refreshCensus(), members),
+      ...missedMembers(await this.#refreshSnapshot(), members),
       ...unlisted.map((name) => [name, "unknown"] as const),
     ]);
   }
@@ -132,7 +132,7 @@ export class RolloutTraffic {
     let nodes: readonly string[] = [];
     const obstacle = await pollUntilClear(OTHER_SERVER_MS, async () => {
       await this.#balancers.refreshDown();
-      const roles = new Roles(await this.#refreshCensus());
+      const roles = new Roles(await this.#refreshSnapshot());
       const lists = new Map<string, string>();
       const wave = await this.#choose(roles, candidates, size, all, lists);
       const [first] = wave.deferred;
@@ -147,9 +147,9 @@ export class RolloutTraffic {
     if (obstacle !== undefined) {
       throw new LastServerError(`Stopped, because ${obstacle}`);
     }
-    const drained = this.#census.members.filter(isDrained);
+    const drained = this.#snapshot.members.filter(isDrained);
     this.#drainedBefore = new Set(drained.map(({ name }) => name));
-    if (this.#drains) this.#warnOfAwayBalancers();
+    if (this.#drains) this.#warnOfAbsentBalancers();
     return nodes;
   }
 
@@ -162,14 +162,14 @@ export class RolloutTraffic {
   async requireOthers(drained: readonly string[]): Promise<void> {
     const ours = drained.filter((node) => !this.wasDrained(node));
     if (ours.length === 0 || this.isForced) return;
-    const roles = new Roles(await this.#refreshCensus());
-    this.#warnOfAwayBalancers();
+    const roles = new Roles(await this.#refreshSnapshot());
+    this.#warnOfAbsentBalancers();
     const stop = (node: string, list: string) =>
       new LastServerError(
         `Stopped, because no other server${list} gets traffic any more, ` +
           `so ${node} is needed`,
       );
-    const node = roles.missedServer(ours);
+    const node = roles.neededDrainedServer(ours);
     if (node !== undefined) throw stop(node, roleText(roles.roleOf(node)));
     const needed = await this.#balancers
       .neededServer(ours.filter((node) => !roles.isSingle(node)), true);
@@ -185,7 +185,7 @@ export class RolloutTraffic {
    * Waits until all load balancers send traffic to deployed members again. Members that stay
    * drained, such as by an operator, are left out.
    */
-  async awaitReturn(nodes: readonly string[]): Promise<void> {
+  async awaitTrafficRestored(nodes: readonly string[]): Promise<void> {
     const check = this.#balancers.check(false);
     await this.awaitBalancers(async () => {
       const alive = await this.#alive(nodes);
@@ -294,9 +294,9 @@ export class RolloutTraffic {
   }
 
   /** Warns once of each absent member that may run a load balancer. */
-  #warnOfAwayBalancers(): void {
+  #warnOfAbsentBalancers(): void {
     const fresh = new Map(
-      [...awayOthers(this.#census)].filter(([name]) =>
+      [...absentNonTargets(this.#snapshot)].filter(([name]) =>
         !this.unconfirmed.has(name) && !this.#balancers.hasNoLists(name)
       ),
     );
@@ -308,9 +308,9 @@ export class RolloutTraffic {
     );
   }
 
-  async #refreshCensus(): Promise<Census> {
+  async #refreshSnapshot(): Promise<MemberSnapshot> {
     const { where } = this.rollout.plan;
-    return this.#census = await takeCensus(this.cluster, where);
+    return this.#snapshot = await takeMemberSnapshot(this.cluster, where);
   }
 
   async #alive(nodes: readonly string[]): Promise<readonly ViewMember[]> {

@@ -102,7 +102,7 @@ export class WaveEnd {
     for (const [node, text] of await traffic.unhealthy(unchecked)) {
       options.change(node, { state: "failed", text });
     }
-    if (!isStopped()) await traffic.awaitReturn(successful());
+    if (!isStopped()) await traffic.awaitTrafficRestored(successful());
   }
 
   /**

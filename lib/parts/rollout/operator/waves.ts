@@ -11,7 +11,7 @@ import { neededServer, serversOf } from "../servers.ts";
 import { roleOfMember, type ViewMember } from "../../../views/member.ts";
 
 /** The members of the cluster at one moment. */
-export interface Census {
+export interface MemberSnapshot {
   /** Members that are alive, or expected back. */
   readonly members: readonly ViewMember[];
   /** The names of the members that match the tags of the rollout. */
@@ -40,14 +40,14 @@ export interface Wave {
 
 /** The members of a `MemberSnapshot`, grouped by role. */
 export class Roles {
-  readonly #census: Census;
+  readonly #snapshot: MemberSnapshot;
   readonly #alive: ReadonlySet<string>;
   /** For each member by name, all members of its role, including itself. */
   readonly #peers = new Map<string, readonly ViewMember[]>();
 
-  constructor(census: Census) {
-    this.#census = census;
-    const { members, matching } = census;
+  constructor(snapshot: MemberSnapshot) {
+    this.#snapshot = snapshot;
+    const { members, matching } = snapshot;
     this.#alive = new Set(
       members.filter(({ status }) => status === "alive").map(({ name }) =>
         name
@@ -72,7 +72,8 @@ export class Roles {
    * it would not help, so its wave only causes a warning.
    */
   isSingle(node: string): boolean {
-    return this.#census.matching.size === 1 || this.#peersOf(node).length === 1;
+    return this.#snapshot.matching.size === 1 ||
+      this.#peersOf(node).length === 1;
   }
 
   nextWave(
@@ -132,7 +133,7 @@ export class Roles {
    *
    * @param drained the members that would get traffic again if the wave ended its drain
    */
-  missedServer(drained: readonly string[]): string | undefined {
+  neededDrainedServer(drained: readonly string[]): string | undefined {
     const names = new Set(drained);
     const roles = new Set(
       drained.filter((node) => !this.isSingle(node))
