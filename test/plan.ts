@@ -44,14 +44,10 @@ const UNIT_FILES = ["test/released/inputs_test.ts"];
 const PURE_ROOMS = [
   "test/coordinate",
   "test/facts",
-  "test/keys",
   "test/kit",
-  "test/pushed_files",
-  "test/rpc",
   "test/serf",
   "test/swim",
-  "test/view",
-  "test/why",
+  "test/views",
   "test/wire",
 ];
 /** Where examples are looked for. */

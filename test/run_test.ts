@@ -76,8 +76,8 @@ Deno.test("planOf() has each file once, the longest first, whole programs apart"
   assert.deepEqual(quick.programs, []);
   const short = quick.units.flatMap(({ files }) => files);
   assert.ok(short.length < units.length && !short.includes(`${units[0]}`));
-  assert.deepEqual(planOf(["test/why"]).units.map(({ name }) => name), [
-    "test/why",
+  assert.deepEqual(planOf(["test/facts"]).units.map(({ name }) => name), [
+    "test/facts",
   ]);
 });
 

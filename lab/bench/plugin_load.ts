@@ -19,7 +19,7 @@ import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import { member as fakeMember } from "../../test/tools/fake_agent.ts";
 import { pause, until } from "../../test/tools/until.ts";
 import { type EntryJson, rawEntry } from "../../test/tools/plugins/harness.ts";
-import { RULES } from "../../test/tools/view/cluster.ts";
+import { RULES } from "../../test/tools/views/cluster.ts";
 import { cpuSecondsOf, memoryOf } from "./footprint.ts";
 import { positionals, readArguments } from "../arguments.ts";
 

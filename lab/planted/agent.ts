@@ -11,7 +11,7 @@ export const AGENT_MUTATIONS: readonly Mutation[] = [{
   file: "lib/parts/rollout/ledger.ts",
   right: "this.lease = undefined;",
   wrong: "",
-  tests: ["test/rollout/ledger_test.ts"],
+  tests: ["test/parts/rollout/ledger_test.ts"],
 }, {
   effect: "an agent that has lost its name ends as if that had been wanted",
   file: "lib/agent/signals.ts",
@@ -35,19 +35,19 @@ export const AGENT_MUTATIONS: readonly Mutation[] = [{
   file: "lib/agent/tags/own_tags.ts",
   right: ": withChanges(configured, this.#changed);",
   wrong: ": configured;",
-  tests: ["test/agent/kept/own_tags_test.ts"],
+  tests: ["test/agent/tags/own_tags_test.ts"],
 }, {
   effect: "a line break in a tag is a further member for scripts",
   file: "lib/parts/handlers/input.ts",
   right: `text.replaceAll("\\t", "\\\\t").replaceAll("\\n", "\\\\n")`,
   wrong: `text.replaceAll("\\t", "\\\\t")`,
-  tests: ["test/agent/handlers/input_test.ts"],
+  tests: ["test/parts/handlers/input_test.ts"],
 }, {
   effect: "after a crash, scripts get events again that they have handled",
   file: "lib/parts/handlers/resumed_handlers.ts",
   right: "if (isWanted) await this.#save(cursorFile, handler);",
   wrong: "",
-  tests: ["test/agent/handlers/resumed_handlers_test.ts"],
+  tests: ["test/parts/handlers/resumed_handlers_test.ts"],
 }, {
   effect: "an agent with a snapshot rejoins after a leave",
   file: "lib/serf/snapshot/file.ts",
@@ -71,5 +71,5 @@ export const AGENT_MUTATIONS: readonly Mutation[] = [{
   file: "lib/parts/telemetry/metric_name.ts",
   right: `this.of(metric).replace(SEPARATORS, "_")`,
   wrong: "this.of(metric)",
-  tests: ["test/agent/telemetry/metric_name_test.ts"],
+  tests: ["test/parts/telemetry/metric_name_test.ts"],
 }];

@@ -55,7 +55,7 @@ export const CMD_MUTATIONS: readonly Mutation[] = [
     file: "cmd/format.ts",
     right: "const table = rows.map((row) => row.map(cellText));",
     wrong: "const table = rows;",
-    tests: ["test/cmd/columns_test.ts"],
+    tests: ["test/cmd/format_columns_test.ts"],
   },
   {
     effect: "-check shows the token of the control port",
@@ -69,7 +69,7 @@ export const CMD_MUTATIONS: readonly Mutation[] = [
     file: "lib/control/record_streams.ts",
     right: "    this.#isDropping = true;\n",
     wrong: "",
-    tests: ["test/rpc"],
+    tests: ["test/control"],
   },
   {
     effect: "a client never hears that its query has ended",
@@ -77,13 +77,13 @@ export const CMD_MUTATIONS: readonly Mutation[] = [
     right: "if (!stream.isOver) this.#rotation.push(stream);",
     wrong:
       "if (!stream.isOver && write !== undefined) this.#rotation.push(stream);",
-    tests: ["test/rpc"],
+    tests: ["test/control"],
   },
   {
     effect: "a client that stops a stream also stops its query",
     file: "lib/control/record_streams.ts",
     right: "stream.seq !== seq || isOfQuery(stream)",
     wrong: "stream.seq !== seq",
-    tests: ["test/rpc"],
+    tests: ["test/control"],
   },
 ];

@@ -153,21 +153,21 @@ const EVENTS: readonly Mutation[] = [
     file: "lib/serf/user_events.ts",
     right: "`${name.length}:${name}${text}`",
     wrong: "`${name.length}:${name}`",
-    tests: ["test/serf/ltime_model_test.ts"],
+    tests: ["test/serf/lamport_test.ts"],
   },
   {
     effect: "an event that gossip has lost never arrives",
     file: "lib/serf/user_events.ts",
     right: "if (isDue) this.#exchange();",
     wrong: "",
-    tests: ["test/serf/missed_events_test.ts"],
+    tests: ["test/serf/order/missed_events_test.ts"],
   },
   {
     effect: "a new member runs the deploys of last week",
     file: "lib/serf/old_events/past.ts",
     right: "sentMs >= phase.sinceMs",
     wrong: "true",
-    tests: ["test/serf/past_test.ts"],
+    tests: ["test/serf/old_events/past_test.ts"],
   },
   {
     effect: "a query waits for the next member, long after its deadline",
@@ -209,7 +209,7 @@ const EVENTS: readonly Mutation[] = [
     file: "lib/serf/user_events.ts",
     right: "if (body.length > limit) {",
     wrong: "if (body.length > 2 * limit) {",
-    tests: ["test/serf/user_event_test.ts"],
+    tests: ["test/serf/user_events_test.ts"],
   },
   {
     effect:
@@ -217,7 +217,7 @@ const EVENTS: readonly Mutation[] = [
     file: "lib/serf/order/event_order.ts",
     right: "this.#held.splice(this.#indexFor(held), 0, held);",
     wrong: "this.#held.push(held);",
-    tests: ["test/serf/event_order_test.ts"],
+    tests: ["test/serf/order/event_order_test.ts"],
   },
 ];
 
@@ -347,28 +347,28 @@ const SWIM: readonly Mutation[] = [
     file: "lib/swim/protocol/claims.ts",
     right: "isNewer(claimed, core.incarnation) ? claimed : core.incarnation,",
     wrong: "core.incarnation,",
-    tests: ["test/swim/claims_test.ts"],
+    tests: ["test/swim/protocol/claims_test.ts"],
   },
   {
     effect: "a member fails as soon as any other says so",
     file: "lib/swim/refutation/reported_deaths.ts",
     right: "if (deathMs <= core.nowMs) return false;",
     wrong: "if (deathMs > 0) return false;",
-    tests: ["test/swim/claims_test.ts"],
+    tests: ["test/swim/protocol/claims_test.ts"],
   },
   {
     effect: "a second node with a name in use takes it over",
     file: "lib/swim/protocol/claims.ts",
     right: `const isReclaimable = member.state === "left" ||`,
     wrong: `const isReclaimable = member.state !== "dead" ||`,
-    tests: ["test/swim/claims_test.ts"],
+    tests: ["test/swim/protocol/claims_test.ts"],
   },
   {
     effect: "others that confirm a failure make it known no sooner",
     file: "lib/swim/protocol/claims.ts",
     right: "suspicion.timer.set(suspicion.deadlineMs(nowMs));",
     wrong: "",
-    tests: ["test/swim/claims_test.ts"],
+    tests: ["test/swim/protocol/claims_test.ts"],
   },
   {
     effect:
@@ -376,14 +376,14 @@ const SWIM: readonly Mutation[] = [
     file: "lib/swim/protocol/probe.ts",
     right: `this.#end(running, { kind: "answeredAround" })`,
     wrong: "{}",
-    tests: ["test/swim/probe_test.ts"],
+    tests: ["test/swim/protocol/probe_test.ts"],
   },
   {
     effect: "a cluster without UDP between its members falls apart",
     file: "lib/swim/protocol/probe.ts",
     right: "const onAnswer = () => round.answeredByStream();",
     wrong: "const onAnswer = () => {};",
-    tests: ["test/swim/probe_test.ts"],
+    tests: ["test/swim/protocol/probe_test.ts"],
   },
   {
     effect: "an event reaches half of the members only after a round of gossip",
@@ -392,7 +392,7 @@ const SWIM: readonly Mutation[] = [
       // In a large`,
     wrong: `if (this.#hasFresh("others") && core.members.size < 3) {
       // In a large`,
-    tests: ["test/swim/gossip_test.ts"],
+    tests: ["test/swim/protocol/gossip_test.ts"],
   },
   {
     effect:
@@ -400,7 +400,7 @@ const SWIM: readonly Mutation[] = [
     file: "lib/swim/protocol/probe.ts",
     right: "members.forget(nowMs - config.profile.gossipToTheDeadMs);",
     wrong: "",
-    tests: ["test/swim/claims_test.ts"],
+    tests: ["test/swim/protocol/claims_test.ts"],
   },
   {
     effect: "one host can use an agent to flood another with answers",
@@ -414,7 +414,7 @@ const SWIM: readonly Mutation[] = [
     file: "lib/swim/protocol/claims.ts",
     right: "if (core.members.size >= membersMax) {",
     wrong: "if (core.members.size >= 2 * membersMax) {",
-    tests: ["test/swim/claims_test.ts"],
+    tests: ["test/swim/protocol/claims_test.ts"],
   },
 ];
 
@@ -505,7 +505,7 @@ const SCENARIOS: readonly Mutation[] = [
     file: "lib/wire/packet.ts",
     right: "if (this.#config.speaksBoth) this.#otherKey = PLAINTEXT;",
     wrong: "",
-    tests: ["test/sim/stories/encryption_on_test.ts"],
+    tests: ["test/scenarios/encryption_on_test.ts"],
   },
 ];
 

@@ -13,7 +13,7 @@ import type { ViewEngine } from "../../lib/views/engine.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
 import type { Published } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
-import { RULES } from "../../test/tools/view/cluster.ts";
+import { RULES } from "../../test/tools/views/cluster.ts";
 import { BALANCER, type Gossip, type Report } from "./gossip.ts";
 import type { World } from "./world.ts";
 

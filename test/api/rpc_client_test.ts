@@ -1,6 +1,6 @@
 /**
  * Event streams, queries and defaults of the client, with our server and a fake agent.
- * Single requests are in `rpc/server_test.ts`.
+ * Single requests are in `port/server_test.ts`.
  */
 
 import assert from "node:assert/strict";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { TestAgent } from "../agent/test_agent.ts";
-import { rawCheck } from "../checks/timeline.ts";
+import { rawCheck } from "../parts/checks/timeline.ts";
 import { NOBODY, serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 

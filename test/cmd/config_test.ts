@@ -1,4 +1,4 @@
-/** What `serf config status` makes of the answers; the rest is in `bodies_test.ts`. */
+/** What `serf config status` makes of the answers; the rest is in `exchange_test.ts`. */
 
 import assert from "node:assert/strict";
 import {

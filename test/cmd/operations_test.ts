@@ -20,7 +20,7 @@ import type { IncidentName, Role } from "../tools/sim/incidents.ts";
 import { investigate, type Moment } from "../tools/sim/investigation.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { HEALTHY } from "../why/healthy.ts";
+import { HEALTHY } from "../parts/why/healthy.ts";
 
 const TEXTS = [
   "../../docs/troubleshooting.md",

@@ -2,7 +2,7 @@
  * Prometheus follows a cluster with `http_sd`, while members join, fail and leave.
  * Its targets are the agents' own metrics.
  *
- * Debian's Prometheus cannot follow Consul. `test/http/routes/consul_client_test.ts`
+ * Debian's Prometheus cannot follow Consul. `test/parts/http/routes/consul_client_test.ts`
  * has another program that can.
  */
 

@@ -2,7 +2,7 @@
  * Handler scripts whose agent is killed.
  *
  * Goal: however often that happens, the script gets each event of the log, in order.
- * `test/agent/handlers/resumed_handlers_test.ts` has the rules.
+ * `test/parts/handlers/resumed_handlers_test.ts` has the rules.
  */
 
 import assert from "node:assert/strict";

@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import { askDns } from "../../demo/ask_dns.ts";
-import { get, WebServers } from "../plugins/web_servers.ts";
+import { get, WebServers } from "../parts/plugins/web_servers.ts";
 import { lacks, pathOf } from "../tools/programs.ts";
 import { type Agent, type Cluster, testCluster } from "../tools/e2e/harness.ts";
 

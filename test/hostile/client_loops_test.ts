@@ -10,7 +10,7 @@ import * as requests from "../../lib/control/requests.ts";
 import { doctor, failedChecks, why } from "../../lib/parts/why/requests.ts";
 import type { SerfEngine } from "../../lib/serf/engine.ts";
 import { TestAgent } from "../agent/test_agent.ts";
-import { rawCheck } from "../checks/timeline.ts";
+import { rawCheck } from "../parts/checks/timeline.ts";
 
 /** What standard output shows of a log at level INFO, characters. */
 function lengthOf(lines: readonly string[]): number {

@@ -13,7 +13,11 @@ import {
   decodeAnswer,
   encodeMessage,
 } from "../../lib/parts/rollout/messages.ts";
-import { Cluster, hasContent, syncConfig } from "../agent/bodies_cluster.ts";
+import {
+  Cluster,
+  hasContent,
+  syncConfig,
+} from "../parts/pushed_files/bodies_cluster.ts";
 import { until } from "../tools/until.ts";
 
 const OLD = utf8Bytes("old\n");

@@ -1,6 +1,6 @@
 /**
  * What the machine may do to programs, for each of their users: handlers, checks, plug-ins
- * and seeds. `test/agent/handlers/invoke_test.ts` has the details of a single run.
+ * and seeds. `test/parts/handlers/invoke_test.ts` has the details of a single run.
  */
 
 import assert from "node:assert/strict";

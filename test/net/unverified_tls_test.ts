@@ -5,7 +5,7 @@ import { checkHttp } from "../../lib/parts/checks/http.ts";
 import { dialRpc } from "../../lib/net/endpoint.ts";
 import { readCheck } from "../../lib/parts/checks/entry.ts";
 import type { HttpCheckTarget } from "../../lib/parts/checks/entry.ts";
-import { rawCheck } from "../checks/timeline.ts";
+import { rawCheck } from "../parts/checks/timeline.ts";
 
 const FOLDER = new URL("../access/certificates/", import.meta.url).pathname;
 const pem = (name: string) => Deno.readTextFileSync(FOLDER + name);

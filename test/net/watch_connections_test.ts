@@ -1,4 +1,4 @@
-/** Watch connections between neighbours on real connections. `test/swim/watch_connections_test.ts` has their rules. */
+/** Watch connections between neighbours on real connections. `test/swim/crashes/watch_connections_test.ts` has their rules. */
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";

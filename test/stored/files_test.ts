@@ -2,7 +2,7 @@
  * Each file that an agent keeps gives back what was written to it, for any text and any bytes.
  *
  * The event log, with its runs and cursors, is in `event_log_test.ts`, and the tokens file in
- * `test/access/tokens_file_test.ts`. A lone surrogate is no text: a format may give it back as
+ * `test/access/access_file_test.ts`. A lone surrogate is no text: a format may give it back as
  * U+FFFD, as gossip does.
  */
 
@@ -24,7 +24,7 @@ import { decodeRecord, encodeRecord } from "../../lib/serf/query/key_record.ts";
 import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
 import { Life, readText } from "../tools/serf/snapshots.ts";
 import { member } from "../tools/fake_agent.ts";
-import { RULES } from "../tools/view/cluster.ts";
+import { RULES } from "../tools/views/cluster.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 /** Each case waits for the disk. */

@@ -26,7 +26,7 @@ import type {
   Lifecycle,
 } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
-import { ViewChecker } from "../../../test/tools/view/view_checker.ts";
+import { ViewChecker } from "../../../test/tools/views/view_checker.ts";
 import type { ReportViolation } from "../../../lib/sim/check/violation.ts";
 
 /** Time between two looks at the members, as in `lib/views/view_driver.ts`, ms. */

@@ -1,0 +1,108 @@
+/** The checks of an agent over HTTP, also as applications for Consul report theirs. */
+
+import assert from "node:assert/strict";
+import Consul from "consul";
+import { HttpClient } from "../../../lib/api/http_client.ts";
+import { TestAgent } from "../../agent/test_agent.ts";
+import { rawCheck } from "./timeline.ts";
+import { servePort } from "../../tools/http_port.ts";
+
+const CHECKS = [
+  { name: "web", exec: "echo gone; exit 2" },
+  { name: "jobs", ttl: "1h", service: "queue" },
+];
+
+async function open() {
+  const ends = new AsyncDisposableStack();
+  const test = ends.use(await TestAgent.start("a"));
+  await test.reload({ checks: CHECKS.map(rawCheck) });
+  const { agent } = test;
+  const port = ends.use(await servePort(agent));
+  const client = ends.use(new HttpClient({ address: port.url }));
+  return { client, port, [Symbol.asyncDispose]: () => ends.disposeAsync() };
+}
+
+/** Name, state and output of each check. */
+async function statesOf(client: HttpClient): Promise<string[]> {
+  const { checks } = await client.request<{
+    readonly checks: readonly Readonly<Record<string, string>>[];
+  }>("GET", "/v1/checks");
+  return checks.map(({ name, state, output }) => `${name} ${state} ${output}`);
+}
+
+Deno.test("the port runs checks, and takes reports", async () => {
+  await using test = await open();
+  const { client } = test;
+  const { level, output } = await client.request<Record<string, string>>(
+    "POST",
+    "/v1/checks/web/run",
+  );
+  assert.deepEqual([level, output], ["critical", "gone"]);
+  await client.request("PUT", "/v1/checks/jobs", {
+    state: "warning",
+    output: "slow",
+  });
+  assert.deepEqual(await statesOf(client), [
+    "web critical gone",
+    "jobs warning slow",
+  ]);
+  const report = (name: string, state: string) =>
+    client.request("PUT", `/v1/checks/${name}`, { state });
+  await assert.rejects(report("jbos", "passing"), { status: 404 });
+  await assert.rejects(report("web", "passing"), { status: 404 });
+  await assert.rejects(report("jobs", "well"), { status: 400 });
+});
+
+Deno.test("a library for Consul reports for an application", async () => {
+  await using test = await open();
+  const consul = new Consul({ host: "127.0.0.1", port: test.port.port });
+  await consul.agent.check.pass({ id: "jobs", note: "3 done" });
+  assert.equal((await statesOf(test.client))[1], "jobs passing 3 done");
+  await consul.agent.check.warn({ id: "service:jobs" });
+  assert.equal((await statesOf(test.client))[1], "jobs warning ");
+  await consul.agent.check.fail({ id: "jobs", note: "disk full" });
+  const checks = await consul.agent.checks();
+  const { Status, Output, ServiceName, Type } = Object(checks.jobs);
+  assert.deepEqual([Status, Output, ServiceName, Type], [
+    "critical",
+    "disk full",
+    "queue",
+    "ttl",
+  ]);
+  const update = await fetch(`${test.port.url}/v1/agent/check/update/jobs`, {
+    method: "PUT",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify({ Status: "passing", Output: "well again" }),
+  });
+  assert.equal(update.status, 200);
+  assert.equal(await update.text(), "");
+  assert.equal((await statesOf(test.client))[1], "jobs passing well again");
+
+  // Go's client adds its datacenter, sends no type, and Go reads keys in any case.
+  const odd = await fetch(
+    `${test.port.url}/v1/agent/check/update/jobs?dc=dc1&wait=10s`,
+    {
+      method: "PUT",
+      body: new TextEncoder().encode('{"status": "warning", "OUTPUT": "slow"}'),
+    },
+  );
+  assert.equal(odd.status, 200, await odd.text());
+  assert.equal((await statesOf(test.client))[1], "jobs warning slow");
+  const elsewhere = await fetch(
+    `${test.port.url}/v1/agent/check/pass/jobs?dc=moon`,
+    { method: "PUT" },
+  );
+  assert.equal(elsewhere.status, 500);
+  await elsewhere.body?.cancel();
+});
+
+Deno.test("heartbeats arrive from a library that names its datacenter", async () => {
+  await using test = await open();
+  const consul = new Consul({
+    host: "127.0.0.1",
+    port: test.port.port,
+    defaults: { dc: "dc1", token: "", wait: "5s" },
+  });
+  await consul.agent.check.pass({ id: "jobs" });
+  assert.equal((await statesOf(test.client))[1], "jobs passing ");
+});

@@ -1,0 +1,189 @@
+/** Single runs of checks, against servers and programs. */
+
+import assert from "node:assert/strict";
+import { runCheck } from "../../../lib/parts/checks/run.ts";
+import type { CheckResult } from "../../../lib/parts/checks/check.ts";
+import { readCheck } from "../../../lib/parts/checks/entry.ts";
+import { utf8Bytes } from "../../../lib/kit/bytes.ts";
+import { rawCheck } from "./timeline.ts";
+import "../../net/patience.ts";
+
+function run(fields: Readonly<Record<string, unknown>>): Promise<CheckResult> {
+  const spec = readCheck(rawCheck({ name: "web", ...fields }));
+  return runCheck(spec, new AbortController().signal);
+}
+
+/** A server that sends the same bytes to everybody, and keeps what it was sent. */
+function serve(...parts: readonly string[]) {
+  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const requests: string[] = [];
+  const conns: Deno.Conn[] = [];
+  const isDone = (async () => {
+    for await (const conn of listener) {
+      const buffer = new Uint8Array(4_096);
+      const count = await conn.read(buffer) ?? 0;
+      requests.push(new TextDecoder().decode(buffer.subarray(0, count)));
+      for (const part of parts) await conn.write(utf8Bytes(part));
+      if (parts.at(-1) === "") conn.close();
+      else conns.push(conn);
+    }
+  })();
+  const { port } = listener.addr as Deno.NetAddr;
+  return {
+    requests,
+    url: `http://127.0.0.1:${port}/health?full=1`,
+    async [Symbol.asyncDispose]() {
+      listener.close();
+      await isDone;
+      for (const conn of conns) conn.close();
+    },
+  };
+}
+
+const EMPTY = "Content-Length: 0\r\n\r\n";
+const CHUNKED = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
+
+type Options = Readonly<Record<string, unknown>>;
+
+/** What a check says, and the parts of the answer. */
+const ANSWERS: Readonly<
+  Record<string, readonly (readonly [string, readonly string[], Options?])[]>
+> = {
+  passing: [
+    ["200 OK: ok", ["HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"]],
+    ["200: fine", ["HTTP/1.0 200\r\n\r\nfine", ""]],
+    ["200 OK (broken off): ok", [
+      "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok",
+      "",
+    ]],
+    ["200 O (broken off)", ["HTTP/1.1 200 O", ""]],
+    ["204 No Content", ["HTTP/1.1 204 No Content\r\n\r\n"]],
+    ["200 OK", [
+      `HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n${EMPTY}`,
+    ]],
+    ["404 Not Found", [`HTTP/1.1 404 Not Found\r\n${EMPTY}`], {
+      status: "200,400-410",
+    }],
+    ["200 OK: all is well", [
+      ...[CHUNKED, "3\r\nall\r", "\n6;x=y\r\n is we\r\n2\r\nll\r\n0\r\n\r\n"],
+    ], { text: "is well" }],
+  ],
+  warning: [
+    ["429 Too Many Requests", [`HTTP/1.1 429 Too Many Requests\r\n${EMPTY}`]],
+  ],
+  critical: [
+    ["503 Service Unavailable: no\\x1b", [
+      "HTTP/1.1 503 Service Unavailable\r\ncontent-length:3\r\n\r\n",
+      "no\x1b",
+    ]],
+    ["302 Found, a redirect to /login; checks follow none", [
+      "HTTP/1.1 302 Found\r\nLocation: /login?token=abc#top\r\n\r\nSee /login?token=abc",
+      "",
+    ]],
+    ['200 OK, without the text "well": sick', [
+      ...[CHUNKED, "4\r\nsick\r\n0\r\n\r\n"],
+    ], { text: "well" }],
+    ["The answer is not HTTP: HTTP/1.1 100 Continue", [
+      "HTTP/1.1 100 Continue\r\n\r\n".repeat(9_999),
+    ]],
+    ["The answer is not HTTP: SSH-2.0-x", ["SSH-2.0-x\r\n", ""]],
+    ["closed the connection without an answer", [""]],
+  ],
+};
+
+Deno.test("an HTTP check judges the answer", async () => {
+  for (const [level, answers] of Object.entries(ANSWERS)) {
+    for (const [output, parts, options] of answers) {
+      await using server = serve(...parts);
+      const result = await run({ http: server.url, ...options });
+      assert.equal(result.level, level, result.output);
+      assert.ok(result.output.endsWith(output), result.output);
+    }
+  }
+});
+
+Deno.test("an HTTP check sends the headers of its entry", async () => {
+  await using server = serve("HTTP/1.1 204 x\r\n\r\n");
+  const headers = new Map([["Host", "example.com"], ["Authorization", "me"]]);
+  await run({ http: server.url, headers });
+  const [request = ""] = server.requests;
+  assert.match(
+    request,
+    /^GET \/health\?full=1 HTTP\/1\.1\r\nhost: example\.com\r\n/,
+  );
+  assert.match(request, /\r\nauthorization: me\r\nconnection: close\r\n\r\n$/);
+});
+
+Deno.test("an HTTP check reads no endless answer", async () => {
+  const line = `${"x".repeat(1_023)}\n`;
+  await using server = serve(
+    "HTTP/1.1 200 OK\r\n\r\n",
+    ...Array.from({ length: 100 }, () => line),
+  );
+  const { level, output } = await run({ http: server.url });
+  assert.equal(level, "passing");
+  assert.equal(output.length, 4_096);
+});
+
+Deno.test("a server that hangs or is gone is critical", async () => {
+  const server = serve();
+  // The query may have a token.
+  const [url] = server.url.split("?");
+  const hangs = await run({ http: server.url, timeout: "100ms" });
+  assert.equal(hangs.level, "critical");
+  assert.equal(hangs.output, `${url}: no answer within 100ms`);
+  const tcp = new URL(server.url).host;
+  const connected = { level: "passing", output: `Connected to ${tcp}` };
+  assert.deepEqual(await run({ tcp }), connected);
+  await server[Symbol.asyncDispose]();
+  const gone = await run({ http: server.url });
+  assert.equal(gone.output, `${url}: connection refused`);
+  assert.equal((await run({ tcp })).output, `${tcp}: connection refused`);
+});
+
+Deno.test({
+  name: "the exit status of a program is its result",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    const results: Record<string, [string, string]> = {
+      "echo fine": ["passing", "fine"],
+      "echo full >&2; exit 1": ["warning", "full"],
+      "exit 2": ["critical", "exit status 2"],
+      "exit 3": ["critical", "exit status 3"],
+      "kill $$": ["critical", "signal: terminated"],
+    };
+    for (const [exec, [level, output]] of Object.entries(results)) {
+      assert.deepEqual(await run({ exec }), { level, output });
+    }
+    const list = ["printf", "%s|", "a b", "$HOME", "'"];
+    assert.equal((await run({ exec: list })).output, "a b|$HOME|'|");
+    const none = await run({ exec: ["/none/program"] });
+    assert.equal(none.level, "critical");
+    assert.match(none.output, /\/none\/program: no such file or directory$/);
+    const slow = await run({ exec: "echo begun; sleep 99", timeout: "200ms" });
+    assert.match(slow.output, /^timed out after 200ms, .* killed: begun$/);
+  },
+});
+
+Deno.test("certificates are verified unless the entry says otherwise", async () => {
+  const read = (name: string) =>
+    Deno.readTextFile(
+      new URL(`../../access/certificates/${name}`, import.meta.url),
+    );
+  await using server = Deno.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    cert: await read("one.pem"),
+    key: await read("one.key"),
+    onListen() {},
+  }, () => new Response("secret"));
+  const http = `https://127.0.0.1:${server.addr.port}/`;
+  const strict = await run({ http });
+  assert.equal(strict.level, "critical");
+  assert.match(strict.output, /certificate/);
+  const ca = new URL("../../access/certificates/ca.pem", import.meta.url);
+  const known = await run({ http, tls_ca_file: ca.pathname });
+  assert.deepEqual(known, { level: "passing", output: "200 OK: secret" });
+  const lax = await run({ http, tls_verify: false });
+  assert.deepEqual(lax, { level: "passing", output: "200 OK: secret" });
+});

@@ -1,0 +1,50 @@
+/** What other members read in the tags of a member whose checks fail. */
+
+import assert from "node:assert/strict";
+import type { FailingChecks } from "../../../lib/parts/checks/engine.ts";
+import { tagsOf } from "../../../lib/parts/checks/tags.ts";
+import { healthOf, viewMember } from "../../../lib/views/member.ts";
+import { memberNamed } from "../../tools/views/cluster.ts";
+
+const LONG = "a-check-with-a-name-of-32-letters";
+
+const FAILURES: readonly FailingChecks[] = [
+  { service: "admin", level: "warning", checks: ["slow"] },
+  { service: undefined, level: "critical", checks: ["web", "db", "queue"] },
+];
+
+/** As `tagsOf`, with room for so many characters. */
+function within(charsMax: number): Record<string, string> {
+  const fits = (tags: ReadonlyMap<string, string>) =>
+    [...tags].flat().join("").length <= charsMax;
+  return Object.fromEntries(tagsOf(FAILURES, fits));
+}
+
+Deno.test("tagsOf() writes what healthOf() reads", () => {
+  const tags = Object.fromEntries(tagsOf(FAILURES));
+  const member = viewMember(memberNamed("a", "alive", tags), 0);
+  assert.deepEqual(healthOf(member), {
+    state: "critical",
+    checks: ["web", "db", "queue"],
+  });
+  const names = Array.from({ length: 9 }, (_, i) => `${i}${LONG.slice(2)}`);
+  const many: FailingChecks = {
+    service: undefined,
+    level: "warning",
+    checks: names,
+  };
+  const full = viewMember(
+    memberNamed("a", "alive", Object.fromEntries(tagsOf([many]))),
+    0,
+  );
+  assert.deepEqual(healthOf(full).checks, [names[0], "more"]);
+});
+
+Deno.test("tagsOf() leaves out what has no room, the least important first", () => {
+  const admin = { "check.admin": "warning:slow" };
+  assert.deepEqual(within(100), { check: "critical:web+db+queue", ...admin });
+  assert.deepEqual(within(45), { check: "critical:web+more", ...admin });
+  assert.deepEqual(within(30), { check: "critical:web+db+queue" });
+  assert.deepEqual(within(23), { check: "critical:web+more" });
+  assert.deepEqual(within(9), {});
+});

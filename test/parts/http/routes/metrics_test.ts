@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import { RUNTIME_METRICS } from "../../../../lib/agent/runtime_metrics.ts";
+import { prometheusText } from "../../../../lib/parts/http/routes/metrics.ts";
+import { HTTP_METRICS } from "../../../../lib/parts/http/metrics.ts";
+import { Metrics } from "../../../../lib/kit/metrics.ts";
+import { RPC_METRICS } from "../../../../lib/net/metrics.ts";
+import { SERF_METRICS } from "../../../../lib/serf/metrics.ts";
+import { SWIM_METRICS } from "../../../../lib/swim/metrics.ts";
+import { lacks } from "../../../tools/programs.ts";
+import { FakeTarget, viewMember } from "../../../tools/fake_agent.ts";
+import { FakeViews } from "../../../tools/fake_views.ts";
+import { run } from "../../../tools/run.ts";
+import { servePort } from "../../../tools/http_port.ts";
+
+/** All metrics, some of them with names from the network. */
+function exampleText(): string {
+  const metrics = new Metrics();
+  const serf = metrics.of(SERF_METRICS);
+  const runtime = metrics.of(RUNTIME_METRICS);
+  for (const set of [SWIM_METRICS, HTTP_METRICS, RPC_METRICS]) metrics.of(set);
+  serf.userEvents.add("deploy");
+  serf.userEvents.add("deploy");
+  serf.userEvents.add('"}\n1 \\');
+  serf.userEvents.add("");
+  serf.userEvents.add("long".repeat(100));
+  serf.membersAlive.set(3);
+  runtime.loopDelay.record(1_500);
+  metrics.sample("agent.invoke./opt/run it").record(250);
+  return prometheusText(metrics.read());
+}
+
+/** The values of the series whose names begin so. */
+function seriesOf(text: string, name: string): string[] {
+  return text.split("\n").filter((line) => line.startsWith(name));
+}
+
+Deno.test("prometheusText() names metrics as Prometheus wants it", () => {
+  const text = exampleText();
+  assert.deepEqual(seriesOf(text, "serf_member_join"), [
+    "serf_member_join_total 0",
+  ]);
+  assert.deepEqual(seriesOf(text, "serf_memberlist_tcp_sent"), [
+    "serf_memberlist_tcp_sent_bytes_total 0",
+  ]);
+  assert.deepEqual(seriesOf(text, "serf_members"), [
+    'serf_members{status="alive"} 3',
+    'serf_members{status="leaving"} 0',
+    'serf_members{status="left"} 0',
+    'serf_members{status="failed"} 0',
+  ]);
+});
+
+Deno.test("prometheusText() gives times in seconds", () => {
+  const text = exampleText();
+  assert.deepEqual(seriesOf(text, "serf_runtime_loop_delay"), [
+    "serf_runtime_loop_delay_seconds_sum 1.5",
+    "serf_runtime_loop_delay_seconds_count 1",
+  ]);
+  assert.deepEqual(seriesOf(text, "serf_agent_invoke"), [
+    'serf_agent_invoke_seconds_sum{script="/opt/run it"} 0.25',
+    'serf_agent_invoke_seconds_count{script="/opt/run it"} 1',
+  ]);
+});
+
+Deno.test("prometheusText() counts each event once, whatever its name", () => {
+  assert.deepEqual(seriesOf(exampleText(), "serf_events_total"), [
+    // The event without a name, and the one whose name is too long.
+    "serf_events_total 2",
+    'serf_events_total{name="deploy"} 2',
+    'serf_events_total{name="\\"}\\n1 \\\\"} 1',
+  ]);
+});
+
+Deno.test("promtool finds nothing to improve in the metrics", {
+  ignore: lacks("promtool"),
+}, async () => {
+  const stdin = exampleText();
+  assert.deepEqual(
+    await run(["promtool", "check", "metrics"], { stdin }),
+    { code: 0, stdout: "", stderr: "" },
+  );
+});
+
+Deno.test("/metrics has the metrics of the agent", async () => {
+  await using port = await servePort(new FakeTarget({}));
+  const answer = await fetch(`${port.url}/metrics`);
+  assert.equal(
+    answer.headers.get("Content-Type"),
+    "text/plain; version=0.0.4; charset=utf-8",
+  );
+  const text = await answer.text();
+  assert.match(text, /^serf_agent_http_request_total 1$/m);
+  assert.match(text, /^serf_build_info\{version="[^"]+"\} 1$/m);
+});
+
+Deno.test("the severity of a role is 2 if it is down, 1 if it is degraded, and otherwise 0", async () => {
+  const check = "critical:http";
+  const views = new FakeViews([
+    viewMember("a", { role: "down", check }),
+    viewMember("b", { role: "degraded", check }),
+    viewMember("c", { role: "degraded" }),
+    viewMember("d", { role: "drained", drain: "yes" }),
+    viewMember("e", { role: "healthy" }),
+  ]);
+  await using port = await servePort(new FakeTarget({ views }));
+  const text = await (await fetch(`${port.url}/metrics`)).text();
+  assert.deepEqual(seriesOf(text, "serf_role_severity"), [
+    'serf_role_severity{role="down"} 2',
+    'serf_role_severity{role="degraded"} 1',
+    'serf_role_severity{role="drained"} 0',
+    'serf_role_severity{role="healthy"} 0',
+  ]);
+});

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { memberOf } from "../../../../lib/parts/http/ui/answers.js";
+import { memberText } from "../../../../lib/parts/http/member_changes.ts";
+import { viewMember } from "../../../tools/fake_agent.ts";
+
+Deno.test("the dashboard says if a member gets traffic against its status", () => {
+  const shown =
+    (...member: Parameters<typeof viewMember>) => (getsTraffic?: boolean) => {
+      const view = {
+        ...viewMember(...member),
+        ...(getsTraffic !== undefined && { getsTraffic }),
+      };
+      const { kind, traffic } = memberOf(JSON.parse(memberText(view)));
+      return `${kind}: ${traffic}`;
+    };
+  const critical = shown("web1", { check: "critical:http" });
+  assert.equal(critical(), "critical: ");
+  assert.equal(critical(true), "critical: still gets traffic");
+  const failed = shown("web1", {}, { status: "failed" });
+  assert.equal(failed(), "failed: ");
+  assert.equal(failed(true), "failed: still gets traffic");
+  const healthy = shown("web1");
+  assert.equal(healthy(), "alive: ");
+  assert.equal(healthy(false), "alive: gets no traffic");
+  assert.equal(shown("web1", { drain: "yes" })(), "drained: ");
+});

@@ -1,0 +1,92 @@
+/** The pure parts of the dashboard: its address, its ages, its header and the targets of a query. */
+
+import assert from "node:assert/strict";
+import { choiceOf, hashOf } from "../../../../lib/parts/http/ui/address.js";
+import { Ages } from "../../../../lib/parts/http/ui/ages.js";
+import { overallStatusOf } from "../../../../lib/parts/http/ui/verdict.js";
+import { conditionOf, whereOf } from "../../../../lib/parts/http/ui/where.js";
+
+function member(
+  name: string,
+  kind = "alive",
+  tags: Record<string, string> = {},
+) {
+  return {
+    name,
+    kind,
+    tags,
+    status: "alive",
+    sinceMs: 1_000,
+    addr: "",
+    port: 1,
+    traffic: "",
+  };
+}
+
+Deno.test("the address keeps any role, filter and member", () => {
+  for (const role of [undefined, "", "a&b=#c d"]) {
+    const choice = {
+      role,
+      filter: "dc=eu %",
+      selected: "wéb+1",
+      hidden: new Set(["left"]),
+    };
+    assert.deepEqual(choiceOf(hashOf(choice)), choice);
+  }
+  assert.equal(hashOf(choiceOf("")), "");
+});
+
+Deno.test("an age belongs to the state beside it, or is absent", () => {
+  const ages = new Ages();
+  const see = (event: string, ms: number, name: string, tags: object) =>
+    ages.seeEvent({
+      event,
+      id: "",
+      data: { at: new Date(ms).toISOString(), members: [{ name, tags }] },
+    });
+  see("member-join", 1_000, "a", {});
+  see("member-update", 5_000, "a", { check: "critical:http" });
+  see("member-update", 7_000, "a", { check: "critical:http", release: "2" });
+  assert.equal(ages.sinceMsOf(member("a", "critical")), 5_000);
+  see("member-update", 9_000, "a", {});
+  assert.equal(ages.sinceMsOf(member("a")), 9_000);
+  see("member-update", 9_000, "b", { drain: "yes" });
+  assert.equal(ages.sinceMsOf(member("b", "drained")), undefined);
+  assert.equal(ages.sinceMsOf(member("a", "unreachable")), undefined);
+  ages.seeChange(member("a"), member("a", "unreachable"), 12_000);
+  assert.equal(ages.sinceMsOf(member("a", "unreachable")), 12_000);
+});
+
+Deno.test("the header is green only if the page knows that all is well", () => {
+  const report = { level: "ok", text: "", roles: [], plugins: [] } as const;
+  const well = {
+    report,
+    failure: undefined,
+    held: undefined,
+    checks: [],
+    members: new Map(),
+  };
+  const levels = [
+    {},
+    { report: undefined },
+    { failure: { text: "", needsToken: false } },
+    { checks: [{ name: "alone", ok: false, text: "Is alone" }] },
+  ].map((change) => overallStatusOf({ ...well, ...change }).level);
+  assert.deepEqual(levels, ["ok", "unknown", "unknown", "warn"]);
+});
+
+Deno.test("the dialog passes its conditions to the agent unchanged", () => {
+  assert.deepEqual(whereOf(" role=web|api dc!=eu name!=a status=alive"), {
+    "tag.role": "web|api",
+    "tag.dc!": "eu",
+    "name!": "a",
+    "status": "alive",
+  });
+  assert.deepEqual(whereOf(conditionOf("role", "")), { "tag.role": "^$" });
+  assert.deepEqual(whereOf(conditionOf("name", "w. 1")), {
+    name: "w\\.\\x{20}1",
+  });
+  for (const bad of ["web", "role=a tag.role=b"]) {
+    assert.throws(() => whereOf(bad), SyntaxError, bad);
+  }
+});

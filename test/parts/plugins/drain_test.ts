@@ -1,0 +1,85 @@
+/** What a plug-in answers to a rollout that drains members. */
+
+import assert from "node:assert/strict";
+import { PluginBench } from "../../tools/plugins/harness.ts";
+import { viewMember } from "../../tools/fake_agent.ts";
+import { COLD } from "../../tools/fake_views.ts";
+import { until } from "../../tools/until.ts";
+
+/** Looks at the members, and fails while there is a file "broken". */
+async function fragileProgram(): Promise<{
+  folder: string;
+  use: string;
+  command: string[];
+}> {
+  const folder = await Deno.makeTempDir();
+  const script =
+    'cat > "$0/got"; test ! -e "$0/broken" || { echo away; exit 1; }';
+  return { folder, use: "exec", command: ["/bin/sh", "-c", script, folder] };
+}
+
+const A = new Set(["a"]);
+const B = new Set(["b"]);
+
+Deno.test("a plug-in is late until its program has the drain", async () => {
+  const { folder, ...entry } = await fragileProgram();
+  await using plugin = await PluginBench.start(entry, [
+    viewMember("a"),
+    viewMember("b"),
+  ]);
+  await plugin.inStep();
+  const { host } = plugin;
+  assert.equal(await host.drainLagText(A, false), undefined);
+  // The agent may not have heard of the drain yet.
+  assert.equal(
+    await host.drainLagText(A, true),
+    "plug-in exec: not in step yet",
+  );
+  // A deploy after which the checks fail is no success.
+  plugin.set([viewMember("a", { check: "critical:http" }), viewMember("b")]);
+  assert.equal(
+    await host.drainLagText(A, false),
+    'plug-in exec: "a" fails: http',
+  );
+
+  await Deno.writeTextFile(`${folder}/broken`, "");
+  plugin.set([viewMember("a", { drain: "yes" }), viewMember("b")]);
+  assert.match(await plugin.failure(), /away/);
+  assert.match(await host.drainLagText(A, true) ?? "", /^plug-in exec: .*away/);
+  assert.equal(await host.drainLagText(new Set(["c"]), true), undefined);
+
+  await Deno.remove(`${folder}/broken`);
+  await until(
+    "the drain",
+    async () => await host.drainLagText(A, true) === undefined,
+  );
+  assert.notEqual(await host.drainLagText(A, false), undefined);
+  assert.notEqual(await host.drainLagText(B, true), undefined);
+  assert.notEqual(
+    await host.drainLagText(new Set(["a", "b"]), true),
+    undefined,
+  );
+});
+
+Deno.test("a program may still use a member that has left the view", async () => {
+  const { folder, ...entry } = await fragileProgram();
+  await using plugin = await PluginBench.start(entry, [viewMember("a")]);
+  await plugin.inStep();
+  await Deno.writeTextFile(`${folder}/broken`, "");
+  plugin.set([viewMember("b")]);
+  await plugin.failure();
+  assert.match(await plugin.host.drainLagText(A, true) ?? "", /away/);
+});
+
+Deno.test("an agent that has not met the cluster has no drain", async () => {
+  const { folder: _, ...entry } = await fragileProgram();
+  await using plugin = await PluginBench.start(entry, [], COLD);
+  assert.notEqual(await plugin.host.drainLagText(A, true), undefined);
+  const waits = /waiting for the cluster since .*keeps its old list/;
+  assert.match(plugin.status.warnings?.[0] ?? "", waits);
+  const [finding] = plugin.host.findings("");
+  assert.equal(finding?.level, "fail");
+  assert.match(finding.text, waits);
+  plugin.set([viewMember("b")]);
+  assert.equal(await plugin.host.drainLagText(A, true), undefined);
+});

@@ -1,0 +1,94 @@
+/** The lines of `dns-forward`, in the programs that they are for. */
+
+import assert from "node:assert/strict";
+import { KIND } from "../../../../lib/parts/plugins/kinds/dns_forward.ts";
+import { answers, DnsCluster } from "../../dns/cluster.ts";
+import { run } from "../../../tools/run.ts";
+import { until } from "../../../tools/until.ts";
+import { lacks, lacksMoreLoopbacks } from "../../../tools/programs.ts";
+
+/** The lines for a program: the paragraphs below its name. */
+function linesFor(program: string, address: string): string {
+  const text = KIND.instructions({ address, domain: "serf" });
+  const [, after = ""] = text.split(new RegExp(`^${program}.*\n\n`, "m"));
+  return after.split(/\n\n/)[0] as string;
+}
+
+async function started() {
+  const cluster = await DnsCluster.start();
+  await cluster.join(2);
+  const { host, port } = cluster.dns.at;
+  return { cluster, address: `${host}:${port}`, at: cluster.takeAddress() };
+}
+
+Deno.test("dnsmasq forwards with the lines for it", {
+  ignore: lacks("dig", "dnsmasq") || lacksMoreLoopbacks(),
+}, async () => {
+  const { cluster, address, at } = await started();
+  await using _ = cluster;
+  const config = cluster.writeFile("serf.conf", linesFor("dnsmasq", address));
+  const program = cluster.run("dnsmasq", [
+    ...["--keep-in-foreground", "--log-facility=-", "--no-resolv"],
+    ...["--no-hosts", "--bind-interfaces", "--pid-file", "--user="],
+    ...[`--listen-address=${at.host}`, `--port=${at.port}`],
+    `--conf-file=${config}`,
+  ]);
+  await answers(at, ["web.role.serf"], ["127.0.0.2"], program);
+  await answers(
+    at,
+    ["SRV", "_web._tcp.serf"],
+    ["0 256 80 web2.node.serf."],
+    program,
+  );
+});
+
+Deno.test("unbound forwards with the lines for it", {
+  ignore: lacks("dig", "unbound") || lacksMoreLoopbacks(),
+}, async () => {
+  const { cluster, address, at } = await started();
+  await using _ = cluster;
+  const lines = cluster.writeFile("serf.conf", linesFor("unbound", address));
+  const config = cluster.writeFile(
+    "unbound.conf",
+    `server:
+  interface: ${at.host}@${at.port}
+  do-daemonize: no
+  username: ""
+  chroot: ""
+  pidfile: ""
+  use-syslog: no
+remote-control:
+  control-enable: no
+include: "${lines}"
+`,
+  );
+  // Without this, it ignores the agent for a quarter of an hour after an outage of minutes.
+  const probing = ["unbound-checkconf", "-o", "infra-keep-probing", config];
+  assert.equal((await run(probing)).stdout, "yes\n");
+  const program = cluster.run("unbound", ["-d", "-c", config]);
+  await answers(at, ["web.role.serf"], ["127.0.0.2"], program);
+});
+
+Deno.test("inspect() finds the agent", async () => {
+  await using cluster = await DnsCluster.start();
+  const { host, port } = cluster.dns.at;
+  const domain = "serf";
+  const found = async (address: string) =>
+    (await KIND.inspect?.({ address, domain }))?.[0]?.isGood;
+  // The question or the answer may be lost.
+  await until("an answer", async () => await found(`${host}:${port}`) === true);
+  assert.equal(await found(cluster.takeAddress().text), false);
+});
+
+Deno.test("open() refuses an address or domain of the wrong form", () => {
+  const tools = { log: () => {}, wake: () => {} };
+  for (const address of ["127.0.0.1", "localhost:53"]) {
+    assert.throws(() => KIND.open({ address, domain: "serf" }, tools), {
+      name: "SyntaxError",
+    });
+  }
+  const address = "127.0.0.1:53";
+  assert.throws(() => KIND.open({ address, domain: "a b" }, tools), {
+    name: "SyntaxError",
+  });
+});

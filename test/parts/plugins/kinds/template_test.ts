@@ -1,0 +1,265 @@
+import assert from "node:assert/strict";
+import { ESCAPES, safeWord } from "../../../../lib/parts/plugins/escape.ts";
+import { checkEntries } from "../../../../lib/parts/plugins/entry.ts";
+import {
+  type EntryJson,
+  PluginBench,
+  rawEntry,
+} from "../../../tools/plugins/harness.ts";
+import { viewMember } from "../../../tools/fake_agent.ts";
+import { until } from "../../../tools/until.ts";
+
+const HOSTILE = "x;}\n\"'`{{ y }}{% raw %}$(id) \\ #";
+const WEB = { port: "8080" };
+
+async function folderWith(template: string) {
+  const folder = await Deno.makeTempDir();
+  await Deno.writeTextFile(`${folder}/in`, template);
+  return {
+    folder,
+    options: {
+      use: "template",
+      template: `${folder}/in`,
+      file: `${folder}/out`,
+    },
+    text: () => Deno.readTextFile(`${folder}/out`),
+  };
+}
+
+Deno.test("a template gets members, and the servers that get traffic", async () => {
+  const { options, text } = await folderWith(
+    "{% for s in servers %}{{ s.name }} {{ s.addr }}:{{ s.port }}\n{% endfor %}" +
+      "{% for m in members %}{{ m.name }} {{ m.status }} {{ m.tags.dc }}\n{% endfor %}",
+  );
+  await using plugin = await PluginBench.start(options, [
+    viewMember("a", { ...WEB, dc: "eu" }, { ip: "10.0.0.1" }),
+    viewMember("b", WEB, { status: "failed" }),
+  ]);
+  await plugin.inStep();
+  assert.equal(await text(), "a 10.0.0.1:8080\na alive eu\nb failed \n");
+});
+
+Deno.test("no output of a template can leave its place", async () => {
+  // All ways to print a value.
+  const { options, text } = await folderWith(
+    "[{{ members[0].name }}]\n" +
+      "[{% echo members[0].name %}]\n" +
+      "[{% cycle members[0].name, 'b' %}]\n" +
+      "[{{ members[0].name | url_encode | url_decode }}]\n" +
+      "[{% capture all %}{{ members[0].name }}{% endcapture %}{{ all }}]\n" +
+      "[{% liquid\n  echo members[0].name\n%}]\n",
+  );
+  await using plugin = await PluginBench.start(options, [viewMember(HOSTILE)]);
+  await plugin.inStep();
+  const lines = (await text()).trimEnd().split("\n");
+  assert.equal(lines.length, 6);
+  for (const line of lines) assert.match(line, /^\[[\w.:-]+\]$/);
+});
+
+Deno.test("a template cannot print a value without escaping it", async () => {
+  const { options } = await folderWith("{{ members[0].name | raw }}");
+  await assert.rejects(
+    () => PluginBench.start(options),
+    /template: undefined filter: raw\n.*in, line 1, column 1/,
+  );
+});
+
+Deno.test("escapes keep one value in each format", () => {
+  assert.deepEqual(JSON.parse(ESCAPES.json(HOSTILE)), HOSTILE);
+  assert.deepEqual(JSON.parse(ESCAPES.yaml(HOSTILE)), HOSTILE);
+  assert.equal(ESCAPES.yaml("\x7f\u2028"), '"\\u007f\\u2028"');
+  assert.doesNotMatch(ESCAPES.lines(HOSTILE), /\n/);
+  assert.doesNotMatch(ESCAPES.xml(`<a b="c">${HOSTILE}`), /[<>"'\n]/);
+  assert.equal(ESCAPES.xml("\ufffe\uffff\ud800𝄞"), "   𝄞");
+  const { stdout } = new Deno.Command("/bin/sh", {
+    args: ["-c", `printf %s ${ESCAPES.shell(HOSTILE)}`],
+  }).outputSync();
+  assert.equal(new TextDecoder().decode(stdout), HOSTILE);
+});
+
+Deno.test("safeWord() leaves usual names and keeps others apart", () => {
+  for (const name of ["web-1.example.com", "web_1", "fd00::1", "a_x"]) {
+    assert.equal(safeWord(name), name);
+  }
+  assert.equal(safeWord("a;b"), "a_x3b_b");
+  assert.notEqual(safeWord("a_x3b_b"), safeWord("a;b"));
+  assert.match(safeWord("é𝄞\n"), /^\w+$/);
+  assert.equal(safeWord("--help"), "_x2d_-help");
+  assert.equal(ESCAPES.words(-5), "-5");
+  // All texts of these parts, which look like escapes in every way.
+  const parts = ["", "_", "x", "x3b", "x5f", "x2d", ";", "-"];
+  const texts = new Set(
+    parts.flatMap((a) =>
+      parts.flatMap((b) =>
+        parts.flatMap((c) =>
+          parts.flatMap((d) => parts.map((e) => a + b + c + d + e))
+        )
+      )
+    ),
+  );
+  assert.equal(new Set([...texts].map(safeWord)).size, texts.size);
+});
+
+Deno.test("a template with a name that does not exist is refused", async () => {
+  const wrong: [template: string, message: RegExp][] = [
+    [
+      "{% for s in servers %}{{ s.nam }}{% endfor %}",
+      /"nam" does not exist\n.* column 28: did you mean "name"\?/,
+    ],
+    ["{% if members[0].service.prt %}a{% endif %}", /did you mean "port"\?/],
+    ["{{ members.first.nodename }}", /names here are name, addr, port, status/],
+    ["{{ servers | map: 'adr' }}", /did you mean "addr"\?/],
+    [
+      "{% assign web = servers | where: 'role', 'web' %}{{ web.size }}",
+      /a tag is written "tags.role"/,
+    ],
+    [
+      "{% for s in servers %}{% unless forloop.lst %},{% endunless %}{% endfor %}",
+      /did you mean "last"\?/,
+    ],
+    [
+      "{{ members[0].name members[0].addr }}",
+      /"members\[0\].addr" stands where a value has ended/,
+    ],
+    [
+      "{% if members[0].tags.role == %}a{% endif %}",
+      /a value is missing beside "=="/,
+    ],
+    ["{{ members[0].tags[] }}", /a name is missing/],
+    ["{{ members[0].name.first }}", /a text or number has no names/],
+    [" \n", /the template is empty/],
+    ["{{ $x := 1 }}", /language of Go/],
+  ];
+  for (const [template, message] of wrong) {
+    const { options } = await folderWith(template);
+    assert.match(await refusalOf(options), message);
+  }
+});
+
+/** At the start if Liquid cannot read the template, or else when the file would be written. */
+async function refusalOf(options: EntryJson): Promise<string> {
+  try {
+    await using plugin = await PluginBench.start(options, [
+      viewMember("a", WEB),
+    ]);
+    return await plugin.failure();
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+Deno.test("a template may use every name that exists, and any tag", async () => {
+  const { options, text } = await folderWith([
+    "{% for s in servers %}{{ sep }}{{ s.name }}{% assign sep = ':' %}",
+    "{% if s.tags.x %}x{% endif %}{{ s.tags.y.z }}{{ s.tags['a b'] }}{{ s.slot }}",
+    "{% unless forloop.last %};{% endunless %}{% endfor %}",
+    "{% assign web = members | where: 'tags.role', 'web' | sort: 'name' %}",
+    "{% for m in web reversed limit: 5 %}{{ m.service.ports.admin }}{% endfor %}",
+    "{% for i in (1..members.size) %}{{ members[i].status }}{% endfor %}",
+    "{% capture all %}{{ members | map: 'name' | join: '-' }}{% endcapture %}{{ all }}",
+    "{% if members[0].unreachable or members[0].service.port_health %}x{% endif %}",
+    "{% for tag in members[0].tags %}{{ tag[0] }}{% endfor %}",
+    "{% if servers == empty or web.first.protocol > 3 and not false %}{% endif %}",
+    "{% if web contains 'a' or (1..3) contains 2 %}{% endif %}{{ '“' | size }}",
+    "{% for m in members limit: 0 offset: continue %}{% endfor %}",
+    "{% tablerow m in web limit: 0 %}{{ tablerowloop.col }}{% endtablerow %}",
+    "{% assign servers = 'a,b' | split: ',' %}{% increment n %}{{ servers.last }}",
+    "{% case web.size %}{% when 7, 8 %}{% else %}{% endcase %}",
+    "{% raw %}{{ .Name }}{% endraw %}",
+  ].join(""));
+  await using plugin = await PluginBench.start(options, [
+    viewMember("a", { ...WEB, x: "1" }),
+    viewMember("b", WEB),
+  ]);
+  await plugin.inStep();
+  assert.equal(await text(), "ax;:balivea-bportx10b{{ .Name }}");
+});
+
+Deno.test("a template that has become empty or empties the file changes nothing", async () => {
+  const { folder, options, text } = await folderWith(
+    "{% for s in servers %}{{ s.name }}{% endfor %}",
+  );
+  await using plugin = await PluginBench.start(options, [viewMember("a", WEB)]);
+  await plugin.inStep();
+  await Deno.writeTextFile(`${folder}/in`, "");
+  await plugin.reload();
+  assert.match(await plugin.failure(), /the template is empty/);
+  await Deno.writeTextFile(
+    `${folder}/in`,
+    "{% for s in servers %}{% if s.tags.rle %}{{ s.name }}{% endif %}{% endfor %}",
+  );
+  await plugin.reload();
+  await until(
+    "a refusal",
+    () => /gives an empty file/.test(plugin.status.error?.text ?? ""),
+  );
+  assert.equal(await text(), "a");
+  plugin.set([]);
+  await until("an empty file", async () => await text() === "");
+});
+
+Deno.test("a changed template takes effect, and a broken one keeps the file", async () => {
+  const { folder, options, text } = await folderWith("one {{ members.size }}");
+  await using plugin = await PluginBench.start(options, [viewMember("a")]);
+  await plugin.inStep();
+  await Deno.writeTextFile(`${folder}/in`, "{% if %}");
+  plugin.set([viewMember("a"), viewMember("b")]);
+  assert.match(
+    await plugin.failure(),
+    /invalid value expression: ""\n {4}.*in, line 1, column 6/,
+  );
+  assert.equal(await text(), "one 1");
+  await Deno.writeTextFile(`${folder}/in`, "two {{ members.size }}");
+  await until("the new template", async () => await text() === "two 2");
+
+  await Deno.writeTextFile(`${folder}/in`, "three");
+  await plugin.reload();
+  await until("the next template", async () => await text() === "three");
+  await until("a warning", () => plugin.status.warnings?.length === 1);
+});
+
+Deno.test("words that have no effect are named, and the file is written", async () => {
+  const mistakes: Readonly<Record<string, RegExp>> = {
+    '{% for s in members if s.status == "alive" %}{% endfor %}':
+      /"if s\.status == "alive"" has no effect behind the list of a loop/,
+    "{% for s in members | sort: 'name' %}{% endfor %}": /has no effect behind/,
+    "{% for s in members reverse %}{% endfor %}": /did you mean "reversed"\?/,
+    '{% if servers[0].port == "80" %}{% endif %}': /a number never equals the/,
+  };
+  for (const [template, reason] of Object.entries(mistakes)) {
+    const { options } = await folderWith(template);
+    await using plugin = await PluginBench.start(options, [viewMember("a")]);
+    await plugin.inStep();
+    const [entry] = await checkEntries([rawEntry(options)]);
+    assert.match(entry?.likelyErrors.join() ?? "", reason);
+  }
+  const { options } = await folderWith(
+    "{% for s in members limit: 3 offset:1 reversed %}{{ s.name }}{% endfor %}" +
+      "{% for i in (1..3) reversed, limit: 2 %}{{ i }}{% endfor %}" +
+      "{% if members[0].tags.port == '80' %}{% endif %}",
+  );
+  await using plugin = await PluginBench.start(options, [viewMember("a")]);
+  await plugin.inStep();
+});
+
+Deno.test("the tag size is a tag, and join writes its own separator", async () => {
+  const { folder, options, text } = await folderWith(
+    '{% for s in servers %}{{ s.tags.size | default: "small" }} ' +
+      "{% for tag in s.tags %}{{ tag[0] }};{% endfor %}\n{% endfor %}" +
+      '{% if true %}{{ servers | map: "name" | join: ", " }}{% endif %}\n' +
+      '{{ servers | map: "port" | join: servers[0].tags.size }}\n',
+  );
+  await using plugin = await PluginBench.start(options, [
+    viewMember("a", { ...WEB, size: "x;l" }),
+    viewMember("b, c", WEB),
+  ]);
+  await plugin.inStep();
+  assert.equal(
+    await text(),
+    "x_x3b_l port;size;\nsmall port;\na, b_x2c__x20_c\n8080x_x3b_l8080\n",
+  );
+  // The file has never had the content of somebody else, so no copy of it is kept.
+  plugin.set([viewMember("d", WEB)]);
+  await until("the next file", async () => (await text()).includes("\nd\n"));
+  assert.throws(() => Deno.statSync(`${folder}/.out.serf.old`));
+});

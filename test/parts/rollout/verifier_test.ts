@@ -1,0 +1,89 @@
+/** Which checks a member must pass after a deploy, and again after the settle time. */
+
+import assert from "node:assert/strict";
+import { VERIFICATION_ABORTED } from "../../../lib/parts/part.ts";
+import {
+  type MemberRollout,
+  RolloutStateMachine,
+} from "../../../lib/parts/rollout/ledger.ts";
+import type { RolloutPlan } from "../../../lib/parts/rollout/messages.ts";
+import { DeployVerifier } from "../../../lib/parts/rollout/verifier.ts";
+
+const PLAN: RolloutPlan = {
+  name: "deploy",
+  payload: "",
+  where: {},
+  batch: "1",
+  canary: "",
+  maxFailed: 0,
+  settleMs: 0,
+  timeoutMs: 0,
+};
+
+class Member {
+  failing: string[] = [];
+  isDrained = false;
+  isClosed = false;
+  #deploys = 0;
+  readonly #ledger = new RolloutStateMachine({
+    inability: () => undefined,
+    isStagedPush: () => false,
+  });
+  readonly verifier = new DeployVerifier({
+    isDrainedByOperator: () => this.isDrained,
+    checks: () => ({
+      failing: () => this.failing,
+      verify: ({ ignored }) =>
+        Promise.resolve(
+          this.isClosed
+            ? VERIFICATION_ABORTED
+            : this.failing.find((name) => !ignored.includes(name)),
+        ),
+    }),
+  });
+
+  /** Runs a rollout after whose handler these checks fail. */
+  async deploy(...failing: string[]): Promise<MemberRollout> {
+    const from = { id: `${++this.#deploys}`, by: "command" };
+    this.#ledger.handle({ do: "begin", ...from, plan: PLAN }, 0, 0);
+    const { task } = this.#ledger.handle({ do: "run", ...from }, 0, 0);
+    assert.ok(task);
+    const attempt = this.verifier.begin(task.rollout);
+    this.failing = failing;
+    const { signal } = new AbortController();
+    const failure = await this.verifier.verify(attempt, false, signal);
+    task.rollout.ended(failure === undefined, "", 1);
+    this.#ledger.handle({ do: "end", ...from }, 0, 0);
+    return task.rollout;
+  }
+}
+
+Deno.test("a check that a failed deploy has broken must pass at the next attempt", async () => {
+  const member = new Member();
+  member.failing = ["disk"];
+  assert.equal((await member.deploy("disk", "web")).state, "failed");
+  assert.equal((await member.deploy("disk", "web")).state, "failed");
+  assert.equal((await member.deploy("disk")).state, "ok");
+  // After a success, a check that breaks by itself says nothing about the next release.
+  member.failing = ["disk", "web"];
+  assert.equal((await member.deploy("disk", "web")).state, "ok");
+});
+
+Deno.test("a member repeats the checks that it has passed, unless it was drained since", async () => {
+  const member = new Member();
+  member.failing = ["disk"];
+  const rollout = await member.deploy("disk");
+  assert.equal(await member.verifier.recheck(rollout), undefined);
+  member.failing = ["disk", "web"];
+  assert.equal(await member.verifier.recheck(rollout), "web");
+  member.isDrained = true;
+  assert.equal(await member.verifier.recheck(rollout), undefined);
+
+  // A canary may be drained from the start.
+  member.failing = [];
+  const drained = await member.deploy();
+  member.failing = ["web"];
+  assert.equal(await member.verifier.recheck(drained), "web");
+  member.isClosed = true;
+  assert.equal(await member.verifier.recheck(drained), undefined);
+});

@@ -1,0 +1,122 @@
+/** What the agent observes for `serf doctor`. */
+
+import assert from "node:assert/strict";
+import { ALL_PERMISSIONS } from "../../../lib/access/rights.ts";
+import {
+  relativeToMedian,
+  senderAt,
+} from "../../../lib/parts/why/observations.ts";
+import { TestAgent } from "../../agent/test_agent.ts";
+import { rawCheck } from "../checks/timeline.ts";
+import { serf } from "../../tools/command.ts";
+import { until } from "../../tools/until.ts";
+import { member } from "../../tools/fake_agent.ts";
+
+Deno.test("relativeToMedian() finds the clock that is wrong, also if it is ours", () => {
+  const compared = (ahead: Record<string, number>) =>
+    Object.fromEntries(relativeToMedian(new Map(Object.entries(ahead))));
+  assert.deepEqual(compared({ self: 0, b: 1, c: 9 }), { self: -1, b: 0, c: 8 });
+  assert.deepEqual(compared({ self: 0, b: 9, c: 9 }), { self: -9, b: 0, c: 0 });
+  assert.deepEqual(compared({ self: 0, b: 9 }), { self: 0, b: 9 });
+  assert.deepEqual(compared({}), {});
+});
+
+Deno.test("clients that ask all members the same at once cause one query", async () => {
+  await using a = await TestAgent.start("a");
+  const { answers, node } = a.agent;
+  const asker = {
+    rights: ALL_PERMISSIONS,
+    pendingQuery: () => undefined,
+    openQuery: () => {},
+  };
+  const why = () => answers.why({ node: "a", all: true }, asker);
+  // The first question loads the part.
+  await why();
+  const before = node.engine.nextQueryTime;
+  const reports = await Promise.all(Array.from({ length: 50 }, why));
+  assert.ok(reports.every((report) => report.node === "a"));
+  assert.equal(node.engine.nextQueryTime - before, 1n);
+});
+
+Deno.test("doctor -all names a member that has logged a full disk, without the line", async () => {
+  await using a = await TestAgent.start("a");
+  await using b = await TestAgent.start("b");
+  await b.agent.join([a.gossipAddress], false);
+  b.agent.log("ERR", "serf: write /secret/path: no space left on device");
+  await until("the disk of b is named", async () => {
+    const { stdout } = await serf(["doctor", "-all"], { agent: a });
+    assert.doesNotMatch(stdout, /secret/);
+    return stdout.includes('b has logged "no space left on device"');
+  });
+});
+
+Deno.test("senderAt() gives a sender one name, whatever port it uses", () => {
+  const members = [
+    member("self", { ip: "10.0.0.1", port: 7946 }),
+    member("web", { ip: "10.0.0.2", port: 7946 }),
+    member("db1", { ip: "10.0.0.3", port: 7946 }),
+    member("db2", { ip: "10.0.0.3", port: 7947 }),
+    member("v6", { ip: "fd00::4", port: 7946 }),
+  ];
+  const names = [
+    ["10.0.0.2", "web"],
+    ["10.0.0.2:7946", "web"],
+    ["10.0.0.2:51234", "web"],
+    ["10.0.0.3:7947", "db2"],
+    ["10.0.0.3:51234", "10.0.0.3"],
+    ["[fd00::4]:51234", "v6"],
+    ["fd00::4", "v6"],
+    // A stranger on this machine.
+    ["10.0.0.1:51234", "10.0.0.1"],
+    ["192.0.2.9:7946", "192.0.2.9"],
+  ] as const;
+  for (const [address, name] of names) {
+    assert.equal(senderAt(address, members, "self"), name, address);
+  }
+});
+
+Deno.test("doctor tells a damped check from a failing one, and a deploy ends the damping", async () => {
+  await using lb = await TestAgent.start("lb");
+  await using web = await TestAgent.start("web", {
+    tags: new Map([["role", "web"]]),
+    checks: [rawCheck({ name: "app", ttl: "1h" })],
+    eventHandlers: ['query:deploy=eval "$(cat)"'],
+    allowDrain: true,
+  });
+  await web.agent.join([lb.gossipAddress], false);
+  const doctorSays = (pattern: RegExp) =>
+    until(`doctor says ${pattern}`, async () => {
+      const { stdout } = await serf(["doctor"], { agent: lb });
+      return pattern.test(stdout.replaceAll(/\s+/g, " "));
+    });
+  const report = (state: string) =>
+    serf(["check", state, "app"], { agent: web });
+  const deploy = (...args: string[]) =>
+    serf(["rollout", "-where=role=web", "-settle=0s", "deploy", ...args], {
+      agent: lb,
+    });
+
+  // Seven failures make the hold five minutes long.
+  for (let i = 0; i < 7; i++) {
+    await report("fail");
+    await report("pass");
+  }
+  await doctorSays(
+    /web passes its checks again but still counts as failed.* Nothing to repair now/,
+  );
+  await report("fail");
+  await doctorSays(/web fails its check app.* Repair the servers/);
+  await report("pass");
+
+  assert.equal((await deploy("true")).code, 0);
+  await until(
+    "the check counts as passing",
+    () => lb.agent.members().every(({ tags }) => !tags.has("check")),
+  );
+
+  const failed = await deploy("false", "-drain", "-drain-wait=0s", "-force");
+  assert.equal(failed.code, 1);
+  await doctorSays(/FAIL .*web is drained after a failed deploy/);
+  await serf(["drain"], { agent: web });
+  await doctorSays(/NOTE .*web is drained Nothing to do/);
+});

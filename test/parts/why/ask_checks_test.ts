@@ -1,0 +1,85 @@
+/** How many queries it takes to learn what failing checks say. */
+
+import assert from "node:assert/strict";
+import { FailedChecks } from "../../../lib/parts/why/ask_checks.ts";
+import { utf8Bytes } from "../../../lib/kit/bytes.ts";
+import type { NodeDriver, QueryListener } from "../../../lib/net/driver.ts";
+
+/** A cluster of members with these tags, and the queries that it has not answered. */
+function cluster(tags: Readonly<Record<string, readonly string[]>>) {
+  const queries: { nodes: readonly string[]; listener: QueryListener }[] = [];
+  const driver = {
+    engine: {
+      member(name: string) {
+        const [status = "", tag = "role"] = tags[name] ?? [];
+        const member = { name, status, tags: new Map([[tag, "critical:web"]]) };
+        return name in tags ? member : undefined;
+      },
+    },
+    query(
+      { filterNodes: nodes }: { filterNodes: readonly string[] },
+      listener: QueryListener,
+    ) {
+      if (nodes.includes("refused")) throw new Error("Too many queries");
+      queries.push({ nodes, listener });
+    },
+  };
+  return {
+    queries,
+    checks: new FailedChecks(driver as unknown as NodeDriver),
+    /** Waits until no promise has anything to do. */
+    settle: () => new Promise((resolve) => setTimeout(resolve)),
+  };
+}
+
+/** Lets members answer, all with the same check. */
+function answer(
+  { nodes, listener }: { nodes: readonly string[]; listener: QueryListener },
+): void {
+  const since = "2026-12-21T14:02:00.000Z";
+  const check = { name: "web", state: "critical", since, output: "503" };
+  const payload = utf8Bytes(JSON.stringify([check]));
+  for (const from of nodes) {
+    listener.onReply({ kind: "response", from, payload });
+  }
+  listener.onDone();
+}
+
+Deno.test("only live members with a failing check are asked for it", async () => {
+  const { checks, queries, settle } = cluster({
+    a: ["alive", "check"],
+    b: ["alive", "check.admin"],
+    well: ["alive"],
+    dead: ["failed", "check"],
+  });
+  const found = checks.of(["a", "well", "dead", "b", "nobody"]);
+  await settle();
+  assert.deepEqual(queries.map(({ nodes }) => nodes), [["a", "b"]]);
+  queries.forEach(answer);
+  const outputs = [...await found]
+    .map(([name, checks]) => [name, ...checks.map(({ output }) => output)]);
+  assert.deepEqual(outputs, [["a", "503"], ["well"], ["b", "503"]]);
+});
+
+Deno.test("a few queries at a time ask for everybody who wants to know", async () => {
+  const names = Array.from({ length: 10 }, (_, i) => `${i}`.repeat(700));
+  const { checks, queries, settle } = cluster(
+    Object.fromEntries(names.map((name) => [name, ["alive", "check"]])),
+  );
+  const found = [checks.of(names), checks.of(names.toReversed())];
+  await settle();
+  assert.equal(queries.length, 4);
+  for (let i = 0; i < names.length; i++) {
+    const query = queries[i];
+    if (query !== undefined) answer(query);
+    await settle();
+    assert.ok(queries.length - i <= 5);
+  }
+  for (const each of await Promise.all(found)) assert.equal(each.size, 10);
+  assert.equal(queries.length, 10);
+});
+
+Deno.test("a query that cannot be sent costs only the texts", async () => {
+  const { checks } = cluster({ refused: ["alive", "check"] });
+  assert.deepEqual(await checks.of(["refused"]), new Map());
+});

@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { FactKind } from "../../../lib/facts/kinds.ts";
+import type { Testimony, TimedFact } from "../../../lib/facts/testimony.ts";
+import type { ConnectivityResult } from "../../../lib/parts/why/symptoms.ts";
+import { reportOf } from "../../../lib/parts/why/report.ts";
+
+function fact(kind: FactKind, other = "", agoS = 1): TimedFact {
+  const ms = agoS * 1_000;
+  return { kind, firstAgoMs: ms, lastAgoMs: ms, count: 1, other, value: 0 };
+}
+
+/** @param notes to which addresses the member has moved, and how long ago, s */
+function testimony(...notes: readonly [string, number][]): Testimony {
+  return {
+    state: "dead",
+    live: 2,
+    known: 3,
+    facts: notes.map(([other, agoS]) => fact(FactKind.moved, other, agoS)),
+    tallies: [],
+    lost: [],
+    back: [],
+  };
+}
+
+Deno.test("what several members noted at about one time is one line", () => {
+  const { timeline } = reportOf({
+    subject: "x",
+    originator: "a",
+    observations: new Map([
+      ["a", testimony(["10.0.0.1", 90], ["10.0.0.2", 60], ["10.0.0.1", 20])],
+      ["b", testimony(["10.0.0.1", 80], ["10.0.0.1", 30])],
+    ]),
+  });
+  assert.deepEqual(timeline.map(({ text, count }) => [text, count]), [
+    ["a and b saw x move to 10.0.0.1", 2],
+    ["a saw x move to 10.0.0.2", 1],
+    ["b and a saw x move to 10.0.0.1", 2],
+  ]);
+});
+
+Deno.test("the timeline tells from where a member writes that does not answer", () => {
+  const facts = [
+    fact(FactKind.heard, "10.0.0.33", 1),
+    fact(FactKind.heard, "", 90),
+  ];
+  const observations = new Map([["a", { ...testimony(), facts }]]);
+  const { timeline } = reportOf({
+    subject: "x",
+    originator: "a",
+    observations,
+  });
+  assert.deepEqual(timeline.map(({ text }) => text), [
+    "a got pings of x, which did not answer",
+    "a got pings of x from 10.0.0.33, which did not answer",
+  ]);
+});
+
+Deno.test("a refused connection proves that the network of the asker works", () => {
+  const nothing = { shortMs: undefined, longMs: undefined };
+  const refused: ConnectivityResult = { ...nothing, stream: "refused" };
+  const failed: ConnectivityResult = { ...nothing, stream: "failed" };
+  const verdictOf = (
+    trial: ConnectivityResult,
+    companion: ConnectivityResult,
+  ) => {
+    const { cause, blamed } = reportOf({
+      subject: "x",
+      originator: "a",
+      observations: new Map([["a", testimony()]]),
+      testResults: new Map([["x", trial], ["b", companion], ["c", companion]]),
+    });
+    return `${cause} ${blamed}`;
+  };
+  // If all refuse, a firewall here may do that, so nobody is blamed.
+  assert.equal(verdictOf(refused, refused), "crashed ");
+  assert.equal(verdictOf(refused, failed), "crashed x");
+  assert.equal(verdictOf(failed, refused), "silent x");
+  assert.equal(verdictOf(failed, failed), "isolated a");
+});
+
+Deno.test("a thousand witnesses may say forty different things each", () => {
+  const witnesses = Array.from({ length: 1_000 }, (_, i) => `n${i}`);
+  const { timeline } = reportOf({
+    subject: "x",
+    originator: "n0",
+    // If each line were compared with all others, this would take a minute.
+    observations: new Map(witnesses.map((name) => [
+      name,
+      testimony(
+        ...Array.from(
+          { length: 40 },
+          (_, i): [string, number] => [`${name} ${i}`, i],
+        ),
+      ),
+    ])),
+  });
+  assert.equal(timeline.length, 100);
+});
