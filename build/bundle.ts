@@ -38,7 +38,7 @@ function joinedFiles(): CodeSplittingGroup[] {
   const isLate = modules(
     "lib/agent/forced_leaves",
     "lib/control/port/whole_page",
-    "lib/agent/providers/ask",
+    "lib/agent/providers/resolve",
     "lib/agent/providers/dns",
     "lib/views/view_driver",
     "lib/parts/why/agent_doctor",

@@ -13,9 +13,9 @@ import {
   MEMBER_QUERIES,
   type MemberQuery,
 } from "../lib/serf/query/member_queries.ts";
-import { queryScopes } from "../lib/access/query_rights.ts";
-import type { Scope } from "../lib/access/rights.ts";
-import { COMMANDS } from "../lib/agent/answers.ts";
+import { queryScopes } from "../lib/access/query_scopes.ts";
+import type { Scope } from "../lib/access/permissions.ts";
+import { COMMANDS } from "../lib/agent/request_handlers.ts";
 import { settingGroups } from "../cmd/setting_groups.ts";
 import {
   DEFAULT_SETTINGS,

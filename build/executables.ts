@@ -4,16 +4,16 @@
  * bundle and flags with a complete Deno: the running one, or for other systems one from npm.
  *
  * An executable for this system replaces the previous build only after it passes the quick smoke
- * test (`trial.ts`).
+ * test (`quick_smoke.ts`).
  */
 
 import { rmSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { bundle, commitOf } from "./bundle.ts";
-import { denoFor, MissingDenoError } from "./deno_for.ts";
+import { denoFor, MissingDenoError } from "./download_deno.ts";
 import { compile, DownloadError, TARGETS } from "./native.ts";
 import { buildSelfExtracting } from "./self_extracting.ts";
-import { smokeTest, SmokeTestError } from "./trial.ts";
+import { smokeTest, SmokeTestError } from "./quick_smoke.ts";
 import { buildUnpacked } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");

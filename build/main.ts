@@ -5,7 +5,7 @@
  *     deno task compile --all                dist/serf-OS-ARCH for all systems
  *     deno task compile --compiled           fails if that file cannot be built, or does not work
  *     deno task compile --self-extracting    without a download; see `executables.ts`
- *     deno task compile --no-trial           skips the smoke test; see `trial.ts`
+ *     deno task compile --no-trial           skips the smoke test; see `quick_smoke.ts`
  *     deno task compile --unpacked           also dist/unpacked/serf; see `unpacked.ts`
  */
 
@@ -13,7 +13,7 @@ import { dirname, join } from "node:path";
 import { booleanFlag, textFlag } from "../cmd/flags.ts";
 import { Builder, type WantedKind } from "./executables.ts";
 import { taskFlags } from "./task_flags.ts";
-import { SmokeTestError } from "./trial.ts";
+import { SmokeTestError } from "./quick_smoke.ts";
 
 const SUFFIX = Deno.build.os === "windows" ? ".exe" : "";
 const DEFAULT = join(import.meta.dirname ?? "", `../dist/serf${SUFFIX}`);

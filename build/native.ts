@@ -11,7 +11,7 @@
 
 import { dirname, join } from "node:path";
 import { ALL_FILES } from "./bundle.ts";
-import { V8_FLAGS } from "./engine.ts";
+import { V8_FLAGS } from "./v8_flags.ts";
 import { denoFlags } from "./permissions.ts";
 import { runDeno } from "./run_deno.ts";
 

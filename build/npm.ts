@@ -11,7 +11,7 @@
 import { join } from "node:path";
 import { DENO_CONTROL_VARIABLES } from "../lib/platform/launcher.ts";
 import { bundle, commitOf } from "./bundle.ts";
-import { CACHED_AGENT_FLAG, V8_FLAGS } from "./engine.ts";
+import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { writeLibrary } from "./library.ts";
 import { denoFlags } from "./permissions.ts";
 import { startScript } from "./start_script.ts";

@@ -36,7 +36,7 @@ const READ_VARIABLES = [
 /**
  * System information that the program does not need. An allow list (host name,
  * network interfaces, user, umask) is not possible, because Deno has no name
- * for the umask, which a RPC port on a Unix socket needs.
+ * for the umask, which an RPC port on a Unix socket needs.
  */
 const DENIED_SYSTEM_QUESTIONS = [
   ...["cpus", "getPriority", "getegid", "homedir", "loadavg"],
@@ -85,7 +85,7 @@ export function denoFlags(code?: string): readonly string[] {
     // is opened before the agent listens to any peer.
     `--allow-ffi=${LIBC_PATHS.join()}`,
     "--deny-import",
-    // Configuration files, keyring, tags, snapshot, a RPC port that is a Unix socket.
+    // Configuration files, keyring, tags, snapshot, an RPC port that is a Unix socket.
     code === undefined ? "--allow-read" : `--allow-read=/,${code}`,
   ];
 }

@@ -7,7 +7,7 @@
  *     deno task release -executables=DIR    pack what was built elsewhere
  *
  * Packs an archive for each system that has an executable, packages for Linux
- * (`linux_packages.ts`) and the npm archive (`npm.ts`), lists what is in them (`contents.ts`),
+ * (`linux_packages.ts`) and the npm archive (`npm.ts`), lists what is in them (`bill_of_materials.ts`),
  * and writes SHA256SUMS. If an executable or a tool for packages is missing, the release is
  * packed without it, the reason is printed, for a tool also at the start, and the exit code is
  * 1. With `-target`, a missing tool is no failure: people who build for one system need one
@@ -23,7 +23,7 @@ import { existsSync as exists } from "node:fs";
 import { join } from "node:path";
 import { booleanFlag, textFlag } from "../cmd/flags.ts";
 import { VERSION } from "../lib/kit/version.ts";
-import { billOfMaterials, notices } from "./contents.ts";
+import { billOfMaterials, notices } from "./bill_of_materials.ts";
 import { isCompiled } from "./embedded.ts";
 import { Builder, pathFor, selfExtractingPath } from "./executables.ts";
 import { TARGETS } from "./native.ts";

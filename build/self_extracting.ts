@@ -6,7 +6,7 @@
 
 import { dirname, join } from "node:path";
 import { VERSION } from "../lib/kit/version.ts";
-import { CACHED_AGENT_FLAG, V8_FLAGS } from "./engine.ts";
+import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { denoFlags } from "./permissions.ts";
 import { startScript } from "./start_script.ts";
 import { gzip, tar, type TarFile, textFile } from "./tar.ts";

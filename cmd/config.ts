@@ -7,7 +7,7 @@ import { unknownAction } from "./actions.ts";
 import { agentCommand, type Command, failUsage } from "./command.ts";
 import { PUSH_FLAGS } from "./config/push_flags.ts";
 import { showStatus, showVersions, timeText } from "./config/status.ts";
-import { readEarlier } from "../lib/parts/pushed_files/operator/pushed_files.ts";
+import { readEarlier } from "../lib/parts/pushed_files/client/pushed_files.ts";
 import { refuseEmpty } from "./empty_flags.ts";
 import { booleanFlag, integerFlag } from "./flags.ts";
 import { readPayloadFile } from "./large_payload.ts";

@@ -1,7 +1,11 @@
 /** `serf drain`: tells load balancers to send a member no new traffic. */
 
 import { checkDrainReason } from "../lib/kit/drain_tags.ts";
-import { drain, DRAIN_MS_MAX, outcomeText } from "../lib/parts/drain_order.ts";
+import {
+  drain,
+  DRAIN_MS_MAX,
+  outcomeText,
+} from "../lib/parts/drain_request.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
 

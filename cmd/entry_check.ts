@@ -6,7 +6,7 @@
  */
 
 import { configFiles, readConfigPaths } from "../lib/agent/config/files.ts";
-import { checkPathConflicts } from "../lib/agent/config/shared_files.ts";
+import { checkPathConflicts } from "../lib/agent/config/path_conflicts.ts";
 import {
   DEFAULT_SETTINGS,
   type SettingsLayer,

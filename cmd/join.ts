@@ -96,7 +96,7 @@ async function resolveProviders(
   const providers = seeds.filter((seed) => schemeOf(seed) !== undefined);
   if (providers.length === 0) return [];
   const { resolveProviderSeed } = await import(
-    "../lib/agent/providers/ask.ts"
+    "../lib/agent/providers/resolve.ts"
   );
   const { signal } = new AbortController();
   const answers = await Promise.all(providers.map(async (seed) => {

@@ -1,11 +1,11 @@
 /**
  * `serf keys -encrypt`: turns on encryption in a running cluster
- * (`lib/parts/keys/operator/encryption.ts`).
+ * (`lib/parts/keys/client/encryption.ts`).
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
-import { requireCluster } from "../lib/operator/members.ts";
+import { requireCluster } from "../lib/client_side/members.ts";
 import {
   encryptAll,
   type EncryptionStep,
@@ -13,7 +13,7 @@ import {
   obstacles,
   type StageSurvey,
   surveyStages,
-} from "../lib/parts/keys/operator/encryption.ts";
+} from "../lib/parts/keys/client/encryption.ts";
 import type { EncryptionStage } from "../lib/parts/keys/encryption_stages.ts";
 import { SETTLE_MS } from "../lib/parts/keys/rotation.ts";
 import { renderColumns } from "./format.ts";

@@ -8,18 +8,18 @@
 
 import { decodeBase64 } from "../lib/kit/base64.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
-import { decodeTextFile } from "../lib/kit/saved_text.ts";
+import { decodeTextFile } from "../lib/kit/text_file.ts";
 import { shortList } from "../lib/kit/visible.ts";
-import { requireCluster } from "../lib/operator/members.ts";
+import { requireCluster } from "../lib/client_side/members.ts";
 import {
   type KeyTask,
   planChange,
-} from "../lib/parts/keys/operator/key_change.ts";
+} from "../lib/parts/keys/client/key_change.ts";
 import {
   KeyRotator,
   type KeySurvey,
   type RotationEnd,
-} from "../lib/parts/keys/operator/keys.ts";
+} from "../lib/parts/keys/client/keys.ts";
 import {
   type ClusterKeys,
   keepStep,

@@ -5,8 +5,8 @@
  */
 
 import { oneLine, shortList } from "../lib/kit/visible.ts";
-import { surveyStages } from "../lib/parts/keys/operator/encryption.ts";
-import { NO_ANSWER } from "../lib/parts/keys/operator/keys.ts";
+import { surveyStages } from "../lib/parts/keys/client/encryption.ts";
+import { NO_ANSWER } from "../lib/parts/keys/client/keys.ts";
 import {
   type EncryptionProgress,
   type EncryptionStage,

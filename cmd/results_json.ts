@@ -9,7 +9,7 @@ import type { PrintedText } from "../lib/parts/rollout/messages.ts";
 import type {
   MemberReport,
   Rollout,
-} from "../lib/parts/rollout/operator/state.ts";
+} from "../lib/parts/rollout/client/state.ts";
 
 export type ResultJson = Pick<
   MemberResultJson,

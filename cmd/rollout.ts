@@ -2,7 +2,7 @@
  * `serf rollout`: deploys to the members of a cluster in waves.
  *
  * This file handles flags and results. The rollout itself is run by
- * `lib/parts/rollout/operator/steering.ts`, and the members' side is in
+ * `lib/parts/rollout/client/coordinator.ts`, and the members' side is in
  * `lib/parts/rollout/rollout.ts`.
  */
 
@@ -14,7 +14,7 @@ import { batchSize } from "../lib/parts/rollout/waves.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import type { PushOutcome } from "./config/push.ts";
 import { booleanFlag, durationFlag, integerFlag, textFlag } from "./flags.ts";
-import { ClientCluster } from "../lib/parts/rollout/operator/cluster.ts";
+import { ClientCluster } from "../lib/parts/rollout/client/cluster.ts";
 import {
   absenceJson,
   absenceText,
@@ -31,19 +31,19 @@ import {
 import {
   missedMembers,
   takeMemberSnapshot,
-} from "../lib/parts/rollout/operator/away.ts";
+} from "../lib/parts/rollout/client/absent_members.ts";
 import {
   abortRollouts,
   findRollout,
   readOutputs,
   readRollout,
-} from "../lib/parts/rollout/operator/memory.ts";
+} from "../lib/parts/rollout/client/stored_state.ts";
 import {
   namesIn,
   RolloutError,
   statusList,
-} from "../lib/parts/rollout/operator/state.ts";
-import type { RolloutTask } from "../lib/parts/rollout/operator/steering.ts";
+} from "../lib/parts/rollout/client/state.ts";
+import type { RolloutTask } from "../lib/parts/rollout/client/coordinator.ts";
 import { refuseEmpty } from "./empty_flags.ts";
 import { rolloutResults } from "./results_json.ts";
 import { checkPlanWhere, missedNames, readPlanWhere } from "./rollout_where.ts";
@@ -236,7 +236,7 @@ async function usersOfPush(
   const pushedName = pushedNameOf(name);
   if (pushedName === undefined) return undefined;
   const { stagingMembers } = await import(
-    "../lib/parts/pushed_files/operator/pushed_files.ts"
+    "../lib/parts/pushed_files/client/pushed_files.ts"
   );
   return (await stagingMembers(client, pushedName)).users;
 }

@@ -12,7 +12,7 @@ import {
   decodeFileReference,
   pushedNameOf,
 } from "../lib/parts/pushed_files/file_reference.ts";
-import type { RolloutCluster } from "../lib/parts/rollout/operator/cluster.ts";
+import type { RolloutCluster } from "../lib/parts/rollout/client/cluster.ts";
 import {
   failedCount,
   hasEnded,
@@ -22,12 +22,12 @@ import {
   RolloutError,
   statusList,
   stopReason,
-} from "../lib/parts/rollout/operator/state.ts";
+} from "../lib/parts/rollout/client/state.ts";
 import {
   RolloutCoordinator,
   type RolloutScreen,
   type RolloutTask,
-} from "../lib/parts/rollout/operator/steering.ts";
+} from "../lib/parts/rollout/client/coordinator.ts";
 import type {
   PrintedText,
   RolloutPlan,

@@ -14,9 +14,9 @@ import {
   conditionsOfPlan,
   listMembers,
   planConditions,
-} from "../lib/operator/members.ts";
+} from "../lib/client_side/members.ts";
 import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
-import type { Rollout } from "../lib/parts/rollout/operator/state.ts";
+import type { Rollout } from "../lib/parts/rollout/client/state.ts";
 import { FlagError } from "./flags.ts";
 import type { Terminal } from "./terminal.ts";
 import { adviseOnSelection, readWhere } from "./where.ts";

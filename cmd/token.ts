@@ -10,7 +10,7 @@ import {
   digestOf,
   newToken,
   type TokenEntry,
-} from "../lib/access/token_book.ts";
+} from "../lib/access/token_registry.ts";
 import {
   checkTokenName,
   readTokensFile,

@@ -1,6 +1,6 @@
 /** Queries a name server with `dig`, as a user would. */
 
-import { pathOf } from "./stage.ts";
+import { pathOf } from "./sandbox.ts";
 
 /**
  * Runs `dig`, and returns the answers sorted and separated by spaces.

@@ -5,7 +5,7 @@
 import { RpcClient } from "../lib/api/rpc_client.ts";
 import { type CacheKind, Caches } from "./caches.ts";
 import { DemoCluster, type Slot } from "./cluster.ts";
-import { runDemo } from "./play.ts";
+import { runDemo } from "./run_demo.ts";
 import { until } from "./web_farm.ts";
 
 const KEYS = Array.from({ length: 2_000 }, (_, i) => `user:${i}`);

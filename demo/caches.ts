@@ -2,7 +2,7 @@
 
 import { pause } from "../lib/net/clock.ts";
 import type { ProgramName } from "../test/tools/programs.ts";
-import type { DemoSandbox } from "./stage.ts";
+import type { DemoSandbox } from "./sandbox.ts";
 
 /** How to start a cache, and the commands of its protocol. */
 interface Protocol {

@@ -8,7 +8,7 @@
 import { RpcClient } from "../lib/api/rpc_client.ts";
 import { pause } from "../lib/net/clock.ts";
 import { DemoCluster, type Slot } from "./cluster.ts";
-import type { DemoSandbox } from "./stage.ts";
+import type { DemoSandbox } from "./sandbox.ts";
 
 /** How long anything may take, ms: a busy machine starts agents slowly. */
 const TIMEOUT_MS = 120_000;

@@ -49,7 +49,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "bench:executable": ["a b"],
   "bench:overhead": ["--nonsense"],
   "bench:plugins": ["1"],
-  "sim": ["--seeds 0", "--story additions --only nonsense"],
+  "sim": ["--seeds 0", "--scenario extensions --only nonsense"],
   "sim:queries": ["--seeds 1", "0"],
   "sim:traffic": ["--runs ten"],
   "campaign": ["--runs 0"],
@@ -61,7 +61,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "floods": ["--only nonsense", "--rounds 0"],
   "soak": ["--minute=1"],
   "operation": ["--seeds 0"],
-  "planted": ["-only=nonsense"],
+  "mutations": ["-only=nonsense"],
   "record": ["-only=nonsense"],
   "screenshots": ["--nonsense"],
 };

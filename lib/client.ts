@@ -5,7 +5,7 @@
  * @module
  */
 
-export * from "./api/earlier_client.ts";
+export * from "./api/compat_client.ts";
 export {
   KeyError,
   RpcClient as RpcRequests,

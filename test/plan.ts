@@ -26,7 +26,7 @@ const PROGRAM_FOLDERS = [
   "lab/faults/floods_test.ts",
   "lab/faults/soak_test.ts",
   "lab/faults/swaps_test.ts",
-  "lab/faults/trial_test.ts",
+  "lab/faults/link_faults_test.ts",
   "lab/faults/troubles_test.ts",
   "lab/operation/operation_test.ts",
   "lab/screenshots",

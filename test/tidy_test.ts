@@ -98,7 +98,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "lib/net",
     "lib/parts",
   ],
-  "lib/operator": [
+  "lib/client_side": [
     ...SERVICES,
     "lib/kit",
     "lib/net",
@@ -116,7 +116,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "lib/parts",
     "lib/agent",
     "lib/api",
-    "lib/operator",
+    "lib/client_side",
     "lib/sim",
   ],
   "build": [
@@ -166,8 +166,8 @@ const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
   "lib/swim/refutation": SWIM_BASE,
   "lib/swim/ring": SWIM_BASE,
   "lib/swim/round_trips": SWIM_BASE,
-  "lib/swim/silence": [...SWIM_BASE, "lib/swim/round_trips"],
-  "lib/swim/trials": SWIM_BASE,
+  "lib/swim/unreachability": [...SWIM_BASE, "lib/swim/round_trips"],
+  "lib/swim/connectivity": SWIM_BASE,
   "lib/serf/member": [],
   "lib/serf/order": [],
   "lib/serf/old_events": ["lib/serf/order", "lib/serf/snapshot"],
@@ -271,17 +271,17 @@ function importsOf(code: string): Import[] {
 }
 
 /** A part's operations for the whole cluster. Commands run them, so they are above the agent. */
-const OPERATIONS = /^lib\/parts\/\w+\/operator\//;
+const OPERATIONS = /^lib\/parts\/\w+\/client\//;
 
 function roomOf(path: string): string {
-  if (OPERATIONS.test(path)) return "lib/operator";
+  if (OPERATIONS.test(path)) return "lib/client_side";
   const [top, next] = path.split("/");
   return top === "lib" ? `lib/${next}` : top as string;
 }
 
 /** The inner room of a file, or its room if it is directly in that. A part is a single one. */
 function innerRoomOf(path: string): string {
-  if (OPERATIONS.test(path)) return "lib/operator";
+  if (OPERATIONS.test(path)) return "lib/client_side";
   const folders = path.split("/").slice(0, -1);
   if (folders[0] !== "lib") return folders[0] ?? "";
   return folders.slice(0, folders[1] === "parts" ? 3 : undefined).join("/");
@@ -521,11 +521,11 @@ Deno.test("the checks of this file can fail", () => {
   );
   const operating = file(
     "lib/parts/keys/x.ts",
-    'import { a } from "./operator/keys.ts";',
+    'import { a } from "./client/keys.ts";',
   );
   assert.match(
     problemOfImport(operating, importsOf(operating.code)[0] as Import) ?? "",
-    /may not import lib\/operator/,
+    /may not import lib\/client_side/,
   );
   const packaged = file(
     "lib/serf/x.ts",

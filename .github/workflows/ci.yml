@@ -42,7 +42,7 @@ jobs:
             exit 1
           fi
 
-  journey:
+  smoke:
     strategy:
       fail-fast: false
       matrix:
@@ -63,7 +63,7 @@ jobs:
         with:
           deno-version: 2.9.6
       - run: deno task compile -compiled -output="$EXECUTABLE"
-      - run: deno task journey "$EXECUTABLE"
+      - run: deno task smoke "$EXECUTABLE"
       - if: github.ref_type == 'tag'
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:

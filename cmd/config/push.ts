@@ -26,12 +26,12 @@ import {
   type PushedUse,
   readVersion,
   stagingMembers,
-} from "../../lib/parts/pushed_files/operator/pushed_files.ts";
-import { ClientCluster } from "../../lib/parts/rollout/operator/cluster.ts";
+} from "../../lib/parts/pushed_files/client/pushed_files.ts";
+import { ClientCluster } from "../../lib/parts/rollout/client/cluster.ts";
 import {
   type MemberReport,
   RolloutError,
-} from "../../lib/parts/rollout/operator/state.ts";
+} from "../../lib/parts/rollout/client/state.ts";
 import { RpcErrorText } from "../../lib/control/protocol.ts";
 import {
   decodeFileReference,

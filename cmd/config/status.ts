@@ -16,7 +16,7 @@ import {
   statusOf,
   unknownText,
   versionsAt,
-} from "../../lib/parts/pushed_files/operator/pushed_files.ts";
+} from "../../lib/parts/pushed_files/client/pushed_files.ts";
 import { configVersions } from "../../lib/control/requests.ts";
 import type { AgentCall } from "../command.ts";
 import { cellText, renderColumns } from "../format.ts";

@@ -1,6 +1,6 @@
 /** BIND on ports of its own, with one zone, and `rndc` to control it. */
 
-import { type DemoSandbox, pathOf } from "../stage.ts";
+import { type DemoSandbox, pathOf } from "../sandbox.ts";
 
 export interface Bind {
   readonly port: number;

@@ -1,7 +1,7 @@
 /** Demo: dnsmasq serves DNS records for the cluster members. See README.md. */
 
 import { askDns } from "../ask_dns.ts";
-import { demonstrate, type Expectation } from "../follow.ts";
+import { demonstrate, type Expectation } from "../plugin_demo.ts";
 import { startDnsmasq } from "./server.ts";
 
 await demonstrate((stage) => {

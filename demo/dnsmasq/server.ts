@@ -1,6 +1,6 @@
 /** dnsmasq on a port of its own, which answers for the members only. */
 
-import type { DemoSandbox } from "../stage.ts";
+import type { DemoSandbox } from "../sandbox.ts";
 
 export interface Dnsmasq {
   readonly port: number;

@@ -1,6 +1,6 @@
 /** The same machines with HashiCorp's agent, a handler script and an HAProxy of its own. */
 
-import type { DemoSandbox } from "../stage.ts";
+import type { DemoSandbox } from "../sandbox.ts";
 import { type Machine, until } from "../web_farm.ts";
 import { type Haproxy, startHaproxy, stateOf } from "./server.ts";
 

@@ -1,8 +1,8 @@
 /** Web servers come and go behind HAProxy, and no request fails. See README.md. */
 
 import { pause } from "../../lib/net/clock.ts";
-import { runDemo } from "../play.ts";
-import { type DemoSandbox, MissingProgram } from "../stage.ts";
+import { runDemo } from "../run_demo.ts";
+import { type DemoSandbox, MissingProgram } from "../sandbox.ts";
 import { Clients, type Machine, until, WebFarm } from "../web_farm.ts";
 import { HashicorpFarm } from "./hashicorp.ts";
 import { startHaproxy, stateOf } from "./server.ts";

@@ -1,6 +1,6 @@
 /** HAProxy as an ordinary user, with an empty backend "web". */
 
-import { type DemoSandbox, pathOf } from "../stage.ts";
+import { type DemoSandbox, pathOf } from "../sandbox.ts";
 
 export interface Haproxy {
   readonly url: string;

@@ -5,7 +5,7 @@
  * Linux allows this to ordinary users, unless it was switched off.
  */
 
-import { pathOf } from "../stage.ts";
+import { pathOf } from "../sandbox.ts";
 
 /** @returns the address; empty if the name is unknown */
 export async function lookUp(file: string, name: string): Promise<string> {

@@ -1,7 +1,7 @@
 /** Demo: programs resolve cluster members through the hosts file. See README.md. */
 
-import { demonstrate, type Expectation } from "../follow.ts";
-import { MissingProgram } from "../stage.ts";
+import { demonstrate, type Expectation } from "../plugin_demo.ts";
+import { MissingProgram } from "../sandbox.ts";
 import { canLookUp, lookUp } from "./look_up.ts";
 
 await demonstrate(async (stage) => {

@@ -1,6 +1,6 @@
 /** Nagios raises alarms for failed members of a cluster. See README.md. */
 
-import { demonstrate } from "../follow.ts";
+import { demonstrate } from "../plugin_demo.ts";
 import { Nagios } from "./server.ts";
 
 await demonstrate((stage) => {

@@ -5,7 +5,7 @@
  * the hosts and for each kind of service.
  */
 
-import { type DemoSandbox, pathOf } from "../stage.ts";
+import { type DemoSandbox, pathOf } from "../sandbox.ts";
 
 const OBJECTS = `${import.meta.dirname}/objects.cfg`;
 

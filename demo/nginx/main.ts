@@ -1,7 +1,7 @@
 /** Web servers come and go behind nginx, the last one too. See README.md. */
 
-import { runDemo } from "../play.ts";
-import type { DemoSandbox } from "../stage.ts";
+import { runDemo } from "../run_demo.ts";
+import type { DemoSandbox } from "../sandbox.ts";
 import { ask, Clients, until, WebFarm } from "../web_farm.ts";
 
 const NAMES = ["web1", "web2", "web3", "web4"];

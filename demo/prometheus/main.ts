@@ -1,6 +1,6 @@
 /** Prometheus scrapes the members of a cluster. See README.md. */
 
-import { demonstrate, type Expectation } from "../follow.ts";
+import { demonstrate, type Expectation } from "../plugin_demo.ts";
 import { Prometheus } from "./server.ts";
 
 /** Selects all alerts that have fired in the last five minutes. */

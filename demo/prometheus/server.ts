@@ -1,6 +1,6 @@
 /** Prometheus on a port of its own, which follows a file with targets. */
 
-import type { DemoSandbox } from "../stage.ts";
+import type { DemoSandbox } from "../sandbox.ts";
 
 export class Prometheus {
   readonly url: string;

@@ -11,7 +11,7 @@ import { Random } from "../../lib/kit/random.ts";
 import { serfConfig } from "../../lib/serf/config.ts";
 import { SerfEngine } from "../../lib/serf/engine.ts";
 import { Fingerprint } from "../../lib/sim/fingerprint.ts";
-import { growthScenario } from "../sim/stories/stories.ts";
+import { growthScenario } from "../sim/scenarios/scenarios.ts";
 import { encodeCompound } from "../../lib/wire/compound.ts";
 import { encodeMessage, type NodeDescriptor } from "../../lib/wire/messages.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";

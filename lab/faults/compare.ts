@@ -3,7 +3,7 @@
  * HashiCorp's, and prints a table of the anomalies (incorrect behaviour) in Markdown. It fails if
  * ours is worse in any cell, or violates a guarantee that the situation names.
  *
- * `compare/ledger.ts` says what is counted, `compare/verdict.ts` how random variation is handled,
+ * `compare/anomalies.ts` says what is counted, `compare/evaluation.ts` how random variation is handled,
  * and `compare/site.ts` has the building blocks for a new situation. Each anomaly is also described
  * on standard error. The logs are kept if the comparison fails. SERF_UNDER_TEST names another
  * program than this build.
@@ -22,7 +22,12 @@ import { whatIsMissing } from "./compare/job.ts";
 import type { Situation } from "./compare/situation.ts";
 import { SITUATIONS } from "./compare/situations.ts";
 import { compareSwaps } from "./compare/swaps.ts";
-import { detailsOf, problemsOf, type Row, tableOf } from "./compare/verdict.ts";
+import {
+  detailsOf,
+  problemsOf,
+  type Row,
+  tableOf,
+} from "./compare/evaluation.ts";
 import { positiveNumber, readArguments, wholeNumber } from "../arguments.ts";
 
 const USAGE = `Usage: deno task faults:compare [options]

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { compare } from "./compare/rounds.ts";
 import { whatIsMissing } from "./compare/job.ts";
 import { SITUATIONS } from "./compare/situations.ts";
-import { detailsOf, problemsOf } from "./compare/verdict.ts";
+import { detailsOf, problemsOf } from "./compare/evaluation.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
 
 const NAME = "our agent is not worse than HashiCorp's in the same situation";

@@ -22,7 +22,7 @@ import {
   FLOODS,
   mergeFigures,
   violatedGuarantees,
-} from "./siege.ts";
+} from "./flood_cluster.ts";
 import {
   filterByName,
   positiveNumber,

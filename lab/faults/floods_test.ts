@@ -10,7 +10,7 @@
 
 import assert from "node:assert/strict";
 import { testCluster } from "../../test/tools/e2e/harness.ts";
-import { FloodCluster, FLOODS, violatedGuarantees } from "./siege.ts";
+import { FloodCluster, FLOODS, violatedGuarantees } from "./flood_cluster.ts";
 
 const SECONDS = 2;
 const RECOVERY_MS = 75_000;

@@ -6,7 +6,7 @@ import {
   encodeKeyringFile,
 } from "../../lib/access/keyring_file.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
-import { decodeTextFile, TextSyntaxError } from "../../lib/kit/saved_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../lib/kit/text_file.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
 import type { FuzzTarget } from "./target.ts";
 

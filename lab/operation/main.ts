@@ -1,6 +1,6 @@
 /**
  * The command `deno task operation`: runs seeded plans of operator actions and faults on a site of
- * real agents, and checks the guarantees in `promises.ts`.
+ * real agents, and checks the guarantees in `guarantees.ts`.
  *
  * Exits with 1 if a guarantee was violated, and with 2 if it could not do its work.
  */
@@ -10,10 +10,10 @@ import { parseArgs } from "node:util";
 import { commandIn } from "../../test/tools/serf.ts";
 import { timeText } from "./history.ts";
 import { KINDS, parsePlan, type Plan, planOf, planText } from "./plan.ts";
-import { type Violation, violationsIn, violationText } from "./promises.ts";
+import { type Violation, violationsIn, violationText } from "./guarantees.ts";
 import { measureInSandbox, playInSandbox, whatIsMissing } from "./job.ts";
 import { shrink } from "./shrink.ts";
-import { happenedIn, timelineOf } from "./story.ts";
+import { happenedIn, timelineOf } from "./timeline.ts";
 import { readArguments, wholeNumber } from "../arguments.ts";
 
 const HELP = `Usage: deno task operation [options]

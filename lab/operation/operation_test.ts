@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { parsePlan } from "./plan.ts";
-import { violationsIn } from "./promises.ts";
+import { violationsIn } from "./guarantees.ts";
 import { playInSandbox, whatIsMissing } from "./job.ts";
-import { timelineOf } from "./story.ts";
+import { timelineOf } from "./timeline.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
 import { SERF } from "../../test/tools/serf.ts";
 

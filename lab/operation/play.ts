@@ -8,7 +8,7 @@ import type { Repair } from "./machine.ts";
 import { type Name, SERVERS } from "./names.ts";
 import { Operator } from "./operator.ts";
 import type { Plan, Step } from "./plan.ts";
-import { checkOutcomes } from "./promises.ts";
+import { checkOutcomes } from "./guarantees.ts";
 import { PORTS } from "./settings.ts";
 import type { Site } from "./site.ts";
 

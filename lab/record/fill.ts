@@ -1,7 +1,7 @@
 /** Writes recorded benchmark results into the slots (generated sections) of a document. */
 
 import { type Table, tablesOf, tableText } from "../../build/markdown.ts";
-import { filled, textIn } from "./pages.ts";
+import { filled, textIn } from "./slots.ts";
 import { type Parts, type Result, resultOf, run } from "./record.ts";
 import type { Summary } from "./summaries.ts";
 

@@ -87,10 +87,10 @@ function lastValues(table: Table): Table {
 export const PARTS: Readonly<Record<string, RecordPart>> = {
   scale: {
     commands: [
-      "deno task sim --story scale --seed 1 --nodes 30",
-      "deno task sim --story scale --seed 1 --nodes 300-3000",
+      "deno task sim --scenario scale --seed 1 --nodes 30",
+      "deno task sim --scenario scale --seed 1 --nodes 300-3000",
     ],
-    quick: ["deno task sim --story scale --seed 1 --nodes 10-20"],
+    quick: ["deno task sim --scenario scale --seed 1 --nodes 10-20"],
     minutes: 3.5,
     show: ([sizes = []]) => [
       transpose(lastValues(columns(sizes, {
@@ -108,8 +108,8 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
     ],
   },
   silence: {
-    commands: ["deno task sim --story silence --loss 20"],
-    quick: ["deno task sim --story silence --nodes 5 --loss 20"],
+    commands: ["deno task sim --scenario silence --loss 20"],
+    quick: ["deno task sim --scenario silence --nodes 5 --loss 20"],
     minutes: 3,
     show: ([times = [], troubles = []]) => [
       columns(times, {
@@ -132,10 +132,10 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
   },
   crashes: {
     commands: [
-      "deno task sim --story crashes --seed 1 --nodes 100",
-      "deno task sim --story crashes --seed 1 --nodes 100 --loss 20",
+      "deno task sim --scenario crashes --seed 1 --nodes 100",
+      "deno task sim --scenario crashes --seed 1 --nodes 100 --loss 20",
     ],
-    quick: ["deno task sim --story crashes --seed 1 --nodes 5"],
+    quick: ["deno task sim --scenario crashes --seed 1 --nodes 5"],
     minutes: 0.7,
     show: ([crashes = []]) => [
       columns(rowsWith(crashes, "crash of a", "process"), {

@@ -5,7 +5,7 @@ import { tablesOf } from "../../build/markdown.ts";
 import { untilTrue } from "../../test/tools/until.ts";
 import { ROWS } from "../bench/cluster/results.ts";
 import { CIRCUMSTANCES, fill } from "./fill.ts";
-import { filled, slotsOf, textIn } from "./pages.ts";
+import { filled, slotsOf, textIn } from "./slots.ts";
 import { PARTS, type RecordPart } from "./parts.ts";
 import { measure, resultOf } from "./record.ts";
 import { SUMMARIES, type Summary } from "./summaries.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { Checkers } from "../../lib/sim/check/checkers.ts";
 import { Cluster } from "../../lib/sim/cluster.ts";
 import { startPlan } from "../../lib/sim/runs/simulate.ts";
-import { faultScenario } from "./stories/stories.ts";
+import { faultScenario } from "./scenarios/scenarios.ts";
 import { Views } from "../../lib/sim/check/views.ts";
 
 Deno.test("simulate() gives the same hash for the same seed, with all faults, and no other one", () => {

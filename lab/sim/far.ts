@@ -1,9 +1,9 @@
-/** `deno task sim --story far`: the table of `stories/far.ts`. */
+/** `deno task sim --scenario far`: the table of `scenarios/far.ts`. */
 
 import { PROFILES } from "../../lib/swim/config.ts";
 import { printTableHead, printTableRow } from "./printing.ts";
-import { type FarOutcome, LINKS, playFar } from "./stories/far.ts";
-import { MEMBERLIST_TIMING } from "./stories/stories.ts";
+import { type FarOutcome, LINKS, playFar } from "./scenarios/far.ts";
+import { MEMBERLIST_TIMING } from "./scenarios/scenarios.ts";
 
 const SEEDS = 10;
 

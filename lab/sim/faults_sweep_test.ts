@@ -14,8 +14,8 @@ import {
   type FaultClass,
   noFaultCounts,
 } from "../../lib/sim/faults.ts";
-import { faultScenario, nodesOfSeed } from "./stories/stories.ts";
-import { addFaultCounts, SweepTotals } from "./stories/sweep.ts";
+import { faultScenario, nodesOfSeed } from "./scenarios/scenarios.ts";
+import { addFaultCounts, SweepTotals } from "./scenarios/sweep.ts";
 import { replayCommand } from "./replay.ts";
 
 const SEEDS = 60;

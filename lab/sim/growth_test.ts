@@ -7,7 +7,7 @@
  */
 
 import assert from "node:assert/strict";
-import { growthScenario } from "./stories/stories.ts";
+import { growthScenario } from "./scenarios/scenarios.ts";
 
 const NODES = 100;
 /**

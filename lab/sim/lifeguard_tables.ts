@@ -1,4 +1,4 @@
-/** Reproduces the tables of the Lifeguard paper: `deno task sim --story lifeguard`. */
+/** Reproduces the tables of the Lifeguard paper: `deno task sim --scenario lifeguard`. */
 
 import {
   countFalsePositives,
@@ -8,7 +8,7 @@ import {
   type LifeguardParts,
   percentile,
   timeDetections,
-} from "./stories/lifeguard.ts";
+} from "./scenarios/lifeguard.ts";
 import { printTable, ProgressLine, seconds } from "./printing.ts";
 
 /** How many members are slow at once. */

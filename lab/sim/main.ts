@@ -9,21 +9,21 @@
  *     deno task sim --seed 15 --nodes 6 --without pause,loss
  *     deno task sim --nodes 200              a cluster forms, loses nodes, is cut and heals
  *     deno task sim --nodes 100 --loss 20 --minutes 10
- *     deno task sim --story queries          queries without and with relays on a bad network
- *     deno task sim --story day              50 hours of reaping and reconnecting
- *     deno task sim --story partition        a two-hour partition heals by itself
- *     deno task sim --story lifeguard        slow members with and without Lifeguard
- *     deno task sim --story scale            100 and 1,000 nodes: times and traffic
- *     deno task sim --story crowd            a fifth of the members joins the others
- *     deno task sim --story times            how soon all know of events, joins, crashes
- *     deno task sim --story crashes          the same for crashes of processes and machines
- *     deno task sim --story silence          how soon silent machines are out of traffic
- *     deno task sim --story far              far members and spikes of delay
- *     deno task sim --story additions        what gets worse without each extension to SWIM
- *     deno task sim --story storm            the same for 100 events per second
- *     deno task sim --story why --seeds 200   whether `serf why` names each fault
- *     deno task sim --story views --seeds 200 --nodes 4-12   what view subscribers see
- *     deno task sim --story stability --nodes 200   how often lists change while members flap
+ *     deno task sim --scenario queries          queries without and with relays on a bad network
+ *     deno task sim --scenario day              50 hours of reaping and reconnecting
+ *     deno task sim --scenario partition        a two-hour partition heals by itself
+ *     deno task sim --scenario lifeguard        slow members with and without Lifeguard
+ *     deno task sim --scenario scale            100 and 1,000 nodes: times and traffic
+ *     deno task sim --scenario crowd            a fifth of the members joins the others
+ *     deno task sim --scenario times            how soon all know of events, joins, crashes
+ *     deno task sim --scenario crashes          the same for crashes of processes and machines
+ *     deno task sim --scenario silence          how soon silent machines are out of traffic
+ *     deno task sim --scenario far              far members and spikes of delay
+ *     deno task sim --scenario extensions        what gets worse without each extension to SWIM
+ *     deno task sim --scenario storm            the same for 100 events per second
+ *     deno task sim --scenario why --seeds 200   whether `serf why` names each fault
+ *     deno task sim --scenario views --seeds 200 --nodes 4-12   what view subscribers see
+ *     deno task sim --scenario stability --nodes 200   how often lists change while members flap
  *
  * Exits with 1 when a rule was broken.
  */
@@ -35,11 +35,11 @@ import {
   type FaultClass,
   type FaultMask,
 } from "../../lib/sim/faults.ts";
-import { DAY_NODES, dayScenario } from "./stories/day.ts";
+import { DAY_NODES, dayScenario } from "./scenarios/day.ts";
 import { Journal } from "../../lib/sim/runs/journal.ts";
 import type { SwimConfig } from "../../lib/swim/config.ts";
-import { partitionScenario } from "./stories/partition.ts";
-import { queryScenario } from "./stories/query.ts";
+import { partitionScenario } from "./scenarios/partition.ts";
+import { queryScenario } from "./scenarios/query.ts";
 import {
   faultScenario,
   growthScenario,
@@ -48,10 +48,10 @@ import {
   nodesOfSeed,
   type Phase,
   type ScenarioReport,
-} from "./stories/stories.ts";
-import { ROWS } from "./stories/additions/table.ts";
-import { SweepTotals } from "./stories/sweep.ts";
-import { runExtensions } from "./additions.ts";
+} from "./scenarios/scenarios.ts";
+import { ROWS } from "./scenarios/extensions/table.ts";
+import { SweepTotals } from "./scenarios/sweep.ts";
+import { runExtensions } from "./extensions.ts";
 import { runFar } from "./far.ts";
 import { runSilence } from "./silence.ts";
 import { runStability } from "./stability.ts";
@@ -92,19 +92,19 @@ const HELP = `Usage: deno task sim [options]
                     the cluster forms, loses nodes, is cut and heals
   --minutes M       virtual minutes with faults or loss (2, or 10 with --loss)
   --loss P          percent of packets lost, all the time
-  --story NAME      another run: queries (1000 nodes, 10 % loss), day (10 nodes),
+  --scenario NAME      another run: queries (1000 nodes, 10 % loss), day (10 nodes),
                     partition (20 nodes), lifeguard (100 nodes), scale (100 and
                     1000 nodes), crowd (1000 nodes), times (5 to 100 nodes),
                     crashes (30 nodes), silence (15 to 500 nodes), storm (15 and
                     100 nodes), why (5 to 12 nodes), views (3 to 9 nodes),
-                    stability (1000 nodes), far or additions; some take
+                    stability (1000 nodes), far or extensions; some take
                     --seed, --seeds, --nodes and --loss
-  --only WORD       in --story additions, only those with this word in their name
-  --slow A,B        how many members are slow at once in --story lifeguard; only
+  --only WORD       in --scenario extensions, only those with this word in their name
+  --slow A,B        how many members are slow at once in --scenario lifeguard; only
                     without and with all of its parts
   --memberlist      with the timing of memberlist, to compare: no news ahead of the
                     rounds of gossip, and no evidence of crashes; for clusters with
-                    faults or loss, and for --story lifeguard; --story times
+                    faults or loss, and for --scenario lifeguard; --scenario times
                     then leaves out ours
   --without A,B     fault classes switched off:
                     ${wrapped(FAULT_CLASSES, 58).join("\n                    ")}
@@ -131,7 +131,7 @@ interface SimArgs {
   /** Share of packets lost, 0 to 1. */
   readonly loss: number | undefined;
   readonly mask: FaultMask;
-  readonly story: ScenarioName | undefined;
+  readonly scenario: ScenarioName | undefined;
   readonly only: string | undefined;
   readonly slows: readonly number[] | undefined;
   /** Settings of all engines. */
@@ -154,7 +154,7 @@ const SCENARIOS = [
   "crashes",
   "silence",
   "far",
-  "additions",
+  "extensions",
   "storm",
   "views",
   "stability",
@@ -175,7 +175,7 @@ function readArgs(args: string[]): SimArgs {
       minutes: text,
       loss: text,
       without: text,
-      story: text,
+      scenario: text,
       slow: text,
       only: text,
       memberlist: { type: "boolean" },
@@ -183,7 +183,7 @@ function readArgs(args: string[]): SimArgs {
   });
   if (values.seeds !== undefined) wholeNumber("--seeds", values.seeds);
   if (values.minutes !== undefined) positiveNumber("--minutes", values.minutes);
-  if (values.only !== undefined) checkOnly(values.only, values.story);
+  if (values.only !== undefined) checkOnly(values.only, values.scenario);
   const loss = readNumber("loss", values.loss);
   const seed = readNumber("seed", values.replay ?? values.seed);
   return {
@@ -195,7 +195,7 @@ function readArgs(args: string[]): SimArgs {
     minutes: readNumber("minutes", values.minutes),
     loss: loss === undefined ? undefined : loss / 100,
     mask: readMask(values.without),
-    story: readScenario(values.story),
+    scenario: readScenario(values.scenario),
     only: values.only,
     slows: values.slow?.split(",").map((number) =>
       readNumber("slow", number) as number
@@ -227,9 +227,9 @@ function readRange(text: string | undefined): NodeRange | undefined {
   return { from, to };
 }
 
-function checkOnly(word: string, story: string | undefined): void {
-  if (story !== "additions") {
-    throw new SyntaxError("--only needs --story additions");
+function checkOnly(word: string, scenario: string | undefined): void {
+  if (scenario !== "extensions") {
+    throw new SyntaxError("--only needs --scenario extensions");
   }
   if (ROWS.some(({ title }) => title.includes(word))) return;
   throw new SyntaxError(`No addition has "${word}" in its name`);
@@ -247,11 +247,13 @@ function readMask(without: string | undefined): FaultMask {
 
 function readScenario(text: string | undefined): ScenarioName | undefined {
   if (text === undefined) return undefined;
-  const story = SCENARIOS.find((name) => name === text);
-  if (story === undefined) {
-    throw new SyntaxError(`No story "${text}", only ${SCENARIOS.join(", ")}`);
+  const scenario = SCENARIOS.find((name) => name === text);
+  if (scenario === undefined) {
+    throw new SyntaxError(
+      `No scenario "${text}", only ${SCENARIOS.join(", ")}`,
+    );
   }
-  return story;
+  return scenario;
 }
 
 // --- Scenarios ----------------------------------------------------------------
@@ -384,9 +386,9 @@ function runLosses(args: SimArgs, loss: number, nodes: number): boolean {
 }
 
 /** @returns whether no rule was broken */
-function runNamedScenario(args: SimArgs, story: ScenarioName): boolean {
+function runNamedScenario(args: SimArgs, scenario: ScenarioName): boolean {
   const { seed } = args;
-  switch (story) {
+  switch (scenario) {
     case "queries": {
       const { loss = 0.1 } = args;
       const nodes = args.nodes?.to ?? 1_000;
@@ -449,7 +451,7 @@ function runNamedScenario(args: SimArgs, story: ScenarioName): boolean {
       });
     case "far":
       return runFar(seed);
-    case "additions":
+    case "extensions":
       return runExtensions(args.only);
     case "crowd":
       return runCrowd({ seed, nodes: args.nodes?.to ?? 1_000 });
@@ -486,8 +488,8 @@ function runNamedScenario(args: SimArgs, story: ScenarioName): boolean {
 
 /** @returns whether no rule was broken */
 function run(args: SimArgs): boolean {
-  const { loss, story, replays } = args;
-  if (story !== undefined) return runNamedScenario(args, story);
+  const { loss, scenario, replays } = args;
+  if (scenario !== undefined) return runNamedScenario(args, scenario);
   const nodes = args.nodes?.to ?? 0;
   if (loss !== undefined || nodes > SMALL_CLUSTER) {
     return runClusterScenario(args, nodes === 0 ? 100 : nodes);

@@ -1,7 +1,7 @@
 /**
- * Measurements of `deno task sim`, printed as Markdown tables: `--story scale`,
- * `--story crowd`, `--story crashes`, `--story storm` and `--story views`.
- * `times.ts` has those of `--story times`, and `lifeguard_tables.ts` those of Lifeguard.
+ * Measurements of `deno task sim`, printed as Markdown tables: `--scenario scale`,
+ * `--scenario crowd`, `--scenario crashes`, `--scenario storm` and `--scenario views`.
+ * `times.ts` has those of `--scenario times`, and `lifeguard_tables.ts` those of Lifeguard.
  */
 
 import process from "node:process";
@@ -19,11 +19,11 @@ import {
   reachedMs,
 } from "../../lib/sim/runs/curves.ts";
 import { type GossipModel, modelMs } from "../../lib/sim/runs/gossip_model.ts";
-import { percentile } from "./stories/lifeguard.ts";
-import { timeCrashes } from "./stories/crash.ts";
-import { Crowd, measureCrowd } from "./stories/crowd.ts";
-import { measureEventLatency } from "./stories/news.ts";
-import { UNGUARDED, viewScenario } from "./stories/views.ts";
+import { percentile } from "./scenarios/lifeguard.ts";
+import { timeCrashes } from "./scenarios/crash.ts";
+import { Crowd, measureCrowd } from "./scenarios/crowd.ts";
+import { measureEventLatency } from "./scenarios/event_latency.ts";
+import { UNGUARDED, viewScenario } from "./scenarios/views.ts";
 import { PROFILES } from "../../lib/swim/config.ts";
 import { milliseconds, printTable, ProgressLine, seconds } from "./printing.ts";
 

@@ -3,10 +3,10 @@
 import { timeLeftText } from "../../cmd/terminal.ts";
 import type { Violation } from "../../lib/sim/check/violation.ts";
 import { FAULT_CLASSES, type FaultCounts } from "../../lib/sim/faults.ts";
-import { missChance, type QueryTally } from "./stories/query.ts";
+import { missChance, type QueryTally } from "./scenarios/query.ts";
 import type { SimulationReport } from "../../lib/sim/runs/simulate.ts";
-import type { Phase } from "./stories/stories.ts";
-import type { SweepTotals } from "./stories/sweep.ts";
+import type { Phase } from "./scenarios/scenarios.ts";
+import type { SweepTotals } from "./scenarios/sweep.ts";
 
 export function printRunHead(): void {
   console.log(

@@ -1,4 +1,4 @@
-/** `deno task sim --story silence`: the tables of `stories/silence.ts`. */
+/** `deno task sim --scenario silence`: the tables of `scenarios/silence.ts`. */
 
 import { printTableHead, printTableRow, seconds } from "./printing.ts";
 import {
@@ -7,7 +7,7 @@ import {
   type SilenceOptions,
   SilenceRun,
   type SilenceTimes,
-} from "./stories/silence.ts";
+} from "./scenarios/silence.ts";
 
 export interface SilenceArgs {
   readonly seed: number;

@@ -1,4 +1,4 @@
-/** Prints the table of `deno task sim --story stability`. */
+/** Prints the table of `deno task sim --scenario stability`. */
 
 import { printTableHead, printTableRow } from "./printing.ts";
 import {
@@ -6,7 +6,7 @@ import {
   measureStability,
   type StabilityOptions,
   TROUBLES,
-} from "./stories/stability.ts";
+} from "./scenarios/stability.ts";
 
 /** @returns whether no view has ever left out a healthy member */
 export function runStability(

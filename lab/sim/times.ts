@@ -1,4 +1,4 @@
-/** Prints the table of `deno task sim --story times`. */
+/** Prints the table of `deno task sim --scenario times`. */
 
 import type { SwimConfig } from "../../lib/swim/config.ts";
 import {
@@ -7,15 +7,15 @@ import {
   ProgressLine,
   seconds,
 } from "./printing.ts";
-import { percentile } from "./stories/lifeguard.ts";
-import { MEMBERLIST_TIMING } from "./stories/stories.ts";
+import { percentile } from "./scenarios/lifeguard.ts";
+import { MEMBERLIST_TIMING } from "./scenarios/scenarios.ts";
 import {
   changesPerRun,
   measureTimes,
   type Timed,
   type Times,
   type TimesOptions,
-} from "./stories/times.ts";
+} from "./scenarios/times.ts";
 
 /** Small clusters run several times, until so many members have joined, left and crashed. */
 const CHANGES = 20;

@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import type { Selector } from "../../lib/kit/selection.ts";
 import { PORT_PROBE_TIMEOUT_MS } from "../../lib/views/dial_port.ts";
-import type { PortProbe, PortReplies } from "../../lib/views/dials.ts";
+import type { PortProbe, PortReplies } from "../../lib/views/port_probes.ts";
 import type { ViewEngine } from "../../lib/views/engine.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
 import type { Published } from "../../lib/views/published.ts";
@@ -22,7 +22,7 @@ export type Views =
   & typeof import("../../lib/views/engine.ts")
   & typeof import("../../lib/views/member.ts")
   & typeof import("../../lib/views/published.ts")
-  & typeof import("../../lib/views/servers_memory.ts")
+  & typeof import("../../lib/views/server_store.ts")
   & typeof import("../../lib/views/traffic.ts")
   /** The name of `withRetained` in 0.2.1. */
   & { withLastServers?(published: Published): readonly ViewMember[] };
@@ -32,7 +32,7 @@ export async function loadViews(checkout?: string): Promise<Views> {
   const root = checkout === undefined
     ? new URL("../../", import.meta.url)
     : pathToFileURL(`${checkout}/`);
-  const hasOldNames = !existsSync(new URL("lib/views/servers_memory.ts", root));
+  const hasOldNames = !existsSync(new URL("lib/views/server_store.ts", root));
   const files = [
     "agent_views",
     "engine",

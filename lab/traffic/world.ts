@@ -6,7 +6,7 @@
 
 import { Random } from "../../lib/kit/random.ts";
 import type { HostPort } from "../../lib/kit/address.ts";
-import type { PortReply } from "../../lib/views/dials.ts";
+import type { PortReply } from "../../lib/views/port_probes.ts";
 
 export const GOSSIP_PORT = 7946;
 export const SERVICE_PORT = 8080;

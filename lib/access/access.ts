@@ -23,17 +23,17 @@ import {
   type Refusal,
   type Scope,
   type TokenHolder,
-} from "./rights.ts";
-import type { TokenEntry, TokenRegistry } from "./token_book.ts";
+} from "./permissions.ts";
+import type { TokenEntry, TokenRegistry } from "./token_registry.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { quoteText } from "../kit/quote.ts";
 import { shortText } from "../kit/short_text.ts";
 import { ipOfEndpoint } from "../kit/source.ts";
 import { wallMs } from "../net/clock.ts";
 import { RPC_METRICS, type RpcMetrics } from "../net/metrics.ts";
-import { ClientLogLimiter } from "../control/port/client_lines.ts";
+import { ClientLogLimiter } from "../control/port/client_log_limiter.ts";
 import { UNIX_SCHEME } from "../net/endpoint.ts";
-import { AuthRateLimiter } from "../control/port/token_turns.ts";
+import { AuthRateLimiter } from "../control/port/auth_rate_limiter.ts";
 import {
   holderOf,
   holderWithoutToken,
@@ -42,7 +42,7 @@ import {
 } from "../control/auth.ts";
 import { sourceOf } from "../control/client_slots.ts";
 import { RPC_LIMITS, type RpcLimits } from "../control/limits.ts";
-import type { RpcAccess } from "../control/port/answers.ts";
+import type { RpcAccess } from "../control/port/rpc_handlers.ts";
 import type { AgentLog } from "../log/log.ts";
 import { reachOfHost } from "./open_ports.ts";
 import { runStartupStep, setupText } from "../net/start_error.ts";
@@ -132,7 +132,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     if (tokensFile !== "") {
       const { readTokensFile } = await import("./access_file.ts");
       entries = await readTokensFile(tokensFile);
-      const { TokenRegistry } = await import("./token_book.ts");
+      const { TokenRegistry } = await import("./token_registry.ts");
       this.#registry ??= new TokenRegistry(wallMs);
     }
     return () => {

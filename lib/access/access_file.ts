@@ -16,7 +16,7 @@
  */
 
 import { checkScopePattern } from "./scope_patterns.ts";
-import { ANONYMOUS, type TokenEntry } from "./token_book.ts";
+import { ANONYMOUS, type TokenEntry } from "./token_registry.ts";
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import {
   isMap,
@@ -28,9 +28,9 @@ import {
 import { renderJson } from "../kit/json_writer.ts";
 import { nearest } from "../kit/nearest.ts";
 import { quoteText } from "../kit/quote.ts";
-import { TextSyntaxError } from "../kit/saved_text.ts";
+import { TextSyntaxError } from "../kit/text_file.ts";
 import { replaceFile } from "../net/disk/atomic_file.ts";
-import { readUserFile } from "../net/disk/read_saved.ts";
+import { readUserFile } from "../net/disk/read_user_file.ts";
 import { refuseNewer } from "../net/disk/stored_format.ts";
 import { fileErrorText } from "../net/system_error.ts";
 

@@ -10,7 +10,7 @@
  *     TOKEN=k3y notify                     ...
  */
 
-import type { Permissions } from "./rights.ts";
+import type { Permissions } from "./permissions.ts";
 
 /**
  * Splits a command line into the program, if it begins with one, and the

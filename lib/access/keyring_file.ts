@@ -20,11 +20,11 @@ import {
   wrongTypeText,
 } from "../kit/json_reader.ts";
 import { renderJson } from "../kit/json_writer.ts";
-import { inOneLine, TextSyntaxError } from "../kit/saved_text.ts";
+import { inOneLine, TextSyntaxError } from "../kit/text_file.ts";
 import { replaceFile, writeAll } from "../net/disk/atomic_file.ts";
 import { inheritOwner } from "../net/disk/path_info.ts";
 import { directoryOf } from "../net/disk/paths.ts";
-import { readUserFile } from "../net/disk/read_saved.ts";
+import { readUserFile } from "../net/disk/read_user_file.ts";
 import { usingFile } from "../net/system_error.ts";
 import { checkKeySize } from "../wire/seal_size.ts";
 

@@ -10,7 +10,7 @@
 
 import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
 import { nearest } from "../kit/nearest.ts";
-import { PLAIN_SCOPES, type Scope } from "./rights.ts";
+import { PLAIN_SCOPES, type Scope } from "./permissions.ts";
 
 /** The kinds of scopes that take a name after a colon. */
 const NAMED_KINDS = ["event", "query", "tags", "rollout"];

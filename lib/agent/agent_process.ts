@@ -1,6 +1,6 @@
 /** The interface from an agent to the process in which it runs. See `running_process.ts`. */
 
-import type { Permissions } from "../access/rights.ts";
+import type { Permissions } from "../access/permissions.ts";
 import {
   RpcErrorText,
   type RpcMetricsReport,

@@ -38,8 +38,8 @@ import {
   SETTINGS,
   type SettingsLayer,
 } from "./config/table.ts";
-import { checkPathConflicts } from "./config/shared_files.ts";
-import { checkRpcPort } from "../control/control_port.ts";
+import { checkPathConflicts } from "./config/path_conflicts.ts";
+import { checkRpcPort } from "../control/rpc_port.ts";
 import {
   belongsToDisabledPart,
   partsOf,
@@ -214,7 +214,7 @@ async function checkSeedFiles(
 ): Promise<void> {
   const isFile = (seed: string) => schemeOf(seed) === "file";
   if (![...startJoin, ...retryJoin].some(isFile)) return;
-  const { resolveProviderSeed } = await import("./providers/ask.ts");
+  const { resolveProviderSeed } = await import("./providers/resolve.ts");
   const { signal } = new AbortController();
   const warnings: string[] = [];
   const failureOf = async (seed: string): Promise<string | undefined> => {

@@ -10,7 +10,7 @@
  *        └───────────────── member at a seed      too many tries: the agent ends
  *
  * From the first join on, the node itself also keeps looking for members at all seeds
- * (`serf/member/finder.ts`). A reload gives it the new seeds, but starts no new join, because a
+ * (`serf/member/auto_join.ts`). A reload gives it the new seeds, but starts no new join, because a
  * wrong seed must not end an agent that is already a member.
  *
  * A seed may be a provider of addresses, such as a DNS name or a file. While no provider has
@@ -24,7 +24,7 @@ import { formatEndpoint } from "../kit/address.ts";
 import { formatDuration } from "../kit/duration.ts";
 import { type Pause, pause } from "../net/clock.ts";
 import { retryWhileRefused } from "../net/retry_refused.ts";
-import { SeedRegistry } from "../net/seed_book.ts";
+import { SeedRegistry } from "../net/seed_registry.ts";
 import { shownSeed } from "../net/seed_scheme.ts";
 import { isSystemError } from "../net/system_error.ts";
 import type { RpcSeedsReport } from "../control/protocol.ts";
@@ -38,7 +38,7 @@ import {
   type SettingName,
 } from "./config/table.ts";
 import type { AgentConsole } from "./console.ts";
-import { watchExpected } from "./expected.ts";
+import { watchExpected } from "./expected_members.ts";
 
 /**
  * The maximum number of addresses from providers that one attempt uses. A provider may return
@@ -114,7 +114,7 @@ export class Joining {
       signal,
       askProvider: async (seed, options) => {
         const { resolveProviderSeed } = await import(
-          "./providers/ask.ts"
+          "./providers/resolve.ts"
         );
         return await resolveProviderSeed(seed, options);
       },

@@ -2,7 +2,7 @@
 
 import { shownMetricName } from "../access/command_line.ts";
 import { portRows } from "../access/open_ports.ts";
-import { ALL_PERMISSIONS, type Permissions } from "../access/rights.ts";
+import { ALL_PERMISSIONS, type Permissions } from "../access/permissions.ts";
 import {
   RpcErrorText,
   type RpcMetricsReport,

@@ -3,11 +3,14 @@
  * `is.list(is.number)`. `checked_calls.ts` applies them to the arguments of a call.
  *
  * Unknown fields of an options object are ignored, with a warning if one looks like a misspelled
- * option (`near_misses.ts`). A misspelling is an error only if it would drop a key, a token, or a
+ * option (`misspelled_options.ts`). A misspelling is an error only if it would drop a key, a token, or a
  * `queryResults` filter.
  */
 
-import { findMisspelledOptions, type WarningSink } from "./near_misses.ts";
+import {
+  findMisspelledOptions,
+  type WarningSink,
+} from "./misspelled_options.ts";
 
 /**
  * Validates one argument. Returns what is wrong with the value, or `undefined`.

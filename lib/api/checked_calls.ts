@@ -9,7 +9,7 @@
  */
 
 import type { ArgumentValidator } from "./argument_kinds.ts";
-import { type WarningSink, warnOnce } from "./near_misses.ts";
+import { type WarningSink, warnOnce } from "./misspelled_options.ts";
 
 /** The arguments of a method, by name and in order. */
 export type Parameters = Readonly<Record<string, ArgumentValidator>>;

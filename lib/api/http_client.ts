@@ -15,7 +15,7 @@ import type { PayloadJson } from "../parts/journal/journal.ts";
 import { type MemberResultJson } from "../control/member_results.ts";
 import { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
 import { checkResultFilters } from "../control/where.ts";
-import { warnOnce } from "./near_misses.ts";
+import { warnOnce } from "./misspelled_options.ts";
 import { conditionsIn } from "./where.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
 import { is, resultsOptions } from "./argument_kinds.ts";

@@ -91,7 +91,7 @@ export interface QueryOptions {
    * Lets our agents request retransmission of lost packets, as `queryResults`
    * does.
    *
-   * @internal for the agents' own queries in `lib/parts/questions.ts`
+   * @internal for the agents' own queries in `lib/parts/query_definitions.ts`
    */
   readonly isReliable?: true;
   /**

@@ -23,7 +23,7 @@ import type { DriverConfig } from "../net/driver.ts";
 import { checkArguments } from "./checked_calls.ts";
 import { type ArgumentValidator, is } from "./argument_kinds.ts";
 import { type EncryptKey, loadKeyring } from "./keyring_loader.ts";
-import type { WarningSink } from "./near_misses.ts";
+import type { WarningSink } from "./misspelled_options.ts";
 import { type TextMap, textMap } from "./requests.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
 import { schemeOf } from "../net/seed_scheme.ts";

@@ -10,7 +10,7 @@ import {
 import { conditionsFrom, conditionText } from "../kit/conditions.ts";
 import type { QueryFilters, QueryTargets } from "../kit/query_filters.ts";
 import { type Condition, type Selectable, tagOf } from "../kit/selection.ts";
-import { warnOnce } from "./near_misses.ts";
+import { warnOnce } from "./misspelled_options.ts";
 import { type QueryOptions, type TextMap, textMap } from "./requests.ts";
 
 /** @throws {RangeError} if the expression for the name or the status is empty */

@@ -10,8 +10,8 @@ import {
   ALL_PERMISSIONS,
   type Permissions,
   type TokenHolder,
-} from "../access/rights.ts";
-import type { TokenRegistry } from "../access/token_book.ts";
+} from "../access/permissions.ts";
+import type { TokenRegistry } from "../access/token_registry.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 
 /** The name of clients without a token. */

@@ -16,7 +16,7 @@
  *   unauthenticated clients. So an attacker evicts its own connections first,
  *   and silent connections cannot keep out a client that authenticates
  *   promptly.
- * - A held client is not evicted; see `port/token_turns.ts`.
+ * - A held client is not evicted; see `port/auth_rate_limiter.ts`.
  * - If no client can be evicted, the new client is refused.
  */
 

@@ -32,7 +32,7 @@ export const RPC_LIMITS = {
   /** The maximum number of wrong tokens on one connection; the last one closes it. */
   wrongTokensMax: 3,
   /**
-   * The rate of wrong tokens from one source; see `port/token_turns.ts`. At 20
+   * The rate of wrong tokens from one source; see `port/auth_rate_limiter.ts`. At 20
    * a second, finding a token of 31 bits takes a year and a half on average.
    */
   guessesPerSource: { perSecond: 20, burst: 20 },

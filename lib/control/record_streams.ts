@@ -4,7 +4,7 @@
  * that a busy stream does not hold up the others.
  */
 
-import type { Scope } from "../access/rights.ts";
+import type { Scope } from "../access/permissions.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import { type EventFilter, isEventWanted } from "./event_filter.ts";
 import { RpcErrorText, STREAMS_MAX, WAITING_RECORDS_MAX } from "./protocol.ts";

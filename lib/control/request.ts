@@ -4,7 +4,7 @@
  * the line in the audit log.
  */
 
-import type { Permissions, Scope } from "../access/rights.ts";
+import type { Permissions, Scope } from "../access/permissions.ts";
 import type { Type } from "../wire/record.ts";
 import { RpcWriter } from "./writer.ts";
 

@@ -2,7 +2,7 @@
  * Declares the requests that every agent handles. Parts that open on demand
  * define their own requests (`lib/parts/part.ts`). This file must export no other values,
  * because each export is handled by the function of the same name, in
- * `lib/agent/answers.ts` or in the part that lists it in its `requests`.
+ * `lib/agent/request_handlers.ts` or in the part that lists it in its `requests`.
  *
  * Fields are in the order of Go's declaration. In responses, text that users wrote is decoded with
  * U+FFFD for invalid UTF-8, so that one bad tag does not make a whole list fail.
@@ -10,7 +10,7 @@
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/internals/protocol/rpc.md` 5.
  */
 
-import { queryChange, queryScopes } from "../access/query_rights.ts";
+import { queryChange, queryScopes } from "../access/query_scopes.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { millisecondsOf, nanosecondsOf } from "../kit/duration.ts";
 import {

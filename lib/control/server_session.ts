@@ -36,7 +36,7 @@ import {
   NO_PERMISSIONS,
   type Scope,
   type TokenHolder,
-} from "../access/rights.ts";
+} from "../access/permissions.ts";
 import { assert } from "../kit/assert.ts";
 import { concatBytes } from "../kit/bytes.ts";
 import { type LogLevel, parseLogLevel } from "../kit/log.ts";

@@ -9,7 +9,7 @@
  * `who` is the member that the fact is about, ourselves included. `other` and `value`
  * are given where a kind has them; otherwise they are empty and 0.
  *
- * The numbers are sent to other members (`testimony.ts`), so add new kinds only at the end.
+ * The numbers are sent to other members (`observations.ts`), so add new kinds only at the end.
  */
 export const FactKind = {
   /** This node has started. `value`: 1 if it has state from a previous run, else 0. */

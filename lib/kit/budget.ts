@@ -8,7 +8,7 @@
  * The owner decides what a token stands for: a reply, a byte, a unit of work.
  */
 
-import { putNewest } from "./newest.ts";
+import { putNewest } from "./bounded_map.ts";
 
 /** How fast a budget refills, and how much it holds. */
 export interface BudgetRate {

@@ -13,7 +13,7 @@ import { utf8Bytes } from "./bytes.ts";
 import { jsonRemedy } from "./json_remedy.ts";
 import { renderJson, sortedEntries } from "./json_writer.ts";
 import { quoteText } from "./quote.ts";
-import { TextSyntaxError } from "./saved_text.ts";
+import { TextSyntaxError } from "./text_file.ts";
 
 /** A parsed value. If a key is repeated, the last one counts. */
 export type JsonRead =

@@ -20,7 +20,7 @@
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { type LogLevel, logLevelRank } from "../kit/log.ts";
-import { RingBuffer } from "../kit/ring.ts";
+import { RingBuffer } from "../kit/ring_buffer.ts";
 import { cutText } from "../kit/short_text.ts";
 import { visibleEntry } from "../kit/visible.ts";
 import { jsonLogLine, textLogLine } from "./line.ts";

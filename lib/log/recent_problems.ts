@@ -8,7 +8,7 @@
  */
 
 import type { LogLevel } from "../kit/log.ts";
-import { putNewest } from "../kit/newest.ts";
+import { putNewest } from "../kit/bounded_map.ts";
 
 const RECENT_MS = 600_000;
 /** Maximum number of distinct entries for each level. */

@@ -2,7 +2,7 @@
 
 import { listenUdp, reportError } from "../platform/mod.ts";
 import type { HostPort } from "../kit/address.ts";
-import { putNewest } from "../kit/newest.ts";
+import { putNewest } from "../kit/bounded_map.ts";
 import {
   INBOUND_STREAMS_MAX,
   SILENT_STREAMS_MAX,

@@ -11,7 +11,7 @@
 
 import { base64Bytes, concatBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import type { RpcEventPage } from "../control/protocol.ts";
-import { yieldToSockets } from "./turns.ts";
+import { yieldToSockets } from "./cooperative_scheduler.ts";
 
 const FORMAT = "deflate-raw";
 /** Compressing this many bytes, or unpacking an eighth of them, takes about a millisecond. */

@@ -9,8 +9,8 @@
  */
 
 import { utf8Text } from "../kit/bytes.ts";
-import { decodeTextFile } from "../kit/saved_text.ts";
-import { readLimited } from "./disk/read_saved.ts";
+import { decodeTextFile } from "../kit/text_file.ts";
+import { readLimited } from "./disk/read_user_file.ts";
 
 /** A certificate, or the key that belongs to one. */
 export type PemKind = "certificate" | "private key";

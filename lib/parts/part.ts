@@ -3,7 +3,7 @@
  * handlers. It is a directory in `lib/parts` with an entry in `list.ts`.
  *
  * The client side of a part, which CLI commands use for cluster-wide operations, is in the part's
- * directory `operator/`. It runs in the command, and no agent loads it.
+ * directory `client/`. It runs in the command, and no agent loads it.
  *
  * Every part goes through the same steps, which `lib/agent/open_parts.ts` drives:
  *
@@ -36,7 +36,7 @@ import type { NodeDriver } from "../net/driver.ts";
 import type { SettingError } from "../net/start_error.ts";
 import type { QueryEvent } from "../serf/event.ts";
 import type { AgentQueryName } from "../serf/query/member_queries.ts";
-import type { RpcHandlersFor } from "../control/port/answers.ts";
+import type { RpcHandlersFor } from "../control/port/rpc_handlers.ts";
 import type { AnyRequest } from "../control/request.ts";
 import type { RpcTagChanges } from "../control/requests.ts";
 import type { GossipPort, OpenPort } from "../access/open_ports.ts";

@@ -11,8 +11,8 @@ import type { Keyring } from "../wire/keyring.ts";
 import { SerfBase } from "./base.ts";
 import type { SerfConfig } from "./config.ts";
 import { Coordinates } from "./coordinates.ts";
-import { type KnownEntry, MemberTable } from "./member/roster.ts";
-import { OldEventFilter } from "./old_events/past.ts";
+import { type KnownEntry, MemberTable } from "./member/member_table.ts";
+import { OldEventFilter } from "./old_events/old_event_filter.ts";
 import { Queues } from "./queues.ts";
 import { UserEvents } from "./user_events.ts";
 

@@ -13,7 +13,7 @@
 import { copyBytes } from "../kit/bytes.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { FactRing } from "../facts/fact_ring.ts";
-import type { Testimony } from "../facts/testimony.ts";
+import type { Testimony } from "../facts/observations.ts";
 import type { Engine } from "../kit/engine.ts";
 import type { CompileExpression } from "../kit/expression.ts";
 import { Metrics } from "../kit/metrics.ts";
@@ -36,16 +36,16 @@ import {
 import type { QueryEvent } from "./event.ts";
 import { Node } from "./node.ts";
 import type { Output } from "./output.ts";
-import type { Obstacles, SeedOptions } from "./member/finder.ts";
+import type { Obstacles, SeedOptions } from "./member/auto_join.ts";
 import { type Member, unknownSelf } from "./member/member.ts";
-import type { Progress } from "./query/kept_results.ts";
+import type { Progress } from "./query/result_store.ts";
 import type { KeyRequestParams } from "./query/key_manager.ts";
 import type { QueryParams } from "./query/running_query.ts";
 import { observationsOf } from "./query/why_query.ts";
 
 export { type SerfSeeds, type SerfState, StateError } from "./core.ts";
-export type { Obstacles, SeedOptions } from "./member/finder.ts";
-export type { Handling, Outcome, Progress } from "./query/kept_results.ts";
+export type { Obstacles, SeedOptions } from "./member/auto_join.ts";
+export type { Handling, Outcome, Progress } from "./query/result_store.ts";
 export type { KeyRequestParams } from "./query/key_manager.ts";
 export type { QueryParams } from "./query/running_query.ts";
 export type { EngineSeeds, JoinTarget, SwimView } from "../swim/engine.ts";

@@ -26,7 +26,7 @@ import { LAST_LTIME } from "./lamport.ts";
 import type { OwnIntents } from "./member/own_intent.ts";
 import type { Queries } from "./query/query.ts";
 import { type QueueName, userMessage } from "./queues.ts";
-import { datagramAddress } from "./query/answer.ts";
+import { datagramAddress } from "./query/reply_sender.ts";
 
 /** A decoded message. Gossip brings each message many times, and all copies share this object. */
 interface Received {

@@ -45,7 +45,7 @@ export type {
   Tally,
   Testimony,
   TimedFact,
-} from "../facts/testimony.ts";
+} from "../facts/observations.ts";
 export type { FactKind, FactName } from "../facts/kinds.ts";
 export type { Engine, Timed } from "../kit/engine.ts";
 export type { LogOutput } from "../kit/engine_core.ts";

@@ -10,12 +10,12 @@
 
 import { FactKind } from "../facts/kinds.ts";
 import { concatBytes } from "../kit/bytes.ts";
-import type { IncrementalTask } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/incremental_tasks.ts";
 import type { Timer } from "../kit/deadlines.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { transient } from "../kit/small_bytes.ts";
 import { SwimEngine } from "../swim/engine.ts";
-import type { EngineHost } from "../swim/additions.ts";
+import type { EngineHost } from "../swim/extensions.ts";
 import type { SwimOutput } from "../swim/output.ts";
 import { clusterMarkOf } from "../wire/cluster_mark.ts";
 import { hasRingForwarding, marksPackets } from "../wire/serf_messages.ts";
@@ -23,7 +23,7 @@ import type { SerfConfig } from "./config.ts";
 import { SerfCore, type SerfSeeds } from "./core.ts";
 import { Inbox } from "./inbox.ts";
 import { clusterProblem } from "./member/cluster_name.ts";
-import { AutoJoiner } from "./member/finder.ts";
+import { AutoJoiner } from "./member/auto_join.ts";
 import { Joins } from "./member/join.ts";
 import { Departures } from "./member/leave.ts";
 import { nameMismatch } from "./member/name_mismatch.ts";

@@ -12,7 +12,10 @@
  * Source: serf `delegate.go` (LocalState, MergeRemoteState).
  */
 
-import { type IncrementalTask, KNOWN_MEMBER_COST } from "../kit/chores.ts";
+import {
+  type IncrementalTask,
+  KNOWN_MEMBER_COST,
+} from "../kit/incremental_tasks.ts";
 import {
   decodePushPull,
   encodePushPull,

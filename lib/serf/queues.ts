@@ -36,7 +36,7 @@ import { encodeMessage } from "../wire/messages.ts";
 import { COMPOUND_PART_BYTES } from "../wire/compound.ts";
 import type { QueryMessage } from "../wire/serf_messages.ts";
 import type { SerfBase } from "./base.ts";
-import { GOSSIP_MS } from "./old_events/past.ts";
+import { GOSSIP_MS } from "./old_events/old_event_filter.ts";
 
 /** The type byte that wraps a Serf message as a user message of the SWIM layer. */
 const TYPE_BYTES = 1;

@@ -9,7 +9,7 @@ import type { CutClass, FaultClass } from "./faults.ts";
 import type { Bridge } from "./network.ts";
 
 /**
- * The kind of a foreign cluster (`strangers.ts`): it has no cluster name, has one, or has one
+ * The kind of a foreign cluster (`foreign_clusters.ts`): it has no cluster name, has one, or has one
  * and also a member with the same name as a member of our cluster (`namesake`).
  */
 export type StrangerKind = "unnamed" | "named" | "namesake";
@@ -50,7 +50,7 @@ export type Action =
     readonly node: number;
     readonly byMs: number;
   }
-  /** See the functions of `strangers.ts` with these names. */
+  /** See the functions of `foreign_clusters.ts` with these names. */
   | { readonly kind: "makeSeed" | "withdrawSeed"; readonly node: number }
   | {
     readonly kind: "reuseAddress";

@@ -41,7 +41,7 @@ import {
   makeSeed,
   reuseAddress,
   withdrawSeed,
-} from "./strangers.ts";
+} from "./foreign_clusters.ts";
 
 export type {
   ClusterObserver,

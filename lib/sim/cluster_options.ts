@@ -74,7 +74,7 @@ export interface ClusterObserver {
   /** A running node is about to announce another address. */
   onMove?(node: SimNode, ip: string): void;
   onEvent?(node: SimNode, event: SerfEvent): void;
-  /** An event at a node of another cluster (`strangers.ts`). Observers see nothing else of it. */
+  /** An event at a node of another cluster (`foreign_clusters.ts`). Observers see nothing else of it. */
   onStrangerEvent?(node: SimNode, event: SerfEvent): void;
   onLog?(node: SimNode, level: LogLevel, text: string): void;
   onDone?(node: SimNode, result: OperationResult): void;

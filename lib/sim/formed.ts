@@ -9,7 +9,7 @@
  */
 
 import type { SerfSeeds } from "../serf/engine.ts";
-import { type KnownEntry, MemberEntry } from "../serf/member/roster.ts";
+import { type KnownEntry, MemberEntry } from "../serf/member/member_table.ts";
 import { LayeredMap } from "./layered_map.ts";
 import { type Descriptor, SwimRecord } from "../swim/protocol/member.ts";
 

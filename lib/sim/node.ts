@@ -107,7 +107,7 @@ export class SimNode {
   keyring: Keyring | undefined;
   /** Number of starts so far. It distinguishes this life from earlier ones. */
   life = 0;
-  /** Set if this is a foreign node, which belongs to another cluster; see `strangers.ts`. */
+  /** Set if this is a foreign node, which belongs to another cluster; see `foreign_clusters.ts`. */
   stranger: StrangerKind | undefined;
   isPaused = false;
   /** Whether its machine runs, and so refuses connections while the node is down. */

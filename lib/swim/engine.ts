@@ -1,6 +1,6 @@
 /**
  * The SWIM engine: membership and failure detection for one node. This file only routes inputs and
- * requests. The rules of plain SWIM are in `protocol/`, and `additions.ts` attaches the extensions.
+ * requests. The rules of plain SWIM are in `protocol/`, and `extensions.ts` attaches the extensions.
  * `docs/internals/gossip.md` says in which order to read them.
  *
  * It follows the contract of `lib/kit/engine.ts`, except that its methods take no time argument:
@@ -10,7 +10,7 @@
 import { FactKind } from "../facts/kinds.ts";
 import type { FactRing } from "../facts/fact_ring.ts";
 import { assert, unreachable } from "../kit/assert.ts";
-import type { IncrementalTask } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/incremental_tasks.ts";
 import type { Engine } from "../kit/engine.ts";
 import type { Moment } from "../kit/engine_core.ts";
 import type { Counter, Metrics } from "../kit/metrics.ts";
@@ -23,13 +23,13 @@ import {
   type Suspect,
 } from "../wire/messages.ts";
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
-import { type EngineHost, Extensions } from "./additions.ts";
+import { type EngineHost, Extensions } from "./extensions.ts";
 import type { PushPullReason } from "./extra_push_pulls/extra_push_pulls.ts";
 import { ProbeReport } from "./protocol/probe_report.ts";
 import {
   AddressTest,
   type AddressTestListener,
-} from "./trials/address_trial.ts";
+} from "./connectivity/address_connectivity.ts";
 import { Claims, decodePart } from "./protocol/claims.ts";
 import type { SwimConfig } from "./config.ts";
 import { type EngineSeeds, SwimCore } from "./protocol/core.ts";
@@ -52,7 +52,7 @@ import { Streams } from "./transport/streams.ts";
 import {
   type ConnectivityTestListener,
   ConnectivityTests,
-} from "./trials/trial.ts";
+} from "./connectivity/member_connectivity.ts";
 
 export type { EngineSeeds } from "./protocol/core.ts";
 export type { SwimView } from "./engine_view.ts";
@@ -257,7 +257,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   /**
-   * Asks a few members to reach us at addresses of our machine; see `address_trial.ts`.
+   * Asks a few members to reach us at addresses of our machine; see `address_connectivity.ts`.
    *
    * @param failed members to ask if too few are alive, as after a long time without an address
    */
@@ -318,7 +318,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#receipts.giveUp();
   }
 
-  /** Tests whether short packets, long packets and streams reach a node; see `trial.ts`. */
+  /** Tests whether short packets, long packets and streams reach a node; see `member_connectivity.ts`. */
   startConnectivityTest(
     node: NodeDescriptor,
     onEnd: ConnectivityTestListener,
@@ -356,7 +356,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#extensions.eagerPush?.wake();
   }
 
-  /** Starts unreachability detection for suspects; see `silence_evidence.ts`. */
+  /** Starts unreachability detection for suspects; see `unreachability_detector.ts`. */
   watchReachability(): void {
     this.#extensions.unreachability.watch();
   }

@@ -147,7 +147,7 @@ export const SWIM_LIMITS: SwimLimits = {
 };
 
 /**
- * Limits the unreachability checks (`silence_evidence.ts`), per suspect. Anyone can forge a
+ * Limits the unreachability checks (`unreachability_detector.ts`), per suspect. Anyone can forge a
  * suspicion, and a check costs the suspect at most 15 pings and 14 dials. The burst covers a fifth
  * of a cluster of a thousand members.
  */

@@ -1,11 +1,11 @@
-/** Opens the TCP connections of a port probe (`dials.ts`). Nothing is sent or read. */
+/** Opens the TCP connections of a port probe (`port_probes.ts`). Nothing is sent or read. */
 
 import type { HostPort } from "../kit/address.ts";
 import { pause } from "../net/clock.ts";
 import { closeQuietly } from "../net/conn.ts";
 import { isShortage, isSystemError } from "../net/system_error.ts";
 import { connectTcp } from "../platform/mod.ts";
-import type { PortProbe, PortReplies, PortReply } from "./dials.ts";
+import type { PortProbe, PortReplies, PortReply } from "./port_probes.ts";
 
 /** Long enough for a distant member, and for a second SYN, which Linux sends after 1 s. */
 export const PORT_PROBE_TIMEOUT_MS = 1_200;

@@ -21,12 +21,12 @@
 
 import type { Timed } from "../kit/engine.ts";
 import type { Selector } from "../kit/selection.ts";
-import { MemberStates } from "./census.ts";
+import { MemberStates } from "./member_states.ts";
 import {
   type PortProbe,
   PortProbeScheduler,
   type PortReplies,
-} from "./dials.ts";
+} from "./port_probes.ts";
 import {
   isAgentDown,
   observedOutageOf,
@@ -43,7 +43,7 @@ import {
   evictExpired,
   evictOlderOutages,
   markExpired,
-} from "./stopped.ts";
+} from "./eviction.ts";
 
 /** In a cluster of two, neither member can tell which of them is isolated. */
 const ISOLATION_MEMBERS_MIN = 3;

@@ -28,7 +28,7 @@ export interface ViewMember extends Member {
    */
   readonly getsTraffic?: boolean;
   /**
-   * The current outage. Absent if the member is healthy or was evicted (`stopped.ts`), or if its
+   * The current outage. Absent if the member is healthy or was evicted (`eviction.ts`), or if its
    * agent is down and it was never seen healthy.
    */
   readonly outage?: Outage | undefined;
@@ -79,7 +79,7 @@ export interface Outage {
   >;
 }
 
-/** The result of the port probes so far; see `dials.ts`. */
+/** The result of the port probes so far; see `port_probes.ts`. */
 export type PortState = "unprobed" | "answers" | "silent" | "broken";
 
 /**

@@ -12,7 +12,7 @@
  * copy is made only once.
  */
 
-import type { MemberStateEntry } from "./census.ts";
+import type { MemberStateEntry } from "./member_states.ts";
 import { waitsUntilMs } from "./flaps.ts";
 import {
   acceptsLessTraffic,

@@ -1,6 +1,6 @@
 /**
  * The member list of one view. It selects members from `MemberStates`, applies the traffic policy
- * (`judged_members.ts`), and decides when subscribers see a change.
+ * (`evaluated_members.ts`), and decides when subscribers see a change.
  *
  * How soon a change is published, with the names of the `views.*` settings:
  *
@@ -24,9 +24,9 @@
  */
 
 import type { Selector } from "../kit/selection.ts";
-import type { MemberStateEntry, MemberStates } from "./census.ts";
+import type { MemberStateEntry, MemberStates } from "./member_states.ts";
 import { waitsUntilMs } from "./flaps.ts";
-import { EvaluatedMembers, type Evaluation } from "./judged_members.ts";
+import { EvaluatedMembers, type Evaluation } from "./evaluated_members.ts";
 import {
   acceptsLessTraffic,
   countsAsResponsive,
@@ -43,7 +43,7 @@ import {
   type TrafficStatus,
 } from "./published.ts";
 import { isHeld, looksSame, policyInputOf, shownMember } from "./shown.ts";
-import { addressOwnersOf } from "./stopped.ts";
+import { addressOwnersOf } from "./eviction.ts";
 import {
   isRetained,
   servicePortAt,

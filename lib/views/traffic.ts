@@ -4,7 +4,7 @@
  * and only translate the result into their format.
  *
  * The policy is a pure function of the member states. It reads no clock and does not depend on
- * earlier results. `census.ts` and `stopped.ts` maintain the outage records, and `dials.ts` probes
+ * earlier results. `member_states.ts` and `eviction.ts` maintain the outage records, and `port_probes.ts` probes
  * the ports. Servers are ranked in priority tiers:
  *
  * | Tier | Server state                                                 |

@@ -18,17 +18,17 @@ import type { Metrics } from "../kit/metrics.ts";
 import { quoteText } from "../kit/quote.ts";
 import { looseYesTags } from "../kit/service_tags.ts";
 import { monotonicMs, pause, wallMs } from "../net/clock.ts";
-import { yieldToSockets } from "../net/turns.ts";
+import { yieldToSockets } from "../net/cooperative_scheduler.ts";
 import { newRunId, seededRandom } from "../net/entropy.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import type { SerfView } from "../serf/engine.ts";
 import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
 import { PORT_PROBE_TIMEOUT_MS } from "./dial_port.ts";
-import type { PortProbe, PortReplies } from "./dials.ts";
+import type { PortProbe, PortReplies } from "./port_probes.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
 import { type ViewMember, viewMember } from "./member.ts";
 import { VIEW_METRICS } from "./metrics.ts";
-import { type PastEvent, replayEvents } from "./past.ts";
+import { type PastEvent, replayEvents } from "./event_replay.ts";
 import {
   compileSelection,
   needsCompiler,
@@ -44,7 +44,7 @@ import type {
   ViewSource,
 } from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
-import { ServerStore } from "./servers_memory.ts";
+import { ServerStore } from "./server_store.ts";
 import type { StableList } from "./stable_list.ts";
 import { lastingProblemOf, namesText } from "./traffic_text.ts";
 import { UsedPorts } from "./used_ports.ts";

@@ -5,7 +5,10 @@
  * Source: memberlist `util.go`, `compressPayload` and `decompressPayload`.
  */
 
-import { type IncrementalTask, runToCompletion } from "../kit/chores.ts";
+import {
+  type IncrementalTask,
+  runToCompletion,
+} from "../kit/incremental_tasks.ts";
 import { encodeStruct } from "./message_codec.ts";
 import { lzwDecode, lzwEncode } from "./lzw.ts";
 import { MessageType } from "./messages.ts";

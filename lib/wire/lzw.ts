@@ -12,7 +12,7 @@
  */
 
 import { release, resized } from "../kit/bytes.ts";
-import type { IncrementalTask } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/incremental_tasks.ts";
 import { transient } from "../kit/small_bytes.ts";
 import { WireError } from "./wire_error.ts";
 

@@ -114,7 +114,7 @@ const ACCUSATION = {
 
 /** `from` got no answer from `node`. */
 const SUSPECT = message("suspect", ACCUSATION, {
-  /** Whether the accuser's dial was neither accepted nor refused, see `silence_evidence.ts`. */
+  /** Whether the accuser's dial was neither accepted nor refused, see `unreachability_detector.ts`. */
   isSilent: ["Silent", bool],
 });
 export type Suspect = Of<typeof SUSPECT>;

@@ -12,7 +12,7 @@
  */
 
 import { EMPTY_BYTES, unshared, utf8Bytes } from "../kit/bytes.ts";
-import { runToCompletion } from "../kit/chores.ts";
+import { runToCompletion } from "../kit/incremental_tasks.ts";
 import { transient } from "../kit/small_bytes.ts";
 import {
   addClusterMark,

@@ -23,7 +23,10 @@
  */
 
 import { EMPTY_BYTES, utf8Text } from "../kit/bytes.ts";
-import { type IncrementalTask, runToCompletion } from "../kit/chores.ts";
+import {
+  type IncrementalTask,
+  runToCompletion,
+} from "../kit/incremental_tasks.ts";
 import { jsonMap } from "../kit/json_writer.ts";
 import {
   boolAt,

@@ -14,7 +14,7 @@
  * Source: serf `messages.go`, `internal_query.go` and `delegate.go`.
  */
 
-import type { IncrementalTask } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/incremental_tasks.ts";
 import {
   decodeStruct,
   encodeStruct,

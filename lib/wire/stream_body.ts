@@ -12,7 +12,10 @@
  */
 
 import { concatBytes } from "../kit/bytes.ts";
-import { type IncrementalTask, runToCompletion } from "../kit/chores.ts";
+import {
+  type IncrementalTask,
+  runToCompletion,
+} from "../kit/incremental_tasks.ts";
 import { encodeStruct } from "./message_codec.ts";
 import {
   ACK,

@@ -26,7 +26,7 @@
 
 import { assert } from "../kit/assert.ts";
 import { concatBytes, EMPTY_BYTES, unshared, utf8Bytes } from "../kit/bytes.ts";
-import type { IncrementalTask } from "../kit/chores.ts";
+import type { IncrementalTask } from "../kit/incremental_tasks.ts";
 import {
   type CodecConfig,
   encryptionVersion,

@@ -1,7 +1,7 @@
 /** Tokens at the ports of a running agent. */
 
 import assert from "node:assert/strict";
-import { digestOf } from "../../lib/access/token_book.ts";
+import { digestOf } from "../../lib/access/token_registry.ts";
 import { AgentAccess } from "../../lib/access/access.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";

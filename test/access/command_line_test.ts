@@ -4,7 +4,10 @@ import {
   shownMetricName,
   shownStats,
 } from "../../lib/access/command_line.ts";
-import { ALL_PERMISSIONS, type Permissions } from "../../lib/access/rights.ts";
+import {
+  ALL_PERMISSIONS,
+  type Permissions,
+} from "../../lib/access/permissions.ts";
 import { OPERATOR, TestAgent } from "../agent/test_agent.ts";
 
 const READER: Permissions = { allows: (scope) => scope === "read" };

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Scope } from "../../lib/access/rights.ts";
+import type { Scope } from "../../lib/access/permissions.ts";
 import { checkNewScope, coversScope } from "../../lib/access/scope_patterns.ts";
 
 Deno.test("coversScope() takes * for any text and the rest literally", () => {

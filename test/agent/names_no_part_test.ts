@@ -35,7 +35,7 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** This file lists the keys of HashiCorp's agent, whichever part has them here. */
-const HASHICORP_KEYS = "lib/agent/config/original_keys.ts";
+const HASHICORP_KEYS = "lib/agent/config/upstream_keys.ts";
 
 /** Matches a comment, or a string, in which `//` begins no comment. */
 const COMMENT_OR_STRING =

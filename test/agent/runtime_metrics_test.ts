@@ -67,7 +67,7 @@ Deno.test("GarbageWatch makes V8 collect garbage", async () => {
     import.meta.url,
   );
   // The first collection sets the limit that the watch uses; V8 makes it 8 s after the
-  // start of an agent (`build/engine.ts`).
+  // start of an agent (`build/v8_flags.ts`).
   const program = `
     import { GarbageWatch } from "${module}";
     const used = () => Deno.memoryUsage().heapUsed;

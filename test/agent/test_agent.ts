@@ -1,8 +1,8 @@
 /** Agents within a test, with their logs. */
 
-import { ALL_PERMISSIONS } from "../../lib/access/rights.ts";
+import { ALL_PERMISSIONS } from "../../lib/access/permissions.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
-import type { RequestContext } from "../../lib/control/port/answers.ts";
+import type { RequestContext } from "../../lib/control/port/rpc_handlers.ts";
 import type { ArgsOf } from "../../lib/control/request.ts";
 import type * as requests from "../../lib/control/requests.ts";
 import { Agent } from "../../lib/agent/agent.ts";
@@ -23,7 +23,7 @@ import { formatRpcEndpoint, type RpcEndpoint } from "../../lib/net/endpoint.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { readSettings } from "./read_settings.ts";
-import "../net/patience.ts";
+import "../net/timeouts.ts";
 
 /** A log of all levels, and its lines without their times. */
 export function recordedLog(): { log: AgentLog; lines: string[] } {

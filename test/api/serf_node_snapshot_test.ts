@@ -1,6 +1,6 @@
 /** Embedded nodes with a snapshot. */
 
-import "../net/patience.ts";
+import "../net/timeouts.ts";
 import assert from "node:assert/strict";
 import { BindError } from "../../lib/net/bind.ts";
 import { SerfNode } from "../../lib/api/serf_node.ts";

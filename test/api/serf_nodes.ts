@@ -1,6 +1,6 @@
 /** Embedded nodes for tests, on loopback. */
 
-import "../net/patience.ts";
+import "../net/timeouts.ts";
 import type { NodeEvent } from "../../lib/api/node_event.ts";
 import { SerfNode } from "../../lib/api/serf_node.ts";
 import type { SerfNodeOptions } from "../../lib/api/serf_node_options.ts";

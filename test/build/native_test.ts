@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { commitOf } from "../../build/bundle.ts";
 import { isCompiled, readEmbedded } from "../../build/embedded.ts";
-import { V8_FLAGS } from "../../build/engine.ts";
+import { V8_FLAGS } from "../../build/v8_flags.ts";
 import { denoFlags } from "../../build/permissions.ts";
 import { compile, downloadProblem } from "../../build/native.ts";
 import { isSelfExtracting } from "../../build/self_extracting.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { denoFor } from "../../build/deno_for.ts";
+import { denoFor } from "../../build/download_deno.ts";
 import { buildSelfExtracting } from "../../build/self_extracting.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { lacksRegistry } from "../tools/fetched.ts";

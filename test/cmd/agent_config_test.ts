@@ -26,7 +26,7 @@ const { records } = JSON.parse(
   ),
 ) as { readonly records: readonly Recording[] };
 
-/** The original refuses a byte-order mark. We read such files, see `saved_text.ts`. */
+/** The original refuses a byte-order mark. We read such files, see `text_file.ts`. */
 const NOW_READ = "bom";
 /** The original shows a token that is no text. We do not. */
 const SHOWN_TOKEN = "1.2345675e+06";

@@ -7,7 +7,7 @@ import {
   type PushedStatus,
 } from "../../lib/parts/pushed_files/pushed_status.ts";
 import { statusText } from "../../cmd/config/status.ts";
-import { statusOf } from "../../lib/parts/pushed_files/operator/pushed_files.ts";
+import { statusOf } from "../../lib/parts/pushed_files/client/pushed_files.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";

@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import { doctorText } from "../../cmd/doctor.ts";
 import { whyText } from "../../cmd/why.ts";
 import { examine } from "../../lib/parts/why/agent_doctor.ts";
-import type { DoctorInput } from "../../lib/parts/why/observations.ts";
+import type { DoctorInput } from "../../lib/parts/why/doctor_input.ts";
 import { reportOf } from "../../lib/parts/why/report.ts";
 import { type Cause, type Verdict, WORDS } from "../../lib/parts/why/words.ts";
 import { TestAgent } from "../agent/test_agent.ts";

@@ -1,5 +1,5 @@
 /**
- * `serf rollout` with real agents and scripts. Its rules are in `test/parts/rollout/operator/`.
+ * `serf rollout` with real agents and scripts. Its rules are in `test/parts/rollout/client/`.
  */
 
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { digestOf } from "../../lib/access/token_book.ts";
+import { digestOf } from "../../lib/access/token_registry.ts";
 import { serf } from "../tools/command.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
 

@@ -8,7 +8,7 @@ import { request, shaken } from "./sessions.ts";
 import { ClientSlots } from "../../lib/control/client_slots.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import { NO_RPC_LIMITS } from "./no_limits.ts";
-import { AuthRateLimiter } from "../../lib/control/port/token_turns.ts";
+import { AuthRateLimiter } from "../../lib/control/port/auth_rate_limiter.ts";
 import { until } from "../tools/until.ts";
 import { HeldClock } from "../net/held_clock.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Deploys by `serf rollout` in a cluster with HashiCorp's agents, which do not say that a
- * handler has failed. `test/parts/rollout/operator/steering_test.ts` has the rules.
+ * handler has failed. `test/parts/rollout/client/coordinator_test.ts` has the rules.
  */
 
 import assert from "node:assert/strict";

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { ROLLOUT } from "../../lib/parts/questions.ts";
+import { ROLLOUT } from "../../lib/parts/query_definitions.ts";
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import { encodeFileReference } from "../../lib/parts/pushed_files/file_reference.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";

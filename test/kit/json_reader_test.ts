@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TextSyntaxError } from "../../lib/kit/saved_text.ts";
+import { TextSyntaxError } from "../../lib/kit/text_file.ts";
 import fc from "../properties.ts";
 import {
   goValueText,

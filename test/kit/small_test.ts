@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { logLevelRank, parseLogLevel } from "../../lib/kit/log.ts";
-import { RingBuffer } from "../../lib/kit/ring.ts";
+import { RingBuffer } from "../../lib/kit/ring_buffer.ts";
 
 Deno.test("parseLogLevel() ignores case and refuses other words", () => {
   assert.equal(parseLogLevel("info"), "INFO");

@@ -170,8 +170,8 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Targets of SRV records": ["agent/providers/dns.ts TARGETS_MAX"],
   "Transfers of the DNS zone": ["parts/dns/secondaries.ts TRANSFERS_MAX"],
   "Rollouts that a member": [
-    "parts/rollout/ledger.ts RECORDS_MAX",
-    "parts/rollout/ledger.ts NOTES_MAX",
+    "parts/rollout/state_machine.ts RECORDS_MAX",
+    "parts/rollout/state_machine.ts NOTES_MAX",
   ],
   "Pings relayed": ["swim/protocol/relays.ts RELAYS_MAX"],
   "Broadcasts queued": ["serf/config.ts queueDepthMax"],
@@ -233,8 +233,12 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "A request on the RPC port ": ["control/protocol.ts bytesMax"],
   "A regular expression": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
   "A keyring file": ["access/keyring_file.ts FILE_BYTES_MAX"],
-  "Events that wait for handlers": ["parts/handlers/lane.ts WAITING_HARD_MAX"],
-  "Events that wait for a handler": ["parts/handlers/lane.ts WAITING_MAX"],
+  "Events that wait for handlers": [
+    "parts/handlers/handler_queue.ts WAITING_HARD_MAX",
+  ],
+  "Events that wait for a handler": [
+    "parts/handlers/handler_queue.ts WAITING_MAX",
+  ],
   "Output of a handler": ["net/program_io.ts OUTPUT_BYTES_MAX"],
   "Of these, queries for": ["control/protocol.ts RESULT_QUERIES_MAX"],
   "Output of one member": [
@@ -245,10 +249,10 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/query/result_collector.ts QUERY_BYTES_MAX",
     "serf/query/output_fetcher.ts HELD_BYTES_MAX",
   ],
-  "Query leases": ["serf/query/confirmation.ts PENDING_MAX"],
+  "Query leases": ["serf/query/lease.ts PENDING_MAX"],
   "Results that a member keeps": [
-    "serf/query/kept_results.ts QUERIES_MAX",
-    "serf/query/kept_results.ts BYTES_MAX",
+    "serf/query/result_store.ts QUERIES_MAX",
+    "serf/query/result_store.ts BYTES_MAX",
   ],
   "A payload sent with": ["parts/pushed_files/limits.ts FILE_BYTES_MAX"],
   "File payloads that an agent": [

@@ -68,17 +68,17 @@ function tasksOf({ steps = [] }: Workflow["jobs"][string]): string[] {
   return names;
 }
 
-Deno.test("each push runs the suite with its rights, and the journey on all targets", () => {
-  const { on, jobs: { suite = {}, journey = {} } } = workflowOf("ci.yml");
+Deno.test("each push runs the suite with its rights, and the smoke test on all targets", () => {
+  const { on, jobs: { suite = {}, smoke = {} } } = workflowOf("ci.yml");
   assert.ok("push" in on);
   assert.match(suite.container?.options ?? "", /--privileged/);
   assert.equal(suite.steps?.[0]?.with?.["fetch-depth"], 0);
   assert.deepEqual(
-    journey.strategy?.matrix.include.map(({ target }) => target).sort(),
+    smoke.strategy?.matrix.include.map(({ target }) => target).sort(),
     Object.keys(TARGETS).sort(),
   );
-  assert.deepEqual(tasksOf(journey), ["compile", "journey"]);
-  assert.match(journey.steps?.at(-1)?.uses ?? "", /upload-artifact/);
+  assert.deepEqual(tasksOf(smoke), ["compile", "smoke"]);
+  assert.match(smoke.steps?.at(-1)?.uses ?? "", /upload-artifact/);
 });
 
 Deno.test("a release publishes the files that have passed, and signs them", () => {

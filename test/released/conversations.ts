@@ -1,7 +1,7 @@
 /**
  * What a client and an agent of a release say to each other at the control port: the bytes
  * of each command, in both directions. Later clients and agents are held against it
- * (`control_port_test.ts`).
+ * (`rpc_port_test.ts`).
  */
 
 import { Cluster, runCli } from "../tools/e2e/harness.ts";

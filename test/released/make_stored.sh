@@ -48,7 +48,7 @@ rm -rf "$here"/{events,bodies,keyring*,tags,snapshot,tokens}
 mv bodies/configs.json bodies/configs
 cp -r events bodies keyring* tags snapshot tokens "$here"
 
-[ -e src/lib/views/servers_memory.ts ] || exit 0
+[ -e src/lib/views/servers_memory.ts ] || [ -e src/lib/views/server_store.ts ] || exit 0
 cat > second.json <<J
 {
   "node_name": "n1", "bind": "127.0.0.1:7946", "snapshot_path": "second",

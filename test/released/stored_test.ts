@@ -24,7 +24,7 @@ import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
-import { ServerStore } from "../../lib/views/servers_memory.ts";
+import { ServerStore } from "../../lib/views/server_store.ts";
 import { until } from "../tools/until.ts";
 
 const RELEASES = ["4d971d7", "ea336f8", "276e419", "ade7060", "10dfaf4"];

@@ -9,10 +9,10 @@ import assert from "node:assert/strict";
 import {
   type KeyTask,
   planChange,
-} from "../../lib/parts/keys/operator/key_change.ts";
-import type { RotationEnd } from "../../lib/parts/keys/operator/keys.ts";
+} from "../../lib/parts/keys/client/key_change.ts";
+import type { RotationEnd } from "../../lib/parts/keys/client/keys.ts";
 import { SerfEngine } from "../../lib/serf/engine.ts";
-import { Story } from "./key_story.ts";
+import { Story } from "./key_scenario.ts";
 
 const DAY_MS = 86_400_000;
 const RESUME: KeyTask = { kind: "resume", waits: undefined };

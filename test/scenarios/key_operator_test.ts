@@ -8,10 +8,10 @@
  */
 
 import assert from "node:assert/strict";
-import type { KeyRotator } from "../../lib/parts/keys/operator/keys.ts";
+import type { KeyRotator } from "../../lib/parts/keys/client/keys.ts";
 import type { RotationRecord } from "../../lib/serf/query/key_record.ts";
 import type { RotationStep } from "../../lib/parts/keys/rotation.ts";
-import { OLD_KEY, Story } from "./key_story.ts";
+import { OLD_KEY, Story } from "./key_scenario.ts";
 
 const NEW_KEY = new Uint8Array(16).fill(2);
 

@@ -19,7 +19,7 @@ import { FILE_METRICS } from "../../lib/parts/pushed_files/metrics.ts";
 import { encodeStoredTable } from "../../lib/parts/pushed_files/pushed_table.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { viewMemberOf } from "../../lib/views/member.ts";
-import { ServerStore } from "../../lib/views/servers_memory.ts";
+import { ServerStore } from "../../lib/views/server_store.ts";
 import { decodeRecord, encodeRecord } from "../../lib/serf/query/key_record.ts";
 import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
 import { Life, readText } from "../tools/serf/snapshots.ts";

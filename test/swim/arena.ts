@@ -18,7 +18,7 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import { type SwimConfig, swimConfig } from "../../lib/swim/config.ts";
 import { SwimCore } from "../../lib/swim/protocol/core.ts";
 import { SwimEngine } from "../../lib/swim/engine.ts";
-import type { EngineHost } from "../../lib/swim/additions.ts";
+import type { EngineHost } from "../../lib/swim/extensions.ts";
 import type {
   JoinOutcome,
   StreamId,

@@ -4,7 +4,7 @@ import type {
   AccessControl,
   Caller,
   Permissions,
-} from "../../lib/access/rights.ts";
+} from "../../lib/access/permissions.ts";
 import type { HttpPortAgent } from "../../lib/parts/http/endpoint.ts";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
 import { rolesOf } from "../../lib/parts/why/diagnosis.ts";
@@ -24,16 +24,19 @@ import {
   type AnsweringAgent,
   COMMANDS,
   requestHandlersOf,
-} from "../../lib/agent/answers.ts";
+} from "../../lib/agent/request_handlers.ts";
 import { forceLeaveAll } from "../../lib/agent/forced_leaves.ts";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
-import type { RpcAccess, RpcTarget } from "../../lib/control/port/answers.ts";
+import type {
+  RpcAccess,
+  RpcTarget,
+} from "../../lib/control/port/rpc_handlers.ts";
 import { decodeBody } from "../../lib/control/request.ts";
 import { type PartAnswers, PARTS } from "../../lib/parts/list.ts";
 import type { Part } from "../../lib/parts/part.ts";
 import { answersOf as pluginAnswersOf } from "../../lib/parts/plugins/open.ts";
 import type { RpcLimits } from "../../lib/control/limits.ts";
-import { AuthRateLimiter } from "../../lib/control/port/token_turns.ts";
+import { AuthRateLimiter } from "../../lib/control/port/auth_rate_limiter.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
 import type {
   RpcEventPage,

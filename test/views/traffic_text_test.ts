@@ -1,7 +1,7 @@
 /** What `serf why` says of a member that is reached: whether it gets traffic, and why not. */
 
 import assert from "node:assert/strict";
-import type { Testimony } from "../../lib/facts/testimony.ts";
+import type { Testimony } from "../../lib/facts/observations.ts";
 import { reportOf } from "../../lib/parts/why/report.ts";
 import {
   type DescribedTraffic,

@@ -4,7 +4,7 @@ import { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { SerfProcess } from "../../../test/tools/process.ts";
 import { until } from "../../../test/tools/until.ts";
 import { cpuSecondsOf } from "../footprint.ts";
-import { launcherOf } from "./helper.ts";
+import { launcherOf } from "./subprocess.ts";
 
 export const GOSSIP = "127.0.0.1:7000";
 const RPC = "127.0.0.1:7001";

@@ -19,11 +19,11 @@ import { booleanFlag, type FlagValues, textFlag } from "../../../cmd/flags.ts";
 import { pause } from "../../../test/tools/until.ts";
 import { OwnNetwork } from "../cluster/network.ts";
 import { GOSSIP, hasHttp, MeasuredAgent } from "./agent.ts";
-import { Subprocess } from "./helper.ts";
+import { Subprocess } from "./subprocess.ts";
 import { type Crowd, JOBS } from "./jobs.ts";
 import type { Pause } from "./pinger.ts";
 import { renderPlot } from "./plot.ts";
-import { startConsumers } from "./readers.ts";
+import { startConsumers } from "./consumers.ts";
 import { renderTable, type Sample } from "./report.ts";
 import { wholeNumber } from "../../arguments.ts";
 

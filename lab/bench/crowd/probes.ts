@@ -3,7 +3,7 @@
 import { pause } from "../../../test/tools/until.ts";
 import type { MeasuredAgent } from "./agent.ts";
 
-/** An agent starts its first probe within this time for each member (`lib/views/dials.ts`). */
+/** An agent starts its first probe within this time for each member (`lib/views/port_probes.ts`). */
 const SPREAD_MS_PER_MEMBER = 1;
 /** A refused probe is repeated after a second, so a longer silence is the end. */
 const SILENCE_MS = 1_500;

@@ -8,7 +8,7 @@ import {
   serveJob,
   whatSandboxLacks,
 } from "../../../test/tools/network/sandbox.ts";
-import type { Anomaly } from "./ledger.ts";
+import type { Anomaly } from "./anomalies.ts";
 import { type Programs, Site } from "./site.ts";
 import { TIMEOUT_SECONDS } from "./situation.ts";
 import { SITUATIONS } from "./situations.ts";

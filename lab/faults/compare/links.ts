@@ -5,7 +5,7 @@
  * One cluster has six of our agents, one three of each kind, one six of
  * HashiCorp's. All three run at the same time, in network namespaces of their
  * own, and are started anew for each fault. Each fault lasts SECONDS (default
- * 30), then the clusters have twice as long to heal (see `trial.ts`). `--only`
+ * 30), then the clusters have twice as long to heal (see `link_faults.ts`). `--only`
  * selects the faults whose name contains the word. All agents try failed members
  * again every 2 seconds instead of 30 (`reconnect_interval`).
  *
@@ -16,7 +16,7 @@
 import { tableText } from "../../../build/markdown.ts";
 import type { Kind } from "../../../test/tools/e2e/programs.ts";
 import { Lan, MACHINE, type Place } from "../../../test/tools/faults/lan.ts";
-import { LINK_FAULTS, measureFault, type Outcome } from "../trial.ts";
+import { LINK_FAULTS, measureFault, type Outcome } from "../link_faults.ts";
 
 const CLUSTERS: readonly { readonly name: string; readonly kinds: Kind[] }[] = [
   { name: "ours", kinds: ["ours"] },

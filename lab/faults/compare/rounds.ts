@@ -1,9 +1,9 @@
-/** Runs situations with both programs, for as many rounds as `verdict.ts` requires. */
+/** Runs situations with both programs, for as many rounds as `evaluation.ts` requires. */
 
 import { commandIn } from "../../../test/tools/serf.ts";
 import { playInSandbox } from "./job.ts";
 import type { Situation } from "./situation.ts";
-import { needsAnotherRound, type Round, type Row } from "./verdict.ts";
+import { needsAnotherRound, type Round, type Row } from "./evaluation.ts";
 
 export interface Options {
   /** How many situations are played side by side. Each has about eight agents. */

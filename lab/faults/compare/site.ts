@@ -1,6 +1,6 @@
 /**
  * The building blocks of situations: machines on one bridge, events, partitions and checks. It also
- * counts the program's anomalies (`ledger.ts`), from the agents' logs, their member lists and the
+ * counts the program's anomalies (`anomalies.ts`), from the agents' logs, their member lists and the
  * runs of their handlers.
  *
  * Must run inside `sandbox.ts`, where the files of the system can be replaced.
@@ -10,7 +10,7 @@ import assert from "node:assert/strict";
 import { Network } from "../../../test/tools/network/network.ts";
 import { mustRun } from "../../../test/tools/run.ts";
 import { comesTrue, pause } from "../../../test/tools/until.ts";
-import { anomaliesInRuns, type Anomaly, type Sent } from "./ledger.ts";
+import { anomaliesInRuns, type Anomaly, type Sent } from "./anomalies.ts";
 import {
   type Command,
   ipOf,

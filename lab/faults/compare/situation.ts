@@ -1,6 +1,6 @@
 /** Defines a situation: a fault scenario that yields one row of the comparison table. */
 
-import type { Measure } from "./ledger.ts";
+import type { Measure } from "./anomalies.ts";
 import type { Site } from "./site.ts";
 
 /** Longer than the interval of push/pull, which repairs what gossip has missed. */

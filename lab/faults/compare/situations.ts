@@ -6,7 +6,7 @@ import { EVENTS } from "./situations/events.ts";
 import { FIREWALLS } from "./situations/firewalls.ts";
 import { MEMBERS } from "./situations/members.ts";
 import { QUERIES } from "./situations/queries.ts";
-import { FOREIGN_NODES } from "./situations/strangers.ts";
+import { FOREIGN_NODES } from "./situations/foreign_nodes.ts";
 
 export const SITUATIONS: readonly Situation[] = [
   ...ADDRESSES,

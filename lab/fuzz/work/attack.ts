@@ -24,7 +24,7 @@ import {
   pick,
   type Series,
 } from "./messages.ts";
-import { ATTACKER, HONEST, PORT, VICTIM } from "./scene.ts";
+import { ATTACKER, HONEST, PORT, VICTIM } from "./participants.ts";
 import { sealStream } from "../../../test/tools/wire/whole.ts";
 
 /**

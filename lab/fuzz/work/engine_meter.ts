@@ -21,7 +21,14 @@ import {
 import { Cluster, type Node } from "../../../test/tools/serf/cluster.ts";
 import type { Attack, AttackInput } from "./attack.ts";
 import { BOUNDS } from "./bounds.ts";
-import { bytesOfIp, HONEST, ipOf, MEMBERS, PORT, VICTIM } from "./scene.ts";
+import {
+  bytesOfIp,
+  HONEST,
+  ipOf,
+  MEMBERS,
+  PORT,
+  VICTIM,
+} from "./participants.ts";
 import { type Measured, Tally } from "./tally.ts";
 
 /** Time in which the attack arrives, ms. */

@@ -28,7 +28,7 @@ import {
   PORT,
   THIRD_PARTY,
   VICTIM,
-} from "./scene.ts";
+} from "./participants.ts";
 
 const UINT32_MAX = 0xffff_ffff;
 const LTIME_MAX = 2n ** 64n - 1n;

@@ -7,8 +7,8 @@ import {
   type SimulationReport,
 } from "../../../lib/sim/runs/simulate.ts";
 import { noFaultCounts } from "../../../lib/sim/faults.ts";
-import { mutantEngines } from "../planted_engine.ts";
-import { MUTATION_CASES } from "../planted_mistakes.ts";
+import { mutantEngines } from "../mutant_engine.ts";
+import { MUTATION_CASES } from "../engine_mutations.ts";
 import {
   type Entry,
   lineOf,

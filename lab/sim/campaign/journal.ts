@@ -8,7 +8,7 @@
 import type { UsedLimits } from "../../../lib/sim/check/checkers.ts";
 import type { Violation } from "../../../lib/sim/check/violation.ts";
 import { type FaultCounts, noFaultCounts } from "../../../lib/sim/faults.ts";
-import { addFaultCounts } from "../stories/sweep.ts";
+import { addFaultCounts } from "../scenarios/sweep.ts";
 import type { PlanPart } from "./shrink.ts";
 
 /** One finished run. */

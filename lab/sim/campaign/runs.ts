@@ -18,7 +18,7 @@
  */
 
 import { Random } from "../../../lib/kit/random.ts";
-import { ViewSubscribers } from "../check/view_readers.ts";
+import { ViewSubscribers } from "../check/view_subscribers.ts";
 import type { Violation } from "../../../lib/sim/check/violation.ts";
 import type { Cluster } from "../../../lib/sim/cluster.ts";
 import { deriveSeed } from "../../../lib/sim/fingerprint.ts";
@@ -28,9 +28,9 @@ import {
   type SimulationReport,
 } from "../../../lib/sim/runs/simulate.ts";
 import { PROFILES } from "../../../lib/swim/config.ts";
-import { isUpstream, mixedEngines } from "../original_engine.ts";
-import { faultRun } from "../stories/stories.ts";
-import { VIEW_RULES } from "../stories/views.ts";
+import { isUpstream, mixedEngines } from "../upstream_engine.ts";
+import { faultRun } from "../scenarios/scenarios.ts";
+import { VIEW_RULES } from "../scenarios/views.ts";
 
 /** What differs between runs, beside the faults. */
 export interface Circumstances {

@@ -1,4 +1,4 @@
-/** Runs runs of a campaign, one after another, in a thread of its own. */
+/** Executes the runs of a campaign, one after another, in a thread of its own. */
 
 import type { Entry } from "./journal.ts";
 import { optionsOf, play } from "./runs.ts";
@@ -8,7 +8,7 @@ import { partOf, type PlanPart, shrink } from "./shrink.ts";
 const SHRINK_INPUTS_MAX = 50_000_000;
 const TRIES_MAX = 500;
 
-/** Runs a run. If it breaks a rule, looks for the smallest plan that does. */
+/** Executes one run. If it breaks a rule, looks for the smallest plan that does. */
 export function finish(run: number): Entry {
   const options = optionsOf(run);
   const report = play(run, options);

@@ -20,7 +20,7 @@ import {
   readFirstJson,
 } from "../../kit/json_reader.ts";
 import { nearest } from "../../kit/nearest.ts";
-import { decodeTextFile, TextSyntaxError } from "../../kit/saved_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../kit/text_file.ts";
 import { withoutSecretsIn } from "../../kit/secret_text.ts";
 import { DecodeReport, HINT_INDENT } from "./decode_report.ts";
 import {

@@ -18,7 +18,7 @@ import { utf8Bytes } from "../../kit/bytes.ts";
 import { compareText } from "../../kit/json_writer.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { pathIn } from "../../net/disk/paths.ts";
-import { readLimited } from "../../net/disk/read_saved.ts";
+import { readLimited } from "../../net/disk/read_user_file.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { decodeConfig, type DecodedConfig } from "./decode.ts";

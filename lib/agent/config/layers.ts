@@ -11,7 +11,7 @@
 
 import { PATH } from "../../kit/setting.ts";
 import type { SettingError } from "../../net/start_error.ts";
-import { UPSTREAM_KEYS } from "./original_keys.ts";
+import { UPSTREAM_KEYS } from "./upstream_keys.ts";
 import {
   DEFAULT_SETTINGS,
   isSecretOrFile,

@@ -45,7 +45,7 @@ import {
 import type { AgentSettings } from "./agent_settings.ts";
 import { emptyValueWarnings, explainError, mergeLayers } from "./layers.ts";
 import { lostGuards, unreadWarnings } from "./lost_guards.ts";
-import { checkPathConflicts } from "./shared_files.ts";
+import { checkPathConflicts } from "./path_conflicts.ts";
 import {
   type MergedSettings,
   type SettingName,

@@ -14,7 +14,7 @@ import {
   PARTS,
 } from "../../parts/list.ts";
 import type { KindValues, Part } from "../../parts/part.ts";
-import { AGENT_SETTINGS, type AgentSettingDefinition } from "./rows.ts";
+import { AGENT_SETTINGS, type AgentSettingDefinition } from "./definitions.ts";
 
 export type SettingKind = keyof KindValues;
 

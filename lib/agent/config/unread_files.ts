@@ -13,7 +13,7 @@
 
 import { isMap, readFirstJson } from "../../kit/json_reader.ts";
 import { pathIn } from "../../net/disk/paths.ts";
-import { readUserFile } from "../../net/disk/read_saved.ts";
+import { readUserFile } from "../../net/disk/read_user_file.ts";
 import {
   isKnown,
   settingsIn,

@@ -16,7 +16,7 @@
 
 import { isMap, type JsonRead, readJson } from "../../kit/json_reader.ts";
 import { quoteText } from "../../kit/quote.ts";
-import { TextSyntaxError } from "../../kit/saved_text.ts";
+import { TextSyntaxError } from "../../kit/text_file.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { addressProblem, addressWarning } from "../../net/seed_address.ts";
 

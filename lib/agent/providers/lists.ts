@@ -1,8 +1,8 @@
 /** Seeds from a list of addresses: a file, the output of a command, or an HTTP response. */
 
 import { concatBytes } from "../../kit/bytes.ts";
-import { decodeTextFile } from "../../kit/saved_text.ts";
-import { readUserFile } from "../../net/disk/read_saved.ts";
+import { decodeTextFile } from "../../kit/text_file.ts";
+import { readUserFile } from "../../net/disk/read_user_file.ts";
 import { failureText, Program, shellLine } from "../../net/program.ts";
 import type { HttpOptions } from "../../net/http_options.ts";
 import { httpGet } from "../../net/http_request.ts";

@@ -31,7 +31,7 @@
  */
 
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
-import { inOneLine } from "../../kit/saved_text.ts";
+import { inOneLine } from "../../kit/text_file.ts";
 import type { FileClaims } from "../../net/disk/file_lock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { isSameTags } from "../../serf/member/member.ts";

@@ -17,10 +17,10 @@ import {
 } from "../../kit/json_reader.ts";
 import { renderJson } from "../../kit/json_writer.ts";
 import { quoteText } from "../../kit/quote.ts";
-import { TextSyntaxError } from "../../kit/saved_text.ts";
+import { TextSyntaxError } from "../../kit/text_file.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
 import { inheritOwner, modeOf } from "../../net/disk/path_info.ts";
-import { readUserFile } from "../../net/disk/read_saved.ts";
+import { readUserFile } from "../../net/disk/read_user_file.ts";
 import { SettingError } from "../../net/start_error.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 

@@ -13,7 +13,7 @@
  * Source: serf, `ipc.go`.
  */
 
-import type { Author } from "../../access/rights.ts";
+import type { Author } from "../../access/permissions.ts";
 import { unreachable } from "../../kit/assert.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import type { LogLevel } from "../../kit/log.ts";
@@ -36,9 +36,9 @@ import {
   type QueryStart,
   type RpcAccess,
   type RpcTarget,
-} from "./answers.ts";
-import type { ClientLogLimiter } from "./client_lines.ts";
-import type { AuthRateLimiter } from "./token_turns.ts";
+} from "./rpc_handlers.ts";
+import type { ClientLogLimiter } from "./client_log_limiter.ts";
+import type { AuthRateLimiter } from "./auth_rate_limiter.ts";
 import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { peerOf, type RpcConn } from "../../net/listener.ts";
 import type { RpcMetrics } from "../../net/metrics.ts";

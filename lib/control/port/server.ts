@@ -9,12 +9,12 @@
 import { ClientSlots } from "../client_slots.ts";
 import { RPC_LIMITS, type RpcLimits } from "../limits.ts";
 import type { CertificateSource } from "../../net/certificate.ts";
-import { ClientLogLimiter } from "./client_lines.ts";
+import { ClientLogLimiter } from "./client_log_limiter.ts";
 import { acceptClients } from "../../net/accept_loop.ts";
 import { CONNECTIONS } from "../../net/connection_budget.ts";
 import { RPC_METRICS } from "../../net/metrics.ts";
 import { type ClientPort, REFUSALS_MAX, RpcConnection } from "./connection.ts";
-import type { RpcTarget } from "./answers.ts";
+import type { RpcTarget } from "./rpc_handlers.ts";
 import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { RpcListener } from "../../net/listener.ts";
 import { reportError } from "../../platform/mod.ts";

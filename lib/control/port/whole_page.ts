@@ -10,7 +10,7 @@ import { encode } from "../request.ts";
 import { readEvents } from "../requests.ts";
 import { RpcWriter } from "../writer.ts";
 import { lossyStr } from "../../wire/record.ts";
-import { EncodedResponse } from "./answers.ts";
+import { EncodedResponse } from "./rpc_handlers.ts";
 
 /** The maximum number of records, whatever the client asks for. */
 const RECORDS_MAX = 1_024;

@@ -10,7 +10,7 @@
  *     the output of a check ◀────────── a query ◀── `serf why` asks for the details
  */
 
-import type { RpcHandlersFor } from "../../control/port/answers.ts";
+import type { RpcHandlersFor } from "../../control/port/rpc_handlers.ts";
 import type { LoadedPart, PartAgent, ServiceHealth } from "../part.ts";
 import { waitAtMost } from "../../net/clock.ts";
 import { ConfigError } from "../../net/start_error.ts";

@@ -1,7 +1,7 @@
 /**
  * Finds agents on the local network by multicast DNS (`-discover NAME`). It sends a query every
  * minute, and answers the queries of other agents. The node joins each address that it does not
- * know yet (`serf/member/finder.ts`).
+ * know yet (`serf/member/auto_join.ts`).
  *
  * Source: serf, `mdns.go`.
  */

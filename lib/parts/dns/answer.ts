@@ -13,7 +13,7 @@
  * (serial numbers).
  */
 
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import type { Random } from "../../kit/random.ts";
 import {
   type DnsQuery,

@@ -41,7 +41,7 @@ import {
   type ScriptEvent,
   type SelfFacts,
 } from "./input.ts";
-import { HandlerQueue } from "./lane.ts";
+import { HandlerQueue } from "./handler_queue.ts";
 import { PendingResult, type Printed } from "./pending_result.ts";
 import { ResumedHandlers, type ResumingOptions } from "./resumed_handlers.ts";
 import { scriptProblem } from "./script_problems.ts";

@@ -22,7 +22,7 @@ import {
   parseEventFilters,
 } from "../../control/event_filter.ts";
 
-/** The overflow policies of a handler queue; see `handlers/lane.ts`. */
+/** The overflow policies of a handler queue; see `handlers/handler_queue.ts`. */
 const ON_FULL = ["wait", "drop", "drop-oldest"] as const;
 export type OnFull = typeof ON_FULL[number];
 

@@ -11,7 +11,7 @@
  *   closed.
  */
 
-import type { Caller } from "../../access/rights.ts";
+import type { Caller } from "../../access/permissions.ts";
 import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { CONNECTIONS, type ScaleLimit } from "../../net/connection_budget.ts";
 import { ClientSlots } from "../../control/client_slots.ts";

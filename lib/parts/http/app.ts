@@ -15,12 +15,12 @@ import {
   type Caller,
   PROXY_PREFIX,
   type Scope,
-} from "../../access/rights.ts";
+} from "../../access/permissions.ts";
 import { readJson, refuseRepeats } from "../../kit/json_reader.ts";
 import { StateError } from "../../serf/core.ts";
 import { decodeText } from "../../wire/text.ts";
 import { monotonicMs } from "../../net/clock.ts";
-import type { RpcHandlers } from "../../control/port/answers.ts";
+import type { RpcHandlers } from "../../control/port/rpc_handlers.ts";
 import {
   type AnyRequest,
   type ArgsOf,

@@ -1,8 +1,11 @@
 /** The types of an endpoint: how it is declared, and what it gets from the agent and the client. */
 
-import type { AccessControl, Caller, Scope } from "../../access/rights.ts";
+import type { AccessControl, Caller, Scope } from "../../access/permissions.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
-import type { RequestContext, RpcTarget } from "../../control/port/answers.ts";
+import type {
+  RequestContext,
+  RpcTarget,
+} from "../../control/port/rpc_handlers.ts";
 import type {
   AnswerOf,
   AnyRequest,

@@ -9,7 +9,7 @@ import { monotonicMs, pause } from "../../net/clock.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { QueryReply } from "../../serf/output.ts";
 import { isDraining as hasDrainTag } from "../../views/member.ts";
-import type { QuerySendOptions } from "../ask.ts";
+import type { QuerySendOptions } from "../query_members.ts";
 import {
   drain,
   type DrainClient,
@@ -18,7 +18,7 @@ import {
   type DrainRequest,
   outcomeText,
   warningsBefore,
-} from "../drain_order.ts";
+} from "../drain_request.ts";
 import type { WhyReport } from "../why/report.ts";
 import { why } from "../why/requests.ts";
 import type { AnyCall, HttpPortAgent } from "./endpoint.ts";

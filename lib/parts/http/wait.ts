@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../../kit/duration.ts";
 import { monotonicMs } from "../../net/clock.ts";
-import { takeTurn } from "../../net/turns.ts";
+import { takeTurn } from "../../net/cooperative_scheduler.ts";
 import type { LongLivedCall } from "./endpoint.ts";
 import { HttpProblem } from "./problem.ts";
 

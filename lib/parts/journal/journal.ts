@@ -25,7 +25,7 @@
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { parseDuration } from "../../kit/duration.ts";
 import { newRunId } from "../../net/entropy.ts";
-import { yieldToSockets } from "../../net/turns.ts";
+import { yieldToSockets } from "../../net/cooperative_scheduler.ts";
 import type { RpcEventPage, RpcEventRequest } from "../../control/protocol.ts";
 import {
   isMemberEvent,

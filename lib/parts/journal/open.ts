@@ -1,6 +1,6 @@
 /** Opens the journal of an agent. The code for the disk is loaded only with `event_log`. */
 
-import type { RpcHandlers } from "../../control/port/answers.ts";
+import type { RpcHandlers } from "../../control/port/rpc_handlers.ts";
 import type { AgentLog } from "../../log/log.ts";
 import { wallMs } from "../../net/clock.ts";
 import {

@@ -1,5 +1,5 @@
 /**
- * Turns encryption on while the cluster runs, when `serf keys -encrypt` asks for it. `operator/`
+ * Turns encryption on while the cluster runs, when `serf keys -encrypt` asks for it. `client/`
  * has the client side of that command, and key rotation. The keyring itself is in
  * `lib/access/keyring.ts`, because an agent needs it before any part opens.
  */

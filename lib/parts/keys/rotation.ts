@@ -1,5 +1,5 @@
 /**
- * Decides the next step of a key rotation. It is pure; `operator/keys.ts` takes the steps.
+ * Decides the next step of a key rotation. It is pure; `client/keys.ts` takes the steps.
  *
  *     ask ──▶ install ──▶ use ──▶ settle ──▶ (keep) ──▶ remove ──▶ done
  *

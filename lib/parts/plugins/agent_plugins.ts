@@ -17,7 +17,7 @@ import type { ViewMember } from "../../views/member.ts";
 import type { TrafficStatus, ViewSource } from "../../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { type PluginFinding, worstFinding } from "./findings.ts";
-import type { ClusterFacts } from "./member_memory.ts";
+import type { ClusterFacts } from "./member_store.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { PushedFiles } from "./plugin.ts";
 import type { RunningPlugin } from "./running.ts";

@@ -3,7 +3,7 @@
  *
  * A starting agent learns only of live members. If the servers restart together with it, or are cut
  * off, its view is empty while the file of the last run still lists them. An agent with a snapshot
- * remembers such servers in its views (`servers_memory.ts`); this guard covers all other cases.
+ * remembers such servers in its views (`server_store.ts`); this guard covers all other cases.
  * Once the guard has ended, it never blocks again.
  *
  *     waiting ──the view has a member, nothing would be lost, or an operator releases it──▶ over

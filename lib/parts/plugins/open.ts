@@ -1,12 +1,12 @@
 /** Connects the plug-ins to an agent. */
 
-import type { RpcHandlers } from "../../control/port/answers.ts";
+import type { RpcHandlers } from "../../control/port/rpc_handlers.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import { directoryOf } from "../../net/disk/paths.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
-import type { ClusterFacts } from "./member_memory.ts";
+import type { ClusterFacts } from "./member_store.ts";
 
 /** The settings of other parts that name a path on disk. */
 interface StatePaths {

@@ -9,7 +9,7 @@
  * | has left                | for `views.hold`                          |
  * | shares its slot         | unless the other member has a better rank |
  *
- * `member_memory.ts` keeps the times, and this file assigns the slots.
+ * `member_store.ts` keeps the times, and this file assigns the slots.
  */
 
 import type { RpcPlugin } from "../../control/protocol.ts";

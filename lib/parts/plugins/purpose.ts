@@ -37,7 +37,7 @@ import {
   retainedText,
   shrinkHoldOf,
 } from "../../views/traffic_text.ts";
-import type { MemberStore } from "./member_memory.ts";
+import type { MemberStore } from "./member_store.ts";
 import { poolCounts, poolOf, poolWarnings } from "./pool.ts";
 
 export type Purpose =

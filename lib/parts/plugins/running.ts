@@ -10,7 +10,7 @@
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { quoteText } from "../../kit/quote.ts";
-import { inOneLine } from "../../kit/saved_text.ts";
+import { inOneLine } from "../../kit/text_file.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { pathIn } from "../../net/disk/paths.ts";
 import { WakeUp } from "../../net/wake_up.ts";
@@ -35,7 +35,7 @@ import {
   type PluginTools,
   type ServerHealth,
 } from "./plugin.ts";
-import { type ClusterFacts, MemberStore } from "./member_memory.ts";
+import { type ClusterFacts, MemberStore } from "./member_store.ts";
 import { followsTrafficPolicy, type Listing, listingOf } from "./purpose.ts";
 import { checksum } from "./servers.ts";
 import { ReturningServers } from "./returning_servers.ts";

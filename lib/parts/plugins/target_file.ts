@@ -5,8 +5,8 @@
  * `replaceFile`.
  */
 
-import { decodeLossless, encodeLossless } from "../../kit/foreign_text.ts";
-import { encodingOf } from "../../kit/saved_text.ts";
+import { decodeLossless, encodeLossless } from "../../kit/lossless_text.ts";
+import { encodingOf } from "../../kit/text_file.ts";
 import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { directoryOf, fileNameOf, pathIn } from "../../net/disk/paths.ts";

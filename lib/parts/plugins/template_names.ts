@@ -20,7 +20,7 @@ import {
   type ValueToken,
 } from "liquidjs";
 import { nearest } from "../../kit/nearest.ts";
-import { TextSyntaxError } from "../../kit/saved_text.ts";
+import { TextSyntaxError } from "../../kit/text_file.ts";
 
 /** Stands for a value of unknown shape, on which every property is accepted. */
 const ANY = Symbol("any");

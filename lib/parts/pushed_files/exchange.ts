@@ -30,7 +30,7 @@ import { errorDetails } from "../../kit/error_details.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { quoteText } from "../../kit/quote.ts";
-import { fetchPushedTable, inviteToFetch } from "./ask.ts";
+import { fetchPushedTable, inviteToFetch } from "./port_client.ts";
 import {
   type FileDependencies,
   FileFetcher,
@@ -53,7 +53,7 @@ import type {
 import type { QueryEvent, SerfEvent, UserEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { Keyring } from "../../wire/keyring.ts";
-import { NO_PEERS_YET } from "../away.ts";
+import { NO_PEERS_YET } from "../absent_members.ts";
 import {
   encodePushedStatus,
   FILES_TAG,

@@ -26,7 +26,7 @@ import type { Random } from "../../kit/random.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import type { RateLimitedLog } from "../../net/rate_limited_log.ts";
-import { downloadFile } from "./ask.ts";
+import { downloadFile } from "./port_client.ts";
 import type { FileStore } from "./store.ts";
 
 export interface WantedFile {

@@ -5,7 +5,7 @@ import {
   KEY_HOLDERS,
   type OpenPort,
 } from "../../access/open_ports.ts";
-import type { RpcHandlersFor } from "../../control/port/answers.ts";
+import type { RpcHandlersFor } from "../../control/port/rpc_handlers.ts";
 import { formatEndpoint } from "../../kit/address.ts";
 import { checkUsable } from "../../net/disk/usable.ts";
 import { AgentStartError } from "../../net/start_error.ts";

@@ -14,7 +14,7 @@
  */
 
 import { Budget } from "../../kit/budget.ts";
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import type { Random } from "../../kit/random.ts";
 import { SENDS_MAX } from "./limits.ts";
 

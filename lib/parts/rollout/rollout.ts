@@ -33,7 +33,7 @@
  * This file also reports whether the agent's plug-ins have seen the drain of other members, and
  * carries out `serf drain NODE`.
  *
- * `ledger.ts` decides when a member may run.
+ * `state_machine.ts` decides when a member may run.
  */
 
 import { unreachable } from "../../kit/assert.ts";
@@ -46,7 +46,7 @@ import {
   type MemberTask,
   RolloutStateMachine,
   TEXT_MAX,
-} from "./ledger.ts";
+} from "./state_machine.ts";
 import {
   decodeRequest,
   encodeAnswer,
@@ -70,8 +70,8 @@ import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { reportError } from "../../platform/mod.ts";
-import { recentlyLeft } from "../../serf/query/meant_members.ts";
-import { DRAIN, DRAIN_NOTE } from "../questions.ts";
+import { recentlyLeft } from "../../serf/query/target_members.ts";
+import { DRAIN, DRAIN_NOTE } from "../query_definitions.ts";
 import {
   DRAIN_DONE,
   DRAIN_NOT_ALLOWED,
@@ -80,7 +80,7 @@ import {
   drainReportOf,
   encodeDrainReport,
 } from "./drain.ts";
-import { applyStagedConfig, stagedConfigIn } from "./config_trial.ts";
+import { applyStagedConfig, stagedConfigIn } from "./staged_config.ts";
 import { neededServer } from "./servers.ts";
 import { DeployVerifier } from "./verifier.ts";
 import { isDraining } from "../../views/member.ts";

@@ -1,12 +1,12 @@
 /**
  * Runs a member's health checks after a deploy, and repeats them when the command asks for that
- * after a settle time (`operator/rechecks.ts`). The member records the result itself, so `-status`
+ * after a settle time (`client/rechecks.ts`). The member records the result itself, so `-status`
  * and `-resume -retry` know about a release that failed late.
  */
 
-import { forgetOldest } from "../../kit/newest.ts";
+import { forgetOldest } from "../../kit/bounded_map.ts";
 import { type ServiceHealth, VERIFICATION_ABORTED } from "../part.ts";
-import { type MemberRollout, RECORDS_MAX } from "./ledger.ts";
+import { type MemberRollout, RECORDS_MAX } from "./state_machine.ts";
 
 /** What the verifier needs to know about its member. Both answers can change at any time. */
 interface VerifiedMember {

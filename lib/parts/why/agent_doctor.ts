@@ -2,7 +2,7 @@
  * The checks of `serf doctor`. Each check reports what it found and what to do
  * about it.
  *
- * `observations.ts` collects the facts, and this file evaluates them. A problem of
+ * `doctor_input.ts` collects the facts, and this file evaluates them. A problem of
  * another member is described with the verdict of `serf why`, so the two
  * commands cannot contradict each other.
  */
@@ -21,7 +21,7 @@ import {
   membersWho,
   NAMES_SHOWN,
 } from "./check.ts";
-import { type DoctorInput, observe } from "./observations.ts";
+import { type DoctorInput, observe } from "./doctor_input.ts";
 import { rolesCheck } from "./roles.ts";
 import {
   type ConnectivityResult,

@@ -10,7 +10,7 @@ import { KeyError, type NodeDriver } from "../../net/driver.ts";
 import { WHY_QUERY } from "../../serf/query/member_queries.ts";
 import type { RpcKeyReport } from "../../control/protocol.ts";
 import { PacedQueries } from "./paced_queries.ts";
-import { type ConnectivityResults, testConnectivity } from "./trials.ts";
+import { type ConnectivityResults, testConnectivity } from "./connectivity.ts";
 
 /**
  * How many members relay a copy of each response, in case its sender cannot reach

@@ -1,6 +1,6 @@
 /**
  * Answers `serf why`: tests the connection to a member, and collects what this
- * agent and, with `-all`, the other members know about it. `theories.ts` draws
+ * agent and, with `-all`, the other members know about it. `hypotheses.ts` draws
  * the conclusion.
  */
 
@@ -29,7 +29,7 @@ import type { OwnDescriptors } from "../../agent/own_descriptors.ts";
 import type {
   RpcHandlers,
   RpcHandlersFor,
-} from "../../control/port/answers.ts";
+} from "../../control/port/rpc_handlers.ts";
 import type { RpcMetricsReport } from "../../control/protocol.ts";
 import type { Request } from "../../control/request.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";

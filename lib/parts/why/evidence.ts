@@ -1,5 +1,5 @@
 /**
- * The evidence about one member, and the accessors through which `theories.ts` examines it.
+ * The evidence about one member, and the accessors through which `hypotheses.ts` examines it.
  *
  * - The subject is the member that `serf why` explains.
  * - The originator is the agent that runs the diagnosis.
@@ -14,7 +14,7 @@ import {
   decodeObservations,
   type Testimony,
   type TimedFact,
-} from "../../facts/testimony.ts";
+} from "../../facts/observations.ts";
 import type {
   DescribedTraffic,
   FailingCheck,

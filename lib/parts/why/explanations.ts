@@ -1,6 +1,6 @@
 /** Handles the requests of `serf why` and `serf doctor` on the agent. */
 
-import type { RpcHandlersFor } from "../../control/port/answers.ts";
+import type { RpcHandlersFor } from "../../control/port/rpc_handlers.ts";
 import type { LoadedPart } from "../part.ts";
 import { AllChecks } from "./all_checks.ts";
 import { FailedChecks } from "./ask_checks.ts";
@@ -11,7 +11,7 @@ import {
   rolesOf,
   whyOf,
 } from "./diagnosis.ts";
-import type { ExaminedSettings } from "./observations.ts";
+import type { ExaminedSettings } from "./doctor_input.ts";
 import type * as requests from "./requests.ts";
 
 export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {

@@ -1,5 +1,5 @@
 /**
- * The longer predicates behind the table in `theories.ts`. Each examines the evidence for one
+ * The longer predicates behind the table in `hypotheses.ts`. Each examines the evidence for one
  * pattern, and most return a `CauseFinding` if they see it.
  */
 
@@ -14,7 +14,7 @@ import {
 } from "./symptoms.ts";
 import type { Verdict } from "./words.ts";
 
-/** The fields of a verdict that differ from the defaults in `theories.ts`. */
+/** The fields of a verdict that differ from the defaults in `hypotheses.ts`. */
 export type CauseFinding = Partial<Omit<Verdict, "cause">>;
 
 /** An ongoing problem causes a fact to be recorded at least this often. */

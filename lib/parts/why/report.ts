@@ -8,7 +8,7 @@ import { type AgentFinding, findingsText, isInPool } from "./balancers.ts";
 import { listed } from "./check.ts";
 import type { DiagnosisInput, ListedTraffic } from "./evidence.ts";
 import { examinedText } from "./examined.ts";
-import { explain } from "./theories.ts";
+import { explain } from "./hypotheses.ts";
 import {
   ACTS_OF_OTHERS,
   type Cause,

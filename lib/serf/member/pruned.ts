@@ -5,7 +5,7 @@
  * missed intent again. Beyond `PRUNED_MAX` names, the oldest is dropped.
  */
 
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import type { LeaveIntent } from "../../wire/serf_messages.ts";
 
 /** Even in a large cluster, fewer members than this fail between two clean-ups. */

@@ -3,7 +3,7 @@
  * `user_events.ts`.
  */
 
-import { forgetOldest } from "../../kit/newest.ts";
+import { forgetOldest } from "../../kit/bounded_map.ts";
 import { type LinkedEvent, linkKey } from "./event_link.ts";
 
 /** How long gossip gets to bring a missing event before we ask a member for it, ms. */

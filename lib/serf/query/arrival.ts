@@ -8,7 +8,7 @@
  * A query is identified by its Lamport time and `id`, and is rebroadcast once, whether it is for us
  * or not: other members have their own budgets for filters.
  *
- * A query for results always needs a lease from its originator (`confirmation.ts`). Any other query
+ * A query for results always needs a lease from its originator (`lease.ts`). Any other query
  * needs one only if it may be old, and is then not rebroadcast. It may be old if
  *
  * - we have not received the push/pull state of another member yet,
@@ -29,9 +29,9 @@ import { copyBytes } from "../../kit/bytes.ts";
 import { millisecondsOf } from "../../kit/duration.ts";
 import type { CompileExpression } from "../../kit/expression.ts";
 import { QueryFlag, type QueryMessage } from "../../wire/serf_messages.ts";
-import type { ReplySender } from "./answer.ts";
+import type { ReplySender } from "./reply_sender.ts";
 import { hasRingForwarding } from "../../wire/serf_tags.ts";
-import type { LeaseResult, QueryLeases } from "./confirmation.ts";
+import type { LeaseResult, QueryLeases } from "./lease.ts";
 import type { SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 import { Expressions, type QuerySource } from "./expressions.ts";

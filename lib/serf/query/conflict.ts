@@ -29,7 +29,7 @@ import {
   encodeConflictResponse,
   type MemberRecord,
 } from "../../wire/serf_messages.ts";
-import type { ReplySender } from "./answer.ts";
+import type { ReplySender } from "./reply_sender.ts";
 import { refusalOf, type SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 import type { QueryReply } from "../output.ts";

@@ -34,7 +34,7 @@ import {
   type KeyCapabilities,
   type RotationRecord,
 } from "./key_record.ts";
-import type { ReplySender } from "./answer.ts";
+import type { ReplySender } from "./reply_sender.ts";
 import type { SerfCore } from "../core.ts";
 import { KeySaves, NOT_SAVED } from "./key_saves.ts";
 import type { QueryEvent } from "../event.ts";

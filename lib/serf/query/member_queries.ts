@@ -3,10 +3,10 @@
  * member, what it changes there, and whether its sender must have the key.
  *
  * Without encryption an unknown peer can send any of them at any rate. So each is charged to a
- * budget (`lib/serf/query/answer.ts`). A query that changes something also needs proof that its
+ * budget (`lib/serf/query/reply_sender.ts`). A query that changes something also needs proof that its
  * sender has the key, or a setting by which the user allows it for any sender.
  *
- * `lib/access/query_rights.ts` decides which clients may send them through an agent's ports. Source
+ * `lib/access/query_scopes.ts` decides which clients may send them through an agent's ports. Source
  * of the names: serf `internal_query.go`.
  */
 

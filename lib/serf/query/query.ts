@@ -33,9 +33,9 @@ import {
   encodeResult,
   RESULTS_TIMEOUT_MS,
 } from "../../wire/query_results.ts";
-import { ReplySender } from "./answer.ts";
+import { ReplySender } from "./reply_sender.ts";
 import { NameConflicts } from "./conflict.ts";
-import { QueryLeases } from "./confirmation.ts";
+import { QueryLeases } from "./lease.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import {
   CONFLICT_QUERY,
@@ -44,8 +44,8 @@ import {
   WHY_QUERY,
 } from "./member_queries.ts";
 import type { QueryEvent } from "../event.ts";
-import { type Progress, ResultStore } from "./kept_results.ts";
-import { namesMembers, targetMembers } from "./meant_members.ts";
+import { type Progress, ResultStore } from "./result_store.ts";
+import { namesMembers, targetMembers } from "./target_members.ts";
 import { OutputFetcher } from "./output_fetcher.ts";
 import { copyFor } from "./direct_query.ts";
 import { hasWantedStatus } from "./recipients.ts";

@@ -20,13 +20,13 @@
  * has `RETURN_MS` to come back.
  *
  * A member gets no lease after its result, and no substitute while its lease lasts. So no handler
- * begins after we have reported (`confirmation.ts`).
+ * begins after we have reported (`lease.ts`).
  *
  * At the deadline the *final collection* begins: members report what their handlers have printed so
  * far. The query ends when nothing has arrived for `QUIET_MS`, and after `FINAL_COLLECTION_MS_MAX` at the
  * latest.
  *
- * `meant_members.ts` selects the target members. Any other member that replies is added then,
+ * `target_members.ts` selects the target members. Any other member that replies is added then,
  * because its tags are newer than those we know. We send retransmission requests to members whose
  * result is missing, and `output_fetcher.ts` requests the output chunks.
  *
@@ -61,7 +61,7 @@ import {
 } from "../../wire/serf_messages.ts";
 import type { SerfCore } from "../core.ts";
 import type { QueryReply } from "../output.ts";
-import type { TargetMembers } from "./meant_members.ts";
+import type { TargetMembers } from "./target_members.ts";
 import type { Fetch, OutputFetcher } from "./output_fetcher.ts";
 import { SPARE_REPLIES } from "./running_query.ts";
 

@@ -3,7 +3,7 @@
  * member.
  *
  * Its payload is the name of that member; with an empty payload, each member reports on itself.
- * `facts/testimony.ts` defines the response, a JSON array. Its last item has the wall clock of the
+ * `facts/observations.ts` defines the response, a JSON array. Its last item has the wall clock of the
  * member, which earlier releases neither send nor read:
  *
  *     [1, 1, 3, ..., {"wallMs": 1798040000000}]
@@ -17,11 +17,11 @@ import {
   collectObservations,
   encodeObservations,
   type Testimony,
-} from "../../facts/testimony.ts";
+} from "../../facts/observations.ts";
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import type { SwimEngine } from "../../swim/engine.ts";
 import type { SerfCore } from "../core.ts";
-import type { ReplySender } from "./answer.ts";
+import type { ReplySender } from "./reply_sender.ts";
 import type { InternalHandler } from "./member_queries.ts";
 
 /** Maximum number of bytes of notes. The rest of a response is for the observations. */

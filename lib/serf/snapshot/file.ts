@@ -28,7 +28,7 @@
  */
 
 import type { LogLevel } from "../../kit/log.ts";
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { shortText } from "../../kit/short_text.ts";
 import { decodeText } from "../../wire/text.ts";

@@ -29,13 +29,13 @@
  * - A name with a line break or a NUL is not recorded, because its owner could write lines of
  *   its own into our file.
  *
- * Source: serf `snapshot.go`. `snapshot/file.ts` reads the file, `member/finder.ts` rejoins.
+ * Source: serf `snapshot.go`. `snapshot/file.ts` reads the file, `member/auto_join.ts` rejoins.
  */
 
 import { formatEndpoint } from "../../kit/address.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
 import type { Timer } from "../../kit/deadlines.ts";
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { SnapshotConfig } from "../config.ts";
 import type { SerfCore } from "../core.ts";
@@ -46,7 +46,7 @@ import {
   parseAddress,
   type RestoredMember,
   type SnapshotMembers,
-} from "../member/earlier.ts";
+} from "../member/snapshot_members.ts";
 import { detailsLine, type MemberDetails } from "./details.ts";
 import {
   ALIVE_PREFIX,

@@ -18,7 +18,7 @@
  *    dial.
  * 9. The user events of one sender are delivered in the order in which they were sent.
  * 10. A node that starts with an empty disk delivers no user event from before its start.
- * 11. No node lists a member of another cluster, or gets its events (`stranger_checker.ts`).
+ * 11. No node lists a member of another cluster, or gets its events (`foreign_cluster_checker.ts`).
  * 12. A node never moves to an address at which no member reaches it.
  *
  * Small clusters are checked after every input, rules 7 and 8 after some. In large ones,
@@ -45,7 +45,7 @@ import type { Action } from "../actions.ts";
 import { VPN_IP } from "../machines.ts";
 import type { SimNode } from "../node.ts";
 import { metMembers, type SimEngine } from "../sim_engine.ts";
-import { checkOwnCluster } from "./stranger_checker.ts";
+import { checkOwnCluster } from "./foreign_cluster_checker.ts";
 import type { ReportViolation, Violation } from "./violation.ts";
 
 /** The statistics count three queues as one: our leaves, other leaves, other intents. */

@@ -1,5 +1,5 @@
 /**
- * Makes every node mark unreachable members (`silence_evidence.ts`), as an agent does for
+ * Makes every node mark unreachable members (`unreachability_detector.ts`), as an agent does for
  * its load balancers, and checks that no healthy member loses its traffic by such a mark.
  *
  * A member is healthy while its process exists, paused and slow ones included, and at most one

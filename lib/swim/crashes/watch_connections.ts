@@ -11,7 +11,7 @@
  *                        │   └──any other end──┐      └──goodbye──┐                       │
  *                        └─────────────────────┴───── backoff ◀───┴───────────────────────┘
  *
- * - A closed connection alone is no evidence. It only starts a crash check (`crash_evidence.ts`).
+ * - A closed connection alone is no evidence. It only starts a crash check (`crash_detector.ts`).
  *   These checks have a budget, because anyone can open and close a connection in a member's
  *   name.
  * - An open connection shows that refused dials come from a firewall. So we send nothing on it
@@ -34,7 +34,7 @@ import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import type { Timer } from "../../kit/deadlines.ts";
 import type { IndirectPing, Ping } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { CrashDetector, WatchStatus } from "./crash_evidence.ts";
+import type { CrashDetector, WatchStatus } from "./crash_detector.ts";
 import type { Descriptor, SwimRecord } from "../protocol/member.ts";
 import type { HashRing } from "../ring/hash_ring.ts";
 import type { RoundTrips } from "../round_trips/round_trips.ts";

@@ -8,7 +8,7 @@
  * Source: memberlist `state.go` (nextSeqNo, setAckHandler, invokeAckHandler).
  */
 
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import type { Ack } from "../../wire/messages.ts";
 
 /**

@@ -6,7 +6,7 @@
 import { FactKind } from "../../facts/kinds.ts";
 import { FactRing } from "../../facts/fact_ring.ts";
 import { mappedIp } from "../../kit/address.ts";
-import { TaskRunner } from "../../kit/chores.ts";
+import { TaskRunner } from "../../kit/incremental_tasks.ts";
 import { EngineCore, type Moment } from "../../kit/engine_core.ts";
 import { type Counter, Metrics } from "../../kit/metrics.ts";
 import type { Random } from "../../kit/random.ts";

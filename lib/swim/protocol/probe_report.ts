@@ -4,7 +4,7 @@
  */
 
 import { FactKind } from "../../facts/kinds.ts";
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import { RecurringLine } from "../../kit/recurring_line.ts";
 import { ipOfEndpoint } from "../../kit/source.ts";
 import type { DialOutcome } from "../transport/stream.ts";

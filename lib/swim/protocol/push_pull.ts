@@ -12,7 +12,7 @@ import {
   type IncrementalTask,
   KNOWN_MEMBER_COST,
   NEW_MEMBER_COST,
-} from "../../kit/chores.ts";
+} from "../../kit/incremental_tasks.ts";
 import type { NodeState, PushPull } from "../../wire/messages.ts";
 import { stateProblem } from "./acceptance.ts";
 import type { Claims } from "./claims.ts";

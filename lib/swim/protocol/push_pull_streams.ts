@@ -14,7 +14,7 @@
  * Source: memberlist `state.go` (pushPullTrigger, pushPullNode), `memberlist.go` (Join).
  */
 
-import type { IncrementalTask } from "../../kit/chores.ts";
+import type { IncrementalTask } from "../../kit/incremental_tasks.ts";
 import type { PushPull, StreamMessage } from "../../wire/messages.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";

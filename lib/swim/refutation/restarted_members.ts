@@ -16,7 +16,7 @@
 
 import { formatEndpoint, formatIp } from "../../kit/address.ts";
 import { Budget } from "../../kit/budget.ts";
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import type { Alive, NodeDescriptor, NodeState } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
 import { isNewer, type SwimRecord } from "../protocol/member.ts";

@@ -20,7 +20,7 @@
  * assume that a peer uses plaintext until it has sent something encrypted.
  */
 
-import { putNewest } from "../../kit/newest.ts";
+import { putNewest } from "../../kit/bounded_map.ts";
 import { type CodecConfig, PLAINTEXT } from "../../wire/codec_config.ts";
 
 /**

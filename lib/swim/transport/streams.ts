@@ -17,7 +17,10 @@
 
 import { FactKind } from "../../facts/kinds.ts";
 import { release } from "../../kit/bytes.ts";
-import { type IncrementalTask, runToCompletion } from "../../kit/chores.ts";
+import {
+  type IncrementalTask,
+  runToCompletion,
+} from "../../kit/incremental_tasks.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import {
   MessageType,

@@ -1,7 +1,7 @@
 /** DNS seeds against a stub name server, so that this file also runs where BIND is missing. */
 
 import assert from "node:assert/strict";
-import { resolveProviderSeed } from "../../../lib/agent/providers/ask.ts";
+import { resolveProviderSeed } from "../../../lib/agent/providers/resolve.ts";
 import { read, response } from "../../tools/dns/dns_packet.ts";
 
 /** Resolves an SRV record with this target. Every host name has the address 127.0.0.2. */

@@ -11,7 +11,7 @@ import { RPC_METRICS } from "../../../lib/net/metrics.ts";
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { RpcConnection } from "../../../lib/control/port/connection.ts";
 import { dialRpc } from "../../../lib/net/endpoint.ts";
-import { ClientLogLimiter } from "../../../lib/control/port/client_lines.ts";
+import { ClientLogLimiter } from "../../../lib/control/port/client_log_limiter.ts";
 import { ClientSlots } from "../../../lib/control/client_slots.ts";
 import {
   encodeEvent,

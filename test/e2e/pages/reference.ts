@@ -291,7 +291,7 @@ END
       },
       "serf rollout -resume deploy": {
         skipped:
-          "test/parts/rollout/operator/steering_test.ts kills the command in the middle",
+          "test/parts/rollout/client/coordinator_test.ts kills the command in the middle",
       },
       "serf rollout deploy v42": {
         first: `

@@ -6,7 +6,7 @@ import type { CheckResult } from "../../../lib/parts/checks/check.ts";
 import { readCheck } from "../../../lib/parts/checks/entry.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { rawCheck } from "./timeline.ts";
-import "../../net/patience.ts";
+import "../../net/timeouts.ts";
 
 function run(fields: Readonly<Record<string, unknown>>): Promise<CheckResult> {
   const spec = readCheck(rawCheck({ name: "web", ...fields }));

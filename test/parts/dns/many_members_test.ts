@@ -6,7 +6,7 @@
  */
 
 import assert from "node:assert/strict";
-import { resolveProviderSeed } from "../../../lib/agent/providers/ask.ts";
+import { resolveProviderSeed } from "../../../lib/agent/providers/resolve.ts";
 import { DnsPort } from "../../../lib/parts/dns/dns_port.ts";
 import type { PortAgent } from "../../../lib/parts/part.ts";
 import type { HostPort } from "../../../lib/kit/address.ts";

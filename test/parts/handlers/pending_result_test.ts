@@ -7,7 +7,7 @@ import { OpenParts } from "../../../lib/agent/open_parts.ts";
 import { HttpClient, type MemberResult } from "../../../lib/mod.ts";
 import { Metrics } from "../../../lib/kit/metrics.ts";
 import { EventHandlers } from "../../../lib/parts/handlers/event_handlers.ts";
-import { WAITING_MAX } from "../../../lib/parts/handlers/lane.ts";
+import { WAITING_MAX } from "../../../lib/parts/handlers/handler_queue.ts";
 import type { Progress } from "../../../lib/serf/engine.ts";
 import { queryEvent } from "../../tools/fake_agent.ts";
 import { Nodes, sees } from "../../api/serf_nodes.ts";

@@ -6,7 +6,7 @@ import type {
   Caller,
   Refusal,
   Scope,
-} from "../../../lib/access/rights.ts";
+} from "../../../lib/access/permissions.ts";
 import { allowedHost } from "../../../lib/parts/http/browser_guard.ts";
 import { until } from "../../tools/until.ts";
 import { problemOf } from "./answers.ts";

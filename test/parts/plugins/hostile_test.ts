@@ -10,7 +10,7 @@
 
 import assert from "node:assert/strict";
 import { Nagios } from "../../../demo/nagios/server.ts";
-import { DemoSandbox } from "../../../demo/stage.ts";
+import { DemoSandbox } from "../../../demo/sandbox.ts";
 import { defined } from "../../../lib/kit/assert.ts";
 import { checkEntries } from "../../../lib/parts/plugins/entry.ts";
 import type { Plugin } from "../../../lib/parts/plugins/plugin.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { compileExpression } from "../../../lib/kit/re2.ts";
 import { compileSelection } from "../../../lib/kit/selection.ts";
-import { MemberStore } from "../../../lib/parts/plugins/member_memory.ts";
+import { MemberStore } from "../../../lib/parts/plugins/member_store.ts";
 import {
   type Listing,
   listingOf,

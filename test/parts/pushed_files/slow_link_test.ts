@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { pause } from "../../../lib/net/clock.ts";
 import { nonceSource } from "../../../lib/net/entropy.ts";
-import { inviteToFetch } from "../../../lib/parts/pushed_files/ask.ts";
+import { inviteToFetch } from "../../../lib/parts/pushed_files/port_client.ts";
 import { FrameConn } from "../../../lib/parts/pushed_files/frame_conn.ts";
 import {
   decodeRequest,

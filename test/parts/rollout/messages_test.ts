@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { queryChange, queryScopes } from "../../../lib/access/query_rights.ts";
-import { ROLLOUT } from "../../../lib/parts/questions.ts";
+import { queryChange, queryScopes } from "../../../lib/access/query_scopes.ts";
+import { ROLLOUT } from "../../../lib/parts/query_definitions.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
-import { RolloutStateMachine } from "../../../lib/parts/rollout/ledger.ts";
+import { RolloutStateMachine } from "../../../lib/parts/rollout/state_machine.ts";
 import {
   decodeAnswer,
   decodeRequest,
@@ -12,7 +12,7 @@ import {
   type RolloutPlan,
   type RolloutRequest,
 } from "../../../lib/parts/rollout/messages.ts";
-import { messageSizedGroups } from "../../../lib/parts/rollout/operator/memory.ts";
+import { messageSizedGroups } from "../../../lib/parts/rollout/client/stored_state.ts";
 
 const PLAN: RolloutPlan = {
   name: "deploy",

@@ -5,7 +5,7 @@ import { VERIFICATION_ABORTED } from "../../../lib/parts/part.ts";
 import {
   type MemberRollout,
   RolloutStateMachine,
-} from "../../../lib/parts/rollout/ledger.ts";
+} from "../../../lib/parts/rollout/state_machine.ts";
 import type { RolloutPlan } from "../../../lib/parts/rollout/messages.ts";
 import { DeployVerifier } from "../../../lib/parts/rollout/verifier.ts";
 

@@ -21,7 +21,7 @@ import { SERF_METRICS } from "../../../lib/serf/metrics.ts";
 import { SWIM_METRICS } from "../../../lib/swim/metrics.ts";
 import { fullName } from "../../kit/metric_changes.ts";
 import { FILE_METRICS } from "../../../lib/parts/pushed_files/metrics.ts";
-import { EXPECTED_METRICS } from "../../../lib/agent/expected.ts";
+import { EXPECTED_METRICS } from "../../../lib/agent/expected_members.ts";
 import { HTTP_METRICS } from "../../../lib/parts/http/metrics.ts";
 import { VIEW_METRICS } from "../../../lib/views/metrics.ts";
 

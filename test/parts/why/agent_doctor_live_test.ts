@@ -1,11 +1,11 @@
 /** What the agent observes for `serf doctor`. */
 
 import assert from "node:assert/strict";
-import { ALL_PERMISSIONS } from "../../../lib/access/rights.ts";
+import { ALL_PERMISSIONS } from "../../../lib/access/permissions.ts";
 import {
   relativeToMedian,
   senderAt,
-} from "../../../lib/parts/why/observations.ts";
+} from "../../../lib/parts/why/doctor_input.ts";
 import { TestAgent } from "../../agent/test_agent.ts";
 import { rawCheck } from "../checks/timeline.ts";
 import { serf } from "../../tools/command.ts";

@@ -5,7 +5,7 @@ import { FactRing } from "../../../lib/facts/fact_ring.ts";
 import {
   type DoctorInput,
   suspicionsOf,
-} from "../../../lib/parts/why/observations.ts";
+} from "../../../lib/parts/why/doctor_input.ts";
 import type { ConnectivityResult } from "../../../lib/parts/why/symptoms.ts";
 import { examine } from "../../../lib/parts/why/agent_doctor.ts";
 import { WORDS } from "../../../lib/parts/why/words.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { FactKind } from "../../../lib/facts/kinds.ts";
-import type { Testimony } from "../../../lib/facts/testimony.ts";
+import type { Testimony } from "../../../lib/facts/observations.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import {
   type AgentFinding,

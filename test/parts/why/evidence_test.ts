@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FactKind } from "../../../lib/facts/kinds.ts";
-import type { Testimony } from "../../../lib/facts/testimony.ts";
-import { explain } from "../../../lib/parts/why/theories.ts";
+import type { Testimony } from "../../../lib/facts/observations.ts";
+import { explain } from "../../../lib/parts/why/hypotheses.ts";
 import { ObservationCollector } from "../../../lib/parts/why/evidence.ts";
 
 /** Says that something of this kind happened, so long ago, and perhaps more. */

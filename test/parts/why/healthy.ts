@@ -1,4 +1,4 @@
-import type { DoctorInput } from "../../../lib/parts/why/observations.ts";
+import type { DoctorInput } from "../../../lib/parts/why/doctor_input.ts";
 
 /** What the doctor sees of an agent that is healthy, in a cluster of two. */
 export const HEALTHY: DoctorInput = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FactKind } from "../../../lib/facts/kinds.ts";
-import type { Testimony, TimedFact } from "../../../lib/facts/testimony.ts";
+import type { Testimony, TimedFact } from "../../../lib/facts/observations.ts";
 import type { ConnectivityResult } from "../../../lib/parts/why/symptoms.ts";
 import { reportOf } from "../../../lib/parts/why/report.ts";
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
-import { runToCompletion } from "../../../lib/kit/chores.ts";
+import { runToCompletion } from "../../../lib/kit/incremental_tasks.ts";
 import { MsgpackWriter } from "../../../lib/wire/msgpack_writer.ts";
 import {
   decodePushPull,

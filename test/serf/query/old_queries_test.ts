@@ -1,4 +1,4 @@
-/** Queries that arrive late or again, one situation each. `lab/sim/stories/query_rules.ts` mixes them. */
+/** Queries that arrive late or again, one situation each. `lab/sim/scenarios/query_rules.ts` mixes them. */
 
 import assert from "node:assert/strict";
 import { SerfEngine } from "../../../lib/serf/engine.ts";

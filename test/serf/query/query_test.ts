@@ -1,6 +1,6 @@
 /**
  * Queries in whole clusters, in virtual time. The single rules are tested in
- * filter_test.ts, arrival_test.ts, answer_test.ts and running_query_test.ts.
+ * filter_test.ts, arrival_test.ts, reply_sender_test.ts and running_query_test.ts.
  */
 
 import assert from "node:assert/strict";

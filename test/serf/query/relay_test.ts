@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { datagramAddress } from "../../../lib/serf/query/answer.ts";
+import { datagramAddress } from "../../../lib/serf/query/reply_sender.ts";
 
 const IPV4 = Uint8Array.of(10, 0, 0, 9);
 const LINK_LOCAL = Uint8Array.fromHex("fe800000000000000000000000000001");

@@ -6,7 +6,7 @@ import {
   haveAllSucceeded,
   type MemberResult,
 } from "../../../lib/control/member_results.ts";
-import { BYTES_MAX } from "../../../lib/serf/query/kept_results.ts";
+import { BYTES_MAX } from "../../../lib/serf/query/result_store.ts";
 import { QUERY_BYTES_MAX } from "../../../lib/serf/query/result_collector.ts";
 import { encodeMessage } from "../../../lib/wire/messages.ts";
 import {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { FactRing } from "../../../lib/facts/fact_ring.ts";
 import { FactKind } from "../../../lib/facts/kinds.ts";
-import { decodeObservations } from "../../../lib/facts/testimony.ts";
+import { decodeObservations } from "../../../lib/facts/observations.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import type { SerfCore } from "../../../lib/serf/core.ts";
 import type { QueryEvent } from "../../../lib/serf/event.ts";
-import type { ReplySender } from "../../../lib/serf/query/answer.ts";
+import type { ReplySender } from "../../../lib/serf/query/reply_sender.ts";
 import {
   notesIn,
   wallMsIn,

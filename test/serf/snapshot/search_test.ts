@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 import { nodeOf } from "../../tools/serf/parts.ts";
-import { FinderBench } from "../member/finder_bench.ts";
+import { FinderBench } from "../member/auto_join_bench.ts";
 import { readText } from "../../tools/serf/snapshots.ts";
 
 const EMPTY = { snapshot: { restored: readText("") } };

@@ -20,7 +20,7 @@ import {
   ObservationCollector,
   referenceMembersOf,
 } from "../../../lib/parts/why/evidence.ts";
-import { explain } from "../../../lib/parts/why/theories.ts";
+import { explain } from "../../../lib/parts/why/hypotheses.ts";
 import type { Cause, Verdict } from "../../../lib/parts/why/words.ts";
 
 import {

@@ -1,7 +1,7 @@
 /** A cluster that exists only as a list of members, for tests of views. */
 
 import type { ViewDriverOptions } from "../../../lib/views/view_driver.ts";
-import type { PortProbe, PortReplies } from "../../../lib/views/dials.ts";
+import type { PortProbe, PortReplies } from "../../../lib/views/port_probes.ts";
 import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
 import {

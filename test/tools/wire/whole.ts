@@ -3,7 +3,7 @@
 import {
   type IncrementalTask,
   runToCompletion,
-} from "../../../lib/kit/chores.ts";
+} from "../../../lib/kit/incremental_tasks.ts";
 import * as compression from "../../../lib/wire/compress.ts";
 import * as lzw from "../../../lib/wire/lzw.ts";
 import type { StreamMessage } from "../../../lib/wire/messages.ts";

@@ -3,7 +3,7 @@
  * these responses as they are. `lib/parts/http/member_actions.ts` does the work.
  */
 
-import type { Caller, Scope } from "../../../access/rights.ts";
+import type { Caller, Scope } from "../../../access/permissions.ts";
 import { checkDrainReason } from "../../../kit/drain_tags.ts";
 import {
   flag,

@@ -1,6 +1,6 @@
 /** The endpoints for the agent itself: its statistics and tags, draining, joining and leaving. */
 
-import type { Caller } from "../../../access/rights.ts";
+import type { Caller } from "../../../access/permissions.ts";
 import { checkDrainReason, DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
 import * as requests from "../../../control/requests.ts";
 import { VERSION } from "../../../kit/version.ts";

@@ -18,7 +18,7 @@
  * deleted as if the member had left, so no request is lost. Afterwards the member gets its original
  * name back in the same way, because the user's rules may refer to that name.
  *
- * `haproxy_config.ts` reads the backend, `haproxy_surroundings.ts` the other files and the
+ * `haproxy_config.ts` reads the backend, `haproxy_context.ts` the other files and the
  * variables, `haproxy_process.ts` uses the runtime API, and `haproxy_health.ts` reports the results
  * of HAProxy's own health checks.
  */
@@ -81,10 +81,7 @@ import {
   refusalText,
   shown,
 } from "./haproxy_refusals.ts";
-import {
-  ConfigContextReader,
-  NO_CONFIG_CONTEXT,
-} from "./haproxy_surroundings.ts";
+import { ConfigContextReader, NO_CONFIG_CONTEXT } from "./haproxy_context.ts";
 import {
   backupOrderWarnings,
   fileWarnings,

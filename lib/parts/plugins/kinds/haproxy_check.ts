@@ -4,7 +4,7 @@ import { shortText } from "../../../kit/short_text.ts";
 import { captureCommand, QUOTED_OUTPUT_MAX } from "../command.ts";
 import { PluginError } from "../plugin.ts";
 import { candidateOf } from "../target_file.ts";
-import type { ConfigContext } from "./haproxy_surroundings.ts";
+import type { ConfigContext } from "./haproxy_context.ts";
 
 /**
  * Checks what HAProxy would read at its next reload, with the candidate in the place of the file.

@@ -27,10 +27,7 @@ import {
   wordsOf,
 } from "./haproxy_grammar.ts";
 import type { HaproxyServer } from "./haproxy_process.ts";
-import {
-  type ConfigContext,
-  NO_CONFIG_CONTEXT,
-} from "./haproxy_surroundings.ts";
+import { type ConfigContext, NO_CONFIG_CONTEXT } from "./haproxy_context.ts";
 
 /** A server that the user has listed by hand, outside of our block. */
 export interface ListedServer {

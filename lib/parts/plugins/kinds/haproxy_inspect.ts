@@ -7,7 +7,7 @@ import { backendNameOf, isBackendUsed, readBackend } from "./haproxy_config.ts";
 import { readSections } from "./haproxy_grammar.ts";
 import { queryHaproxy, versionIn, versionProblem } from "./haproxy_process.ts";
 import { LEVEL_ADVICE, SLOTS_ADVICE } from "./haproxy_refusals.ts";
-import { ConfigContextReader } from "./haproxy_surroundings.ts";
+import { ConfigContextReader } from "./haproxy_context.ts";
 
 /**
  * Checks that the file has the backend, that a frontend uses it, and that it is set up well.

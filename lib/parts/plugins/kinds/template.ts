@@ -16,7 +16,7 @@
  */
 
 import { Liquid, type LiquidError, type Template } from "liquidjs";
-import { decodeTextFile, TextSyntaxError } from "../../../kit/saved_text.ts";
+import { decodeTextFile, TextSyntaxError } from "../../../kit/text_file.ts";
 import { fileErrorText } from "../../../net/system_error.ts";
 import { type ViewMember, viewMemberOf } from "../../../views/member.ts";
 import { memberJson } from "../../../views/member_json.ts";

@@ -6,7 +6,7 @@
  * not compared with the file's time, because the clock may have been set back in between.
  */
 
-import { querySocket, ResponseTimeoutError } from "../ask_socket.ts";
+import { querySocket, ResponseTimeoutError } from "../query_socket.ts";
 import { PluginError, type VerifyResult } from "../plugin.ts";
 import { pollUntil } from "../poll_until.ts";
 

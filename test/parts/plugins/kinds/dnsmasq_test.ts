@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { askDns } from "../../../../demo/ask_dns.ts";
 import { startDnsmasq } from "../../../../demo/dnsmasq/server.ts";
-import { DemoSandbox } from "../../../../demo/stage.ts";
+import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import { lacks } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";

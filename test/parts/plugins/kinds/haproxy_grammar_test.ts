@@ -10,7 +10,7 @@ import { wordsOf } from "../../../../lib/parts/plugins/kinds/haproxy_grammar.ts"
 import {
   type ConfigContext,
   NO_CONFIG_CONTEXT,
-} from "../../../../lib/parts/plugins/kinds/haproxy_surroundings.ts";
+} from "../../../../lib/parts/plugins/kinds/haproxy_context.ts";
 
 const BLOCK = "# BEGIN serf web\nserver x 10.0.0.9:80\n# END serf web";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DemoSandbox } from "../../../../demo/stage.ts";
+import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import { readNameOptions } from "../../../../lib/parts/plugins/host_names.ts";
 import { renderHosts } from "../../../../lib/parts/plugins/kinds/hosts.ts";
 import { lacks, lacksOwnMounts } from "../../../tools/programs.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Nagios } from "../../../../demo/nagios/server.ts";
-import { DemoSandbox } from "../../../../demo/stage.ts";
+import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import { serf } from "../../../tools/command.ts";
 import { rawEntry } from "../../../tools/plugins/harness.ts";
 import { RestartableAgents } from "../restartable.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Prometheus } from "../../../../demo/prometheus/server.ts";
-import { DemoSandbox } from "../../../../demo/stage.ts";
+import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import { lacks } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { lacks } from "../../../tools/programs.ts";
 import { type CacheKind, Caches } from "../../../../demo/caches.ts";
-import { DemoSandbox, pathOf } from "../../../../demo/stage.ts";
+import { DemoSandbox, pathOf } from "../../../../demo/sandbox.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 import { until } from "../../../tools/until.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { askDns } from "../../../../demo/ask_dns.ts";
 import { prepareBind } from "../../../../demo/bind/server.ts";
-import { DemoSandbox } from "../../../../demo/stage.ts";
+import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import {
   recordsOf,
   renderZone,

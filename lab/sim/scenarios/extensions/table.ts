@@ -1,0 +1,246 @@
+/** Each SWIM extension, with the scenarios that show what gets worse without it. */
+
+import { percentile } from "../lifeguard.ts";
+import {
+  eventTimes,
+  gapAmongUpstreamNodes,
+  lastEventMissed,
+  packetsPerEvent,
+  reversedPairs,
+  stormTimes,
+} from "./event_scenarios.ts";
+import {
+  crashTime,
+  failuresAfterLongCut,
+  failuresInShortCuts,
+  failuresWithLoss,
+  groupsMeet,
+  restartElsewhere,
+  restartWithoutSeeds,
+  returnThroughNewcomer,
+  silenceTime,
+} from "./member_scenarios.ts";
+import type { Switch, Variant } from "./scenario.ts";
+
+/** How the samples of all seeds become one figure. The first three are times, ms. */
+export type Summary = "median" | "9 of 10" | "mean" | "sum";
+
+export interface Row {
+  /** The name in `docs/internals/gossip.md`. */
+  readonly title: string;
+  readonly addition: Switch;
+  /** What is measured. Less is better. */
+  readonly measure: string;
+  readonly summary: Summary;
+  readonly seeds: number;
+  readonly play: (take: Variant) => number[];
+}
+
+const HUNDRED = { nodes: 100 };
+
+export const ROWS: readonly Row[] = [
+  {
+    title: "eager push",
+    addition: "eagerPush",
+    measure: "event at the last of 100 members",
+    summary: "median",
+    seeds: 5,
+    play: (take) => eventTimes(take, HUNDRED),
+  },
+  {
+    title: "eager push",
+    addition: "eagerPush",
+    measure: "the same in a storm, 15 members",
+    summary: "median",
+    seeds: 3,
+    play: (take) => stormTimes(take, { nodes: 15 }),
+  },
+  {
+    title: "neighbours",
+    addition: "neighbours",
+    measure: "event at the last of 100 members",
+    summary: "9 of 10",
+    seeds: 5,
+    play: (take) => eventTimes(take, HUNDRED),
+  },
+  {
+    title: "legacy peers",
+    addition: "legacyPeers",
+    measure: "event at the last of 60, mixed",
+    summary: "9 of 10",
+    seeds: 5,
+    play: (take) => eventTimes(take, { nodes: 60, isMixed: true }),
+  },
+  {
+    title: "implicit acks",
+    addition: "implicitAcks",
+    measure: "packets per member and event, 100 members",
+    summary: "mean",
+    seeds: 5,
+    play: (take) => packetsPerEvent(take, HUNDRED),
+  },
+  {
+    title: "crash evidence",
+    addition: "crashEvidence",
+    measure: "crash known to all of 12",
+    summary: "median",
+    seeds: 30,
+    play: (take) => crashTime(take, { nodes: 12 }),
+  },
+  {
+    title: "crash evidence",
+    addition: "crashEvidence",
+    measure: "the same, mixed",
+    summary: "median",
+    seeds: 30,
+    play: (take) => crashTime(take, { nodes: 12, isMixed: true }),
+  },
+  {
+    title: "round trips",
+    addition: "roundTrips",
+    measure: "crash known to all of 12",
+    summary: "median",
+    seeds: 30,
+    play: (take) => crashTime(take, { nodes: 12 }),
+  },
+  {
+    title: "silence evidence",
+    addition: "silenceEvidence",
+    measure: "silent machine out of traffic at all of 15",
+    summary: "median",
+    seeds: 30,
+    play: (take) => silenceTime(take, 15),
+  },
+  {
+    title: "ring probes",
+    addition: "ringProbes",
+    measure: "silent machine out of traffic at all of 15",
+    summary: "9 of 10",
+    seeds: 100,
+    play: (take) => silenceTime(take, 15),
+  },
+  {
+    title: "ring probes",
+    addition: "ringProbes",
+    measure: "10 silent machines of 30 out of traffic",
+    summary: "median",
+    seeds: 11,
+    play: (take) => silenceTime(take, 30, 10),
+  },
+  {
+    title: "reminders",
+    addition: "reminders",
+    measure: "false failures in 360 cuts of 3 s, 8 members",
+    summary: "sum",
+    seeds: 30,
+    play: (take) => failuresInShortCuts(take, { nodes: 8 }),
+  },
+  {
+    title: "stale claims",
+    addition: "staleClaims",
+    measure: "false failures in an hour of 45 % loss, 8 members",
+    summary: "sum",
+    seeds: 30,
+    play: (take) => failuresWithLoss(take, { nodes: 8, link: { loss: 0.45 } }),
+  },
+  {
+    title: "reported deaths",
+    addition: "reportedDeaths",
+    measure: "false failures at others after 30 long cuts of one of 12",
+    summary: "sum",
+    seeds: 30,
+    play: (take) => failuresAfterLongCut(take, { nodes: 12 }),
+  },
+  {
+    title: "reported deaths",
+    addition: "reportedDeaths",
+    measure: "the same, mixed",
+    summary: "sum",
+    seeds: 30,
+    play: (take) => failuresAfterLongCut(take, { nodes: 12, isMixed: true }),
+  },
+  {
+    title: "prompts",
+    addition: "prompts",
+    measure: "return of a member that left, through a newcomer",
+    summary: "median",
+    seeds: 30,
+    play: returnThroughNewcomer,
+  },
+  {
+    title: "push/pull: stranger",
+    addition: "stranger",
+    measure: "return after a restart without seeds",
+    summary: "median",
+    seeds: 30,
+    play: restartWithoutSeeds,
+  },
+  {
+    title: "push/pull: introduction",
+    addition: "introduction",
+    measure: "clusters of 3 and 40 become one",
+    summary: "median",
+    seeds: 20,
+    play: groupsMeet,
+  },
+  {
+    title: "push/pull: move",
+    addition: "move",
+    measure: "return at another address",
+    summary: "median",
+    seeds: 30,
+    play: restartElsewhere,
+  },
+  {
+    title: "push/pull: digest",
+    addition: "digest",
+    measure: "last event, missed in a cut of 1.5 s",
+    summary: "median",
+    seeds: 30,
+    play: (take) => lastEventMissed(take, { nodes: 7 }),
+  },
+  {
+    title: "push/pull: gap",
+    addition: "gap",
+    measure: "missed event, among HashiCorp's agents",
+    summary: "median",
+    seeds: 30,
+    play: gapAmongUpstreamNodes,
+  },
+  {
+    title: "event links",
+    addition: "eventLinks",
+    measure: "reversed pairs of 9,000 at 30 % loss",
+    summary: "sum",
+    seeds: 20,
+    play: (take) => reversedPairs(take, { nodes: 15, link: { loss: 0.3 } }),
+  },
+];
+
+/** Runs a row with the seeds 1 to `seeds`, and sums up its samples. */
+export function figureOf(
+  row: Row,
+  without: readonly Switch[],
+  seeds = row.seeds,
+): number {
+  const samples = Array.from(
+    { length: seeds },
+    (_, i) => row.play({ seed: i + 1, without }),
+  ).flat();
+  const sum = samples.reduce((total, sample) => total + sample, 0);
+  switch (row.summary) {
+    case "median":
+      return percentile(samples, 0.5) ?? NaN;
+    case "9 of 10":
+      return percentile(samples, 0.9) ?? NaN;
+    case "mean":
+      return sum / samples.length;
+    case "sum":
+      return sum;
+  }
+}
+
+/** Whether the figure without an extension is clearly worse: by a tenth, and by more than 1. */
+export function showsGain(withIt: number, withoutIt: number): boolean {
+  return withoutIt > Math.max(1.1 * withIt, withIt + 1);
+}

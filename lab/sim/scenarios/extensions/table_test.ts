@@ -1,0 +1,28 @@
+/** Each addition still shows a gain. `deno task sim --scenario extensions` has more scenes and seeds. */
+
+import assert from "node:assert/strict";
+import { figureOf, ROWS, showsGain } from "./table.ts";
+
+/** By addition, seeds that are enough for its first row. The others take too long for the suite. */
+const SEEDS = {
+  crashEvidence: 2,
+  roundTrips: 2,
+  silenceEvidence: 1,
+  reminders: 3,
+  reportedDeaths: 4,
+  prompts: 2,
+  stranger: 2,
+  move: 2,
+  digest: 3,
+  gap: 3,
+} as const;
+
+for (const [addition, seeds] of Object.entries(SEEDS)) {
+  const row = ROWS.find((row) => row.addition === addition);
+  Deno.test(`without ${row?.title}, this gets worse: ${row?.measure}`, () => {
+    assert.ok(row);
+    const withIt = figureOf(row, [], seeds);
+    const withoutIt = figureOf(row, [row.addition], seeds);
+    assert.ok(showsGain(withIt, withoutIt), `${withIt} and ${withoutIt}`);
+  });
+}

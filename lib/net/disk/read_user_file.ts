@@ -1,0 +1,61 @@
+/** Reads files that users write, such as configuration, with a limit on their size. */
+
+import { concatBytes } from "../../kit/bytes.ts";
+import { decodeTextFile } from "../../kit/text_file.ts";
+import { usingFile } from "../system_error.ts";
+
+interface ReadUserFileOptions {
+  /** Largest accepted size; 1 MiB by default. */
+  readonly bytesMax?: number;
+  /** Whether to wait for the writer of a named pipe, possibly forever. */
+  readonly mayBePipe?: boolean;
+}
+
+/**
+ * Reads a text file in any encoding that `decodeTextFile` understands.
+ *
+ * @returns its text, by the rules of `decodeTextFile`
+ * @throws {TextSyntaxError} if it is not a text file; the message does not name the
+ * file
+ * @throws {Error} `open PATH: permission denied`, caused by the system's error
+ */
+export async function readUserFile(
+  path: string,
+  options: ReadUserFileOptions = {},
+): Promise<string> {
+  return decodeTextFile(await readLimited(path, options));
+}
+
+/**
+ * Reads the bytes of a file.
+ *
+ * @throws {RangeError} if it is larger than `bytesMax`
+ * @throws {Error} if it cannot be read, or is not a regular file
+ */
+export async function readLimited(
+  path: string,
+  { bytesMax = 1_048_576, mayBePipe = false }: ReadUserFileOptions,
+): Promise<Uint8Array> {
+  return await usingFile("open", path, async () => {
+    const { isDirectory, isFile } = await Deno.stat(path);
+    if (isDirectory) throw new Error(`read ${path}: is a directory`);
+    if (!isFile && !mayBePipe) {
+      throw new Error(`open ${path}: not a regular file`);
+    }
+    using file = await Deno.open(path);
+    const chunks: Uint8Array[] = [];
+    for (let length = 0;;) {
+      const chunk = new Uint8Array(CHUNK_BYTES);
+      const count = await file.read(chunk);
+      if (count === null) return concatBytes(chunks);
+      chunks.push(chunk.subarray(0, count));
+      length += count;
+      if (length > bytesMax) {
+        throw new RangeError(`${path} is longer than ${bytesMax} bytes`);
+      }
+    }
+  });
+}
+
+/** Size of one read. Most files fit into it. */
+const CHUNK_BYTES = 16_384;

@@ -1,0 +1,275 @@
+/**
+ * Takes a member out of the load balancers, or puts it back. `serf drain` and the dashboard share
+ * this code, and so its warnings. `lib/parts/rollout/drain.ts` describes the queries.
+ */
+
+import type { RpcStats } from "../control/protocol.ts";
+import type { RpcTagChanges } from "../control/requests.ts";
+import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
+import { oneLine } from "../kit/visible.ts";
+import {
+  type ListedMember,
+  roleOfMember,
+  type ViewMember,
+  viewMemberOf,
+} from "../views/member.ts";
+import { queryMembers, type QuerySender } from "./query_members.ts";
+import { DRAIN, DRAIN_NOTE } from "./query_definitions.ts";
+import {
+  DRAIN_DONE,
+  DRAIN_NOT_ALLOWED,
+  drainChanges,
+  type DrainReport,
+  drainReportOf,
+} from "./rollout/drain.ts";
+import { neededServer } from "./rollout/servers.ts";
+
+/** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
+export const DRAIN_MS_MAX = 10_000;
+/** Timeout for its report, in each of two rounds, ms. Earlier releases send no report. */
+const REPORT_MS_MAX = 2_000;
+
+/** The requests to an agent that a drain needs. An `RpcClient` has them. */
+export interface DrainClient extends QuerySender {
+  stats(): Promise<RpcStats>;
+  members(): Promise<readonly ListedMember[]>;
+  changeTags(changes: RpcTagChanges): Promise<void>;
+}
+
+/** Another member has not confirmed a change of its drain. */
+export class DrainError extends Error {
+  /** @param kind `unsupported` if it acknowledged the query without answering, as HashiCorp's do */
+  constructor(
+    readonly kind: "notAllowed" | "unsupported" | "silent" | "failed",
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+export interface DrainRequest {
+  /** The member to drain. The default is the member of the agent that the client talks to. */
+  readonly node: string | undefined;
+  readonly isDraining: boolean;
+  /** Why the member is drained. It may be empty. */
+  readonly reason: string;
+}
+
+export interface DrainOutcome {
+  readonly node: string;
+  /** Whether a rollout keeps the member drained, although the operator's drain has ended. */
+  readonly isHeldByRollout: boolean;
+  /** Whether a critical health check may keep traffic away, although the drain has ended. */
+  readonly isUnhealthy: boolean;
+  /** Warnings for the operator, each one line without a period. */
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Drains a member, or ends its drain. Draining the last server of a role only causes a warning.
+ *
+ * @throws {DrainError} if another member refuses or does not answer
+ */
+export async function drain(
+  client: DrainClient,
+  order: DrainRequest,
+): Promise<DrainOutcome> {
+  const { isDraining, reason } = order;
+  const stats = await client.stats();
+  const own = stats.get("agent")?.get("name") ?? "";
+  const node = order.node ?? own;
+  const role = isDraining ? await roleIfLastServer(client, node) : undefined;
+  const critical = isDraining ? [] : await criticalChecks(client, node);
+  const report = node === own
+    ? await drainOwn(client, order, stats.get("tags")?.has(DRAIN_REASON_TAG))
+    : await drainOther(client, node, order);
+  const warnings = report === undefined ? [] : drainWarnings(report, true);
+  if (report === undefined && isDraining) {
+    const lost = reason === "" || node === own ? "" : ", and takes no reason";
+    warnings.push(
+      "the agent did not say that the drain will last. An agent before " +
+        `0.2.1 forgets it at a restart unless it has a tags file${lost}`,
+    );
+  }
+  if (role !== undefined) warnings.unshift(lastServerWarning(node, role));
+  const isUnhealthy = critical.length > 0;
+  if (isUnhealthy) warnings.push(criticalWarning(node, critical));
+  const isHeldByRollout = !isDraining && report?.rollout !== undefined;
+  return { node, isHeldByRollout, isUnhealthy, warnings };
+}
+
+/**
+ * Returns the warnings that `drain` would give, as far as they are known before anything has
+ * changed.
+ */
+export async function warningsBefore(
+  client: DrainClient,
+  node: string,
+  isDraining: boolean,
+): Promise<string[]> {
+  if (isDraining) {
+    const role = await roleIfLastServer(client, node);
+    return role === undefined ? [] : [lastServerWarning(node, role, "before")];
+  }
+  const critical = await criticalChecks(client, node);
+  return critical.length === 0 ? [] : [criticalWarning(node, critical)];
+}
+
+/** Describes the outcome of a drain, or of its end, in one line without a period. */
+export function outcomeText(
+  { node, isHeldByRollout, isUnhealthy }: DrainOutcome,
+  isDraining: boolean,
+): string {
+  const result = isDraining
+    ? "gets no new traffic from load balancers"
+    : isHeldByRollout
+    ? "is being deployed, and gets traffic again when that has succeeded"
+    : isUnhealthy
+    ? "is no longer drained"
+    : "gets traffic again";
+  return `${oneLine(node)} ${result}`;
+}
+
+async function listMembers(client: DrainClient): Promise<ViewMember[]> {
+  return (await client.members()).map((member) => viewMemberOf(member));
+}
+
+/** Returns `undefined` if the client's agent knows no such member. */
+async function findMember(
+  client: DrainClient,
+  node: string,
+): Promise<ViewMember | undefined> {
+  return (await listMembers(client)).find(({ name }) => name === node);
+}
+
+/** Returns the names of a member's critical checks, including those of single services. */
+async function criticalChecks(
+  client: DrainClient,
+  node: string,
+): Promise<string[]> {
+  const member = await findMember(client, node);
+  return [...member?.service.checks.values() ?? []]
+    .flatMap(({ state, checks }) => state === "critical" ? checks : []);
+}
+
+function criticalWarning(node: string, checks: readonly string[]): string {
+  return oneLine(`${node} has a critical health check: ${checks.join(", ")}`);
+}
+
+/** Returns a member's role if the member is the last server of that role that gets traffic. */
+export async function roleIfLastServer(
+  client: DrainClient,
+  node: string,
+): Promise<string | undefined> {
+  const members = await listMembers(client);
+  const member = members.find(({ name }) => name === node);
+  const role = member === undefined ? "" : roleOfMember(member);
+  if (role === "") return undefined;
+  const peers = members.filter((each) => roleOfMember(each) === role);
+  // While no server is healthy, the live servers with critical checks get the traffic.
+  const live = peers.filter(({ status, service }) =>
+    status === "alive" && !service.isDraining && service.weight !== 0
+  );
+  const isLast = live.length === 1 && live[0] === member ||
+    neededServer(peers, new Set([node])) === node;
+  return isLast ? role : undefined;
+}
+
+/** @param when whether the operator reads the warning before or after the drain */
+export function lastServerWarning(
+  node: string,
+  role: string,
+  when: "before" | "after" = "after",
+): string {
+  return oneLine(
+    when === "before"
+      ? `${node} is the last server of role ${role} that gets traffic. ` +
+        "Without it, requests will fail or go to unhealthy servers"
+      : `${node} was the last server of role ${role} that got traffic. ` +
+        "Lists now use servers that are not healthy, or are empty",
+  );
+}
+
+/** Returns `undefined` if the agent is not drained, or if its release has no such report. */
+export async function ownDrainReport(
+  client: DrainClient,
+): Promise<DrainReport | undefined> {
+  const section = (await client.stats()).get("drain");
+  return section && drainReportOf(section);
+}
+
+/**
+ * Returns what the operator should know after a change of the drain.
+ *
+ * @param isExpected whether the operator already knows that the member is now drained
+ */
+export function drainWarnings(
+  { rollout, warning, refused }: DrainReport,
+  isExpected: boolean,
+): string[] {
+  const warnings: string[] = [];
+  if (refused !== undefined) {
+    warnings.push(`the reason was not set: ${refused}`);
+  }
+  if (rollout !== undefined && !isExpected) {
+    warnings.push(`the rollout of ${rollout} keeps the member drained for now`);
+  }
+  if (warning !== undefined) warnings.push(warning);
+  return warnings.map(oneLine);
+}
+
+/**
+ * Changes the tags of the client's own agent.
+ *
+ * @param hasReason whether the member has a reason tag, which earlier releases do not delete by
+ *   themselves
+ */
+async function drainOwn(
+  client: DrainClient,
+  { isDraining, reason }: DrainRequest,
+  hasReason = false,
+): Promise<DrainReport | undefined> {
+  const { set, delete: deleted } = drainChanges(isDraining, reason);
+  const stale = hasReason && !isDraining ? [DRAIN_REASON_TAG] : [];
+  await client.changeTags({ set, delete: [...deleted, ...stale] });
+  return await ownDrainReport(client);
+}
+
+/** Asks another member to change its drain, and then sends the reason and asks for its report. */
+async function drainOther(
+  client: DrainClient,
+  node: string,
+  { isDraining, reason }: DrainRequest,
+): Promise<DrainReport | undefined> {
+  const of = [node];
+  const options = { of, timeoutMs: DRAIN_MS_MAX };
+  const { acks, answers } = await queryMembers(
+    client,
+    DRAIN,
+    isDraining,
+    options,
+  );
+  const answer = answers.get(node);
+  if (answer === undefined) {
+    if (acks.has(node)) {
+      const message = `${node}: its agent does not know this request`;
+      throw new DrainError("unsupported", message);
+    }
+    throw await findMember(client, node) === undefined
+      ? new DrainError("failed", `There is no member ${node}`)
+      : new DrainError("silent", `${node} did not answer`);
+  }
+  if (answer !== DRAIN_DONE) {
+    const kind = answer === DRAIN_NOT_ALLOWED ? "notAllowed" : "failed";
+    throw new DrainError(kind, oneLine(`${node}: ${answer}`));
+  }
+  try {
+    const briefly = { of, rounds: 2, timeoutMs: REPORT_MS_MAX };
+    return (await queryMembers(client, DRAIN_NOTE, reason, briefly)).answers
+      .get(node);
+  } catch {
+    // The drain has succeeded. An agent of an earlier release may refuse this query because of the
+    // token's scopes.
+    return undefined;
+  }
+}

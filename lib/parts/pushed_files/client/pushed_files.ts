@@ -1,0 +1,320 @@
+/**
+ * The client side of `serf config`. It finds out which member has which version of a config, waits
+ * until members use a new version, and reads earlier versions.
+ *
+ * Members of earlier releases do not report whether they have a plug-in for a config. They count as
+ * ready if they have not refused it after 5 s.
+ */
+
+import { digestOf, sendInParts } from "../../../api/event_parts.ts";
+import type { RpcClient } from "../../../api/rpc_client.ts";
+import { concatBytes } from "../../../kit/bytes.ts";
+import { formatDuration } from "../../../kit/duration.ts";
+import { monotonicMs } from "../../../net/clock.ts";
+import type { RpcConfigVersion, RpcMember } from "../../../control/protocol.ts";
+import {
+  configContent,
+  configVersions,
+  keepConfig,
+} from "../../../control/requests.ts";
+import { pushEventName } from "../file_reference.ts";
+import { FILES_TAG, type PushedStatus } from "../pushed_status.ts";
+import { PUSHED } from "../../query_definitions.ts";
+import type { RolloutPlan } from "../../rollout/messages.ts";
+import { queryMembers } from "../../query_members.ts";
+import { unlistedMembers } from "../../../client_side/members.ts";
+import { pollUntilClear } from "../../../client_side/polling.ts";
+
+/** How long a member of an earlier release may take to refuse a version, ms. */
+const LEGACY_REFUSAL_MS = 5_000;
+
+/** The status of one config at one member. */
+export interface NodeStatus extends Omit<PushedStatus, "state"> {
+  readonly node: string;
+  /** Besides the reported states, `silent` means no answer, and `unable` no `bodies_dir`. */
+  readonly state: PushedStatus["state"] | "silent" | "unable";
+  /** Whether the member has the newest version. */
+  readonly isNewest: boolean;
+}
+
+export interface PushedOverview {
+  readonly name: string;
+  /** The newest version that was pushed to all members, if there is one. */
+  readonly newest: PushedStatus | undefined;
+  readonly nodes: readonly NodeStatus[];
+}
+
+/** Returns the names of the members that receive files, because they have `bodies_dir`. */
+export function fileReceivers(
+  members: readonly RpcMember[],
+): readonly string[] {
+  return members.filter(({ tags }) => tags?.has(FILES_TAG))
+    .map(({ name }) => name);
+}
+
+/**
+ * Returns the names of the members that receive files, but are not alive now. Members that have
+ * left count, because an agent also leaves when its service restarts.
+ */
+export function absentFileReceivers(
+  members: readonly RpcMember[],
+): readonly string[] {
+  return fileReceivers(members.filter((member) => !isAlive(member)));
+}
+
+export function isAlive({ status }: RpcMember): boolean {
+  return status === "alive";
+}
+
+/** Asks members for their status of a config. Silent members are missing from the result. */
+export async function versionsAt(
+  client: RpcClient,
+  name: string,
+  of: readonly string[],
+  rounds = 1,
+): Promise<ReadonlyMap<string, PushedStatus>> {
+  const options = { of, toAll: "ifMany", rounds } as const;
+  return (await queryMembers(client, PUSHED, name, options)).answers;
+}
+
+/** The live members that a staged push can ask to try a version. */
+export interface StagingMembers {
+  /** The members whose release can try a version before it is pushed to all. */
+  readonly able: ReadonlySet<string>;
+  /**
+   * The members in `able` that have a plug-in for the config. Only these members form the waves.
+   */
+  readonly users: ReadonlySet<string>;
+}
+
+export async function stagingMembers(
+  client: RpcClient,
+  name: string,
+): Promise<StagingMembers> {
+  const nodes = fileReceivers(await client.members({ status: "alive" }));
+  // Ask three times, because a member whose answer is lost would get the file unstaged.
+  const able = [...await versionsAt(client, name, nodes, 3)]
+    .filter(([, { isTrial }]) => isTrial !== undefined);
+  const users = able.filter(([, status]) => mayUse(status));
+  return {
+    able: new Set(able.map(([node]) => node)),
+    users: new Set(users.map(([node]) => node)),
+  };
+}
+
+/** Releases up to 0.2.2 reveal that they have no plug-in only once they have a version. */
+function mayUse({ isWanted, state, hasPlugin }: PushedStatus): boolean {
+  return isWanted ?? !(state === "kept" && hasPlugin === false);
+}
+
+/**
+ * Uploads a config to the agent, and returns the plan of a staged push. The payload of the plan is
+ * the file reference, by which members fetch the config.
+ */
+export async function planWaves(
+  client: RpcClient,
+  name: string,
+  content: Uint8Array,
+  { batch, canary, ...times }: Pick<
+    RolloutPlan,
+    "batch" | "canary" | "settleMs" | "timeoutMs"
+  >,
+  displace: readonly string[],
+): Promise<RolloutPlan> {
+  const payload = await sendInParts(
+    { name, isConfig: true, coalesce: false, displace },
+    content,
+    (part) => client.call(keepConfig, part),
+  );
+  const where = { [FILES_TAG]: "\\d+" };
+  return {
+    name: pushEventName(name),
+    payload,
+    where,
+    batch,
+    canary,
+    maxFailed: 0,
+    ...times,
+  };
+}
+
+/**
+ * Waits until members have rolled back a staged config, and use the previous version again.
+ *
+ * @returns the members that have not confirmed this within `limitMs`
+ */
+export async function awaitRollback(
+  client: RpcClient,
+  name: string,
+  nodes: readonly string[],
+  limitMs: number,
+): Promise<readonly string[]> {
+  let pending = nodes;
+  const late = await pollUntilClear(limitMs, async () => {
+    const answers = await versionsAt(client, name, pending);
+    pending = pending.filter((node) => {
+      const { isTrial = true, hasPlugin = false } = answers.get(node) ?? {};
+      // `hasPlugin` means that a plug-in has not yet written the previous version back.
+      return isTrial || hasPlugin;
+    });
+    return pending.length === 0 ? undefined : pending;
+  });
+  return late ?? [];
+}
+
+/** Combines the members' answers into an overview, with one entry for each member. */
+export function statusOf(
+  name: string,
+  members: readonly Pick<RpcMember, "name" | "tags">[],
+  answers: ReadonlyMap<string, PushedStatus>,
+): PushedOverview {
+  const [newest] = [...answers.values()]
+    .filter(({ sha256, isTrial }) => sha256 !== undefined && !isTrial)
+    .sort((a, b) => (b.pushedMs ?? 0) - (a.pushedMs ?? 0));
+  const nodes = members.map(({ name: node, tags }): NodeStatus => {
+    const answer = answers.get(node);
+    const isNewest = newest !== undefined && !answer?.isTrial &&
+      answer?.sha256 === newest.sha256;
+    const state = tags?.has(FILES_TAG) ? "silent" : "unable";
+    return { node, state, ...answer, isNewest };
+  });
+  return { name, newest, nodes };
+}
+
+/** Whether a member has the newest version and has not refused it, or receives no files at all. */
+export function isUpToDate({ state, isNewest }: NodeStatus): boolean {
+  return state === "unable" || (isNewest && state !== "refused");
+}
+
+/** The outcome of a push. Each member that receives files is in `nodes` or in `away`. */
+export interface PushedUse {
+  readonly nodes: readonly NodeStatus[];
+  readonly away: readonly string[];
+  /** The digest of a version that another client has pushed after our push, if any. */
+  readonly successor: string | undefined;
+}
+
+/**
+ * Waits until each member uses or has refused a config that was just pushed. A member that has the
+ * file, but does not use it within `timeoutMs`, counts as refusing it.
+ */
+export async function awaitUse(
+  client: RpcClient,
+  name: string,
+  content: Uint8Array,
+  timeoutMs: number,
+): Promise<PushedUse> {
+  const sha256 = await digestOf(content);
+  // If the agent does not list its versions, the time of our push is unknown, and counts as 0.
+  const versions = await client.call(configVersions, { name }).catch(() => []);
+  const ourVersion = versions.find((each) => each.sha256 === sha256);
+  const pushedMs = ourVersion?.pushedMs ?? 0;
+  const unlisted = await unlistedMembers(client);
+  // Live and absent members come from one list, or a returning member could be in neither.
+  const all = await client.members();
+  const members = all.filter(isAlive);
+  const answers = new Map<string, PushedStatus>();
+  const startMs = monotonicMs();
+  let pending = fileReceivers(members);
+  let nodes: readonly NodeStatus[] = [];
+  const successorOf = () =>
+    nodes.find((each) =>
+      each.sha256 !== sha256 && !each.isTrial && pushedMs > 0 &&
+      (each.pushedMs ?? 0) > pushedMs
+    );
+  const late = await pollUntilClear(timeoutMs, async () => {
+    for (const [node, answer] of await versionsAt(client, name, pending)) {
+      answers.set(node, answer);
+    }
+    const waitedMs = monotonicMs() - startMs;
+    nodes = statusOf(name, members, answers).nodes.map((each) => ({
+      ...each,
+      // An earlier push may have had the same content.
+      isNewest: each.sha256 === sha256 && !each.isTrial &&
+        (each.pushedMs ?? 0) >= pushedMs,
+    }));
+    pending = nodes.filter((each) =>
+      pending.includes(each.node) && !hasDecided(each, waitedMs)
+    ).map(({ node }) => node);
+    return successorOf() || pending.length === 0 ? undefined : pending;
+  });
+  const problem = `not in use after ${formatDuration(timeoutMs)}`;
+  return {
+    nodes: nodes.map((each): NodeStatus =>
+      late?.includes(each.node) && each.isNewest
+        ? { ...each, state: "refused", problem }
+        : each
+    ),
+    away: [
+      ...absentFileReceivers(all),
+      ...unlisted.filter((name) => !all.some((each) => each.name === name)),
+    ],
+    successor: successorOf()?.sha256,
+  };
+}
+
+/**
+ * Whether we can stop waiting for a member: it uses the newest version, has refused it, has no
+ * plug-in for it, or cannot store it for now.
+ *
+ * @param waitedMs the time since the push
+ */
+function hasDecided(
+  { state, isNewest, problem, hasPlugin }: NodeStatus,
+  waitedMs: number,
+): boolean {
+  // A member that could not store the file tries again, but only after about 30 s.
+  if (!isNewest) return state === "fetching" && problem !== undefined;
+  return state === "used" || state === "refused" ||
+    state === "kept" && !(hasPlugin ?? waitedMs < LEGACY_REFUSAL_MS);
+}
+
+/**
+ * Reads a version of a config by its position in the history.
+ *
+ * @param number 1 for the newest version
+ * @throws {Error} with a message for the user
+ */
+export async function readEarlier(
+  client: RpcClient,
+  name: string,
+  number: number,
+): Promise<RpcConfigVersion & { readonly content: Uint8Array }> {
+  const versions = await client.call(configVersions, { name });
+  const version = versions[number - 1];
+  if (version !== undefined) {
+    return { ...version, content: await readVersion(client, name, version) };
+  }
+  throw new Error(
+    versions.length === 0
+      ? unknownText(name)
+      : `there is no version ${number} of '${name}'; ` +
+        `'serf config versions ${name}' lists them`,
+  );
+}
+
+/**
+ * Downloads a version of a config from the agent, and verifies its digest.
+ *
+ * @throws {Error} if no member has the file any more, or if it is damaged
+ */
+export async function readVersion(
+  client: RpcClient,
+  name: string,
+  { sha256, size }: Pick<RpcConfigVersion, "sha256" | "size">,
+): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for (let offset = 0; offset < size;) {
+    const part = await client.call(configContent, { name, sha256, offset });
+    if (part.length === 0) break;
+    parts.push(part);
+    offset += part.length;
+  }
+  const content = concatBytes(parts);
+  if (await digestOf(content) === sha256) return content;
+  throw new Error("the agent's copy is damaged");
+}
+
+export function unknownText(name: string): string {
+  return `no version of '${name}' is known here`;
+}

@@ -1,0 +1,105 @@
+/**
+ * Sends a query that agents answer themselves (`lib/parts/query_definitions.ts`), and collects the
+ * responses of the target members.
+ *
+ *     names ──▶ a query to each group ──▶ answers
+ *                 ▲                          │
+ *                 └────── no response ◀──────┘
+ *
+ * The filter of a query has space for only a few names, so the names are split into groups. One
+ * query to all members may then be cheaper. HashiCorp's agents and earlier releases do not know
+ * these queries, and only send an ack.
+ */
+
+import { groupsOf, NAMES_BYTES } from "../kit/name_groups.ts";
+import type { QueryReply } from "../serf/output.ts";
+import type { QueryDefinition } from "./query_definitions.ts";
+
+/** The options of `RpcClient.query` that `queryMembers` uses. */
+export interface QuerySendOptions {
+  readonly payload: Uint8Array;
+  readonly timeoutMs: number;
+  readonly acks?: boolean;
+  readonly isReliable?: true;
+  readonly relayFactor?: number;
+  readonly tags?: Readonly<Record<string, string>>;
+  readonly nodes?: readonly string[];
+}
+
+/** Sends queries: an `RpcClient`, or the HTTP port on behalf of a client. */
+export interface QuerySender {
+  query(
+    name: string,
+    options: QuerySendOptions,
+  ): Promise<AsyncIterable<QueryReply>>;
+}
+
+export interface MemberQueryOptions {
+  /** Names of the members that must answer. The wait ends as soon as all of them have. */
+  readonly of: readonly string[];
+  /** Sends one query to all members instead: always, or if the names need several groups. */
+  readonly toAll?: "always" | "ifMany";
+  /** The maximum number of attempts per member, to tolerate packet loss. The default is 1. */
+  readonly rounds?: number;
+  /** The timeout of each round, ms. The default is the agent's timeout for queries. */
+  readonly timeoutMs?: number;
+}
+
+export interface MemberResponses<Answer> {
+  /** The members that have acknowledged the query. */
+  readonly acks: ReadonlySet<string>;
+  readonly answers: ReadonlyMap<string, Answer>;
+}
+
+/**
+ * Queries the members in `of`. A member that does not respond is missing from the result.
+ *
+ * @param request the content of the query, which `definition` encodes
+ */
+export async function queryMembers<Payload, Answer>(
+  client: QuerySender,
+  definition: QueryDefinition<Payload, Answer>,
+  request: Payload,
+  { of, toAll, rounds = 1, timeoutMs = 0 }: MemberQueryOptions,
+): Promise<MemberResponses<Answer>> {
+  const { name, tags, bytesMax = 0 } = definition;
+  const payload = definition.encode(request);
+  const nameBytesMax = NAMES_BYTES - Math.max(payload.length, bytesMax);
+  const acks = new Set<string>();
+  const answers = new Map<string, Answer>();
+
+  const queryGroup = async (names: readonly string[], isForAll: boolean) => {
+    const awaited = new Set(names);
+    const replies = await client.query(name, {
+      payload,
+      timeoutMs,
+      ...(definition.acks && { acks: true }),
+      ...(definition.isReliable && { isReliable: true }),
+      ...(definition.relays && { relayFactor: definition.relays }),
+      ...(isForAll ? tags && { tags } : { nodes: names }),
+    });
+    for await (const reply of replies) {
+      if (reply.kind === "ack") {
+        acks.add(reply.from);
+        continue;
+      }
+      const answer = definition.decode(reply.payload);
+      if (answer !== undefined) answers.set(reply.from, answer);
+      awaited.delete(reply.from);
+      if (awaited.size === 0) break;
+    }
+  };
+
+  let silent = of;
+  for (let round = 0; round < rounds; round++) {
+    const groups = groupsOf(silent, nameBytesMax);
+    const isForAll = toAll === "always" ||
+      toAll === "ifMany" && groups.length > 1;
+    await (isForAll
+      ? queryGroup(silent, true)
+      : Promise.all(groups.map((names) => queryGroup(names, false))));
+    silent = of.filter((name) => !answers.has(name));
+    if (silent.length === 0) break;
+  }
+  return { acks, answers };
+}

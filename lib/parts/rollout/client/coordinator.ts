@@ -1,0 +1,646 @@
+/**
+ * The rollout coordinator: the main loop of `serf rollout`. It begins or resumes a rollout, and
+ * runs one wave after another.
+ *
+ *     begin on all members ──refused──▶ end
+ *        │
+ *        ▼
+ *     next wave ──▶ run ... run ──all have ended──▶ settle ──▶ recheck ──▶ next wave, or done
+ *                                      └──too many have failed──▶ stop
+ *
+ * With a drain, a wave has three steps, so that no request fails:
+ *
+ *     drain ──load balancers confirm──▶ run ──▶ settle, recheck ──they confirm its end──▶ ...
+ *
+ * Before each wave, and until its handlers start, `traffic.ts` checks that a server is
+ * left. After each wave, `wave_end.ts` waits and checks that its members are still healthy.
+ *
+ * The members do the work and remember their states (`lib/parts/rollout/state_machine.ts`). The command
+ * only polls them with idempotent requests. So it may be killed at any time, and lost packets do no
+ * harm.
+ *
+ * A member with HashiCorp's agent gets an ordinary query, and only once, because nothing would stop
+ * it from running twice. Our members store its state (a note) before and after that query. At the
+ * start they also note which members have HashiCorp's agent. So a resumed rollout does not mistake
+ * one of our members for HashiCorp's when its answers get lost.
+ */
+
+import { formatDuration } from "../../../kit/duration.ts";
+import { newRunId } from "../../../net/entropy.ts";
+import { LEASE_MS } from "../state_machine.ts";
+import type {
+  RolloutAnswer,
+  RolloutMemberResult,
+  RolloutMemberState,
+  RolloutPlan,
+} from "../messages.ts";
+import { POLL_MS_MAX, pollUntilClear } from "../../../client_side/polling.ts";
+import type { RolloutCluster } from "./cluster.ts";
+import {
+  currentMembers,
+  findRollout,
+  goneCount,
+  messageSizedGroups,
+  notedReport,
+  queryAllMembers,
+  recallStates,
+} from "./stored_state.ts";
+import { outcomeOf, ProgressEvents } from "./progress_events.ts";
+import { type ExpectedPlan, requireExpectedPlan } from "./resume.ts";
+import {
+  AbortedError,
+  failedCount,
+  hasEnded,
+  LastServerError,
+  type MemberReport,
+  namesIn,
+  refusalError,
+  type Rollout,
+  RolloutError,
+  stopReason,
+} from "./state.ts";
+import { RolloutTraffic } from "./traffic.ts";
+import { WaveEnd } from "./wave_end.ts";
+
+/** Shows the progress of a rollout to the user. */
+export interface RolloutScreen {
+  begun(rollout: Rollout): void;
+  waveBegun(nodes: readonly string[]): void;
+  changed(node: string, report: MemberReport): void;
+  settling(ms: number, isLast: boolean): void;
+  /** Shows a remark about a member that does not change its state. */
+  remark(node: string, text: string): void;
+}
+
+export interface CoordinatorOptions {
+  readonly screen?: RolloutScreen | undefined;
+  /** Receives each warning, as a sentence without its period. */
+  readonly warn?: (text: string) => void;
+  /** Whether a wave may leave no server. It is not in the plan, so `-resume` needs it again. */
+  readonly isForced?: boolean;
+}
+
+/** Either a new rollout, or the remainder of an earlier one. */
+export type RolloutTask =
+  | { readonly kind: "new"; readonly plan: RolloutPlan }
+  | {
+    readonly kind: "resume";
+    readonly name: string;
+    /** Whether members that have failed run again. */
+    readonly retries: boolean;
+    readonly expected?: ExpectedPlan;
+  };
+
+/** Runs one rollout. After `run`, its getters describe the outcome, even if `run` has thrown. */
+export class RolloutCoordinator {
+  /** The id of this command, under which it holds the lease. */
+  readonly #by = newRunId();
+  readonly #members = new Map<string, MemberReport>();
+  /** The members whose wait for a check has already been shown. */
+  readonly #waitShown = new Set<string>();
+  /** The members that remember rollouts, including those that this rollout does not select. */
+  #recorders: readonly string[] = [];
+  #id = "";
+  /** Aborted by `end`, which stops the renewal of the lease. */
+  readonly #ended = new AbortController();
+  #rollout: Rollout | undefined;
+  #traffic: RolloutTraffic | undefined;
+  readonly #late: string[] = [];
+  readonly #progressEvents = new ProgressEvents();
+  /** Why the command has not succeeded, for the members' timelines. */
+  #error: string | undefined = "Interrupted";
+  #needsForce = false;
+  #wasAborted = false;
+  #hasSent = false;
+  #missed: ReadonlyMap<string, string> = new Map();
+
+  constructor(
+    private readonly cluster: RolloutCluster,
+    private readonly options: CoordinatorOptions = {},
+  ) {}
+
+  /** The rollout with the current states of its members. Undefined until it has begun. */
+  get rollout(): Rollout | undefined {
+    return this.#rollout;
+  }
+
+  /** The members whose handlers were still running at the timeout. */
+  get late(): readonly string[] {
+    return this.#late;
+  }
+
+  /** Whether the rollout has stopped to keep a last server, so that `-force` would go on. */
+  get needsForce(): boolean {
+    return this.#needsForce;
+  }
+
+  /** Whether the rollout was ended with `-abort`. */
+  get wasAborted(): boolean {
+    return this.#wasAborted;
+  }
+
+  /** Whether this command has begun a wave. If not, it has deployed nothing. */
+  get hasSent(): boolean {
+    return this.#hasSent;
+  }
+
+  /** The statuses of members that match the tags, but were absent. */
+  get missed(): ReadonlyMap<string, string> {
+    return this.#missed;
+  }
+
+  /** The statuses of members that were absent during a drain, and may have load balancers. */
+  get unconfirmed(): ReadonlyMap<string, string> {
+    return this.#traffic?.unconfirmed ?? new Map();
+  }
+
+  /**
+   * Runs the rollout to its end, and releases the lease in any case.
+   *
+   * @param conclude called after the last wave, while we still hold the lease
+   * @throws {RolloutError} if the rollout cannot begin, stops early, or fails at a member
+   */
+  async run(
+    task: RolloutTask,
+    conclude?: (plan: RolloutPlan) => Promise<void>,
+  ): Promise<void> {
+    const rollout = await this.#begin(task);
+    this.#rollout = rollout;
+    const { isForced = false, warn = () => {} } = this.options;
+    const traffic = new RolloutTraffic(this.cluster, rollout, isForced, warn);
+    this.#traffic = traffic;
+    try {
+      this.#renewLease().catch(reportError);
+      this.screen?.begun(rollout);
+      await this.#runWaves(rollout, traffic);
+      this.#requireRunning();
+      await conclude?.(rollout.plan);
+      this.#error = undefined;
+    } catch (error) {
+      this.#error = (error as Error).message;
+      this.#needsForce = error instanceof LastServerError;
+      this.#wasAborted = error instanceof AbortedError;
+      throw error;
+    } finally {
+      await this.end();
+      // If the connection has ended, the step that it interrupted reports the error.
+      this.#missed = await traffic.missed().catch(() => traffic.missedAtFirst);
+    }
+  }
+
+  /**
+   * Releases the lease, so that other commands can begin or resume. Drained members whose handlers
+   * have not started get traffic again, and `run` begins no further step.
+   *
+   * @param isCancelled whether the members should forget the rollout, because nothing was deployed
+   */
+  async end(isCancelled = false): Promise<void> {
+    if (this.#ended.signal.aborted) return;
+    this.#ended.abort();
+    if (this.#id === "") return;
+    const groups = this.#progressEvents.drain();
+    // Send the last results with `end`, so that no timeline shows them after the end.
+    const progress = {
+      results: groups.pop() ?? [],
+      outcome: outcomeOf(this.#rollout, this.#error),
+    };
+    await this.#announce(groups);
+    const request = {
+      do: "end",
+      ...this.#sender,
+      ...(isCancelled && { isCancelled }),
+      givesBack: true,
+    } as const;
+    const rounds = namesIn(this.#members, "draining").length > 0 ? 3 : 1;
+    const { answers } = await this.#askRecorders(
+      { ...request, ...progress },
+      rounds,
+    )
+      // With long names or a low `query_size_limit`, only the bare request fits.
+      .catch(() => this.#askRecorders(request, rounds));
+    // Members that were only drained get traffic again, and return to `waiting`.
+    for (const node of namesIn(this.#members, "draining")) {
+      const answer = answers.get(node);
+      if (answer !== undefined) this.#members.set(node, answer);
+    }
+  }
+
+  // --- The beginning ----------------------------------------------------------
+
+  async #begin(task: RolloutTask): Promise<Rollout> {
+    const isResumed = task.kind === "resume";
+    const retries = isResumed && task.retries;
+    const { id, plan: given, begunMs, selected } = await this.#select(task);
+    const plan = isResumed && !retries
+      ? given
+      : { ...given, total: selected.length };
+    if (selected.length === 0) {
+      throw new RolloutError("No live member matches");
+    }
+    if (plan.canary !== "" && !selected.includes(plan.canary)) {
+      if (!isResumed) {
+        throw new RolloutError(`The canary ${plan.canary} is not among them`);
+      }
+      this.options.warn?.(`the canary ${plan.canary} is gone`);
+    }
+    this.#id = id;
+    const request = {
+      do: "begin",
+      ...this.#sender,
+      plan,
+      ...(isResumed && { isResumed, retries }),
+    } as const;
+    let answers: ReadonlyMap<string, RolloutAnswer> = new Map();
+    // When resuming, wait until the lease of a killed command has expired.
+    const refusal = await pollUntilClear(
+      isResumed ? LEASE_MS + POLL_MS_MAX : 0,
+      async () => {
+        this.#requireRunning();
+        answers = await queryAllMembers(this.cluster, request, selected);
+        this.#recorders = [...answers.keys()];
+        return [...answers].find(([, { refused }]) => refused);
+      },
+      this.cluster,
+    );
+    try {
+      if (refusal !== undefined) {
+        throw new RolloutError(`${refusal[0]} is ${refusal[1].refused}`);
+      }
+      requireDeployable(plan, selected, answers);
+      await this.#readStates(selected, answers, { isResumed, retries });
+    } catch (error) {
+      this.#error = (error as Error).message;
+      await this.end(!isResumed);
+      throw error;
+    }
+    const gone = goneCount(plan, selected);
+    return { id, plan, members: this.#members, gone, begunMs };
+  }
+
+  /** Finds the plan and the live members of a rollout. It changes nothing on the members. */
+  async #select(
+    task: RolloutTask,
+  ): Promise<
+    Pick<Rollout, "id" | "plan" | "begunMs"> & { selected: readonly string[] }
+  > {
+    if (task.kind === "new") {
+      const { plan } = task;
+      return {
+        id: newRunId(),
+        plan,
+        selected: await this.cluster.alive(plan.where),
+      };
+    }
+    const found = await findRollout(this.cluster, task.name);
+    requireExpectedPlan(found.id, found.plan, task.expected ?? {});
+    return { ...found, selected: await currentMembers(this.cluster, found) };
+  }
+
+  /**
+   * Determines the state of each selected member from its answer and from the notes. One of our
+   * members may have been deployed like a member with HashiCorp's agent, because its answers got
+   * lost. So a note also applies to a member that reports that it is still waiting.
+   */
+  async #readStates(
+    selected: readonly string[],
+    answers: ReadonlyMap<string, RolloutAnswer>,
+    { isResumed, retries }: { isResumed: boolean; retries: boolean },
+  ): Promise<void> {
+    const hasNotes = [...answers.values()].some((answer) => answer.hasNotes);
+    const doubtful = selected.filter((node) =>
+      hasNotes && (answers.get(node)?.state ?? "waiting") === "waiting"
+    );
+    const recorders = this.#recorders;
+    const notes = await recallStates(
+      this.cluster,
+      this.#id,
+      doubtful,
+      recorders,
+    );
+    for (const node of [...selected].sort()) {
+      const noted = notes.get(node);
+      const isKnown = noted === "ok" ||
+        !retries && (noted === "running" || noted === "failed");
+      this.#members.set(
+        node,
+        isKnown ? notedReport(noted) : answers.get(node) ??
+          (isResumed && (noted ?? "unknown") === "unknown"
+            // Members with HashiCorp's agent have a note, so this member runs our agent, and may
+            // have been deployed.
+            ? { state: "unknown", text: "it does not answer" }
+            : { state: "waiting" }),
+      );
+    }
+    // A new rollout notes that the members which did not respond run HashiCorp's agent. A resumed
+    // rollout withdraws that note from members that answer now.
+    const isNoted = await this.#note(
+      selected.filter((node) =>
+        isResumed
+          ? notes.get(node) === "waiting" && answers.has(node)
+          : !answers.has(node)
+      ),
+      isResumed ? "unknown" : "waiting",
+    );
+    if (!isNoted) throw new RolloutError("No member answers any more");
+  }
+
+  // --- Waves --------------------------------------------------------------------
+
+  async #runWaves(rollout: Rollout, traffic: RolloutTraffic): Promise<void> {
+    const { members } = rollout;
+    const waveEnd = new WaveEnd(this.cluster, rollout, traffic, {
+      by: this.#by,
+      signal: this.#ended.signal,
+      screen: this.screen,
+      warn: (text) => this.options.warn?.(text),
+      announce: () => this.#announce(),
+      change: (node, report) => this.#change(node, report),
+      requireRunning: () => this.#requireRunning(),
+    });
+    const runWave = async (wave: readonly string[]) => {
+      await this.#deployWave(rollout, traffic, wave);
+      waveEnd.addDeployed(wave);
+      await waveEnd.run(wave);
+    };
+    await traffic.begin(this.#recorders);
+    // First finish the members that were being deployed when the last command was killed.
+    const busy = namesIn(members, "draining", "running");
+    if (busy.length > 0) {
+      await runWave(busy);
+    } else {
+      // Repeat the settle time, which the kill may have cut short.
+      await waveEnd.run(namesIn(members, "ok"));
+    }
+    while (true) {
+      const reason = stopReason(rollout);
+      if (reason !== undefined) {
+        throw new RolloutError(`Stopped, because ${reason} failed`);
+      }
+      const waiting = namesIn(members, "waiting");
+      if (waiting.length === 0) break;
+      await runWave(await traffic.nextWave(waiting));
+    }
+    const failed = failedCount(rollout);
+    if (failed > 0) throw new RolloutError(`${failed} failed`);
+  }
+
+  async #deployWave(
+    { plan }: Rollout,
+    traffic: RolloutTraffic,
+    wave: readonly string[],
+  ): Promise<void> {
+    this.#requireRunning();
+    this.#hasSent = true;
+    this.screen?.waveBegun(wave);
+    const { ours = [], hashicorp = [] } = Object.groupBy(
+      wave,
+      (node) => this.#recorders.includes(node) ? "ours" : "hashicorp",
+    );
+    await Promise.all([
+      this.#runOurMembers(plan, traffic, ours),
+      this.#runHashiCorp(plan, hashicorp),
+    ]);
+  }
+
+  /**
+   * Drains members, and waits until no load balancer sends them new requests.
+   *
+   * @returns the members that are still to be deployed
+   */
+  async #drain(
+    traffic: RolloutTraffic,
+    nodes: readonly string[],
+  ): Promise<readonly string[]> {
+    const check = traffic.drainCheck();
+    let pending = nodes;
+    await traffic.awaitBalancers(async () => {
+      pending = await this.#askWave("drain", pending);
+      const [undrained] = this.#inState(pending, "waiting");
+      const drained = this.#inState(pending, "draining");
+      const lateText = undrained !== undefined
+        ? `${undrained} is not drained`
+        : drained.length === 0
+        ? undefined
+        : await check(drained);
+      await traffic.requireOthers(
+        this.#inState(pending, "waiting", "draining"),
+      );
+      return lateText;
+    });
+    return pending;
+  }
+
+  /** Deploys members that run our agent, and polls them until they have ended or the time is up. */
+  async #runOurMembers(
+    { drainMs, timeoutMs }: RolloutPlan,
+    traffic: RolloutTraffic,
+    nodes: readonly string[],
+  ): Promise<void> {
+    let pending = drainMs === undefined
+      ? nodes
+      : await this.#drain(traffic, nodes);
+    const late = await pollUntilClear((drainMs ?? 0) + timeoutMs, async () => {
+      pending = await this.#askWave("run", pending);
+      if (pending.length > 0) await this.#announce();
+      await traffic.requireOthers(this.#inState(pending, "draining"));
+      return pending.length === 0 ? undefined : pending;
+    }, this.cluster);
+    for (const node of this.#inState(nodes, "ok")) {
+      const { isDrained } = this.#members.get(node) ?? {};
+      if (isDrained) this.screen?.remark(node, "stays drained");
+      const isUndone = isDrained === undefined && traffic.wasDrained(node);
+      if (isUndone && drainMs !== undefined) {
+        this.options.warn?.(
+          `${node} was drained before the rollout, and its agent of an ` +
+            "earlier release has ended that; 'serf drain' drains it again",
+        );
+      }
+    }
+    const text = `not finished within ${formatDuration(timeoutMs)}`;
+    for (const node of late ?? []) {
+      this.#late.push(node);
+      this.#change(node, { state: "unknown", text });
+    }
+  }
+
+  /**
+   * Sends a request to members of a wave, and records their states.
+   *
+   * @returns the live members that have not reached a final state
+   */
+  async #askWave(
+    request: "drain" | "run",
+    nodes: readonly string[],
+  ): Promise<readonly string[]> {
+    if (nodes.length === 0) return nodes;
+    this.#requireRunning();
+    const { isForced } = this.options;
+    const { answers } = await this.cluster.ask(
+      { do: request, ...this.#sender, ...(isForced && { isForced }) },
+      { of: nodes },
+    );
+    for (const [node, answer] of answers) {
+      if (answer.refused !== undefined) {
+        throw refusalError(node, answer.refused);
+      }
+      this.#change(node, answer);
+      if (answer.waitsFor !== undefined && !this.#waitShown.has(node)) {
+        this.#waitShown.add(node);
+        this.screen?.remark(node, `is not healthy yet: ${answer.waitsFor}`);
+      }
+    }
+    const pending = nodes.filter((node) => {
+      const report = this.#members.get(node);
+      return report !== undefined && !hasEnded(report);
+    });
+    if (pending.length === 0) return pending;
+    const alive = new Set(await this.cluster.alive());
+    for (const node of pending) {
+      if (alive.has(node)) continue;
+      this.#change(node, { state: "unknown", text: "the member is gone" });
+    }
+    return pending.filter((node) => alive.has(node));
+  }
+
+  /** Deploys members that run HashiCorp's agent, with a single ordinary query. */
+  async #runHashiCorp(
+    { name, payload, timeoutMs }: RolloutPlan,
+    nodes: readonly string[],
+  ): Promise<void> {
+    if (nodes.length === 0) return;
+    // Without a stored note, a second command could deploy these members again.
+    if (!await this.#note(nodes, "running")) {
+      throw new RolloutError("No member answers any more");
+    }
+    for (const node of nodes) this.#change(node, { state: "running" });
+    const startMs = this.cluster.now();
+    const options = { of: nodes, timeoutMs };
+    const answers = await this.cluster.query(name, payload, options);
+    const ms = Math.round(this.cluster.now() - startMs);
+    for (const node of nodes) {
+      const text = answers.get(node)?.trimEnd().split("\n").at(-1);
+      this.#change(
+        node,
+        text === undefined
+          ? { state: "failed", text: "its handler has not answered", ms }
+          : { state: "ok", text, ms },
+      );
+    }
+    const hasAnswered = (node: string) => answers.has(node);
+    await this.#note(nodes.filter(hasAnswered), "ok");
+    await this.#note(nodes.filter((node) => !hasAnswered(node)), "failed");
+  }
+
+  /**
+   * Stores the state of members with HashiCorp's agent on our members. Returns whether each note
+   * was stored.
+   */
+  async #note(
+    nodes: readonly string[],
+    state: RolloutMemberState,
+  ): Promise<boolean> {
+    let isStored = true;
+    for (const some of messageSizedGroups(nodes)) {
+      const notes = Object.fromEntries(some.map((node) => [node, state]));
+      const request = { do: "note", ...this.#sender, notes } as const;
+      const { answers } = await this.#askRecorders(request);
+      isStored &&= [...answers.values()].some(({ refused }) => !refused);
+    }
+    return isStored;
+  }
+
+  // --- Small steps ----------------------------------------------------------------
+
+  private get screen(): RolloutScreen | undefined {
+    return this.options.screen;
+  }
+
+  get #sender(): { readonly id: string; readonly by: string } {
+    return { id: this.#id, by: this.#by };
+  }
+
+  /** @throws {RolloutError} if `end` was called while `run` was waiting, as after Ctrl-C */
+  #requireRunning(): void {
+    if (this.#ended.signal.aborted) throw new RolloutError("Interrupted");
+  }
+
+  #inState(
+    nodes: readonly string[],
+    ...states: readonly RolloutMemberState[]
+  ): string[] {
+    return nodes.filter((node) =>
+      states.some((state) => this.#members.get(node)?.state === state)
+    );
+  }
+
+  #change(node: string, report: MemberReport): void {
+    if (this.#members.get(node)?.state === report.state) return;
+    this.#members.set(node, report);
+    this.screen?.changed(node, report);
+    this.#progressEvents.add(node, report);
+  }
+
+  /** Sends results to all members. A failure only loses entries in their timelines. */
+  async #announce(
+    groups: readonly RolloutMemberResult[][] = this.#progressEvents.drain(),
+  ): Promise<void> {
+    for (const results of groups) {
+      await this.cluster.broadcast({ do: "hold", ...this.#sender, results })
+        .catch(() => {});
+    }
+  }
+
+  async #askRecorders(
+    request: Parameters<RolloutCluster["ask"]>[0],
+    rounds = 1,
+  ) {
+    const options = { of: this.#recorders, toAll: "always", rounds } as const;
+    return await this.cluster.ask(request, options);
+  }
+
+  /** Renews the lease until `end` is called. */
+  async #renewLease(): Promise<void> {
+    const { signal } = this.#ended;
+    while (!signal.aborted) {
+      try {
+        await this.cluster.broadcast({ do: "hold", ...this.#sender });
+      } catch {
+        // The connection has ended, which also ends the rollout.
+        return;
+      }
+      await this.cluster.pause(LEASE_MS / 3, signal);
+    }
+  }
+}
+
+/**
+ * Checks that all selected members can take part.
+ *
+ * @throws {RolloutError} with one line for each member that cannot
+ */
+function requireDeployable(
+  { drainMs }: RolloutPlan,
+  selected: readonly string[],
+  answers: ReadonlyMap<string, RolloutAnswer>,
+): void {
+  if (answers.size === 0) {
+    throw new RolloutError(
+      "No member can remember a rollout: all run HashiCorp's agent",
+    );
+  }
+  const problems = selected.flatMap((node) => {
+    const inability = answers.get(node)?.inability;
+    return inability === undefined ? [] : [`${node}: ${inability}`];
+  });
+  const hashicorp = selected.filter((node) => !answers.has(node));
+  if (drainMs !== undefined) {
+    problems.push(
+      ...hashicorp.map((node) =>
+        `${node}: it runs HashiCorp's agent, which a rollout cannot drain`
+      ),
+    );
+  }
+  if (problems.length > 0) {
+    throw new RolloutError("Not all members can take part:", ...problems);
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * Checks that `-resume` has found the rollout that the user means. A pipeline retries with
+ * `rollout deploy v2 || rollout -resume -retry deploy v2`. If the first command was refused, the
+ * second one finds the finished rollout of v1, and must not report that as a success.
+ */
+
+import { quoteText } from "../../../kit/quote.ts";
+import { conditionTexts } from "../../../client_side/members.ts";
+import type { RolloutPlan } from "../messages.ts";
+import { RolloutError } from "./state.ts";
+
+/** What the command line of a resume says about the rollout. Absent fields match any rollout. */
+export type ExpectedPlan = Partial<Pick<RolloutPlan, "payload" | "where">>;
+
+/** @throws {RolloutError} if the payload or the selection differs from the plan's */
+export function requireExpectedPlan(
+  id: string,
+  plan: RolloutPlan,
+  { payload = plan.payload, where = plan.where }: ExpectedPlan,
+): void {
+  const [planned, given] = [plan.where, where].map(selectionText);
+  const difference = payload !== plan.payload
+    ? `the payload ${quoteText(plan.payload)}, not ${quoteText(payload)}`
+    : planned !== given
+    ? `${planned}, not ${given}`
+    : undefined;
+  if (difference === undefined) return;
+  throw new RolloutError(
+    `The last rollout of ${plan.name}, ${id}, has ${difference}`,
+    "Nothing was changed. To begin a new rollout, leave out -resume",
+  );
+}
+
+/** Writes conditions as flags, in a form that does not depend on their order. */
+function selectionText(where: RolloutPlan["where"]): string {
+  const flags = conditionTexts(where).map(([key, expression]) => {
+    // Since 0.2.2, a plan has alternatives in parentheses.
+    const [, list] = /^\(*([^()[\]]*)\)*$/.exec(expression) ?? [];
+    return `-where ${key}=${list?.split("|").sort().join("|") ?? expression}`;
+  });
+  return flags.sort().join(" ") || "no -where";
+}

@@ -1,0 +1,92 @@
+/** The command's view of a rollout, and the rule for when too many members have failed. */
+
+import { oneLine, shortList } from "../../../kit/visible.ts";
+import { ABORTED_TEXT } from "../state_machine.ts";
+import type {
+  RolloutAnswer,
+  RolloutMemberState,
+  RolloutPlan,
+} from "../messages.ts";
+
+export type MemberReport = Pick<
+  RolloutAnswer,
+  "state" | "text" | "ms" | "isDrained" | "hasOutput" | "verified"
+>;
+
+export interface Rollout {
+  readonly id: string;
+  readonly plan: RolloutPlan;
+  /** The state of each member that the rollout has selected, by name. */
+  readonly members: ReadonlyMap<string, MemberReport>;
+  /** How many of its original members are no longer alive. They count as failed. */
+  readonly gone: number;
+  /** When it began, ms since 1970. It is absent if this command has begun it. */
+  readonly begunMs?: number | undefined;
+}
+
+/**
+ * A rollout cannot begin, or has stopped. The message is for the user. Each argument becomes
+ * exactly one line, because it may contain names and texts from other members.
+ */
+export class RolloutError extends Error {
+  override name = "RolloutError";
+
+  constructor(...lines: readonly string[]) {
+    super(lines.map(oneLine).join("\n"));
+  }
+}
+
+/** The rollout has stopped, because its next step would leave no server. `-force` overrides it. */
+export class LastServerError extends RolloutError {
+  override name = "LastServerError";
+}
+
+/** The rollout was ended on purpose, with `-abort`. */
+export class AbortedError extends RolloutError {}
+
+/** Converts a member's refusal of a request that needs the lease. */
+export function refusalError(node: string, refused: string): RolloutError {
+  const text = `${node}: ${refused}`;
+  return refused === ABORTED_TEXT
+    ? new AbortedError(text)
+    : new RolloutError(text);
+}
+
+/** Formats statuses as `web3 (failed), web4 (left)`. */
+export function statusList(statuses: ReadonlyMap<string, string>): string {
+  return shortList(
+    [...statuses].map(([name, status]) => `${name} (${status})`),
+  );
+}
+
+/** Whether a member has reached a final state. */
+export function hasEnded({ state }: MemberReport): boolean {
+  return state === "ok" || state === "failed" || state === "unknown";
+}
+
+/** Returns the names of the members that are in one of these states. */
+export function namesIn(
+  members: Rollout["members"],
+  ...states: readonly RolloutMemberState[]
+): string[] {
+  return [...members].filter(([, { state }]) => states.includes(state))
+    .map(([node]) => node);
+}
+
+/** Counts the members that have failed, are in an unknown state, or are gone. */
+export function failedCount({ members, gone }: Rollout): number {
+  return namesIn(members, "failed", "unknown").length + gone;
+}
+
+/**
+ * Returns who has failed, `the canary` or a number, if no further wave may begin. Otherwise it
+ * returns `undefined`.
+ */
+export function stopReason(rollout: Rollout): string | undefined {
+  const { members, plan: { canary, maxFailed } } = rollout;
+  const failed = failedCount(rollout);
+  if (namesIn(members, "failed", "unknown").includes(canary)) {
+    return "the canary";
+  }
+  return failed > maxFailed ? `${failed}` : undefined;
+}

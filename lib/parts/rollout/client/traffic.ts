@@ -1,0 +1,352 @@
+/**
+ * Protects the traffic during a rollout. It chooses waves that leave at least one server, and waits
+ * for the load balancers. A server is a member that is healthy and gets traffic.
+ *
+ * | The rollout          | A wave that would leave no server                                  |
+ * | -------------------- | ------------------------------------------------------------------ |
+ * | drains               | gets smaller; if that does not help, the rollout stops             |
+ * | does not drain       | gets smaller, unless all are to go at once; otherwise it warns     |
+ * | is forced            | runs as planned, with a warning                                    |
+ *
+ * Without a drain, we cannot know whether the handlers stop the service, so no wave is refused.
+ * The same holds for the file of a staged push. A member that a load balancer has marked down does
+ * not count as a server.
+ *
+ * `waves.ts` has the pure rules for choosing a wave, and `coordinator.ts` runs the waves.
+ */
+
+import { formatDuration } from "../../../kit/duration.ts";
+import { shortList } from "../../../kit/visible.ts";
+import { pushedNameOf } from "../../pushed_files/file_reference.ts";
+import type { RolloutAnswer } from "../messages.ts";
+import { batchSize } from "../waves.ts";
+import { healthOf, type ViewMember } from "../../../views/member.ts";
+import { Balancers, type NeededServer } from "./balancers.ts";
+import { pollUntilClear } from "../../../client_side/polling.ts";
+import {
+  absentNonTargets,
+  missedMembers,
+  takeMemberSnapshot,
+} from "./absent_members.ts";
+import type { RolloutCluster } from "./cluster.ts";
+import {
+  LastServerError,
+  namesIn,
+  type Rollout,
+  RolloutError,
+  statusList,
+} from "./state.ts";
+import { type MemberSnapshot, Roles, type Wave } from "./waves.ts";
+
+/** The longest wait until all load balancers have seen a drain, or its end, ms. */
+const BALANCERS_MS = 60_000;
+/** How long a rollout waits for another server before it stops, ms. An agent may be restarting. */
+const OTHER_SERVER_MS = 10_000;
+/** A deployed member has failed if one of its checks stays critical for this long, ms. */
+const CRITICAL_MS = 20_000;
+
+export class RolloutTraffic {
+  readonly #balancers: Balancers;
+  readonly #isConfig: boolean;
+  #snapshot: MemberSnapshot = { members: [], matching: new Set() };
+  /** The members that were already drained before the current wave began. */
+  #drainedBefore: ReadonlySet<string> = new Set();
+  #missedAtFirst: ReadonlyMap<string, string> = new Map();
+  readonly #unconfirmed = new Map<string, string>();
+
+  /** @param warn receives each warning, as a sentence without its period */
+  constructor(
+    private readonly cluster: RolloutCluster,
+    private readonly rollout: Rollout,
+    private readonly isForced: boolean,
+    private readonly warn: (text: string) => void,
+  ) {
+    this.#isConfig = pushedNameOf(rollout.plan.name) !== undefined;
+    this.#balancers = new Balancers(
+      cluster,
+      (agent) => !isForced && !rollout.members.has(agent),
+    );
+  }
+
+  /** The result of `missed` when the rollout began. */
+  get missedAtFirst(): ReadonlyMap<string, string> {
+    return this.#missedAtFirst;
+  }
+
+  /** The statuses of members that were absent during a drain, and may have load balancers. */
+  get unconfirmed(): ReadonlyMap<string, string> {
+    return this.#unconfirmed;
+  }
+
+  get #drains(): boolean {
+    return this.rollout.plan.drainMs !== undefined;
+  }
+
+  /**
+   * Warns of members that are absent, and discovers the load balancers before the first wave. Only
+   * a rollout that drains makes sure that it has found all of them.
+   *
+   * @param ours the members that are known to run our agent
+   */
+  async begin(ours: readonly string[]): Promise<void> {
+    this.#missedAtFirst = await this.missed();
+    if (this.missedAtFirst.size > 0) {
+      this.warn(`away, and not deployed: ${statusList(this.missedAtFirst)}`);
+    }
+    if (!this.#drains) return await this.#balancers.refreshDown(ours);
+    this.#warnOfAbsentBalancers();
+    await this.awaitTrafficRestored([]);
+  }
+
+  /**
+   * Returns the statuses of the members that the rollout should have reached, but has not. It is
+   * empty for a staged push, because `serf config push` reports them itself.
+   */
+  async missed(): Promise<ReadonlyMap<string, string>> {
+    if (this.#isConfig) return new Map();
+    const { members } = this.rollout;
+    const unlisted = (await this.cluster.unlisted()).filter((name) =>
+      !members.has(name)
+    );
+    return new Map([
+      ...missedMembers(await this.#refreshSnapshot(), members),
+      ...unlisted.map((name) => [name, "unknown"] as const),
+    ]);
+  }
+
+  wasDrained(node: string): boolean {
+    return this.#drainedBefore.has(node);
+  }
+
+  /**
+   * Chooses the next wave. The canary goes first, and alone.
+   *
+   * @returns at least one member
+   * @throws {LastServerError} if each waiting member is the last server of its role or list
+   */
+  async nextWave(waiting: readonly string[]): Promise<readonly string[]> {
+    const { plan: { batch, canary, total }, members } = this.rollout;
+    // The total is from the start, so that a resumed rollout keeps the size of its waves.
+    const all = total ?? members.size;
+    // The release may have killed the canary, so another member must take its role.
+    const lacksCanary = canary !== "" && !members.has(canary) &&
+      namesIn(members, "ok").length === 0;
+    const size = lacksCanary ? 1 : batchSize(batch, all);
+    const candidates = waiting.includes(canary) ? [canary] : waiting;
+    let nodes: readonly string[] = [];
+    const obstacle = await pollUntilClear(OTHER_SERVER_MS, async () => {
+      await this.#balancers.refreshDown();
+      const roles = new Roles(await this.#refreshSnapshot());
+      const lists = new Map<string, string>();
+      const wave = await this.#choose(roles, candidates, size, all, lists);
+      const [first] = wave.deferred;
+      if (wave.nodes.length === 0 && first !== undefined) {
+        const list = lists.get(first) ?? roleText(roles.roleOf(first));
+        return `${first} is the last server${list} that gets traffic`;
+      }
+      for (const node of wave.last) this.#warnOfLast(roles, node);
+      nodes = wave.nodes;
+      return undefined;
+    }, this.cluster);
+    if (obstacle !== undefined) {
+      throw new LastServerError(`Stopped, because ${obstacle}`);
+    }
+    const drained = this.#snapshot.members.filter(isDrained);
+    this.#drainedBefore = new Set(drained.map(({ name }) => name));
+    if (this.#drains) this.#warnOfAbsentBalancers();
+    return nodes;
+  }
+
+  /**
+   * Checks that other servers still get traffic while a wave is drained.
+   *
+   * @param drained the members of the wave whose handlers have not started
+   * @throws {LastServerError} if the wave must end its drain, because no other server is left
+   */
+  async requireOthers(drained: readonly string[]): Promise<void> {
+    const ours = drained.filter((node) => !this.wasDrained(node));
+    if (ours.length === 0 || this.isForced) return;
+    const roles = new Roles(await this.#refreshSnapshot());
+    this.#warnOfAbsentBalancers();
+    const stop = (node: string, list: string) =>
+      new LastServerError(
+        `Stopped, because no other server${list} gets traffic any more, ` +
+          `so ${node} is needed`,
+      );
+    const node = roles.neededDrainedServer(ours);
+    if (node !== undefined) throw stop(node, roleText(roles.roleOf(node)));
+    const needed = await this.#balancers
+      .neededServer(ours.filter((node) => !roles.isSingle(node)), true);
+    if (needed !== undefined) throw stop(needed.node, listText(needed));
+  }
+
+  /** See `Balancers.check`. */
+  drainCheck(): (nodes: readonly string[]) => Promise<string | undefined> {
+    return this.#balancers.check(true);
+  }
+
+  /**
+   * Waits until all load balancers send traffic to deployed members again. Members that stay
+   * drained, such as by an operator, are left out.
+   */
+  async awaitTrafficRestored(nodes: readonly string[]): Promise<void> {
+    const check = this.#balancers.check(false);
+    await this.awaitBalancers(async () => {
+      const alive = await this.#alive(nodes);
+      const answers = await this.#askAbout(alive.filter(isDrained));
+      const unheard = [...answers].find(([, each]) => each.isDrained === false);
+      if (unheard !== undefined) {
+        const [node] = unheard;
+        return `this agent has not heard that the drain of ${node} has ended`;
+      }
+      const names = alive.map(({ name }) => name);
+      return await check(names.filter((name) => !answers.get(name)?.isDrained));
+    });
+  }
+
+  /**
+   * Polls until the load balancers are ready.
+   *
+   * @param lateText polls once, and returns the reason to keep waiting, if any
+   * @throws {RolloutError} if there is still a reason after `BALANCERS_MS`
+   */
+  async awaitBalancers(
+    lateText: () => Promise<string | undefined>,
+  ): Promise<void> {
+    const text = await pollUntilClear(BALANCERS_MS, lateText, this.cluster);
+    if (text === undefined) return;
+    const limit = formatDuration(BALANCERS_MS);
+    throw new RolloutError(`Stopped after ${limit}, because ${text}`);
+  }
+
+  /**
+   * Finds deployed members whose checks stay critical, by their tags. This is for members that
+   * cannot repeat their checks, because their agents have restarted or are of an earlier release.
+   *
+   * @returns the reason for each unhealthy member, by name
+   */
+  async unhealthy(
+    nodes: readonly string[],
+  ): Promise<ReadonlyMap<string, string>> {
+    let pending = nodes;
+    return await pollUntilClear(CRITICAL_MS, async () => {
+      const critical = (await this.#alive(pending)).filter((member) =>
+        !isDrained(member) && healthOf(member).state === "critical"
+      );
+      // Ask the member itself: the tag of a flapping check stays critical after it passes again.
+      const answers = await this.#askAbout(critical);
+      const failing = critical
+        .filter(({ name }) => answers.get(name)?.isHealthy !== true);
+      pending = failing.map(({ name }) => name);
+      if (failing.length === 0) return undefined;
+      return new Map(failing.map((member) => {
+        const checks = healthOf(member).checks.join(", ");
+        return [member.name, `its check ${checks} fails since its deploy`];
+      }));
+    }, this.cluster) ?? new Map();
+  }
+
+  /**
+   * Chooses a wave, and shrinks it while it would include the last server in a plug-in's server
+   * list.
+   *
+   * @param lists receives each server that was deferred for this reason, with the name of the list
+   */
+  async #choose(
+    roles: Roles,
+    candidates: readonly string[],
+    size: number,
+    total: number,
+    lists: Map<string, string>,
+  ): Promise<Wave> {
+    const isAtOnce = !this.#drains && size === total;
+    const mayTakeLast = this.isForced || isAtOnce;
+    const { down } = this.#balancers;
+    while (true) {
+      const kept = new Set(lists.keys());
+      const wave = roles.nextWave(candidates, {
+        size,
+        mayTakeLast,
+        kept,
+        down,
+      });
+      if (!this.#drains && wave.nodes.length === 0) {
+        return roles.nextWave(candidates, { size, mayTakeLast: true, down });
+      }
+      if (!this.#drains || mayTakeLast) return wave;
+      // A plug-in may list only a part of a role, such as the members in one data centre.
+      const needed = await this.#balancers
+        .neededServer(
+          wave.nodes.filter((node) => !roles.isSingle(node)),
+          false,
+        );
+      if (needed === undefined) return wave;
+      lists.set(needed.node, listText(needed));
+    }
+  }
+
+  #warnOfLast(roles: Roles, node: string): void {
+    const role = roles.roleOf(node);
+    if (role === "" && !this.#drains) return;
+    const risk = this.#isConfig ? "the file breaks" : "the handler stops";
+    this.warn(
+      this.#drains
+        ? `no server${roleText(role)} gets traffic while ${node} is drained`
+        : `if ${risk} the service, the wave with ${node} leaves ` +
+          `no server${roleText(role)}`,
+    );
+  }
+
+  /** Warns once of each absent member that may run a load balancer. */
+  #warnOfAbsentBalancers(): void {
+    const fresh = new Map(
+      [...absentNonTargets(this.#snapshot)].filter(([name]) =>
+        !this.unconfirmed.has(name) && !this.#balancers.hasNoLists(name)
+      ),
+    );
+    if (fresh.size === 0) return;
+    for (const [name, status] of fresh) this.#unconfirmed.set(name, status);
+    this.warn(
+      `a load balancer at ${shortList([...fresh.keys()])} would not hear ` +
+        "of drains, because its agent is away",
+    );
+  }
+
+  async #refreshSnapshot(): Promise<MemberSnapshot> {
+    const { where } = this.rollout.plan;
+    return this.#snapshot = await takeMemberSnapshot(this.cluster, where);
+  }
+
+  async #alive(nodes: readonly string[]): Promise<readonly ViewMember[]> {
+    if (nodes.length === 0) return [];
+    const names = new Set(nodes);
+    return (await this.cluster.members())
+      .filter(({ name, status }) => status === "alive" && names.has(name));
+  }
+
+  /** Asks members directly for their drain and health, because their tags reach us with a delay. */
+  async #askAbout(
+    members: readonly ViewMember[],
+  ): Promise<ReadonlyMap<string, RolloutAnswer>> {
+    if (members.length === 0) return new Map();
+    const { answers } = await this.cluster.ask(
+      { do: "recall", id: this.rollout.id, nodes: [] },
+      { of: members.map(({ name }) => name) },
+    );
+    return answers;
+  }
+}
+
+function isDrained({ service }: ViewMember): boolean {
+  return service.isDraining;
+}
+
+/** Names a plug-in's list, to follow the word "server" in a message. */
+function listText({ plugin, agent }: NeededServer): string {
+  return ` of plug-in ${plugin} at ${agent}`;
+}
+
+/** Names a role, to follow the word "server" in a message. */
+function roleText(role: string): string {
+  return role === "" ? "" : ` of role ${role}`;
+}

@@ -1,0 +1,123 @@
+/**
+ * The steps after the handlers of a wave: the settle time, the repeated health checks
+ * (`rechecks.ts`), and with a drain the wait until the load balancers use the members again.
+ */
+
+import { shortList } from "../../../kit/visible.ts";
+import type { RolloutCluster } from "./cluster.ts";
+import { Rechecks } from "./rechecks.ts";
+import {
+  type MemberReport,
+  namesIn,
+  type Rollout,
+  stopReason,
+} from "./state.ts";
+import type { RolloutTraffic } from "./traffic.ts";
+
+/** The longest settle time after the last wave, ms. No further wave depends on it. */
+const LAST_SETTLE_MS = 10_000;
+
+/** What the end of a wave needs from the main loop in `coordinator.ts`. */
+export interface WaveEndOptions {
+  /** The id of the command that holds the lease. */
+  readonly by: string;
+  /** Ends the settle time early. */
+  readonly signal: AbortSignal;
+  readonly screen:
+    | {
+      settling(ms: number, isLast: boolean): void;
+      remark(node: string, text: string): void;
+    }
+    | undefined;
+  warn(text: string): void;
+  /** Sends the results so far to all members. */
+  announce(): Promise<void>;
+  /** Records a member's new state. */
+  change(node: string, report: MemberReport): void;
+  /** @throws {RolloutError} if the command was interrupted */
+  requireRunning(): void;
+}
+
+export class WaveEnd {
+  readonly #rechecks: Rechecks;
+
+  constructor(
+    private readonly cluster: RolloutCluster,
+    private readonly rollout: Rollout,
+    private readonly traffic: RolloutTraffic,
+    private readonly options: WaveEndOptions,
+  ) {
+    const { by, screen } = options;
+    this.#rechecks = new Rechecks(
+      cluster,
+      rollout,
+      by,
+      (node, text) => screen?.remark(node, `is no longer healthy: ${text}`),
+    );
+  }
+
+  /** Records the members of a wave that this command has deployed. */
+  addDeployed(wave: readonly string[]): void {
+    this.#rechecks.add(wave);
+  }
+
+  /**
+   * Waits for the settle time, and marks members as failed if they have become unhealthy or have
+   * disappeared. With a drain, it then waits until the load balancers use the others again.
+   */
+  async run(wave: readonly string[]): Promise<void> {
+    const { rollout, traffic, options } = this;
+    const { plan, members } = rollout;
+    const isStopped = () => stopReason(rollout) !== undefined;
+    if (wave.length === 0 || isStopped()) return;
+    const isLast = namesIn(members, "waiting").length === 0;
+    const lastSettleMs = this.#rechecks.isPossible ? LAST_SETTLE_MS : 0;
+    const settleMs = Math.min(plan.settleMs, isLast ? lastSettleMs : Infinity);
+    if (!isLast || settleMs > 0) await options.announce();
+    if (settleMs > 0) {
+      options.screen?.settling(settleMs, isLast);
+      await this.cluster.pause(settleMs, options.signal);
+    }
+    options.requireRunning();
+    const rechecked = await this.#rechecks.run();
+    for (const [node, report] of rechecked) options.change(node, report);
+    const successful = () =>
+      wave.filter((node) => members.get(node)?.state === "ok");
+    if (settleMs > 0) {
+      const text = "the member is gone since its deploy";
+      for (const node of await this.#goneOf(successful(), isLast)) {
+        options.change(node, { state: "failed", text });
+      }
+    }
+    const excused = successful()
+      .filter((node) => members.get(node)?.verified === "some");
+    if (excused.length > 0) {
+      options.warn(
+        "checks that already failed before the deploy are ignored at " +
+          `${shortList(excused)}, so the service may be down there`,
+      );
+    }
+    if (plan.drainMs === undefined) return;
+    const unchecked = successful().filter((node) => !rechecked.has(node));
+    for (const [node, text] of await traffic.unhealthy(unchecked)) {
+      options.change(node, { state: "failed", text });
+    }
+    if (!isStopped()) await traffic.awaitTrafficRestored(successful());
+  }
+
+  /**
+   * Selects the deployed members whose absence counts as a failure. After the last wave, a handler
+   * may shut its machine down on purpose, so only the crash of a member with checks counts there.
+   */
+  async #goneOf(nodes: readonly string[], isLast: boolean): Promise<string[]> {
+    const statuses = new Map(
+      (await this.cluster.members()).map(({ name, status }) => [name, status]),
+    );
+    return nodes.filter((node) =>
+      isLast
+        ? statuses.get(node) === "failed" &&
+          this.rollout.members.get(node)?.verified !== undefined
+        : statuses.get(node) !== "alive"
+    );
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * A member's step in a staged push (`serf config push -canary`). Instead of running handlers, the
+ * member lets its plug-ins try a new version of a config. See `rollout.ts`.
+ */
+
+import { utf8Bytes } from "../../kit/bytes.ts";
+import { monotonicMs, pause } from "../../net/clock.ts";
+import { reportError } from "../../platform/mod.ts";
+import type { HandlerResult } from "../handlers/event_handlers.ts";
+import {
+  decodeFileReference,
+  pushedNameOf,
+} from "../pushed_files/file_reference.ts";
+import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
+import type { PushedVersion } from "../pushed_files/pushed_table.ts";
+import type { MemberRollout } from "./state_machine.ts";
+import type { RolloutPlan } from "./messages.ts";
+
+/** The interval at which a member checks whether the command still holds its lease, ms. */
+const POLL_INTERVAL_MS = 500;
+
+/** The version of a config that a staged push asks members to try. */
+export interface StagedConfig {
+  readonly version: PushedVersion;
+  /** Names of members that have the file. */
+  readonly holders: readonly string[];
+}
+
+/**
+ * Reads the staged config from a plan. Returns `undefined` for an ordinary rollout, which runs
+ * handlers.
+ */
+export function stagedConfigIn(
+  { name, payload }: RolloutPlan,
+): StagedConfig | undefined {
+  const config = pushedNameOf(name);
+  const reference = decodeFileReference(utf8Bytes(payload));
+  if (config === undefined || reference?.pushedMs === undefined) {
+    return undefined;
+  }
+  const { holders, sha256, size, pushedMs } = reference;
+  return { version: { name: config, sha256, size, pushedMs }, holders };
+}
+
+/**
+ * Lets the plug-ins try a version, and returns their outcome like the result of a handler. After a
+ * success, the staged config stays in use until the command ends.
+ *
+ * @param stopSignal ends the wait for the plug-ins
+ * @param verify runs the health checks when a plug-in uses the version, and returns their failure
+ */
+export async function applyStagedConfig(
+  files: PushedFileKeeper,
+  rollout: MemberRollout,
+  { version, holders }: StagedConfig,
+  stopSignal: AbortSignal,
+  verify: () => Promise<string | undefined>,
+): Promise<HandlerResult> {
+  /** Restores the previous version when the lease ends, unless the new version was pushed. */
+  const followCommand = async () => {
+    while (rollout.hasLease(monotonicMs())) {
+      if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
+    }
+    if (files.unstage(version)) rollout.rolledBack();
+  };
+  const isUsed = files.hasPlugin(version.name);
+  let failure = await files.stage(version, holders, stopSignal);
+  if (failure === undefined) {
+    followCommand().catch(reportError);
+    if (isUsed) failure = await verify();
+  }
+  if (failure !== undefined) files.unstage(version);
+  const text = isUsed ? "in use" : "has it";
+  return { output: utf8Bytes(text), ...(failure && { failure }) };
+}

@@ -1,0 +1,546 @@
+/**
+ * Collects the observations that `agent_doctor.ts` evaluates.
+ *
+ * All tests and queries run at the same time, so this takes a few seconds at
+ * most. It changes nothing, and removes the files that it writes to test for
+ * free space.
+ */
+
+import { localAddresses } from "../../platform/mod.ts";
+import { formatEndpoint, parseIp, splitHostPort } from "../../kit/address.ts";
+import { shortText } from "../../kit/short_text.ts";
+import { monotonicMs, pause, waitAtMost } from "../../net/clock.ts";
+import { seededRandom } from "../../net/entropy.ts";
+import type { NodeDriver } from "../../net/driver.ts";
+import {
+  checkReplaceable,
+  checkWritable,
+  SAMPLE_BYTES,
+} from "../../net/disk/usable.ts";
+import { systemErrorText } from "../../net/system_error.ts";
+import type {
+  RpcMetricsReport,
+  RpcPluginsReport,
+} from "../../control/protocol.ts";
+import type { Member } from "../../serf/member/member.ts";
+import { nodeNameProblem } from "../../serf/member/node_name.ts";
+import { notesIn, wallMsIn } from "../../serf/query/why_query.ts";
+import { trafficText } from "../../views/traffic_text.ts";
+import { FactKind } from "../../facts/kinds.ts";
+import type { Fact, FactRing } from "../../facts/fact_ring.ts";
+import type { Testimony } from "../../facts/observations.ts";
+import { pluginState } from "../plugins/findings.ts";
+import { LOSS_COUNTERS } from "./losses.ts";
+import type { FailedChecks } from "./ask_checks.ts";
+import type { MemberSurveys } from "./ask_members.ts";
+import { ReportedFindings } from "./balancers.ts";
+import { NAMES_SHOWN } from "./check.ts";
+import { diskErrorIn } from "../../log/disk_note.ts";
+import { ObservationCollector } from "./evidence.ts";
+import type { ConnectivityResult } from "./symptoms.ts";
+import { reportOf } from "./report.ts";
+import { shownCommand } from "../../access/command_line.ts";
+import { encodeTags } from "../../wire/serf_tags.ts";
+import type { RequestContext } from "../../control/port/rpc_handlers.ts";
+import {
+  dampedMembers,
+  type ExaminedAgent,
+  rolesOf,
+  trafficStatusOf,
+} from "./diagnosis.ts";
+import { testConnectivity } from "./connectivity.ts";
+import type { LoggedProblem } from "../../log/recent_problems.ts";
+
+/**
+ * The maximum number of live members that are tested. In a larger cluster they are chosen at
+ * random.
+ */
+const TESTED_MAX = 32;
+
+/**
+ * The longest wait for the health checks to run again. After it, their previous
+ * results are used.
+ */
+const CHECKS_MS_MAX = 3_000;
+
+/** The maximum number of characters of a log line that are shown. */
+const LINE_MAX = 300;
+
+/**
+ * Counts the packets that the system dropped. The `buffer` check reports it
+ * separately.
+ */
+const RECEIVES_DROPPED = "memberlist.udp.receive_dropped";
+
+/**
+ * This message is logged as an error, as in HashiCorp's Serf, but it concerns another member, for
+ * example a member whose address was taken over. The other checks explain that member.
+ */
+const PING_ERROR = "Failed fallback TCP ping";
+
+export interface ExaminedSettings {
+  readonly bodiesDir: string;
+  readonly eventLog: string;
+  readonly expect: number;
+  readonly keyringFile: string;
+  readonly protocolVersion: number;
+  readonly snapshotPath: string;
+  readonly tagsFile: string;
+}
+
+/**
+ * Everything that `serf doctor` evaluates. A field is `undefined` if the system or
+ * the agent does not report it.
+ */
+export type DoctorInput = Awaited<ReturnType<typeof observeAll>>;
+
+export async function observe(
+  ...given: Parameters<typeof observeAll>
+): Promise<DoctorInput> {
+  return await observeAll(...given);
+}
+
+/**
+ * Runs all tests and queries.
+ *
+ * @param options.all whether to ask the other members about themselves too
+ */
+async function observeAll(
+  agent: ExaminedAgent,
+  settings: ExaminedSettings,
+  { all, caller, others, surveys }: {
+    readonly all: boolean;
+    readonly caller: RequestContext;
+    readonly others: FailedChecks;
+    readonly surveys: MemberSurveys;
+  },
+) {
+  const { name, node, answers, process } = agent;
+  const { engine } = node;
+  const isEncrypted = engine.stats().get("encrypted") === "true";
+  const selfTest = surveys.selfTest(async () => {
+    const [testResults, files] = await Promise.all([
+      testConnectivity(node, membersToTest(engine.members(), name)),
+      checkFiles(settings),
+      waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, caller)),
+    ]);
+    return { testResults, files };
+  });
+  const [{ testResults, files }, seeds, keys, delayMs, reported, damped] =
+    await Promise.all(
+      [
+        selfTest,
+        seedsOf(agent, caller),
+        keysOf(surveys, isEncrypted),
+        loopDelay(),
+        askMembers(node, name, all ? surveys : undefined),
+        dampedMembers(agent, others),
+      ],
+    );
+  const services = (await answers.checks?.(undefined, caller) ?? []).flatMap((
+    { name, level, output },
+  ) => level === undefined ? [] : [{ name, level, output }]);
+  const isFailing = services.some(({ level }) => level === "critical");
+  const traffic = isFailing ? await trafficStatusOf(agent, name) : undefined;
+  const plugins = pluginsOf(await answers.plugins(undefined, caller));
+  const { roles } = await rolesOf(agent, damped);
+  // Everything else is read from the agent's own state, at one moment.
+  const { observations } = reported;
+  const stats = engine.stats();
+  const members = engine.members();
+  const nowMs = monotonicMs();
+  const suspicions = suspicionsOf(
+    engine.facts,
+    name,
+    nowMs,
+    (address) => senderAt(address, members, name),
+    (who) => engine.swim.member(who)?.address,
+  );
+  const names = [
+    ...testResults.keys(),
+    ...observations.keys(),
+    ...suspicions.accusers,
+  ];
+  const isAlive = ([name]: readonly [string, unknown]) =>
+    engine.member(name)?.status === "alive";
+  const recent = process.recentMetrics();
+  const buffer = process.descriptors?.receiveBuffer();
+  return {
+    seeds,
+    keys,
+    files,
+    services,
+    plugins,
+    roles,
+    ...reported,
+    ...suspicions,
+    traffic: traffic === undefined ? "" : trafficText(traffic),
+    node: name,
+    members: members.map((member) => ({
+      name: member.name,
+      status: member.status,
+      tagBytes: encodeTags(member.tags, settings.protocolVersion).length,
+      isFitForDns: nodeNameProblem(member.name) === undefined,
+    })),
+    /** The advertised address, and whether this machine has it. */
+    advertised: advertisedBy(node),
+    /** The connectivity tests of the members that are still alive. */
+    testResults: new Map([...testResults].filter(isAlive)),
+    verdicts: verdictsOf(engine, name, nowMs, {
+      names,
+      testResults,
+      observations,
+    }),
+    expect: settings.expect,
+    loopDelayMs: Math.max(delayMs, node.overdueMs),
+    healthScore: Number(stats.get("health_score")),
+    queued: ["intent", "event", "query"].reduce(
+      (sum, queue) => sum + Number(stats.get(`${queue}_queue`)),
+      0,
+    ),
+    clocks: ["member", "event", "query"].map((clock) =>
+      BigInt(stats.get(`${clock}_time`) ?? 0)
+    ),
+    logged: {
+      errors: linesOf(
+        agent.recentProblems("ERR").filter(({ line }) =>
+          !line.includes(PING_ERROR)
+        ),
+      ),
+      warnings: linesOf(agent.recentProblems("WARN")),
+      // As with `serf monitor`, only the `admin` scope may read the log.
+      isSecret: !caller.rights.allows("admin"),
+    },
+    // These warnings are from the last reload. For write errors, the plug-in's status is more
+    // recent.
+    configWarnings: process.warnings.filter((text) =>
+      !plugins.some(({ name }) =>
+        text.startsWith(`The plug-in ${name} cannot write `)
+      )
+    ),
+    blockedQueues: agent.handlers.blockedQueues().map((queue) => (
+      { ...queue, script: shownCommand(queue.script, caller.rights) }
+    )),
+    losses: lossesOf(recent),
+    descriptors: process.descriptors?.count(),
+    receiveBuffer: buffer && {
+      bytes: buffer.bytes,
+      dropped: sumOf(recent, RECEIVES_DROPPED),
+    },
+  };
+}
+
+function advertisedBy({ advertised: { host, port } }: NodeDriver) {
+  return {
+    address: formatEndpoint(host, port),
+    // The loopback interface lists one address, but answers at all of
+    // 127.0.0.0/8.
+    isOurs: host.startsWith("127.") || isOfThisMachine(host),
+  };
+}
+
+/**
+ * Whether this machine has the address. If the system cannot list its
+ * addresses, we assume that it does.
+ */
+function isOfThisMachine(host: string): boolean {
+  try {
+    return localAddresses().some(({ address }) => address === host);
+  } catch {
+    return true;
+  }
+}
+
+function membersToTest(members: readonly Member[], self: string): string[] {
+  const namesWith = (status: string) =>
+    members.filter((each) => each.status === status && each.name !== self)
+      .map(({ name }) => name);
+  const alive = namesWith("alive");
+  seededRandom().shuffle(alive);
+  return [
+    ...alive.slice(0, TESTED_MAX),
+    ...namesWith("failed").slice(0, NAMES_SHOWN),
+  ];
+}
+
+/**
+ * Asks all members, this one included, about themselves. The result also has
+ * how far each wall clock is ahead of the majority. HashiCorp's agents do not
+ * answer.
+ *
+ * @param surveys `undefined` to ask no member, which gives empty results
+ */
+async function askMembers(
+  driver: NodeDriver,
+  self: string,
+  surveys: MemberSurveys | undefined,
+) {
+  const collector = new ObservationCollector("", "", monotonicMs());
+  const aheadMs = new Map<string, number>();
+  const findings = new ReportedFindings(self);
+  const otherDisks = new Map<string, string>();
+  if (surveys !== undefined) {
+    const { asked, answers } = await surveys.about("");
+    for (const { from, payload, atMs, wallMs } of answers) {
+      collector.answered(from, payload, atMs);
+      const reportedMs = wallMsIn(payload);
+      const isMember = driver.engine.member(from) !== undefined;
+      if (isMember) findings.add(from, payload);
+      const disk = diskErrorIn(notesIn(payload));
+      if (isMember && from !== self && disk) otherDisks.set(from, disk);
+      if (reportedMs === undefined || !isMember) continue;
+      // The member read its clock between our query and its response, so only a
+      // time outside of that span proves a difference.
+      const nearestMs = Math.min(Math.max(reportedMs, asked.wallMs), wallMs);
+      aheadMs.set(from, reportedMs - nearestMs);
+    }
+  }
+  return {
+    aheadMs: relativeToMedian(aheadMs),
+    /** The problems of the plug-ins of other members. */
+    otherPlugins: findings.all,
+    /**
+     * The disk errors that other members have recently logged, by member name.
+     */
+    otherDisks,
+    observations: collector.observations(monotonicMs()),
+  };
+}
+
+/**
+ * Converts clock offsets from our clock into offsets from the median. Two
+ * members have no majority, so our clock then stays the reference.
+ */
+export function relativeToMedian(
+  aheadMs: ReadonlyMap<string, number>,
+): ReadonlyMap<string, number> {
+  const sorted = [...aheadMs.values()].sort((a, b) => a - b);
+  const middleMs = sorted[Math.floor(sorted.length / 2)] ?? 0;
+  const mostMs = sorted.length > 2 ? middleMs : 0;
+  return new Map([...aheadMs].map(([name, ms]) => [name, ms - mostMs]));
+}
+
+/**
+ * The verdicts that `serf why` would give about these members from what we
+ * already know. Healthy members and unknown causes are left out.
+ */
+function verdictsOf(
+  engine: Pick<NodeDriver["engine"], "testimony">,
+  self: string,
+  nowMs: number,
+  { names, testResults, observations }: {
+    readonly names: readonly string[];
+    readonly testResults: ReadonlyMap<string, ConnectivityResult>;
+    readonly observations: ReadonlyMap<string, Testimony>;
+  },
+) {
+  return new Map(names.flatMap((subject) => {
+    const reported = observations.get(subject);
+    const all = new Map([[self, engine.testimony(subject, nowMs)]]);
+    if (reported !== undefined) all.set(subject, reported);
+    const given = {
+      subject,
+      originator: self,
+      observations: all,
+      testResults,
+    };
+    const { cause, certain, verdict, advice } = reportOf(given);
+    if (cause === "healthy" || cause === "unknown") return [];
+    const text = certain ? verdict : `Most likely: ${verdict}`;
+    return [[subject, { cause, text, advice }] as const];
+  }));
+}
+
+/**
+ * The name of the other member at an address, or only the host if no single
+ * member fits.
+ */
+export function senderAt(
+  address: string,
+  members: readonly Member[],
+  self: string,
+): string {
+  const host = parseIp(address) === undefined
+    ? splitHostPort(address).host
+    : address;
+  const there = members.filter(({ ip, name }) => ip === host && name !== self);
+  const found =
+    there.find(({ ip, port }) => formatEndpoint(ip, port) === address) ??
+      (there.length === 1 ? there[0] : undefined);
+  return found?.name ?? host;
+}
+
+/** The configured seeds, each with an error if it cannot be resolved now. */
+async function seedsOf(
+  { name, answers }: ExaminedAgent,
+  caller: RequestContext,
+) {
+  const { seeds } = await answers.seeds(undefined, caller);
+  return seeds.map(({ seed, error, places }) => ({
+    address: seed,
+    isOwn: places.length > 0 && places.every(({ member }) => member === name),
+    ...(error !== "" && { error }),
+  }));
+}
+
+/**
+ * Counts how many of the answering members have each key; `undefined` without
+ * encryption.
+ */
+async function keysOf(surveys: MemberSurveys, isEncrypted: boolean) {
+  if (!isEncrypted) return undefined;
+  const { nodes, responses, errors, keyCounts } = await surveys.keys();
+  return {
+    nodes,
+    counts: [...(keyCounts?.values() ?? [])],
+    /** How many members did not answer, or answered with an error. */
+    silent: Math.max(0, nodes - responses) + errors,
+  };
+}
+
+/** Tests whether the agent can write each of its configured files and directories. */
+async function checkFiles(
+  { snapshotPath, keyringFile, tagsFile, eventLog, bodiesDir }:
+    ExaminedSettings,
+): Promise<{ readonly path: string; readonly error?: string }[]> {
+  const inDirectory = (path: string) => checkWritable(path, SAMPLE_BYTES);
+  const kept = [
+    ...[snapshotPath, keyringFile, tagsFile]
+      .map((path) => [path, checkReplaceable] as const),
+    ...[eventLog, bodiesDir].map((path) => [path, inDirectory] as const),
+  ];
+  return await Promise.all(
+    kept.filter(([path]) => path !== "").map(async ([path, check]) => {
+      try {
+        await check(path);
+        return { path };
+      } catch (error) {
+        return { path, error: systemErrorText(error) };
+      }
+    }),
+  );
+}
+
+function linesOf(problems: readonly LoggedProblem[]): readonly string[] {
+  return problems.map(({ line, count }) => {
+    // Some errors list their causes on further lines.
+    const text = shortText(line.replace(/\n\s*/g, " "), LINE_MAX);
+    return count > 1 ? `${text} (${count} times)` : text;
+  });
+}
+
+async function loopDelay(): Promise<number> {
+  const startMs = monotonicMs();
+  await pause(0);
+  return monotonicMs() - startMs;
+}
+
+function pluginsOf({ plugins }: RpcPluginsReport) {
+  return plugins.map((status) => {
+    const { level, text } = pluginState(status);
+    return {
+      name: status.name,
+      ...(level === "fail" && { error: text }),
+      ...(level === "warn" && { warning: text }),
+    };
+  });
+}
+
+/**
+ * What was lost in the last minute, each with its usual cause as the end of a
+ * sentence.
+ */
+function lossesOf(recent: RpcMetricsReport) {
+  return LOSS_COUNTERS
+    .map(({ name, what, cause }) => ({
+      what,
+      count: sumOf(recent, name),
+      cause,
+    }))
+    .filter(({ count }) => count > 0);
+}
+
+/**
+ * The sum of a counter over the last minute. The reported name may begin with
+ * the host name.
+ */
+function sumOf({ intervals }: RpcMetricsReport, name: string): number {
+  return intervals.flatMap(({ metrics }) => metrics)
+    .filter((each) => each.name.endsWith(name))
+    .reduce((total, { sum }) => total + sum, 0);
+}
+
+// --- Facts that this agent has recorded -------------------------------------
+
+/**
+ * A problem that persists shows again within this time: a member that cannot
+ * reach us accuses us again soon after each refutation, and a member with
+ * another key keeps trying to join.
+ */
+const RECENT_MS = 60_000;
+/** Fewer accusations than this are normal, for example after a restart. */
+const ACCUSATIONS_MIN = 3;
+
+interface Suspicions {
+  readonly hasFacts: boolean;
+  /**
+   * The members that keep suspecting this one, and so probably cannot reach it.
+   */
+  readonly accusers: readonly string[];
+  /** The members or hosts that sent messages which our keys do not decrypt. */
+  readonly otherKeys: readonly string[];
+  readonly otherLabels: readonly string[];
+  /**
+   * The names that a second node has claimed, each with that node's address.
+   */
+  readonly claims: readonly string[];
+}
+
+/**
+ * Finds accusers, wrong keys, wrong labels and name conflicts in the facts of
+ * the last minute.
+ *
+ * @param ring the recorded facts; `undefined` if the node keeps none
+ * @param nameAt returns the member at an address, or else the address without
+ *   its port, which differs for each connection
+ * @param addressOf returns the current gossip address of a member
+ */
+export function suspicionsOf(
+  ring: FactRing | undefined,
+  self: string,
+  nowMs: number,
+  nameAt: (address: string) => string,
+  addressOf: (name: string) => string | undefined,
+): Suspicions {
+  const facts = [...ring?.newestFirst() ?? []]
+    .filter(({ lastMs }) => nowMs - lastMs <= RECENT_MS);
+  const textsOf = (wanted: FactKind, textOf: (fact: Fact) => string) => [
+    ...new Set(facts.filter(({ kind }) => kind === wanted).map(textOf)),
+  ];
+  // A member that now lives at the claimed address has only moved there.
+  const conflicts = facts.filter(({ kind, who, other }) =>
+    kind === FactKind.claimed && addressOf(who) !== other
+  );
+  const senderOf = ({ who, other }: Fact) => who || nameAt(other);
+  return {
+    hasFacts: ring !== undefined,
+    accusers: accusers(facts, self),
+    otherKeys: textsOf(FactKind.keyDiffers, senderOf),
+    otherLabels: textsOf(FactKind.labelDiffers, senderOf),
+    claims: [
+      ...new Set(conflicts.map(({ who, other }) => `${who} at ${other}`)),
+    ],
+  };
+}
+
+function accusers(facts: readonly Fact[], self: string): readonly string[] {
+  // After a restart we also refute our own earlier leave, which is no
+  // accusation.
+  const refuted = facts.filter(({ kind, who, other }) =>
+    kind === FactKind.refuted && who === self && other !== self
+  );
+  const total = refuted.reduce((sum, { count }) => sum + count, 0);
+  return total < ACCUSATIONS_MIN
+    ? []
+    : [...new Set(refuted.map((f) => f.other))];
+}

@@ -1,0 +1,127 @@
+/**
+ * Decides when an agent evicts a member that is in an outage, by deleting its outage record. No
+ * server list retains an evicted member until it has been healthy again. The exception is point 3
+ * of the traffic policy, if the member is alive and was not released by an operator.
+ *
+ *     healthy ──▶ outage ──`views.hold`──▶ expired ──agent down, not retained──▶ evicted
+ *                   │                                                               ▲
+ *                   └── forced out, released, or a live member has its address ─────┘
+ */
+
+import type { MemberStates } from "./member_states.ts";
+import {
+  countsAsResponsive,
+  isAgentDown,
+  isLeaving,
+  portStateOf,
+  roleOfMember,
+  type ViewMember,
+} from "./member.ts";
+import { isRetained, trafficByRole } from "./traffic.ts";
+
+export function markExpired(memberStates: MemberStates, nowMs: number): void {
+  if (nowMs < memberStates.nextExpiryMs) return;
+  for (const { name, outage } of memberStates.inOutage) {
+    if (
+      outage.isExpired || nowMs < outage.atMs + memberStates.rules.viewHoldMs
+    ) continue;
+    memberStates.setOutage(name, { ...outage, isExpired: true });
+  }
+}
+
+/**
+ * Evicts members whose agent is down and whose outage has expired, unless their role or a view
+ * retains them.
+ */
+export function evictExpired(
+  memberStates: MemberStates,
+  isRetainedByView: (name: string) => boolean,
+): void {
+  if (!memberStates.isAnyExpired) return;
+  const expired = memberStates.inOutage.filter((each) =>
+    each.outage.isExpired && isAgentDown(each) && !isRetainedByView(each.name)
+  );
+  if (expired.length === 0) return;
+  const roles = new Set(expired.map(roleOfMember));
+  roles.delete("");
+  const members = memberStates.all().filter((each) =>
+    roles.has(roleOfMember(each))
+  );
+  const retained = new Set(
+    trafficByRole(members).filter(isRetained).map(({ member }) => member),
+  );
+  evict(memberStates, expired.filter((each) => !retained.has(each)));
+}
+
+/**
+ * Maps each given member whose agent is down to the live member that now has its gossip address.
+ */
+export function addressOwnersOf(
+  members: readonly ViewMember[],
+  { entries }: MemberStates,
+): ReadonlyMap<ViewMember, string> {
+  const downByIp = Map.groupBy(members.filter(isAgentDown), ({ ip }) => ip);
+  const owners = new Map<ViewMember, string>();
+  if (downByIp.size === 0) return owners;
+  for (const { view } of entries.values()) {
+    if (isAgentDown(view)) continue;
+    for (const down of downByIp.get(view.ip) ?? []) {
+      if (down.port === view.port) owners.set(down, view.name);
+    }
+  }
+  return owners;
+}
+
+/** Evicts the members whose agent is down and whose address a live member has taken over. */
+export function evictDisplaced(memberStates: MemberStates): void {
+  evict(memberStates, [
+    ...addressOwnersOf(memberStates.inOutage, memberStates).keys(),
+  ]);
+}
+
+/**
+ * Evicts these members, and members of their roles with much older outages (`evictOlderOutages`).
+ */
+export function evict(
+  memberStates: MemberStates,
+  members: readonly ViewMember[],
+): void {
+  evictOlderOutages(
+    memberStates,
+    members.flatMap((each) =>
+      each.outage && !each.outage.isUnseen
+        ? [[each, each.outage.atMs] as const]
+        : []
+    ),
+  );
+  for (const { name } of members) memberStates.setOutage(name, undefined);
+}
+
+/**
+ * Call this when members no longer count for their roles. Members whose outage began more than
+ * `views.shrink_window` earlier would otherwise become the last-known-good servers, so they are
+ * evicted, unless they may still have a priority tier.
+ *
+ * @param gone each member with the time until which it was healthy
+ */
+export function evictOlderOutages(
+  memberStates: MemberStates,
+  gone: readonly (readonly [ViewMember, untilMs: number])[],
+): void {
+  if (gone.length === 0) return;
+  const lastMs = new Map<string, number>();
+  for (const [member, untilMs] of gone) {
+    const role = roleOfMember(member);
+    lastMs.set(role, Math.max(lastMs.get(role) ?? -Infinity, untilMs));
+  }
+  for (const member of memberStates.inOutage) {
+    const { name, outage } = member;
+    const fromMs = (lastMs.get(roleOfMember(member)) ?? -Infinity) -
+      memberStates.rules.viewShrinkWindowMs;
+    const mayHaveTier = !isAgentDown(member) ||
+      !isLeaving(member) && countsAsResponsive(portStateOf(member));
+    if (!mayHaveTier && outage.atMs < fromMs) {
+      memberStates.setOutage(name, undefined);
+    }
+  }
+}

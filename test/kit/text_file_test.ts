@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
+import { decodeTextFile, TextSyntaxError } from "../../lib/kit/text_file.ts";
+import fc, { ANY_CHARACTER } from "../properties.ts";
+
+const CLEAN = '{\n  "role": "wéb 🦊"\n}\n';
+
+function utf16(text: string, isLittle: boolean): Uint8Array {
+  const view = new DataView(new ArrayBuffer(2 * text.length));
+  for (let i = 0; i < text.length; i++) {
+    view.setUint16(2 * i, text.charCodeAt(i), isLittle);
+  }
+  return new Uint8Array(view.buffer);
+}
+
+Deno.test("decodeTextFile() gives the same text however it was saved", () => {
+  const forms: Record<string, Uint8Array> = {
+    "with a mark": utf8Bytes(`\ufeff${CLEAN}`),
+    "with CRLF": utf8Bytes(CLEAN.replaceAll("\n", "\r\n")),
+    "UTF-16 of Windows": utf16(`\ufeff${CLEAN.replaceAll("\n", "\r\n")}`, true),
+    "UTF-16, big-endian": utf16(`\ufeff${CLEAN}`, false),
+    "UTF-16 without a mark": utf16(CLEAN, true),
+    "UTF-16, big-endian, without a mark": utf16(CLEAN, false),
+  };
+  for (const [form, bytes] of Object.entries(forms)) {
+    assert.equal(decodeTextFile(bytes), CLEAN, form);
+  }
+  assert.equal(decodeTextFile(new Uint8Array(0)), "");
+});
+
+Deno.test("decodeTextFile() names the byte of another encoding", () => {
+  const bytes = concatBytes([
+    utf8Bytes('{\n  "a": "\ufffd'),
+    Uint8Array.of(0xe4, 0x22),
+  ]);
+  assert.throws(() => decodeTextFile(bytes), (error: TextSyntaxError) => {
+    assert.deepEqual([error.line, error.column], [2, 10]);
+    assert.match(error.remedy, /the byte E4 .* save the file as UTF-8/);
+    return true;
+  });
+});
+
+Deno.test("decodeTextFile() finds a mistake in any bytes, or reads them", () => {
+  fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
+    try {
+      decodeTextFile(bytes);
+    } catch (error) {
+      assert.ok(error instanceof TextSyntaxError, String(error));
+    }
+  }));
+  fc.assert(fc.property(fc.string({ unit: ANY_CHARACTER }), (text) => {
+    fc.pre(!/\r\n|\0/.test(text) && !text.startsWith("\ufeff"));
+    assert.equal(decodeTextFile(utf8Bytes(text)), text.toWellFormed());
+  }));
+});

@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import {
+  takeTurn,
+  yieldToSockets,
+} from "../../lib/net/cooperative_scheduler.ts";
+import { piecesBetweenPackets, work } from "./busy.ts";
+
+Deno.test("what has arrived is handled between the pieces of several jobs", async () => {
+  const most = await piecesBetweenPackets((piece) => {
+    const job = async () => {
+      for (let i = 0; i < 20; i++) {
+        await yieldToSockets();
+        piece(6);
+      }
+    };
+    return Promise.all([job(), job(), job()]);
+  });
+  // With a timer for each job, ten pieces and more would come first.
+  assert.ok(most <= 4, `${most} pieces without a packet`);
+});
+
+Deno.test("jobs take turns, and short pieces follow each other", async () => {
+  const order: string[] = [];
+  const job = async (name: string, pieceMs: number) => {
+    for (let piece = 0; piece < 3; piece++) {
+      await yieldToSockets();
+      order.push(name);
+      work(pieceMs);
+    }
+  };
+  await Promise.all([job("a", 6), job("b", 6)]);
+  assert.equal(order.join(""), "ababab");
+  let timers = 0;
+  const timer = setInterval(() => timers++);
+  for (let piece = 0; piece < 1_000; piece++) await yieldToSockets();
+  clearInterval(timer);
+  assert.ok(timers < 100, `${timers} rests for work that took no time`);
+});
+
+Deno.test("what has arrived is handled between the answers to many clients", async () => {
+  const most = await piecesBetweenPackets((piece) =>
+    Promise.all(
+      Array.from({ length: 60 }, async () => {
+        await takeTurn("a");
+        // An endpoint begins its work a few steps later.
+        for (let step = 0; step < 10; step++) await undefined;
+        piece(2);
+      }),
+    )
+  );
+  // The runtime alone would do all of them.
+  assert.ok(most <= 8, `${most} answers without a packet`);
+});
+
+Deno.test("many jobs of one source do not delay those of others", async () => {
+  const order: string[] = [];
+  const job = async (source: string) => {
+    await takeTurn(source);
+    order.push(source);
+  };
+  await Promise.all([...Array(50).fill("a"), "b"].map(job));
+  assert.ok(order.indexOf("b") < 3, order.join(""));
+});
