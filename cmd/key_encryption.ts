@@ -17,7 +17,7 @@ import {
 import type { EncryptionStage } from "../lib/parts/keys/encryption_stages.ts";
 import { SETTLE_MS } from "../lib/parts/keys/rotation.ts";
 import { renderColumns } from "./format.ts";
-import type { KeysCall } from "./keys.ts";
+import type { KeysCall } from "./key_flags.ts";
 
 const FAILURE = "Error turning on encryption";
 /**

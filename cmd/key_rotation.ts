@@ -30,7 +30,7 @@ import {
 import type { RotationRecord } from "../lib/serf/query/key_record.ts";
 import { refuseEmpty } from "./empty_flags.ts";
 import { renderColumns } from "./format.ts";
-import type { KeysCall } from "./keys.ts";
+import type { KeysCall } from "./key_flags.ts";
 
 const FAILURE = "Error changing the key";
 const KEY_BYTES: readonly number[] = [16, 24, 32];

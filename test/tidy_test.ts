@@ -8,6 +8,7 @@
  */
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { ROOT } from "./tools/run.ts";
 import {
@@ -359,8 +360,21 @@ function problemInside(
     : `${file.path}: ${from} may not import ${to} (${found.specifier})`;
 }
 
-/** Most files in a circle that an `import()` closes. */
-const LATE_CYCLE_MAX = 3;
+/** The cycles that a dynamic `import()` closes. These files need each other's values, not only types. */
+const DYNAMIC_CYCLES = [
+  // The HTTP port serves the endpoints of all parts, and is a part itself.
+  [
+    "lib/parts/http/http_port.ts",
+    "lib/parts/http/part.ts",
+    "lib/parts/list.ts",
+  ],
+  // The responses are loaded on demand, and share constants with their routes.
+  [
+    "lib/parts/http/routes/consul.ts",
+    "lib/parts/http/routes/consul_answers.ts",
+    "lib/parts/http/routes/consul_records.ts",
+  ],
+];
 
 /**
  * Groups of files that import each other in a circle, each sorted. An `import()` does no
@@ -477,12 +491,24 @@ Deno.test("the agent imports nothing from the folder of a part", () => {
   assert.deepEqual(problems, []);
 });
 
+/** The directories of `test/` for whole programs, shared tools and data. */
+const UNMIRRORED =
+  /^test\/(e2e|faults|hostile|released|scenarios|stored|tools|vectors)\//;
+
+Deno.test("the directories of test/ mirror those of the source", () => {
+  const misplaced = [...sourceFiles("test")].map(({ path }) => path)
+    .filter((path) => {
+      const directory = relative("test", dirname(path));
+      return !UNMIRRORED.test(path) &&
+        !["lib", "."].some((top) => existsSync(join(ROOT, top, directory)));
+    });
+  assert.deepEqual(misplaced, []);
+});
+
 Deno.test("imports have no cycles", () => {
   const files = [...sourceFiles("lib", "cmd", "build")];
   assert.deepEqual(cyclesOf(files), []);
-  // A part loads its own code late, which knows the settings of the part.
-  const late = cyclesOf(files, { withLate: true });
-  assert.deepEqual(late.filter(({ length }) => length > LATE_CYCLE_MAX), []);
+  assert.deepEqual(cyclesOf(files, { withLate: true }).sort(), DYNAMIC_CYCLES);
 });
 
 Deno.test("pure folders use no clock, no random numbers, and never wait", () => {

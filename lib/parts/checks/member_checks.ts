@@ -17,7 +17,7 @@ import { ConfigError } from "../../net/start_error.ts";
 import { encodePage, pageStartOf } from "../../views/failed_check.ts";
 import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
-import type { ChecksSettings } from "./part.ts";
+import type { ChecksSettings } from "./settings.ts";
 import type * as requests from "./requests.ts";
 import { checkWarnings, type SettingsForWarnings } from "./warnings.ts";
 

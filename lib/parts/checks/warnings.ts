@@ -2,7 +2,7 @@
 
 import { metaOf } from "../../serf/member/tags.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
-import type { ChecksSettings } from "./part.ts";
+import type { ChecksSettings } from "./settings.ts";
 import { tagsOf } from "./tags.ts";
 import { quoteForShell } from "../../kit/shell_words.ts";
 import { systemErrorText } from "../../net/system_error.ts";

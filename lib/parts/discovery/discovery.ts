@@ -19,7 +19,7 @@ import {
   type OpenPart,
   type PartAgent,
 } from "../part.ts";
-import type { DiscoverySettings } from "./part.ts";
+import type { DiscoverySettings } from "./settings.ts";
 
 /** The pause between two queries, ms. */
 const POLL_INTERVAL_MS = 60_000;

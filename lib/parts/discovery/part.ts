@@ -1,50 +1,13 @@
 /** Finds agents on the local network by multicast DNS. */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
-import type { ValuesOf } from "../../kit/setting.ts";
 import { NO_INTERFACE } from "../../net/interfaces.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import type { Machine, Part, RuleViolations } from "../part.ts";
+import { type DiscoverySettings, SETTINGS } from "./settings.ts";
 
 /** Source: RFC 1035, section 2.3.4. */
 const DNS_LABEL_BYTES_MAX = 63;
-
-const SETTINGS = {
-  discover: {
-    kind: "text",
-    key: "discover",
-    flag: "discover=NAME",
-    takes: 'a name for the cluster, such as "web"',
-    effect:
-      "Finds and joins agents on the local network that use the same name, by multicast DNS",
-    appliedBy: "reopening",
-  },
-  mdnsInterface: {
-    kind: "text",
-    key: "mdns.interface",
-    flag: "mdns-iface=NAME",
-    takes: 'the name of a network interface, such as "eth0"',
-    effect:
-      "Network interface for discovery; by default that of '-iface', or the system's choice",
-    appliedBy: "reopening",
-  },
-  mdnsDisableIpv4: {
-    kind: "boolean",
-    key: "mdns.disable_ipv4",
-    flag: "mdns-disable-ipv4",
-    effect: "Uses only IPv6 for discovery",
-    appliedBy: "reopening",
-  },
-  mdnsDisableIpv6: {
-    kind: "boolean",
-    key: "mdns.disable_ipv6",
-    flag: "mdns-disable-ipv6",
-    effect: "Uses only IPv4 for discovery",
-    appliedBy: "reopening",
-  },
-} satisfies Part["settings"];
-
-export type DiscoverySettings = ValuesOf<typeof SETTINGS>;
 
 export const discovery = {
   stage: "ports",

@@ -71,7 +71,7 @@ import {
 import { DnsBudget } from "./budget.ts";
 import { DNS_METRICS } from "./metrics.ts";
 import { DOMAIN_CHARS_MAX, isDnsName } from "./names.ts";
-import type { DnsSettings } from "./part.ts";
+import type { DnsSettings } from "./settings.ts";
 import { subsetOffsetOf } from "./record_ring.ts";
 import { addressesIn, Notifier, Transfers } from "./secondaries.ts";
 import { ZoneSerial } from "./serial.ts";

@@ -5,7 +5,7 @@ import type { QueryEvent } from "../../serf/event.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
 import { EventHandlers, type EventHandlersOptions } from "./event_handlers.ts";
-import type { ParsedHandlers } from "./part.ts";
+import type { ParsedHandlers } from "./spec.ts";
 
 interface Settings extends ParsedHandlers {
   /** The directory in which handlers that resume keep their positions; empty if there is none. */

@@ -3,9 +3,9 @@
 import type { Part } from "../part.ts";
 import { handlerWarnings } from "./script_problems.ts";
 import {
-  type EventHandler,
   HANDLER_FIELDS,
   type HandlerEntry,
+  type ParsedHandlers,
   parseHandler,
 } from "./spec.ts";
 import { validEntries } from "./valid_entries.ts";
@@ -30,10 +30,6 @@ const SETTINGS = {
 
 interface Settings {
   readonly eventHandlers: readonly HandlerEntry[];
-}
-
-export interface ParsedHandlers {
-  readonly eventHandlers: readonly EventHandler[];
 }
 
 export const handlers = {

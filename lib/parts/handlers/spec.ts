@@ -79,6 +79,11 @@ export interface EventHandler {
   readonly own?: OwnQueue;
 }
 
+/** The settings of the handlers after parsing. */
+export interface ParsedHandlers {
+  readonly eventHandlers: readonly EventHandler[];
+}
+
 export class HandlerSpecError extends Error {
   override name = "HandlerSpecError";
 

@@ -25,7 +25,7 @@ import { allowedHost } from "./browser_guard.ts";
 import { HttpConnection } from "./connection.ts";
 import { type HttpLimits, limitsFor } from "./limits.ts";
 import { HTTP_METRICS } from "./metrics.ts";
-import type { HttpSettings } from "./part.ts";
+import type { HttpSettings } from "./settings.ts";
 import type { HttpPortAgent } from "./endpoint.ts";
 
 type Settings = HttpSettings & CertificateFiles;

@@ -1,42 +1,7 @@
 /** The HTTP port of an agent: its API, streams, metrics, and the dashboard. */
 
-import type { ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";
-
-const SETTINGS = {
-  httpAddr: {
-    kind: "text",
-    key: "http_addr",
-    flag: "http-addr=ADDRESS",
-    takes:
-      'an address with a port, such as "127.0.0.1:7380", or "unix:///run/serf/http.sock"',
-    effect:
-      "Address of the HTTP port: HOST:PORT, or unix:///PATH for a socket that only its owner may use. Off by default",
-    limitsAccess: true,
-    isClosedByEmptyText: true,
-    appliedBy: "reopening",
-  },
-  httpAllowHosts: {
-    kind: "list",
-    key: "http.allow_hosts",
-    takes: 'a list of names, such as ["serf.example.com"]',
-    effect:
-      "Host names that browsers may use for the HTTP port, besides IP addresses, `localhost` and the machine's name",
-    appliedBy: "reload",
-  },
-  httpMaxStreams: {
-    kind: "integer",
-    default: 256,
-    min: 1,
-    key: "http.max_streams",
-    takes: "a whole number, such as 1000",
-    effect:
-      "Maximum number of concurrent streams and blocking requests on the HTTP port; more are refused",
-    appliedBy: "reopening",
-  },
-} satisfies Part["settings"];
-
-export type HttpSettings = ValuesOf<typeof SETTINGS>;
+import { SETTINGS } from "./settings.ts";
 
 export const http = {
   stage: "ports",

@@ -9,7 +9,7 @@ import {
   type ProcessContext,
 } from "../part.ts";
 import { Journal } from "./journal.ts";
-import type { EventLogSettings } from "./part.ts";
+import type { EventLogSettings } from "./settings.ts";
 
 /**
  * The log lines that the journal records: changes that clients have made through this agent, and

@@ -60,7 +60,7 @@ import {
   PUSH_NOT_ACCEPTED,
 } from "./pushed_status.ts";
 import type { Answerer } from "../part.ts";
-import type { FileSettings } from "./part.ts";
+import type { FileSettings } from "./settings.ts";
 import { PushedFileKeeper } from "./pushed_files.ts";
 import type { EventHandlers } from "../handlers/event_handlers.ts";
 import { handlerInput, type ScriptEvent } from "../handlers/input.ts";

@@ -6,6 +6,7 @@ import {
   type OpenPort,
 } from "../../access/open_ports.ts";
 import type { RpcHandlersFor } from "../../control/port/rpc_handlers.ts";
+import type * as requests from "../../control/requests.ts";
 import { formatEndpoint } from "../../kit/address.ts";
 import { checkUsable } from "../../net/disk/usable.ts";
 import { AgentStartError } from "../../net/start_error.ts";
@@ -15,7 +16,7 @@ import {
   nothingToReload,
 } from "../part.ts";
 import { FileExchange, LISTEN_ERROR_PREFIX } from "./exchange.ts";
-import type { FileSettings, pushedFiles } from "./part.ts";
+import type { FileSettings } from "./settings.ts";
 
 const PORT_MAX = 65_535;
 
@@ -48,7 +49,12 @@ export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
         keepConfig: (part) => exchange.keep(part),
         configVersions: ({ name }) => exchange.pushedFiles.versionsOf(name),
         configContent: (wanted) => exchange.contentOf(wanted),
-      } satisfies RpcHandlersFor<typeof pushedFiles.requests>,
+      } satisfies RpcHandlersFor<
+        Pick<
+          typeof requests,
+          "eventPart" | "keepConfig" | "configVersions" | "configContent"
+        >
+      >,
       answerer: () => exchange.answerer(),
       reload: nothingToReload,
       close: () => exchange[Symbol.asyncDispose](),

@@ -66,7 +66,7 @@ import type {
   ServiceHealth,
 } from "../part.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
-import type { RolloutSettings } from "./part.ts";
+import type { RolloutSettings } from "./settings.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { reportError } from "../../platform/mod.ts";

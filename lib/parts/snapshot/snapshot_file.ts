@@ -4,7 +4,7 @@ import { checkSnapshotFile } from "../../net/disk/snapshot_disk.ts";
 import { SnapshotStore } from "../../net/disk/snapshot_store.ts";
 import { startText } from "../../net/start_error.ts";
 import { type LoadedPart, nothingToReload } from "../part.ts";
-import type { SnapshotSettings } from "./part.ts";
+import type { SnapshotSettings } from "./settings.ts";
 
 export const part: LoadedPart<SnapshotSettings, unknown, SnapshotStore> = {
   failure: startText("Failed to setup snapshot: "),

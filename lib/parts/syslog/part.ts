@@ -1,29 +1,7 @@
 /** Copies the log to the system's log daemon. */
 
-import type { ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";
-
-const SETTINGS = {
-  enableSyslog: {
-    kind: "boolean",
-    key: "enable_syslog",
-    flag: "syslog",
-    effect: "Also writes the log to syslog",
-    // The log daemon listens on a file, and Deno checks the permission for each line.
-    needs: ["read", "write"],
-    appliedBy: "reopening",
-  },
-  syslogFacility: {
-    kind: "text",
-    default: "LOCAL0",
-    key: "syslog_facility",
-    takes: 'the name of a facility, such as "LOCAL0" or "DAEMON"',
-    effect: "Syslog facility of the log lines",
-    appliedBy: "reopening",
-  },
-} satisfies Part["settings"];
-
-export type SyslogSettings = ValuesOf<typeof SETTINGS>;
+import { SETTINGS } from "./settings.ts";
 
 export const syslog = {
   stage: "process",

@@ -24,7 +24,7 @@ import {
 } from "../part.ts";
 import { formatTime } from "../../log/line.ts";
 import { LOG_METRICS } from "../../log/metrics.ts";
-import type { SyslogSettings } from "./part.ts";
+import type { SyslogSettings } from "./settings.ts";
 
 const SEVERITIES: Readonly<Record<LogLevel, number>> = {
   TRACE: 7,

@@ -1,23 +1,7 @@
 /** The second RPC port, which speaks TLS. */
 
-import type { ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";
-
-const SETTINGS = {
-  rpcTlsAddr: {
-    kind: "text",
-    key: "rpc_tls_addr",
-    flag: "rpc-tls-addr=ADDRESS",
-    takes: 'an address with a port, such as "0.0.0.0:7374"',
-    effect:
-      "Address of a second control port, encrypted with TLS. Off by default",
-    limitsAccess: true,
-    isClosedByEmptyText: true,
-    appliedBy: "reopening",
-  },
-} satisfies Part["settings"];
-
-export type TlsControlSettings = ValuesOf<typeof SETTINGS>;
+import { SETTINGS } from "./settings.ts";
 
 export const tlsControl = {
   stage: "ports",

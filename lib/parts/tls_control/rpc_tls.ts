@@ -15,7 +15,7 @@ import {
   certificateWarnings,
 } from "../certificate.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
-import type { TlsControlSettings } from "./part.ts";
+import type { TlsControlSettings } from "./settings.ts";
 
 type Settings = TlsControlSettings & CertificateFiles;
 

@@ -6,7 +6,7 @@
 import { AgentAccess } from "../../access/access.ts";
 import { setupText } from "../../net/start_error.ts";
 import type { LoadedPart, ProcessContext } from "../part.ts";
-import type { TokensSettings } from "./part.ts";
+import type { TokensSettings } from "./settings.ts";
 
 type Settings = TokensSettings & { readonly rpcAuth: string };
 

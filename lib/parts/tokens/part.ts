@@ -1,24 +1,7 @@
 /** A file of tokens, each with its own permissions. */
 
-import { PATH, type ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";
-
-const SETTINGS = {
-  tokensFile: {
-    kind: "text",
-    key: "tokens_file",
-    flag: "tokens-file=FILE",
-    takes: PATH,
-    effect:
-      "File of additional tokens, each with its own rights, written by `serf token`. A reload reads it again",
-    guard: "tokens",
-    appliedBy: "reload",
-    needs: ["read"],
-    holds: "the hashes of the tokens",
-  },
-} satisfies Part["settings"];
-
-export type TokensSettings = ValuesOf<typeof SETTINGS>;
+import { SETTINGS } from "./settings.ts";
 
 export const tokens = {
   stage: "access",

@@ -1,7 +1,7 @@
 /** Agents with a DNS port, and the programs that ask it. */
 
 import { DnsPort } from "../../../lib/parts/dns/dns_port.ts";
-import type { DnsSettings } from "../../../lib/parts/dns/part.ts";
+import type { DnsSettings } from "../../../lib/parts/dns/settings.ts";
 import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
 import { readSettings } from "../../agent/read_settings.ts";
 import { TestAgent } from "../../agent/test_agent.ts";
