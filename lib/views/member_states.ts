@@ -6,7 +6,7 @@
  *
  * - `Outage`: when the member stopped accepting traffic, and whether its ports still respond. A
  *   server list can retain an unhealthy member only while it has this record. An outage expires
- *   after `views.hold`; `inOutage.ts` decides when it is deleted.
+ *   after `views.hold`; `eviction.ts` decides when it is deleted.
  * - `FailureRecord`: the member's recent failures, for flap damping (`flaps.ts`).
  *
  * A member is "known" while it is in the node's member table. A "forgotten" member is no longer in

@@ -165,7 +165,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "Addresses of one provider": [
     "agent/providers/address_list.ts ADDRESSES_MAX",
-    "agent/providers/lists.ts ANSWER_BYTES_MAX",
+    "agent/providers/lists.ts RESPONSE_BYTES_MAX",
   ],
   "Targets of SRV records": ["agent/providers/dns.ts TARGETS_MAX"],
   "Transfers of the DNS zone": ["parts/dns/secondaries.ts TRANSFERS_MAX"],

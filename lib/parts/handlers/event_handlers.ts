@@ -8,7 +8,7 @@
  *
  * Each handler queue has its own workers. Handlers without options share one queue, so a script
  * that hangs delays the others there. A handler with any option has its own queue. Queues do not
- * wait for each other; `group.ts` says how many events may wait, and which are lost. A handler with
+ * wait for each other; `handler_queue.ts` says how many events may wait, and which are lost. A handler with
  * the `resume` option reads its events from the journal instead (`resumed_handlers.ts`).
  *
  * If the originator of a query requested results, it also gets failures, and standard error

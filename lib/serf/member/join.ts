@@ -1,7 +1,7 @@
 /**
  * Runs the joins that the application requests, one at a time, and automatic joins.
  *
- * Each join specifies whether past events are replayed; see `oldEventFilter.ts`. We cannot tell which join a
+ * Each join specifies whether past events are replayed; see `old_event_filter.ts`. We cannot tell which join a
  * push/pull state belongs to, so one join runs at a time.
  *
  * A node that has reached others announces itself. They may have removed it on request while it was
@@ -78,7 +78,7 @@ export class Joins {
 
   /**
    * Joins an auto-join candidate, concurrently with the requested joins. Gossiped events do not
-   * wait for its state (see `oldEventFilter.ts`), or an unresponsive address would make us drop them.
+   * wait for its state (see `old_event_filter.ts`), or an unresponsive address would make us drop them.
    *
    * @param ignoreOld `undefined` for a reconnect to a member that we know
    */

@@ -267,7 +267,7 @@ export class MemberTable {
     this.#snapshotMembers = snapshotMembers;
   }
 
-  /** Begins to list the members known only from the snapshot; see `snapshotMembers.ts`. */
+  /** Begins to list the members known only from the snapshot; see `snapshot_members.ts`. */
   listSnapshotMembers(): void {
     if (this.#snapshotMembers === undefined || this.#restored !== undefined) {
       return;
