@@ -25,7 +25,14 @@ function textOf({ summary }: Row, figure: number): string {
 export function runExtensions(only = ""): boolean {
   const rows = ROWS.filter(({ title }) => title.includes(only));
   const useless = new Set(rows.map(({ title }) => title));
-  printTableHead(["Addition", "Measure", "Of", "Runs", "With", "Without"]);
+  printTableHead([
+    "Extension",
+    "Metric",
+    "Statistic",
+    "Runs",
+    "With",
+    "Without",
+  ]);
   for (const row of rows) {
     const { title, addition, measure, summary, seeds } = row;
     const withIt = figureOf(row, []);

@@ -22,8 +22,8 @@ import {
 } from "./member_scenarios.ts";
 import type { Switch, Variant } from "./scenario.ts";
 
-/** How the samples of all seeds become one figure. The first three are times, ms. */
-export type Summary = "median" | "9 of 10" | "mean" | "sum";
+/** How the samples of all seeds become one figure. The first two are used for times, ms. */
+export type Summary = "median" | "p90" | "mean" | "sum";
 
 export interface Row {
   /** The name in `docs/internals/gossip.md`. */
@@ -42,7 +42,7 @@ export const ROWS: readonly Row[] = [
   {
     title: "eager push",
     addition: "eagerPush",
-    measure: "event at the last of 100 members",
+    measure: "event reaches all 100 members",
     summary: "median",
     seeds: 5,
     play: (take) => eventTimes(take, HUNDRED),
@@ -50,24 +50,24 @@ export const ROWS: readonly Row[] = [
   {
     title: "eager push",
     addition: "eagerPush",
-    measure: "the same in a storm, 15 members",
+    measure: "event reaches all 15 members in a storm",
     summary: "median",
     seeds: 3,
     play: (take) => stormTimes(take, { nodes: 15 }),
   },
   {
-    title: "neighbours",
+    title: "ring forwarding",
     addition: "neighbours",
-    measure: "event at the last of 100 members",
-    summary: "9 of 10",
+    measure: "event reaches all 100 members",
+    summary: "p90",
     seeds: 5,
     play: (take) => eventTimes(take, HUNDRED),
   },
   {
     title: "legacy peers",
     addition: "legacyPeers",
-    measure: "event at the last of 60, mixed",
-    summary: "9 of 10",
+    measure: "event reaches all 60 members, mixed",
+    summary: "p90",
     seeds: 5,
     play: (take) => eventTimes(take, { nodes: 60, isMixed: true }),
   },
@@ -80,15 +80,15 @@ export const ROWS: readonly Row[] = [
     play: (take) => packetsPerEvent(take, HUNDRED),
   },
   {
-    title: "crash evidence",
+    title: "crash detection",
     addition: "crashEvidence",
-    measure: "crash known to all of 12",
+    measure: "crash detected everywhere, 12 members",
     summary: "median",
     seeds: 30,
     play: (take) => crashTime(take, { nodes: 12 }),
   },
   {
-    title: "crash evidence",
+    title: "crash detection",
     addition: "crashEvidence",
     measure: "the same, mixed",
     summary: "median",
@@ -96,17 +96,17 @@ export const ROWS: readonly Row[] = [
     play: (take) => crashTime(take, { nodes: 12, isMixed: true }),
   },
   {
-    title: "round trips",
+    title: "adaptive timeouts",
     addition: "roundTrips",
-    measure: "crash known to all of 12",
+    measure: "crash detected everywhere, 12 members",
     summary: "median",
     seeds: 30,
     play: (take) => crashTime(take, { nodes: 12 }),
   },
   {
-    title: "silence evidence",
+    title: "unreachability detection",
     addition: "silenceEvidence",
-    measure: "silent machine out of traffic at all of 15",
+    measure: "silent machine gets no traffic, 15 members",
     summary: "median",
     seeds: 30,
     play: (take) => silenceTime(take, 15),
@@ -114,23 +114,23 @@ export const ROWS: readonly Row[] = [
   {
     title: "ring probes",
     addition: "ringProbes",
-    measure: "silent machine out of traffic at all of 15",
-    summary: "9 of 10",
+    measure: "silent machine gets no traffic, 15 members",
+    summary: "p90",
     seeds: 100,
     play: (take) => silenceTime(take, 15),
   },
   {
     title: "ring probes",
     addition: "ringProbes",
-    measure: "10 silent machines of 30 out of traffic",
+    measure: "10 silent machines get no traffic, 30 members",
     summary: "median",
     seeds: 11,
     play: (take) => silenceTime(take, 30, 10),
   },
   {
-    title: "reminders",
+    title: "resent suspicions",
     addition: "reminders",
-    measure: "false failures in 360 cuts of 3 s, 8 members",
+    measure: "false positives in 360 partitions of 3 s, 8 members",
     summary: "sum",
     seeds: 30,
     play: (take) => failuresInShortCuts(take, { nodes: 8 }),
@@ -138,7 +138,7 @@ export const ROWS: readonly Row[] = [
   {
     title: "stale claims",
     addition: "staleClaims",
-    measure: "false failures in an hour of 45 % loss, 8 members",
+    measure: "false positives in an hour of 45 % loss, 8 members",
     summary: "sum",
     seeds: 30,
     play: (take) => failuresWithLoss(take, { nodes: 8, link: { loss: 0.45 } }),
@@ -146,7 +146,7 @@ export const ROWS: readonly Row[] = [
   {
     title: "reported deaths",
     addition: "reportedDeaths",
-    measure: "false failures at others after 30 long cuts of one of 12",
+    measure: "false positives spread after 30 long isolations, 12 members",
     summary: "sum",
     seeds: 30,
     play: (take) => failuresAfterLongCut(take, { nodes: 12 }),
@@ -160,17 +160,17 @@ export const ROWS: readonly Row[] = [
     play: (take) => failuresAfterLongCut(take, { nodes: 12, isMixed: true }),
   },
   {
-    title: "prompts",
+    title: "refutation requests",
     addition: "prompts",
-    measure: "return of a member that left, through a newcomer",
+    measure: "rejoin through a new member after a leave",
     summary: "median",
     seeds: 30,
     play: returnThroughNewcomer,
   },
   {
-    title: "push/pull: stranger",
+    title: "push/pull: unknown peer",
     addition: "stranger",
-    measure: "return after a restart without seeds",
+    measure: "rejoin after a restart without seeds",
     summary: "median",
     seeds: 30,
     play: restartWithoutSeeds,
@@ -178,15 +178,15 @@ export const ROWS: readonly Row[] = [
   {
     title: "push/pull: introduction",
     addition: "introduction",
-    measure: "clusters of 3 and 40 become one",
+    measure: "clusters of 3 and 40 members merge",
     summary: "median",
     seeds: 20,
     play: groupsMeet,
   },
   {
-    title: "push/pull: move",
+    title: "push/pull: address change",
     addition: "move",
-    measure: "return at another address",
+    measure: "rejoin with a new address",
     summary: "median",
     seeds: 30,
     play: restartElsewhere,
@@ -194,7 +194,7 @@ export const ROWS: readonly Row[] = [
   {
     title: "push/pull: digest",
     addition: "digest",
-    measure: "last event, missed in a cut of 1.5 s",
+    measure: "last event recovered after a partition of 1.5 s",
     summary: "median",
     seeds: 30,
     play: (take) => lastEventMissed(take, { nodes: 7 }),
@@ -202,7 +202,7 @@ export const ROWS: readonly Row[] = [
   {
     title: "push/pull: gap",
     addition: "gap",
-    measure: "missed event, among HashiCorp's agents",
+    measure: "missed event recovered among HashiCorp's agents",
     summary: "median",
     seeds: 30,
     play: gapAmongUpstreamNodes,
@@ -210,7 +210,7 @@ export const ROWS: readonly Row[] = [
   {
     title: "event links",
     addition: "eventLinks",
-    measure: "reversed pairs of 9,000 at 30 % loss",
+    measure: "event pairs reordered, of 9,000 at 30 % loss",
     summary: "sum",
     seeds: 20,
     play: (take) => reversedPairs(take, { nodes: 15, link: { loss: 0.3 } }),
@@ -231,7 +231,7 @@ export function figureOf(
   switch (row.summary) {
     case "median":
       return percentile(samples, 0.5) ?? NaN;
-    case "9 of 10":
+    case "p90":
       return percentile(samples, 0.9) ?? NaN;
     case "mean":
       return sum / samples.length;
