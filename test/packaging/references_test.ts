@@ -256,7 +256,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "A payload sent with": ["parts/pushed_files/limits.ts FILE_BYTES_MAX"],
   "File payloads that an agent": [
-    "parts/pushed_files/limits.ts KEPT_BYTES_MAX",
+    "parts/pushed_files/limits.ts STORED_BYTES_MAX",
   ],
   "Pushed files, and their": [
     "parts/pushed_files/limits.ts PUSHED_FILES_MAX",
@@ -291,7 +291,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "parts/journal/journal.ts RECENT_LENGTH_MAX",
   ],
   "The event log on disk": [
-    "parts/journal/part.ts default",
+    "parts/journal/settings.ts default",
     "parts/journal/disk.ts WAITING_MAX",
     "parts/journal/runs.ts RUNS_MAX",
   ],

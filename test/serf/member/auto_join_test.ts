@@ -81,7 +81,7 @@ class Bench extends FinderBench {
 
   constructor(seeds: readonly string[], options: Partial<SeedOptions> = {}) {
     super();
-    const roster: Partial<MemberTable> = {
+    const memberTable: Partial<MemberTable> = {
       aliveCount: 1,
       addresses: () => this.alive,
       has: () => false,
@@ -92,7 +92,7 @@ class Bench extends FinderBench {
           ? { status: "alive", node: { name: address } } as KnownEntry
           : undefined,
     };
-    Object.assign(this.parts.core, { roster });
+    Object.assign(this.parts.core, { memberTable });
     this.setSeeds(seeds, options);
   }
 

@@ -114,7 +114,7 @@ Deno.test("hosts: the system's resolver finds the members", {
 }, async () => {
   await using stage = new DemoSandbox();
   const file = stage.write("hosts", OWN);
-  const program = new URL("system_hosts.ts", import.meta.url).pathname;
+  const program = new URL("../system_hosts.ts", import.meta.url).pathname;
   const mounted = 'mount --bind "$1" /etc/hosts && exec "$0" run -A "$2"';
   const { stdout, stderr } = await run([
     ...["unshare", "-m", "sh", "-c", mounted],
