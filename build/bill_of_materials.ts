@@ -54,7 +54,7 @@ export async function notices(): Promise<string> {
   const sections = [
     `serf\n\n${own}`,
     [
-      "Deno, the run-time that the executable contains: https://deno.com\n",
+      "Deno, the runtime that the executable contains: https://deno.com\n",
       "V8 and other libraries are part of it, under permissive licences of",
       "their own: https://github.com/denoland/deno\n",
       mit.replace("\n\n", "\n\nCopyright 2018-2026 the Deno authors\n\n"),

@@ -156,7 +156,7 @@ export function memberQueriesTable(): string {
     [
       "Query",
       "Answered for",
-      "Right at the ports",
+      "Required scope",
       `Costs a member at most, ${perSecond} times a second`,
       "Changes there",
     ],

@@ -41,7 +41,7 @@ export async function denoFor(target: string): Promise<Uint8Array> {
     const [found] = reason === undefined ? Deno.readDirSync(packed) : [];
     if (!found?.name.startsWith(`${os}-${cpu}`)) {
       throw new MissingDenoError(
-        `npm does not bring Deno: ${reason ?? "it is too old for --os"}`,
+        `Cannot download Deno with npm: ${reason ?? "it is too old for --os"}`,
       );
     }
     const name = os === "win32" ? "deno.exe" : "deno";

@@ -76,7 +76,7 @@ export function readEmbedded(executable: Uint8Array): Embedded {
   const files = new Map<string, Uint8Array>();
   for (const { File: file } of JSON.parse(list.toString()) as ListEntry[]) {
     if (file === undefined) {
-      throw new Error("The program has a folder or a link");
+      throw new Error("The program has a directory or a link");
     }
     const [offset, size] = file.o;
     files.set(file.n, contents.subarray(offset, offset + size));

@@ -22,14 +22,16 @@ const UNPACKED = join(dirname(DEFAULT), "unpacked");
 
 const flags = taskFlags(
   "compile",
-  "Builds serf as one executable file, and tries it with two agents.",
+  "Builds serf as one executable file, and smoke-tests it with two agents.",
   {
     "all": booleanFlag("Builds for Linux, macOS and Windows."),
     "compiled": booleanFlag(`
       Fails if the file of deno compile cannot be built
       or does not work, instead of building a file that
       extracts itself.`),
-    "no-trial": booleanFlag("Does not try the file for this system."),
+    "no-trial": booleanFlag(
+      "Skips the smoke test of the executable for this system.",
+    ),
     "output": textFlag(
       `output=dist/serf
       Where to put it; with -all, what the names begin with.`,
@@ -40,7 +42,7 @@ const flags = taskFlags(
     ),
     "unpacked": booleanFlag(`
       Also makes dist/unpacked/serf, which runs the output
-      of deno compile without its run-time, for tests.`),
+      of deno compile without its runtime, for tests.`),
   },
 );
 const { all, output } = flags;
@@ -74,7 +76,7 @@ try {
   console.error(
     error instanceof SmokeTestError
       ? `The new file does not work: ${error.message}\n` +
-        `${output} was not written. To get the file all the same, add -no-trial`
+        `${output} was not written. To get the file anyway, add -no-trial`
       : (error as Error).message,
   );
   Deno.exitCode = 1;

@@ -31,7 +31,7 @@ export class DownloadError extends Error {
 
   constructor(reason: string) {
     super(
-      `Deno's run-time for executables cannot be downloaded here (${reason})`,
+      `Deno's runtime for executables cannot be downloaded here (${reason})`,
     );
   }
 }

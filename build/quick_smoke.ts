@@ -22,7 +22,9 @@ export async function smokeTest(path: string): Promise<string> {
   const folder = Deno.makeTempDirSync({ prefix: "serf_trial_" });
   try {
     const obstacle = await obstacleIn(folder);
-    if (obstacle !== undefined) return `Not tried, because ${obstacle}`;
+    if (obstacle !== undefined) {
+      return `Smoke test skipped, because ${obstacle}`;
+    }
     await runTwoAgents(path, folder);
     return "It works: two agents have formed a cluster and answered a query";
   } finally {
@@ -47,7 +49,7 @@ async function obstacleIn(folder: string): Promise<string | undefined> {
     new Deno.Command(script).outputSync();
     return undefined;
   } catch {
-    return "programs cannot run in the folder for temporary files (TMPDIR)";
+    return "programs cannot run in the directory for temporary files (TMPDIR)";
   }
 }
 

@@ -41,7 +41,7 @@ const OURS = /^serf[_-].*\.(tar\.gz|tgz|zip|deb|rpm|cdx\.json)$/;
 
 const flags = taskFlags(
   "release",
-  "Packs serf for all systems, with sums.",
+  "Packs serf for all systems, with checksums.",
   {
     "executables": textFlag(`executables=DIRECTORY
       Packs the executables in this directory, named
@@ -158,7 +158,7 @@ async function put({ name, bytes }: Archive): Promise<string> {
 }
 
 if (tag !== "" && tag !== `v${VERSION}`) {
-  console.error(`The tag ${tag} is not that of version ${VERSION}`);
+  console.error(`The tag ${tag} does not match version ${VERSION}`);
   Deno.exit(1);
 }
 if (targets.length === 0 && !wantsNpm) {

@@ -73,7 +73,7 @@ export async function runAction<Table extends FlagTable>(
   const [other] = call.flagsOtherThan(flags);
   if (!isTooMuch && !isMissing && (other === undefined || action.onlyReads)) {
     if (other !== undefined) {
-      call.terminal.err(`Ignoring -${other}: it is not for ${shown}.\n`);
+      call.terminal.err(`Ignoring -${other}: it does not apply to ${shown}.\n`);
     }
     return await action.run(call, ...words);
   }
@@ -82,7 +82,7 @@ export async function runAction<Table extends FlagTable>(
       ? "Too many command line arguments."
       : isTooMuch || isMissing
       ? `${shown} takes ${takes ?? "a name"}`
-      : `-${other} is not for ${shown}`,
+      : `-${other} does not apply to ${shown}`,
   );
   return action.refusalCode ?? refused;
 }

@@ -102,7 +102,7 @@ export function ignoredAdvice(
 }
 
 const EMPTY = "is empty, perhaps a variable that is not set";
-const PASTED_QUOTE = "a quote of a word processor that no shell takes away";
+const PASTED_QUOTE = "a typographic quote, which the shell does not remove";
 
 /**
  * Suggests `-rejoin=true` for `-rejoin true`: a boolean flag never takes a
@@ -140,7 +140,7 @@ export function argumentAdvice(
   const advice: string[] = [];
   if (first === "") advice.push(`Argument ${at + 2} ${EMPTY}`);
   if (boolean !== "") {
-    advice.push(`"${first}" is taken for an argument; ${boolean}`);
+    advice.push(`"${first}" is treated as an argument; ${boolean}`);
   }
   for (const [i, word] of positionals.entries()) {
     // Later arguments are payloads, in which a no-break space may be intended.
@@ -157,7 +157,7 @@ export function argumentAdvice(
   }
   if (late !== undefined) {
     advice.push(
-      `Flags must precede the arguments; "-${late}" is taken for an argument`,
+      `Flags must precede the arguments; "-${late}" is treated as an argument`,
     );
   }
   return advice;
@@ -199,7 +199,7 @@ function pairWarning(name: string, pair: string): string | undefined {
   const [, key = "", value = ""] = /^([^=]+)=([^]*)$/.exec(pair) ?? [];
   if (key !== key.trim() || /^\s/.test(value)) {
     const tight = quoteText(`${key.trim()}=${value.trim()}`);
-    return `has a space beside the "=", which counts; without it: -${name} ${tight}`;
+    return `has a space next to the "=", which becomes part of the key or value; without it: -${name} ${tight}`;
   }
   const quote = pastedQuote(value);
   if (quote !== undefined) {

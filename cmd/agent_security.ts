@@ -44,7 +44,7 @@ export async function summarizeSecurity(
     ...portRows(ports, advertise),
     [
       "handlers",
-      handlers === 0 ? "none" : `${handlers}, with the rights of the agent`,
+      handlers === 0 ? "none" : `${handlers}, with the agent's permissions`,
     ],
     ["discovery", discover || "off"],
     ["metrics", metricsTo.join(", ") || "not sent"],

@@ -53,7 +53,7 @@ const PUSH: Command = agentCommand({
       // list that is sometimes empty, so scripts only get a warning.
       if (call.terminal.isTerminal) {
         return call.fail(
-          `Error: ${path} is empty. If all members shall have an empty file, push ` +
+          `Error: ${path} is empty. To give all members an empty file, push ` +
             "it with -allow-empty",
         );
       }
@@ -170,7 +170,7 @@ const ROLLBACK: Command = agentCommand({
       const old = await readEarlier(client, name, version);
       const time = timeText(old.pushedMs);
       call.progress(
-        `Going back to ${old.sha256.slice(0, 12)}, pushed ${time}\n`,
+        `Rolling back to ${old.sha256.slice(0, 12)}, pushed ${time}\n`,
       );
       return await pushFile(call, client, name, old.content);
     }, OPTIONS);

@@ -24,12 +24,12 @@ const NOT_LISTENING = /(connection refused|no such file or directory)$/;
 const HINTS: readonly (readonly [RegExp, string])[] = [
   [
     NOT_LISTENING,
-    "No agent takes commands at this address. Is it running, and with which\n" +
+    "No agent accepts commands at this address. Is it running, and with which\n" +
     "-rpc-addr? `serf agent` starts one.",
   ],
   [
     /client closed$/,
-    "Something answers here, but not the control port of an agent. That is its\n" +
+    "Something answers here, but not the RPC port of an agent. That is its\n" +
     `-rpc-addr, ${ADDRESS_DEFAULT} by default, not its -bind. A port that speaks TLS\n` +
     "needs tls:// before the address.",
   ],
@@ -40,7 +40,7 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /CaUsedAsEndEntity/,
-    "The agent's certificate has signed itself. Trust it with -rpc-ca=FILE.",
+    "The agent's certificate is self-signed. Trust it with -rpc-ca=FILE.",
   ],
   [
     /(Authentication required|Invalid authentication token)$/,

@@ -39,7 +39,12 @@ export const command: Command = agentCommand({
       });
       worst = level;
       return 0;
-    }, { wait: { what: "Trying other members", limitMs: EXAMINATION_MS_MAX } });
+    }, {
+      wait: {
+        what: "Testing connectivity to other members",
+        limitMs: EXAMINATION_MS_MAX,
+      },
+    });
     return EXIT_CODES[worst];
   },
 });

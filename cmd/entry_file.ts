@@ -78,8 +78,8 @@ export async function addEntry(
   const directory = await firstDirectory(configPaths);
   if (directory === undefined) {
     throw new Error(
-      "the agent reads no folder of configuration files; start it with " +
-        "-config-dir=/etc/serf, or give the folder with -dir",
+      "the agent has no configuration directory; start it with " +
+        "-config-dir=/etc/serf, or give the directory with -dir",
     );
   }
   const agent = uid === undefined || gid === undefined
@@ -154,7 +154,7 @@ async function createEntry(
 ): Promise<void> {
   if (await Deno.lstat(path).then(() => true, () => false)) {
     throw new Error(
-      `${path} exists already; remove it first, or take another name`,
+      `${path} exists already; remove it first, or choose another name`,
     );
   }
   await usingFile("open", path, () =>
@@ -225,7 +225,10 @@ export async function remove(
     await using _lock = await lockDirectory(dir);
     const path = await fileOf([dir], kind, name);
     await usingFile("remove", path, () => Deno.remove(path));
-    return report(path, `. The agent ends the ${word} at a reload (SIGHUP).\n`);
+    return report(
+      path,
+      `. The agent stops the ${word} at the next reload (SIGHUP).\n`,
+    );
   }
   return await call.withClient("Error removing", async (client) => {
     const { configPaths } = await reportOf(client);

@@ -6,7 +6,7 @@ import { booleanFlag, textFlag } from "./flags.ts";
 import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 
 export const ALONE_WARNING =
-  "Warning: the agent knows no other live member, so only it has got the event so far.\n";
+  "Warning: the agent knows no other live member, so only it has received the event so far.\n";
 
 /**
  * Warns if the agent is the only live member. The check is skipped when a token

@@ -29,7 +29,7 @@ export async function checkExpressions(
       const { message } = error as Error;
       throw new FlagError(
         `Invalid expression '${text}': ${message.replace(expression, text)}`,
-        "The syntax is that of RE2; a backslash before a character takes it as it is.",
+        "The syntax is that of RE2; escape a special character with a backslash.",
       );
     }
   }

@@ -235,7 +235,7 @@ function refusePastedFlag(arg: string, table: FlagTable): void {
   const mark = pastedMark(arg);
   if (!name || !mark || !Object.hasOwn(table, name)) return;
   throw new FlagError(
-    `not a flag: ${mark} stands where "-" or a space belongs`,
+    `not a flag: ${mark} was found instead of "-" or a space`,
     `Type -${name} yourself; web pages and word processors change it`,
   );
 }
@@ -272,7 +272,7 @@ function readValue(flag: Flag<unknown>, name: string, text: string): unknown {
   if (quote !== undefined) {
     throw new FlagError(
       `invalid value for flag -${name}: it begins with ${quote}`,
-      "That is a quote of a word processor; type ' or \" yourself",
+      "That is a typographic quote; type ' or \" yourself",
     );
   }
   try {

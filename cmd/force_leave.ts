@@ -35,7 +35,7 @@ const FLAGS = {
 export const command: Command = agentCommand({
   help: `force-leave [options] name
     Removes a dead member from the cluster: its status becomes 'left' instead
-    of 'failed', and nobody tries to reach it any more. A member that is still
+    of 'failed', and no member tries to reach it any more. A member that is still
     alive announces itself again.
     Without this command, the cluster forgets a failed member after a day.
     $ serf force-leave web3

@@ -40,7 +40,7 @@ export function givenOptions(
     const quote = pastedQuote(text);
     if (quote !== undefined) {
       throw new SyntaxError(
-        `'${key}' begins with ${quote}, a quote of a word processor; type ' or " yourself`,
+        `'${key}' begins with ${quote}, a typographic quote; type ' or " yourself`,
       );
     }
     options.set(key, valueOf(key, spec, text));
@@ -90,7 +90,7 @@ function listOf(key: string, text: string): JsonRead {
     return parseJson(text);
   } catch (cause) {
     throw new SyntaxError(
-      `'${key}' is no list in JSON; did the shell take its quotes? Write\n` +
+      `'${key}' is not a JSON array; did the shell remove its quotes? Write\n` +
         `    -set=${key}='["a","b"]'`,
       { cause },
     );

@@ -68,7 +68,7 @@ export const command: Command = agentCommand({
     const code = await call.withClient(errorText, async (client) => {
       const others = await withoutAgent(client, provided);
       if (addresses.length + others.length === 0) {
-        throw new Error("only this agent itself is there");
+        throw new Error("the only address found is this agent's own");
       }
       const targets = [...addresses, ...others];
       const contacted = await client.join(targets, { replay });

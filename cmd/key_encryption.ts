@@ -32,7 +32,7 @@ const ROUNDS = 8;
  */
 const STEP_TEXTS: Readonly<Record<EncryptionStage, string>> = {
   plain: "",
-  prepared: "Taking the key on",
+  prepared: "Loading the key on",
   sending: "Sending encrypted from",
   encrypted: "Refusing plaintext on",
 };
@@ -73,14 +73,14 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
     const text = isLate
       ? "Plaintext is still accepted, because not all members have the key. " +
         "Then run this again"
-      : "No member was cut off. Run this again to go on";
+      : "No member was cut off. Run this again to continue";
     return stop(call, survey, stuck, text);
   }
   call.progress("==> All members encrypt, and refuse plaintext\n");
   const leftovers = [...members].flatMap(([name, { leftovers = [] }]) =>
     leftovers.map((key) =>
       `${oneLine(`Delete "${key}" from the files of ${name}`)}, ` +
-      "which its next start would obey\n"
+      "which would apply at its next start\n"
     )
   );
   const unreached = survey.unreached.length === 0

@@ -37,7 +37,7 @@ export const FLAGS = {
     Give all members one more key, in base64.`),
   "list": booleanFlag("Show all keys, and how many members have each."),
   "remove": textFlag(`remove=<key>
-    Take a key away from all members, unless it is in use.`),
+    Remove a key from all members, unless it is in use.`),
   "use": textFlag(`use=<key>
     Have all members encrypt with this key, which must be
     installed.`),

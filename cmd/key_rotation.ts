@@ -128,7 +128,7 @@ async function rotate(
   if (call.values["dry-run"]) return preview(call, record, keys);
   if (!await keyClient.publishRecord(record)) {
     throw new Error(
-      "no member has kept the record of the change. They do only while they " +
+      "no member has kept the record of the change. Members keep it only while they " +
         "refuse plaintext, see `serf keys -status`",
     );
   }
@@ -187,7 +187,7 @@ function report(
   }
   const notes = noteOn(
     unseen,
-    "HashiCorp's agents and earlier releases do not tell whether they have saved it",
+    "HashiCorp's agents and earlier releases do not report whether they have saved it",
   ) + noteOn(
     unreached,
     "These members were not reached. To come back, they need the keyring file of another member",
@@ -220,7 +220,10 @@ function preview(
     `==> Nothing was changed. The key would change from ${from.join(", ")} ` +
     `to ${to}, with this as the next step:\n    ${stepText(step, keys)}\n\n` +
     `${keyringsTable(keys.keyrings, new Map())}\n` +
-    noteOn(away, "The old key would stay for these members, which are away");
+    noteOn(
+      away,
+      "The old key would stay for these members, which are temporarily absent",
+    );
   const members = Object.fromEntries(keys.keyrings);
   const json = {
     next: step.kind,
@@ -245,11 +248,13 @@ function failEarly(call: KeysCall, { unknown, record }: KeySurvey): number {
   }
   const advice = record?.isDone === false
     ? `A change to key ${record.to} is under way: continue it with -rotate ` +
-      "-resume, at another agent if it fails here"
+      "-resume, on another agent if it fails here"
     : "Nothing was changed. An agent that was away itself cannot read all " +
       "answers: try another one";
   return call.fail(
-    `${failedRows(unknown)}\n\n${FAILURE}: not all members have told their ` +
+    `${
+      failedRows(unknown)
+    }\n\n${FAILURE}: not all members have reported their ` +
       `keys. ${advice}`,
   );
 }
@@ -280,7 +285,7 @@ function stepText(step: RotationStep, { keyrings }: ClusterKeys): string {
       const time = new Date(step.untilMs).toISOString();
       return [
         `Keeping the old key until ${time}, or until these members are back: ${names}`,
-        "If one is gone for good:     serf force-leave NAME",
+        "If one is permanently gone:     serf force-leave NAME",
         "To lock them out now:        serf keys -rotate -resume -keep-old=0",
         "If you stop waiting, later:  serf keys -rotate -resume",
       ].join("\n    ");

@@ -19,7 +19,7 @@ import { renderColumns } from "./format.ts";
 const HOW_TO_BEGIN =
   "Name a keyring_file with the same key in the configuration of " +
   "each agent, and\nrun `serf keys -encrypt`. No agent has to be restarted";
-const HOW_TO_CONTINUE = "`serf keys -encrypt` takes it";
+const HOW_TO_CONTINUE = "`serf keys -encrypt` performs the next step";
 
 /**
  * Queries all members and prints their key status.

@@ -11,7 +11,7 @@ const KEY_BYTES = 32;
 const FLAGS = {
   "keyring-file": textFlag(`keyring-file=PATH
     Writes the key into a new keyring file instead. Only
-    the owner of its folder can read it.`),
+    the owner of its directory can read it.`),
   "format": formatFlag(),
 };
 

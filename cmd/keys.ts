@@ -70,7 +70,8 @@ export const command: Command = agentCommand({
     cluster while it runs. -rotate replaces the key: it installs a new key on
     all members, switches to it, and removes the old key, and verifies each step
     on all members first. -install, -use and -remove are the single steps.
-    Exactly one of these, -list and -status must be given.
+    Give exactly one of -encrypt, -rotate, -install, -use, -remove, -list and
+    -status.
 
     An agent with a keyring file keeps a change across restarts.
     $ serf keys -status

@@ -28,7 +28,7 @@ const AFTER_NAME = /^(=|\s*$|\s+\S+$)/;
 /** Returns the warning, without its period, for late flags that are applied. */
 export function lateFlagAdvice(names: readonly string[]): string[] {
   return [...new Set(names)].map((name) =>
-    `Warning: -${name} follows an argument. It is obeyed, but HashiCorp's ` +
+    `Warning: -${name} follows an argument. It is applied, but HashiCorp's ` +
     "serf reads flags only before the arguments"
   );
 }
@@ -52,7 +52,7 @@ export function lateFlagError(
   const position = `argument ${at + 2}`;
   return new FlagError(
     `-${late} comes too late: the flags end at ${position}. Nothing was done`,
-    `Put -${late} before ${position}; if it is no flag, put -- before it`,
+    `Put -${late} before ${position}; if it is not a flag, put -- before it`,
   );
 }
 

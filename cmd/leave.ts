@@ -18,8 +18,8 @@ export const command: Command = agentCommand({
     const [name, ...others] = call.positionals.filter((word) => word !== "");
     const refuse = () =>
       call.failUsage(
-        "It is this agent that leaves, so the command takes no other name. " +
-          "For a dead one: serf force-leave NAME",
+        "This command stops the agent that it connects to, so it accepts no other member's name. " +
+          "For a failed member: serf force-leave NAME",
       );
     if (others.length > 0) return refuse();
     return await call.withClient("Error leaving", async (client) => {

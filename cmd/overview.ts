@@ -157,7 +157,7 @@ const GROUPS: Readonly<Record<string, readonly CommandSummary[]>> = {
     },
     {
       call: "query",
-      summary: "Asks all members a question, and shows the answers",
+      summary: "Sends a query to the members, and shows the responses",
       synonyms: ["ask", "exec", "request"],
     },
   ],
@@ -205,7 +205,7 @@ const GROUPS: Readonly<Record<string, readonly CommandSummary[]>> = {
     },
     {
       call: "plugin",
-      summary: "Keeps HAProxy, nginx and others in step",
+      summary: "Keeps HAProxy, nginx and others in sync",
       synonyms: ["haproxy", "nginx", "template", "proxy"],
     },
   ],
@@ -222,14 +222,14 @@ const GROUPS: Readonly<Record<string, readonly CommandSummary[]>> = {
     },
     {
       call: "token",
-      summary: "Creates, lists and revokes tokens with limited rights",
+      summary: "Creates, lists and revokes tokens with limited scopes",
       synonyms: ["acl", "auth", "login"],
     },
   ],
   "More": [
     {
       call: "simulate",
-      summary: "Simulates a cluster: how fast it learns what happens",
+      summary: "Simulates a cluster: how fast updates spread",
       synonyms: ["simulation", "benchmark"],
     },
     {

@@ -63,13 +63,13 @@ const ACTIONS: Readonly<Record<string, CommandAction<typeof FLAGS>>> = {
 
 export const command: Command = agentCommand({
   help: `plugin ${Object.keys(ACTIONS).join("|")} [name]
-    Keeps other programs, such as load balancers, in step with the cluster.
+    Keeps other programs, such as load balancers, in sync with the cluster.
 
       list             the available kinds of plug-ins
       show KIND        its options, and what the other program needs
       install KIND     configures one and reloads the agent
       remove NAME      removes one; the other program keeps its last state
-      status [NAME]    whether each is in step, its last change and error
+      status [NAME]    whether each is in sync, its last change and error
       render NAME      what it would write now, or KIND with -set
       release NAME     ends the hold on a list after many members failed
       new NAME         writes a starter template or script

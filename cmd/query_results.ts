@@ -74,7 +74,7 @@ export async function runResultsQuery(
       }, finalCollection.signal));
     const results = list.sorted();
     if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
-      throw new Error("the agent has not said whom it has asked");
+      throw new Error("the agent has not reported the target members");
     }
     if (results.length === 0) await onNoMatch();
     const render = layout === "groups" ? renderGroups : renderResults;

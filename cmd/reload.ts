@@ -26,7 +26,7 @@ export const command: Command = agentCommand({
     what has changed and what needs a restart. Exits with 1 if the configuration
     is invalid (then nothing changes), if a setting could not be applied, or if
     a setting that controls access needs a restart. If the agent has tokens,
-    this command needs a token with the right admin.
+    this command needs a token with the admin scope.
     $ serf reload`,
   flags: {
     "pid": integerFlag(`pid=PID
@@ -72,7 +72,7 @@ export const command: Command = agentCommand({
           if (pid > 0 && (isUnknown || isRefusal)) return sendSignal(message);
           if (!isUnknown) throw error;
           throw new Error(
-            "this agent cannot say what it does. Send a SIGHUP to its process, " +
+            "this agent cannot report the result of a reload. Send a SIGHUP to its process, " +
               "or use -pid=PID",
           );
         }

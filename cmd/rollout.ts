@@ -107,7 +107,7 @@ type Call = AgentCall<typeof FLAGS>;
 
 export const command: Command = agentCommand({
   help: `rollout [options] name [payload]
-    Runs the handlers of the query <name> at the members, a wave at a time.
+    Runs the handlers of the query <name> on the members, a wave at a time.
     A member succeeds when its handlers exit with 0 and its checks pass. When
     too many fail, no further wave begins. Members without traffic go first,
     and -drain stops before the last server of a role. The members remember
@@ -142,7 +142,7 @@ export const command: Command = agentCommand({
       // line with -resume added.
       const names = others.map((name) => `-${name}`).join(", ");
       terminal.err(
-        `Ignoring ${names}: -${mode} is about the rollout as it was begun.\n`,
+        `Ignoring ${names}: -${mode} uses the rollout's original options.\n`,
       );
     }
     if (values.status || values.abort) {
@@ -268,7 +268,7 @@ async function deploy(
   );
   const { rollout } = coordinator;
   let error = reason === "Interrupted"
-    ? "Interrupted. Members at work finish alone"
+    ? "Interrupted. Handlers that are already running will continue"
     : reason;
   if (rollout === undefined) return call.fail(error ?? "Nothing has begun");
   const advice = error === undefined ? "" : adviceText(rollout, coordinator);

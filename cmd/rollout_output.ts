@@ -228,7 +228,7 @@ export function adviceText(
   const name = oneLine(rollout.plan.name);
   const command = (flags: string) => `'serf rollout ${flags} ${name}'`;
   if (late.length > 0) {
-    return `Handlers still run at ${late.map(oneLine).join(", ")}: ` +
+    return `Handlers are still running on ${late.map(oneLine).join(", ")}: ` +
       `${command("-resume")} waits for them again,\n` +
       `${command("-abort")} kills them\n`;
   }
@@ -240,7 +240,7 @@ export function adviceText(
   }
   const { length } = namesIn(rollout.members, "waiting", "draining", "running");
   return (length > 0 && stopReason(rollout) === undefined
-    ? `${command("-resume")} continues, also at another node\n`
+    ? `${command("-resume")} continues, from any node\n`
     : "") +
     (failedCount(rollout) > 0
       ? `${command("-resume -retry")} also runs it again where it has failed\n`

@@ -35,13 +35,13 @@ export const command: Command = agentCommand({
       return code === 0 && report.alive < report.expected ? 2 : code;
     }, {
       wait: { what: "Resolving the seeds", limitMs: RESOLVING_MS_MAX },
-      unsupportedText: "HashiCorp's agents do not tell their seeds",
+      unsupportedText: "HashiCorp's agents do not report their seeds",
     }),
 });
 
 function seedsText({ seeds, alive, expected }: RpcSeedsReport): string {
   const text = seeds.length === 0
-    ? "This agent has no seeds. Others may have it as theirs.\n"
+    ? "This agent has no seeds. Other agents may use it as their seed.\n"
     : `${renderColumns(seeds.flatMap(rowsOf))}\n`;
   if (expected === 0) return text;
   return `${text}\n${alive} of ${expected} expected members are alive\n`;

@@ -15,7 +15,7 @@ const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
 
 export const command: Command = agentCommand({
   help: `timeline [options]
-    Tells what happened in the cluster, as this agent saw it.
+    Shows what happened in the cluster, as this agent saw it.
 
     ${RETENTION_HELP}
     $ serf timeline -since=1h`,
@@ -34,7 +34,7 @@ export const command: Command = agentCommand({
   async run(call) {
     const { format, since, internal } = call.values;
     if (/^\+?0\D*$/.test(since)) {
-      call.terminal.err(`-since=${since} reaches back no time; try 1h.\n`);
+      call.terminal.err(`-since=${since} is an empty time range; try 1h.\n`);
     }
     return await call.withClient("Error reading events", async (client) => {
       const records: TimelineRecord[] = [];

@@ -25,8 +25,8 @@ export const command: Command = agentCommand({
     lists what was observed about the member in the last ten minutes.
 
     By default this is what one agent knows. With -all every member is asked,
-    which tells a faulty member from a faulty network. HashiCorp's agents do
-    not answer, and do not have this command.
+    which distinguishes a faulty member from a faulty network. HashiCorp's
+    agents do not answer, and do not have this command.
     $ serf why web3
     $ serf why -all web3`,
   flags: {
@@ -41,7 +41,7 @@ export const command: Command = agentCommand({
       return call.failUsage("Too many command line arguments.");
     }
     const { all } = call.values;
-    const what = all ? "Asking all members" : `Trying ${node}`;
+    const what = all ? "Asking all members" : `Testing connectivity to ${node}`;
     return await call.withClient(ERROR_PREFIX, async (client) => {
       const report = await client.why(node, { all });
       const { work, balancers, also, ...rest } = report;

@@ -39,7 +39,7 @@ const STEPS: readonly Step[] = [
     const text = await succeed([...Deno.args, "version"]);
     assert.ok(text.startsWith(VERSION), `It is not ${VERSION}:\n${text}`);
   }],
-  ["it accepts a folder of settings", async ({ one, two }) => {
+  ["it accepts a configuration directory", async ({ one, two }) => {
     const key = await newKey();
     one.install(key);
     two.install(key);

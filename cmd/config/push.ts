@@ -123,7 +123,7 @@ export async function completeStagedPush(
     content = await readVersion(client, name, reference);
   } catch (error) {
     throw new RolloutError(
-      `Nothing was pushed, and the members go back: ${
+      `Nothing was pushed, and the members roll back: ${
         (error as Error).message
       }`,
       "Run 'serf config push' again, with the file",
@@ -182,7 +182,7 @@ async function pushToAll(
   } catch (error) {
     const { message } = error as Error;
     if (!message.startsWith(RpcErrorText.notAllowed)) throw error;
-    const text = `What the members do with it is unknown: ${message}. ` +
+    const text = `The status of the members is unknown: ${message}. ` +
       "To push without waiting for them, add -wait=false";
     return { text: `${text}\n`, json, results: [], error: text };
   }
@@ -227,7 +227,7 @@ async function pushInWaves(
   );
   if (canary !== "" && !able.has(canary)) {
     return call.fail(
-      `${canary} cannot try it: no live member of this name takes configs, or it has an earlier release`,
+      `${canary} cannot try it: no live member of this name accepts configs, or it has an earlier release`,
     );
   }
   const warn = (text: string) =>
@@ -270,7 +270,7 @@ async function pushInWaves(
   const late = hasSent
     ? await call.countDown(
       {
-        what: "Waiting for the members to go back",
+        what: "Waiting for the members to roll back",
         limitMs: ROLLBACK_TIMEOUT_MS,
       },
       () =>
@@ -278,8 +278,10 @@ async function pushInWaves(
     )
     : [];
   const result = late.length === 0
-    ? "Nothing was pushed: all members have the version before"
-    : `Nothing was pushed, but still on trial at ${shortList(late)}`;
+    ? "Nothing was pushed: all members have the previous version"
+    : `Nothing was pushed, but the config is still staged on ${
+      shortList(late)
+    }`;
   const counts = members.size === 0 ? "" : `: ${countsText(members)}`;
   const nodes = [...members]
     .map(([node, { state, text = "" }]) => ({ node, state, text }));

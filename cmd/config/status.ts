@@ -28,7 +28,7 @@ export async function showStatus(
 ): Promise<number> {
   const known = (await client.stats()).get("configs");
   if (known === undefined) {
-    return call.fail("This agent takes no configs; see bodies_dir");
+    return call.fail("This agent does not accept configs; see bodies_dir");
   }
   const [wanted] = call.positionals;
   const names = wanted === undefined ? [...known.keys()].sort() : [wanted];
@@ -101,7 +101,9 @@ export function nodesText(nodes: readonly NodeStatus[]): string {
 export function awayText(away: readonly string[]): string {
   return away.length === 0
     ? ""
-    : `Away now, and get it when they are back: ${shortList(away)}\n`;
+    : `Temporarily absent, and will receive it when they return: ${
+      shortList(away)
+    }\n`;
 }
 
 function nodeText(

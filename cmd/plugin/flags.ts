@@ -17,7 +17,9 @@ export const FLAGS = {
     For install and remove: the agent's -config-dir, if no
     agent runs. For new: where to write; here by default.`),
   "dry-run": booleanFlag("For install: only show what would be written."),
-  "exec": booleanFlag("For new: a script that gets all members, no template."),
+  "exec": booleanFlag(
+    "For new: a script that gets all members, instead of a template.",
+  ),
   "members": textFlag(`members=FILE
     For render: the output of \`serf members -format=json\`
     instead of the agent's members.`),

@@ -27,7 +27,7 @@ jq -r '.members[] | select(.status == "alive") | "\\(.addr) \\(.name)"'
 export async function makeNew(call: PluginCall, name: string): Promise<number> {
   const { dir, exec: isScript } = call.values;
   if (!/^\w[\w.-]*$/.test(name)) {
-    throw new Error(`'${name}' is no name for a file`);
+    throw new Error(`'${name}' is not a valid file name`);
   }
   const given = dir || ".";
   const directory = await usingFile("open", given, () => Deno.realPath(given));

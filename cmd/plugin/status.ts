@@ -52,7 +52,7 @@ export async function release(call: PluginCall, name: string): Promise<number> {
       call.terminal.err(`Warning: the list of ${oneLine(name)} is empty now\n`);
     }
     return call.print({
-      text: `${name} uses the members as they are\n`,
+      text: `${name} now uses the current member states\n`,
       json: { released: name },
     });
   });
@@ -102,7 +102,7 @@ function rowText(row: RpcPlugin): string {
       ? "ends the wait, and may leave the list empty"
       : held.by === "alone"
       ? "accepts the failures"
-      : "takes them out of all lists";
+      : "removes them from all server lists";
     addField("held", [held.text, `\`serf plugin release ${name}\` ${effect}`]);
   }
   if (change !== null) {

@@ -19,9 +19,9 @@ import type { Mutation } from "./mutation.ts";
 import { readArguments } from "../arguments.ts";
 
 const MUTATION_FLAG = "-only=";
-const USAGE = `Usage: deno task mutations [ROOM...] [${MUTATION_FLAG}TEXT]
+const USAGE = `Usage: deno task mutations [LAYER...] [${MUTATION_FLAG}TEXT]
 
-The rooms are ${Object.keys(LAYERS).join(", ")}.`;
+The layers are ${Object.keys(LAYERS).join(", ")}.`;
 /** Tests that wait for ever because of a mutation have found it. */
 const LIMIT_MS = 600_000;
 
@@ -67,13 +67,13 @@ function choose(args: string[]): { room: string; mistake: Mutation }[] {
   const named = args.filter((arg) => !arg.startsWith(MUTATION_FLAG));
   const layers = named.length === 0 ? Object.keys(LAYERS) : named;
   const unknown = layers.find((room) => !Object.hasOwn(LAYERS, room));
-  if (unknown !== undefined) throw new RangeError(`No room "${unknown}"`);
+  if (unknown !== undefined) throw new RangeError(`No layer "${unknown}"`);
   const chosen = (layers as LayerName[]).flatMap((room) =>
     LAYERS[room].filter(({ effect }) => effect.includes(only))
       .map((mistake) => ({ room, mistake }))
   );
   if (chosen.length > 0) return chosen;
-  throw new RangeError(`No mistake has "${only}" in its effect`);
+  throw new RangeError(`No mutation has "${only}" in its effect`);
 }
 
 const chosen = readArguments(USAGE, choose);
@@ -81,7 +81,7 @@ using copy = tempFolder();
 await copyProject(copy.path);
 const tests = [...new Set(chosen.flatMap(({ mistake }) => mistake.tests))];
 if (!await doesPass(copy.path, tests)) {
-  console.error(`Some fail without a mistake, too: ${tests.join(" ")}`);
+  console.error(`Some tests also fail without a mutation: ${tests.join(" ")}`);
   Deno.exit(1);
 }
 let missed = 0;

@@ -28,7 +28,7 @@ const HELP = `Usage: deno task operation [options]
   --plans         only print the plans of the seeds
   --traffic       measure failed requests for each way in which a server goes
   --older FILE    with --traffic: the executable that the rolling upgrade replaces
-  --logs FOLDER   for the story of each run and the agents' logs (dist/operation)
+  --logs FOLDER   for the timeline of each run and the agents' logs (dist/operation)
   --help          this text
 
 It needs Linux, root, haproxy, ip and nft. It tests dist/serf, which
@@ -166,7 +166,7 @@ async function playSeed(
   const [first] = violations;
   const print = (...lines: string[]) => console.log(lines.join("\n  "));
   if (first === undefined) {
-    print(`seed ${seed}: all promises kept`, ...notes);
+    print(`seed ${seed}: all guarantees held`, ...notes);
     return { isKept: true, happened };
   }
   print(
@@ -255,7 +255,7 @@ async function main(options: Options): Promise<number> {
     logFolderOf(options, "replay"),
   );
   const verdict = violations.length === 0
-    ? ["All promises kept"]
+    ? ["All guarantees held"]
     : summaryOf(violations);
   console.log([timeline, ...notes, ...verdict].join("\n"));
   return violations.length === 0 ? 0 : 1;

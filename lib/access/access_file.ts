@@ -144,7 +144,7 @@ export function decodeTokens(text: string): TokenEntry[] {
   }
   if (list.length > TOKENS_MAX) {
     const message = `${list.length} tokens, at most ${TOKENS_MAX}`;
-    const remedy = "remove those from here on";
+    const remedy = "remove this token and all that follow";
     throw jsonErrorAt(document, [TOKENS_MAX], message, remedy);
   }
   const seen = new Set<string>();
@@ -154,7 +154,7 @@ export function decodeTokens(text: string): TokenEntry[] {
       for (const part of [entry.name, entry.digest?.toHex()]) {
         if (part === undefined) continue;
         if (seen.has(part)) {
-          throw new InvalidTokenError(`${part} is there twice`);
+          throw new InvalidTokenError(`${part} appears twice`);
         }
         seen.add(part);
       }
@@ -246,7 +246,10 @@ function decodeAllow(value: JsonRead | undefined): string[] {
   }
   return value.map((pattern: JsonRead) => {
     if (typeof pattern !== "string") {
-      throw new InvalidTokenError("a scope in 'allow' is not a text", "allow");
+      throw new InvalidTokenError(
+        "a scope in 'allow' is not a string",
+        "allow",
+      );
     }
     checkScopePattern(pattern);
     return pattern;

@@ -139,7 +139,7 @@ export function keyringSaver(
       } catch (error) {
         // This is only a warning: the keys are saved, and other members have the record.
         const text = fileErrorText("open", recordPathOf(keyringFile), error);
-        log.log("WARN", `agent: Cannot note the change of the key: ${text}`);
+        log.log("WARN", `agent: Cannot save the key rotation state: ${text}`);
       }
     },
   };

@@ -113,12 +113,12 @@ export async function keyringFileChange(
     const found = await readKeyringFile(path);
     return keyText(found) === keyText(keys)
       ? undefined
-      : `${path} was changed by somebody else`;
+      : `${path} was changed externally`;
   } catch (error) {
     const { cause, message } = error as Error;
     return cause instanceof Deno.errors.NotFound
       ? `${path} was deleted`
-      : `${path} was changed by somebody else: ${inOneLine(message)}`;
+      : `${path} was changed externally: ${inOneLine(message)}`;
   }
 }
 

@@ -32,7 +32,7 @@ export function checkNewScope(pattern: string): void {
   const tight = pattern.trim().replace(/\s*:\s*/, ":");
   if (tight !== pattern) {
     throw new SyntaxError(
-      `the scope '${pattern}' has a space that would count; write '${tight}'`,
+      `the scope '${pattern}' has a space that would become part of the scope; write '${tight}'`,
     );
   }
   const [first, ...others] = pattern.split(/\s*[,\s]\s*/);
@@ -67,7 +67,7 @@ export function checkScopePattern(pattern: string): void {
     );
   }
   if (plain.includes(kind)) {
-    throw new SyntaxError(`the scope '${kind}' has no name: '${pattern}'`);
+    throw new SyntaxError(`the scope '${kind}' takes no name: '${pattern}'`);
   }
   const known = [...plain, ...NAMED_KINDS.map((each) => `${each}:*`)];
   const suggestion = nearest(pattern, known);

@@ -118,7 +118,7 @@ export async function checkConfiguration(
   const problems = errors.slice(0, PROBLEMS_MAX)
     .map((error) => explainError(error, layers));
   if (errors.length > PROBLEMS_MAX) {
-    problems.push(`There are ${errors.length - PROBLEMS_MAX} more mistakes`);
+    problems.push(`There are ${errors.length - PROBLEMS_MAX} more errors`);
   }
   const warn = (warnings: readonly string[]) =>
     warnings.map((warning) => `Warning: ${warning}`);

@@ -21,7 +21,7 @@ const ALARM_AFTER_MS = 60_000;
 export const EXPECTED_METRICS = new MetricSet({
   missing: gauge(
     "agent.seeds.missing",
-    "Live members that are missing from the number in `expect`. If it stays above 0, members are down, or this is an island, cut off from the rest",
+    "Live members that are missing from the number in `expect`. If it stays above 0, members are down, or this member is partitioned from the rest of the cluster",
   ),
 });
 

@@ -180,7 +180,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
       return;
     }
     const problem = result.is === "impossible"
-      ? `Cannot keep other agents from ${path}: ${result.reason}`
+      ? `Cannot lock ${path}: ${result.reason}`
       : `${inUseText(path, result.holder)}, which took it while this agent ` +
         "had no lock. Both write there, which loses data. Stop one of them";
     if (problem !== this.#problems.get(lockPath)) this.#warn(problem);

@@ -290,6 +290,6 @@ function joinedText(
   }
   const hint = bound.port === DEFAULT_BIND_PORT
     ? ""
-    : ` (one without a port means port ${bound.port}, that of this agent)`;
+    : ` (a seed without a port uses this agent's port, ${bound.port})`;
   return `Only this agent answers at the seeds${hint}. Looking for the others`;
 }

@@ -14,7 +14,7 @@ export const KEY_REQUEST_NAMES = {
   use: "primary key change",
   remove: "key removal",
   list: "key listing",
-  habits: "key inquiry",
+  habits: "key capabilities query",
 } as const;
 
 /**

@@ -81,7 +81,7 @@ function valueWarnings(settings: MergedSettings): string[] {
     if (kind !== "text" || typeof value !== "string") continue;
     if (value !== value.trim()) {
       warnings.push(
-        `'${label}' begins or ends with white space, which belongs to the value`,
+        `'${label}' begins or ends with white space, which is part of the value`,
       );
     }
     if (takes.startsWith("an address") && /^[^/]+:\s*$/.test(value)) {
@@ -93,8 +93,8 @@ function valueWarnings(settings: MergedSettings): string[] {
   }
   if (PLACEHOLDER.test(settings.rpcAuth.trim())) {
     warnings.push(
-      "'rpc_auth' looks like a placeholder that was not replaced. It counts as " +
-        "the token all the same, and others may be able to guess it",
+      "'rpc_auth' looks like a placeholder that was not replaced. It is used as " +
+        "the token anyway, and others may be able to guess it",
     );
   }
   for (const [min, max] of RANGES) {
@@ -111,7 +111,7 @@ function valueWarnings(settings: MergedSettings): string[] {
       `'${
         keyOf("viewAlonePercent")
       }' has the same effect with any value below 100: ` +
-        "an agent that hears no other member changes no list",
+        "an agent that has lost contact with all other members does not change its server lists",
     );
   }
   return warnings;

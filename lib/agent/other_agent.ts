@@ -34,7 +34,7 @@ export function whyNotAnAgent(pid: number): string | undefined {
     [ownName, ownName.slice(0, NAME_LENGTH_MAX)].includes(name);
   const isAgent = isSerfProgram &&
     (at === 1 || SCRIPT.test(words[at - 1] ?? ""));
-  return isAgent ? undefined : `It is '${program}', and no agent`;
+  return isAgent ? undefined : `It is '${program}', not an agent`;
 }
 
 /** The program and its arguments; empty if there is no such process. */

@@ -30,11 +30,11 @@ const MEMORY_INTERVAL_MS = 9_000;
 export const RUNTIME_METRICS = new MetricSet({
   loops: gauge(
     "runtime.num_goroutines",
-    "Waiting loops: sockets, the timer, open streams and control connections. If it grows for hours, something is not closed",
+    "Pending asynchronous loops: sockets, the timer, open streams and RPC connections. If it grows for hours, something is not closed",
   ),
   allocBytes: gauge(
     "runtime.alloc_bytes",
-    "Memory in use by values of the program",
+    "Heap memory in use",
     { unit: "bytes" },
   ),
   sysBytes: gauge(

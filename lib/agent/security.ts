@@ -105,7 +105,7 @@ export async function openPortsOf(
   const tokens = tokensText({ merged, layers });
   const gossip = await gossipPortOf(merged);
   const forClients = [
-    await describeRpcPort("rpc", "control port", merged.rpcAddr, tokens),
+    await describeRpcPort("rpc", "RPC port", merged.rpcAddr, tokens),
   ];
   const forMembers: OpenPort[] = [];
   for (const { port, memberPort } of await partsOf(merged)) {

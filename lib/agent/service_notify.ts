@@ -106,7 +106,7 @@ export class ServiceNotifier implements Disposable {
     this.#libc = openLibc(SYMBOLS);
     const { socket } = this.#libc.symbols;
     this.#socket = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (this.#socket < 0) throw new Error("no socket can be had");
+    if (this.#socket < 0) throw new Error("cannot create a socket");
   }
 
   /**

@@ -53,7 +53,7 @@ export class SharedAddresses {
     return [
       `Members ${quoteText(first)} and ${
         quoteText(name)
-      } both advertise ${address}, so at most one of them can be reached; check their -advertise and -bind (if one was renamed, this passes)`,
+      } both advertise ${address}, so at most one of them can be reached; check their -advertise and -bind (if one was renamed, this is temporary)`,
     ];
   }
 

@@ -55,13 +55,13 @@ function typed(what: string, type: string): ArgumentValidator {
 
 const isBytes = (value: unknown) => value instanceof Uint8Array;
 
-const text: ArgumentValidator = typed("a text", "string");
+const text: ArgumentValidator = typed("a string", "string");
 const flag: ArgumentValidator = typed("true or false", "boolean");
 const number: ArgumentValidator = typed("a number", "number");
 const bigint: ArgumentValidator = typed("a bigint", "bigint");
 const callback: ArgumentValidator = typed("a function", "function");
 const payload: ArgumentValidator = kind(
-  "a text or a Uint8Array",
+  "a string or a Uint8Array",
   (value) => typeof value === "string" || isBytes(value),
 );
 const signal: ArgumentValidator = kind(
@@ -69,7 +69,7 @@ const signal: ArgumentValidator = kind(
   (value) => value instanceof AbortSignal,
 );
 const pattern: ArgumentValidator = kind(
-  "a text or a RegExp",
+  "a string or a RegExp",
   (value) => typeof value === "string" || value instanceof RegExp,
 );
 

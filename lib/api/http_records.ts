@@ -58,7 +58,7 @@ export async function* httpRecords(
       // A client error would recur, so give up. A busy or unreachable agent may recover.
       if (status !== undefined && status < 500 && status !== 429) throw error;
       if (++failures === FAILURES_BEFORE_WARNING && !signal.aborted) {
-        console.error(`${message}. The stream goes on trying`);
+        console.error(`${message}. The stream keeps retrying`);
       }
     }
     await pause(pauseMs, signal);

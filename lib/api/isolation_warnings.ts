@@ -49,7 +49,7 @@ export function watchIsolation(parts: {
     silentMs = Infinity;
     const errors = [...parts.lookupErrors(), ...seedErrors];
     if (errors.length === 0 || !parts.isAlone()) return;
-    const what = "No seed has answered yet, and this node goes on looking";
+    const what = "No seed has answered yet, and this node keeps trying";
     parts.complain(`${what}: ${errors.join("; ")}`, "WARN");
   };
 }

@@ -222,7 +222,7 @@ export function json<T>(): Type<T> {
         return JSON.parse(document);
       } catch (cause) {
         if (!(cause instanceof SyntaxError)) throw cause;
-        throw new WireError("badValue", `${name} is no JSON`, { cause });
+        throw new WireError("badValue", `${name} is not valid JSON`, { cause });
       }
     },
   };

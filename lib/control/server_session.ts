@@ -308,7 +308,10 @@ export class ServerSession {
       (this.streams.monitorSeq === undefined || rights.allows("admin")) &&
       this.streams.queryScopes.every((scope) => rights.allows(scope));
     if (isAllowed) return;
-    this.#log("INFO", `Token ended, closed: ${this.options.peer}`);
+    this.#log(
+      "INFO",
+      `Token no longer allows an open stream, closed: ${this.options.peer}`,
+    );
     this.#close();
   }
 
@@ -384,7 +387,7 @@ export class ServerSession {
       this.#unauthenticatedRequests > limits.unauthenticatedRequestsMax
     ) {
       this.#logClientError(
-        `Too many requests before the client was let in, closed: ${peer}`,
+        `Too many requests before authentication, closed: ${peer}`,
       );
       this.#close();
     } else if (this.#access === "new" && command !== "handshake") {

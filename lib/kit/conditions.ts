@@ -154,8 +154,8 @@ export function syntaxProblem(
       const reason = error.message.replace(text, () => expression);
       return {
         problem: oneLine(`Invalid expression '${expression}': ${reason}`),
-        remedy: "The syntax is that of RE2; a backslash before a character " +
-          "takes it as it is.",
+        remedy:
+          "The syntax is that of RE2; escape a special character with a backslash.",
       };
     }
   }

@@ -85,10 +85,10 @@ export function refuseRepeats({ repeats: [repeat] }: JsonDocument): void {
   if (repeat === undefined) return;
   const { key, ignored, last } = repeat;
   throw new TextSyntaxError(
-    `the key ${quoteText(key)} stands twice`,
+    `the key ${quoteText(key)} appears twice`,
     last.line,
     last.column,
-    `it also stands in line ${ignored.line}; remove one of them`,
+    `it also appears on line ${ignored.line}; remove one of them`,
   );
 }
 

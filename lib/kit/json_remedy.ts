@@ -27,7 +27,7 @@ const LITERAL = /^(true|false|null|none|nil|yes|no|on|off)\b/i;
 
 const IN_QUOTES = "put the text between double quotes";
 const SMART_QUOTE_ADVICE =
-  'a quotation mark of a word processor or web page; type " instead';
+  'a typographic quote from a word processor or web page; type " instead';
 
 /**
  * Suggests how to correct a syntax error.
@@ -43,11 +43,11 @@ export function jsonRemedy(failure: JsonParseFailure): string {
   const isInText = text.charAt(opened.at(-1) ?? -1) === '"';
   return (isInText ? undefined : ofCharacter(text.charAt(at))) ??
     (opened.length === 0 && context !== AFTER_ALL
-      ? "this is no JSON, which begins with { or ["
+      ? "this is not JSON, which begins with { or ["
       : REMEDIES[context]?.(failure)) ??
     (context.endsWith("numeric literal")
-      ? `this is no complete number; ${IN_QUOTES}`
-      : `only true, false and null stand without quotes; ${IN_QUOTES}`);
+      ? `this is not a complete number; ${IN_QUOTES}`
+      : `only true, false and null are written without quotes; ${IN_QUOTES}`);
 }
 
 function ofEnd({ text, opened }: JsonParseFailure): string {
@@ -82,11 +82,11 @@ const REMEDIES: Readonly<
 > = {
   "in string literal": ({ text, at, opened }) => {
     const char = text.charAt(at);
-    if (char === "\t") return "a tab in a text is written \\t";
+    if (char === "\t") return "a tab in a string is written \\t";
     if (char !== "\n") return "an invisible character; delete it";
     return SMART_QUOTES.test(text.slice(opened.at(-1), at))
-      ? `this text ends with ${SMART_QUOTE_ADVICE}`
-      : "the quotation mark at the end of this text is missing";
+      ? `this string ends with ${SMART_QUOTE_ADVICE}`
+      : "the quotation mark at the end of this string is missing";
   },
   "in string escape code": () =>
     "a backslash is written twice: C:\\\\serf\\\\keys",
@@ -96,7 +96,7 @@ const REMEDIES: Readonly<
     const char = failure.text.charAt(failure.at);
     return char === "}" || char === ","
       ? surplusComma(failure)
-      : "a key stands between double quotes";
+      : "a key must be in double quotes";
   },
   "after object key": ({ text, at, lastText }) => {
     const char = text.charAt(at);
@@ -111,7 +111,7 @@ const REMEDIES: Readonly<
   "after object key:value pair": afterValue,
   "after array element": afterValue,
   [AFTER_ALL]: () =>
-    "the text should end before it: there is a bracket too many, or a second text",
+    "the text should end before it: there is an extra bracket, or a second JSON value",
   "looking for beginning of value": (failure) => {
     const { text, at } = failure;
     const char = text.charAt(at);
@@ -121,7 +121,7 @@ const REMEDIES: Readonly<
         : surplusComma(failure);
     }
     if (LITERAL.test(text.slice(at, at + 6))) {
-      return "write true, false or null, in small letters";
+      return "write true, false or null, in lower case";
     }
     return /[+.]/.test(char) ? "a number begins with a digit" : IN_QUOTES;
   },
@@ -136,13 +136,13 @@ function afterValue({ text, at, opened, lastText }: JsonParseFailure): string {
     const opening = `the ${open} that opens in line ${lineAt(text, start)}`;
     return `${opening} is closed with ${open === "{" ? "}" : "]"}, not ${char}`;
   }
-  if (char === ":") return "only an object has keys, and it stands in { }";
+  if (char === ":") return "only an object has keys, and it is enclosed in { }";
   if (char === ";") return "write a comma";
   if (before === '"' && SMART_QUOTES.test(lastText)) {
-    return `the text before it ends with ${SMART_QUOTE_ADVICE}`;
+    return `the string before it ends with ${SMART_QUOTE_ADVICE}`;
   }
   if (before === '"' && char !== '"') {
-    return 'a quotation mark inside of a text is written \\"; ' +
+    return 'a quotation mark inside a string is written \\"; ' +
       "or else a comma is missing";
   }
   if (/\w/.test(before)) return IN_QUOTES;
@@ -153,8 +153,8 @@ function afterValue({ text, at, opened, lastText }: JsonParseFailure): string {
 function surplusComma({ text, at }: JsonParseFailure): string {
   const comma = previous(text, at);
   return text.charAt(comma) === ","
-    ? `a comma too many in line ${lineAt(text, comma)}`
-    : "a comma too many";
+    ? `an extra comma in line ${lineAt(text, comma)}`
+    : "an extra comma";
 }
 
 /** The index of the last non-whitespace character before `at`. */

@@ -37,7 +37,7 @@ export interface OptionSpec<V = OptionValue | undefined> {
 
 /** For each type of option: how errors describe a valid value, and the test for one. */
 const TYPES = {
-  text: ["a text", isText],
+  text: ["a string", isText],
   path: ['an absolute path, such as "/etc/serf/web.conf"', isAbsolutePath],
   port: ['a number from 1 to 65535, or the NAME of a tag "port.NAME"', isPort],
   command: [
@@ -48,10 +48,10 @@ const TYPES = {
     'a command line, or a list such as ["/usr/bin/check", "-v"]',
     (value) => isText(value) ? value.trim() !== "" : isCommand(value),
   ],
-  range: ['a number such as 200, or a text such as "200-299,404"', isRange],
-  list: ['a list of texts, such as ["a", "b"]', isTextList],
+  range: ['a number such as 200, or a string such as "200-299,404"', isRange],
+  list: ['a list of strings, such as ["a", "b"]', isTextList],
   texts: [
-    'an object of texts, such as {"Host": "example.com"}',
+    'an object of strings, such as {"Host": "example.com"}',
     (value) => value instanceof Map && isTextList([...value.values()]),
   ],
   number: ["a number", (value) => typeof value === "number"],
@@ -156,7 +156,7 @@ export function optionWarnings(
   return Object.entries(table).flatMap(([key, { type }]) => {
     const value = options[key];
     if (type !== "port" || /^[\w.-]*$/.test(`${value ?? ""}`)) return [];
-    return `"${key}" is no number from 1 to 65535, so it names the tag ` +
+    return `"${key}" is not a number from 1 to 65535, so it names the tag ` +
       JSON.stringify(`port.${value}`);
   });
 }

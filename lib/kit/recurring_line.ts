@@ -34,6 +34,6 @@ export class RecurringLine {
     this.#held = 0;
     this.#intervalMs = isNew ? leastMs : Math.min(2 * this.#intervalMs, mostMs);
     this.#quietUntilMs = nowMs + this.#intervalMs;
-    return held > 0 ? `${text} (and ${held} like it before)` : text;
+    return held > 0 ? `${text} (${held} similar lines suppressed)` : text;
   }
 }

@@ -297,11 +297,11 @@ export function suggestion(name: string, known: readonly string[]): string {
   if (closest !== undefined) return `did you mean ${closest}?`;
   return known.length === 0
     ? "none is needed"
-    : `known are ${known.join(", ")}`;
+    : `known names are ${known.join(", ")}`;
 }
 
 const TYPE_TEXTS = {
-  string: "a text",
+  string: "a string",
   number: "a number",
   integer: "a whole number",
   boolean: "true or false",

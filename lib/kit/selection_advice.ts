@@ -33,7 +33,7 @@ const CORRECTIONS: readonly (readonly [
   ["The only operators are = and !=", (text) => text.replace(/^[=~]/, "")],
   ["Special characters need a backslash", literalExpression],
   ["Alternatives have | between them", (text) => text.replace(/, ?/g, "|")],
-  ["Any text is .*", (text) => text.replace(/(?<!\.)\*/g, ".*")],
+  ["The wildcard is .*", (text) => text.replace(/(?<!\.)\*/g, ".*")],
 ];
 
 /** Words that other tools use for the name of a member. */

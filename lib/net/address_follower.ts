@@ -62,7 +62,7 @@ export class AddressFollower {
     switch (step.kind) {
       case "lost":
         return this.#node.warn(
-          `This machine has no ${current} any more, the address that this node was told to use, ` +
+          `This machine no longer has ${current}, the configured address of this node, ` +
             "so no member reaches it. Bring the address back, or restart the node with another one",
         );
       case "try":
@@ -138,7 +138,7 @@ export class AddressFollower {
 function reasonText({ reason }: Move, former: string): string {
   switch (reason) {
     case "lost":
-      return `This machine has no ${former} any more`;
+      return `This machine no longer has ${former}`;
     case "returned":
       return `The network that this node had before ${former} is back`;
     case "unanswered":

@@ -65,5 +65,7 @@ async function runIdCommand(...args: readonly string[]): Promise<number> {
   const text = utf8Text(output).trim();
   if (!isCut && /^\d+$/.test(text)) return Number(text);
   const errorText = utf8Text(errorOutput).trim().replace(/^\S*id: /, "");
-  throw new Error(errorText || (failureText(end) ?? "id gives no number"));
+  throw new Error(
+    errorText || (failureText(end) ?? "`id` did not print a number"),
+  );
 }

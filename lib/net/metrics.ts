@@ -17,7 +17,7 @@ export const NET_METRICS = new MetricSet({
   ),
   udpReceivesDropped: counter(
     "memberlist.udp.receive_dropped",
-    "Packets that the system dropped because this agent did not read them in time. If it rises, the agent has too little processor time. Linux only",
+    "Packets that the system dropped because this agent did not read them in time. If it rises, the agent has too little CPU time. Linux only",
   ),
   tcpAcceptsFailed: counter(
     "memberlist.tcp.accept_failed",
@@ -33,27 +33,27 @@ export const NET_METRICS = new MetricSet({
 export const RPC_METRICS = new MetricSet({
   accepts: counter(
     "agent.ipc.accept",
-    "Clients that the control port accepted",
+    "Clients that the RPC port accepted",
   ),
   aborts: counter(
     "agent.ipc.aborted",
-    "Clients that reset the connection before the control port accepted it. If it rises, the cause is a health check or a port scan",
+    "Clients that reset the connection before the RPC port accepted it. If it rises, the cause is a health check or a port scan",
   ),
   commands: counter(
     "agent.ipc.command",
-    "Requests of clients, refused ones included, handshakes too",
+    "Client requests, including handshakes and refused requests",
   ),
   refusals: counter(
     "agent.ipc.refused",
-    "Clients refused because the control port was full. If above 0, a program opens connections and does not close them",
+    "Clients refused because the RPC port was full. If above 0, a program opens connections and does not close them",
   ),
   evictions: counter(
     "agent.ipc.evicted",
-    "Clients closed for newcomers before they had introduced themselves. If above 0, a program opens connections and sends nothing",
+    "Unauthenticated clients evicted to make room for new clients. If above 0, a program opens connections and sends nothing",
   ),
   authTimeouts: counter(
     "agent.ipc.timeout",
-    "Clients closed because they did not introduce themselves in time, with a handshake and the token",
+    "Clients closed because they did not complete the handshake and authentication in time",
   ),
   wrongTokens: counter(
     "agent.ipc.auth_failed",
@@ -73,7 +73,7 @@ export const RPC_METRICS = new MetricSet({
   ),
   denials: counter(
     "agent.access.refused",
-    "Requests refused because the client's token does not allow them. If it rises, a program needs another token, or someone is trying",
+    "Requests refused because the client's token does not allow them. If it rises, a program needs another token, or someone is probing for access",
   ),
 });
 
@@ -82,6 +82,6 @@ export type RpcMetrics = InstrumentsOf<typeof RPC_METRICS>;
 export const MDNS_METRICS = new MetricSet({
   refused: counter(
     "agent.mdns.refused",
-    "Discovery questions left unanswered because one host, or all together, sent too many. If it rises, someone is using this agent to flood another host",
+    "Discovery queries (mDNS) left unanswered because one host, or all together, sent too many. If it rises, someone is using this agent to flood another host",
   ),
 });

@@ -35,7 +35,7 @@ const OTHER_BLOCKS: readonly (readonly [
   ],
   [
     /^(NEW )?CERTIFICATE REQUEST$/,
-    "only the request for a certificate, which an authority has to sign",
+    "only a certificate signing request, which a CA has to sign",
     "openssl x509 -req -copy_extensions copy -in FILE -CA ca.pem -CAkey ca.key -out NEW.pem",
   ],
   [
@@ -65,7 +65,7 @@ export class PemError extends Error {
   /** @param command a command that converts the file; `FILE` in it stands for the path */
   constructor(path: string, text: string, command = "") {
     const remedy = command.replace("FILE", path);
-    super(`${path} ${text}` + (remedy && `\n    This helps: ${remedy}`));
+    super(`${path} ${text}` + (remedy && `\n    To fix it, run: ${remedy}`));
   }
 }
 

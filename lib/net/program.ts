@@ -289,7 +289,7 @@ export function failureText(end: ProgramEnd): string | undefined {
     case "unknown":
       return `wait: ${end.reason}`;
     case "abandoned":
-      return "nobody waits for it";
+      return "abandoned while still running";
     default:
       return unreachable(end);
   }

@@ -38,7 +38,10 @@ export function addressProblem(text: string): AddressProblem | undefined {
   const scheme = /^(\w+):\//.exec(text)?.[1];
   const suggestion = scheme && nearest(scheme, SCHEMES);
   if (suggestion) {
-    return { what: "is no address", remedy: `did you mean ${suggestion}:?` };
+    return {
+      what: "is not an address",
+      remedy: `did you mean ${suggestion}:?`,
+    };
   }
   const slash = text.indexOf("/");
   if (slash === 0) {
@@ -76,21 +79,22 @@ function endpointProblem(text: string): AddressProblem | undefined {
       ?.groups ?? {};
   if (port !== undefined && !isPort(port)) {
     return {
-      what: `ends with '${port}', which is no port`,
+      what: `ends with '${port}', which is not a port`,
       remedy: `a port is a number from 1 to ${PORT_MAX}`,
     };
   }
   if (parseIp(v6 ?? host) !== undefined) return undefined;
   if (/^[\d.]+$/.test(host)) {
     return {
-      what: "is no IP address",
-      remedy: "one has four numbers from 0 to 255, with dots between them",
+      what: "is not an IP address",
+      remedy:
+        "an IPv4 address has four numbers from 0 to 255, with dots between them",
     };
   }
   // The system's resolver also knows names in other scripts, and zones of IPv6 addresses.
   const isHost = /^[\p{L}\p{N}_.-]+$/u.test(host) ||
     /^\[?[\da-f:]+%/i.test(text);
-  return isHost ? undefined : { what: "is no address", remedy: FORMS };
+  return isHost ? undefined : { what: "is not an address", remedy: FORMS };
 }
 
 function isPort(text: string): boolean {
@@ -100,7 +104,7 @@ function isPort(text: string): boolean {
 /** Returns a warning for a valid address that was probably meant differently, or `undefined`. */
 export function addressWarning(text: string): string | undefined {
   if (HEADING.test(text)) {
-    return `'${text}' is taken for the name of a host. Is it the heading of a column?`;
+    return `'${text}' is treated as a host name. Is it a column heading?`;
   }
   const [, host] = /^([\da-f:]*:[\da-f:]*):7946$/i.exec(text) ?? [];
   if (!parseIp(text) || !parseIp(host ?? "")) return undefined;

@@ -201,7 +201,7 @@ export class SeedRegistry {
       seed.addresses = await askProvider?.(seed.text, options) ?? [];
       seed.isDown = false;
       seed.error = "";
-      if (wasDown) log("INFO", `agent: '${shown}' gives seeds again`);
+      if (wasDown) log("INFO", `agent: '${shown}' returns seeds again`);
       // Warn only of changes, here and below, because repeated lines would flood the log.
       const text = warnings.join("; ");
       if (text !== "" && text !== seed.lastWarnings) {

@@ -146,7 +146,7 @@ export async function usingFile<Result>(
 function refusalText({ message }: Error): string {
   return message.startsWith("Requires all access")
     ? "this program cannot open files in /dev, /proc and /sys. Use a copy"
-    : "this program has given up the right to do so. Restart it";
+    : "this program has dropped the required permission. Restart it";
 }
 
 /**

@@ -39,7 +39,7 @@ async function readCertificate(files: CertificateFiles): Promise<Certificate> {
     await checkKey({ cert, key }, files);
     const { message } = cause as Error;
     const remedy = message.includes("UnsupportedCertVersion")
-      ? "It has no names of hosts; openssl adds them with -addext subjectAltName=DNS:HOST"
+      ? "It has no host names; openssl adds them with -addext subjectAltName=DNS:HOST"
       : "If they were copied here, copy them again";
     throw new Error(
       `The certificate in ${tlsCertFile} with the key in ${tlsKeyFile} cannot be ` +
@@ -99,7 +99,7 @@ async function checkKey(
   }
   throw new SettingError(
     `The key in ${tlsKeyFile} does not belong to the certificate of ${name} in ` +
-      `${tlsCertFile}\n    These print the same for two that do: ` +
+      `${tlsCertFile}\n    For a matching pair, these commands print the same: ` +
       `openssl pkey -pubout -in ${tlsKeyFile}; ` +
       `openssl x509 -noout -pubkey -in ${tlsCertFile}`,
     { setting: "tlsKeyFile" },

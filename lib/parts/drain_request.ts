@@ -85,9 +85,11 @@ export async function drain(
     : await drainOther(client, node, order);
   const warnings = report === undefined ? [] : drainWarnings(report, true);
   if (report === undefined && isDraining) {
-    const lost = reason === "" || node === own ? "" : ", and takes no reason";
+    const lost = reason === "" || node === own
+      ? ""
+      : ", and does not store a reason";
     warnings.push(
-      "the agent did not say that the drain will last. An agent before " +
+      "the agent did not confirm that the drain survives a restart. An agent before " +
         `0.2.1 forgets it at a restart unless it has a tags file${lost}`,
     );
   }

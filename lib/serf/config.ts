@@ -322,9 +322,9 @@ export const SERF_SETTINGS = {
     kind: "text",
     default: "",
     key: "cluster_name",
-    takes: 'a text, such as "production"',
+    takes: 'a string, such as "production"',
     effect:
-      "Sets the tag `cluster`, and refuses members, events and queries of clusters with another name, so that [two clusters stay apart](seeds.md#addresses-that-are-reused)",
+      "Sets the `cluster` tag, and refuses members, events and queries of clusters with another name, so that [two clusters stay apart](seeds.md#addresses-that-are-reused)",
     limitsAccess: true,
     appliedBy: "restart",
   },

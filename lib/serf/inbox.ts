@@ -228,7 +228,7 @@ export class Inbox {
     if (relay.body[0] !== SerfMessageType.queryResponse) {
       core.refuse(
         "WARN",
-        `Not forwarding message to ${address}: no query response`,
+        `Not forwarding message to ${address}: not a query response`,
       );
       return;
     }
@@ -236,7 +236,7 @@ export class Inbox {
     if (!core.swim.mayReply("forwards", to)) {
       core.refuse(
         "WARN",
-        `Not forwarding message to ${address}: too many go there`,
+        `Not forwarding message to ${address}: rate limit exceeded`,
       );
       return;
     }

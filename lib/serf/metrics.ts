@@ -89,7 +89,7 @@ export const SERF_METRICS = new MetricSet({
   queueQuery: queue("Query"),
   coordinateRejected: counter(
     "serf.coordinate.rejected",
-    "Coordinates of other members that were rejected, because they or their round trip time cannot be right",
+    "Coordinates of other members that were rejected, because they or their round trip time are invalid",
   ),
   coordinateZeroRtt: counter(
     "serf.coordinate.zero-rtt",
@@ -119,23 +119,23 @@ export const SERF_METRICS = new MetricSet({
   ),
   eventsDropped: counter(
     "serf.event_dropped",
-    "User events that were too old, or too many of one Lamport time. Some of them may never have been delivered here",
+    "User events that were too old, or too many with the same Lamport time. Some of them may never have been delivered here",
   ),
   queriesDropped: counter(
     "serf.query_dropped",
-    "Queries that were too old, or too many of one Lamport time, and those between members that waited too long or found no place",
+    "Queries that were too old, or too many with the same Lamport time, and queries between members that waited too long or found the queue full",
   ),
   filtersRefused: counter(
     "serf.query_filter_refused",
-    "Queries that this node ignored, because the expressions in their filters cost too much work. If above 0, someone sends too many of them, or attacks",
+    "Queries that this node ignored, because the expressions in their filters exceeded the CPU budget. If above 0, a client or an attacker is sending too many expensive filters",
   ),
   timesRefused: counter(
     "serf.ltime_refused",
-    "Lamport times too far ahead to be right, in messages, push/pulls and snapshots. If above 0, someone attacks the clocks",
+    "Lamport times too far ahead to be valid, in messages, push/pulls and snapshots. If above 0, a peer is attacking the Lamport clocks",
   ),
   responsesDropped: counter(
     "serf.query_response_dropped",
-    "Acks and answers to queries of this node that were not wanted, or too many",
+    "Acks and answers to queries of this node that were unexpected, or exceeded a limit",
   ),
   snapshotFailed: counter(
     "serf.snapshot.failed",

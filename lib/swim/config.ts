@@ -252,14 +252,14 @@ export const SWIM_SETTINGS = {
     default: true,
     key: "silence_evidence",
     effect:
-      "Stops traffic to a suspected member after about two seconds if its machine answers no ping and no dial. Needs `crash_evidence`",
+      "Stops traffic to a suspected member after about two seconds if its machine responds to neither pings nor connection attempts. Needs `crash_evidence`",
     appliedBy: "reload",
   },
   label: {
     kind: "text",
     default: "",
     key: "label",
-    takes: "a text of at most 255 bytes",
+    takes: "a string of at most 255 bytes",
     effect:
       "Label on all gossip. Only members with the same label can communicate; HashiCorp's agents have none",
     limitsAccess: true,

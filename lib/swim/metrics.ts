@@ -45,7 +45,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   tcpConnect: counter(
     "memberlist.tcp.connect",
-    "Push/pulls that this node connected for",
+    "Connections that this node opened for push/pulls",
   ),
   tcpSent: counter(
     "memberlist.tcp.sent",
@@ -85,7 +85,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   degradedTimeout: counter(
     "memberlist.degraded.timeout",
-    "Members declared dead with fewer confirmations than expected. If it rises, this node is cut off, or others do not hear it",
+    "Members declared dead with fewer confirmations than expected. If it rises, this node is cut off, or its packets do not reach other members",
   ),
   healthScore: gauge(
     "memberlist.health.score",
@@ -134,7 +134,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   incarnationsRefused: counter(
     "memberlist.incarnation_refused",
-    "Claims about members with an impossible incarnation. If above 0, there is an attack, or HashiCorp's agents have believed one",
+    "Claims about members with an impossible incarnation. If above 0, there is an attack, or HashiCorp's agents have accepted a forged claim",
   ),
   packetsRefused: counter(
     "memberlist.packets.refused",
@@ -187,15 +187,15 @@ export const SWIM_METRICS = new MetricSet({
   ),
   crashDeclared: counter(
     "memberlist.crash.declared",
-    "Members that this node declared dead on such evidence, confirmed by others",
+    "Members that this node declared dead by crash detection, confirmed by other members",
   ),
   silenceFound: counter(
     "memberlist.silence.found",
-    "Failed probes of this node in which the machine did not answer a dial either",
+    "Failed probes of this node in which the machine did not respond to a connection attempt either",
   ),
   silenceNoticesRefused: counter(
     "memberlist.silence.refused",
-    "Checks for a silent machine beyond the budget. If it rises, this node is cut off, hundreds of machines are silent, or suspicions are forged",
+    "Unreachability checks skipped because they exceeded the budget. If it rises, this node is cut off, hundreds of machines are unreachable, or suspicions are forged",
   ),
   unreachable: counter(
     "memberlist.silence.unreachable",
@@ -203,7 +203,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   linesClosed: counter(
     "memberlist.line.closed",
-    "Watch connections between neighbours that closed without a goodbye, as after a crash. If it rises without crashes, a firewall ends idle connections",
+    "Watch connections between neighbours that closed unexpectedly, as after a crash. If it rises without crashes, a firewall ends idle connections",
   ),
   verifications: counter(
     "memberlist.verification.started",
@@ -211,7 +211,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   verificationsConfirmed: counter(
     "memberlist.verification.confirmed",
-    "Checks that found evidence of a crash",
+    "Checks of a suspect that detected a crash",
   ),
   verificationsAnswered: counter(
     "memberlist.verification.answered",

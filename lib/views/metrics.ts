@@ -9,11 +9,11 @@ export const VIEW_METRICS = new MetricSet({
   ),
   held: gauge(
     "agent.view.held",
-    "Views that keep failed or critical members, or show nothing yet. If it stays above 0, most servers of a list are not healthy, or this node is cut off",
+    "Views that retain failed or critical members, or show nothing yet. If it stays above 0, most servers of a list are not healthy, or this node is cut off",
   ),
   holds: counter(
     "agent.view.holds",
-    "How often a view began to keep failed or critical members",
+    "How often a view began to retain failed or critical members",
   ),
   changes: counter("agent.view.changes", "Changes that views have published"),
 });

@@ -135,7 +135,7 @@ export class ServerStore {
       if (!this.#hasFailed) {
         const reason = fileErrorText("write", path, error);
         warn(
-          `Cannot remember the servers of the lists for the next start: ${reason}`,
+          `Cannot save the server lists for the next start: ${reason}`,
         );
       }
       this.#hasFailed = true;

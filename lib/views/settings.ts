@@ -41,30 +41,30 @@ export const VIEW_SETTINGS = {
     ...PERCENT,
     key: "views.shrink_percent",
     effect:
-      "If more than this percentage of a list's servers are not healthy but answer at their ports, the list keeps them; 100 turns this off",
+      "If more than this percentage of a list's servers are unhealthy but their ports respond, the list retains them; 100 turns this off",
   },
   viewShrinkWindowMs: time(
     "views.shrink_window",
     30_000,
-    "Servers that stop within this time before the last one are a list's last servers too",
+    "If no server is healthy, a server list can fall back to the server that went down last, and to servers that went down at most this long before it",
   ),
   viewAlonePercent: {
     ...PERCENT,
     key: "views.alone_percent",
     effect:
-      "With 100, an agent that hears no other member still takes failed members out of its views; any lower value prevents that",
+      "With 100, an isolated agent still removes failed members from its views; any lower value prevents that",
   },
   viewHoldMs: time(
     "views.hold",
     600_000,
-    "Longest time that lists keep servers that are not healthy, unless no server is healthy",
+    "Longest time that server lists retain unhealthy servers, unless no server is healthy",
   ),
   viewPortProbes: {
     kind: "boolean",
     default: true,
     key: "views.port_probes",
     effect:
-      "Connects to the ports of lost and critical servers, to drop the dead ones from lists; with false, every port counts as answering",
+      "Probes the ports of servers whose agent is down or whose check is critical, to remove dead servers from server lists; with false, every port counts as responsive",
     appliedBy: "reload",
   },
   viewFlapFailures: {

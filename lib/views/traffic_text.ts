@@ -98,7 +98,7 @@ const FAILED_DEPLOY_ADVICE =
 const DAMPED_ADVICE =
   "Nothing to repair now. Find out why the check kept failing; `serf timeline` shows when it did.";
 const MAYBE_HELD =
-  "agents that have seen it work may still keep it in their lists";
+  "agents that have seen it healthy may still retain it in their server lists";
 
 /**
  * Finds the cause that affects a member's traffic; `undefined` if there is
@@ -138,7 +138,10 @@ export function explainTraffic({ check, traffic }: {
   if (check?.isCritical) {
     const text = checkText(check);
     if (traffic?.retained !== undefined) {
-      return verdict("held", `${text}. Lists keep it ${traffic.retained}`);
+      return verdict(
+        "held",
+        `${text}. It stays in the server lists ${traffic.retained}`,
+      );
     }
     const what = check.service ? ` for ${check.service}` : "";
     const detail = `gets no traffic${what}: ${text}`;
@@ -195,7 +198,7 @@ export function trafficReport(
 
 /** Why an isolated agent retains a failed member. */
 export const ISOLATED_REASON =
-  "because this agent hears no other member, until it hears one";
+  "because this agent is isolated from all other members, until contact is restored";
 
 /**
  * Says why and until when a list retains an unhealthy server. The log, `held`, `serf why` and
@@ -243,9 +246,9 @@ function stateText({ member, need, obstacle, port }: TrafficDecision): string {
   const state = isLeaving(real)
     ? "agent left"
     : isAgentDown(real)
-    ? "agent lost"
+    ? "agent down"
     : "check critical";
-  if (need === "lastServer") return `${state}, stopped last`;
+  if (need === "lastServer") return `${state}, among the last to go down`;
   if (portStateOf(real, port) !== "answers") return state;
   const hasPort = (port ?? real.service.port) !== undefined;
   return `${state}, ${hasPort ? "port" : "machine"} answers`;
@@ -308,7 +311,7 @@ export function namesText(names: readonly string[]): string {
 
 /** Tells the operator how to remove the servers that `retainedText` names. */
 export const FORCE_LEAVE_ADVICE =
-  "For a member that is gone for good, run `serf force-leave NAME` at this agent";
+  "For a member that is permanently gone, run `serf force-leave NAME` on this agent";
 
 /**
  * Describes a state of a view that deserves a warning if it lasts, as the
@@ -320,7 +323,7 @@ export function lastingProblemOf(
   { held, retainedText }: Published,
 ): string | undefined {
   if (held?.by === "cold") {
-    return `still shows no members, and its readers keep what they have: ${held.text}. \`serf doctor\` looks for the cause`;
+    return `still shows no members, and its consumers keep their previous lists: ${held.text}. \`serf doctor\` looks for the cause`;
   }
   return retainedText === ""
     ? undefined

@@ -344,7 +344,7 @@ export class ViewDriver implements ViewSource {
             "INFO",
             `agent: Released ${
               namesText(names)
-            }: out of all lists of this agent until healthy again`,
+            }: removed from all server lists of this agent until healthy again`,
           );
         }
         this.#publish();
@@ -525,11 +525,11 @@ export class ViewDriver implements ViewSource {
     if (!isLogged) return;
     const name = `agent: View of ${label}`;
     if (held === undefined) {
-      log("INFO", `${name} ${retainedText || "shows the members as they are"}`);
+      log("INFO", `${name} ${retainedText || "is no longer held"}`);
     } else if (isHolding) {
       log("WARN", `${name} ${held.text}`);
     } else {
-      log("INFO", `${name} shows none yet: ${held.text}`);
+      log("INFO", `${name} shows no members yet: ${held.text}`);
     }
   }
 

@@ -71,7 +71,7 @@ export class Keyring {
     options: Omit<SealOptions, "key">,
     key = this.primary,
   ): Uint8Array {
-    assert(key !== undefined, "a ring that seals has a key");
+    assert(key !== undefined, "a keyring that encrypts has a key");
     return seal(message, { ...options, key });
   }
 

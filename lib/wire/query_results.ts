@@ -213,7 +213,7 @@ export function decodeRetransmissionRequest(
   return decodeStruct(
     RETRANSMISSION_REQUEST,
     bytes,
-    "Failed to decode reminder of a query",
+    "Failed to decode query retransmission request",
   );
 }
 
@@ -223,7 +223,7 @@ export function encodeLeaseMessage(message: LeaseMessage): Uint8Array {
 
 /** @throws {WireError} if the bytes are not a valid lease request or response */
 export function decodeLeaseMessage(bytes: Uint8Array): LeaseMessage {
-  const context = "Failed to decode confirmation of a query";
+  const context = "Failed to decode query lease message";
   return decodeStruct(LEASE_MESSAGE, bytes, context);
 }
 

@@ -48,12 +48,12 @@ Deno.test("decodeTokens() says which token is wrong, and why", () => {
     [[{ ...token, name: "anonymous" }], /so it has no 'sha256'/],
     [[{ name: "ci", sha256: HASH }], /'allow' must be a list/],
     [[{ ...token, allow: "read" }], /'allow' must be a list/],
-    [[{ ...token, allow: [1] }], /not a text/],
+    [[{ ...token, allow: [1] }], /not a string/],
     [[{ ...token, allow: ["event"] }], /needs a name/],
     [[{ ...token, expires: "2027-02-30T00:00:00Z" }], /must be a time in UTC/],
     [[{ ...token, expires: 5 }], /must be a time in UTC/],
-    [[token, { ...token, name: "b" }], /^token 2: (ab)+ is there twice/],
-    [[token, { ...token, sha256: "cd".repeat(32) }], /ci is there twice/],
+    [[token, { ...token, name: "b" }], /^token 2: (ab)+ appears twice/],
+    [[token, { ...token, sha256: "cd".repeat(32) }], /ci appears twice/],
     [Array(1_001).fill(token), /1001 tokens, at most 1000/],
   ];
   for (const [contents, message] of cases) {

@@ -172,7 +172,7 @@ Deno.test("keyringFileChange() describes changes by others", async () => {
   await writeKeyringFile(path, [one, one, two]);
   assert.equal(await change(), undefined);
   await writeKeyringFile(path, [two, one]);
-  const changed = `${path} was changed by somebody else`;
+  const changed = `${path} was changed externally`;
   assert.equal(await change(), changed);
   await Deno.writeTextFile(path, "[]");
   assert.equal(
@@ -205,7 +205,7 @@ Deno.test("keyringSaver() writes what is missing, and no more if nothing has cha
   assert.deepEqual(await readKeyringFile(path), [KEY, other]);
   // Somebody prepares the next start, and only a change of the keys undoes that.
   await writeKeyringFile(path, [other]);
-  await assert.rejects(save([KEY, other], true), /changed by somebody else/);
+  await assert.rejects(save([KEY, other], true), /changed externally/);
   assert.deepEqual(await readKeyringFile(path), [other]);
   assert.deepEqual(lines, []);
   await save([KEY, other], false);

@@ -51,8 +51,11 @@ Deno.test("checkNewScope() says what would be right", () => {
     ["reed", /unknown scope 'reed'; did you mean 'read'\?/],
     ["", /unknown scope ''/],
     ["*", /unknown scope '\*'/],
-    ["read:x", /'read' has no name/],
-    ["event: deploy", /has a space that would count; write 'event:deploy'/],
+    ["read:x", /'read' takes no name/],
+    [
+      "event: deploy",
+      /has a space that would become part of the scope; write 'event:deploy'/,
+    ],
     [" read", /write 'read'/],
     ["event:a,read", /more than one scope; .*: 'event:a', 'read'/],
     ["read, event:a", /more than one scope; .*: 'read', 'event:a'/],

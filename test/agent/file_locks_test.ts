@@ -90,9 +90,9 @@ Deno.test("one folder can have the event log and the bodies of an agent, which s
   const { path } = folder;
   const layer = { ...allKeptIn(folder), eventLog: path, bodiesDir: path };
   await using a = await TestAgent.start("a", layer);
-  const warnings = a.lines.filter((line) => line.includes("Cannot keep"));
+  const warnings = a.lines.filter((line) => line.includes("Cannot lock"));
   assert.equal(warnings.length, 1);
-  assert.match(warnings.join(), /other agents from .*snapshot: lock /);
+  assert.match(warnings.join(), /Cannot lock .*snapshot: lock /);
 });
 
 Deno.test("a lock that could not be made, or was deleted, is taken again", async () => {

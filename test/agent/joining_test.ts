@@ -123,7 +123,7 @@ Deno.test("-retry-join does not call it a join if only this agent has answered",
   assert.equal(await said(1, 7946), `${text}. Looking for the others`);
   assert.equal(
     await said(1, 8946),
-    `${text} (one without a port means port 8946, that of this agent). ` +
+    `${text} (a seed without a port uses this agent's port, 8946). ` +
       "Looking for the others",
   );
   // Beside others, its own answer does no harm.

@@ -25,8 +25,8 @@ Deno.test("likelyProblems() names scripts and addresses that cannot work", {
     statsiteAddr: "metrics.invalid:8125",
   };
   assert.deepEqual(await likelyProblems(settings), [
-    "The event handler 'user:deploy*' takes only events with exactly this name, " +
-    "* included; 'user' takes all",
+    "The event handler 'user:deploy*' matches only events with exactly this name, " +
+    "* included; 'user' matches all",
     "An event handler cannot run: /none/deploy.sh does not exist",
     "No other member can reach this one at [::]:7946, which 'advertise' tells them",
     "No metrics are sent to '10.0.0.1', because 'statsd_addr' takes an address " +

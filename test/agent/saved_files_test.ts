@@ -49,7 +49,7 @@ const FORMS = {
     Uint8Array.from(clean, (letter) => letter.charCodeAt(0)),
   "with no-break spaces": (clean) => utf8Bytes(clean.replaceAll(" ", "\u00a0")),
   "with smart quotes": (clean) => utf8Bytes(clean.replace(/"(.*?)"/g, "“$1”")),
-  "with a comma too many": (clean) =>
+  "with an extra comma": (clean) =>
     utf8Bytes(clean.replace(/\n(\]|\})\n$/, ",\n$1\n")),
   "with its keys in reverse": (clean) =>
     utf8Bytes(clean.replace(PAIRS, "$3,\n$2$1$4\n")),
@@ -83,8 +83,8 @@ const IN_JSON: Causes = {
   "with no-break spaces":
     /line 2, column 1: .* the no-break space of a web page/,
   "with smart quotes":
-    /line \d, column \d: a quotation mark of a word processor/,
-  "with a comma too many": /line \d+, column 1: a comma too many in line \d/,
+    /line \d, column \d: a typographic quote from a word processor/,
+  "with an extra comma": /line \d+, column 1: an extra comma in line \d/,
   "empty": /line 1, column 1: the file is empty/,
 };
 
@@ -152,12 +152,12 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
   "a file of seeds": {
     clean: "# in Orléans\n10.0.0.1\n\n10.0.0.2:7947\n",
-    causes: { ...IN_TEXT, "empty": /names no address/ },
+    causes: { ...IN_TEXT, "empty": /contains no address/ },
     read: seedsIn,
   },
   "a file of seeds in JSON": {
     clean: '[\n  "10.0.0.1",\n  "10.0.0.2:7947"\n]\n',
-    causes: { ...IN_JSON, "empty": /names no address/ },
+    causes: { ...IN_JSON, "empty": /contains no address/ },
     read: seedsIn,
   },
   "a template": {
@@ -166,7 +166,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
 {% endfor %}`,
     causes: {
       ...IN_TEXT,
-      "with smart quotes": /line 2, column 46: .* quotation mark of a word/,
+      "with smart quotes":
+        /line 2, column 46: .* typographic quote from a word/,
       "empty": /template is empty/,
     },
     read: (template) =>

@@ -21,7 +21,7 @@ function see(
 const TEXT =
   'Members "a" and "b" both advertise 10.0.0.1:7946, so at most one ' +
   "of them can be reached; check their -advertise and -bind (if one was " +
-  "renamed, this passes)";
+  "renamed, this is temporary)";
 
 Deno.test("SharedAddresses reports each address once, when it is first seen", () => {
   const addresses = new SharedAddresses();

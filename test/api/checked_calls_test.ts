@@ -182,10 +182,10 @@ Deno.test("a wrong argument is named in the error", async () => {
     'forceLeave(): options must be an object, not "yes"',
   );
   assert.throws(() => new HttpClient({ address: 7380 as unknown as string }), {
-    message: "HttpClient(): options.address must be a text, not 7380",
+    message: "HttpClient(): options.address must be a string, not 7380",
   });
   await assert.rejects(SerfNode.start({ name: 1 as unknown as string }), {
-    message: "start(): options.name must be a text, not 1",
+    message: "start(): options.name must be a string, not 1",
   });
 });
 

@@ -49,7 +49,7 @@ Deno.test("a stream says once that it reaches no agent", async () => {
     assert.equal(lines.length, 1);
     assert.match(
       lines[0] ?? "",
-      /^Cannot reach http.* The stream goes on trying$/,
+      /^Cannot reach http.* The stream keeps retrying$/,
     );
   } finally {
     console.error = error;

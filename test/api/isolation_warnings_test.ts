@@ -30,7 +30,7 @@ Deno.test("silent seeds are named once, after the time that members need to star
   assert.deepEqual(lines, []);
   for (const nowMs of [6_000, 7_000, 1e9]) look(nowMs);
   assert.deepEqual(lines, [
-    "No seed has answered yet, and this node goes on looking: connection refused",
+    "No seed has answered yet, and this node keeps trying: connection refused",
   ]);
 });
 

@@ -231,7 +231,7 @@ Deno.test("a responder that fails is logged and sends no answer", async () => {
     '[ERR] serf: Query "long" from a was not answered: failed to respond to key ' +
     "query: response exceeds limit of 1024 bytes",
     '[ERR] serf: Query "number" from a was not answered: respond(): ' +
-    "payload must be a text or a Uint8Array, not 0.31",
+    "payload must be a string or a Uint8Array, not 0.31",
     '[ERR] serf: Query "late" from a was not answered: failed to respond to key ' +
     "query: response is past the deadline",
   ]);

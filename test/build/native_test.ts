@@ -59,7 +59,7 @@ Deno.test("-compiled never builds another kind of file", async () => {
   ]);
   // Whether the run-time can be downloaded depends on the machine.
   if (code === 0) return assert.ok(!isSelfExtracting(output));
-  assert.match(stderr, /run-time for executables cannot be downloaded/);
+  assert.match(stderr, /runtime for executables cannot be downloaded/);
   assert.deepEqual([...Deno.readDirSync(folder.path)], []);
 });
 

@@ -69,12 +69,15 @@ Deno.test({
       console.log(await smokeTest("/bin/false"));`,
     ];
     const offline = await run(["unshare", "-n", ...trial]);
-    assert.match(offline.stdout, /^Not tried, because no port of 127/);
+    assert.match(offline.stdout, /^Smoke test skipped, because no port of 127/);
     const mount = 'mount -t tmpfs -o noexec none "$TMPDIR" && exec "$@"';
     const hardened = await run(
       ["unshare", "-m", "sh", "-c", mount, "sh", ...trial],
       { env: { TMPDIR: folder.path } },
     );
-    assert.match(hardened.stdout, /^Not tried, because programs cannot run/);
+    assert.match(
+      hardened.stdout,
+      /^Smoke test skipped, because programs cannot run/,
+    );
   },
 });

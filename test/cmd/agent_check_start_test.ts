@@ -12,7 +12,7 @@ import { FakeTerminal } from "../tools/fake_terminal.ts";
 const NOBODY = 65_534;
 const SNAPSHOT = "Failed to start the Serf agent: Error creating Serf: " +
   "Failed to setup snapshot: failed to open snapshot: ";
-const BODIES = "Error opening folder of bodies: ";
+const BODIES = "Error opening bodies_dir: ";
 const EVENTS = "Error opening the event log: ";
 const SETUP = "Failed to setup the Serf agent: ";
 

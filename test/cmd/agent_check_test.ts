@@ -55,7 +55,7 @@ Deno.test("-check shows the settings in force and their sources", async () => {
   assert.ok(!outcome.stdout.includes("s3cret"));
   assert.ok(!outcome.stdout.includes(KEY));
   const [shown = "", security = ""] = outcome.stdout.split("==> Security\n");
-  assert.match(security, /^ {4}encryption {4}on, 1 key from DIR\/a\.json/);
+  assert.match(security, /^ {4}encryption {2}on, 1 key from DIR\/a\.json/);
   const columns = shown.split("\n").filter((line) => line.startsWith("    "))
     .map((line) => line.search(/(DIR|default$|command line$)/));
   assert.equal(new Set(columns).size, 1, "the sources stand in one column");
@@ -154,7 +154,7 @@ Deno.test("-check lists all problems, of flags, files and values, in order", asy
     "Invalid bind address: address ::1: too many colons in address",
     "Invalid advertise address: lookup 1.2.3: no such host",
     "Unknown profile: moon",
-    "Invalid address to join '10.0.0.1:x': it ends with 'x', which is no port",
+    "Invalid address to join '10.0.0.1:x': it ends with 'x', which is not a port",
     "Invalid address to join '/y': it has no name before the slash",
     `${create}Protocol version '9' too high. Must be in range: [2, 5]`,
     `${create}user event size limit exceeds limit of 9216 bytes`,
@@ -320,7 +320,7 @@ Deno.test("-check refuses seeds if none can be an address, each at its place", a
     "Invalid address to join '10.0.0.1,10.0.0.2': it has several addresses\n" +
     "    write each by itself\n" +
     `    DIR/a.json, line 4: "start_join" ${takes}`,
-    "Invalid address to join '10.0.0.1:http': it ends with 'http', which is no port\n" +
+    "Invalid address to join '10.0.0.1:http': it ends with 'http', which is not a port\n" +
     "    a port is a number from 1 to 65535",
     "Invalid address to join 'consul://***@10.0.0.1': it is a URL\n" +
     "    write HOST, HOST:PORT or [IPV6]:PORT\n" +

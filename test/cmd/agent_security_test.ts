@@ -99,14 +99,14 @@ Deno.test("-check summarizes the security of the agent", {
   ignore: OWN_ADDRESS === undefined,
 }, async () => {
   assert.deepEqual(securityOf(await check([])), [
-    "encryption    off: anyone who can reach the gossip port can take part",
-    "control port  127.0.0.1:7373, only for this machine; no token: anyone may do everything",
-    "gossip        0.0.0.0, reachable at all addresses of this machine; no key: anyone may join",
-    "handlers      none",
-    "discovery     off",
-    "metrics       not sent",
-    "log           INFO",
-    "node names    any",
+    "encryption  off: anyone who can reach the gossip port can take part",
+    "RPC port    127.0.0.1:7373, only for this machine; no token: anyone may do everything",
+    "gossip      0.0.0.0, reachable at all addresses of this machine; no key: anyone may join",
+    "handlers    none",
+    "discovery   off",
+    "metrics     not sent",
+    "log         INFO",
+    "node names  any",
   ]);
   const mode = Deno.build.os === "windows" ? "" : ", mode 0600";
   const outcome = await check([
@@ -127,18 +127,18 @@ Deno.test("-check summarizes the security of the agent", {
     "keys": [KEY, KEY],
   });
   assert.deepEqual(securityOf(outcome), [
-    `encryption    on, 2 keys from DIR/keys${mode}`,
-    "control port  unix:///tmp/serf.sock, only for its owner; token from command line",
-    `gossip        ${OWN_ADDRESS}, reachable from outside, announced as 192.0.2.1:7000; members with a key`,
-    "handlers      2, with the rights of the agent",
-    "discovery     here",
-    "metrics       10.0.0.9:8125",
-    "log           DEBUG",
-    "node names    validated",
+    `encryption  on, 2 keys from DIR/keys${mode}`,
+    "RPC port    unix:///tmp/serf.sock, only for its owner; token from command line",
+    `gossip      ${OWN_ADDRESS}, reachable from outside, announced as 192.0.2.1:7000; members with a key`,
+    "handlers    2, with the agent's permissions",
+    "discovery   here",
+    "metrics     10.0.0.9:8125",
+    "log         DEBUG",
+    "node names  validated",
   ]);
   const merged = { ...DEFAULT_SETTINGS, enableSyslog: true };
   const { text } = await summarizeSecurity({ merged, layers: [] });
-  assert.ok(text.includes("log           INFO, copied to syslog LOCAL0"));
+  assert.ok(text.includes("log         INFO, copied to syslog LOCAL0"));
 });
 
 Deno.test("-check says for each port who may use it", async () => {
@@ -155,12 +155,12 @@ Deno.test("-check says for each port who may use it", async () => {
     /^Warning: Anyone who can reach 0\.0\.0\.0:7380 can read members/,
   );
   assert.deepEqual(securityOf(open).slice(1, 6), [
-    "control port  127.0.0.1:7373, only for this machine; no token: anyone may do everything",
-    "HTTP port     0.0.0.0:7380, reachable at all addresses of this machine; " +
+    "RPC port    127.0.0.1:7373, only for this machine; no token: anyone may do everything",
+    "HTTP port   0.0.0.0:7380, reachable at all addresses of this machine; " +
     "no token: others may read, this machine may do everything",
-    "DNS port      127.0.0.1:7353, only for this machine; anyone may ask for members",
-    "file port     127.0.0.1:7001, only for this machine; no key: anyone may send files",
-    "gossip        127.0.0.1:7000, only for this machine; no key: anyone may join",
+    "DNS port    127.0.0.1:7353, only for this machine; anyone may ask for members",
+    "file port   127.0.0.1:7001, only for this machine; no key: anyone may send files",
+    "gossip      127.0.0.1:7000, only for this machine; no key: anyone may join",
   ]);
   const certificate = new URL("../access/certificates/one", import.meta.url)
     .pathname;
@@ -171,7 +171,7 @@ Deno.test("-check says for each port who may use it", async () => {
   ]);
   assert.equal(
     securityOf(tls)[2],
-    "control, TLS  0.0.0.0:7374, reachable at all addresses of this machine; " +
+    "RPC, TLS    0.0.0.0:7374, reachable at all addresses of this machine; " +
       "no token: anyone may do everything",
   );
   const closed = await check([...flags, "-rpc-auth=x", `-encrypt=${KEY}`]);

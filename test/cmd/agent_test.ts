@@ -180,7 +180,7 @@ Deno.test("agent lists all its ports, who may use them, and what is open to othe
       `agent: it listens on ${all} and 'rpc_auth' is not set`,
   );
   assert.deepEqual(lines.filter((line) => line.includes("agent: Open ")), [
-    `    [INFO] agent: Open control port: ${open}, reachable at ${all}; ${forAll}`,
+    `    [INFO] agent: Open RPC port: ${open}, reachable at ${all}; ${forAll}`,
     `    [INFO] agent: Open HTTP port: ${http}, only for this machine; ${forAll}`,
     `    [INFO] agent: Open gossip: ${bind}, only for this machine; no key: anyone may join`,
   ]);
@@ -192,7 +192,7 @@ Deno.test("agent says what is wrong with its files at once, in its log, and at a
   const path = write('{"profile": "wan",\n"profile": "lan"}');
   const rpc = freeAddress();
   const text =
-    `${path}, line 2: "profile" stands twice; the first one, in line 1, is ignored`;
+    `${path}, line 2: "profile" appears twice; the first one, in line 1, is ignored`;
   const args = [`-bind=${freeAddress()}`, `-rpc-addr=${rpc}`];
   const { stdout, stderr } = await runBriefly(
     [...args, `-config-file=${path}`],

@@ -91,7 +91,7 @@ const FORMAT = "    -format takes text or json\n";
 /** What ours says more on standard error, below the line of the original. */
 const ADVICE: Readonly<Record<string, string>> = {
   "bool-separate-value":
-    '"false" is taken for an argument; write -coalesce=false.\n',
+    '"false" is treated as an argument; write -coalesce=false.\n',
   "event-empty-name":
     "Argument 3 is empty, perhaps a variable that is not set.\n",
   "err-members-badtag": PAIR,
@@ -108,7 +108,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   "err-bad-flag-syntax2": "    Write -NAME=VALUE, with one or two dashes\n",
   "err-flag-needs-arg": "    Write -name=VALUE\n",
   "flag-after-positional":
-    'Flags must precede the arguments; "-coalesce" is taken for an argument.\n',
+    'Flags must precede the arguments; "-coalesce" is treated as an argument.\n',
   "members-v-becomes-version":
     "With -v, each command only prints the version.\n",
   "unreachable-env": "This address comes from the variable SERF_RPC_ADDR.\n",

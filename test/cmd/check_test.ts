@@ -90,7 +90,7 @@ Deno.test("serf check add writes a file that an agent takes", async () => {
       [["a", url, "-set=intervall=5s"], /did you mean 'interval'\?/],
       [["a", url, "-set=text=“ok”"], /'text' begins with U\+201C/],
       [["a"], /it needs one of "http"/],
-      [["a b", url], /"name" must be a text/],
+      [["a b", url], /"name" must be a string/],
     ] as const
   ) {
     const refused = await add(...args);

@@ -13,8 +13,8 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
   })();
   const here = agent.rpcAddress;
   const cases: readonly (readonly [address: string, RegExp, ...string[]])[] = [
-    [NOBODY.rpcAddress, /^No agent takes commands at this address\./],
-    ["unix:///nowhere", /^No agent takes commands/],
+    [NOBODY.rpcAddress, /^No agent accepts commands at this address\./],
+    ["unix:///nowhere", /^No agent accepts commands/],
     ["127.0.0.1", /^-rpc-addr takes HOST:PORT/],
     ["http://127.0.0.1:7373", /^-rpc-addr takes .* no other URL/s],
     ["http://127.0.0.1", /^-rpc-addr takes HOST:PORT/],
@@ -22,7 +22,7 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
     ["::1", /^-rpc-addr takes .* \[::1\]:7373/],
     [
       `127.0.0.1:${stranger.addr.port}`,
-      /^Something answers here, but not the control port/,
+      /^Something answers here, but not the RPC port/,
     ],
     [here, /^The token is the agent's rpc_auth; give it with -rpc-auth/],
     [here, /^The token is the agent's rpc_auth/, "-rpc-auth=wrong"],

@@ -10,7 +10,7 @@ import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 
 const IGNORES = "This command takes only flags and ignores argument";
-const OBEYED = "follows an argument. It is obeyed, but HashiCorp's serf " +
+const OBEYED = "follows an argument. It is applied, but HashiCorp's serf " +
   "reads flags only before the arguments.\n";
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
@@ -49,7 +49,7 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   ],
   [
     ["event", "“deploy”", "v1"],
-    "Argument 2 begins with U+201C, a quote of a word processor that no shell takes away.\n",
+    "Argument 2 begins with U+201C, a typographic quote, which the shell does not remove.\n",
   ],
   [
     ["event", "-coalesce=false", "deploy\u00a0v1"],
@@ -70,8 +70,8 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   ],
   [
     ["tags", "-set", "role=“web”"],
-    '-set "role=“web”" has U+201C in its value, a quote of a word processor ' +
-    "that no shell takes away.\n",
+    '-set "role=“web”" has U+201C in its value, a typographic quote, ' +
+    "which the shell does not remove.\n",
   ],
   [["tags", "-set", "a=x=1,y=2", "-set", "b=1, 2"], ""],
   [
@@ -146,6 +146,9 @@ Deno.test("serf leave with a name changes nothing", async () => {
   const agent = new FakeTarget();
   const { code, stdout } = await serf(["leave", "web2"], { agent });
   assert.equal(code, 1);
-  assert.match(stdout, /^It is this agent that leaves.*force-leave/);
+  assert.match(
+    stdout,
+    /^This command stops the agent that it connects to.*force-leave/,
+  );
   assert.deepEqual(agent.calls, []);
 });

@@ -53,7 +53,7 @@ Deno.test("a payload that is nearly a flag of its command gets a warning", async
   const agent = new FakeTarget();
   const { code, stderr } = await serf(["event", "go", "-coalesc=0"], { agent });
   assert.equal(code, 0);
-  assert.match(stderr, /"-coalesc" is taken for an argument/);
+  assert.match(stderr, /"-coalesc" is treated as an argument/);
 });
 
 Deno.test("the help of query lists -results", async () => {

@@ -102,7 +102,7 @@ const INCIDENTS: Readonly<
   }],
   held: ["All services are down", {
     detail:
-      "its check web has failed. Lists keep it because no server is healthy (check critical, port answers), until enough are healthy",
+      "its check web has failed. It stays in the server lists because no server is healthy (check critical, port answers), until enough are healthy",
   }],
   flaps: ["A service or member flaps", {
     detail: "failed 3 times within 10 min",
@@ -120,7 +120,7 @@ const INCIDENTS: Readonly<
   }],
   wasUnreachable: ["A link comes and goes", {
     detail:
-      "web1 took it out of its lists as unreachable 3 times, last 20 s ago",
+      "web1 removed it from its server lists as unreachable 3 times, last 20 s ago",
   }],
   replaced: ["Another member has its address", { detail: "api2" }],
   left: ["A member left"],

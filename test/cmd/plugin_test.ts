@@ -158,7 +158,7 @@ Deno.test("the status tells what is wrong, and what to do", () => {
 nginx: in step, 9 members
   file     /etc/nginx/x
   held     6 of 9 members failed
-           \`serf plugin release nginx\` takes them out of all lists
+           \`serf plugin release nginx\` removes them from all server lists
   changed  T
            -a
            +b\\nc

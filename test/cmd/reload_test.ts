@@ -134,8 +134,8 @@ Deno.test("serf reload -pid sends a signal if the agent cannot be asked", {
   for (
     const [stranger, why] of [
       [999999999, "No such process"],
-      [other.pid, "It is 'serf', and no agent"],
-      [Deno.pid, "It is 'deno', and no agent"],
+      [other.pid, "It is 'serf', not an agent"],
+      [Deno.pid, "It is 'deno', not an agent"],
     ] as const
   ) {
     assert.deepEqual(await reload(answer, [`-pid=${stranger}`], "secret"), {

@@ -313,7 +313,10 @@ Deno.test("serf rollout begins only if all members can take part", async () => {
       /\nn2: its agent does not allow a drain; see allow_drain\n/,
     ],
     [["deploy", "-where", "role=db"], /^No live member matches\n/],
-    [["deploy", "-canary=n9"], /^The canary n9 is not among them\n/],
+    [
+      ["deploy", "-canary=n9"],
+      /^The canary n9 is not among the selected members\n/,
+    ],
     [["deploy", "-canary="], /^Error: -canary has no value/],
     [["deploy", "-where", "dc="], /^Error: -where dc= has no value/],
     [["deploy", "-where", "status=new"], /^Error: There is no status 'new'/],
@@ -344,7 +347,7 @@ Deno.test("serf rollout -abort kills handlers that hang", async () => {
   assert.equal(stopped.code, 1);
   assert.match(
     stopped.stdout,
-    /\nStopped, because 1 failed: 1 unknown, 1 waiting\nHandlers still run at n1: 'serf rollout -resume deploy' waits for them again,\n'serf rollout -abort deploy' kills them\n$/,
+    /\nStopped, because 1 failed: 1 unknown, 1 waiting\nHandlers are still running on n1: 'serf rollout -resume deploy' waits for them again,\n'serf rollout -abort deploy' kills them\n$/,
   );
   await file.has(2);
   const aborted = await fleet.rollout(1, "-abort", "deploy");

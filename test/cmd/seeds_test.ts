@@ -38,6 +38,6 @@ Deno.test("serf seeds shows seeds, their addresses and the members there", async
   ]);
   assert.deepEqual(await seeds({ expected: 0, alive: 1, seeds: [] }), [
     0,
-    "This agent has no seeds. Others may have it as theirs.\n",
+    "This agent has no seeds. Other agents may use it as their seed.\n",
   ]);
 });

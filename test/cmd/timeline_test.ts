@@ -71,6 +71,27 @@ Deno.test("serf timeline says what a change of tags means", () => {
   );
 });
 
+Deno.test("serf timeline uses the plural for members with the same change", () => {
+  const record = (type: string, tags: object) => ({
+    type,
+    members: ["a", "b", "c"].map((name) => ({ name, tags })),
+  });
+  assert.deepEqual(
+    storyOf([
+      record("member-join", {}),
+      record("member-update", { check: "critical:http" }),
+      record("member-update", { check: "warning:http", drain: "yes" }),
+      record("member-update", {}),
+    ]),
+    [
+      "a, b, c joined",
+      "a, b, c fail their check http",
+      "a, b, c have a warning from their check http; are drained",
+      "a, b, c pass their check http; are no longer drained",
+    ],
+  );
+});
+
 Deno.test("serf timeline tells a rollout once, without its polls", () => {
   const sender = { id: "r1", by: "c1", name: "deploy" };
   const plan = { name: "deploy", payload: "v42", total: 3, canary: "web1" };

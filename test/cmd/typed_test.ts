@@ -51,7 +51,7 @@ const LOST: readonly (readonly [args: readonly string[], message: RegExp])[] = [
   [[`---encrypt=${KEY}`], /bad flag syntax: ---encrypt\n/],
   [
     [`-encrypt=“${KEY}”`],
-    /-encrypt: it begins with U\+201C\n {4}That is a quote/,
+    /-encrypt: it begins with U\+201C\n {4}That is a typographic quote/,
   ],
 ];
 
@@ -120,14 +120,14 @@ Deno.test("a refused value is followed by the form that is wanted, and by two li
 
 Deno.test("a flag that an action would ignore is refused", async () => {
   const cases: readonly (readonly [readonly string[], string])[] = [
-    [["keys", `-use=${KEY}`, "-dry-run"], "-dry-run is not for -use"],
+    [["keys", `-use=${KEY}`, "-dry-run"], "-dry-run does not apply to -use"],
     [
       ["plugin", "remove", "web", "-dry-run"],
-      "-dry-run is not for serf plugin remove",
+      "-dry-run does not apply to serf plugin remove",
     ],
     [
       ["token", "revoke", "ci", "-allow=read"],
-      "-allow is not for serf token revoke",
+      "-allow does not apply to serf token revoke",
     ],
   ];
   for (const [args, complaint] of cases) {

@@ -57,7 +57,8 @@ Deno.test("serf why tells a member that is healthy from one that has left or cra
 
 Deno.test("serf why explains why it cannot answer", async () => {
   await using a = await TestAgent.start("a", { facts: false });
-  const keepsNone = "This agent keeps no facts; see the setting 'facts'\n";
+  const keepsNone =
+    "This agent records no observations; see the setting 'facts'\n";
   assert.equal((await why(a, "a")).stdout, `Error explaining: ${keepsNone}`);
   await using b = await TestAgent.start("b");
   assert.deepEqual(await why(b, "x"), {

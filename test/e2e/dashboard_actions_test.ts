@@ -114,7 +114,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await button("Use token").click();
   };
   const lacksRight = async (label: string, right: string) => {
-    await panel.getByText(`Needs the right ${right}.`).waitFor();
+    await panel.getByText(`Needs the scope ${right}.`).waitFor();
     assert.equal(await panel.locator("> button").innerText(), label);
     assert.equal(await panel.locator("> button:disabled").count(), 1);
   };

@@ -96,7 +96,7 @@ class Story {
     }
     const resumed = await this.#rotate("o1", ["-resume"]);
     assert.equal(resumed.code, 1);
-    assert.match(resumed.stdout, /no change of the key is under way/);
+    assert.match(resumed.stdout, /no key rotation is in progress/);
   }
 
   async sleep(): Promise<void> {

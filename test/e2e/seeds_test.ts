@@ -11,7 +11,7 @@ testCluster("serf join asks providers itself", async (cluster) => {
   assert.equal(alone.code, 1);
   assert.equal(
     alone.stdout,
-    "Error joining the cluster: only this agent itself is there\n",
+    "Error joining the cluster: the only address found is this agent's own\n",
   );
   Deno.writeTextFileSync(file, `${ours.gossip.text}\n`, { append: true });
   assert.equal(

@@ -86,7 +86,7 @@ testLan("machines that get another address", PLACES, async (lan, step) => {
     async () => {
       const { ip } = told;
       const warnings = () =>
-        told.output.split(`This machine has no ${ip} any more`).length - 1;
+        told.output.split(`This machine no longer has ${ip}`).length - 1;
       await told.renumber(other(told));
       await lan.until("it says so", () => warnings() > 0, DEADLINE_MS);
       await lan.allSee([a1, b1], told, "failed", DEADLINE_MS);

@@ -78,7 +78,7 @@ testCluster("members take no step for a stranger", async (cluster, step) => {
       assert.equal(stage, at, `after it was asked for '${wanted}'`);
       const why = wanted === next
         ? /has not proven that it has the key/
-        : /has not taken the step before/;
+        : /has not reached the previous stage/;
       assert.match(problem ?? "", why);
     }
   }

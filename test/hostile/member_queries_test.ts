@@ -126,7 +126,7 @@ for (const look of ["_serf_why", "_serf_ping", "serf-checks", "serf-config"]) {
     const target = new Target(new Keyring([new Uint8Array(16).fill(1)]));
     const refused = () =>
       target.outputs.filter((output) =>
-        output.kind === "log" && output.text.includes("too many queries")
+        output.kind === "log" && /too many \S+ queries from /.test(output.text)
       );
     const { burst } = SWIM_LIMITS.internalReplies.perDestination;
     for (let i = 0; i <= burst; i++) target.ask(look, MEMBER, 0);

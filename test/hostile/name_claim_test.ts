@@ -88,7 +88,7 @@ Deno.test("name claim: one packet does not end a lone node", () => {
   }
   assert.equal(node.hasStopped, false);
   assert.deepEqual(node.statuses(), ["a: alive"]);
-  const votes = node.log.filter((line) => line.includes("no verdict"));
+  const votes = node.log.filter((line) => line.includes("no quorum"));
   assert.ok(votes.length >= 1 && votes.length <= 4, "and no vote for each");
 });
 
@@ -99,7 +99,7 @@ Deno.test("name claim: one packet does not end members that are cut off", () => 
   feed(cluster, a, claimOf("a"));
   cluster.run(10_000);
   assert.equal(a.hasStopped, false);
-  assert.ok(a.log.some((line) => line.includes("no verdict")));
+  assert.ok(a.log.some((line) => line.includes("no quorum")));
 });
 
 Deno.test("name claim: in a cluster, each other member sends one answer", () => {

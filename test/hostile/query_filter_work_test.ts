@@ -107,7 +107,9 @@ Deno.test("a packet of 400 queries stays within the budget of its source", () =>
   victim.packet(STRANGER, newBombs(400));
   assert.ok(compiler.work <= filterWorkPerSource.burst);
   assert.ok(refusedBy(victim) > 300, "what is left out is counted");
-  const lines = victim.log.filter((line) => line.includes("too much work"));
+  const lines = victim.log.filter((line) =>
+    line.includes("exceed the CPU budget")
+  );
   assert.ok(
     lines.length > 0 && lines.length <= 10,
     "and logged, within limits",

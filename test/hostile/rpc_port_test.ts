@@ -153,7 +153,7 @@ Deno.test("commands before auth do not fill the log", () =>
     );
     assert.match(
       target.logged.at(-1) ?? "",
-      /^\[WARN\] agent\.ipc: Too many requests before the client was let in, closed: 127/,
+      /^\[WARN\] agent\.ipc: Too many requests before authentication, closed: 127/,
     );
     assert.equal(
       target.logged.length,
@@ -379,7 +379,9 @@ Deno.test("a client without a complete handshake is closed", () =>
       assert.equal(counts.authTimeouts.value, starts.length);
       assert.equal(
         target.logged.filter((line) =>
-          line.includes("Client did not introduce itself in time, closed: 127.")
+          line.includes(
+            "Client did not complete the handshake and authentication in time, closed: 127.",
+          )
         ).length,
         starts.length,
       );

@@ -76,7 +76,7 @@ Deno.test("emptySelectionReason() names the cause, and the right form", () => {
       ["role=~web", "The only operators are = and !=: write 'role=web'."],
       ["role=web,db", "between them: write 'role=web|db'."],
       ["version=1.2.3+build", "write 'version=1\\.2\\.3\\+build'."],
-      ["name=w*", "Any text is .*: write 'name=w.*'."],
+      ["name=w*", "The wildcard is .*: write 'name=w.*'."],
       ["node=web1", "not set on any member: write 'name=web1'."],
       ["tags.role=web", "not set on any member: write 'role=web'."],
       ["rolle=web", "not set on any member. Did you mean 'role'?"],

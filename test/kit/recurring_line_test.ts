@@ -7,7 +7,7 @@ function logged(seconds: Iterable<number>): [second: number, held: number][] {
   return [...seconds].flatMap((second) => {
     const text = line.next("down", 1_000 * second);
     if (text === undefined) return [];
-    const [, held = "0"] = /^down(?: \(and (\d+) like it before\))?$/
+    const [, held = "0"] = /^down(?: \((\d+) similar lines suppressed\))?$/
       .exec(text) ?? assert.fail(text);
     return [[second, +held]] as [number, number][];
   });

@@ -15,5 +15,5 @@ Deno.test("RateLimitedLog.log() limits each kind of line", () => {
   log.log("send", "e");
   clock.pass(2_000);
   log.log("send", "f");
-  assert.deepEqual(lines, ["a", "b", "e (and 2 like it before)", "f"]);
+  assert.deepEqual(lines, ["a", "b", "e (2 similar lines suppressed)", "f"]);
 });

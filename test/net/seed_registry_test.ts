@@ -120,7 +120,7 @@ Deno.test("SeedRegistry says when a provider gives seeds again", async () => {
   await bench.over;
   assert.equal(
     bench.lines.at(-1),
-    `[INFO] agent: '${PROVIDER}' gives seeds again`,
+    `[INFO] agent: '${PROVIDER}' returns seeds again`,
   );
   assert.equal(bench.book.seeds[0]?.error, "");
 });

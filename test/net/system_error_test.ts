@@ -15,7 +15,7 @@ Deno.test({
     });
     const special =
       "this program cannot open files in /dev, /proc and /sys. Use a copy";
-    const lost = "this program has given up the right to do so. Restart it";
+    const lost = "this program has dropped the required permission. Restart it";
     assert.deepEqual(texts, [
       [special, `open /dev/stdin: ${special}`],
       [lost, `open /tmp/x: ${lost}`],

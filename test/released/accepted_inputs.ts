@@ -155,7 +155,7 @@ const UNTIDY_FILES: readonly Input[] = [
     release: "0.1.1",
     ...configDir({ "serf.json": '{"bind": "0.0.0.0",\n"bind": "127.0.0.1"}' }),
     prints: [/bind +127\.0\.0\.1 /],
-    warns: /"bind" stands twice/,
+    warns: /"bind" appears twice/,
   },
   {
     what: "a number that a template has calculated",
@@ -216,7 +216,7 @@ const UNTIDY_FILES: readonly Input[] = [
     what: "a wrong seed among right ones",
     release: "0.1.1",
     ...configDir({ "serf.json": { retry_join: ["127.0.0.2", "${SEED_2}"] } }),
-    warns: /'retry_join': '\$\{SEED_2\}' is no address/,
+    warns: /'retry_join': '\$\{SEED_2\}' is not an address/,
   },
   {
     what: "a token that a template has not filled in",
@@ -305,7 +305,7 @@ const COMMAND_LINES: readonly Input[] = [
     what: "a time that a script has calculated",
     release: "0.1.2",
     args: ["timeline", "-since=0s"],
-    warns: /reaches back no time/,
+    warns: /is an empty time range/,
   },
   {
     what: "a flag that a wrapper adds to every action",
@@ -347,21 +347,21 @@ export const ACCEPTED_TEMPLATES: readonly TemplateInput[] = [
     release: "0.1.2",
     text: '{% for s in servers | sort: "name" %}{{ s.name }} {% endfor %}',
     gives: "web1 web2 ",
-    warns: /has no effect behind the list of a loop/,
+    warns: /has no effect after the list of a loop/,
   },
   {
     release: "0.1.2",
     text:
       '{% for s in servers %}{% if s.port != "80" %}{{ s.port }} {% endif %}{% endfor %}',
     gives: "8080 8080 ",
-    warns: /a number never equals the text "80"/,
+    warns: /a number never equals the string "80"/,
   },
   {
     release: "0.1.2",
     text:
       '{% for s in servers %}{% if s.weight == "" %}1{% else %}{{ s.weight }}{% endif %} {% endfor %}',
     gives: "1 1 ",
-    warns: /a number never equals the text ""/,
+    warns: /a number never equals the string ""/,
   },
   {
     release: "0.1.1",

@@ -18,14 +18,14 @@ const OF_0_2_0: readonly Omit<Input, "release">[] = [
   {
     what: "a token that an empty one replaces",
     ...configDir({ "serf.json": '{"rpc_auth": "secret", "rpc_auth": ""}' }),
-    prints: [/"rpc_auth" stands twice/],
+    prints: [/"rpc_auth" appears twice/],
   },
   {
     what: "handlers that others replace",
     ...configDir({
       "serf.json": '{"event_handlers": ["a"], "event_handlers": ["b"]}',
     }),
-    prints: [/"event_handlers" stands twice/],
+    prints: [/"event_handlers" appears twice/],
   },
   ...[WITH_KEY, { rpc_auth: "secret" }, { bind: "127.0.0.1" }].map((guard) => ({
     what: `${Object.keys(guard)} only in a file that is not read`,
@@ -113,7 +113,7 @@ const OF_0_2_0: readonly Omit<Input, "release">[] = [
   {
     what: "a trial run of an action that has none",
     args: ["plugin", "remove", "web", "-dry-run"],
-    prints: [/-dry-run is not for serf plugin remove/],
+    prints: [/-dry-run does not apply to serf plugin remove/],
   },
 ];
 

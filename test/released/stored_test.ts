@@ -116,19 +116,19 @@ const ROWS: Readonly<Record<string, Row>> = {
     file: POSITION,
     now: (text) => `v2 ${text}`,
     found: { handler: "" },
-    said: /deploy is damaged, .* Its events wait/,
+    said: /deploy is damaged, .* Its events stay in the event log/,
   },
   "position, extra field": {
     file: POSITION,
     now: (text) => text.replace(/ {5}\n/, " more\n"),
     found: { handler: "" },
-    said: /deploy is damaged, .* Its events wait/,
+    said: /deploy is damaged, .* Its events stay in the event log/,
   },
   "position, truncated": {
     file: POSITION,
     now: half,
     found: { handler: "" },
-    said: /deploy is damaged, .* Its events wait/,
+    said: /deploy is damaged, .* Its events stay in the event log/,
   },
   "configs, newer": {
     file: CONFIGS,
@@ -145,7 +145,8 @@ const ROWS: Readonly<Record<string, Row>> = {
     file: CONFIGS,
     now: half,
     found: { configs: "" },
-    said: /configs.json is damaged. It was renamed to .* Other members bring/,
+    said:
+      /configs.json is damaged. It was renamed to .* Its contents will be restored/,
   },
   "rotation, newer": {
     file: ROTATION,

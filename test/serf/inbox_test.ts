@@ -138,9 +138,9 @@ Deno.test("Inbox relays only answers, and no more than the budgets allow", () =>
   assert.deepEqual(
     bench.takeLog().filter((line) => line.startsWith("[WARN]")),
     [
-      `${start}no query response`,
-      `${start}no query response`,
-      `${start}too many go there`,
+      `${start}not a query response`,
+      `${start}not a query response`,
+      `${start}rate limit exceeded`,
     ],
   );
 });

@@ -93,7 +93,7 @@ for (const [spelling, pathOf] of Object.entries(SPELLINGS)) {
       );
       await call("leave");
       await first.ended();
-      assert.doesNotMatch(first.stdout, /is in use|Cannot keep/);
+      assert.doesNotMatch(first.stdout, /is in use|Cannot lock/);
     }
     await using again = await TestAgent.start("a", plain);
     agent = again;

@@ -103,7 +103,7 @@ Deno.test("without port probes nobody is dialed, and no text says that a port an
   cluster.advance(60_000);
   assert.equal(dialed.length, length);
   assert.equal(servers(list, ""), "a b c");
-  assert.match(list.published.retainedText, /\(agent lost\), until/);
+  assert.match(list.published.retainedText, /\(agent down\), until/);
 });
 
 Deno.test("a list dials the port that it uses, and judges each port by itself", () => {

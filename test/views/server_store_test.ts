@@ -142,5 +142,8 @@ Deno.test("a file that cannot be read is set aside, and one that cannot be writt
   using folder = tempFolder({});
   const { save, warnings } = memoryAt(`${folder.path}/missing/servers`);
   await save();
-  assert.match(warnings.join(), /^Cannot remember the servers .* no such file/);
+  assert.match(
+    warnings.join(),
+    /^Cannot save the server lists .* no such file/,
+  );
 });

@@ -73,7 +73,7 @@ Deno.test("shrink: if more than half of the members fail, all are shown as they 
     sinceMs,
     untilMs: sinceMs + 600_000,
     text: 'keeps "a", "b", "c" because too few servers are healthy ' +
-      "(agent lost), until 00:11:10 UTC at the latest",
+      "(agent down), until 00:11:10 UTC at the latest",
   });
 });
 
@@ -174,7 +174,8 @@ Deno.test("alone: an agent that hears nobody believes no failure, and dials nobo
   assert.deepEqual(all.trafficStatusOf("a", cluster.nowMs), {
     getsTraffic: true,
     obstacle: "gone",
-    retained: "because this agent hears no other member, until it hears one",
+    retained:
+      "because this agent is isolated from all other members, until contact is restored",
   });
   // The others have not rejoined yet, so their ports decide.
   cluster.replies = ({ name }) => ({

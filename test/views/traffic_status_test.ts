@@ -69,7 +69,7 @@ Deno.test("the view, its hold and the status of a member give the same reason", 
   const cluster = webServers();
   const list = cluster.open();
   cluster.set("failed", "a b c");
-  const reason = "because too few servers are healthy (agent lost), " +
+  const reason = "because too few servers are healthy (agent down), " +
     "until 00:12:00 UTC at the latest";
   assert.equal(list.trafficStatusOf("a", cluster.nowMs)?.retained, reason);
   assert.equal(list.published.held?.text, `keeps "a", "b", "c" ${reason}`);

@@ -75,11 +75,11 @@ Deno.test("serf why says whether a member whose check fails gets traffic", () =>
   );
   assert.equal(
     verdictOf({ ...check, isUnseen: true }, WEB),
-    `maybe checkFails: x gets no traffic: ${failed}; agents that have seen it work may still keep it in their lists`,
+    `maybe checkFails: x gets no traffic: ${failed}; agents that have seen it healthy may still retain it in their server lists`,
   );
   assert.equal(
     verdictOf({ ...check, getsTraffic: true, retained: KEPT }, WEB),
-    `held: x still gets traffic, although ${failed}. Lists keep it ${KEPT}`,
+    `held: x still gets traffic, although ${failed}. It stays in the server lists ${KEPT}`,
   );
   assert.equal(
     verdictOf(WORKS, { ...WEB, name: "login", service: "admin", output: "" }),
@@ -180,7 +180,7 @@ Deno.test("serf why knows a server that only a list remembers", () => {
   });
   assert.match(
     verdict,
-    /^x is not in contact with this agent, but its lists remember it/,
+    /^x is not in contact with this agent, but its server lists still have a record of it/,
   );
   assert.equal(
     work?.text,

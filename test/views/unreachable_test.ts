@@ -83,7 +83,7 @@ Deno.test("the last servers of a role keep their traffic while they are unreacha
     getsTraffic: true,
     obstacle: "unreachable",
     retained:
-      "because no server is healthy (agent lost), until enough are healthy",
+      "because no server is healthy (agent down), until enough are healthy",
   });
   const catalog = new ConsulCatalog(0);
   catalog.update(list.published.members);

@@ -142,17 +142,17 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
   assert.equal(view.published.members[0]?.isHeld, true);
   await a.logged(
     '[WARN] agent: View of members with "name=b" keeps "b" because no server is healthy ' +
-      "(agent lost), until enough are healthy",
+      "(agent down), until enough are healthy",
   );
   assert.equal(held.value, 1);
   view.release();
   assert.equal(shown(view), "b:failed");
   assert.equal(held.value, 0);
   await a.logged(
-    '[INFO] agent: Released "b": out of all lists of this agent until healthy again',
+    '[INFO] agent: Released "b": removed from all server lists of this agent until healthy again',
   );
   await a.logged(
-    '[INFO] agent: View of members with "name=b" shows the members as they are',
+    '[INFO] agent: View of members with "name=b" is no longer held',
   );
 });
 
@@ -199,7 +199,7 @@ Deno.test("why, info and force-leave know a server that only the lists remember"
   const run = (...args: string[]) => serf(args, { agent: a });
   assert.match(
     (await run("why", "web1")).stdout,
-    /^web1 is not in contact with this agent.*\n.*\n.*would keep it because no server/,
+    /^web1 is not in contact with this agent.*\n.*\n.*would retain it because no server/,
   );
   assert.match((await run("info")).stdout, /^remembered:\n\tweb1 = left$/m);
   assert.equal((await run("force-leave", "web1")).stderr, "");

@@ -19,7 +19,7 @@ Deno.test("readChange() reads what a log says of members", () => {
   }
   assert.deepEqual(
     readChange(
-      "[INFO] memberlist: n4 is unreachable: its machine answers nobody",
+      "[INFO] memberlist: n4 is unreachable: its machine responds to neither pings nor connection attempts",
     ),
     { change: "Unreachable", member: "n4" },
   );

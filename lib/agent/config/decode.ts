@@ -151,7 +151,7 @@ class Decoder {
         else {
           const { line } = this.#document.positions.of([twin]);
           this.#report.warnings.add(
-            `${this.#path}, line ${line}: "${twin}" stands twice; the one in "${writtenKey}" is ignored`,
+            `${this.#path}, line ${line}: "${twin}" appears twice; the one in "${writtenKey}" is ignored`,
           );
         }
       }
@@ -182,7 +182,7 @@ class Decoder {
         this.#report.warn(
           name,
           "a backslash is written twice, as in C:\\\\temp; " +
-            "after one alone, a letter becomes a tab or a line break",
+            "a single backslash followed by a letter becomes a tab or a line break",
         );
       }
       return text;
@@ -337,7 +337,7 @@ class Decoder {
         if (typed === undefined) continue;
         read[field] = typed;
         if (typeof typed === "number" && !Number.isInteger(typed)) {
-          this.#report.refuse(`'${name}.${field}' is no whole number`, name);
+          this.#report.refuse(`'${name}.${field}' is not a whole number`, name);
         }
       }
     }

@@ -118,7 +118,7 @@ export class DecodeReport {
       isKnown(outer)
     );
     for (const [i, { outer, key, ignored, last }] of repeats.entries()) {
-      const text = `"${key}" stands twice`;
+      const text = `"${key}" appears twice`;
       const first = `the first one, in line ${ignored.line}`;
       const hint =
         `line ${last.line}: ${first}, would be ignored; put both into one, or remove one`;
@@ -271,7 +271,7 @@ function remedyForTrailing(rest: string): string {
   if (/^[^"]*\{/.test(rest)) {
     return "put the two objects into one, or into two files";
   }
-  if (/^[,"}]/.test(rest)) return "it is one too many";
+  if (/^[,"}]/.test(rest)) return "remove this extra brace";
   return "write all settings before it, in JSON";
 }
 

@@ -48,7 +48,7 @@ export const AGENT_SETTINGS = {
     key: "node_name",
     foreignKeys: ["hostname", "name"],
     flag: "node=HOSTNAME",
-    takes: 'a text, such as "web-1"',
+    takes: 'a string, such as "web-1"',
     effect: "Name of this member, unique in the cluster",
     appliedBy: "restart",
   },
@@ -57,7 +57,7 @@ export const AGENT_SETTINGS = {
     key: "tags",
     foreignKeys: ["node_meta"],
     flag: "tag KEY=VALUE",
-    takes: 'an object of texts, such as {"role": "web"}',
+    takes: 'an object of strings, such as {"role": "web"}',
     effect: "Tags of this member, which filters and handlers see",
     help: "Tag of this member. May be given several times",
     appliedBy: "reload",
@@ -76,8 +76,8 @@ export const AGENT_SETTINGS = {
     kind: "text",
     key: "role",
     flag: "role=ROLE",
-    takes: 'a text, such as "web"',
-    effect: "Deprecated way to set the tag `role`; prints a warning",
+    takes: 'a string, such as "web"',
+    effect: "Deprecated way to set the `role` tag; prints a warning",
     help: "Deprecated: use -tag role=ROLE",
     appliedBy: "reload",
   },
@@ -133,7 +133,7 @@ export const AGENT_SETTINGS = {
     takes:
       'an address with a port, such as "127.0.0.1:7373", or "unix:///run/serf/rpc.sock"',
     effect:
-      "Address of the control port (RPC): HOST:PORT, or unix:///PATH for a socket that only its owner may use",
+      "Address of the RPC port: HOST:PORT, or unix:///PATH for a socket that only its owner may use",
     limitsAccess: true,
     guard: "rpcAddress",
     appliedBy: "restart",
@@ -222,7 +222,7 @@ export const AGENT_SETTINGS = {
     flag: "retry-max",
     takes: "a whole number, such as 5",
     effect:
-      "How often -retry-join retries before the agent exits; 0 for no limit",
+      "How many times -retry-join retries before the agent exits; 0 for no limit",
     appliedBy: "reload",
   },
   replayOnJoin: {

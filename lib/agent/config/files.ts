@@ -102,7 +102,8 @@ async function* reportUnread(
     }
   }
   if (read.length > 0) return;
-  const warning = `No file in ${path} ends in .json, so it gives no settings`;
+  const warning =
+    `No file in ${path} ends in .json, so no settings are read from it`;
   yield { layer: { origin: path, warnings: [warning] }, isUnreadable: false };
 }
 

@@ -56,6 +56,7 @@ export function interfaceChoices(
 }
 
 function interfaceError(message: string): ConfigError {
-  const remedy = "needs an address for others, that of -bind if there is one";
+  const remedy =
+    "needs an address that other members can reach, and must have the -bind address if one is set";
   return new ConfigError(message, { setting: "interfaceName", remedy });
 }

@@ -81,7 +81,7 @@ export function emptyValueWarnings(layers: readonly SettingsLayer[]): string[] {
     const location = `'${label}' in ${last.origin ?? "the command line"}`;
     return isSetIn(last, name)
       ? `${location} overrides the value in ${before.origin}, which HashiCorp's agent would keep`
-      : `${location} is empty and has no effect, so the value in ${before.origin} counts`;
+      : `${location} is empty and has no effect, so the value in ${before.origin} applies`;
   });
 }
 
@@ -143,8 +143,8 @@ const BIND_HINTS: readonly (readonly [RegExp, string])[] = [
   [/cannot assign requested address$/, "must name an address of this machine"],
   [
     /explicit IP not provided$/,
-    "or -advertise must name an address, since this machine has none for others; " +
-    "127.0.0.1 is enough for a try",
+    "or -advertise must name an address, since this machine has no address that other members can reach; " +
+    "127.0.0.1 is enough for a local test",
   ],
 ];
 

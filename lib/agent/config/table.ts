@@ -28,12 +28,12 @@ const KINDS: {
     takes: string,
   ];
 } = {
-  text: ["", "a text"],
+  text: ["", "a string"],
   boolean: [false, "true or false"],
   integer: [0, "a whole number"],
   duration: [0, 'a duration, such as "30s"'],
-  list: [[], "a list of texts"],
-  map: [new Map(), "an object of texts"],
+  list: [[], "a list of strings"],
+  map: [new Map(), "an object of strings"],
   handlers: [[], "a list of handlers"],
   objects: [[], "a list of objects"],
 };

@@ -105,7 +105,7 @@ export async function unreadFiles(
         `Error reading '${directory}': only files ending in .json are read\n` +
         `    ${name} has settings; ${remedy}`,
       warning: `${name} in ${directory} has ${keys}, but only files ending ` +
-        `in .json are read; if it is meant so, rename it to ${name}.off`,
+        `in .json are read; if this is intended, rename it to ${name}.off`,
     });
   }
   return found;

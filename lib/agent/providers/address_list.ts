@@ -64,7 +64,7 @@ function limitAddresses(
   warn: Warn = () => {},
 ): string[] {
   // An empty list is an error, because a broken source is far more likely than an empty cluster.
-  if (addresses.length === 0) throw new SyntaxError("it names no address");
+  if (addresses.length === 0) throw new SyntaxError("it contains no address");
   const all = [...new Set(addresses)];
   const used = all.slice(0, ADDRESSES_MAX);
   if (all.length > used.length) {
@@ -88,7 +88,10 @@ function readLines(text: string): string[] {
     const { what, remedy } = addressProblem(address) ??
       // A seed may begin with a member's name, which may have spaces, but only in the settings.
       (/\s/.test(address)
-        ? { what: "is no address", remedy: "write one address in each line" }
+        ? {
+          what: "is not an address",
+          remedy: "write one address in each line",
+        }
         : {});
     if (what !== undefined) {
       const column = line.indexOf(address) + 1;
@@ -134,7 +137,7 @@ function targetsIn(text: string): string[] {
       targets.every((target) => typeof target === "string")
     ) return targets;
     throw new SyntaxError(
-      'its JSON is no list of addresses or of {"targets": [...]}',
+      'its JSON is not a list of addresses or of {"targets": [...]}',
     );
   });
 }

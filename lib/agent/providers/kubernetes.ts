@@ -134,7 +134,7 @@ function addressesIn(
   defaultPort: number,
 ): string[] {
   if (!Array.isArray(list?.items)) {
-    throw new TypeError("the answer is no list of EndpointSlices");
+    throw new TypeError("the response is not a list of EndpointSlices");
   }
   return (list.items as readonly EndpointSlice[]).flatMap(
     ({ endpoints, ports }) => {

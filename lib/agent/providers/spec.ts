@@ -98,7 +98,7 @@ function splitServer(text: string): { name: string; server?: HostPort } {
   const ip = parseIp(v6 ?? v4);
   if (ip === undefined || others.length > 0) {
     throw new SyntaxError(
-      `'${address}' is no name server: it takes an IP address, with or without a port`,
+      `'${address}' is not a name server: it takes an IP address, with or without a port`,
     );
   }
   return { name, server: { host: formatIp(ip), port: readPort(port) } };
@@ -107,18 +107,18 @@ function splitServer(text: string): { name: string; server?: HostPort } {
 /** Validates a DNS name. DNS allows any bytes, but an unusual character is surely a typo. */
 function readName(text: string): string {
   if (/^[\w-]+(\.[\w-]+)*\.?$/.test(text)) return text;
-  throw new SyntaxError(`'${text}' is no name in DNS`);
+  throw new SyntaxError(`'${text}' is not a valid DNS name`);
 }
 
 function readPort(text: string): number {
   const port = /^\d+$/.test(text) ? Number(text) : 0;
   if (port >= 1 && port <= PORT_MAX) return port;
-  throw new SyntaxError(`'${text}' is no port`);
+  throw new SyntaxError(`'${text}' is not a valid port`);
 }
 
 function readUrl(text: string): string {
   const url = URL.parse(text);
-  if (url === null) throw new SyntaxError("it is no valid URL");
+  if (url === null) throw new SyntaxError("it is not a valid URL");
   if (url.username !== "" || url.password !== "") {
     throw new SyntaxError("a URL with a password is not supported");
   }

@@ -116,7 +116,7 @@ export class DrainFile {
     ) {
       file.#volatileReason =
         `${target} is mounted as a single file, so the drain is ` +
-        "lost when its container is replaced; mount the folder instead";
+        "lost when its container is replaced; mount the directory instead";
     }
     return file;
   }
@@ -146,7 +146,7 @@ export class DrainFile {
       return isDrained ? this.#volatileReason : undefined;
     }
     return (isDrained
-      ? "the drain will not last over a restart of the agent"
+      ? "the drain will not survive a restart of the agent"
       : "the drain will be back after a restart of the agent") +
       ` (${this.#failure})`;
   }

@@ -229,7 +229,7 @@ export async function checkDrainTagFits(
   if (path === undefined) return;
   throw new AgentStartError(startText(
     `This member is drained, as ${path} says, and the tag ${DRAIN_TAG}=yes ` +
-      `has no room in ${META_BYTES_MAX} bytes. Shorten the other tags by ` +
+      `does not fit in ${META_BYTES_MAX} bytes. Shorten the other tags by ` +
       `${excess} bytes, or delete that file to end the drain`,
   ));
 }

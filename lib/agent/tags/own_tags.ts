@@ -202,7 +202,10 @@ export class OwnTags {
       // This fails if the agent is leaving or no peer confirms the tags in
       // time, so only log it.
       this.#announce().catch((error: Error) =>
-        this.#log.log("DEBUG", `agent: Telling of a drain: ${error.message}`)
+        this.#log.log(
+          "DEBUG",
+          `agent: Failed to announce a drain: ${error.message}`,
+        )
       );
     });
     this.#lastChange = change.catch(() => {});
@@ -254,7 +257,7 @@ export class OwnTags {
       if (isEdited) {
         this.#log.log(
           "WARN",
-          `agent: ${this.#tagsFile} was changed by somebody else, using its ` +
+          `agent: ${this.#tagsFile} was changed externally, using its ` +
             `${stored.size} tag(s)`,
         );
       }
@@ -270,7 +273,7 @@ export class OwnTags {
     for (const [name, value] of this.#fixed) {
       if ((set.get(name) ?? value) === value) continue;
       throw new RangeError(
-        `The tag "${name}" follows from the settings, and cannot be changed`,
+        `The tag "${name}" is derived from the settings, and cannot be changed`,
       );
     }
   }

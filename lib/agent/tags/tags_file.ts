@@ -63,7 +63,9 @@ export async function readTagsFile(
     const tags = tagsIn(document);
     for (const { key, ignored, last } of document.repeats) {
       warn(
-        `${path}, line ${last.line}: the tag ${quoteText(key)} stands twice; ` +
+        `${path}, line ${last.line}: the tag ${
+          quoteText(key)
+        } appears twice; ` +
           `the first one, in line ${ignored.line}, is ignored`,
       );
     }
@@ -111,7 +113,7 @@ export function decodeTagsFile(text: string): Map<string, string> {
   return tagsIn(readJson(text));
 }
 
-const FORM = 'tags are texts between double quotes: {"role": "web"}';
+const FORM = 'tags are strings in double quotes: {"role": "web"}';
 
 function tagsIn(document: JsonDocument): Map<string, string> {
   const { value: root } = document;

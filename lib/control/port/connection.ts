@@ -154,14 +154,16 @@ export class RpcConnection {
     if (admission.evicted !== undefined) {
       counts.evictions.add();
       admission.evicted.#end(
-        "Too many clients that have not introduced themselves",
+        "Too many unauthenticated clients",
       );
     }
     counts.accepts.add();
     lines.accepted(this.#peer);
     this.#setLimit(limits.authTimeoutMs, () => {
       counts.authTimeouts.add();
-      this.#end("Client did not introduce itself in time");
+      this.#end(
+        "Client did not complete the handshake and authentication in time",
+      );
     });
     this.#readAll().catch(this.#fail);
   }

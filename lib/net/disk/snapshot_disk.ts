@@ -168,7 +168,7 @@ async function readOwn(path: string): Promise<Uint8Array> {
   if (!isForeign(bytes)) return bytes;
   if (!isText(bytes)) throw new GarbageError(`open ${path}: only garbage`);
   throw new Error(
-    `open ${path}: not a snapshot, because none of its lines is one. It stays as it is. ` +
+    `open ${path}: not a snapshot, because it has no valid snapshot line. It stays as it is. ` +
       "Give another path, or move the file away",
   );
 }

@@ -52,7 +52,7 @@ export class NewerFileError extends Error {
 export function refuseNewer(
   path: string,
   text: string,
-  whole: "the file" | "its folder" = "the file",
+  whole: "the file" | "its directory" = "the file",
 ): void {
   const pattern = /^\s*[[{]/.test(text) ? IN_JSON : IN_TEXT;
   const [, format = FORMAT, release] = pattern.exec(text) ?? [];
@@ -60,7 +60,7 @@ export function refuseNewer(
   throw new NewerFileError(
     `${path} was written by Serf ${release} in format ${format}, and Serf ` +
       `${VERSION} reads format ${FORMAT}`,
-    `Run Serf ${release}, or move ${whole} away to begin anew`,
+    `Run Serf ${release}, or move ${whole} away to start without it`,
   );
 }
 
@@ -107,7 +107,7 @@ export async function readReplicated<T>(
   const aside = await setAside(path);
   warn(
     `${reason}. It was renamed to ${aside}, and a new one begins. ` +
-      "Other members bring back what they know",
+      "Its contents will be restored from other members",
   );
   return undefined;
 }

@@ -218,7 +218,7 @@ export class CheckDriver implements ServiceHealth {
     const heldMs = check.heldUntilMs(monotonicMs());
     const held = heldMs === undefined
       ? ""
-      : `. Others hear of it in ${
+      : `. Other members are notified in ${
         formatDuration(Math.ceil((heldMs - monotonicMs()) / 1_000) * 1_000)
       }, because it keeps failing`;
     const isBad = state === "warning" || state === "critical";

@@ -102,7 +102,7 @@ export class CheckEngine implements Engine<CheckOutput> {
     const check = this.find(name);
     if (check.spec.target.kind !== "ttl") {
       throw new RangeError(
-        `The agent runs the check '${name}' itself; only one with "ttl" takes reports`,
+        `The agent runs the check '${name}' itself; only a check with "ttl" accepts reports`,
       );
     }
     this.#observe(check, result, nowMs);

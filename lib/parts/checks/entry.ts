@@ -51,7 +51,7 @@ const EVERY_KIND = {
 const RUNS = {
   ...EVERY_KIND,
   interval: durationOption("Time from one run to the next", 10_000),
-  timeout: omittable(durationOption("Longest time for a run")),
+  timeout: omittable(durationOption("Timeout of each run")),
   rise: numberOption("Successes in a row after which it passes again", 2),
   fall: numberOption("Failures in a row after which it fails", 3),
   start: durationOption("How long the service may take to start", 0),
@@ -59,9 +59,9 @@ const RUNS = {
 
 const HTTP = {
   ...RUNS,
-  http: textOption("The URL to ask for"),
+  http: textOption("The URL to request"),
   status: rangeOption("Status codes that pass", "200-299"),
-  text: omittable(textOption("Text that the answer must contain")),
+  text: omittable(textOption("Text that the response must contain")),
   headers: textMapOption("Headers of the request", new Map()),
   tls_verify: flagOption("Whether the certificate must be valid", true),
   tls_ca_file: omittable(
@@ -235,7 +235,7 @@ function kindOf(raw: RawCheck): KindName {
   }
   if (second === undefined) return kind;
   throw new SyntaxError(
-    `it has both "${kind}" and "${second}"; make two checks of it`,
+    `it has both "${kind}" and "${second}"; split it into two checks`,
   );
 }
 
@@ -243,11 +243,11 @@ function namesOf(
   { name, service }: OptionsOf<typeof EVERY_KIND>,
 ): Pick<CheckSpec, "name" | "service"> {
   if (!NAME.test(name)) {
-    const rule = 'a text of at most 32 letters, digits, "_", "." and "-"';
+    const rule = 'a string of at most 32 letters, digits, "_", "." and "-"';
     throw new SyntaxError(`"name" must be ${rule}`);
   }
   if (name === MORE_CHECKS) {
-    throw new SyntaxError(`"${name}" has a meaning of its own; take another`);
+    throw new SyntaxError(`"${name}" is reserved; choose another name`);
   }
   if (service !== undefined && !NAME.test(service)) {
     throw new SyntaxError(

@@ -49,7 +49,7 @@ export async function checkHttp(
   // The body of a redirect is not shown, because it repeats the location with its query.
   const reason = location === undefined
     ? shownBody
-    : `, a redirect to ${shownUrl(location)}; checks follow none`;
+    : `, a redirect to ${shownUrl(location)}; checks do not follow redirects`;
   const level = status === TOO_MANY_REQUESTS ? "warning" : "critical";
   return { level, output: statusText + reason };
 }

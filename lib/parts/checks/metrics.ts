@@ -10,6 +10,6 @@ export const CHECK_METRICS = new MetricSet({
   ),
   failures: counter(
     "agent.check.failures",
-    "Runs and reports that were critical; several in a row take the member out",
+    "Runs and reports that were critical; several in a row stop traffic to the member",
   ),
 });

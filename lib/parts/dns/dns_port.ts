@@ -137,7 +137,7 @@ export const part: LoadedPart<DnsSettings, PortAgent> = {
   async port({ dnsAddr, dnsTransfer }) {
     const copies = dnsTransfer.length === 0
       ? ""
-      : `, and ${dnsTransfer.join(", ")} may copy all names`;
+      : `, and ${dnsTransfer.join(", ")} may transfer the zone`;
     return {
       name: "dns",
       title: "DNS port",
@@ -527,7 +527,7 @@ export class DnsPort implements AsyncDisposable {
         () => client.isClosed,
       );
     } else {
-      this.#debugLog.log("refuse", `${ip} may not have the whole zone`);
+      this.#debugLog.log("refuse", `${ip} is not allowed to transfer the zone`);
       yield emptyAnswer(query, ERROR.REFUSED);
     }
   }

@@ -5,11 +5,11 @@ import { counter, gauge, MetricSet } from "../../kit/metrics.ts";
 export const DNS_METRICS = new MetricSet({
   questions: counter(
     "agent.dns.question",
-    "Questions to the DNS port, refused ones included",
+    "Queries to the DNS port, refused ones included",
   ),
   refusals: counter(
     "agent.dns.refused",
-    "Questions that were dropped, or answered with the truncation flag so that the client retries over TCP, because there were too many. If above 0, a client asks in a loop, or someone forges questions",
+    "Queries that were dropped, or answered with the truncation flag so that the client retries over TCP, because there were too many. If above 0, a client asks in a loop, or someone forges queries",
   ),
   connections: gauge(
     "agent.dns.connections",

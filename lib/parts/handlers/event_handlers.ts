@@ -65,11 +65,11 @@ const LINE_MAX = 200;
 export const HANDLER_METRICS = new MetricSet({
   failed: counter(
     "agent.handlers.failed",
-    "Runs of scripts that could not be started, did not end with 0 or took too long. The log says which",
+    "Runs of scripts that could not be started, exited with a non-zero status or timed out. The log says which",
   ),
   lost: counter(
     "agent.handlers.lost",
-    "Events that scripts never saw, because too many were waiting for them. If above 0, a script is too slow for what happens, or hangs",
+    "Events that scripts never saw, because too many were waiting for them. If above 0, a script is too slow for the event rate, or hangs",
   ),
 });
 

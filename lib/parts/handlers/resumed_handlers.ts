@@ -219,7 +219,7 @@ export class ResumedHandlers {
     } catch (error) {
       this.#logError(
         handler,
-        "may get events again, for its position cannot be saved",
+        "may get events again, because its position cannot be saved",
         error,
       );
     }
@@ -304,7 +304,7 @@ class CursorFile {
       return new CursorFile(path, cursor, Number(tries));
     }
     throw new Error(
-      `${path} is damaged, so nobody knows where it was. Its events wait. ` +
+      `${path} is damaged, so the handler's position is unknown. Its events stay in the event log. ` +
         "Delete the file to begin with new ones, and restart the agent",
     );
   }

@@ -39,8 +39,8 @@ export async function handlerWarnings(
     for (const { type, name } of parseEventFilters(filter) ?? []) {
       if (!name.includes("*")) continue;
       warnings.add(
-        `The event handler '${type}:${name}' takes only events with exactly this name, ` +
-          `* included; '${type}' takes all`,
+        `The event handler '${type}:${name}' matches only events with exactly this name, ` +
+          `* included; '${type}' matches all`,
       );
     }
   }
@@ -67,7 +67,7 @@ export async function scriptProblem(
   if (path === undefined || Deno.build.os === "windows") return undefined;
   try {
     const { isDirectory, isFile, mode } = await Deno.stat(path);
-    if (isDirectory) return `${path} is a folder`;
+    if (isDirectory) return `${path} is a directory`;
     if (!isFile) return undefined;
     if (((mode ?? 0) & 0o111) === 0) {
       return `${path} is not executable; chmod +x makes it so`;
@@ -103,7 +103,7 @@ async function shebangProblem(path: string): Promise<string | undefined> {
       [];
   if (interpreter === undefined) return undefined;
   if (remainder.endsWith("\r")) {
-    return `${path} has the line ends of Windows; save it with those of Unix`;
+    return `${path} has Windows line endings; save it with Unix line endings`;
   }
   try {
     await Deno.stat(interpreter);

@@ -189,7 +189,7 @@ export class Admission {
    */
   async close(): Promise<void> {
     clearInterval(this.#sweeper);
-    for (const end of [...this.#streams.keys()]) end("This port closes");
+    for (const end of [...this.#streams.keys()]) end("This port is closing");
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onEmpty = resolve;
     for (const connection of this.#slots.all()) connection.end();

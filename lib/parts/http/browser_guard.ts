@@ -37,7 +37,7 @@ export function refuseForeignPages(
   if (!isAllowedHost) {
     throw new HttpProblem(
       421,
-      `This agent does not know that it is called ${name}. Use its IP address, or ` +
+      `This agent does not accept the host name ${name}. Use its IP address, or ` +
         `add the name to http.allow_hosts in its configuration`,
     );
   }

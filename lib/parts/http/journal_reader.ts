@@ -143,7 +143,7 @@ export function readEvents(
     gap(lost, first) {
       const to = journal.idOf(first + lost - 1);
       return gapAfter(to, {
-        reason: "The reader was too slow or away for too long",
+        reason: "The client was too slow or disconnected for too long",
         lost,
         from: journal.idOf(first),
         to,

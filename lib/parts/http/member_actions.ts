@@ -63,8 +63,9 @@ export async function availableActions(
   const member = requireMember(agent, name);
   if (isGone(member)) {
     const { work } = await call.ask(why, { node: name, all: false });
-    const warning = `${name} still gets traffic. Forgetting it takes it out ` +
-      "of the lists that keep it, even if it is their last server";
+    const warning =
+      `${name} still gets traffic. Forgetting it removes it from ` +
+      "the server lists that retain it, even if it is their last server";
     return [{ action: "forget", warnings: work?.gets_work ? [warning] : [] }];
   }
   if (member.status !== "alive") return [];

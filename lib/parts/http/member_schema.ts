@@ -27,11 +27,11 @@ export const MEMBER = object({
     number("Estimated round trip time from this agent; absent if unknown"),
   ),
   service: object({
-    addr: text("The tag `addr`, or else the gossip address"),
-    port: optional(integer("The tag `port`")),
-    ports: record(integer("The port"), "The tags `port.NAME`, by name"),
-    weight: number("The tag `weight`, or else 1"),
-    slot: optional(text("The tag `slot`")),
+    addr: text("The `addr` tag, or else the gossip address"),
+    port: optional(integer("The `port` tag")),
+    ports: record(integer("The port"), "The `port.NAME` tags, by name"),
+    weight: number("The `weight` tag, or else 1"),
+    slot: optional(text("The `slot` tag")),
     backup: flag("Whether it has the tag `backup=yes`"),
     drain: flag("Whether it has the tag `drain=yes`"),
     health: optional(oneOf(
@@ -51,7 +51,7 @@ export const MEMBER = object({
     "Whether programs that follow the list send it traffic; absent in earlier releases",
   )),
   unreachable: optional(flag(
-    "Present if it is alive, but its machine answers no member; it then has the critical check `unreachable`",
+    "Present if it is alive, but no member can reach its machine; it then has the critical check `unreachable`",
   )),
   flapping: optional(
     text(
@@ -66,5 +66,5 @@ export const HELD = nullable(object({
   until: optional(
     text("When the hold ends, unless the members recover earlier"),
   ),
-  text: text("The reason, for people"),
+  text: text("The human-readable reason"),
 }, "Why `members` is an older list; null if it is current"));

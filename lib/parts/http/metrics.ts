@@ -15,15 +15,15 @@ export const HTTP_METRICS = new MetricSet({
   ),
   problems: counter(
     "agent.http.problem",
-    "Requests answered with an error of the client, status 400 to 499",
+    "Requests answered with a client error, status 400 to 499",
   ),
   failures: counter(
     "agent.http.failure",
-    "Requests answered with an error of the agent, status 500 and above",
+    "Requests answered with a server error, status 500 and above",
   ),
   durations: sample(
     "agent.http.duration",
-    "Time until the answer to a request was ready to be sent, without waiting requests and streams",
+    "Time until the answer to a request was ready to be sent, excluding blocking requests and streams",
     { unit: "ms" },
   ),
   connections: gauge(
@@ -40,11 +40,11 @@ export const HTTP_METRICS = new MetricSet({
   ),
   timeouts: counter(
     "agent.http.timeout",
-    "Connections closed because the client sent or accepted nothing for too long, or read slowest while answers took too much memory. If it rises, readers have stopped, or someone sends requests slowly on purpose",
+    "Connections closed because the client sent or accepted nothing for too long, or read slowest while answers took too much memory. If it rises, clients have stopped reading, or someone sends requests slowly on purpose",
   ),
   lostEvents: counter(
     "agent.http.lost_event",
-    "Events that readers of streams were too slow for. Each reader was told how many it has missed",
+    "Events dropped because a streaming client was too slow. Each client was told how many it has missed",
   ),
 });
 

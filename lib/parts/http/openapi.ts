@@ -81,7 +81,7 @@ function operationOf(
     operationId: operationIdOf(method, path),
     summary: spec.about,
     ...(scopeText !== undefined && {
-      description: `Needs the right \`${scopeText}\`.`,
+      description: `Requires the scope \`${scopeText}\`.`,
       security: [{ token: [] }, { consul: [] }, {}],
     }),
     ...(parameters.length > 0 && { parameters }),

@@ -16,14 +16,14 @@ import { type FieldValues, optional, record, text } from "../../kit/schema.ts";
 export const SELECTION = {
   status: optional(
     text(
-      "Expression for the whole status, such as `alive` or `alive|failed`. A literal | stands in a URL as %7C",
+      "Expression for the whole status, such as `alive` or `alive|failed`. A literal | is encoded in a URL as %7C",
     ),
   ),
   name: optional(text("Expression for the whole name, such as `web-.*`")),
-  role: optional(text("Expression for the tag `role`; short for tag.role")),
+  role: optional(text("Expression for the `role` tag; short for tag.role")),
   "status!": optional(text("The status must not match: status!=left")),
   "name!": optional(text("The name must not match")),
-  "role!": optional(text("The tag `role` must not match: role!=web")),
+  "role!": optional(text("The `role` tag must not match: role!=web")),
   tag: optional(
     record(
       text("Expression (RE2)"),

@@ -384,7 +384,7 @@ export class JournalDisk {
     const bytes = await Deno.readFile(path);
     const end = bytes.lastIndexOf(NEWLINE) + 1;
     const text = new TextDecoder().decode(bytes);
-    refuseNewer(path, text, "its folder");
+    refuseNewer(path, text, "its directory");
     const whole = text.slice(0, text.lastIndexOf("\n") + 1);
     const newest = highestNumberIn(whole.split("\n"));
     if (newest === undefined && !EMPTY_SEGMENT.test(text)) {

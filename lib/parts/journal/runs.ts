@@ -195,7 +195,7 @@ export async function textOfRuns(
   const path = runsPathIn(directory);
   try {
     const text = await Deno.readTextFile(path);
-    refuseNewer(path, text, "its folder");
+    refuseNewer(path, text, "its directory");
     return text;
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined;

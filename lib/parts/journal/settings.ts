@@ -8,9 +8,9 @@ export const SETTINGS = {
     kind: "text",
     key: "event_log",
     flag: "event-log=DIR",
-    takes: "the path of a folder",
+    takes: "a directory path",
     effect:
-      "Folder that stores the events that this member sees, for `serf events` and `serf timeline`",
+      "Directory that stores the events that this member sees, for `serf events` and `serf timeline`",
     needs: ["read", "write"],
     lock: { kind: "folder", name: "event-log" },
     appliedBy: "restart",

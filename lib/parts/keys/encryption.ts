@@ -180,7 +180,7 @@ export class Encryption implements OpenPart {
     const { stage } = step;
     const missing = STAGES.indexOf(stage) - STAGES.indexOf(this.#stage);
     if (missing <= 0 || stage === "plain") return undefined;
-    if (missing > 1) return "it has not taken the step before";
+    if (missing > 1) return "it has not reached the previous stage";
     const from = quoteText(query.sourceNode);
     if (!isProven(step, query.ltime, keyring.keys())) {
       const { name } = this.#engine.localMember();
@@ -201,7 +201,7 @@ export class Encryption implements OpenPart {
     }
     this.#agent.log(
       "INFO",
-      `agent: Encryption is now '${stage}', says ${from}`,
+      `agent: Encryption is now '${stage}', as requested by ${from}`,
     );
     return undefined;
   }

@@ -29,13 +29,16 @@ const PROBLEM_LENGTH_MAX = 400;
 
 /** The request to move to a stage. */
 const STEP = openObject({
-  stage: oneOf(STAGES, "Where it shall be; `plain` only asks where it is"),
+  stage: oneOf(
+    STAGES,
+    "The target stage; `plain` only requests the current stage",
+  ),
   proof: optional(text("Absent from the command, and from earlier releases")),
 });
 
 /** A member's stage, and what keeps it from taking the next step. */
 const STEP_ANSWER = openObject({
-  stage: oneOf(STAGES, "Where it is"),
+  stage: oneOf(STAGES, "The current stage"),
   key: text("Fingerprint of the key that it uses, or will use; empty for none"),
   problem: optional(text("Why it cannot take a step")),
   leftovers: optional(

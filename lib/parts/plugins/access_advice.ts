@@ -55,7 +55,7 @@ export async function ownWriteAdvice(
   const directory = directoryOf(file);
   const state = await Deno.stat(STATE_DIRECTORY).catch(() => undefined);
   if (state === undefined || state.uid !== Deno.uid()) {
-    return 'Set "file" to a path in a folder that the agent can write';
+    return 'Set "file" to a path in a directory that the agent can write';
   }
   // Under systemd, the unit forbids the write whatever the permissions are.
   const isReadOnly = isSystemError(error, "EROFS");
@@ -69,7 +69,7 @@ export async function ownWriteAdvice(
     const unit = isReadOnly
       ? `add ReadWritePaths=${directory} with 'systemctl edit serf', and `
       : "";
-    return `To give the agent this folder, ${unit}run 'chown ${user} ${directory} && ${RESTART}'`;
+    return `To give the agent this directory, ${unit}run 'chown ${user} ${directory} && ${RESTART}'`;
   }
   // A directory of its own, because other programs may not list or watch the state directory.
   const ownDirectory = pathIn(STATE_DIRECTORY, fileNameOf(directory));
@@ -77,7 +77,7 @@ export async function ownWriteAdvice(
   const copy = isShared
     ? `run 'install -d -o ${user} ${ownDirectory} && cp ${file} ${ownDirectory}', and `
     : "";
-  return `To use a folder of the agent, ${copy}set "file": "${ownFile}" ` +
+  return `To use one of the agent's directories, ${copy}set "file": "${ownFile}" ` +
     "in the plug-in's entry in /etc/serf. Then run 'serf reload', and point the other program there";
 }
 

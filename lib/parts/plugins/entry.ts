@@ -120,7 +120,7 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
   const name = raw.get("name") ?? use;
   if (typeof name !== "string" || !NAME.test(name)) {
     throw new SyntaxError(
-      '"name" must be a text of at most 64 letters, digits, "_", "." and "-"',
+      '"name" must be a string of at most 64 letters, digits, "_", "." and "-"',
     );
   }
   const conditions = readWhere(raw.get("where") ?? null);
@@ -178,7 +178,7 @@ function readWhere(value: JsonRead): Condition[] {
   const conditions: Condition[] = [];
   for (const [key, expression] of value as ReadonlyMap<string, JsonRead>) {
     if (typeof expression !== "string") {
-      throw new SyntaxError(`"${key}" in "where" must be a text`);
+      throw new SyntaxError(`"${key}" in "where" must be a string`);
     }
     if (!/^((name|status|role)!?$|tag\.)/.test(key)) {
       throw new SyntaxError(

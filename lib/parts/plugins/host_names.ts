@@ -63,7 +63,9 @@ function isHostName(text: string): boolean {
 export function readHostName(key: string, value: string): string {
   const name = value.replace(/\.$/, "");
   if (isHostName(name)) return name;
-  throw new SyntaxError(`"${key}" has "${value}", which is no name of a host`);
+  throw new SyntaxError(
+    `"${key}" has "${value}", which is not a valid host name`,
+  );
 }
 
 /**

@@ -196,7 +196,7 @@ export class MemberStore {
       if (!this.#hasFailed) {
         const reason = fileErrorText("write", path, error);
         this.#options.warn(
-          `Cannot remember its members for the next start: ${reason}`,
+          `Cannot save its members for the next start: ${reason}`,
         );
       }
       this.#hasFailed = true;

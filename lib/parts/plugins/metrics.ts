@@ -10,10 +10,10 @@ export const PLUGIN_METRICS = new MetricSet({
   ),
   changes: counter(
     "agent.plugin.changes",
-    "Files that plug-ins have written, and lists that they handed over",
+    "Files that plug-ins have written, and lists that they passed to their programs",
   ),
   failures: counter(
     "agent.plugin.failures",
-    "Tries of plug-ins that have failed. They are repeated",
+    "Failed plug-in updates. They are retried",
   ),
 });

@@ -23,7 +23,7 @@ type Addresses = ReadonlySet<string>;
 type NameTable = ReadonlyMap<string, Addresses>;
 
 export const SERVER: OptionSpec<string> = textOption(
-  "Where it answers DNS questions, to see what it serves",
+  "Where it answers DNS queries, to see what it serves",
   "127.0.0.1:53",
 );
 

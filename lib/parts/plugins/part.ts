@@ -12,7 +12,7 @@ const SETTINGS = {
     takes:
       'a list of objects, such as [{"use": "nginx", "where": {"role": "web"}}]',
     effect:
-      "Programs to keep in step with the cluster, see [plug-ins](plugins.md)",
+      "Programs to keep in sync with the cluster, see [plug-ins](plugins.md)",
     appliedBy: "reload",
   },
 } satisfies Part["settings"];

@@ -328,7 +328,7 @@ export function contentFor(
     return plugin.render(members, current);
   }
   throw new PluginError(
-    `${file} belongs to somebody else: it does not begin with "${heading}". ` +
+    `${file} was not written by Serf: it does not begin with "${heading}". ` +
       "Move it away, or choose another file",
   );
 }

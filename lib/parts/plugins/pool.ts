@@ -84,7 +84,8 @@ export function poolCounts(
   return { servers: servers.length, healthy: healthy.length, roles };
 }
 
-const PRUNE_ADVICE = "`serf force-leave -prune NAME` removes a server for good";
+const PRUNE_ADVICE =
+  "`serf force-leave -prune NAME` removes a server permanently";
 
 /**
  * Warns about failed, departed or drained members that keep their keys, and about slot conflicts.

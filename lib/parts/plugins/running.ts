@@ -326,7 +326,7 @@ export class RunningPlugin {
     try {
       await this.#plugin.close?.();
     } catch (error) {
-      this.#host.log("WARN", `Cannot end it: ${(error as Error).message}`);
+      this.#host.log("WARN", `Cannot stop it: ${(error as Error).message}`);
     }
   }
 
@@ -408,7 +408,7 @@ export class RunningPlugin {
       this.#fail(new PluginError(this.#fileProblem));
     } else if (isDone) {
       if (this.#error !== null) log("INFO", "In step again");
-      else if (diff !== undefined) log("DEBUG", "Wrote the present members");
+      else if (diff !== undefined) log("DEBUG", "Wrote the current members");
       this.#error = null;
     }
     this.#host.onStatus();

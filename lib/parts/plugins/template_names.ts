@@ -166,7 +166,7 @@ function checkLoop(template: Template, report: Report): void {
   if (remainder === "") return;
   report(syntaxErrorAt(
     collection,
-    `"${remainder.trim()}" has no effect behind the list of a loop`,
+    `"${remainder.trim()}" has no effect after the list of a loop`,
     remainder.startsWith("reverse")
       ? 'did you mean "reversed"?'
       : 'filter it before: {% assign up = members | where: "status", "alive" %}',
@@ -268,7 +268,7 @@ function checkOperandCount(
   if (surplus !== undefined) {
     throw syntaxErrorAt(
       surplus,
-      `"${surplus.getText()}" stands where a value has ended already`,
+      `"${surplus.getText()}" is unexpected after a complete value`,
       "put each value between {{ and }} of its own",
     );
   }
@@ -276,8 +276,8 @@ function checkOperandCount(
   if (operator === undefined || values.length > operators.length) return;
   throw syntaxErrorAt(
     operator,
-    `a value is missing beside "${operator.getText()}"`,
-    'a text stands between quotes: "web"',
+    `a value is missing next to "${operator.getText()}"`,
+    'a string needs quotes: "web"',
   );
 }
 
@@ -295,7 +295,7 @@ function checkTypes(
   if (!examples.some((each) => typeof each === "number")) return;
   report(syntaxErrorAt(
     text,
-    `a number never equals the text ${text.getText()}`,
+    `a number never equals the string ${text.getText()}`,
     "write the number without quotes",
   ));
 }
@@ -341,7 +341,7 @@ function unknownName(
     ? `a tag is written "tags.${name}"; `
     : "";
   const names = known.length === 0
-    ? "a text or number has no names"
+    ? "a string or number has no properties"
     : `the names here are ${known.join(", ")}`;
   return syntaxErrorAt(token, `"${name}" does not exist`, hint + names);
 }

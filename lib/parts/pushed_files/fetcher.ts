@@ -100,7 +100,7 @@ export class FileFetcher {
       return { isStored };
     }, (error) => {
       const problem = systemErrorText(error);
-      const text = `Cannot keep body ${shortDigest(sha256)}: ${problem}`;
+      const text = `Cannot store body ${shortDigest(sha256)}: ${problem}`;
       warnings.log("receive", text);
       return { isStored: false, problem };
     }).finally(() => this.#searches.delete(sha256));

@@ -10,7 +10,7 @@ import {
 export const FILE_METRICS = new MetricSet({
   fetched: counter(
     "agent.bodies.fetched",
-    "Bodies of events and pushed files that this member fetched from others",
+    "Bodies (large event payloads and pushed files) that this member fetched from others",
   ),
   kept: gauge(
     "agent.bodies.kept",
@@ -19,7 +19,7 @@ export const FILE_METRICS = new MetricSet({
   ),
   lost: counter(
     "agent.bodies.lost",
-    "Events that scripts never saw, because no member had their body any more or there were too many. If above 0, the sender died at once, or a port is blocked",
+    "Events that scripts never saw, because no member had their payload any more or there were too many. If above 0, the sender died right after sending, or a port is blocked",
   ),
   refused: counter(
     "agent.bodies.refused",
@@ -31,7 +31,7 @@ export const FILE_METRICS = new MetricSet({
   ),
   wrong: counter(
     "agent.bodies.wrong",
-    "Bodies that arrived with a wrong digest and were dropped. If above 0, a member has a broken disk or network, or somebody changes what is sent",
+    "Bodies that arrived with a wrong digest and were dropped. If above 0, a member has a broken disk or network, or the data is tampered with in transit",
   ),
 });
 

@@ -21,7 +21,7 @@ import type { FileSettings } from "./settings.ts";
 const PORT_MAX = 65_535;
 
 export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
-  failure: "Error opening folder of bodies: ",
+  failure: "Error opening bodies_dir: ",
   validators: {
     bodiesDir: ({ bodiesDir }) =>
       checkUsable(bodiesDir, () => Array.fromAsync(Deno.readDir(bodiesDir))),

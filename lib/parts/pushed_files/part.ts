@@ -21,7 +21,7 @@ export const pushedFiles = {
   requests: { eventPart, keepConfig, configVersions, configContent },
   refusal: (request: string): string =>
     request === "eventPart"
-      ? "This agent takes no large payloads; see bodies_dir"
-      : "This agent takes no configs; see bodies_dir",
+      ? "This agent does not accept large payloads; see bodies_dir"
+      : "This agent does not accept configs; see bodies_dir",
   load: () => import("./open.ts"),
 } as const satisfies Part;

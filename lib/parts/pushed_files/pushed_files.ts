@@ -199,7 +199,7 @@ export class PushedFileKeeper implements PushedFiles {
     const names = shortList(displaced);
     throw new Error(
       `There is no room for '${version.name}': members keep ${limits}, ` +
-        `and would forget what was pushed longest ago: ${names}. ` +
+        `and would evict the oldest: ${names}. ` +
         `To allow that, add -displace=${displaced.join(",")}`,
     );
   }
@@ -226,7 +226,7 @@ export class PushedFileKeeper implements PushedFiles {
     if (isFromFuture(version)) {
       log(
         "DEBUG",
-        `agent: Config ${name} is ignored: it comes from the future`,
+        `agent: Config ${name} is ignored: its push time is too far in the future`,
       );
       return "older";
     }
@@ -353,11 +353,11 @@ export class PushedFileKeeper implements PushedFiles {
     const names = this.#stored.all().map((each) => each.name);
     const awaited = displacer === undefined
       ? `Waits for a first version of '${name}'`
-      : `Waits for a new push of '${name}', which was forgotten to make room for ` +
+      : `Waits for a new push of '${name}', which was evicted to make room for ` +
         `'${displacer}'. The file stays as it is`;
     return names.length === 0
       ? `${awaited}; no config is known here`
-      : `${awaited}; known are: ${shortList(names)}`;
+      : `${awaited}; known configs: ${shortList(names)}`;
   }
 
   subscribe(name: string, listener: () => void): PushedSubscription {
@@ -407,7 +407,7 @@ export class PushedFileKeeper implements PushedFiles {
   #onDisplaced(name: string, by: string): void {
     this.#options.log(
       "WARN",
-      `agent: Config ${name} is forgotten to make room for ${by}`,
+      `agent: Config ${name} was evicted to make room for ${by}`,
     );
     if (this.hasPlugin(name)) this.#displacedBy.set(name, by);
     this.#subscribers.wake(name);

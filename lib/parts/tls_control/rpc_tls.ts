@@ -28,7 +28,7 @@ export const part: LoadedPart<Settings, PartAgent & RpcTarget> = {
   },
 
   port: ({ rpcTlsAddr }, tokens) =>
-    describeRpcPort("rpc_tls", "control, TLS", rpcTlsAddr, tokens),
+    describeRpcPort("rpc_tls", "RPC, TLS", rpcTlsAddr, tokens),
   warnings: certificateWarnings,
 
   async open(agent, settings) {

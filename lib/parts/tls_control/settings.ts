@@ -9,8 +9,7 @@ export const SETTINGS = {
     key: "rpc_tls_addr",
     flag: "rpc-tls-addr=ADDRESS",
     takes: 'an address with a port, such as "0.0.0.0:7374"',
-    effect:
-      "Address of a second control port, encrypted with TLS. Off by default",
+    effect: "Address of a second RPC port, encrypted with TLS. Off by default",
     limitsAccess: true,
     isClosedByEmptyText: true,
     appliedBy: "reopening",

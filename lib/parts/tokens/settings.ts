@@ -10,7 +10,7 @@ export const SETTINGS = {
     flag: "tokens-file=FILE",
     takes: PATH,
     effect:
-      "File of additional tokens, each with its own rights, written by `serf token`. A reload reads it again",
+      "File of additional tokens, each with its own scopes, written by `serf token`. A reload reads it again",
     guard: "tokens",
     appliedBy: "reload",
     needs: ["read"],

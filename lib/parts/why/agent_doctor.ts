@@ -115,7 +115,7 @@ export function examine(seen: DoctorInput): DoctorReport {
 function ifFactsAreKept({ hasFacts }: DoctorInput, okText: string): string {
   return hasFacts
     ? okText
-    : "Unknown: this agent keeps no facts; see the setting 'facts'";
+    : "Unknown: this agent records no observations; see the setting 'facts'";
 }
 
 /**
@@ -180,7 +180,7 @@ function pathChecks(seen: DoctorInput): Check[] {
     [name],
   ) => name);
   const ifTried = (okText: string) =>
-    size === 0 ? "There is no other member to try" : okText;
+    size === 0 ? "There is no other member to test" : okText;
   return [
     check(
       "udp",
@@ -205,7 +205,7 @@ function pathChecks(seen: DoctorInput): Check[] {
         far.length > 0,
         "warn",
         `Round trips to ${listed(far)} take more than 500 ms`,
-        "If that is their distance, start all members with -profile=wan. Otherwise look at the load and the links.",
+        "If that is their normal latency, start all members with -profile=wan. Otherwise look at the load and the links.",
       ],
     ),
     check(
@@ -243,7 +243,7 @@ function reachedByOthers(seen: DoctorInput): Check {
       advertisesWrongAddress(seen),
       "fail",
       `No member reaches ${advertised.address}, which this machine does not have`,
-      "Correct -advertise or -bind, or forward UDP and TCP from there. Without them, the agent moves by itself.",
+      "Correct -advertise or -bind, or forward UDP and TCP from there. Without these flags, the agent updates its address automatically.",
     ],
     explained(
       seen,
@@ -324,7 +324,7 @@ function keysOf(seen: DoctorInput): Check {
       otherKeys.length > 0,
       "fail",
       `Cannot decrypt what ${listed(otherKeys)} sent`,
-      "Give it the keys of this cluster, or the addresses of its own.",
+      "Give it the keys of this cluster, or the seeds of its own cluster.",
     ],
     [
       counts.some((count) => count !== nodes - silent),
@@ -348,7 +348,8 @@ function labelOf(seen: DoctorInput): Check {
     "No agent with another label contacts this one",
   );
   const prefix = "Refused agents with another label: ";
-  const advice = "Give them ours, or the addresses of their own cluster.";
+  const advice =
+    "Give them this cluster's label, or the addresses of their own cluster.";
   return check("label", okText, anyOf(others, "fail", advice, prefix));
 }
 
@@ -379,11 +380,15 @@ function healthOfOthers(seen: DoctorInput): Check {
   const disks = [...seen.otherDisks].map(([name, text]) =>
     `${name} has logged "${text}" in the last ten minutes`
   );
-  const advice = "Look at the load and the processor limits there.";
+  const advice = "Look at the load and the CPU limits there.";
   return check(
     "others",
     okText,
-    anyOf(disks, "warn", "`serf doctor` there tries its files."),
+    anyOf(
+      disks,
+      "warn",
+      "`serf doctor` on that member tests whether its files are writable.",
+    ),
     explained(seen, affected, "warn", ""),
     anyOf(lossy, "warn", advice),
   );
@@ -405,7 +410,7 @@ function ownTimeliness(seen: DoctorInput): Check {
       loopDelayMs > LOOP_DELAY_MS,
       "warn",
       `This agent is ${Math.round(loopDelayMs)} ms late`,
-      "Look at the load, the memory and the processor limits here.",
+      "Look at the load, the memory and the CPU limits here.",
     ],
     [
       queued > QUEUED_MAX,
@@ -416,7 +421,7 @@ function ownTimeliness(seen: DoctorInput): Check {
     [
       healthScore > 0 && !isExplained,
       "warn",
-      `This agent misses answers (health score ${healthScore}, 0 is best)`,
+      `This agent misses probe responses (health score ${healthScore}, 0 is best)`,
       "Look at its network and load.",
     ],
   );
@@ -459,7 +464,7 @@ function bufferOf({ receiveBuffer }: DoctorInput): Check {
       dropped > 0,
       "warn",
       `The system dropped ${dropped} packets, because ${size} were full`,
-      "Give the agent more processor time; then raise net.core.rmem_default and restart it.",
+      "Give the agent more CPU time; then raise net.core.rmem_default and restart it.",
     ],
   );
 }
@@ -467,7 +472,7 @@ function bufferOf({ receiveBuffer }: DoctorInput): Check {
 function filesOf({ files }: DoctorInput): Check {
   const bad = faults(files.map(({ path, error }) => [path, error]));
   const advice =
-    "Correct the rights of the file and its folder, or free space.";
+    "Correct the permissions of the file and its directory, or free space.";
   const problem = anyOf(bad, "fail", advice, "Cannot write ");
   return check("files", "The agent can write its files", problem);
 }
@@ -502,7 +507,7 @@ function logOf({ logged }: DoctorInput): Check {
     "ok",
     isSecret ? text : [`${text}:`, ...lines].join("\n"),
     isSecret
-      ? "A token with the right admin shows them."
+      ? "A token with the admin scope shows them."
       : "`serf monitor` shows what follows.",
   ]);
 }
@@ -523,7 +528,7 @@ function configOf(
     "ok",
     isSecret ? text : [`${text}:`, ...lines].join("\n"),
     isSecret
-      ? "A token with the right admin shows the warnings."
+      ? "A token with the admin scope shows the warnings."
       : "After a correction, `serf reload` shows what is left.",
   ]);
 }

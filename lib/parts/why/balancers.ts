@@ -20,7 +20,7 @@ const FINDINGS_MAX = 1_000;
 
 const FINDING = openObject({
   plugin: text("Its name"),
-  level: oneOf(["ok", "warn", "fail"], "How bad it is"),
+  level: oneOf(["ok", "warn", "fail"], "The severity"),
   text: text("For people"),
 });
 

@@ -88,7 +88,9 @@ export async function whyOf(
 ): Promise<WhyReport> {
   const { name: self, node: driver } = agent;
   if (driver.engine.facts === undefined) {
-    throw new RangeError("This agent keeps no facts; see the setting 'facts'");
+    throw new RangeError(
+      "This agent records no observations; see the setting 'facts'",
+    );
   }
   const { engine } = driver;
   const own = engine.testimony(node, monotonicMs());

@@ -62,7 +62,7 @@ export function blameFor(
         detail,
         blamed: [],
         doubt:
-          `other members look the same from ${originator}, so the cause may be on a way that they share`,
+          `other members show the same symptom from ${originator}, so the cause may be on a network path that they share`,
       };
   }
 }
@@ -85,7 +85,7 @@ export function unlessAllAlike(
       !isAnswered(each) && each.stream === stream
     );
   const doubt =
-    `all members look like that, so look first for a firewall or a proxy at ${originator}`;
+    `all members show this symptom, so look first for a firewall or a proxy at ${originator}`;
   return isAlike ? { blamed: [], doubt } : finding;
 }
 
@@ -209,7 +209,7 @@ export function unreachableFinding(e: Evidence): CauseFinding | undefined {
   const ago = `${Math.round(agoMs / 1_000)} s ago`;
   return pastFinding(
     agoMs,
-    `${e.originator} took it out of its lists as unreachable ` +
+    `${e.originator} removed it from its server lists as unreachable ` +
       (count === 1 ? ago : `${count} times, last ${ago}`),
   );
 }

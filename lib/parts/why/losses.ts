@@ -12,8 +12,8 @@ export const LOSS_COUNTERS: readonly LossCounter[] = [
   {
     name: "agent.bodies.lost",
     what:
-      "Events that scripts never saw, because no member had their body any more or there were too many",
-    cause: "the sender died at once, or a port is blocked",
+      "Events that scripts never saw, because no member had their payload any more or there were too many",
+    cause: "the sender died right after sending, or a port is blocked",
   },
   {
     name: "agent.handlers.lost",
@@ -56,11 +56,11 @@ export const LOSS_COUNTERS: readonly LossCounter[] = [
     name: "agent.output.dropped",
     what:
       "Lines dropped from standard output or error because they were not read or could not be written",
-    cause: "the program or disk that takes the log is slow or gone",
+    cause: "the program or disk that receives the log is slow or gone",
   },
   {
     name: "agent.syslog.dropped",
-    what: "Lines that the system's log daemon did not take",
+    what: "Lines that the system's log daemon did not accept",
     cause: "the daemon is slow or gone",
   },
   {

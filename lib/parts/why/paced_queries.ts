@@ -54,7 +54,7 @@ export class PacedQueries<Result> {
     if (result === undefined) {
       if (this.#waiting >= WAITING_MAX) {
         throw new StateError(
-          "Too many questions about members are waiting; try again in a few seconds",
+          "Too many diagnostic requests are waiting; try again in a few seconds",
         );
       }
       result = this.#sendInTurn(send)

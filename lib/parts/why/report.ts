@@ -153,7 +153,7 @@ function correctedTraffic(
     traffic.lists.length + balancers.length === 0
   ) {
     const text =
-      `No plug-in at ${originator} has it in a list. A list of its role would keep it ${traffic.retained}`;
+      `No plug-in at ${originator} has it in a server list. A server list for its role would retain it ${traffic.retained}`;
     return { ...report, text };
   }
   // Only some of the lists that retain the member still send it requests.

@@ -187,7 +187,7 @@ export function rolesCheck(roles: readonly RoleSummary[]): Check {
     broken.every(({ state }) => state === "damped");
   const wait =
     "Nothing to repair now. A check that keeps failing counts as failed until it has passed for a while, 5 min at most. ";
-  const repair = "Repair the servers, or what all of them need. ";
+  const repair = "Repair the servers, or a dependency that they share. ";
   return check(
     "roles",
     listed(roles.map(roleText), "\n"),

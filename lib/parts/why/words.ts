@@ -126,9 +126,9 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   remembered: {
     says: (who) =>
-      `${who} is not in contact with this agent, but its lists remember it as a server`,
+      `${who} is not in contact with this agent, but its server lists still have a record of it`,
     advice:
-      "`serf why -all NODE` asks the others what happened. If it is gone for good, `serf force-leave NODE` at this agent drops it.",
+      "`serf why -all NODE` asks the others what happened. If it is permanently gone, `serf force-leave NODE` on this agent removes it.",
   },
   crashed: {
     says: (who) =>
@@ -150,7 +150,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who) =>
       `${who} is silent: its machine is down, or nothing gets through to it`,
     advice:
-      `Ping the machine; look at its power, cable, address and routes. If it is up, its agent may have crashed behind a firewall that drops, as on Windows. ${AFTER_SCALE_IN}`,
+      `Ping the machine; look at its power, cable, address and routes. If it is up, its agent may have crashed behind a firewall that drops packets, as on Windows. ${AFTER_SCALE_IN}`,
   },
   // It runs, or may run, but not where or how the others expect it.
   keyDiffers: {
@@ -165,7 +165,8 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       `${blamed}${
         detail && ` (${detail})`
       } uses another label, so it belongs to another cluster`,
-    advice: "Give it the label of this cluster, or the addresses of its own.",
+    advice:
+      "Give it the label of this cluster, or the seeds of its own cluster.",
   },
   claimed: {
     says: (who, { detail }) =>
@@ -204,14 +205,14 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   cannotSend: {
     says: (_, { blamed, detail }) => `${blamed} cannot send to ${detail}`,
     advice:
-      "Its own system refuses. Look at its -bind, its addresses, routes and firewall, and ask another member.",
+      "Its operating system refuses to send. Look at its -bind, its addresses, routes and firewall, and ask another member.",
   },
   oneWay: {
     says: (_, { detail }) => {
       const [from, to] = detail.split(" > ");
       return `Packets from ${from} do not reach ${to}; the other direction works`;
     },
-    advice: "Look for a firewall or a route that treats one direction alone.",
+    advice: "Look for a firewall or a route that affects only one direction.",
   },
   link: {
     says: (who, { detail }) =>
@@ -245,7 +246,8 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       isOwn
         ? `All connections of ${detail} time out, although pings are answered: suspect the firewall of ${detail} first`
         : `${who} answers pings, but connections of ${detail} time out: TCP is filtered`,
-    advice: "Allow TCP to its gossip port; joins and repairs need it.",
+    advice:
+      "Allow TCP to its gossip port; joins and state synchronization need it.",
   },
   lossy: {
     says: (who, { detail, isOwn }) =>
@@ -268,7 +270,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   flaps: {
     says: (who, { detail }) => `${who} is healthy again, but it ${detail}`,
     advice:
-      "Find out what fails again and again; `serf timeline` shows when. `serf plugin release NAME` lets it in now.",
+      "Find out what fails again and again; `serf timeline` shows when. `serf plugin release NAME` restores its traffic now.",
   },
   drained: {
     says: (who, { detail }) => `${who} gets no traffic: ${detail}`,
@@ -278,12 +280,12 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   held: {
     says: (who, { detail }) => `${who} still gets traffic, although ${detail}`,
     advice:
-      "Repair the service, or what all of them need, such as a database. Until then, `serf drain NODE` takes one out.",
+      "Repair the service, or a dependency that they share, such as a database. Until then, `serf drain NODE` takes one out.",
   },
   balancerDown: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
     advice:
-      "Try the service from the machine of the balancer. Look at firewalls, the tag port, and the address that the service listens on.",
+      "Try the service from the machine of the balancer. Look at firewalls, the port tag, and the address that the service listens on.",
   },
   notInStep: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
@@ -297,7 +299,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   unselected: {
     says: (who, { detail }) =>
-      `${who} is in no list of this agent, and ${detail}`,
+      `${who} is in no server list of this agent, and ${detail}`,
     advice:
       "If it should be there, compare `where` of that plug-in with the tags in `serf members`.",
   },
@@ -305,7 +307,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who) =>
       `${who} answers now, but gets no traffic: this agent found it unreachable a moment ago`,
     advice:
-      "Look at its link and its load. It returns to the lists when it has proved that it is alive.",
+      "Look at its link and its load. It returns to the server lists when it has proved that it is alive.",
   },
   // It runs, and something happened to it.
   wasUnreachable: {
@@ -316,13 +318,13 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who, { detail }) =>
       `${who} is healthy; it was restarted` +
       (detail === "" ? "" : `, like ${others(detail)} lately`),
-    advice: "Its log says why it had ended.",
+    advice: "Its log says why it exited.",
   },
   restartedBlank: {
     says: (who) =>
       `${who} is healthy; it was restarted and had forgotten the cluster`,
     advice:
-      "Its log says why it had ended. With -snapshot it would remember the cluster.",
+      "Its log says why it exited. With -snapshot it would remember the cluster.",
   },
   paused: {
     says: (who, { detail }) =>
@@ -333,7 +335,8 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   clockJumped: {
     says: (who, { detail }) =>
       `${who} is healthy; its clock jumped ahead by ${seconds(+detail)}`,
-    advice: "Look at the time service of its host; the cluster took no harm.",
+    advice:
+      "Look at the time service of its host; the cluster was not affected.",
   },
   slow: {
     says: (_, { detail, blamed }) =>
@@ -452,5 +455,5 @@ export const FACT_WORDS: Readonly<
   labelDiffers: (_, other) => `refused ${other}, which has another label`,
   missed: () => "lost packets that it did not read in time",
   unreachable: (who) =>
-    `found the machine of ${who} silent, and took it out of its lists`,
+    `found the machine of ${who} unreachable, and removed it from its server lists`,
 };

@@ -189,7 +189,7 @@ export class ArrivedQueries {
         core.metrics.filtersRefused.add();
         core.refuse(
           "WARN",
-          `the filters of recent queries are too much work, not answering ${query.event.name}`,
+          `the filters of recent queries exceed the CPU budget, not answering ${query.event.name}`,
         );
         return;
       }

@@ -161,7 +161,7 @@ class Vote {
       ? `majority in name conflict resolution ${score}`
       : isLost
       ? `minority in name conflict resolution, quiting ${score}`
-      : `no verdict in name conflict resolution, going on ${score}, of ${voters} members asked`;
+      : `no quorum in name conflict resolution, continuing ${score}, of ${voters} members asked`;
     this.#core.log(isWon ? "INFO" : "WARN", text);
     return isLost;
   }

@@ -49,16 +49,16 @@ const READ_ONLY = {
 const KEY_CHANGE = {
   needsKey: "always",
   budget: "keyReplies",
-  costs: "one reading and one write of the keyring file",
+  costs: "one read and one write of the keyring file",
 } as const;
 
 /** By name. */
 export const MEMBER_QUERIES = {
   [PING_QUERY]: { ...READ_ONLY, costs: "nothing" },
-  [CONFLICT_QUERY]: { ...READ_ONLY, costs: "one look at the list of members" },
+  [CONFLICT_QUERY]: { ...READ_ONLY, costs: "one lookup in the member table" },
   [WHY_QUERY]: {
     ...READ_ONLY,
-    costs: "one search in what it saw lately, 0.1 ms",
+    costs: "one search of its recent observations, 0.1 ms",
   },
   "_serf_list-keys": {
     needsKey: "always",
@@ -72,22 +72,22 @@ export const MEMBER_QUERIES = {
   [KEY_CAPABILITIES_QUERY]: {
     ...KEY_CHANGE,
     needsKey: "to change",
-    changes: "what it remembers of a change of the key",
+    changes: "its key rotation record",
   },
   "serf-checks": {
     ...READ_ONLY,
-    costs: "one look at its checks",
+    costs: "one read of its health check states",
     isQuiet: true,
   },
   "serf-config": {
     ...READ_ONLY,
-    costs: "one look at a pushed file on its disk",
+    costs: "one check of a pushed file on its disk",
   },
   "serf-drain": {
     needsKey: "never",
     budget: "rolloutReplies",
     costs: "one change of its tags",
-    changes: "its tag `drain`, if `allow_drain` is set",
+    changes: "its `drain` tag, if `allow_drain` is set",
   },
   "serf-drain-note": {
     needsKey: "never",
@@ -98,7 +98,7 @@ export const MEMBER_QUERIES = {
   "serf-encrypt": {
     needsKey: "to change",
     budget: "keyReplies",
-    costs: "one reading of its configuration, for all that wait",
+    costs: "one read of its configuration, shared by all pending queries",
     changes: "the next step to encryption",
   },
   "serf-rollout": {
@@ -106,7 +106,7 @@ export const MEMBER_QUERIES = {
     budget: "rolloutReplies",
     costs: "one run of its handlers",
     changes:
-      "what its handlers for the query of the rollout do; its tag `drain`, if " +
+      "what its handlers for the query of the rollout do; its `drain` tag, if " +
       "`allow_drain` is set; for 15 s, the version of a pushed file",
   },
 } as const satisfies Readonly<Record<string, MemberQuery>>;

@@ -62,7 +62,7 @@ export class ReplySender {
       return true;
     }
     const from = address ?? "nowhere";
-    core.refuse("WARN", `too many queries ${name} come from ${from}`);
+    core.refuse("WARN", `too many ${name} queries from ${from}`);
     return false;
   }
 

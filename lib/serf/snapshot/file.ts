@@ -277,8 +277,7 @@ class Reader {
   finish(bytes: number): RestoredSnapshot {
     const complaints = this.#complaints;
     if (this.#omitted > 0) {
-      const text =
-        `${this.#omitted} more complaints about the snapshot are left out`;
+      const text = `${this.#omitted} more snapshot warnings were omitted`;
       complaints.push({ level: "WARN", text });
     }
     if (this.#cuts > 0) {

@@ -111,6 +111,6 @@ export class CrashCheck {
       this.end("unclear");
     } else if (member.incarnation !== this.incarnation) this.end("answered");
     else this.#listener.onDue();
-    assert(!this.isStalled, "an inquiry waits for its timer or a dial");
+    assert(!this.isStalled, "a crash check waits for its timer or a dial");
   }
 }

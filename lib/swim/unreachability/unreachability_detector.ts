@@ -271,7 +271,10 @@ export class UnreachabilityDetector {
     this.#marks.add(name);
     core.metrics.unreachable.add();
     core.facts?.add(FactKind.unreachable, core.nowMs, name);
-    core.log("INFO", `${name} is unreachable: its machine answers nobody`);
+    core.log(
+      "INFO",
+      `${name} is unreachable: its machine responds to neither pings nor connection attempts`,
+    );
     core.emit({ kind: "reachability", name });
   }
 }

@@ -152,7 +152,9 @@ Deno.test("readConfigPaths() warns of a directory that gives no settings", async
   const { path } = directory;
   const expected = [{
     origin: path,
-    warnings: [`No file in ${path} ends in .json, so it gives no settings`],
+    warnings: [
+      `No file in ${path} ends in .json, so no settings are read from it`,
+    ],
   }];
   assert.deepEqual(await readConfigPaths([path]), expected);
   const others = {

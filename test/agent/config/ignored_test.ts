@@ -32,25 +32,25 @@ Deno.test("decodeConfig() warns of what the original ignores, too", () => {
       'ignored: "profile", "log_level"',
     ],
     '{"profile": "lan",\n"tags": {"a": "1",\n"a": "2"}, "profile": "wan"}': [
-      'FILE, line 3: "a" stands twice; the first one, in line 2, is ignored',
-      'FILE, line 3: "profile" stands twice; the first one, in line 1, is ignored',
+      'FILE, line 3: "a" appears twice; the first one, in line 2, is ignored',
+      'FILE, line 3: "profile" appears twice; the first one, in line 1, is ignored',
     ],
     '{"query_size_limit": 1000.5}': [
       'FILE, line 1: "query_size_limit" is 1000.5 and counts as 1000',
     ],
     '{"http": {"max_streams": 5},\n"http.max_streams": 6}': [
-      'FILE, line 2: "http.max_streams" stands twice; the one in "http" is ignored',
+      'FILE, line 2: "http.max_streams" appears twice; the one in "http" is ignored',
     ],
     '{"plugins": [{"use": "hosts", "where": {"role": "a",\n"role": "b"}}]}': [
-      'FILE, line 2: "role" stands twice; the first one, in line 1, is ignored',
+      'FILE, line 2: "role" appears twice; the first one, in line 1, is ignored',
     ],
     // JSON takes \t and \n for a tab and a line break.
     '{"snapshot_path": "C:\\temp\\new",\n"start_join": ["a",\n"file:C:\\new"]}':
       [
-        "FILE, line 1: a backslash is written twice, as in C:\\\\temp; after one " +
-        "alone, a letter becomes a tab or a line break",
-        "FILE, line 3: a backslash is written twice, as in C:\\\\temp; after one " +
-        "alone, a letter becomes a tab or a line break",
+        "FILE, line 1: a backslash is written twice, as in C:\\\\temp; a single backslash " +
+        "followed by a letter becomes a tab or a line break",
+        "FILE, line 3: a backslash is written twice, as in C:\\\\temp; a single backslash " +
+        "followed by a letter becomes a tab or a line break",
       ],
     // Nothing is lost.
     '{"event_handlers": [], "event_handlers": ["a.sh"]}': [],
@@ -71,7 +71,7 @@ Deno.test("a file that would lose a guard is refused", () => {
     [`{"tags": {"role": "web"}},\n"profile": "wan", "encrypt_key": "${SECRET}"}`]:
       '1 error(s) decoding:\n\n* "profile", "encrypt_key" after the end of the ' +
       "settings would be ignored\n    line 1: they end with the } in column 25; " +
-      "it is one too many",
+      "remove this extra brace",
     '{"profile": "wan"}\n{"label": "lan"}':
       '1 error(s) decoding:\n\n* "label" after the end of the settings would be ' +
       "ignored\n    line 1: they end with the } in column 18; put the two objects " +
@@ -92,7 +92,7 @@ Deno.test("a file that would lose a guard is refused", () => {
       "ignored\n    line 1: they end with the } in column 18; write all settings before " +
       "it, in JSON",
     '{"event_handlers": ["a.sh"],\n"event_handlers": ["b.sh"]}':
-      '1 error(s) decoding:\n\n* "event_handlers" stands twice\n    line 2: the ' +
+      '1 error(s) decoding:\n\n* "event_handlers" appears twice\n    line 2: the ' +
       "first one, in line 1, would be ignored; put both into one, or remove one",
   };
   for (const [text, expected] of Object.entries(cases)) {
@@ -115,7 +115,7 @@ Deno.test("decodeConfig() names the line of an inner mistake", () => {
     '{\n"tags": {\n"a": "1",\n"port": 8080\n},\n"event_handlers": [\n"a.sh",\n' +
       '{"script": "b.sh",\n"timeuot": "5s"}]}',
   );
-  assert.match(problem, /\n {4}line 4: "tags" takes an object of texts/);
+  assert.match(problem, /\n {4}line 4: "tags" takes an object of strings/);
   assert.match(problem, /\n {4}line 9: did you mean "timeout"/);
   const { problem: handler = "" } = decode(
     '{"event_handlers":[{"Script":"a"}]}',

@@ -124,7 +124,7 @@ Deno.test("mergeLayers() lets later layers take back what earlier ones say", () 
   const notes = emptyValueWarnings(layers);
   assert.equal(notes.length, 4);
   assert.deepEqual(notes.slice(0, 2), [
-    "'node_name' in b.json is empty and has no effect, so the value in a.json counts",
+    "'node_name' in b.json is empty and has no effect, so the value in a.json applies",
     "'leave_on_terminate' in b.json overrides the value in a.json, which " +
     "HashiCorp's agent would keep",
   ]);

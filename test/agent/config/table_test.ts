@@ -39,7 +39,10 @@ Deno.test("serf agent -help shows each flag once, the ten common ones first", ()
     help,
     /^ {2}-retry-interval=30s {7}Pause between the attempts /m,
   );
-  assert.match(help, /^ {2}-retry-max=0 {14}How often -retry-join retries /m);
+  assert.match(
+    help,
+    /^ {2}-retry-max=0 {14}How many times -retry-join retries /m,
+  );
 });
 
 Deno.test("the groups have each setting once, and name only keys that exist", () => {

@@ -61,15 +61,15 @@ Deno.test("parseAddressList() keeps a limited number, and says so", () => {
 Deno.test("parseAddressList() names the line and what is right", () => {
   const cases: [line: string, what: string, at: number, remedy: RegExp][] = [
     ["10.0.0.1/24", '"10.0.0.1/24" is a network', 1, /address of a member/],
-    ["  10.0.0.256", '"10.0.0.256" is no IP address', 3, /from 0 to 255/],
+    ["  10.0.0.256", '"10.0.0.256" is not an IP address', 3, /from 0 to 255/],
     [
       "10.0.0.1:99999",
-      "\"10.0.0.1:99999\" ends with '99999', which is no port",
+      "\"10.0.0.1:99999\" ends with '99999', which is not a port",
       1,
       /from 1 to 65535/,
     ],
     ["10.0.0.2 web2", '"10.0.0.2 web2" has several addresses', 1, /each/],
-    ["n/10.0.0.2 = a", '"n/10.0.0.2 = a" is no address', 1, /HOST:PORT/],
+    ["n/10.0.0.2 = a", '"n/10.0.0.2 = a" is not an address', 1, /HOST:PORT/],
   ];
   for (const [line, message, column, remedy] of cases) {
     assert.throws(
@@ -93,7 +93,7 @@ Deno.test("parseAddressList() doubts the heading of a column, and shows what is 
   parseAddressList("address\n10.0.0.1\n", (text) => void warnings.push(text));
   assert.match(
     warnings.join(),
-    /'address' is taken for .* heading of a column/,
+    /'address' is treated as .* column heading/,
   );
   assert.throws(() => parseAddressList("10.0.0.1\u200b"), /\\u200b/);
 });

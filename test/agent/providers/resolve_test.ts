@@ -98,7 +98,7 @@ Deno.test("exec: takes the output of a command that succeeds", async () => {
   const two = "exec:printf '10.0.0.1\\n10.0.0.2\\n'";
   assert.deepEqual(await ask(two), ["10.0.0.1", "10.0.0.2"]);
   await assert.rejects(ask(`${two}; exit 3`), /exit status 3/);
-  await assert.rejects(ask("exec:true"), /names no address/);
+  await assert.rejects(ask("exec:true"), /contains no address/);
   await assert.rejects(ask("exec:yes 10.0.0.1"), /longer than/);
 });
 
@@ -149,7 +149,7 @@ Deno.test("http: takes lists, and nothing else", async () => {
   await assert.rejects(ask(`${base}/lost?token=k3y`), {
     message: "Invalid URL",
   });
-  await assert.rejects(ask(`${base}/page`), /is no address/);
+  await assert.rejects(ask(`${base}/page`), /is not an address/);
   await assert.rejects(ask(`${base}/broken`), /HTTP status 503/);
   await assert.rejects(ask(`${base}/missing`), /HTTP status 404/);
   await assert.rejects(ask(`${base}/endless`), /longer than/);

@@ -72,11 +72,11 @@ Deno.test("parseProvider() reads every kind", () => {
 
 Deno.test("parseProvider() says what is wrong", () => {
   const cases: [string, RegExp][] = [
-    ["srv:a b", /'a b' is no name in DNS/],
-    ["srv:x@ns1.example.com", /'ns1.example.com' is no name server/],
-    ["srv:x@10.0.0.1:70000", /'70000' is no port/],
-    ["dns:seeds:http", /'http' is no port/],
-    ["http://", /no valid URL/],
+    ["srv:a b", /'a b' is not a valid DNS name/],
+    ["srv:x@ns1.example.com", /'ns1.example.com' is not a name server/],
+    ["srv:x@10.0.0.1:70000", /'70000' is not a valid port/],
+    ["dns:seeds:http", /'http' is not a valid port/],
+    ["http://", /not a valid URL/],
     ["https://me:secret@example.com/", /password is not supported/],
     ["k8s:serf", /k8s:service=NAME/],
   ];

@@ -150,7 +150,7 @@ Deno.test("a drain that cannot be stored takes effect, with a warning", async ()
     for (const args of [["drain"], ["tags", "-set", "drain=yes"]]) {
       const { code, stderr } = await serf(args, { agent });
       assert.equal(code, 0);
-      assert.match(stderr, /^Warning: the drain will not last over a restart/);
+      assert.match(stderr, /^Warning: the drain will not survive a restart/);
     }
     assert.equal(drainOf(agent), "yes");
     Deno.removeSync(obstacle, { recursive: true });

@@ -157,7 +157,7 @@ Deno.test("OwnTags.reload() does not write the tags file, but uses its edits", a
   assert.deepEqual(logged.splice(0), [
     `INFO agent: Reload keeps the tags of ${file}: dc, role`,
     `INFO agent: Reload keeps the tags of ${file}: role`,
-    `WARN agent: ${file} was changed by somebody else, using its 1 tag(s)`,
+    `WARN agent: ${file} was changed externally, using its 1 tag(s)`,
   ]);
   // It was deleted: what we have is written anew.
   await Deno.remove(file);
@@ -177,7 +177,10 @@ Deno.test("OwnTags.change() starts from an edited tags file", async () => {
   const changed = bench.tags.change(changes({ a: "1" }, ["x"]));
   await bench.has(1);
   assert.deepEqual(bench.announced, ["a=1,dc=north"]);
-  assert.match(bench.logged.join(), /by somebody else, using its 2 tag\(s\)$/);
+  assert.match(
+    bench.logged.join(),
+    /changed externally, using its 2 tag\(s\)$/,
+  );
   await bench.confirm(changed);
 });
 

@@ -79,7 +79,7 @@ Deno.test("the name of the cluster is a fixed tag, also beside a tags file", asy
     assert.equal((await change("-set=a=1", "-delete=cluster")).code, 0);
     const { code, stdout } = await change("-set=cluster=other");
     assert.equal(code, 1);
-    assert.match(stdout, /The tag "cluster" follows from the settings/);
+    assert.match(stdout, /The tag "cluster" is derived from the settings/);
     await agent.reload(layer);
     await agent.agent.tags.reload(new Map());
     assert.deepEqual(Object.fromEntries(tags()), { a: "1", cluster: "shop" });

@@ -37,8 +37,8 @@ Deno.test("readCheck() fills in what operators expect", () => {
 
 const MISTAKES: readonly (readonly [Record<string, unknown>, string])[] = [
   [{ http: "http://a/" }, 'number 1: "name" is missing'],
-  [{ name: "a b", tcp: "a:1" }, 'a b: "name" must be a text of at most 32'],
-  [{ name: "more", tcp: "a:1" }, 'more: "more" has a meaning of its own'],
+  [{ name: "a b", tcp: "a:1" }, 'a b: "name" must be a string of at most 32'],
+  [{ name: "more", tcp: "a:1" }, 'more: "more" is reserved'],
   [{ name: "a" }, 'a: it needs one of "http", "tcp", "exec" and "ttl"'],
   [{ name: "a", script: "x" }, 'did you mean "exec"?'],
   [{ name: "a", htp: "http://a/" }, 'did you mean "http"?'],

@@ -127,7 +127,7 @@ Deno.test("serf why says what agents can know of members whose checks all fail",
   const known = await whyAt(a);
   assert.match(
     known.verdict,
-    /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500"\. Lists keep it because no server is healthy \(check critical\), until enough are healthy$/,
+    /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500"\. It stays in the server lists because no server is healthy \(check critical\), until enough are healthy$/,
   );
   assert.equal(known.cause, "held");
   // It has not seen them work, and lists them all the same.
@@ -234,7 +234,7 @@ Deno.test("a reload adds, refuses and removes checks", async () => {
   const wrong = { name: "two", tcp: 1 };
   await assert.rejects(a.reload({ checks: [rawCheck(wrong)] }), {
     name: "ConfigError",
-    message: /^Invalid check: two: "tcp" must be a text/,
+    message: /^Invalid check: two: "tcp" must be a string/,
   });
   await a.reload({ nodeName: "a", checks: [] });
   await until("it is gone", () => tagsOf(a, "a").check === undefined);

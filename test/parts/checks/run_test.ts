@@ -76,7 +76,7 @@ const ANSWERS: Readonly<
       "HTTP/1.1 503 Service Unavailable\r\ncontent-length:3\r\n\r\n",
       "no\x1b",
     ]],
-    ["302 Found, a redirect to /login; checks follow none", [
+    ["302 Found, a redirect to /login; checks do not follow redirects", [
       "HTTP/1.1 302 Found\r\nLocation: /login?token=abc#top\r\n\r\nSee /login?token=abc",
       "",
     ]],

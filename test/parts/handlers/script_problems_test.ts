@@ -36,11 +36,11 @@ Deno.test({
     const problemOf = async (name: string) =>
       (await scriptProblem(`"${folder}/${name}" --flag; true`))
         ?.replaceAll(`${folder}/`, "");
-    const windows = "has the line ends of Windows; save it with those of Unix";
+    const windows = "has Windows line endings; save it with Unix line endings";
     const still = "is not executable; chmod +x makes it so";
     const cases: Readonly<Record<string, string>> = {
       "missing.sh": "does not exist",
-      "": "is a folder",
+      "": "is a directory",
       "two words.sh": still,
       "still.sh": still,
       "windows.sh": windows,

@@ -15,16 +15,16 @@ GET /v1/sd/prometheus?port=99999 | 400 port is a number from 1 to 65535, or a NA
 GET /v1/event-log?since=0123abcd-1 | 400 The cursor 0123abcd-1 is from another event log. Begin
 POST /v1/members/x/force-leave | 404 There is no member x
 POST /v1/members/%FF/force-leave | 400 %FF is not a valid part of a path
-PATCH /v1/tags {"a": 1} | 400 a must be a text or null, not a whole number
+PATCH /v1/tags {"a": 1} | 400 a must be a string or null, not a whole number
 POST /v1/keys {"action": "delete", "key": "AAEC"} | 400 action must be install, use or remove
 
 POST /v1/events {} | 400 name is missing
 POST /v1/events {"name": ""} | 400 name is empty
-POST /v1/events {"name": 1} | 400 name must be a text, not a whole number
+POST /v1/events {"name": 1} | 400 name must be a string, not a whole number
 POST /v1/events {"name": "a", "nmae": "b"} | 400 nmae is unknown; did you mean name?
 POST /v1/events [] | 400 The body must be an object, not a list
 POST /v1/events { | 400 The body is not valid JSON
-POST /v1/events {"name": "a", "name": "b"} | 400 The body is not valid JSON: the key "name" stands twice
+POST /v1/events {"name": "a", "name": "b"} | 400 The body is not valid JSON: the key "name" appears twice
 POST /v1/events "é" | 400 The body is not in UTF-8
 POST /v1/events {"name": "a", "payload": "", "payload_base64": ""} | 400 Send payload or payload_base64, not both
 POST /v1/events {"name": "a", "payload_base64": "?"} | 400 payload_base64 is not valid base64
@@ -32,9 +32,9 @@ POST /v1/events {"name": "a"} | 400 user event exceeds limit
 
 POST /v1/queries {"name": "x", "tags": {"a": "("}} | 400 error parsing regexp: missing closing )
 POST /v1/queries {"name": "x", "relay": 256} | 400 relay must be from 0 to 255
-POST /v1/queries {"name": "x", "nodes": [1]} | 400 nodes[0] must be a text, not a whole number
+POST /v1/queries {"name": "x", "nodes": [1]} | 400 nodes[0] must be a string, not a whole number
 POST /v1/queries {"name": "x", "timeout": "5"} | 400 timeout must be a duration such as 30s, not 5
-POST /v1/queries/x-1/response {"payload": "a"} | 404 There is no query x-1, or it was long ago
+POST /v1/queries/x-1/response {"payload": "a"} | 404 There is no query x-1, or it has expired
 
 GET /v1/catalog/nodes?dc=east | 500 No path to datacenter; there is dc1
 GET /v1/catalog/nodes?ns=team | 400 ns can only be default

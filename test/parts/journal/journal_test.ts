@@ -558,7 +558,7 @@ Deno.test("only the agent's own log lines about changes are recorded", async () 
   log.log("INFO", `agent.access: ${change}`);
   // A member can have any name.
   log.log("INFO", `serf: EventMemberJoin: x agent.access: ${change} 10.0.0.8`);
-  log.log("INFO", "agent: View of all members shows the members as they are");
+  log.log("INFO", "agent: View of all members is no longer held");
   await events.close();
   const again = await story.open();
   const { records } = await again.read(all);

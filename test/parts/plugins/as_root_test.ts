@@ -205,7 +205,7 @@ Deno.test("no advice has any-content, but a listed line still works", {
   const [checked] = await checkEntries([rawEntry(entry)]);
   const warning = () => asNobody(() => writeWarning("file", checked!.plugin));
   const advice =
-    /denied\. Set "file" to a path in a folder that the agent can write$/;
+    /denied\. Set "file" to a path in a directory that the agent can write$/;
   assert.match(await warning() ?? "", advice);
   await asNobody(async () => {
     await using plugin = await PluginBench.start(entry, members);

@@ -179,7 +179,7 @@ Deno.test("an agent that is cut off reports no failures to monitors and director
     assert.equal(shown(), "a b");
     assert.match(
       listing().held?.text ?? "",
-      /^ignores failures because this agent hears no other/,
+      /^ignores failures because this agent is isolated from all other/,
     );
     cluster.set("alive", "other");
     assert.equal(shown(), "a:failed b:failed");
@@ -215,7 +215,7 @@ Deno.test("only a plug-in that keeps a lost member says so", async () => {
   cluster.set("left", "a");
   assert.match(
     `${listing().warnings}`,
-    /^Keeps the names of "a": their agents are lost/,
+    /^Keeps the names of "a": their agents are down/,
   );
 });
 

@@ -80,14 +80,17 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   assert.equal(refused.code, 1);
   assert.match(
     refused.stdout,
-    /^Rollout \w+ of config:app at 3 members\nWave 1: b\n {2}b failed after \S+: sh: exit status 1: not b\nStopped, because the canary failed: .*\nNothing was pushed: all members have the version before\n$/,
+    /^Rollout \w+ of config:app at 3 members\nWave 1: b\n {2}b failed after \S+: sh: exit status 1: not b\nStopped, because the canary failed: .*\nNothing was pushed: all members have the previous version\n$/,
   );
   assert.equal(fleet.loads("a"), "one\n");
   assert.match(fleet.loads("b"), /not b\n(one\n)+$/);
   // A later wave, after which the first member has to go back.
   const late = await fleet.push("not b\n", "-batch=1");
   assert.equal(late.code, 1);
-  assert.match(late.stdout, /Nothing was pushed: all members have the version/);
+  assert.match(
+    late.stdout,
+    /Nothing was pushed: all members have the previous version/,
+  );
   await until(
     "the first member to have the old version",
     () => fleet.loads("a") === "one\nnot b\none\n",
@@ -255,7 +258,7 @@ Deno.test("a push whose command was killed is finished by another one", async ()
   assert.match(refused.stdout, /^Wave 1: b$/m, "the canary tries it again");
   assert.match(
     refused.stdout,
-    /Nothing was pushed, and the members go back: .*\nRun 'serf config push' again, with the file: 3 ok\n$/,
+    /Nothing was pushed, and the members roll back: .*\nRun 'serf config push' again, with the file: 3 ok\n$/,
   );
   const { code, stdout } = await run(last, rollout, ["-resume"], "config:app");
   assert.equal(code, 0, stdout);
@@ -354,7 +357,7 @@ Deno.test("a push waits for all plug-ins, displaces only what it may, and names 
     "the plug-ins to miss their config",
     () =>
       b.services.plugins.report().every(({ in_step, error }) =>
-        !in_step && error?.text.includes("forgotten to make room for 'more'")
+        !in_step && error?.text.includes("evicted to make room for 'more'")
       ),
   );
   assert.ok(await hasContent(fleet.fileOf("b"), "one\n"));
@@ -366,7 +369,7 @@ Deno.test("a push waits for all plug-ins, displaces only what it may, and names 
     () => a.members().some(({ status }) => status === "left"),
   );
   const away =
-    /\n {2}a {2}has it\nAway now, and get it when they are back: b\n$/;
+    /\n {2}a {2}has it\nTemporarily absent, and will receive it when they return: b\n$/;
   assert.match((await fleet.config("push", ...more)).stdout, away);
   assert.match((await fleet.config("status", "more")).stdout, away);
 });
@@ -396,7 +399,10 @@ Deno.test("serf config rollback returns to the version before, also after a rest
   assert.deepEqual(shown, { code: 0, stdout: "one\n" });
   const back = await fleet.config("rollback", "app");
   assert.equal(back.code, 0, back.stdout);
-  assert.match(back.stdout, /^Going back to \w{12}, pushed \S+Z\nConfig 'app'/);
+  assert.match(
+    back.stdout,
+    /^Rolling back to \w{12}, pushed \S+Z\nConfig 'app'/,
+  );
   for (const name of ["a", "b", "late"]) {
     assert.ok(await hasContent(fleet.fileOf(name), "two\n"));
   }

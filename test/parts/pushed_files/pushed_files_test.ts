@@ -166,7 +166,7 @@ Deno.test("a config that is absent is explained, with the names that are known",
   assert.equal(keeper.absenceText("ap"), `${waits}; no config is known here`);
   there.add(version("1", 1).sha256);
   await keeper.learn(version("1", 1), ["a"]);
-  assert.equal(keeper.absenceText("ap"), `${waits}; known are: app`);
+  assert.equal(keeper.absenceText("ap"), `${waits}; known configs: app`);
 });
 
 for (
@@ -207,12 +207,12 @@ for (
     keeper.subscribe("app", () => calls++);
     await keeper.learn(last, ["a"]);
     assert.deepEqual(log.filter((line) => line.startsWith("WARN")), [
-      `WARN agent: Config app is forgotten to make room for ${last.name}`,
+      `WARN agent: Config app was evicted to make room for ${last.name}`,
     ]);
     assert.deepEqual([calls, await keeper.read("app")], [1, undefined]);
     assert.match(
       keeper.absenceText("app"),
-      /^Waits for a new push of 'app', which was forgotten to make room for 'c\d+'\. .*; known are: c1, /,
+      /^Waits for a new push of 'app', which was evicted to make room for 'c\d+'\. .*; known configs: c1, /,
     );
   });
 }

@@ -113,7 +113,7 @@ const CASES: readonly [Partial<DoctorInput>, string, "warn" | "fail"][] = [
   [{ claims: ["b at 10.0.0.9:7946"] }, "unique: Names that are taken", "fail"],
   [{ loopDelayMs: 900 }, "work: This agent is 900 ms late", "warn"],
   [{ queued: 4_096 }, "work: 4096 messages wait", "warn"],
-  [{ healthScore: 3 }, "work: This agent misses answers", "warn"],
+  [{ healthScore: 3 }, "work: This agent misses probe responses", "warn"],
   [
     {
       losses: [

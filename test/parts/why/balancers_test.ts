@@ -190,7 +190,7 @@ Deno.test("the verdict says that this agent has lately taken the member out", ()
   });
   assert.equal(
     verdict,
-    "x answers now, but lb took it out of its lists as unreachable 3 times, last 20 s ago",
+    "x answers now, but lb removed it from its server lists as unreachable 3 times, last 20 s ago",
   );
   assert.deepEqual(blamed, []);
 });

@@ -236,7 +236,7 @@ Deno.test("a planned or an old restart needs no action", () => {
       a: testimony([fact(end, agoSeconds + 5)]),
       x: testimony([fact("started", agoSeconds, { value: 1 })]),
     }).advice;
-  assert.equal(adviceAfter("failed", 10), "Its log says why it had ended.");
+  assert.equal(adviceAfter("failed", 10), "Its log says why it exited.");
   assert.equal(
     adviceAfter("left", 10),
     "Nothing to do: it had left gracefully.",
@@ -258,7 +258,7 @@ Deno.test("a dead member gets no traffic from a list that nobody has", () => {
     }).work?.text ?? "";
   assert.match(
     textWith([]),
-    /^No plug-in at a has it in a list\. A list of its role would keep it/,
+    /^No plug-in at a has it in a server list\. A server list for its role would retain it/,
   );
   assert.match(textWith(["web"]), /^It still gets traffic/);
 });

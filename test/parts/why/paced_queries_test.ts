@@ -34,7 +34,10 @@ Deno.test("PacedQueries lets a few wait beyond its rate, and refuses the others"
     (_, i) =>
       assert.rejects(queries.resultFor(`web${i}`), /The agent is stopping/),
   );
-  await assert.rejects(queries.resultFor("one more"), /Too many questions/);
+  await assert.rejects(
+    queries.resultFor("one more"),
+    /Too many diagnostic requests/,
+  );
   stop.abort();
   await Promise.all(waiting);
   assert.deepEqual(sent, ["a", "b"]);

@@ -94,15 +94,15 @@ Deno.test("NameConflicts follows the majority of the answers", () => {
 
 Deno.test("NameConflicts has no verdict without enough answers", () => {
   const cases: [members: number, votes: Uint8Array[], verdict: string][] = [
-    [0, [], "no verdict"],
-    [3, [], "no verdict"],
-    [3, [THEM], "no verdict"],
+    [0, [], "no quorum"],
+    [3, [], "no quorum"],
+    [3, [THEM], "no quorum"],
     [3, [THEM, THEM], "minority"],
     [4, [THEM, THEM], "minority"],
-    [5, [THEM, THEM], "no verdict"],
+    [5, [THEM, THEM], "no quorum"],
     // Those who name us are enough, however few they are.
     [5, [US], "majority"],
-    [5, [US, THEM], "no verdict"],
+    [5, [US, THEM], "no quorum"],
   ];
   for (const [members, votes, verdict] of cases) {
     const parts = knowing(members);
@@ -122,7 +122,7 @@ Deno.test("NameConflicts has no verdict without enough answers", () => {
   parts.core.handleDue();
   assert.equal(
     parts.takeLog().at(-1),
-    "[WARN] serf: no verdict in name conflict resolution, going on [0 / 1], of 3 members asked",
+    "[WARN] serf: no quorum in name conflict resolution, continuing [0 / 1], of 3 members asked",
   );
 });
 
@@ -261,11 +261,11 @@ Deno.test("two lone nodes with one name both go on until a third member votes", 
   const second = cluster.start("a");
   cluster.finish(second, cluster.join(second, a));
   const line =
-    "[WARN] serf: no verdict in name conflict resolution, going on [0 / 0], of 0 members asked";
+    "[WARN] serf: no quorum in name conflict resolution, continuing [0 / 0], of 0 members asked";
   cluster.runUntil(
     () => [a, second].every(({ log }) => log.includes(line)),
     10_000,
-    "no verdict",
+    "no quorum",
   );
   const voter = cluster.start("b");
   cluster.finish(voter, cluster.join(voter, a));

@@ -170,7 +170,7 @@ Deno.test("readSnapshot() complains a limited number of times", () => {
   const log = logOf(snapshot);
   assert.equal(log.length, 66);
   assert.deepEqual(log.slice(-2), [
-    "[WARN] serf: 936 more complaints about the snapshot are left out",
+    "[WARN] serf: 936 more snapshot warnings were omitted",
     "[WARN] serf: Snapshot is damaged: cut 4 bytes at offset 2009",
   ]);
   assert.equal(snapshot.clock, 3n);

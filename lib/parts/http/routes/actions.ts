@@ -31,13 +31,13 @@ const OFFERS = object({
   actions: list(
     object({
       action: ACTION,
-      missing_rights: list(text("A scope"), "The rights that the caller lacks"),
+      missing_rights: list(text("A scope"), "The scopes that the caller lacks"),
       warnings: WARNINGS,
     }),
     "The actions that fit the state of the member",
   ),
   local_only: flag(
-    "Whether the caller lacks rights because the agent has no tokens, and lets only its own machine make changes",
+    "Whether the caller lacks permission because the agent has no tokens, and lets only its own machine make changes",
   ),
 });
 

@@ -32,7 +32,7 @@ const AGENT = object({
 const TAGS = record(text("The value"), "The agent's tags");
 
 const TAGS_CHANGED =
-  "the tags have changed at this agent, but no other member has confirmed them yet";
+  "the tags have changed on this agent, but no other member has confirmed them yet";
 
 /**
  * Waits for a change. If only its broadcast times out, the change has happened, and the error says
@@ -146,7 +146,7 @@ export function addAgent(app: App): void {
   }, async (_, ask) => json({ contacted: await ask() }));
 
   app.add("POST", "/v1/leave", {
-    about: "Leave the cluster and end this agent",
+    about: "Leave the cluster and stop this agent",
     forwards: requests.leave,
   }, (_, ask) => explainTimeout(ask(), "the agent ends anyway"));
 }

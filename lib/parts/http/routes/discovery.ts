@@ -28,7 +28,7 @@ export function addDiscovery(app: App): void {
       ...SELECTION,
       port: optional(
         text(
-          "A number, or NAME for the tag port.NAME; default is the tag port",
+          "A number, or NAME for the tag port.NAME; default is the port tag",
         ),
       ),
     },

@@ -40,7 +40,7 @@ const PLUGINS_MAX = 64;
 const CHECK = object({
   name: text("Which check"),
   ok: flag("Whether it has passed"),
-  text: text("What was found, for people"),
+  text: text("The human-readable result"),
 });
 const REPORT = object({
   ok: flag(
@@ -80,7 +80,7 @@ export function addHealth(app: App): void {
     query: {
       plugins: optional(
         text(
-          "Comma-separated names of plug-ins that must be in step, and must not have all servers down",
+          "Comma-separated names of plug-ins that must be in sync, and must not have all servers down",
         ),
       ),
     },
@@ -170,7 +170,7 @@ export function readyChecks(
       ? check("member", false, "Is drained")
       : check("member", true, "Is in the cluster"),
     held?.by === "alone"
-      ? check("connected", false, "Hears no other member")
+      ? check("connected", false, "Reaches no other member")
       : check(
         "connected",
         // A partition shows first as many suspects, because members fail only after a timeout.

@@ -20,7 +20,7 @@ const REPORT = object({
   nodes: integer("How many members were asked"),
   responses: integer("How many have answered"),
   errors: integer("How many have failed"),
-  messages: record(text("The message"), "What members say, by name"),
+  messages: record(text("The message"), "Messages from members, by name"),
   keys: optional(
     record(integer("Number of members"), "How many members have each key"),
   ),
@@ -43,7 +43,7 @@ export function addKeys(app: App): void {
     "POST",
     "/v1/keys",
     {
-      about: "Install, use or remove an encryption key at all members",
+      about: "Install, use or remove an encryption key on all members",
       scope: "keys",
       body: object({
         action: oneOf(

@@ -27,7 +27,10 @@ const MEMBERS = object({
   held: HELD,
   members: list(MEMBER, "For programs that act on the list. Sorted by name"),
   current: optional(
-    list(MEMBER, "Only if members differs: the members as they are now"),
+    list(
+      MEMBER,
+      "The current member states; present only if they differ from members",
+    ),
   ),
 });
 
@@ -96,7 +99,7 @@ export function addMembers(app: App): void {
       ...SELECTION,
       current: optional(
         flag(
-          "Whether to show the members as they are, even while the list is held",
+          "Whether to show the current member states, even while the list is held",
         ),
       ),
     },
@@ -111,7 +114,7 @@ export function addMembers(app: App): void {
 
   app.add("POST", "/v1/members/release", {
     about:
-      "Take the selected members that are not healthy out of all lists of this agent",
+      "Remove the selected unhealthy members from all server lists of this agent",
     scope: "admin",
     query: SELECTION,
     change: () => "release members",

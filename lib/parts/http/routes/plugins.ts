@@ -25,15 +25,15 @@ const PLUGIN = object({
   )),
   servers: optional(object({
     up: integer(
-      "How many servers the other program sends traffic to, by its own account",
+      "How many servers the other program sends traffic to, as it reports",
     ),
     down: list(
       object({
         member: text("Its name"),
-        text: text("The verdict of the other program, with its reason"),
+        text: text("The check result of the other program, with its reason"),
         returning: optional(
           flag(
-            "Present for 10 s after it came into the list, while it is no alarm",
+            "Present for 10 s after it was added to the server list, while it raises no alarm",
           ),
         ),
       }),
@@ -42,9 +42,9 @@ const PLUGIN = object({
   })),
   warnings: optional(list(
     text("Such as a member without a port"),
-    "Problems that do not keep it from being in step",
+    "Problems that do not keep it from being in sync",
   )),
-  members: integer("How many members its list has, with those that failed"),
+  members: integer("How many members its list has, including failed members"),
   traffic: optional(
     object({
       ...SUMMARY,
@@ -58,7 +58,7 @@ const PLUGIN = object({
   })),
   held: HELD,
   error: nullable(object({
-    text: text("Why it is not in step"),
+    text: text("Why it is not in sync"),
     since: text("Since when"),
   })),
   last_change: nullable(object({

@@ -55,7 +55,7 @@ const QUERY = object({
   nodes: optional(
     list(
       text("A name"),
-      "Only these members answer. An empty list means all, but nobody for /v1/queries/results",
+      "Only these members answer. An empty list means all members, but no members for /v1/queries/results",
     ),
   ),
   where: optional(
@@ -85,7 +85,7 @@ const QUERY = object({
 
 const WARNINGS = list(
   text("A sentence"),
-  "Why no member matches, or more members than may be meant",
+  "Why no member matches, or more members than probably intended",
 );
 
 const TARGETS = object({
@@ -232,7 +232,7 @@ export function addQueries(app: App): void {
   }, async ({ ask, path: { id }, body }) => {
     const event = app.agent.journal.eventOf(id);
     if (event === undefined || !("deadlineMs" in event)) {
-      throw new HttpProblem(404, `There is no query ${id}, or it was long ago`);
+      throw new HttpProblem(404, `There is no query ${id}, or it has expired`);
     }
     if (monotonicMs() > event.deadlineMs) {
       throw new HttpProblem(

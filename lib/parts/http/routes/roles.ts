@@ -15,7 +15,7 @@ import { json } from "../message.ts";
 
 const LEVEL = oneOf(
   ["ok", "note", "warn", "fail"],
-  "How bad it is. Only warn and fail are reasons for an alarm",
+  "The severity. Only warn and fail are reasons for an alarm",
 );
 
 /** The fields of the summary of a role, or of a plug-in's list. */
@@ -29,10 +29,10 @@ export const SUMMARY = {
     "How many could get traffic and have no critical check, backups included",
   ),
   kept: integer("How many get traffic although they are not healthy"),
-  text: text("The counts for people"),
+  text: text("The counts as human-readable text"),
   details: list(
     text("Such as `web3 is unreachable`"),
-    "What is special about its servers, the worst first",
+    "Notable states of its servers, the worst first",
   ),
   members: list(
     object({
@@ -52,7 +52,7 @@ const REPORT = object({
   doubt: optional(text("Why this agent may not see the whole cluster")),
   roles: list(
     object({
-      role: text("The tag role; empty for the members without one"),
+      role: text("The role tag; empty for the members without one"),
       ...SUMMARY,
     }),
     "The worst first, 256 at most",
@@ -61,7 +61,7 @@ const REPORT = object({
     object({
       name: text("Its name in the configuration"),
       level: LEVEL,
-      text: text("Its state for people"),
+      text: text("Its state as human-readable text"),
       caused_by_role: optional(
         text("The role whose broken servers cause the plug-in's problem"),
       ),

@@ -107,7 +107,7 @@ export function addWhy(app: App): void {
     if (sources.take(source, 1, nowMs) && total.take(1, nowMs)) return;
     throw new HttpProblem(
       429,
-      "Too many such questions; try again in a second",
+      "Too many diagnostic requests; try again in a second",
       {
         headers: { "Retry-After": "1" },
       },

@@ -301,7 +301,7 @@ function pathOf(name) {
  * @param {boolean} isLocalOnly
  */
 function rightsText(missing, isLocalOnly = false) {
-  const rights = missing.length === 1 ? "right" : "rights";
+  const rights = missing.length === 1 ? "scope" : "scopes";
   const needs = `Needs the ${rights} ${listText(missing)}.`;
   return isLocalOnly
     ? `${needs} This agent has no tokens, so only a browser on its own machine may make changes. ` +

@@ -150,6 +150,6 @@ export function factsOf({ version, stats: { serf = {} } }) {
  */
 export function summaryOf({ ok, checks }) {
   return ok
-    ? [{ name: "health", ok, text: "Works on time" }]
+    ? [{ name: "health", ok, text: "Timers run on time" }]
     : checks.filter((check) => !check.ok);
 }

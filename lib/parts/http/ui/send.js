@@ -107,7 +107,9 @@ export class SendDialog extends Component {
       : "No live member matches, so nothing was sent";
     const left = away.length === 0
       ? ""
-      : `; not asked, because just left: ${listText(away.map((m) => m.name))}`;
+      : `; not asked, because they just left: ${
+        listText(away.map((m) => m.name))
+      }`;
     const answers = [...bad, ...good];
     this.setState({ result: count + left, hasFailed: !ok, answers });
   }

@@ -34,9 +34,13 @@ export const STATES = [
     "its checks pass again, but still count as failed",
   ),
   defineState("down", "broken", "a load balancer's own check fails"),
-  defineState("flapping", "broken", "it is kept out because it keeps failing"),
+  defineState(
+    "flapping",
+    "broken",
+    "it gets no traffic because it keeps failing",
+  ),
   defineState("leaving", "idle", "it is leaving the cluster"),
-  defineState("no-port", "notice", "its tags name no port"),
+  defineState("no-port", "notice", "it has no port tag"),
   defineState(
     "warning",
     "notice",

@@ -40,6 +40,21 @@ const RESULTS = new Map([
 ]);
 /** The icons of tag changes, from the most to the least important. */
 const CHANGE_KINDS = ["critical", "warning", "drained", "ok", "updated"];
+/** The words of a tag change that depend on whether the line names one member or several. */
+const SINGULAR = {
+  is: "is",
+  has: "has",
+  its: "its",
+  passes: "passes",
+  fails: "fails",
+};
+const PLURAL = {
+  is: "are",
+  has: "have",
+  its: "their",
+  passes: "pass",
+  fails: "fail",
+};
 const CHECK_TAG = /^check(?:\.(.*))?$/s;
 const DRAIN_TAG = /^drain(\.|$)/;
 /** How many requests and titles of rollouts are remembered. The oldest is forgotten first. */
@@ -91,9 +106,13 @@ export class TimelineFormatter {
     /** @type {Map<string, Line & { names: string[] }>} */
     const lines = new Map();
     for (const { name, tags = {} } of record.members) {
-      const { kind, text } = event ?? changeOf(this.#tags.get(name), tags);
+      const known = this.#tags.get(name);
+      const { kind, text } = event ?? changeOf(known, tags, SINGULAR);
       const line = lines.get(text) ?? { kind, text, names: [] };
       line.names.push(name);
+      if (event === undefined && line.names.length === 2) {
+        line.text = changeOf(known, tags, PLURAL).text;
+      }
       lines.set(text, line);
       if (type === "member-reap") this.#tags.delete(name);
       else this.#tags.set(name, tags);
@@ -217,9 +236,10 @@ function endOf({ isCancelled, outcome }) {
  *
  * @param {Tags | undefined} known the previous tags; `undefined` if the records do not go back so far
  * @param {Tags} tags
+ * @param {typeof SINGULAR} words
  * @returns {Omit<Line, "names">}
  */
-function changeOf(known, tags) {
+function changeOf(known, tags, words) {
   const before = new Map(Object.entries(known ?? {}));
   const after = new Map(Object.entries(tags));
   const changed = [...new Set([...before.keys(), ...after.keys()])].sort()
@@ -230,17 +250,17 @@ function changeOf(known, tags) {
   const others = [];
   for (const tag of changed) {
     const value = after.get(tag);
-    const check = checkChangeOf(tag, before.get(tag), value);
+    const check = checkChangeOf(tag, before.get(tag), value, words);
     if (check !== undefined) parts.push(check);
     else if (DRAIN_TAG.test(tag)) continue;
     else others.push(value === undefined ? `no ${tag}` : `${tag}=${value}`);
   }
   if (isDraining(after) && !isDraining(before)) {
     const reason = after.get("drain.reason");
-    const text = reason ? `is drained: ${reason}` : "is drained";
+    const text = `${words.is} drained${reason ? `: ${reason}` : ""}`;
     parts.push({ kind: "drained", text });
   } else if (isDraining(before) && !isDraining(after)) {
-    parts.push({ kind: "ok", text: "is no longer drained" });
+    parts.push({ kind: "ok", text: `${words.is} no longer drained` });
   }
   if (known !== undefined && others.length > 0) {
     parts.push({ kind: "updated", text: `changed tags: ${others.join(", ")}` });
@@ -259,20 +279,24 @@ function changeOf(known, tags) {
  * @param {string} tag
  * @param {string | undefined} before
  * @param {string | undefined} after
+ * @param {typeof SINGULAR} words
  * @returns {Omit<Line, "names"> | undefined} `undefined` if it is not the tag of a check
  */
-function checkChangeOf(tag, before, after) {
+function checkChangeOf(tag, before, after, words) {
   const [isCheck, service] = CHECK_TAG.exec(tag) ?? [];
   const [, level, list] =
     /^(warning|critical):(.+)$/s.exec(after ?? before ?? "") ?? [];
   if (isCheck === undefined || list === undefined) return undefined;
   const names = list.split("+");
-  const checks = `its check${names.length > 1 ? "s" : ""} ${names.join(", ")}` +
+  const checks =
+    `${words.its} check${names.length > 1 ? "s" : ""} ${names.join(", ")}` +
     (service === undefined ? "" : ` of the service ${service}`);
-  if (after === undefined) return { kind: "ok", text: `passes ${checks}` };
+  if (after === undefined) {
+    return { kind: "ok", text: `${words.passes} ${checks}` };
+  }
   return level === "critical"
-    ? { kind: "critical", text: `fails ${checks}` }
-    : { kind: "warning", text: `has a warning from ${checks}` };
+    ? { kind: "critical", text: `${words.fails} ${checks}` }
+    : { kind: "warning", text: `${words.has} a warning from ${checks}` };
 }
 
 /** @param {ReadonlyMap<string, string>} tags */

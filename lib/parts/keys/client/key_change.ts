@@ -53,7 +53,7 @@ export async function planChange(
     );
   }
   if (running === undefined) {
-    throw new Error("no change of the key is under way");
+    throw new Error("no key rotation is in progress");
   }
   const revision = running.revision + 1;
   const changed = { ...running, ...task.waits, revision };

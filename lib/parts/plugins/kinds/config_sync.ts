@@ -40,19 +40,19 @@ const OPTIONS = {
   reload: RELOAD,
   verify: omittable(
     commandOption(
-      "Command that fails if the program does not work with the new file; the old one then returns",
+      "Command that fails if the program does not work with the new file; the old file is then restored",
     ),
   ),
 };
 
 export const KIND: PluginKind<typeof OPTIONS> = {
   name: "config-sync",
-  about: "A file that 'serf config push' brings to all members",
+  about: "A file that 'serf config push' distributes to all members",
   options: OPTIONS,
   purpose: "file",
   instructions: ({ config, file }) =>
     `Let your program read ${file}. 'serf config push ${config} FILE' replaces it ` +
-    "at all members.\nThe agent needs 'bodies_dir' in its configuration.",
+    "on all members.\nThe agent needs 'bodies_dir' in its configuration.",
   rootCommands: ({ file, check, reload }) => [
     [ANY_CONTENT, ...rootCheckOf(check, file)],
     ...(reload ? [reload] : []),
@@ -101,7 +101,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       async content() {
         if (pushedFiles === undefined) {
           throw new PluginError(
-            "This agent takes no configs; set 'bodies_dir'",
+            "This agent does not accept configs; set 'bodies_dir'",
           );
         }
         const pushed = await pushedFiles.read(config);

@@ -135,7 +135,7 @@ stub-zone:
   stub-addr: ${host}@${port}
 
 systemd-resolved (246 or later): /etc/systemd/system/serf-dns.service, then \
-"systemctl enable --now serf-dns". The link of its own keeps all other names with \
+"systemctl enable --now serf-dns". The dedicated link keeps all other names with \
 the name servers that this machine has
 
 [Unit]

@@ -39,13 +39,13 @@ const VERSION = { name: "version.bind", type: TYPE.TXT, class: CLASS_CHAOS };
 
 const OPTIONS = {
   file: pathOption(
-    "The file to write, in a folder that only dnsmasq reads",
+    "The file to write, in a directory that only dnsmasq reads",
     "/var/lib/serf/dnsmasq/members",
   ),
   ...NAME_OPTIONS,
   server: SERVER,
   pid_file: pathOption(
-    "Names the process, which gets SIGHUP if it does not follow the file",
+    "The pid file of dnsmasq, which gets SIGHUP if it does not pick up a change",
     "/run/dnsmasq/dnsmasq.pid",
   ),
 };
@@ -154,7 +154,7 @@ async function versionFinding(server: NameServer): Promise<InspectionFinding> {
     };
   }
   const advice = ". Before 2.88 it forgets names only at SIGHUP, which the " +
-    "agent sends: it needs the right to do so";
+    "agent sends: it needs permission to do so";
   const text = `dnsmasq ${version} answers at ${server.address}`;
   return { isGood: true, text: text + (needsSighup(version) ? advice : "") };
 }

@@ -43,7 +43,7 @@ const TIMEOUT_MS_MAX = 60_000;
 const OPTIONS = {
   command: commandOption("The program"),
   stays: flagOption(
-    "Whether it stays and answers a line of JSON for each change",
+    "Whether the program keeps running and responds to each change with a line of JSON",
     false,
   ),
   timeout: durationOption(
@@ -58,7 +58,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   options: OPTIONS,
   purpose: "list",
   instructions: () =>
-    "The program reads a line of JSON with all members. Exit status 0 tells that it\n" +
+    "The program reads a line of JSON with all members. Exit status 0 means that it\n" +
     "has succeeded; otherwise it is started again later.",
 
   open({ command, stays, timeout: timeoutMs }, tools) {

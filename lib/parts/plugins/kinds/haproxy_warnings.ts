@@ -29,13 +29,13 @@ export function fileWarnings(
   });
   if (backend.hasLateDefaults) {
     warnings.push(
-      `${file} has "default-server" below our block, where it has no effect on the ` +
+      `${file} has "default-server" below the generated block, where it has no effect on the ` +
         "members. Move the block below it",
     );
   }
   if (backend.isBlockMisplaced) {
     warnings.push(
-      `${file} has our block where HAProxy does not read it as part of backend ${name}, ` +
+      `${file} has the generated block where HAProxy does not read it as part of backend ${name}, ` +
         "so each reload loses the members for a moment. Move the block",
     );
   }

@@ -42,12 +42,12 @@ const LOOKUPS_MAX = 10;
 
 const OPTIONS = {
   file: pathOption(
-    "The hosts file. Lines of others stay as they are",
+    "The hosts file. Its other lines are preserved",
     SYSTEM_FILE,
   ),
   ...NAME_OPTIONS,
   block: textOption(
-    "Name of the block; another one for each plug-in of a file",
+    "Name of the block; unique among the plug-ins that share a file",
     "members",
   ),
 };

@@ -421,7 +421,7 @@ const HARMLESS_VALUE = /^\w[\w.,:@/+=-]*$/;
 function checkTemplate(key: string, name: string): void {
   if (TEMPLATE.test(name)) return;
   throw new SyntaxError(
-    `"${key}" has "${name}", which is no name of a template`,
+    `"${key}" has "${name}", which is not a valid template name`,
   );
 }
 

@@ -93,7 +93,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       render(members, current) {
         if (current?.trim() && !isOurs(current)) {
           throw new PluginError(
-            `${file} has targets of somebody else. Move it away, or choose another file`,
+            `${file} has targets that Serf did not write. Move it away, or choose another file`,
           );
         }
         const targets = targetsOf(members, port || undefined);
@@ -123,7 +123,7 @@ async function verifyFileIsRead(
     if (status !== 200 || end !== "whole") throw new Error(`status ${status}`);
     metrics = utf8Text(body);
   } catch {
-    const text = `Prometheus does not tell at ${url} what it has read. ` +
+    const text = `Prometheus does not report at ${url} what it has read. ` +
       'If it runs elsewhere, set "url"';
     return { is: "unknown", text };
   }

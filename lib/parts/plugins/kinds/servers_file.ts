@@ -46,14 +46,14 @@ const OPTIONS = {
   port: PORT,
   reload: RELOAD,
   pid_file: omittable(
-    pathOption("File with the process that gets a signal after a change"),
+    pathOption("The pid file of the process that gets a signal after a change"),
   ),
   signal: textOption(`That signal: ${SIGNALS.join(", ")}`, "SIGHUP"),
 };
 
 export const KIND: PluginKind<typeof OPTIONS> = {
   name: "servers-file",
-  about: "A file with the present servers, for applications: JSON, YAML, lines",
+  about: "A file with the current servers, for applications: JSON, YAML, lines",
   options: OPTIONS,
   purpose: "balancer",
   instructions: ({ file }) =>

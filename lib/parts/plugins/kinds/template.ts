@@ -304,7 +304,7 @@ function withLikelyCause(
   const { message, line, column } = error;
   if (GO_TEMPLATE.test(text)) {
     const reason =
-      "the template is in the language of Go, as for consul-template, not in Liquid";
+      "the template uses Go template syntax, as for consul-template, not Liquid";
     const remedy =
       "write {% for server in servers %}{{ server.name }}{% endfor %}; " +
       "`serf plugin new` writes an example";
@@ -312,7 +312,7 @@ function withLikelyCause(
   }
   if (!SMART_QUOTES.test(text.split("\n")[line - 1] ?? "")) return error;
   const remedy =
-    'this line has a quotation mark of a word processor or web page; type " instead';
+    'this line has a typographic quote from a word processor or web page; type " instead';
   return new TextSyntaxError(message, line, column, remedy);
 }
 
@@ -343,7 +343,7 @@ const REMEDIES: readonly (readonly [message: RegExp, remedy: string])[] = [
   [/^parse length limit/, `a template has at most ${TEMPLATE_MAX} characters`],
   [
     /^(memory alloc|template render) limit/,
-    "it makes too much text, or takes longer than a second; has a loop no end?",
+    "it produces too much output, or takes longer than a second; check for an endless loop",
   ],
 ];
 

@@ -52,7 +52,10 @@ const OPTIONS = {
     "Port for statistics; while a new process takes over, it has the next one",
     22_222,
   ),
-  pid_file: pathOption("Where the process is noted", "/run/serf/twemproxy.pid"),
+  pid_file: pathOption(
+    "The pid file of the twemproxy that the agent runs",
+    "/run/serf/twemproxy.pid",
+  ),
 };
 
 export const KIND: PluginKind<typeof OPTIONS> = {

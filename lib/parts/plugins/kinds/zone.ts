@@ -74,7 +74,7 @@ const OPTIONS = {
     "Servers of the zone, for other name servers; not in the zone",
     ["localhost"],
   ),
-  ttl: durationOption("How long others may keep an answer", 5_000),
+  ttl: durationOption("How long resolvers may cache an answer", 5_000),
   checkzone: commandOption("The program that checks the zone", [
     "named-checkzone",
   ]),

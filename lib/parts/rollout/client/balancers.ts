@@ -77,7 +77,7 @@ export class Balancers {
       const absent = this.#withLists().find((agent) =>
         !ready.has(agent) && !alive.includes(agent) && this.isAwaited(agent)
       );
-      let lateText = absent && `${absent} has plug-ins, and its agent is away`;
+      let lateText = absent && `${absent} has plug-ins, and its agent is down`;
       const groups = nodes.length === 0 ? [[]] : groupsOf(nodes, NAMES_BYTES);
       for (const names of groups) {
         if (asked.length === 0) break;

@@ -239,7 +239,9 @@ export class RolloutCoordinator {
     }
     if (plan.canary !== "" && !selected.includes(plan.canary)) {
       if (!isResumed) {
-        throw new RolloutError(`The canary ${plan.canary} is not among them`);
+        throw new RolloutError(
+          `The canary ${plan.canary} is not among the selected members`,
+        );
       }
       this.options.warn?.(`the canary ${plan.canary} is gone`);
     }
@@ -625,7 +627,7 @@ function requireDeployable(
 ): void {
   if (answers.size === 0) {
     throw new RolloutError(
-      "No member can remember a rollout: all run HashiCorp's agent",
+      "No member can store the state of a rollout: all run HashiCorp's agent",
     );
   }
   const problems = selected.flatMap((node) => {

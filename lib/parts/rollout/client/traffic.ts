@@ -197,7 +197,7 @@ export class RolloutTraffic {
       const unheard = [...answers].find(([, each]) => each.isDrained === false);
       if (unheard !== undefined) {
         const [node] = unheard;
-        return `this agent has not heard that the drain of ${node} has ended`;
+        return `this agent has not yet learned that the drain of ${node} has ended`;
       }
       const names = alive.map(({ name }) => name);
       return await check(names.filter((name) => !answers.get(name)?.isDrained));
@@ -307,8 +307,8 @@ export class RolloutTraffic {
     if (fresh.size === 0) return;
     for (const [name, status] of fresh) this.#unconfirmed.set(name, status);
     this.warn(
-      `a load balancer at ${shortList([...fresh.keys()])} would not hear ` +
-        "of drains, because its agent is away",
+      `a load balancer at ${shortList([...fresh.keys()])} would not learn ` +
+        "of drains, because its agent is down",
     );
   }
 

@@ -44,7 +44,7 @@ Deno.test("readyChecks() say what is missing", () => {
   assert.deepEqual(missing({ isDraining: true }), ["member: Is drained"]);
   assert.deepEqual(missing({ held: heldBy("cold") }), ["seed: is cold"]);
   assert.deepEqual(missing({ held: heldBy("alone") }), [
-    "connected: Hears no other member",
+    "connected: Reaches no other member",
   ]);
   // Many others have failed, but this agent is healthy.
   assert.deepEqual(missing({ held: heldBy("shrink") }), []);

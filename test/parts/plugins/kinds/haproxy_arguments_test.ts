@@ -73,7 +73,7 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
-  "a process with an older file gets the present servers",
+  "a process with an older file gets the current servers",
   async (haproxy) => {
     const a = serving(haproxy, "a");
     const b = serving(haproxy, "b");

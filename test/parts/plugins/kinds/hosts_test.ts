@@ -92,7 +92,7 @@ Deno.test("readNameOptions() takes a dot at the end, and the root for no domain"
     "",
     "example.com",
   ]);
-  assert.throws(() => read(".."), /"\.\.", which is no name of a host/);
+  assert.throws(() => read(".."), /"\.\.", which is not a valid host name/);
 });
 
 Deno.test("hosts gives no member the name of something else", () => {

@@ -74,7 +74,7 @@ Deno.test("prometheus does not write over targets of somebody else", async () =>
   const targets = '[{"targets":["10.0.0.9:9100"]}]';
   const file = stage.write("by_hand.json", targets);
   await using plugin = await PluginBench.start({ use: "prometheus", file });
-  assert.match(await plugin.failure(), /has targets of somebody else/);
+  assert.match(await plugin.failure(), /has targets that Serf did not write/);
   assert.equal(Deno.readTextFileSync(file), targets);
 });
 

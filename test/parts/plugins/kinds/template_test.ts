@@ -119,16 +119,16 @@ Deno.test("a template with a name that does not exist is refused", async () => {
     ],
     [
       "{{ members[0].name members[0].addr }}",
-      /"members\[0\].addr" stands where a value has ended/,
+      /"members\[0\].addr" is unexpected after a complete value/,
     ],
     [
       "{% if members[0].tags.role == %}a{% endif %}",
-      /a value is missing beside "=="/,
+      /a value is missing next to "=="/,
     ],
     ["{{ members[0].tags[] }}", /a name is missing/],
-    ["{{ members[0].name.first }}", /a text or number has no names/],
+    ["{{ members[0].name.first }}", /a string or number has no properties/],
     [" \n", /the template is empty/],
-    ["{{ $x := 1 }}", /language of Go/],
+    ["{{ $x := 1 }}", /Go template syntax/],
   ];
   for (const [template, message] of wrong) {
     const { options } = await folderWith(template);
@@ -221,8 +221,8 @@ Deno.test("a changed template takes effect, and a broken one keeps the file", as
 Deno.test("words that have no effect are named, and the file is written", async () => {
   const mistakes: Readonly<Record<string, RegExp>> = {
     '{% for s in members if s.status == "alive" %}{% endfor %}':
-      /"if s\.status == "alive"" has no effect behind the list of a loop/,
-    "{% for s in members | sort: 'name' %}{% endfor %}": /has no effect behind/,
+      /"if s\.status == "alive"" has no effect after the list of a loop/,
+    "{% for s in members | sort: 'name' %}{% endfor %}": /has no effect after/,
     "{% for s in members reverse %}{% endfor %}": /did you mean "reversed"\?/,
     '{% if servers[0].port == "80" %}{% endif %}': /a number never equals the/,
   };

@@ -160,7 +160,7 @@ Deno.test("zone does not write over records of somebody else", async () => {
     { use: "zone", zone: ZONE.zone, file },
     [viewMember("n1")],
   );
-  assert.match(await plugin.failure(), /belongs to somebody else/);
+  assert.match(await plugin.failure(), /was not written by Serf/);
   assert.match(Deno.readTextFileSync(file), /www A 10\.0\.0\.80/);
 });
 
@@ -174,5 +174,5 @@ Deno.test("zone refuses names that would clash with members", async () => {
   await refused({ name_servers: [] }, /at least one name/);
   await refused({ shared_name: "a.b" }, /without dots/);
   await refused({ shared_name: "x".repeat(63) }, /at most 62 characters/);
-  await refused({ zone: "a b" }, /"a b", which is no name of a host/);
+  await refused({ zone: "a b" }, /"a b", which is not a valid host name/);
 });

@@ -268,6 +268,6 @@ Deno.test("a rollout stops for a balancer whose agent goes away", async () => {
   const { error } = await roll(cluster, DRAINING, {
     onWave: () => cluster.set("b1", { status: "failed" }),
   });
-  assert.match(error, /because b1 has plug-ins, and its agent is away$/);
+  assert.match(error, /because b1 has plug-ins, and its agent is down$/);
   assert.equal(cluster.members.get("n0")?.runs, 0);
 });
