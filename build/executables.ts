@@ -126,7 +126,7 @@ export class Builder implements Disposable {
   /**
    * See `unpacked.ts`.
    *
-   * @param folder is made anew
+   * @param folder is recreated
    * @returns the path of the command
    */
   async buildUnpacked(folder: string): Promise<string> {

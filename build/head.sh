@@ -1,7 +1,7 @@
 #!/bin/sh
 # serf @VERSION@ for @TARGET@, in one file that unpacks itself.
 #
-# A compressed archive with the Deno run-time and the program follows this script. The
+# A compressed archive with the Deno runtime and the program follows this script. The
 # first start unpacks it into a directory whose name contains a hash of the contents.
 # Every start checks this directory and then execs the program. The process stays the
 # same, so signals, exit code, standard input and arguments are the program's own.

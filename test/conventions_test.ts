@@ -24,7 +24,7 @@ const LEFTOVERS = [
  */
 const LINES_MAX = 1_000;
 
-/** Paths of all files below a folder that are part of the project. */
+/** Paths of all files below a directory that are part of the project. */
 function filesBelow(folder: string): string[] {
   return [...Deno.readDirSync(join(ROOT, folder))].flatMap((entry) => {
     const path = folder === "." ? entry.name : `${folder}/${entry.name}`;

@@ -7,7 +7,7 @@
  * of these files run beside the others. Long files come first, so
  * that none is left at the end.
  *
- * To start a process costs more than most files of pure code, so those of one room
+ * To start a process costs more than most files of pure code, so those of one layer
  * share a process.
  */
 
@@ -16,7 +16,7 @@ import { TIMES } from "./times.ts";
 import { filesIn } from "./tools/files_in.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
-/** Folders and files whose tests start agents as processes, or attack whole engines. */
+/** Directories and files whose tests start agents as processes, or attack whole engines. */
 const PROGRAM_FOLDERS = [
   "lab/bench/cluster",
   "lab/bench/crowd",
@@ -38,9 +38,9 @@ const PROGRAM_FOLDERS = [
   "test/packaging",
   "test/released",
 ];
-/** Files in these folders that start no process. */
+/** Files in these directories that start no process. */
 const UNIT_FILES = ["test/released/inputs_test.ts"];
-/** Rooms whose tests touch nothing outside of themselves. */
+/** Layers whose tests touch nothing outside of themselves. */
 const PURE_ROOMS = [
   "test/coordinate",
   "test/facts",
@@ -55,7 +55,7 @@ const DOCUMENTED = ["lib", "docs/reference/library.md"];
 
 /** Files that one process runs. */
 export interface Batch {
-  /** The file, or the folder of several. */
+  /** The file, or the directory of several. */
   readonly name: string;
   readonly files: readonly string[];
 }
@@ -98,7 +98,7 @@ export function planOf(paths: readonly string[], isQuick = false): Plan {
   };
 }
 
-/** Joins the files of each pure room, except for long ones, which stay first. */
+/** Joins the files of each pure layer, except for long ones, which stay first. */
 function batchesOf(files: readonly string[]): Batch[] {
   const roomOf = (file: string) =>
     timeOf(file) > 0

@@ -58,11 +58,15 @@ Deno.test("has() looks for HashiCorp's serf where SERF_ORACLE says", () => {
   withEnv({ SERF_ORACLE: "/nonexistent/serf" }, () => assert.ok(!has("serf")));
 });
 
-Deno.test("addFoldersOfRoot() puts /usr/sbin behind the user's folders, once", {
-  ignore: Deno.build.os === "windows",
-}, () => {
-  withEnv({ PATH: "/sbin:/usr/bin" }, () => {
-    addFoldersOfRoot();
-    assert.equal(Deno.env.get("PATH"), "/sbin:/usr/bin:/usr/sbin");
-  });
-});
+Deno.test(
+  "addFoldersOfRoot() puts /usr/sbin behind the user's directories, once",
+  {
+    ignore: Deno.build.os === "windows",
+  },
+  () => {
+    withEnv({ PATH: "/sbin:/usr/bin" }, () => {
+      addFoldersOfRoot();
+      assert.equal(Deno.env.get("PATH"), "/sbin:/usr/bin:/usr/sbin");
+    });
+  },
+);

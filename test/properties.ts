@@ -13,7 +13,7 @@ export default fc;
 
 /**
  * A character: any code point but half surrogate pairs. The unit `binary` of fast-check is the
- * same, but lists all of them first, which takes a second of processor time in each process.
+ * same, but lists all of them first, which takes a second of CPU time in each process.
  */
 export const ANY_CHARACTER: fc.Arbitrary<string> = fc
   .integer({ min: 0, max: 0x10_ffff - 0x800 })

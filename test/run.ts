@@ -1,7 +1,7 @@
 /**
  * The test command: `deno task test [--quick] [PATH ...] [FLAG ...]`.
  *
- * It runs the tests in the given files and folders. Without paths, it runs all
+ * It runs the tests in the given files and directories. Without paths, it runs all
  * tests under `test/` and the examples in the documentation of `lib/` and its
  * pages. `plan.ts` decides which files run at the same time. Flags such as
  * `--filter=NAME` are passed on to `deno test`; their value must follow an
@@ -396,7 +396,7 @@ if (import.meta.main) {
     ? sum([...run.results.values()].map(({ counts }) => counts))
     : { passed: 0, failed: 1, skipped: 0 };
   const { passed, failed, skipped } = counts;
-  // To find nothing to run is a mistake, not a success.
+  // Finding nothing to run is an error, not a success.
   const isEmpty = passed + failed + skipped === 0;
   if (isEmpty) console.error("error: no test was run");
   if (run.results.size > 1) {

@@ -1,6 +1,6 @@
 /**
- * Checks the layers of the code: which folder may import which, that imports have
- * no cycles, and that pure folders stay pure. `conventions_test.ts` has the rules
+ * Checks the layers of the code: which directory may import which, that imports have
+ * no cycles, and that pure directories stay pure. `conventions_test.ts` has the rules
  * for the text of single files.
  *
  * It reads import lines and searches for banned words without parsing the code,
@@ -20,7 +20,7 @@ import {
 /** What every agent has and all parts share. None of it may import a part. */
 const SERVICES = ["lib/access", "lib/control", "lib/log", "lib/views"];
 
-/** The folders that each folder may import, besides itself. */
+/** The directories that each directory may import, besides itself. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "lib/kit": [],
   "lib/platform": ["lib/kit"],
@@ -151,9 +151,9 @@ const SWIM_BASE = ["lib/swim/protocol", "lib/swim/transport"];
 const SWIM_RING = [...SWIM_BASE, "lib/swim/ring"];
 
 /**
- * The inner rooms, and which of their neighbours each may import. They may also
- * import everything that their outer room may, and the files directly in it.
- * Those files may import the inner rooms. Another test refuses cycles.
+ * The inner layers, and which of their neighbours each may import. They may also
+ * import everything that their outer layer may, and the files directly in it.
+ * Those files may import the inner layers. Another test refuses cycles.
  */
 const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
   "lib/swim/protocol": SWIM_BASE,
@@ -280,7 +280,7 @@ function roomOf(path: string): string {
   return top === "lib" ? `lib/${next}` : top as string;
 }
 
-/** The inner room of a file, or its room if it is directly in that. A part is a single one. */
+/** The inner layer of a file, or its layer if it is directly in that. A part is a single one. */
 function innerRoomOf(path: string): string {
   if (OPERATIONS.test(path)) return "lib/client_side";
   const folders = path.split("/").slice(0, -1);
@@ -340,7 +340,7 @@ function problemOfImport(file: SourceFile, found: Import): string | undefined {
 }
 
 /**
- * Describes what is wrong with an import within one outer room, if anything.
+ * Describes what is wrong with an import within one outer layer, if anything.
  */
 function problemInside(
   file: SourceFile,
@@ -433,7 +433,7 @@ Deno.test("imports follow the layering table", () => {
   );
 });
 
-Deno.test("every room is in a layering table", () => {
+Deno.test("every layer is in a layering table", () => {
   const rooms = new Set(
     [...sourceFiles("lib")].map(({ path }) =>
       innerRoomOf(path).replace(/^(lib\/parts)\/.*/, "$1")
@@ -482,7 +482,7 @@ Deno.test("only the list of parts imports those that can be taken out", () => {
   }
 });
 
-Deno.test("the agent imports nothing from the folder of a part", () => {
+Deno.test("the agent imports nothing from the directory of a part", () => {
   const problems = [...sourceFiles("lib/agent")].flatMap(({ path, code }) =>
     importsOf(code).map(({ specifier }) => targetOf(path, specifier))
       .filter((target) => /^lib\/parts\/\w+\//.test(target))
@@ -511,7 +511,7 @@ Deno.test("imports have no cycles", () => {
   assert.deepEqual(cyclesOf(files, { withLate: true }).sort(), DYNAMIC_CYCLES);
 });
 
-Deno.test("pure folders use no clock, no random numbers, and never wait", () => {
+Deno.test("pure directories use no clock, no random numbers, and never wait", () => {
   const problems: string[] = [];
   const parts = pureFilesOf([...sourceFiles("lib/parts", ...SERVICES)]);
   for (const file of [...sourceFiles(...PURE), ...parts]) {
@@ -575,7 +575,7 @@ Deno.test("the checks of this file can fail", () => {
   ]);
 });
 
-Deno.test("plain SWIM reaches no addition, not even through another file", () => {
+Deno.test("plain SWIM reaches no extension, not even through another file", () => {
   const files = new Map(
     [...sourceFiles("lib/swim")].map((file) => [file.path, file]),
   );

@@ -6,10 +6,10 @@
 const FILE = new URL("times.json", import.meta.url);
 /** What takes less can run at any time, also in a quick run, seconds. */
 const SHORTEST_S = 3;
-/** A busy machine doubles a time; that is no news. */
+/** A busy machine doubles a time; that is not a significant change. */
 const CHANGE = 2;
 
-/** Seconds by file, or by room if its files share a process. What is missing is short. */
+/** Seconds by file, or by layer if its files share a process. What is missing is short. */
 export type Times = Readonly<Record<string, number>>;
 
 export const TIMES: Times = JSON.parse(Deno.readTextFileSync(FILE));

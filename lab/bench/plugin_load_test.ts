@@ -3,7 +3,7 @@ import { measure } from "./plugin_load.ts";
 
 Deno.test({
   name: "a plug-in renders at most once for each published list",
-  // Processor time is read from /proc.
+  // CPU time is read from /proc.
   ignore: Deno.build.os !== "linux",
   async fn() {
     const folder = await Deno.makeTempDir();

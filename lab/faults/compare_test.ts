@@ -1,6 +1,6 @@
 /**
  * The quick situations of `deno task faults:compare`, with our agents and with HashiCorp's:
- * ours must not make more mistakes. They mostly wait, so several run side by side.
+ * ours must not show more anomalies. They mostly wait, so several run side by side.
  */
 
 import assert from "node:assert/strict";
@@ -24,7 +24,7 @@ Deno.test({
       await t.step(row.situation.title, () => {
         const details = detailsOf(row).join("\n");
         assert.deepEqual(problemsOf(row), [], details);
-        // A mistake that did not come again is still worth a look.
+        // An anomaly that did not recur is still worth a look.
         if (row.rounds.length > 1) console.warn(details);
       });
     }

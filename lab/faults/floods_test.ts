@@ -1,6 +1,6 @@
 /**
  * Short floods of each kind against our agent. `floods.ts` has the long ones,
- * and compares them with the original.
+ * and compares them with HashiCorp's Serf.
  *
  * Goal: no node is called failed, joins through the victim and commands to it
  * work, its memory stays bounded, a flood gets few answers, and the log does
@@ -23,7 +23,7 @@ const BYTES_OUT_MAX = 128 * 1_024;
 /** Lines that a flood causes have limits per second; this is far above them. */
 const LOG_BYTES_MAX = 512 * 1_024;
 /**
- * Their queries are delivered, and each event has its line, as in the original.
+ * Their queries are delivered, and each event has its line, as in HashiCorp's Serf.
  */
 const LOGS_EACH_MESSAGE = ["acks"];
 

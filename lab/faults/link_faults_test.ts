@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { testLan } from "../../test/tools/faults/lan.ts";
 import { LINK_FAULTS, type LinkFault, measureFault } from "./link_faults.ts";
 
-testLan("a trial counts the events that a cut keeps from a member", [
+testLan("a link fault run counts the events that a cut keeps from a member", [
   { kind: "ours", name: "a1" },
   { kind: "hashicorp", name: "b1" },
 ], async (lan) => {
@@ -12,7 +12,7 @@ testLan("a trial counts the events that a cut keeps from a member", [
     name === "one member cut off"
   ) as LinkFault;
   assert.ok(begin !== undefined);
-  // The cut outlasts the trial, so that no event can come late.
+  // The cut outlasts the run, so that no event can come late.
   using _cut = begin(lan);
   const outcome = await measureFault(lan, { name: "none" }, 1_000);
   const { deliveries, lost, repeated, pairs } = outcome;

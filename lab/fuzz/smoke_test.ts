@@ -21,7 +21,7 @@ for (const target of TARGETS) {
   });
 }
 
-Deno.test("fuzz() finds the mistake planted in the canary", () => {
+Deno.test("fuzz() finds the deliberate bug in the canary", () => {
   const { finding } = fuzz(CANARY, SEED, INPUTS);
   assert.equal(finding?.target, "canary");
   assert.match(finding?.why ?? "", /TypeError/);

@@ -1,4 +1,4 @@
-/** The planted mistakes still fit the program, and one is found. `deno task mutations` tries all. */
+/** The mutations still apply to the code, and one is detected. `deno task mutations` tries all. */
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -8,7 +8,7 @@ import { ROOT, runTask } from "../../test/tools/run.ts";
 import { applyMutation, LAYERS } from "./layers.ts";
 
 for (const [room, mistakes] of Object.entries(LAYERS)) {
-  Deno.test(`the planted mistakes of ${room} have their places`, () => {
+  Deno.test(`the mutations of ${room} apply to the code`, () => {
     assert.ok(mistakes.length >= 5);
     for (const mistake of mistakes) {
       const text = Deno.readTextFileSync(join(ROOT, mistake.file));
@@ -18,7 +18,7 @@ for (const [room, mistakes] of Object.entries(LAYERS)) {
   });
 }
 
-Deno.test("planted makes a mistake in a copy, and a test finds it", {
+Deno.test("the mutations task mutates a copy, and a test detects it", {
   ignore: lacks("git") ||
     lacksAbility("a checkout of Git", existsSync(join(ROOT, ".git"))),
 }, async () => {

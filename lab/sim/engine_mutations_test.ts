@@ -1,7 +1,7 @@
 /**
- * Proves that every checker can fail: the intended rule must catch a mistake
- * planted in the engines within a few seeds. The wrapper alone, without a
- * mistake, must break no rule under any of the settings.
+ * Proves that every checker can fail: the intended rule must catch a mutation
+ * of the engines within a few seeds. The wrapper alone, without a
+ * mutation, must break no rule under any of the settings.
  */
 
 import assert from "node:assert/strict";
@@ -33,7 +33,7 @@ const SEEDS_MAX = 30;
 const INNOCENT_SEEDS = 5;
 
 /**
- * Rules that a mistake breaks, over as many seeds as it takes to break the
+ * Rules that a mutation breaks, over as many seeds as it takes to break the
  * given one.
  */
 function brokenRules(
@@ -129,7 +129,7 @@ Deno.test("an engine that verifies without limits is caught: forged suspicions m
   assert.ok(unlimited > 3 * usual, `${unlimited} instead of ${usual} a second`);
 });
 
-Deno.test("an engine that sends news on forever, or back to its sender, is caught: its cluster never becomes quiet", () => {
+Deno.test("an engine that forwards updates forever, or back to their sender, is caught: its cluster never becomes quiet", () => {
   const options = { seed: 1, nodes: 3 };
   // A ping and an ack per second.
   const usual = packetsAfterEvents(options);

@@ -20,7 +20,7 @@ for (const situation of SITUATIONS) {
   });
 }
 
-Deno.test("while all is well, nobody is dialed", async () => {
+Deno.test("while all is well, no port is probed", async () => {
   const world = new World(1);
   world.addMany("w", 50);
   const { dials, list } = await play(world, VIEWS, { serversPath: "" });

@@ -283,7 +283,7 @@ export class ViewEngine implements Timed {
     this.#update(nowMs);
   }
 
-  /** Sets the ports that are probed for a list, as in `OpenOptions.ports`. */
+  /** Sets the ports that are probed for a list, as in `OpenViewOptions.ports`. */
   usePorts(list: StableList, ports: readonly string[], nowMs: number): void {
     if (ports.length === 0) this.#ports.delete(list);
     else this.#ports.set(list, ports);

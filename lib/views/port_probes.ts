@@ -111,7 +111,7 @@ export class PortProbeScheduler {
    * Starts, continues or stops the probes of a member that has changed.
    *
    * @param member `undefined` if it must not be probed
-   * @param ports the ports that its lists use, as in `OpenOptions.ports`
+   * @param ports the ports that its lists use, as in `OpenViewOptions.ports`
    */
   follow(
     name: string,

@@ -12,7 +12,7 @@ export class UsedPorts {
 
   constructor(readonly lingerMs: number = PORT_LINGER_MS) {}
 
-  /** The ports, as in `OpenOptions.ports`. */
+  /** The ports, as in `OpenViewOptions.ports`. */
   get all(): string[] {
     return [...this.#uses.keys()];
   }

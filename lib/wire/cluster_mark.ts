@@ -17,7 +17,7 @@ import { uintAt } from "./msgpack_reader.ts";
 
 const MARK_TYPE = 0xc1;
 const MARK_BYTES = 5;
-/** Room that the mark takes in a packet: a single message also becomes part of a compound. */
+/** Space that the mark takes in a packet: a single message also becomes part of a compound. */
 export const MARK_OVERHEAD_BYTES = MARK_BYTES + COMPOUND_PART_BYTES;
 
 /** The mark of a cluster; `undefined` if the name is empty. */

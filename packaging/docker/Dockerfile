@@ -29,12 +29,12 @@ WORKDIR /var/lib/serf
 # The program is unpacked here instead of in each new container.
 ENV SERF_CACHE_DIR=/var/cache/serf
 RUN serf agent -check -config-dir=/etc/serf && serf version
-# Gossip, and the control port, in case you open it to other containers.
+# Gossip, and the RPC port, in case you open it to other containers.
 EXPOSE 7946/tcp 7946/udp 7373/tcp
 # Makes the agent leave, because leave_on_terminate is set. This takes at most three
 # seconds, and `docker stop` waits for ten.
 STOPSIGNAL SIGTERM
-# If the control port has another address, set SERF_RPC_ADDR.
+# If the RPC port has another address, set SERF_RPC_ADDR.
 HEALTHCHECK --interval=30s --timeout=5s --start-period=20s --retries=3 \
   CMD ["serf", "info", "-ready"]
 ENTRYPOINT ["/usr/local/bin/serf"]

@@ -66,7 +66,7 @@ Deno.test("decodeTokens() says which token is wrong, and why", () => {
   assert.throws(() => decodeTokens("[{"), SyntaxError);
 });
 
-Deno.test("decodeTokens() says where the mistake is", () => {
+Deno.test("decodeTokens() says where the error is", () => {
   const entry = `"name": "ci",\n "sha256": "${HASH}"`;
   for (
     const [text, line, column] of [

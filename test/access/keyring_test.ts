@@ -47,7 +47,7 @@ async function open(settings: {
   };
 }
 
-Deno.test("openKeyring() accepts and refuses the same files as the original", async () => {
+Deno.test("openKeyring() accepts and refuses the same files as HashiCorp's Serf", async () => {
   assert.equal(cases.length, 26);
   for (const { contents, failure, logged } of cases) {
     using folder = tempFolder({ "keys.json": contents });
@@ -105,7 +105,7 @@ Deno.test("openKeyring() returns a keyring only if there is a key", async () => 
   });
 });
 
-Deno.test("openKeyring() returns a keyring whose changes are written like the original's", async () => {
+Deno.test("openKeyring() returns a keyring whose changes are written as HashiCorp's Serf writes them", async () => {
   using folder = tempFolder();
   const path = folder.at("keys.json");
   const [install, use, remove] = written;
@@ -195,7 +195,7 @@ Deno.test("keyringSaver() writes what is missing, and no more if nothing has cha
   assert.ok(saveKeyring);
   const save = (keys: Uint8Array[], isRepeated: boolean) =>
     saveKeyring(keys, undefined, isRepeated);
-  // The folder is in the way of the temporary file, as a full disk would be.
+  // The directory is in the way of the temporary file, as a full disk would be.
   await Deno.mkdir(`${path}.new/x`, { recursive: true });
   await save([KEY], true);
   await assert.rejects(save([KEY, other], false), /directory/i);

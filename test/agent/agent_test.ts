@@ -1,4 +1,4 @@
-/** Agents within this process, called directly and over their control ports. */
+/** Agents within this process, called directly and over their RPC ports. */
 
 import { prepareReload } from "../../lib/agent/reloaded_agent.ts";
 import assert from "node:assert/strict";
@@ -13,7 +13,7 @@ import { tempFolder } from "../tools/folder.ts";
 import { until, untilReleased } from "../tools/until.ts";
 import { sendQuery, TestAgent } from "./test_agent.ts";
 
-Deno.test("an agent logs what clients ask for in the words of the original", async () => {
+Deno.test("an agent logs what clients ask for in the words of HashiCorp's Serf", async () => {
   await using a = await TestAgent.start("a", {
     encryptKey: btoa("0123456789abcdef"),
   });

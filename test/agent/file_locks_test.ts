@@ -85,7 +85,7 @@ Deno.test("an agent of an earlier release, which locks the snapshot itself, is n
   assert.equal(folder.read("snapshot"), "clock: 4\nalive: b");
 });
 
-Deno.test("one folder can have the event log and the bodies of an agent, which starts without a lock, too", async () => {
+Deno.test("one directory can have the event log and the bodies of an agent, which starts without a lock, too", async () => {
   using folder = tempFolder({ "snapshot.serf-lock/obstacle": "" });
   const { path } = folder;
   const layer = { ...allKeptIn(folder), eventLog: path, bodiesDir: path };

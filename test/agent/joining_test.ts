@@ -100,7 +100,7 @@ const FAILS = [
   `[WARN] agent: Join failed: ${NOBODY}, retrying in 30s`,
 ];
 
-Deno.test("-retry-join tries until a member answers, with the log lines of the original", async () => {
+Deno.test("-retry-join tries until a member answers, with the log lines of HashiCorp's Serf", async () => {
   const agent = new FakeAgent(undefined, undefined, 1);
   assert.equal(await agent.run(), "joined");
   assert.deepEqual(agent.lines, [

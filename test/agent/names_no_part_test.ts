@@ -1,5 +1,5 @@
 /**
- * Keeps the knowledge of each part in its folder. The code of `lib/agent` may name a part, its
+ * Keeps the knowledge of each part in its directory. The code of `lib/agent` may name a part, its
  * service or one of its settings only where `EXCEPTIONS` allows it. Comments may name anything.
  */
 
@@ -13,7 +13,7 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   "console.ts": ["discover", "encryptKey", "keyringFile", "snapshotPath"],
   "agent.ts": [
     "event_handlers",
-    // Events go to handlers and to the journal, and the control port needs its tokens.
+    // Events go to handlers and to the journal, and the RPC port needs its tokens.
     "part handlers",
     "part journal",
     "part tokens",

@@ -195,7 +195,7 @@ Deno.test("Reloader reports tags that cannot be used", async () => {
   });
 });
 
-Deno.test("Reloader puts files in force without waiting for the tags, and reports only its own mistake", async () => {
+Deno.test("Reloader puts files in force without waiting for the tags, and reports only its own error", async () => {
   const target = new FakeTarget();
   const isKnown = Promise.withResolvers<void>();
   target.setTags = () => isKnown.promise;

@@ -56,7 +56,7 @@ export async function sendQuery(
   });
 }
 
-/** A running agent with a control port. */
+/** A running agent with an RPC port. */
 export class TestAgent implements AsyncDisposable {
   private constructor(
     readonly agent: Agent,
@@ -95,7 +95,7 @@ export class TestAgent implements AsyncDisposable {
     return `127.0.0.1:${this.agent.bound.port}`;
   }
 
-  /** The control port of an agent without a Unix socket. */
+  /** The RPC port of an agent without a Unix socket. */
   get rpc(): HostPort {
     return this.rpcEndpoint as HostPort;
   }

@@ -1,5 +1,5 @@
 /**
- * Unknown options of clients that talk to a control port. `checked_calls_test.ts` has the
+ * Unknown options of clients that talk to an RPC port. `checked_calls_test.ts` has the
  * other cases, and must do without such a port, because it also runs on Node and Bun.
  */
 

@@ -1,4 +1,4 @@
-/** Errors have the system's code, as those of Node do, whatever the run-time. */
+/** Errors have the system's code, as those of Node do, whatever the runtime. */
 
 import assert from "node:assert/strict";
 import { HttpClient } from "../../lib/api/http_client.ts";

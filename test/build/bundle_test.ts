@@ -1,6 +1,6 @@
 /**
  * The files of the bundle that a command loads. If one of them imported a Node module,
- * each start would need about 50 ms more processor time.
+ * each start would need about 50 ms more CPU time.
  */
 
 import assert from "node:assert/strict";

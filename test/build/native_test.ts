@@ -1,7 +1,7 @@
 /**
- * The parts of `deno compile` that can be tested without its run-time: that it accepts
+ * The parts of `deno compile` that can be tested without its runtime: that it accepts
  * the program and the flags, and how failures are reported. The running Deno stands in
- * for the run-time, so the result is a complete file, but does not run our program.
+ * for the runtime, so the result is a complete file, but does not run our program.
  */
 
 import assert from "node:assert/strict";
@@ -14,7 +14,7 @@ import { isSelfExtracting } from "../../build/self_extracting.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { ROOT, run } from "../tools/run.ts";
 
-Deno.test("a build puts the bundle behind the run-time, in the place of an older file", async () => {
+Deno.test("a build puts the bundle behind the runtime, in the place of an older file", async () => {
   using folder = tempFolder({ serf: "old" });
   const output = folder.at("serf");
   const { code, stderr } = await run([
@@ -57,7 +57,7 @@ Deno.test("-compiled never builds another kind of file", async () => {
     ...[Deno.execPath(), "run", "-A", "build/main.ts"],
     ...["-compiled", "-no-trial", `-output=${output}`],
   ]);
-  // Whether the run-time can be downloaded depends on the machine.
+  // Whether the runtime can be downloaded depends on the machine.
   if (code === 0) return assert.ok(!isSelfExtracting(output));
   assert.match(stderr, /runtime for executables cannot be downloaded/);
   assert.deepEqual([...Deno.readDirSync(folder.path)], []);

@@ -1,5 +1,5 @@
 /**
- * The trial at the end of a build. The running Deno stands in for the run-time of
+ * The smoke test at the end of a build. The running Deno stands in for the runtime of
  * `deno compile`, which gives a complete file that does not run our program.
  */
 

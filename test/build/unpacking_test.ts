@@ -246,7 +246,7 @@ testUnpacking("a damaged file is not unpacked", async (shop, cache) => {
   const cut = write(bytes.subarray(0, bytes.length >> 1));
   await refuses(shop, cache, /cannot unpack into .*end of file/, cut);
   assert.deepEqual(namesIn(cache), []);
-  // In the middle of the run-time, where the decompressor reads on.
+  // In the middle of the runtime, where the decompressor reads on.
   bytes[bytes.length >> 1]! ^= 1;
   await refuses(shop, cache, /cannot unpack into /, write(bytes));
   assert.deepEqual(namesIn(cache), []);

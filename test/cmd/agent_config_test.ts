@@ -1,7 +1,7 @@
 /**
  * Invalid configurations. Each gives its own error and exit code 1.
  *
- * For most of them there is recorded output of the original. Ours begins with
+ * For most of them there is recorded output of HashiCorp's Serf. Ours begins with
  * the same bytes, followed by hints. The others are errors only in this
  * program.
  */
@@ -26,9 +26,9 @@ const { records } = JSON.parse(
   ),
 ) as { readonly records: readonly Recording[] };
 
-/** The original refuses a byte-order mark. We read such files, see `text_file.ts`. */
+/** HashiCorp's Serf refuses a byte-order mark. We read such files, see `text_file.ts`. */
 const NOW_READ = "bom";
-/** The original shows a token that is no text. We do not. */
+/** HashiCorp's Serf shows a token that is not a string. We do not. */
 const SHOWN_TOKEN = "1.2345675e+06";
 
 const RECORDED_BIND = "-bind=127.0.0.21:27946";
@@ -49,7 +49,7 @@ async function run(args: readonly string[], config?: string): Promise<Outcome> {
   };
 }
 
-Deno.test("bad configurations have the errors of the original, and then hints", async () => {
+Deno.test("bad configurations have the errors of HashiCorp's Serf, and then hints", async () => {
   assert.ok(records.length > 30);
   for (const { name, args, config, exit, stdout } of records) {
     if (name === NOW_READ) continue;
@@ -71,7 +71,7 @@ const HANDLERS = "takes a list of handlers, such as " +
   '["member-join=/etc/serf/join.sh"] or ' +
   '[{"filter": "user:deploy", "script": "deploy.sh"}]';
 
-/** Files that the original accepts, or reports in other words, and our error. */
+/** Files that HashiCorp's Serf accepts, or reports in other words, and our error. */
 const OURS: readonly (readonly [string, string])[] = [
   [
     '{"disable_compression": true}',
@@ -111,7 +111,7 @@ const OURS: readonly (readonly [string, string])[] = [
   ],
 ];
 
-Deno.test("files that the original accepts are refused with the reason", async () => {
+Deno.test("files that HashiCorp's Serf accepts are refused with the reason", async () => {
   for (const [config, problem] of OURS) {
     assert.deepEqual(await run(["-config-file=FILE"], config), {
       code: 1,
@@ -126,7 +126,7 @@ Deno.test("files that the original accepts are refused with the reason", async (
   assert.match(stdout, /: Node name contains invalid characters web_1 , Valid/);
 });
 
-Deno.test("a mistake in a flag is reported first, as in the original", async () => {
+Deno.test("an error in a flag is reported first, as in HashiCorp's Serf", async () => {
   const tag = ["-config-file=FILE", "-tag", "foo"];
   const interval = ["-config-file=FILE", "-retry-interval=x"];
   assert.equal(

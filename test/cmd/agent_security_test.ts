@@ -10,7 +10,7 @@ const EXPOSED =
   "Warning: Anyone who can reach ADDRESS can control this agent: " +
   "it listens WHERE and 'rpc_auth' is not set";
 
-Deno.test("-check warns of a control port that is open to others", async () => {
+Deno.test("-check warns of an RPC port that is open to others", async () => {
   const all = "on all addresses of this machine";
   const cases: readonly (readonly [string, string | undefined])[] = [
     ["127.0.0.1:7373", undefined],

@@ -1,5 +1,5 @@
 /**
- * Compares `serf agent` with recorded output of the original. The recordings
+ * Compares `serf agent` with recorded output of HashiCorp's Serf. The recordings
  * name loopback addresses that may be missing or in use here. They are replaced
  * by free ones, in the arguments and in the expected output.
  */
@@ -116,7 +116,7 @@ function withoutTimes(log: string): string {
   return log.replace(/^ {4}\d{4}\/\d\d\/\d\d \d\d:\d\d:\d\d /gm, "    ");
 }
 
-Deno.test("agent fails like the original, with the same messages and exit code", async () => {
+Deno.test("agent fails like HashiCorp's Serf, with the same messages and exit code", async () => {
   for (const recording of RECORDINGS) {
     if (recording.exitCode === RAN_ON) continue;
     const { args, stdout, addresses } = relocate(recording);
@@ -142,7 +142,7 @@ Deno.test("agent prints its settings, then the log", async () => {
   for (const recording of RECORDINGS) {
     if (recording.exitCode !== RAN_ON) continue;
     const { args, stdout, addresses } = relocate(recording);
-    // The original does not say what it ignores.
+    // HashiCorp's Serf does not say what it ignores.
     const warnings = recording.name === "agent-err-extra-positional" ? 1 : 0;
     const count = stdout.split("\n").length - 1 + warnings;
     const terminal = await runBriefly(
@@ -303,7 +303,7 @@ Deno.test("agent reports wrong flags on standard error and names its help", asyn
   });
 });
 
-Deno.test("startUpTable() aligns all rows except one, like the original", async () => {
+Deno.test("startUpTable() aligns all rows except one, like HashiCorp's Serf", async () => {
   const settings = await readSettings([{
     nodeName: "adv",
     bind: "[::1]:0",

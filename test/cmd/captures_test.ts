@@ -49,7 +49,7 @@ const APART: readonly string[] = [
   "unreachable-default",
 ];
 
-/** Lists of members in the order of the original, which is none; ours are sorted. */
+/** Lists of members that HashiCorp's Serf prints in no defined order; ours are sorted. */
 const UNSORTED: readonly string[] = [
   "members-after-prune-n2",
   "members-left-detailed",
@@ -88,7 +88,7 @@ const REQUESTS: Readonly<Record<string, string>> = {
 
 const PAIR = "Write KEY=VALUE.\n";
 const FORMAT = "    -format takes text or json\n";
-/** What ours says more on standard error, below the line of the original. */
+/** Our additional output on standard error, below the line of HashiCorp's Serf. */
 const ADVICE: Readonly<Record<string, string>> = {
   "bool-separate-value":
     '"false" is treated as an argument; write -coalesce=false.\n',
@@ -121,7 +121,7 @@ for (const call of CAPTURED_CALLS) {
   Deno.test(`captured call: ${call.name}`, async () => {
     const { target, code, ...printed } = await replay(call);
     assert.equal(code, call.exit);
-    // In the original, a value with the separator of columns splits its row.
+    // In HashiCorp's Serf, a value with the separator of columns splits its row.
     const stdout = call.stdout.replace("a=x  y", "a=x|y");
     compareText(
       printed.stdout,

@@ -82,7 +82,7 @@ Deno.test("an answer fits into a query, however long the reason", () => {
   }
 });
 
-Deno.test("serf config explains mistakes before it begins", async () => {
+Deno.test("serf config explains errors before it begins", async () => {
   const agent = new FakeTarget();
   const file = new URL(import.meta.url).pathname;
   const actions =

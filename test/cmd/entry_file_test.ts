@@ -90,7 +90,7 @@ Deno.test("commands take turns, and the agent reads its files again after an und
   assert.deepEqual(namesIn(folder.path), []);
 });
 
-Deno.test("with -dir, nothing is written that makes the agent refuse the folder", async (t) => {
+Deno.test("with -dir, nothing is written that makes the agent refuse the directory", async (t) => {
   const checks = Array.from({ length: 64 }, (_, i) => ({
     name: `c${i}`,
     ttl: "1h",
@@ -133,7 +133,7 @@ Deno.test("with -dir, nothing is written that makes the agent refuse the folder"
   }
 });
 
-Deno.test("with -dir, mistakes of other files do not keep a file from being written", async () => {
+Deno.test("with -dir, errors of other files do not keep a file from being written", async () => {
   using folder = tempFolder({ "a.json": "{", "b.json": '{"checks":[{}]}' });
   const args = ["check", "add", "web", "-ttl=1h", `-dir=${folder.path}`];
   assert.equal((await serf(args)).code, 0);
@@ -144,7 +144,7 @@ Deno.test("with -dir, mistakes of other files do not keep a file from being writ
   ]);
 });
 
-Deno.test("a file that is removed while its folder is read is left out", async () => {
+Deno.test("a file that is removed while its directory is read is left out", async () => {
   using folder = tempFolder({ "a.json": "{}", "b.json": "{}" });
   const origins: unknown[] = [];
   for await (const { layer, error } of configFiles([folder.path])) {

@@ -12,7 +12,7 @@ type Help = HelpText & Partial<AgentCommand<FlagTable>>;
 
 Deno.test("each help has one or two examples, which the command understands", async () => {
   for (const name of COMMANDS.keys()) {
-    // As in the original, it has no help of its own.
+    // As in HashiCorp's Serf, it has no help of its own.
     if (name === "version") continue;
     const command = await COMMANDS.get(name)?.();
     const help: Help | undefined = command?.help(new FakeTerminal());

@@ -141,7 +141,7 @@ const COMPLAINTS: readonly (readonly [args: string[], line: string])[] = [
   [["--h="], ""],
 ];
 
-Deno.test("parseFlags() reports mistakes in the words of Go's flag package", () => {
+Deno.test("parseFlags() reports errors in the words of Go's flag package", () => {
   for (const [args, line] of COMPLAINTS) {
     assert.throws(() => parseFlags(TABLE, args), (error: unknown) => {
       assert.ok(error instanceof FlagError);

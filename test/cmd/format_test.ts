@@ -83,7 +83,7 @@ Deno.test("reachability lists in JSON who has not acked", async () => {
     duplicates: false,
   });
   assert.ok(query_ms >= last_ack_ms);
-  // As many as are alive, which the original takes for all.
+  // As many as are alive, which HashiCorp's Serf takes for all.
   assert.equal(code, 0);
 });
 

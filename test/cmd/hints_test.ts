@@ -1,5 +1,5 @@
 /**
- * Advice on standard error about words that are taken otherwise than meant. The original
+ * Advice on standard error about words that are taken otherwise than meant. HashiCorp's Serf
  * gives none. Scripts get it, too, since nobody may have watched when they were written.
  */
 

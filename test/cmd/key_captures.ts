@@ -30,7 +30,7 @@ export function prepareKeys(target: FakeTarget, stdout: string): void {
       : Promise.reject(new KeyError(error, report));
 }
 
-/** A captured output with its rows in our order; the original's is chance. */
+/** A captured output with its rows in our order; the upstream order is random. */
 export function withSortedRows(stdout: string): string {
   const lines = stdout.split("\n");
   for (const pattern of [KEY_ROW, FAILURE_ROW]) {

@@ -24,7 +24,7 @@ Deno.test("endText() sorts rows by key or name", () => {
     "==> Keys gathered, listing cluster keys...\n\n" +
       "AA==  [3/3]\nzz==  [1/3]\n",
   );
-  // A `|` splits the cell, as in the original.
+  // A `|` splits the cell, as in HashiCorp's Serf.
   assert.equal(
     endText("use", REPORT, "2/3 nodes reported failure"),
     "failed:  n10  a|b\nfailed:  n2   no\n\n" +

@@ -117,7 +117,7 @@ Deno.test("a late word is an argument after --, or if the command has no such fl
   }
 });
 
-Deno.test("a late flag with a mistake is an error, as an early one is", async () => {
+Deno.test("an invalid late flag is an error, as an early one is", async () => {
   for (
     const flag of ["\u2013rpc-auth=secret", "-rpc-auth secret", "-rpc-auth"]
   ) {

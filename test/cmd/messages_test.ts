@@ -1,5 +1,5 @@
 /**
- * What people read after a mistake, all in one file: `messages.txt`.
+ * The error messages for invalid input, all in one file: `messages.txt`.
  *
  * Read it from top to bottom after a change: would somebody who has never seen this program
  * know what to do? Lines with `|` are the content of FILE, in which `<E9>` is a byte. To
@@ -69,7 +69,7 @@ function bytesOf(text: string): Uint8Array {
   );
 }
 
-Deno.test("each mistake has the message that messages.txt shows", async () => {
+Deno.test("each invalid input has the message that messages.txt shows", async () => {
   const written = await Deno.readTextFile(RECORD);
   const blocks = parseTranscript(written);
   const seen: typeof blocks = [];

@@ -125,7 +125,7 @@ Deno.test("OutputQueue continues without a reader, and recovers when it returns"
   stage.queue.push("three\n");
   assert.equal(stage.dropped, 3);
   assert.deepEqual(stage.told, ["broken pipe"]);
-  // Tried again after a second, and still gone; that is no news.
+  // Tried again after a second, and still gone; that is not reported again.
   await stage.endPause(1_000);
   stage.queue.push("four\n");
   await settle();

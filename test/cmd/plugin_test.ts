@@ -78,7 +78,7 @@ Deno.test("serf plugin render tests a configuration with saved members", async (
   assert.deepEqual([...Deno.readDirSync(folder.path)], []);
 });
 
-Deno.test("serf plugin explains mistakes and changes nothing", async () => {
+Deno.test("serf plugin explains errors and changes nothing", async () => {
   using folder = tempFolder();
   const dir = `-dir=${folder.path}`;
   const install = ["install", "servers-file", dir];

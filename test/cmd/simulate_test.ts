@@ -108,7 +108,7 @@ Deno.test("simulate says what a large cluster needs, and how to allow it", async
     `${text} This process may use only 4.4 GB. To allow more, ` +
     "set DENO_V8_FLAGS=--max-old-space-size=7000 in the environment.";
   assert.equal(memoryError(10_000, needs, 4.4e9), complaint);
-  // Each crash is news for every node.
+  // Each crash is reported to every node.
   assert.ok(curveNeeds(10_000, 0.5).heapBytes > 3 * needs.heapBytes);
   assert.match(
     needsText(900, curveNeeds(900, 0)),
@@ -120,7 +120,7 @@ Deno.test("simulate says what a large cluster needs, and how to allow it", async
   assert.match(stdout, /^10000 nodes need about .*This process may use only/);
 });
 
-Deno.test("simulate fails when news does not reach all nodes", async () => {
+Deno.test("simulate fails when an update does not reach all nodes", async () => {
   // Nobody is reached through such a network.
   const { code, stdout } = await simulate("-nodes=3", "-loss=0.99");
   assert.equal(code, 1);

@@ -1,4 +1,4 @@
-/** `serf tags` beyond the original; `captures_test.ts` has the rest. */
+/** `serf tags` beyond HashiCorp's Serf; `captures_test.ts` has the rest. */
 
 import assert from "node:assert/strict";
 import { TestAgent } from "../agent/test_agent.ts";

@@ -58,7 +58,7 @@ Deno.test("serf token keeps the permissions of a file that exists", {
   if (isRoot) assert.deepEqual([uid, gid], [65534, 65534]);
 });
 
-Deno.test("serf token explains mistakes and changes nothing", async () => {
+Deno.test("serf token explains errors and changes nothing", async () => {
   using folder = tempFolder();
   await token(folder, "create", "ci", "-allow=read");
   const before = folder.read("tokens");

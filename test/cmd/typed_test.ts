@@ -85,7 +85,7 @@ Deno.test("an agent starts without a harmless flag, and says that it is ignored"
   }
 });
 
-Deno.test("a dash or quote of a word processor is only a mistake around a flag", async () => {
+Deno.test("a dash or quote of a word processor is only an error around a flag", async () => {
   const tag = "motto=a–b “c”";
   const { code, stdout } = await serf(["agent", "-check", "-tag", tag]);
   assert.equal(code, 0);

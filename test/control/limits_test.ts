@@ -1,4 +1,4 @@
-/** Which clients are evicted from the control port, and when tokens are compared. */
+/** Which clients are evicted from the RPC port, and when tokens are compared. */
 
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
@@ -29,7 +29,7 @@ function allocateAll(
   });
 }
 
-Deno.test("ClientSlots evicts the strangers of a newcomer's own source first", () => {
+Deno.test("ClientSlots evicts the unauthenticated clients of a newcomer's own source first", () => {
   const slots = new ClientSlots<string>(FEW);
   const clients = ["b 1", "a 1", "a 2", "a 3", "a 4"];
   assert.deepEqual(allocateAll(slots, clients), [
@@ -214,7 +214,7 @@ Deno.test("ServerSession holds a token until its turn, and processes nothing aft
   assert.ok(!session.isClosed, "nothing is held any more");
 });
 
-Deno.test("ServerSession without limits lets strangers try forever, like the original", () => {
+Deno.test("ServerSession without limits lets unauthenticated clients try forever, like HashiCorp's Serf", () => {
   const known = { authKey: "s3cret" };
   const session = shaken({ known, limits: NO_RPC_LIMITS });
   for (let i = 0; i < 1_000; i++) {

@@ -1,4 +1,4 @@
-/** A control port without limits, for tests that show what each limit prevents. */
+/** An RPC port without limits, for tests that show what each limit prevents. */
 
 import type { BudgetRate } from "../../lib/kit/budget.ts";
 import type { RpcLimits } from "../../lib/control/limits.ts";

@@ -106,7 +106,7 @@ Deno.test("ServerSession refuses commands before auth once, and drops their bodi
 
 Deno.test("ServerSession reads a header without known keys as the previous one", () => {
   // An unknown command may have a body that we cannot know of. Like the
-  // original, we then read it as a header that repeats the command.
+  // upstream agent, we then read it as a header that repeats the command.
   const session = shaken("s3cret");
   session.handleBytes(request("no-such-command", 2, encodeStream("*")));
   assert.deepEqual(written(session), [

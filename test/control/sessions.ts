@@ -1,4 +1,4 @@
-/** Sessions of the control port, fed by hand. */
+/** Sessions of the RPC port, fed by hand. */
 
 import { concatBytes } from "../../lib/kit/bytes.ts";
 import { MsgpackFramer } from "../../lib/control/protocol.ts";

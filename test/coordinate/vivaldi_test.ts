@@ -29,7 +29,7 @@ for (const run of RECORDED_RUNS) {
       const { remote } = step;
       if (isCompatible(vivaldi.coordinate, remote)) {
         const estimate = distanceNs(vivaldi.coordinate, remote);
-        // Beyond 64 bits, and for NaN, the original says what its processor does.
+        // Beyond 64 bits, and for NaN, HashiCorp's Serf says what its processor does.
         const isExact = step.estimateNs > -(2 ** 63);
         if (isExact) assert.equal(estimate, step.estimateNs, where);
         else assert.ok(Number.isNaN(estimate) || estimate === 2 ** 63, where);

@@ -6,7 +6,7 @@ import { lacks, lacksAbility, type ProgramName } from "../tools/programs.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { testAtOnce } from "../tools/steps.ts";
 
-/** By folder: the programs that each needs. */
+/** By directory: the programs that each needs. */
 const DEMOS: Readonly<Record<string, readonly ProgramName[]>> = {
   haproxy: ["haproxy", "serf"],
   nginx: ["nginx"],

@@ -3,7 +3,7 @@
  * HashiCorp's asks ours. Both must print the same.
  *
  * Each command is called once, with the answers that only a real agent gives. Its flags,
- * filters, messages and exit codes are replayed from recordings of the original
+ * filters, messages and exit codes are replayed from recordings of HashiCorp's Serf
  * (`test/cmd/captures_test.ts`). `mixed_cluster_test.ts` covers `join`, `leave`
  * and `force-leave` in the same way.
  */
@@ -124,7 +124,7 @@ const CALLS: readonly Call[] = [
     args: ["keys", `-remove=${KEY}`],
     code: 1,
     stdout: /^failed: {2}o {2}removing the primary key is not allowed$/m,
-    // Later releases of the original begin reasons with a small letter.
+    // Later releases of HashiCorp's Serf begin reasons with a small letter.
     normalise: (text) => sortedLines(text.toLowerCase()),
   },
   {

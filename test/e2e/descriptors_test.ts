@@ -1,4 +1,6 @@
-/** An agent lives within its limit of open files, whatever strangers do at its ports. */
+/**
+ * An agent lives within its limit of open files, whatever unauthenticated clients do at its ports.
+ */
 
 import assert from "node:assert/strict";
 import { closeQuietly } from "../../lib/net/conn.ts";

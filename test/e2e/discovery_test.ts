@@ -60,7 +60,7 @@ for (
           `addr add ${ip} dev eth0${options}`,
           "route add 224.0.0.0/4 dev eth0",
         );
-        // The original gives up a whole poll if it cannot send over IPv6.
+        // HashiCorp's Serf gives up a whole poll if it cannot send over IPv6.
         const show = "ip -6 addr show scope link -tentative".split(" ");
         await untilTrue(
           "its link-local address is usable",
@@ -74,7 +74,7 @@ for (
           ...["agent", `-node=${machine.name}`, "-log-level=debug"],
           `-bind=${family === "IPv6" ? `[${host}]` : host}`,
           "-discover=web",
-          // The original that is installed has no flags for discovery alone, and panics
+          // The installed HashiCorp Serf has no flags for discovery alone, and panics
           // when it discovers with an interface.
           ...program === "ours"
             ? ["-mdns-iface=eth0", `-mdns-disable-${flags}`]

@@ -28,7 +28,7 @@ async function statusOf(agent: Agent, name: string): Promise<Status> {
   return JSON.parse(text).plugins[0];
 }
 
-/** An agent with a folder of configuration files. */
+/** An agent with a directory of configuration files. */
 async function startHub(cluster: Cluster): Promise<[Agent, string]> {
   const folder = dirname(cluster.writeFile("conf/agent.json", "{}"));
   const hub = await cluster.start({

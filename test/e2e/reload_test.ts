@@ -83,7 +83,7 @@ testCluster("SIGHUP reloads, again and again", async (cluster) => {
     await hasTags(node, '{"b":"2"}');
     said.push(await node.reload({ role: "web" }, "Deprecation"));
     await hasTags(node, '{"role":"web"}');
-    // Our additional messages about the same mistakes.
+    // Our additional messages about the same errors.
     return said.join("").replaceAll(/^ {4}line .*\n/gm, "");
   });
   assert.equal(

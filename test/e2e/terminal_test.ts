@@ -98,7 +98,7 @@ Deno.test({
     const rule = "must be text in UTF-8, without U+FFFD\n";
     const serf = '"$0" "$@"';
     try {
-      // The run-time of `deno compile` aborts at such an argument, before the program runs.
+      // The runtime of `deno compile` aborts at such an argument, before the program runs.
       if (!IS_COMPILED) {
         for (const command of ["event", "query"]) {
           assert.deepEqual(

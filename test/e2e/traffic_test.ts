@@ -1,5 +1,5 @@
 /**
- * All readers give traffic to the same members, and keep their last servers.
+ * All subscribers give traffic to the same members, and keep their last-known-good servers.
  *
  * Method: an agent feeds DNS, Consul's paths and a file of servers, and the real Traefik follows
  * Consul's paths. The members have web servers on loopback that answer with their names.

@@ -33,7 +33,7 @@ Deno.test("collectObservations() separates the member from the others, and forge
   assert.deepEqual(lost, ["db"]);
 });
 
-Deno.test("a testimony survives its encoding, and shrinks until it fits", () => {
+Deno.test("observations survive encoding, and shrink until they fit", () => {
   const testimony = example();
   const whole = encodeObservations(testimony, () => true) as Uint8Array;
   assert.deepEqual(decodeObservations(whole), testimony);

@@ -5,7 +5,7 @@ import { testLan } from "../tools/faults/lan.ts";
 import { WAIT_TIMEOUT_MS } from "../tools/until.ts";
 
 testLan(
-  "a Lan names the mistakes of a test",
+  "a Lan reports incorrect use by a test",
   [{ kind: "ours", name: "a1" }],
   async (lan) => {
     assert.throws(() => lan.host("a9"), /No host "a9", only a1/);

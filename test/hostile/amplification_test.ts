@@ -1,9 +1,9 @@
 /**
- * A node must not amplify a stranger's traffic. A packet can have a forged
+ * A node must not amplify an unknown peer's traffic. A packet can have a forged
  * source, and many requests in a packet name the address for the answer. The
  * tests measure the bytes sent for each byte received.
  *
- * Each attack goes to a whole engine that has members, tags and news to spread.
+ * Each attack goes to a whole engine that has members, tags and updates to spread.
  * The sizes are payloads. With the headers of IP and UDP, 28 bytes for each
  * datagram in both directions, the ratios would be smaller.
  */
@@ -341,7 +341,7 @@ for (const attack of ATTACKS) {
     assert.ok(target.ratio >= attack.without, `${target.ratio}`);
   });
 
-  Deno.test(`amplification: ${attack.name}, aimed at a stranger`, () => {
+  Deno.test(`amplification: ${attack.name}, aimed at an unknown peer`, () => {
     for (const ratio of ratiosOf(attack, new Target(), VICTIM)) {
       assert.ok(ratio <= STRANGER_RATIO_MAX, `${ratio}`);
     }
@@ -424,7 +424,7 @@ Deno.test("members are answered, however many pings are forged in their names", 
   assert.ok(last?.kind === "ack" && last.seqNo === 77);
 });
 
-Deno.test("pings of strangers do not use up gossip", () => {
+Deno.test("pings of unknown peers do not use up gossip", () => {
   const target = new Target();
   const waiting = () => target.engine.stats().get("event_queue");
   const before = waiting();
@@ -432,7 +432,7 @@ Deno.test("pings of strangers do not use up gossip", () => {
   assert.equal(waiting(), before);
 });
 
-Deno.test("a member is pinged for another one, and the asker gets the ack", () => {
+Deno.test("a member is pinged for another one, and the requester gets the ack", () => {
   const target = new Target();
   const asker = memberNamed(1);
   target.feed(

@@ -17,7 +17,7 @@ function lengthOf(lines: readonly string[]): number {
   return lines.filter((line) => !line.startsWith("[DEBUG]")).join("").length;
 }
 
-Deno.test("questions for the checks of strangers take no place of a query", async () => {
+Deno.test("requests for the checks of unknown members use no query slot", async () => {
   await using a = await TestAgent.start("a");
   await using client = await a.connect();
   const queryTime = async () =>
@@ -62,7 +62,7 @@ Deno.test("long names of a client are cut in the log", async () => {
   }
 });
 
-Deno.test("questions of many readers share their trials", async () => {
+Deno.test("requests of many clients share their connectivity tests", async () => {
   await using a = await TestAgent.start("a");
   await using b = await TestAgent.start("b");
   await using client = await b.connect();

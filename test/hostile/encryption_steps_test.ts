@@ -30,59 +30,65 @@ import { codecConfig } from "../tools/wire/vectors.ts";
 
 const KEY = new Uint8Array(32).fill(1);
 
-testCluster("members take no step for a stranger", async (cluster, step) => {
-  const keyring_file = cluster.writeFile(
-    "keyring.json",
-    JSON.stringify([randomKey(32)]),
-  );
-  // An agent that is alone runs no query of others at all.
-  const join = [
-    (await cluster.start({ kind: "ours", name: "peer" })).gossip.text,
-  ];
-  const start = (name: string, settings: Record<string, unknown>) => {
-    const config = cluster.writeFile(`${name}.json`, JSON.stringify(settings));
-    const extraArgs = [`-config-file=${config}`];
-    return cluster.start({ kind: "ours", name, join, extraArgs });
-  };
-  using stranger = new Stranger();
-
-  await step("a member that has the key, and sends plaintext", async () => {
-    const agent = await start("prepared", {
-      keyring_file,
-      encrypt_verify_incoming: false,
-      encrypt_verify_outgoing: false,
-    });
-    await refuses(agent, "prepared", "sending");
-  });
-
-  await step("a member that finds the key in its configuration", async () => {
-    const agent = await start("plain", {});
-    cluster.writeFile("plain.json", JSON.stringify({ keyring_file }));
-    await refuses(agent, "plain", "prepared");
-    cluster.writeFile("plain.json", '{"secret": ');
-    const { problem } = await stranger.ask(agent, "plain");
-    assert.equal(
-      problem,
-      "its configuration cannot be used: `serf agent -check` there says why",
-      "a stranger learns neither the path nor the mistake",
+testCluster(
+  "members take no step for an unknown peer",
+  async (cluster, step) => {
+    const keyring_file = cluster.writeFile(
+      "keyring.json",
+      JSON.stringify([randomKey(32)]),
     );
-  });
+    // An agent that is alone runs no query of others at all.
+    const join = [
+      (await cluster.start({ kind: "ours", name: "peer" })).gossip.text,
+    ];
+    const start = (name: string, settings: Record<string, unknown>) => {
+      const config = cluster.writeFile(
+        `${name}.json`,
+        JSON.stringify(settings),
+      );
+      const extraArgs = [`-config-file=${config}`];
+      return cluster.start({ kind: "ours", name, join, extraArgs });
+    };
+    using stranger = new Stranger();
 
-  async function refuses(
-    agent: Agent,
-    at: EncryptionStage,
-    next: EncryptionStage,
-  ) {
-    for (const wanted of STAGES.slice(STAGES.indexOf(next))) {
-      const { stage, problem } = await stranger.ask(agent, wanted);
-      assert.equal(stage, at, `after it was asked for '${wanted}'`);
-      const why = wanted === next
-        ? /has not proven that it has the key/
-        : /has not reached the previous stage/;
-      assert.match(problem ?? "", why);
+    await step("a member that has the key, and sends plaintext", async () => {
+      const agent = await start("prepared", {
+        keyring_file,
+        encrypt_verify_incoming: false,
+        encrypt_verify_outgoing: false,
+      });
+      await refuses(agent, "prepared", "sending");
+    });
+
+    await step("a member that finds the key in its configuration", async () => {
+      const agent = await start("plain", {});
+      cluster.writeFile("plain.json", JSON.stringify({ keyring_file }));
+      await refuses(agent, "plain", "prepared");
+      cluster.writeFile("plain.json", '{"secret": ');
+      const { problem } = await stranger.ask(agent, "plain");
+      assert.equal(
+        problem,
+        "its configuration cannot be used: `serf agent -check` there says why",
+        "a stranger learns neither the path nor the mistake",
+      );
+    });
+
+    async function refuses(
+      agent: Agent,
+      at: EncryptionStage,
+      next: EncryptionStage,
+    ) {
+      for (const wanted of STAGES.slice(STAGES.indexOf(next))) {
+        const { stage, problem } = await stranger.ask(agent, wanted);
+        assert.equal(stage, at, `after it was asked for '${wanted}'`);
+        const why = wanted === next
+          ? /has not proven that it has the key/
+          : /has not reached the previous stage/;
+        assert.match(problem ?? "", why);
+      }
     }
-  }
-});
+  },
+);
 
 Deno.test("a recorded proof is worth nothing for another step or time", () => {
   const proof = proofOf("sending", 7n, KEY);

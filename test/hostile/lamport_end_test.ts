@@ -131,7 +131,7 @@ for (const { what, options } of KINDS) {
   });
 }
 
-Deno.test("a stranger's clock near the end is refused on a stream", () => {
+Deno.test("an unknown peer's clock near the end is refused on a stream", () => {
   const victim = new VictimEngine();
   const userState = encodePushPull({
     ltime: END,

@@ -141,7 +141,7 @@ for (const look of ["_serf_why", "_serf_ping", "serf-checks", "serf-config"]) {
   });
 }
 
-Deno.test("a stranger cannot change the keys of a member that accepts plaintext", () => {
+Deno.test("an unknown peer cannot change the keys of a member that accepts plaintext", () => {
   const [own, his] = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)];
   const ring = new Keyring([own]);
   const target = new Target(ring);

@@ -117,7 +117,7 @@ Deno.test("name claim: in a cluster, each other member sends one answer", () => 
   ]);
 });
 
-Deno.test("name claim: answers of strangers and repeated answers do not count", () => {
+Deno.test("name claim: answers of unknown peers and repeated answers do not count", () => {
   const packets: Uint8Array[] = [];
   const { cluster, nodes } = joined(["a", "b", "c", "d"], {}, {
     onOutput: ({ name }, output) => {

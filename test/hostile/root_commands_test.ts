@@ -13,7 +13,7 @@ import { until } from "../tools/until.ts";
 /** A file that only root may read. */
 const SECRET = "first-word of the second line\n";
 
-/** A folder of root's, and one of the agent's beside it. */
+/** A directory of root's, and one of the agent's beside it. */
 class Folders implements Disposable {
   readonly #top = Deno.makeTempDirSync({ prefix: "serf_root_files_" });
   readonly root = `${this.#top}/root`;
@@ -79,7 +79,7 @@ Deno.test("root uses no file that the agent could have written", {
   // Root has made this one, but the agent can replace it.
   const replaceable = `${folders.agent}/replaceable.cfg`;
   Deno.writeTextFileSync(replaceable, "global\n");
-  // The folder of a link counts, too.
+  // The directory of a link counts, too.
   const outside = `${folders.root}/outside.cfg`;
   Deno.symlinkSync(replaceable, outside);
   // So does each link on the way to a file of root's.
@@ -279,7 +279,7 @@ Deno.test("root changes only servers in a file", {
   await t.step("and leaves only the old file", async () => {
     const names = () =>
       [...Deno.readDirSync(folders.root)].map(({ name }) => name);
-    // The script removes its folder after it has answered.
+    // The script removes its directory after it has answered.
     await until("the script has ended", () => names().length <= 3);
     const kept = ".haproxy.cfg.serf.old";
     assert.deepEqual(names().sort(), [kept, "haproxy.cfg", "secret"]);
@@ -287,7 +287,7 @@ Deno.test("root changes only servers in a file", {
   });
 });
 
-Deno.test("root writes into no folder of the agent's", {
+Deno.test("root writes into no directory of the agent's", {
   ignore: lacksRootSide(),
 }, async () => {
   await using root = await RootSide.start();

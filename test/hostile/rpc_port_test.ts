@@ -1,5 +1,5 @@
 /**
- * Attacks on the control port by clients without the token: a growing log,
+ * Attacks on the RPC port by clients without the token: a growing log,
  * guesses and silence. Our server runs on a real socket with a fake agent
  * behind it, and the connections share no code with our client.
  *

@@ -79,7 +79,7 @@ async function startAgent(
 
 for (const isJson of [false, true]) {
   const what = isJson ? "of the JSON log" : "of the log, on every way";
-  Deno.test(`no stranger writes a line ${what}`, async () => {
+  Deno.test(`no hostile peer writes a line ${what}`, async () => {
     const script = "user=cat; printf 'one\\ntwo\\n'";
     await using good = await startAgent("good", { isJson, script });
     await using evil = await startAgent(EVIL);

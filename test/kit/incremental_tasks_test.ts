@@ -12,7 +12,7 @@ function* choreOf(members: number, onEnd: () => void): IncrementalTask {
   onEnd();
 }
 
-Deno.test("a short chore is done at once, a long one in pieces, in their order", () => {
+Deno.test("a short incremental task is done at once, a long one in steps, in their order", () => {
   const deadlines = new Deadlines();
   const moment = { nowMs: 0 };
   const chores = new TaskRunner(deadlines, moment);
@@ -31,7 +31,7 @@ Deno.test("a short chore is done at once, a long one in pieces, in their order",
   assert.deepEqual(ended.slice(1), [["long", 10], ["second", 10]]);
 });
 
-Deno.test("a chore may start any number of others", () => {
+Deno.test("an incremental task may start any number of others", () => {
   const chores = new TaskRunner(new Deadlines(), { nowMs: 0 });
   let count = 0;
   const startMany = () => {
@@ -44,7 +44,7 @@ Deno.test("a chore may start any number of others", () => {
   assert.equal(count, 84);
 });
 
-Deno.test("a chore that throws is over, and the others go on", () => {
+Deno.test("an incremental task that throws is over, and the others go on", () => {
   const deadlines = new Deadlines();
   const chores = new TaskRunner(deadlines, { nowMs: 0 });
   const ended: string[] = [];

@@ -124,7 +124,7 @@ Deno.test("readFirstJson() says what would be right", () => {
   }
 });
 
-Deno.test("readJson() has a remedy for any mistake, within the text and without its values", () => {
+Deno.test("readJson() has a remedy for any error, within the text and without its values", () => {
   const text = '{"a": ["s3cret", {"b": "s3cret"}], "c": -1.5e3, "d": true}';
   const change = fc.record({
     at: fc.nat(text.length),

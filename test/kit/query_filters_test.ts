@@ -44,7 +44,7 @@ Deno.test("queryFilters() sends != as the other values, or as names", () => {
   assert.deepEqual(filtersOf({ "role!": ".*" }).nodes, []);
 });
 
-Deno.test("queryFilters() keeps listed names that the asker does not know", () => {
+Deno.test("queryFilters() keeps listed names that the originator does not know", () => {
   assert.deepEqual(filtersOf({ name: "web2.eu|gone" }), {
     nodes: ["web2.eu", "gone"],
     areNodesMatched: false,

@@ -40,7 +40,7 @@ Deno.test("decodeTextFile() names the byte of another encoding", () => {
   });
 });
 
-Deno.test("decodeTextFile() finds a mistake in any bytes, or reads them", () => {
+Deno.test("decodeTextFile() finds an error in any bytes, or reads them", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
     try {
       decodeTextFile(bytes);

@@ -136,7 +136,7 @@ Deno.test("NodeDriver rewrites a snapshot that another program has changed", asy
       });
     }
   }
-  // The folder goes, too, and comes back. It is moved: the node may be writing a file
+  // The directory goes, too, and comes back. It is moved: the node may be writing a file
   // into it, so that it could not be removed.
   await Deno.rename(folder.at("state"), folder.at("moved"));
   await until(

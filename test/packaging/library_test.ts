@@ -347,7 +347,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   },
 };
 
-Deno.test("the packed library works on each run-time", async (test) => {
+Deno.test("the packed library works on each runtime", async (test) => {
   using packing = tempFolder();
   const packed = await pack(packing.path);
   using project = tempFolder();
@@ -396,7 +396,7 @@ Deno.test("the packed library works on each run-time", async (test) => {
     const others = await Promise.all(names.map(async (name) => [
       await pathOf(name),
     ]));
-    // Each run-time has some; `npm_test.ts` has the same program on all.
+    // Each runtime has some; `npm_test.ts` has the same program on all.
     const commands = [DENO, ...others];
     // All of them end before this does, whatever happens.
     const outcomes = await Promise.allSettled(

@@ -45,7 +45,7 @@ const CODE = [...FILES].filter((path) => path.endsWith(".ts"))
 const DIFFERENCES = "docs/internals/protocol/differences.md";
 /** About our own side. */
 const OWN = [DIFFERENCES, "docs/internals/protocol/behaviour.md"];
-/** Pages about the original, with names of its files and functions. */
+/** Pages about HashiCorp's Serf, with names of its files and functions. */
 const REFERENCE = PAGES.filter((page) =>
   page.startsWith("docs/internals/protocol/") && !OWN.includes(page)
 );
@@ -109,7 +109,7 @@ Deno.test("the pages that messages, comments and packaged files name exist", () 
   }
 });
 
-Deno.test("files, folders and tasks that the pages name exist", () => {
+Deno.test("files, directories and tasks that the pages name exist", () => {
   const paths = new RegExp(
     `(?<![\\w/.])((?:${ROOMS.join("|")})/[\\w./-]*)`,
     "g",

@@ -51,7 +51,7 @@ const CLUSTER = `
     process.send(node.address);
   }`;
 
-/** Runs tests in a folder that has them as JavaScript, with the library. */
+/** Runs tests in a directory that has them as JavaScript, with the library. */
 async function runTests(
   program: string,
   folder: string,

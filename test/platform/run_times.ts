@@ -32,7 +32,7 @@ const PACKAGES = {
 /** Where Deno keeps a package. */
 const FOLDER = /^.*?\/\d+\.\d+\.\d+\//;
 
-/** Installs the packages of the library in a folder, without asking npm. */
+/** Installs the packages of the library in a directory, without asking npm. */
 export function copyPackages(folder: string): void {
   Deno.mkdirSync(`${folder}/node_modules/@noble`, { recursive: true });
   for (const [name, imported] of Object.entries(PACKAGES)) {

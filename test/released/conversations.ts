@@ -1,5 +1,5 @@
 /**
- * What a client and an agent of a release say to each other at the control port: the bytes
+ * What a client and an agent of a release say to each other at the RPC port: the bytes
  * of each command, in both directions. Later clients and agents are held against it
  * (`rpc_port_test.ts`).
  */

@@ -1,7 +1,7 @@
 /**
  * The forms of the inputs in `accepted_inputs.ts` and `refused_inputs.ts`, and how they are tried.
  *
- * In all their texts, DIR stands for a folder with the files of the input.
+ * In all their texts, DIR stands for a directory with the files of the input.
  */
 
 import assert from "node:assert/strict";

@@ -1,9 +1,9 @@
 /**
  * Projects that were set up as the page of a release said can use today's checkout.
  *
- * Method: an empty folder beside the checkout gets the `deno.json` of that page (`project.json`)
+ * Method: an empty directory beside the checkout gets the `deno.json` of that page (`project.json`)
  * and the programs of the release. So Deno has its default options, and knows nothing of this
- * repository's. It may download nothing. Releases with the same `deno.json` share a folder,
+ * repository's. It may download nothing. Releases with the same `deno.json` share a directory,
  * because each check takes seconds.
  *
  * Projects with a `package.json` are in `test/packaging/library_test.ts`, which packs the library.

@@ -44,7 +44,7 @@ for (const [release, names] of Object.entries(PROGRAMS)) {
       name: "a",
       encrypt,
       tags: { role: "web" },
-      // The first release had only the control port.
+      // The first release had only the RPC port.
       extraArgs: !names.includes("http") ? [] : [
         `-config-file=${checks}`,
         `-http-addr=${http.text}`,

@@ -199,7 +199,7 @@ testCluster(
     await step(
       "members that are silent, or have failed, are named",
       async () => {
-        // The reminders wait for it, so it gets them all.
+        // The retransmission requests wait for it, so it gets them all.
         go.signal("SIGSTOP");
         const silent = await ask(a, "-node=go", "-timeout=500ms", "version");
         go.signal("SIGCONT");

@@ -1,4 +1,4 @@
-/** The folders of releases, and their programs. */
+/** The directories of releases, and their programs. */
 
 import { run } from "../tools/run.ts";
 import assert from "node:assert/strict";

@@ -1,5 +1,5 @@
 /**
- * The control port between releases: today's agent gives the clients of each release what
+ * The RPC port between releases: today's agent gives the clients of each release what
  * they got from their own agent, and today's commands understand the agents of each.
  *
  * What a release says is in its `conversations.json`.

@@ -186,10 +186,10 @@ const ROWS: Readonly<Record<string, Row>> = {
   },
 };
 
-/** An agent's folder with the files of a release. */
+/** An agent's directory with the files of a release. */
 class Folder implements AsyncDisposable {
   readonly #root = Deno.makeTempDirSync({ prefix: "serf_stored_" });
-  /** The folder, as the agent is given it. */
+  /** The directory, as the agent is given it. */
   readonly path: string;
   readonly said: string[] = [];
   /** The cursor after the event e1. */

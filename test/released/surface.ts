@@ -102,7 +102,7 @@ export async function commandsOfProgram(): Promise<string[]> {
 /**
  * What the tables of pages explain: their first columns.
  *
- * @param pages names of files in any folder of `docs/`; a version may lack some
+ * @param pages names of files in any directory of `docs/`; a version may lack some
  */
 function namesInTables(root: string, pages: readonly string[]): string[] {
   return FOLDERS_OF_PAGES

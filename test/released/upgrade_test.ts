@@ -2,7 +2,7 @@
  * An upgrade from each release and the way back, with data. One agent lives on in the same
  * files, as the release, as the program under test, and as the release again; each is
  * killed, so that nothing is tidied up for the next. The paths are relative, and those of
- * folders lead through a link.
+ * directories lead through a link.
  */
 
 import assert from "node:assert/strict";

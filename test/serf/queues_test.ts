@@ -51,7 +51,7 @@ Deno.test("Queues returns leaves separately, our own before those of others", ()
   assert.equal(queues.depth("Intent"), 1);
 });
 
-Deno.test("Queues.takeUrgent() limits leaves of others to a quarter of the room", () => {
+Deno.test("Queues.takeUrgent() limits leaves of others to a quarter of the space", () => {
   const { queues } = new Parts();
   for (let i = 0; i < 100; i++) {
     queues.putLeave("own", message(47, 1, i));

@@ -148,7 +148,7 @@ Deno.test("the record of a key rotation gives back any rotation", () => {
   }));
 });
 
-Deno.test("the folder of pushed files gives back any content, and its versions", async () => {
+Deno.test("the directory of pushed files gives back any content, and its versions", async () => {
   const names = fc.stringMatching(/^[\w.-]{1,64}$/);
   const times = fc.integer({ min: 1, max: 2 ** 42 });
   const metrics = new Metrics().of(FILE_METRICS);

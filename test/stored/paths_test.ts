@@ -108,7 +108,7 @@ for (const [spelling, pathOf] of Object.entries(SPELLINGS)) {
   });
 }
 
-Deno.test("an agent knows its own lock after its folder was renamed", async () => {
+Deno.test("an agent knows its own lock after its directory was renamed", async () => {
   using folder = tempFolder({ "one/tags": "{}" });
   Deno.symlinkSync("one", folder.at("current"));
   const tagsFile = folder.at("current/tags");

@@ -63,7 +63,7 @@ Deno.test("lines of JSON bring any event to HttpClient", async () => {
   }
 });
 
-Deno.test("the control port brings any event to RpcClient", async () => {
+Deno.test("the RPC port brings any event to RpcClient", async () => {
   const agent = new FakeTarget();
   await using port = new ControlPort(agent);
   using client = await RpcClient.connect({ address: port.rpcAddress });

@@ -336,7 +336,7 @@ export function coreOf(
 
 const VSN = Uint8Array.of(1, 5, 2, 2, 5, 5);
 
-/** What a stranger says of itself. */
+/** What an unknown peer says of itself. */
 export function aliveOf(
   name: string,
   incarnation: number,
@@ -355,7 +355,7 @@ export function aliveOf(
   };
 }
 
-/** Feeds one message as a packet from a stranger. */
+/** Feeds one message as a packet from an unknown peer. */
 export function feed(
   arena: Arena,
   node: Node,

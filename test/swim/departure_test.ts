@@ -17,7 +17,7 @@ function marksIn(core: SwimCore, roomBytes: number): (number | undefined)[] {
 
 Deno.test("SwimCore.takeBroadcasts() puts urgent messages and our departure before all other broadcasts", () => {
   const { core, host } = coreOf("self");
-  /** Room that the host was offered, urgent first. */
+  /** Space that the host was offered, urgent first. */
   const rooms: number[] = [];
   const take = (mark: number) => ({ roomBytes }: TakeOptions) => {
     rooms.push(roomBytes);

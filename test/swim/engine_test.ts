@@ -1,4 +1,4 @@
-/** Tests for starting, leaving and stopping an engine, and for refusing strangers. */
+/** Tests for starting, leaving and stopping an engine, and for refusing foreign nodes. */
 
 import assert from "node:assert/strict";
 import { Keyring } from "../../lib/wire/keyring.ts";

@@ -6,7 +6,7 @@ import { FakeTarget, OpenAccess } from "./fake_agent.ts";
 import { FakeTerminal } from "./fake_terminal.ts";
 import type { Outcome } from "./run.ts";
 
-/** An agent with a control port, such as a `TestAgent`. */
+/** An agent with an RPC port, such as a `TestAgent`. */
 interface Reachable {
   readonly rpcAddress: string;
 }
@@ -14,7 +14,7 @@ interface Reachable {
 /** An address at which nothing listens, whatever runs on this machine. */
 export const NOBODY: Reachable = { rpcAddress: "127.0.0.1:1" };
 
-/** The control port of a fake agent, until its scope ends. */
+/** The RPC port of a fake agent, until its scope ends. */
 export class ControlPort implements Reachable, AsyncDisposable {
   readonly #server: RpcServer;
 
@@ -41,7 +41,7 @@ export interface CommandOptions {
 }
 
 /**
- * Types `serf ARGS` where the environment has the address of the agent's control port.
+ * Types `serf ARGS` where the environment has the address of the agent's RPC port.
  *
  *     const { code, stdout } = await serf(["tags", "-set=a=b"], { agent });
  */

@@ -20,7 +20,7 @@ import { until } from "./until.ts";
 
 const TARGET = Deno.build.arch === "aarch64" ? "linux-arm64" : "linux-x64";
 
-/** Makes the layer, in a folder that it gets. */
+/** Makes the layer, in a directory that it gets. */
 const LAYER = `
 mount -t tmpfs none "$1"
 cd "$1"
@@ -52,7 +52,7 @@ chmod 755 root/sbin/runlevel
 echo ready
 exec chroot root sh -c 'while sleep 0.1; do :; done'`;
 
-/** Becomes systemd, on the layer in the folder $1. */
+/** Becomes systemd, on the layer in the directory $1. */
 const SYSTEMD = `
 cd "$1"${VOLATILE}
 mount -t tmpfs -o mode=755 none root/dev
@@ -82,7 +82,7 @@ exec chroot . sh -c 'umount -l /before
   < /dev/null > /dev/null 2>&1`;
 
 /**
- * Runs the script $2 in a control group of its own, named like the folder $1. In a shared
+ * Runs the script $2 in a control group of its own, named like the directory $1. In a shared
  * group, the units of the same name on two machines would be one.
  */
 const OWN_GROUP = `
@@ -278,7 +278,7 @@ export class DebianMachine implements AsyncDisposable {
     return stdout;
   }
 
-  /** Ends its processes, and removes its control group and its folder. */
+  /** Ends its processes, and removes its control group and its directory. */
   remove(): void {
     if (!booted.delete(this)) return;
     try {

@@ -1,7 +1,7 @@
 /**
  * Builds the program that tests of whole programs start, once for a run of the test command.
  *
- * Where `deno compile` can download its run-time, that is `dist/serf`. Elsewhere `dist/serf` is a
+ * Where `deno compile` can download its runtime, that is `dist/serf`. Elsewhere `dist/serf` is a
  * self-extracting file, which most users do not get. Tests then run the unpacked output of the
  * compiler (`build/unpacked.ts`), and only those that need a single file get `dist/serf`.
  *
@@ -103,7 +103,7 @@ async function build(): Promise<void> {
   const sources = await hashOfSources();
   if (sources + hashOfBuild() === readNote()) return;
   const compile = [Deno.execPath(), "run", "--quiet", "-A", "build/main.ts"];
-  // After a failed trial, the tests would get another kind of file and pass.
+  // After a failed smoke test, the tests would get another kind of file and pass.
   await run([...compile, "-unpacked", "-no-trial"]);
   Deno.writeTextFileSync(NOTE, sources + hashOfBuild());
 }

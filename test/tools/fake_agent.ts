@@ -131,7 +131,7 @@ export function viewMember(
 /**
  * Lets everyone do everything, and keeps the audit lines.
  *
- * @param authKey the token that the control port wants; empty for none
+ * @param authKey the token that the RPC port wants; empty for none
  */
 export class OpenAccess implements AccessControl, RpcAccess {
   readonly lines: string[] = [];

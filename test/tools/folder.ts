@@ -1,4 +1,4 @@
-/** A folder for one test, which goes away with it. */
+/** A directory for one test, which goes away with it. */
 
 import { dirname, join } from "node:path";
 
@@ -7,11 +7,11 @@ export interface Folder extends Disposable {
   /** The whole path of a file in it, which need not exist. */
   at(name: string): string;
   read(name: string): string;
-  /** Writes a text file, with its folders, and returns its whole path. */
+  /** Writes a text file, with its directories, and returns its whole path. */
   write(name: string, text: string): string;
 }
 
-/** @param files text files, by their paths in the folder */
+/** @param files text files, by their paths in the directory */
 export function tempFolder(
   files: Readonly<Record<string, string>> = {},
 ): Folder {

@@ -243,7 +243,7 @@ export class SerfProcess extends Process {
   }
 }
 
-/** Connects to a control port as soon as it answers. */
+/** Connects to an RPC port as soon as it answers. */
 export async function connectTo(address: string): Promise<RpcClient> {
   let client: RpcClient | undefined;
   await until(`an answer at ${address}`, async () => {

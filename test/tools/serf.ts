@@ -39,7 +39,7 @@ export const SERF_FILE = commandIn(
   Deno.env.get("SERF_FILE_UNDER_TEST") ?? Deno.env.get("SERF_UNDER_TEST"),
 );
 
-/** Whether `SERF` is an executable of `deno compile`, with Deno's small run-time. */
+/** Whether `SERF` is an executable of `deno compile`, with Deno's small runtime. */
 export const IS_COMPILED = Deno.env.get("SERF_KIND_UNDER_TEST") === "compiled";
 
 /** The words that start a program. They work in any directory. */

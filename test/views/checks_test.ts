@@ -64,7 +64,7 @@ Deno.test("if the checks of most members fail together, the list stays", () => {
   assert.equal(shown(list), "a b c d! e! f!");
 });
 
-Deno.test("a view of all members grades the checks of each role", () => {
+Deno.test("a view of all members derives priority tiers from the checks of each role", () => {
   const cluster = webServers();
   const all = cluster.open();
   const web = () => shown(all).split(" ").slice(0, 6).join(" ");
@@ -103,7 +103,7 @@ Deno.test("a failing check does not make an agent think that it is cut off", () 
   assert.equal(shown(list), "a:failed");
 });
 
-Deno.test("the checks of one service are graded in the lists of that service", () => {
+Deno.test("the checks of one service set the priority tiers in the server lists of that service", () => {
   const cluster = webServers();
   const tags = { ...WEB, "port.admin": "9100" };
   cluster.set("alive", "a b c d e f", tags);

@@ -92,7 +92,7 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
   assert.equal(lastingProblemOf(site.all.published), undefined);
 });
 
-Deno.test("neither the end of a hold nor reaping takes the last servers", () => {
+Deno.test("neither the end of a hold nor reaping takes the last-known-good servers", () => {
   const site = new Site();
   site.cluster.set("failed", "a b c d");
   site.expect("a b c d");
@@ -294,7 +294,7 @@ Deno.test("without an operator, no sequence of changes empties a list", () => {
   );
 });
 
-Deno.test("live servers that were never healthy get the traffic if nobody has a grade, until a release", () => {
+Deno.test("live servers that were never healthy get the traffic if no server has a priority tier, until a release", () => {
   const critical = { role: "web", port: "80", check: "critical:http" };
   const cluster = formed("lb x");
   const list = cluster.open({ tags: new Map([["role", "web"]]) });

@@ -1,4 +1,4 @@
-/** Who is dialed and how often, in virtual time, and the connections of a dial on loopback. */
+/** Which ports are probed and how often, in virtual time, and probe connections on loopback. */
 
 import assert from "node:assert/strict";
 import { dialPorts } from "../../lib/views/dial_port.ts";
@@ -17,7 +17,7 @@ const WEB = { role: "web", port: "80" };
 const CRITICAL = { ...WEB, check: "critical:http" };
 const BY_ROLE = { tags: new Map([["role", "web"]]) };
 
-/** Four web servers and a database. `dialed` grows with the name of each dial. */
+/** Four web servers and a database. `dialed` grows with the name of each probed member. */
 function site(
   replies: (dial: PortProbe) => PortReplies,
 ): { cluster: FakeCluster; dialed: string[] } {
@@ -32,7 +32,7 @@ function site(
   return { cluster, dialed };
 }
 
-Deno.test("only lost and critical members of a view are dialed, and no drained ones", () => {
+Deno.test("only members of a view that are critical or whose agent is down are probed, and no drained ones", () => {
   const { cluster, dialed } = site(() => ({ service: "accepted" }));
   cluster.open(BY_ROLE);
   cluster.advance(60_000);
@@ -54,7 +54,7 @@ function servers({ published }: StableList, port: string): string {
     .map(({ member }) => member.name).join(" ");
 }
 
-Deno.test("accepted dials back off, and refused ones do not", () => {
+Deno.test("accepted port probes back off, and refused ones do not", () => {
   for (
     const [service, wanted] of [["accepted", 39], ["refused", 301]] as const
   ) {
@@ -90,7 +90,7 @@ Deno.test("a port is in use until shortly after its last reader", () => {
   assert.deepEqual([ports.all, ports.nextMs], [[""], Infinity]);
 });
 
-Deno.test("without port probes nobody is dialed, and no text says that a port answers", () => {
+Deno.test("with port probes disabled none is sent, and no text says that a port answers", () => {
   const { cluster, dialed } = site(() => ({ service: "refused" }));
   const list = cluster.open(BY_ROLE);
   cluster.set("failed", "b c d");
@@ -106,7 +106,7 @@ Deno.test("without port probes nobody is dialed, and no text says that a port an
   assert.match(list.published.retainedText, /\(agent down\), until/);
 });
 
-Deno.test("a list dials the port that it uses, and judges each port by itself", () => {
+Deno.test("a server list probes the port that it uses, and judges each port by itself", () => {
   const both = { ...WEB, "port.api": "81", "port.db": "3306" };
   for (const port of ["api", NAMED_PORTS]) {
     const dialed = new Set<number | undefined>();
@@ -134,7 +134,7 @@ Deno.test("a list dials the port that it uses, and judges each port by itself", 
   }
 });
 
-Deno.test("a list with a port number dials that number", () => {
+Deno.test("a server list with a port number probes that number", () => {
   const { cluster } = site(({ service }) => ({
     service: service?.port === 9000 ? "accepted" : "refused",
   }));
@@ -148,7 +148,7 @@ Deno.test("a list with a port number dials that number", () => {
   ]);
 });
 
-Deno.test("dials of members that no list keeps do not rebuild the list one by one", () => {
+Deno.test("port probes of members that no server list retains do not rebuild the list one by one", () => {
   const names = Array.from({ length: 1_000 }, (_, i) => `w${i}`);
   const { cluster } = site(() => ({ service: "refused" }));
   cluster.set("alive", names.join(" "), WEB);
@@ -191,7 +191,7 @@ Deno.test("the replies decide as the table of the page says", () => {
   }
 });
 
-Deno.test("after three failed dials a lost member stays out, until its agent is back", () => {
+Deno.test("after three failed port probes a member whose agent is down stays out, until the agent is back", () => {
   for (
     const [failures, wanted] of [[2, "a b* c* d* | shrink"], [
       3,
@@ -213,7 +213,7 @@ Deno.test("after three failed dials a lost member stays out, until its agent is 
   }
 });
 
-Deno.test("5,000 lost members are dialed in turn, and each reader dials seldom", () => {
+Deno.test("5,000 members whose agents are down are probed in turn, and each subscriber probes rarely", () => {
   const names = Array.from({ length: 5_000 }, (_, i) => `w${i}`).join(" ");
   const cluster = formed("lb x");
   const { engine } = cluster;

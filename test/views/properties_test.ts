@@ -61,7 +61,7 @@ const STATUSES: Readonly<Record<Change, MemberStatus | "forgotten">> = {
 /**
  * Plays the steps, and returns the broken rules.
  *
- * @param planted rules of the views that differ from those of the checkers
+ * @param mutation rules of the views that differ from those of the checkers
  */
 function brokenRules(
   steps: readonly Step[],
@@ -143,7 +143,7 @@ Deno.test("no sequence of changes breaks a promise to readers", () => {
   );
 });
 
-/** The other points of the rule would hide most mistakes. */
+/** The other rules of the traffic policy would hide most mutations. */
 const SHRINK_ONLY: Partial<ViewSettings> = { viewAlonePercent: 100 };
 const NO_GUARDS: Partial<ViewSettings> = {
   viewAlonePercent: 100,

@@ -157,7 +157,7 @@ Deno.test("members that leave during a hold are published as left", () => {
   assert.equal(shown(list), "a b:left d* | alone");
 });
 
-Deno.test("alone: an agent that hears nobody believes no failure, and dials nobody", () => {
+Deno.test("alone: an agent that hears nobody believes no failure, and probes nobody", () => {
   const cluster = formed("a b c d me");
   cluster.replies = () => assert.fail("no dial is expected");
   const [all, others] = [cluster.open(), cluster.open({ name: "d|me" })];

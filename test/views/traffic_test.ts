@@ -85,7 +85,7 @@ Deno.test("a backup stands by while a regular member gets traffic", () => {
   ]);
 });
 
-Deno.test("a list takes the next grade while it has fewer than half of the graded servers", () => {
+Deno.test("a server list takes the next priority tier while it has fewer than half of the servers that have a tier", () => {
   check([
     ["a, b, c failed @1, d failed @1", "a b"],
     ["a, b failed @1, c failed @1", "a b c"],
@@ -110,7 +110,7 @@ Deno.test("shrink_percent is the share that a list may leave out", () => {
   assert.equal(listAt(24, "a, b, c, d failed @1"), "a b c d");
 });
 
-Deno.test("backups serve only if one has a better grade than every regular server", () => {
+Deno.test("backups serve only if one has a better priority tier than every regular server", () => {
   check([
     ["a failed @1, b failed @1, c backup=yes", "c"],
     ["a, b failed @1, c failed @1, d backup=yes", "a b c (d)"],
@@ -130,7 +130,7 @@ Deno.test("B and C end in time, but time stands still while no server is healthy
   ]);
 });
 
-Deno.test("without grades, live servers that answer serve, or else the last servers", () => {
+Deno.test("without priority tiers, live servers that answer serve, or else the last-known-good servers", () => {
   check([
     [`a ${UNHEALTHY} @1 overdue, b failed @700 silent`, "a"],
     [
@@ -144,7 +144,7 @@ Deno.test("without grades, live servers that answer serve, or else the last serv
   ]);
 });
 
-Deno.test("the rule neither overrules an operator nor adds strangers", () => {
+Deno.test("the traffic policy neither overrules an operator nor adds unknown servers", () => {
   check([
     ["a drain=yes @1, b left drain=yes @1, c left weight=0 @1", ""],
     ["a drain=yes @2, b left @1", "b"],

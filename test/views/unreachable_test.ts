@@ -74,7 +74,7 @@ Deno.test("an unreachable member is out at once, for every kind of reader", () =
   );
 });
 
-Deno.test("the last servers of a role keep their traffic while they are unreachable", () => {
+Deno.test("the last-known-good servers of a role keep their traffic while they are unreachable", () => {
   const cluster = formed("a b c d e");
   cluster.set("alive", "a", WEB);
   const list = cluster.open();

@@ -90,7 +90,7 @@ Deno.test("equal selections share a view, which outlives its readers", async () 
   assert.equal(a.agent.metrics.gauge("agent.view.open").value, 2);
 });
 
-Deno.test("a view dials only the ports of its present readers, and a new reader gets the results", async () => {
+Deno.test("a view probes only the ports of its current subscribers, and a new subscriber gets the results", async () => {
   const tags = { port: "80", "port.api": "81" };
   let members = [memberNamed("a"), memberNamed("b", "alive", tags)];
   const dialed: (number | undefined)[] = [];
@@ -104,7 +104,7 @@ Deno.test("a view dials only the ports of its present readers, and a new reader 
     log: () => {},
   });
   try {
-    // As `serf doctor` does. Its port is not dialed afterwards.
+    // As `serf doctor` does. Its port is not probed afterwards.
     const view = await views.open({ name: "b" });
     view.close();
     const critical = { ...tags, check: "critical:http" };

@@ -48,7 +48,7 @@ Deno.test({
     for (const { id, results } of rows) {
       assert.equal(results.length, 2, id);
       for (const { label, rounds, missing } of results) {
-        // A busy machine may drop packets with news; changes are repeated.
+        // A busy machine may drop packets with updates; changes are repeated.
         const isCertain = id.endsWith("Seen");
         assert.ok(!isCertain || missing === 0, `${id}, ${label}: ${missing}`);
         assert.ok(missing > 0 || rounds[0].length > 0, `${id}, ${label}`);

@@ -1,7 +1,7 @@
 /**
  * A quick run of the fuzzer that measures work, with fixed seeds.
  *
- * Goal: with their limits, the engines, the control port and the responder stay
+ * Goal: with their limits, the engines, the RPC port and the responder stay
  * within the bounds. Without them, the same attacks exceed the bounds in each
  * of three ways. `main.ts` runs other seeds for longer.
  */

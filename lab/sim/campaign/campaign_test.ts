@@ -37,7 +37,7 @@ function entryOf(run: number, changes: Partial<Entry> = {}): Entry {
 
 // --- Runs ---------------------------------------------------------------------
 
-Deno.test("a named cluster with the model of the original keeps its events from a stranger", () => {
+Deno.test("a named cluster with the model of HashiCorp's Serf keeps its events from a foreign node", () => {
   const run = 7;
   const options = optionsOf(run);
   assert.ok(circumstancesOf(run).isMixed && options.settings?.clusterName);
@@ -60,7 +60,7 @@ Deno.test("a slow reader leaves a paused member its traffic", () => {
   assert.deepEqual(play(run, options).violations, []);
 });
 
-Deno.test("a stranger gets no gossip at the address of a member that failed and then left", () => {
+Deno.test("a foreign node gets no gossip at the address of a member that failed and then left", () => {
   const run = 275;
   const options = {
     ...optionsOf(run),
@@ -188,7 +188,7 @@ Deno.test("shrink() finds the crash that an engine reports twice", () => {
   const playPart = (part: PlanPart): SimulationReport =>
     simulate({
       ...options,
-      // A planted engine loses the mark of the cluster name, and with it all gossip.
+      // A mutant engine loses the mark of the cluster name, and with it all gossip.
       settings: { swim: options.settings?.swim ?? {} },
       nodes: part.nodes,
       plan: partOf(plan, part),

@@ -3,7 +3,7 @@
  *
  * Goal: without packet loss no member misses a query, and with it even the unluckiest
  * misses fewer than an average member of a cluster of HashiCorp's agents. Method: four of
- * nine members are our engines, the others follow the original's rules
+ * nine members are our engines, the others follow the upstream rules
  * (`upstream_engine.ts`).
  */
 
@@ -17,7 +17,7 @@ const ENGINES = {
     new SerfEngine(...args),
   o: (...[config, seeds]: ConstructorParameters<typeof SerfEngine>) =>
     new UpstreamEngine(upstreamConfig(config), seeds),
-  /** Claims to echo news, and does not. */
+  /** Claims to support ring forwarding, but does not forward. */
   x: (...args: ConstructorParameters<typeof SerfEngine>) =>
     new UpstreamEngine(...args),
 };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { measureEventLatency } from "./event_latency.ts";
 
-Deno.test("news that has reached everyone is not repeated", () => {
+Deno.test("an update that has reached everyone is not repeated", () => {
   const times = measureEventLatency({
     seed: 1,
     nodes: 20,

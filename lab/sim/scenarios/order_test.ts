@@ -5,7 +5,7 @@
  * Goal: each of our engines delivers two events that follow each other in their order,
  * whoever has sent them and however long they are. The others reverse no more of them than
  * in a cluster of their own, where they do so only if the first event is the longer one.
- * Method: four of nine members are our engines, the others follow the original's rules
+ * Method: four of nine members are our engines, the others follow the upstream rules
  * (`upstream_engine.ts`).
  */
 

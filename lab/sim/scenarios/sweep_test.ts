@@ -9,7 +9,7 @@ import { faultScenario } from "./scenarios.ts";
  *
  * - 889: two nodes that had left came back while the rest was out of reach,
  *   found each other and were content. Nobody looks for members that left, in
- *   the original neither: what comes back after a leave must join somebody who
+ *   HashiCorp's Serf either: a node that returns after a leave must join a member that
  *   stayed.
  * - 133: messages that waited for a slow node were overtaken by later ones when
  *   it was paused meanwhile; a stream ended before it began.

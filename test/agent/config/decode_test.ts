@@ -111,7 +111,7 @@ Deno.test("decodeConfig() returns no settings for a file that is not an object",
   }
 });
 
-Deno.test("decodeConfig() reads inner objects, and reports their mistakes", () => {
+Deno.test("decodeConfig() reads inner objects, and reports their errors", () => {
   assert.deepEqual(
     layerOf({
       mdns: { interface: "eth0" },

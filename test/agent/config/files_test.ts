@@ -196,7 +196,7 @@ Deno.test("readConfigPaths() keeps the order of paths and the origin of each lay
   ]);
 });
 
-Deno.test("readConfigPaths() reports unreadable files in the original's words", async () => {
+Deno.test("readConfigPaths() reports unreadable files in the words of HashiCorp's Serf", async () => {
   using directory = tempFolder({ "f": "{}", "d/x": "" });
   const { path } = directory;
   await Deno.symlink("/nowhere/at/all", `${path}/d/x.json`);

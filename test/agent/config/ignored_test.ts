@@ -22,7 +22,7 @@ function decode(text: string) {
   return { problem: problem ?? lost, isUnreadable, warnings };
 }
 
-Deno.test("decodeConfig() warns of what the original ignores, too", () => {
+Deno.test("decodeConfig() warns of what HashiCorp's Serf ignores, too", () => {
   const cases: Readonly<Record<string, readonly string[]>> = {
     '{"profile": "wan"}\n}': [
       "FILE, line 1: the settings end in column 18, and the text after them is ignored",
@@ -110,7 +110,7 @@ Deno.test("decodeConfig() names only the first of many unknown keys", () => {
   assert.ok(problem.split("\n").length < 50);
 });
 
-Deno.test("decodeConfig() names the line of an inner mistake", () => {
+Deno.test("decodeConfig() names the line of an error in a nested object", () => {
   const { problem = "" } = decode(
     '{\n"tags": {\n"a": "1",\n"port": 8080\n},\n"event_handlers": [\n"a.sh",\n' +
       '{"script": "b.sh",\n"timeuot": "5s"}]}',

@@ -197,7 +197,7 @@ const NAMES: Readonly<Record<string, Values>> = {
   shared_name: ["a b", "-"],
 };
 
-/** The same for plug-ins. FOLDER stands for a folder that exists. */
+/** The same for plug-ins. FOLDER stands for a directory that exists. */
 const PLUGINS: Readonly<
   Record<string, readonly [object, Record<string, Values>]>
 > = {

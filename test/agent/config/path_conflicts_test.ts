@@ -7,7 +7,7 @@ import { type Folder, tempFolder } from "../../tools/folder.ts";
 
 const WORLD = { hostname: () => "a" };
 
-/** As a start does; the configuration is in the folder `etc`. */
+/** As a start does; the configuration is in the directory `etc`. */
 async function resolveIn(
   folder: Folder,
   flags: SettingsLayer,

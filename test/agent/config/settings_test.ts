@@ -12,7 +12,7 @@ import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
 import type { AgentSettings } from "../../../lib/agent/config/agent_settings.ts";
 import { readSettings } from "../read_settings.ts";
 
-// `test/cmd/agent_config_test.ts` compares the complaints with those of the original.
+// `test/cmd/agent_config_test.ts` compares the complaints with those of HashiCorp's Serf.
 const WORLD = { hostname: () => "this-machine" };
 
 const read = (...layers: SettingsLayer[]) => readSettings(layers, WORLD);
@@ -130,7 +130,7 @@ Deno.test("mergeLayers() lets later layers take back what earlier ones say", () 
   ]);
 });
 
-Deno.test("readSettings() ignores a mistake that a later layer replaces", async () => {
+Deno.test("readSettings() ignores an error that a later layer replaces", async () => {
   const settings = await read({ profile: "moon" }, { profile: "local" });
   assert.equal(settings.profile, "local");
 });
@@ -182,7 +182,7 @@ Deno.test("readSettings() prefers the role to a tag named role", async () => {
   assert.deepEqual(tags, new Map([["role", "web"], ["dc", "east"]]));
 });
 
-Deno.test("resolveSettings() finds all mistakes if `report` returns", async () => {
+Deno.test("resolveSettings() finds all errors if `report` returns", async () => {
   const found: (string | undefined)[] = [];
   const merged = mergeSettings(
     [{

@@ -9,7 +9,7 @@ import { TestAgent } from "../test_agent.ts";
 import { run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
-Deno.test("writeTagsFile() writes the same bytes as the original, readable only by the owner", async () => {
+Deno.test("writeTagsFile() writes the same bytes as HashiCorp's Serf, readable only by the owner", async () => {
   using folder = tempFolder();
   const path = folder.at("tags");
   const modeOf = () => (Deno.statSync(path).mode ?? 0) & 0o777;

@@ -151,7 +151,7 @@ Deno.test("RpcServer closes after an unknown command, but sends the whole answer
   }));
 
 Deno.test("RpcClient.connect() fails in Go's words", async () => {
-  // `test/cmd/captures_test.ts` has those that the original's commands print.
+  // `test/cmd/captures_test.ts` has those that the upstream commands print.
   const cases = {
     "127.0.0.1:abc": "address tcp/abc: unknown port",
     "::1:1": "address ::1:1: too many colons in address",

@@ -82,7 +82,7 @@ function nagiosShows(block: string, host: string, output: string): string {
   );
 }
 
-/** Gives a web server the package `app` 1, and as its only source a folder with `app` 2. */
+/** Gives a web server the package `app` 1, and as its only source a directory with `app` 2. */
 const PENDING_UPDATE = `
   mkdir -p /srv/app/DEBIAN /srv/packages && cd /srv/packages
   for version in 1 2; do

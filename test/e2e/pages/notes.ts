@@ -16,7 +16,7 @@ export interface Page {
   readonly hasSystemd?: boolean;
   /**
    * The host names of several such machines, see `tools/debian_cluster.ts`. Each has our
-   * package in the reader's folder. The page says which commands run on which.
+   * package in the reader's directory. The page says which commands run on which.
    */
   readonly machines?: readonly string[];
   /** Whether those machines are the cluster of `docs/start.md`. */

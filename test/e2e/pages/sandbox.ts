@@ -135,7 +135,7 @@ export class Sandbox implements AsyncDisposable {
   #text = "";
   #count = 0;
 
-  /** @param shared a folder whose files the machine has in /mnt */
+  /** @param shared a directory whose files the machine has in /mnt */
   static async open(
     shared: string,
     { hasSystemd = false } = {},
@@ -199,11 +199,11 @@ export class Sandbox implements AsyncDisposable {
       .getReader();
   }
 
-  /** Runs commands in the first terminal, which keeps its folder and variables. */
+  /** Runs commands in the first terminal, which keeps its directory and variables. */
   async run(commands: string): Promise<Outcome> {
     const file = this.#newFile();
     let timer: ReturnType<typeof setTimeout> | undefined;
-    // As text, so that a mistake in it does not end the shell.
+    // As text, so that an error in it does not end the shell.
     await this.#write(
       `eval ${quoted(commands)} > ${file} 2>&1 < /dev/null; ` +
         `printf '%s\\0' $?; cat ${file}; printf '\\0'`,

@@ -32,7 +32,7 @@ Deno.test("replaceFile() replaces a whole file, also behind a link", async () =>
 });
 
 Deno.test("replaceFile() that fails leaves everything as it was", async () => {
-  // A folder with something in it cannot be replaced by a file.
+  // A directory with something in it cannot be replaced by a file.
   using folder = tempFolder({ "keys/inside": "old" });
   for (const name of ["keys", "none/keys"]) {
     const replaced = replaceFile(folder.at(name), utf8Bytes("new"), PRIVATE);
@@ -42,7 +42,7 @@ Deno.test("replaceFile() that fails leaves everything as it was", async () => {
   assert.equal(folder.read("keys/inside"), "old");
 });
 
-/** As another user if we are root, whom no folder refuses. */
+/** As another user if we are root, whom no directory refuses. */
 async function asUser(use: () => Promise<void>): Promise<void> {
   const isRoot = Deno.uid() === 0;
   if (isRoot) process.seteuid?.(65_534);
@@ -53,7 +53,7 @@ async function asUser(use: () => Promise<void>): Promise<void> {
   }
 }
 
-Deno.test("replaceFile() writes in place what lies in a folder of others", {
+Deno.test("replaceFile() writes in place what lies in a directory of others", {
   ignore: Deno.build.os === "windows",
 }, async () => {
   using folder = tempFolder();

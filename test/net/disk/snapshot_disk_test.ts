@@ -41,7 +41,7 @@ Deno.test("openSnapshotFile() creates an empty file for its owner", async () => 
   again.disk.close();
 });
 
-Deno.test("a snapshot with a relative path is kept up when its folder is renamed", async () => {
+Deno.test("a snapshot with a relative path is kept up when its directory is renamed", async () => {
   using folder = tempFolder({ "app/s": "" });
   const before = Deno.cwd();
   Deno.chdir(folder.at("app"));

@@ -1,4 +1,4 @@
-/** What an entry of `checks` may say, and how its mistakes are named. */
+/** What an entry of `checks` may say, and how its errors are reported. */
 
 import assert from "node:assert/strict";
 import { CHECKS_MAX, readCheck } from "../../../lib/parts/checks/entry.ts";

@@ -126,7 +126,7 @@ export class Program extends Process {
   }
 }
 
-/** A configuration of BIND in a folder, for `named -g -c`. */
+/** A configuration of BIND in a directory, for `named -g -c`. */
 export function bindConfig(
   folder: string,
   at: { readonly host: string; readonly port: number },

@@ -99,7 +99,7 @@ Deno.test("secondaries are told of changes until they confirm it", {
   await later.confirm();
 });
 
-Deno.test("wrong settings of the DNS port name the mistake", async () => {
+Deno.test("wrong settings of the DNS port name the error", async () => {
   await using cluster = await DnsCluster.start();
   await using agent = await TestAgent.start("n1");
   const { port } = cluster.dns.at;

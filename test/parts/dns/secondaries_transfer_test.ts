@@ -1,4 +1,4 @@
-/** Transfers of the whole zone, and the news for secondaries. */
+/** Transfers of the whole zone, and the notifications for secondaries. */
 
 import assert from "node:assert/strict";
 import fc, { ANY_CHARACTER } from "../../properties.ts";

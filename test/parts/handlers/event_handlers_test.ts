@@ -1,6 +1,6 @@
 /**
  * When scripts run, and what is logged, with fake scripts. `invoke_test.ts` has real ones,
- * and `input_test.ts` what the original's agents give them.
+ * and `input_test.ts` what HashiCorp's agents give them.
  */
 
 import assert from "node:assert/strict";

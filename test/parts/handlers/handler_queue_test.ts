@@ -6,7 +6,7 @@ import {
 } from "../../../lib/parts/handlers/handler_queue.ts";
 import type { OnFull } from "../../../lib/parts/handlers/spec.ts";
 
-/** A lane of numbers. The test ends the runs. */
+/** A handler queue of numbers. The test ends the runs. */
 class TestLane {
   readonly lane: HandlerQueue<number>;
   readonly begun: number[] = [];
@@ -32,7 +32,7 @@ class TestLane {
     for (let event = from; event <= to; event++) this.lane.push(event);
   }
 
-  /** Ends that run, and lets the lane go on. */
+  /** Ends that run, and lets the queue go on. */
   async end(event: number): Promise<void> {
     const end = this.#ends.get(event);
     assert.ok(end, `${event} does not run`);
@@ -78,7 +78,7 @@ Deno.test("HandlerQueue runs up to its limit concurrently", async () => {
   assert.deepEqual(t.begun, [1, 2, 3, 4, 5, 6], "3, 5 and 6 still run");
 });
 
-Deno.test("a full lane with `drop` loses the newest event", async () => {
+Deno.test("a full queue with `drop` loses the newest event", async () => {
   const t = new TestLane("drop");
   t.push(0, WAITING_MAX);
   assert.deepEqual(t.lines, []);
@@ -90,7 +90,7 @@ Deno.test("a full lane with `drop` loses the newest event", async () => {
   assert.deepEqual(t.begun, numbers(0, WAITING_MAX));
 });
 
-Deno.test("a full lane with `drop-oldest` loses the oldest waiting event", async () => {
+Deno.test("a full queue with `drop-oldest` loses the oldest waiting event", async () => {
   const t = new TestLane("drop-oldest");
   t.push(0, WAITING_MAX + 2);
   await t.endAll();
@@ -101,7 +101,7 @@ Deno.test("a full lane with `drop-oldest` loses the oldest waiting event", async
   ]);
 });
 
-Deno.test("a lane with `wait` has more room, then loses the oldest event", async () => {
+Deno.test("a queue with `wait` has a larger capacity, then loses the oldest event", async () => {
   const t = new TestLane("wait");
   t.push(0, WAITING_HARD_MAX);
   assert.deepEqual(t.lines, []);
@@ -111,7 +111,7 @@ Deno.test("a lane with `wait` has more room, then loses the oldest event", async
   assert.deepEqual(t.begun, [0, ...numbers(2, WAITING_HARD_MAX + 1)]);
 });
 
-Deno.test("a lane logs lost events once a second, and counts them", async () => {
+Deno.test("a queue logs lost events once a second, and counts them", async () => {
   const t = new TestLane("drop");
   t.push(0, WAITING_MAX);
   t.push(100, 109);
@@ -123,12 +123,12 @@ Deno.test("a lane logs lost events once a second, and counts them", async () => 
   const line = (count: number) =>
     `Too many events wait for x, lost ${count} of the newest`;
   assert.deepEqual(t.lines, [line(1), line(11)]);
-  // What was not said yet is, once the lane has caught up.
+  // What was not said yet is, once the queue has caught up.
   await t.endAll();
   assert.deepEqual(t.lines, [line(1), line(11), line(3)]);
 });
 
-Deno.test("a closed lane drops waiting events and ignores new ones", async () => {
+Deno.test("a closed queue drops waiting events and ignores new ones", async () => {
   const t = new TestLane("wait");
   t.push(1, 3);
   t.lane.close();

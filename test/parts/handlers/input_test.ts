@@ -1,5 +1,5 @@
 /**
- * Compares the input of scripts with recordings of a cluster of the original.
+ * Compares the input of scripts with recordings of a cluster of HashiCorp's Serf.
  */
 
 import assert from "node:assert/strict";

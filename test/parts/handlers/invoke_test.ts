@@ -50,7 +50,7 @@ const said = (output: string): Ran => ({ output, failure: undefined });
 const HOUR_MS = 3_600_000;
 const holdHour = () => new HeldTimers(HOUR_MS / 2);
 
-test("runScript() gives the script the shell that the original gives it", async () => {
+test("runScript() gives the script the shell that HashiCorp's Serf gives it", async () => {
   const quoted = `echo "shell=$0 args=$#" 'it'"'"'s' \\$HOME`;
   assert.deepEqual(
     await run(quoted),

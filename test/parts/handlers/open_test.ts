@@ -22,7 +22,7 @@ function sendHundred(from: Agent, name: string): void {
 
 const HUNDRED = Array.from({ length: 100 }, (_, number) => `${number}`);
 
-/** Collects the payloads of user events that the control port streams. */
+/** Collects the payloads of user events that the RPC port streams. */
 async function streamPayloads(client: RpcProbe): Promise<string[]> {
   const payloads: string[] = [];
   await client.stream("user", ({ Payload }) => {

@@ -38,7 +38,7 @@ interface Run {
   end(isDone: boolean): void;
 }
 
-/** The runs of an agent with one folder for its event log. */
+/** The runs of an agent with one directory for its event log. */
 class Story implements AsyncDisposable {
   readonly #folder = tempFolder();
   readonly folder = this.#folder.path;

@@ -48,7 +48,7 @@ GET /v1/health/service/web?sameness-group=all | 400 sameness-group is not suppor
 GET /v1/catalog/services?index=x | 400 index must be the X-Consul-Index of an answer
 `;
 
-Deno.test("requests with mistakes are refused with the reason, and do nothing", async () => {
+Deno.test("invalid requests are refused with the reason, and do nothing", async () => {
   const target = new FakeTarget({
     userEvent() {
       throw new RangeError("user event exceeds limit");

@@ -191,7 +191,7 @@ Deno.test("Journal shows new records from memory if the disk fails", async () =>
   const log = await story.open();
   const { next } = await log.read({ ...all, since: "now" });
   Deno.removeSync(story.folder, { recursive: true });
-  // No folder can be made there.
+  // No directory can be made there.
   Deno.writeTextFileSync(story.folder, "");
   log.add({ n: 1 });
   const page = await log.read({ ...all, since: next, waitMs: 60_000 });
@@ -261,7 +261,7 @@ Deno.test("Journal.read() skips nothing that is written while it reads the disk"
   await log.close();
 });
 
-Deno.test("Journal begins anew when its folder was deleted", async () => {
+Deno.test("Journal begins anew when its directory was deleted", async () => {
   using story = new Story();
   const log = await story.open();
   log.add({ n: 1 });

@@ -52,7 +52,7 @@ function refusal(): PluginError {
   return new PluginError("no", { isRefusal: true });
 }
 
-/** Leaves the files as an agent does that is killed during the trial. */
+/** Leaves the files as an agent does that is killed during the config check. */
 function killDuringTrial(cycle: Cycle, program: PickyProgram): Promise<void> {
   return new Promise((resolve, reject) => {
     program.wanted = "bad";
@@ -71,7 +71,7 @@ function remount(path: string, mode: "ro" | "rw"): void {
 }
 
 for (const wanted of ["bad", "bad, too"]) {
-  Deno.test(`the good file returns after a kill during the trial, if the next is "${wanted}"`, async () => {
+  Deno.test(`the good file returns after a kill during the config check, if the next is "${wanted}"`, async () => {
     using folder = tempFolder();
     const killed = new PickyProgram(folder.path);
     const cycle = new Cycle(killed);
@@ -89,7 +89,7 @@ for (const wanted of ["bad", "bad, too"]) {
   });
 }
 
-Deno.test("a refused first file is removed after a kill during the trial", async () => {
+Deno.test("a refused first file is removed after a kill during the config check", async () => {
   using folder = tempFolder();
   const killed = new PickyProgram(folder.path);
   await killDuringTrial(new Cycle(killed), killed);
@@ -99,35 +99,43 @@ Deno.test("a refused first file is removed after a kill during the trial", async
   assert.deepEqual(namesIn(folder.path), []);
 });
 
-Deno.test("the backup of a file that root writes is in a folder of the agent", {
-  ignore: LACKS_DISK,
-}, async () => {
-  using disk = SmallDisk.make();
-  using spare = tempFolder();
-  const file = `${disk.path}/app`;
-  remount(disk.path, "ro");
-  await new Backup(file, spare.path).save("good");
-  const afterRestart = new Backup(file, spare.path);
-  const saved = await afterRestart.read();
-  assert.deepEqual(saved, { content: new TextEncoder().encode("good") });
-  assert.equal(await afterRestart.moveBack(), false);
-  await afterRestart.discard();
-  assert.deepEqual(namesIn(spare.path), []);
-});
+Deno.test(
+  "the backup of a file that root writes is in a directory of the agent",
+  {
+    ignore: LACKS_DISK,
+  },
+  async () => {
+    using disk = SmallDisk.make();
+    using spare = tempFolder();
+    const file = `${disk.path}/app`;
+    remount(disk.path, "ro");
+    await new Backup(file, spare.path).save("good");
+    const afterRestart = new Backup(file, spare.path);
+    const saved = await afterRestart.read();
+    assert.deepEqual(saved, { content: new TextEncoder().encode("good") });
+    assert.equal(await afterRestart.moveBack(), false);
+    await afterRestart.discard();
+    assert.deepEqual(namesIn(spare.path), []);
+  },
+);
 
-Deno.test("the good file returns if the disk fills up during the trial", {
-  ignore: LACKS_DISK,
-}, async () => {
-  using disk = SmallDisk.make();
-  const program = new PickyProgram(disk.path);
-  const cycle = new Cycle(program);
-  await cycle.run([]);
-  assert.deepEqual(namesIn(disk.path), ["app"]);
-  program.wanted = "bad";
-  program.duringTrial = () => disk.fill();
-  assert.equal(((await cycle.run([])).error as Error).message, "no");
-  assert.deepEqual([program.written, program.served], ["good", "good"]);
-});
+Deno.test(
+  "the good file returns if the disk fills up during the config check",
+  {
+    ignore: LACKS_DISK,
+  },
+  async () => {
+    using disk = SmallDisk.make();
+    const program = new PickyProgram(disk.path);
+    const cycle = new Cycle(program);
+    await cycle.run([]);
+    assert.deepEqual(namesIn(disk.path), ["app"]);
+    program.wanted = "bad";
+    program.duringTrial = () => disk.fill();
+    assert.equal(((await cycle.run([])).error as Error).message, "no");
+    assert.deepEqual([program.written, program.served], ["good", "good"]);
+  },
+);
 
 Deno.test("a rollback that fails is reported, and tried again", {
   ignore: LACKS_DISK,

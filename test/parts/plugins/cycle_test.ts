@@ -281,7 +281,7 @@ class ToldProgram implements OwnFilePlugin {
   }
 }
 
-Deno.test("a difference is mended once, then told", async () => {
+Deno.test("a difference is fixed once, then reported", async () => {
   const program = new ToldProgram();
   const cycle = new Cycle(program);
   const run = () => cycle.run([A]);

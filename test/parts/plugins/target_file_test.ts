@@ -13,7 +13,7 @@ import { viewMember } from "../../tools/fake_agent.ts";
 import { run } from "../../tools/run.ts";
 import { until } from "../../tools/until.ts";
 
-Deno.test("several files can be the first ones of a new folder", async () => {
+Deno.test("several files can be the first ones of a new directory", async () => {
   const folder = `${await Deno.makeTempDir()}/a/b`;
   const names = Array.from({ length: 20 }, (_, i) => `${folder}/${i}`);
   await Promise.all(names.map((name) => writeTarget(name, name, {})));

@@ -12,7 +12,7 @@ import { until } from "../../tools/until.ts";
 import { type EntryJson, rawEntry } from "../../tools/plugins/harness.ts";
 import { TestAgent } from "../../agent/test_agent.ts";
 
-/** Agents that all know each other, and a folder for their files. */
+/** Agents that all know each other, and a directory for their files. */
 export class Cluster implements AsyncDisposable {
   readonly agents: TestAgent[] = [];
   readonly #temporary = tempFolder();

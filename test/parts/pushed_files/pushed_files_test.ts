@@ -200,7 +200,7 @@ for (
     }
     assert.throws(() => keeper.checkCapacity(last, ["c1"]), refusal);
     keeper.checkCapacity(last, ["app"]);
-    // A new version takes the room of the old one.
+    // A new version takes the space of the old one.
     keeper.checkCapacity({ ...other(1), pushedMs: 1_000 }, []);
 
     let calls = 0;

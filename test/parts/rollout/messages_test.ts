@@ -102,7 +102,7 @@ Deno.test("anything else is no message of a rollout", () => {
   }
 });
 
-Deno.test("steering a rollout needs the scope of what it runs", () => {
+Deno.test("coordinating a rollout needs the scope of what it runs", () => {
   const from = { id: "1a2b3c4d", by: "5e6f7a8b" };
   const config = { name: "config:app" };
   const cases: [RolloutRequest, scopes: string, change?: string][] = [

@@ -10,7 +10,7 @@ function metric(
   return { kind, name, unit: "", meaning: "", ...(labels && { labels }) };
 }
 
-Deno.test("MetricNames.line() formats lines like the original", () => {
+Deno.test("MetricNames.line() formats lines like HashiCorp's Serf", () => {
   const names = new MetricNames("h1");
   // As recorded; see test/vectors/metrics.json.
   const instances = "memberlist.node.instances";
@@ -42,7 +42,7 @@ Deno.test("MetricNames.of() has the machine's name only if metrics are sent", ()
     new MetricNames("h1").of(gauge),
     "serf-agent.h1.memberlist.health.score",
   );
-  // The dump keeps colons, as the original's does.
+  // The dump keeps colons, as the upstream dump does.
   const event = metric("counter", "serf.events.a:b c");
   assert.equal(new MetricNames("h1").of(event), "serf-agent.serf.events.a:b_c");
 });

@@ -1,5 +1,5 @@
 /**
- * Compares the names of our metrics with those that the original sends. We have
+ * Compares the names of our metrics with those that HashiCorp's Serf sends. We have
  * all of its metrics, with the same kinds. The page of the metrics lists the others.
  */
 
@@ -35,13 +35,13 @@ const recording: Recording = JSON.parse(
   Deno.readTextFileSync(new URL("../../vectors/metrics.json", import.meta.url)),
 );
 
-/** Metrics of the original that we do not have: those of Go's memory. */
+/** Metrics of HashiCorp's Serf that we do not have: those of Go's memory. */
 const NOT_OURS = ["free_count", "heap_objects", "malloc_count", "gc_pause_ns"]
   .concat("total_gc_pause_ns", "total_gc_runs").map((name) =>
     `runtime.${name}`
   );
 
-/** Metrics of the original that are not in the recording, and why. */
+/** Metrics of HashiCorp's Serf that are not in the recording, and why. */
 const NOT_SEEN: Readonly<Record<string, readonly string[]>> = {
   "all coordinates were right": ["serf.coordinate.rejected"],
   "the clock saw every round trip": ["serf.coordinate.zero-rtt"],
@@ -81,7 +81,7 @@ function definitionOf(name: string) {
   return whole?.instrument === "family" ? whole : undefined;
 }
 
-Deno.test("we have each recorded metric of the original, with its kind", () => {
+Deno.test("we have each recorded metric of HashiCorp's Serf, with its kind", () => {
   let compared = 0;
   for (const [name, { statsd, dump }] of Object.entries(recording.metrics)) {
     if (NOT_OURS.includes(name)) continue;

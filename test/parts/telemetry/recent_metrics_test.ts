@@ -41,7 +41,7 @@ function at(afterMs: number): string {
   return goTime(new Date(START_MS + afterMs));
 }
 
-Deno.test("metricsText() formats finished intervals like the original", () => {
+Deno.test("metricsText() formats finished intervals like HashiCorp's Serf", () => {
   const stage = new Stage();
   stage.record(0, LOOPS, 21);
   stage.record(1_500, JOIN, 1);

@@ -1,4 +1,4 @@
-/** `metric_names_test.ts` compares the names with those of the original. */
+/** `metric_names_test.ts` compares the names with those of HashiCorp's Serf. */
 
 import assert from "node:assert/strict";
 import { Telemetry } from "../../../lib/parts/telemetry/telemetry.ts";

@@ -168,7 +168,7 @@ async function written(content: string | Uint8Array): Promise<string> {
   return path;
 }
 
-// `test/cmd/messages.txt` has other mistakes.
+// `test/cmd/messages.txt` has other errors.
 Deno.test("AgentCertificate says what is wrong with its files", async () => {
   const one = files("one");
   const cert = await Deno.readTextFile(one.tlsCertFile);

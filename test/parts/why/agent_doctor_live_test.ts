@@ -66,7 +66,7 @@ Deno.test("senderAt() gives a sender one name, whatever port it uses", () => {
     ["10.0.0.3:51234", "10.0.0.3"],
     ["[fd00::4]:51234", "v6"],
     ["fd00::4", "v6"],
-    // A stranger on this machine.
+    // An unknown client on this machine.
     ["10.0.0.1:51234", "10.0.0.1"],
     ["192.0.2.9:7946", "192.0.2.9"],
   ] as const;

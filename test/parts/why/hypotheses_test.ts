@@ -98,7 +98,7 @@ Deno.test("a member that answered late is not slow once it is dead", () => {
   );
 });
 
-Deno.test("the present trial overrules other old facts, too", () => {
+Deno.test("the current connectivity test overrules other old facts, too", () => {
   const wrongKey = { a: testimony([fact("keyDiffers", 20)]) };
   assert.equal(judge({ x: REFUSED, b: GOOD }, wrongKey), "crashed: x");
   const reachedOnce = { a: testimony([fact("answeredAround", 400)]) };
@@ -125,7 +125,8 @@ Deno.test("loss is counted, and is no filter or small MTU", () => {
     assert.equal(judge({ x, b: GOOD, c: GOOD }), "lossy: x");
   }
   assert.match(ask({ x: LOSSY, b: GOOD }).verdict, /9 of 24 pings/);
-  // A member that stands still during the trial has lost nothing, but is not surely well.
+  // A member that stands still during the connectivity test has lost nothing, but is not surely
+  // well.
   const stalled = ask({
     x: { ...GOOD, pings: { sent: 15, answered: 6, lost: 0 } },
     b: GOOD,
@@ -141,7 +142,7 @@ Deno.test("loss is counted, and is no filter or small MTU", () => {
   );
 });
 
-Deno.test("a closed way is blamed on the end that the other trials single out", () => {
+Deno.test("a blocked path is blamed on the end that the other connectivity tests single out", () => {
   const symptoms: Readonly<Record<string, ConnectivityResult>> = {
     mtu: SHORT_ONLY,
     udpFiltered: TCP_ONLY,
@@ -175,7 +176,7 @@ Deno.test("one late answer does not make an agent that is cut off overloaded", (
   assert.equal(judge({ x: SILENT, b: SILENT }, own), "isolated: a");
 });
 
-Deno.test("what the asker has seen fail is no silence of the member", () => {
+Deno.test("failures seen by the originator do not count as silence of the member", () => {
   const sendError = {
     address: "[fd00::2]:7946",
     text: "network is unreachable",

@@ -55,7 +55,7 @@ Deno.test("the timeline tells from where a member writes that does not answer", 
   ]);
 });
 
-Deno.test("a refused connection proves that the network of the asker works", () => {
+Deno.test("a refused connection proves that the network of the originator works", () => {
   const nothing = { shortMs: undefined, longMs: undefined };
   const refused: ConnectivityResult = { ...nothing, stream: "refused" };
   const failed: ConnectivityResult = { ...nothing, stream: "failed" };
@@ -78,7 +78,7 @@ Deno.test("a refused connection proves that the network of the asker works", () 
   assert.equal(verdictOf(failed, failed), "isolated a");
 });
 
-Deno.test("a thousand witnesses may say forty different things each", () => {
+Deno.test("a thousand observers may say forty different things each", () => {
   const witnesses = Array.from({ length: 1_000 }, (_, i) => `n${i}`);
   const { timeline } = reportOf({
     subject: "x",

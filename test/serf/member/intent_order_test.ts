@@ -3,7 +3,7 @@
  *
  * Gossip brings them to every member in a different order. For a live member, the
  * order does not matter: intents with different times commute with each other and
- * with the news that the member is alive, and the newest one wins. Repetitions
+ * with the notification that the member is alive, and the newest one wins. Repetitions
  * change nothing.
  *
  * For a member that is gone, there can be no such rule: a leave intent turns
@@ -12,9 +12,9 @@
  * as left. A node that hears the join first ignores the older leave, and lists the
  * member as failed. What does hold is weaker: once the member is gone, it has left
  * everywhere if its newest intent is a leave, and has failed everywhere if there
- * never was a leave intent. The status times always agree, and this ends the
+ * never was a leave intent. The status Lamport times always agree, and this ends the
  * gossip. The next exchange of state ends the disagreement, because a member on a
- * left list has left after its status time.
+ * left list has left after its status Lamport time.
  *
  * Time 0 is not tested: it is the time of a member without any intent, so a node
  * that knows the member ignores such an intent, and one that does not remembers it.

@@ -105,7 +105,8 @@ Deno.test("Departures: a leave without any ack continues, and ends with an error
   const sent = b.engine.swim.metrics.packetsSent.value;
   cluster.run(1_000);
   const more = b.engine.swim.metrics.packetsSent.value - sent;
-  // Probes, their news, and the suspicion repeated to its suspect. Five requests would come on top.
+  // Probes, their updates, and the suspicion repeated to its suspect. Five requests would come on
+  // top.
   assert.ok(more < 7, `${more} packets in a second`);
 });
 

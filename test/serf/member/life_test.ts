@@ -2,7 +2,7 @@
  * Members come and go in random order, on a network that loses nothing.
  *
  * After each step, every member must soon show the same and right statuses, and must have
- * delivered exactly one event about it. Most of these mistakes need three lives: one member that
+ * delivered exactly one event about it. Most of these bugs need three lives: one member that
  * goes, one that starts later and does not know it, and the first one that returns through it.
  */
 

@@ -12,7 +12,7 @@ import {
   type SerfOptions,
 } from "../../tools/serf/parts.ts";
 
-/** A roster that knows ourselves, with the events of that out of the way. */
+/** A member table that contains the local node, with the resulting events already consumed. */
 function start(options: SerfOptions = {}): Parts {
   const parts = new Parts(options);
   parts.roster.joined(nodeOf(SELF));
@@ -76,7 +76,7 @@ Deno.test("MemberTable.leftElsewhere() learns who has left, and does not count i
   assert.equal(core.clock.time, 13n);
 });
 
-// The original holds its table locked for 400 ms here, and so shows only
+// HashiCorp's Serf holds its table locked for 400 ms here, and so shows only
 // member-join and member-reap.
 Deno.test("MemberTable prunes a leaving member later, without stalling (`prune_of_alive`)", () => {
   const parts = start({ broadcastTimeoutMs: 300, leavePropagateDelayMs: 100 });

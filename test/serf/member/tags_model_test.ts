@@ -3,7 +3,7 @@
  *
  * Method: the length of a meta is computed independently from the format (a byte, a
  * header for the map, a header and the bytes of each text). Tags that fit must come
- * back unchanged, with the mark of a node that echoes news if there is room for it; tags
+ * back unchanged, with the ring forwarding marker if there is space for it; tags
  * that don't must change nothing. The bytes themselves are
  * compared with those of HashiCorp's Serf in `test/wire/serf_tags_test.ts`.
  */

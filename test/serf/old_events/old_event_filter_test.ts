@@ -215,7 +215,7 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
   }
 });
 
-Deno.test("a stranger cannot make the future old", () => {
+Deno.test("an unknown peer cannot make the future old", () => {
   const parts = new Parts();
   const { oldEventFilter } = parts.core;
   oldEventFilter.met();

@@ -1,5 +1,5 @@
 /**
- * Key requests as the asker sees them: first single requests with made-up answers,
+ * Key requests as the originator sees them: first single requests with made-up answers,
  * then whole clusters.
  */
 
@@ -38,7 +38,7 @@ function no(message: string): Uint8Array {
   });
 }
 
-/** An asker that knows the members a, b and c beside itself. */
+/** An originator that knows the members a, b and c besides itself. */
 class Asker {
   readonly parts: Parts;
   #lastLtime = 0n;

@@ -270,7 +270,7 @@ Deno.test("KeyQueries answers a change once it was saved", () => {
   assert.deepEqual(node.keys, [text(2)], "and stays done in memory");
 });
 
-/** Asks for the habits, has the file read, and returns what the member tells of it. */
+/** Requests the key capabilities, has the file read, and returns what the member reports. */
 function toldFile(node: Asked, error?: string): unknown {
   node.ask("key-habits", encodeKeyRequest(key(0)));
   const [save] = node.parts.take("saveKeyring");

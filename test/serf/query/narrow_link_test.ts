@@ -1,6 +1,6 @@
 /**
  * Outputs over a slow link with a long queue, in virtual time. The packets of seven members
- * to the asker pass one queue. Two more members are beside the asker.
+ * to the originator pass one queue. Two more members are beside the originator.
  */
 
 import assert from "node:assert/strict";
@@ -8,7 +8,7 @@ import { SerfEngine } from "../../../lib/serf/engine.ts";
 import { outputOf, prints, ResultCluster } from "./result_cluster.ts";
 
 const OUTPUT_BYTES = 60_000;
-/** How many members are at the asker's end of the link, with the asker. */
+/** How many members are at the originator's end of the link, with the originator. */
 const NEAR = 3;
 /** The headers of IP and UDP. */
 const HEADER_BYTES = 28;
@@ -19,7 +19,7 @@ interface Link {
   readonly roundTripMs: number;
 }
 
-/** Asks all members, and measures the traffic between the asker and those beyond the link. */
+/** Asks all members, and measures the traffic between the originator and those beyond the link. */
 function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
   let freeMs = 0;
   let bytes = 0;

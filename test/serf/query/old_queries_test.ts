@@ -101,7 +101,7 @@ Deno.test("a plain query does not run again if only the snapshot from before a l
   assert.deepEqual(cluster.runs, ["n1"]);
 });
 
-Deno.test("a member that a reminder has reached does not bring the query to one that has restarted", () => {
+Deno.test("a member that a retransmission request has reached does not bring the query to one that has restarted", () => {
   const cluster = new ResultCluster(5, { seed: 1 });
   const { sim } = cluster;
   sim.partition(sim.nodes.map((node) => Number(node.name === "n2")));
@@ -113,7 +113,7 @@ Deno.test("a member that a reminder has reached does not bring the query to one 
   assert.deepEqual(cluster.runs.sort(), ["n0", "n1", "n2", "n3", "n4"]);
 });
 
-Deno.test("a confirmation finds its way if the direct path from the asker is broken", () => {
+Deno.test("a lease finds its way if the direct path from the originator is broken", () => {
   const cluster = new ResultCluster(6, { seed: 1 });
   cluster.sim.block(cluster.sim.node(0), cluster.sim.node(1));
   const { results } = cluster.ask({ filterNodes: ["n1"] });
@@ -157,12 +157,12 @@ Deno.test("a member that is paused at the deadline is not said to have run its h
 });
 
 for (const hasSnapshot of [false, true]) {
-  Deno.test(`a fresh plain query runs at a restarted member that has not met the asker, ${hasSnapshot ? "with" : "without"} a snapshot`, () => {
+  Deno.test(`a fresh plain query runs at a restarted member that has not met the originator, ${hasSnapshot ? "with" : "without"} a snapshot`, () => {
     const { cluster, sim, wait, send } = overheard(
       hasSnapshot ? { snapshots: { rejoinAfterLeave: false } } : {},
     );
     const [asker, restarted, other] = [sim.node(0), sim.node(1), sim.node(2)];
-    // The asker misses some queries, so its clock is behind the next join.
+    // The originator misses some queries, so its clock is behind the next join.
     sim.partition(sim.nodes.map((node) => Number(node === asker)));
     const tick = { name: "tick", filterNodes: ["nobody"], timeoutMs: 1 };
     for (let i = 0; i < 3; i++) {

@@ -12,7 +12,7 @@ import type {
   QueryResponse,
 } from "../../../lib/wire/serf_messages.ts";
 
-/** Where the asker of `query` is. */
+/** Where the originator of `query` is. */
 export const ASKER = "10.0.0.9:7946";
 
 /** A query of a member at `ASKER`. */

@@ -119,7 +119,7 @@ Deno.test("a query with many names is refused only if it is too long for one nam
 Deno.test("statuses and names select among 1,000 members with names of 45 characters", () => {
   const cluster = new ResultCluster(1_000, { seed: 1 }, nameOf);
   const { sim } = cluster;
-  // Packets wait for the asker, and are lost when the kernel's buffer is full.
+  // Packets wait for the originator, and are lost when the kernel's buffer is full.
   sim.slow(sim.node(0), 20);
   cluster.handlerOf = (name) => prints(name);
   const dead = sim.node(999);

@@ -27,7 +27,7 @@ function knowing(others: number): Parts {
   return parts;
 }
 
-Deno.test("Answers.respond() sends the answer to the asker", () => {
+Deno.test("ReplySender.respond() sends the answer to the originator", () => {
   const parts = new Parts();
   const event = asked(parts);
   parts.nowMs = 1_000;
@@ -45,7 +45,7 @@ Deno.test("Answers.respond() sends the answer to the asker", () => {
   });
 });
 
-Deno.test("Answers.respond() refuses a second, late or long answer", () => {
+Deno.test("ReplySender.respond() refuses a second, late or long answer", () => {
   const parts = new Parts();
   const event = asked(parts);
   const respond = (bytes: number, nowMs: number) => {
@@ -72,7 +72,7 @@ Deno.test("Answers.respond() refuses a second, late or long answer", () => {
   assert.equal(parts.answersSent.length, 1);
 });
 
-Deno.test("Answers sends as many relayed copies as requested", () => {
+Deno.test("ReplySender sends as many relayed copies as requested", () => {
   const parts = knowing(5);
   const event = asked(parts, { flags: 1, relayFactor: 3 });
   assert.equal(parts.answersSent.length, 4, "the ack, straight and relayed");
@@ -93,7 +93,7 @@ Deno.test("Answers sends as many relayed copies as requested", () => {
   }
 });
 
-Deno.test("Answers relays only through live members that support it", () => {
+Deno.test("ReplySender relays only through live members that support it", () => {
   const parts = knowing(4);
   parts.roster.gone("n1");
   const old = { ...nodeOf("n2", 2), vsn: Uint8Array.of(1, 4, 2, 2, 4, 4) };
@@ -105,7 +105,7 @@ Deno.test("Answers relays only through live members that support it", () => {
   assert.deepEqual(relays, ["10.0.0.3:7946", "10.0.0.4:7946"]);
 });
 
-Deno.test("Answers.respond() can be repeated if the relayed copy was too long", () => {
+Deno.test("ReplySender.respond() can be repeated if the relayed copy was too long", () => {
   const parts = knowing(3);
   const event = asked(parts, { relayFactor: 1 });
   assert.throws(
@@ -117,7 +117,7 @@ Deno.test("Answers.respond() can be repeated if the relayed copy was too long", 
   assert.equal(parts.answersSent.length, 3);
 });
 
-Deno.test("Answers sends nothing to unusable addresses", () => {
+Deno.test("ReplySender sends nothing to unusable addresses", () => {
   const parts = new Parts();
   for (
     const [id, changes] of [
@@ -138,7 +138,7 @@ Deno.test("Answers sends nothing to unusable addresses", () => {
   assert.deepEqual(parts.takeLog(), [line, line, line]);
 });
 
-Deno.test("Answers understands the longer form of an IPv4 address", () => {
+Deno.test("ReplySender understands the longer form of an IPv4 address", () => {
   const parts = new Parts();
   const addr = new Uint8Array(16);
   addr.set([0xff, 0xff, 10, 0, 0, 9], 10);
@@ -146,7 +146,7 @@ Deno.test("Answers understands the longer form of an IPv4 address", () => {
   assert.equal(parts.answersSent[0]?.to, ASKER);
 });
 
-Deno.test("Answers sends no more than the budgets allow", () => {
+Deno.test("ReplySender sends no more than the budgets allow", () => {
   const parts = knowing(5);
   const changes = { flags: 1, relayFactor: 3 };
   parts.refusedReplies.add("queryCopies");

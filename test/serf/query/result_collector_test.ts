@@ -195,7 +195,7 @@ Deno.test("a member that fails during its handler gets a minute within the timeo
   }
 });
 
-Deno.test("a reminder brings the query to a member that gossip has missed", () => {
+Deno.test("a retransmission request brings the query to a member that gossip has missed", () => {
   const cluster = new ResultCluster(2, { seed: 1 });
   const { sim } = cluster;
   sim.block(sim.node(0), sim.node(1));
@@ -207,7 +207,7 @@ Deno.test("a reminder brings the query to a member that gossip has missed", () =
   assert.deepEqual(cluster.runs, ["n0", "n1"]);
 });
 
-Deno.test("a reminder does not run the handler again after a restart", () => {
+Deno.test("a retransmission request does not run the handler again after a restart", () => {
   const cluster = new ResultCluster(2, { seed: 1 });
   const { sim } = cluster;
   cluster.handlerOf = (name) => name === "n1" ? {} : prints("");
@@ -235,7 +235,7 @@ Deno.test("output beyond the limit of a query is left out, and is no success", (
 });
 
 /**
- * Reminds the second member of a query.
+ * Sends the second member a retransmission request for a query.
  *
  * @returns how many packets it sends for that
  */
@@ -288,7 +288,7 @@ function askedOften(count: number): [ResultCluster, QueryEvent[]] {
   return [cluster, queries];
 }
 
-Deno.test("output goes only to the asker at its own address, and within the budget", () => {
+Deno.test("output goes only to the originator at its own address, and within the budget", () => {
   const [cluster, [asked]] = askedOften(1);
   assert.ok(asked);
   const asker = cluster.sim.node(0);
@@ -306,7 +306,7 @@ Deno.test("output goes only to the asker at its own address, and within the budg
   assert.equal(packets, 256);
 });
 
-Deno.test("a member forgets results when it needs the room, and soon after their deadline", () => {
+Deno.test("a member forgets results when it needs the space, and soon after their deadline", () => {
   const [cluster, queries] = askedOften(
     BYTES_MAX / RESULT_OUTPUT_BYTES_MAX + 1,
   );
@@ -317,7 +317,7 @@ Deno.test("a member forgets results when it needs the room, and soon after their
   assert.equal(isKept(queries.at(-1)), false);
 });
 
-Deno.test("of 1,000 members with 4 KB each all results arrive, and the asker answers its pings", () => {
+Deno.test("of 1,000 members with 4 KB each all results arrive, and the originator answers its pings", () => {
   const cluster = new ResultCluster(1_000, { seed: 1 });
   const { sim } = cluster;
   const asker = sim.node(0);

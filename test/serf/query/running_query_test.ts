@@ -159,7 +159,7 @@ Deno.test("RunningQueries ends once all members have sent what they owe", () => 
   parts.nowMs = 2;
   queries.handleResponse(reply(message, "b"));
   assert.deepEqual(parts.takeReplies(), ["ack b", "done"]);
-  // Copies that were relayed come late, and are no mistake of anybody.
+  // Copies that were relayed come late, and are not an error.
   parts.nowMs = 3;
   queries.handleResponse(reply(message, "b"));
   queries.handleResponse(reply(message, "gone", "back"));

@@ -46,7 +46,7 @@ function answersTo(
   return sent;
 }
 
-Deno.test("a testimony leaves room for the name of the asker in copies", () => {
+Deno.test("observations leave space for the name of the originator in copies", () => {
   const facts = new FactRing(100);
   for (let i = 0; i < 100; i++) {
     facts.add(FactKind.accused, 0, "web", `accuser-${i}`, i);
@@ -56,7 +56,7 @@ Deno.test("a testimony leaves room for the name of the asker in copies", () => {
   assert.ok((decodeObservations(answer)?.facts.length ?? 0) > 10);
 });
 
-Deno.test("testimonies need facts", () => {
+Deno.test("observations need facts", () => {
   assert.equal(answersTo(new FactRing(1), 1).length, 1);
   assert.equal(answersTo(undefined, 1).length, 0);
 });
@@ -73,7 +73,7 @@ Deno.test("an answer has the wall clock, which earlier releases pass over", () =
   }
 });
 
-Deno.test("an answer has as many notes as fit beside the testimony", () => {
+Deno.test("an answer has as many notes as fit alongside the observations", () => {
   const facts = new FactRing(100);
   for (let i = 0; i < 100; i++) {
     facts.add(FactKind.accused, 0, "web", `accuser-${i}`, i);

@@ -52,7 +52,7 @@ const FILES: [string, string][] = [
   ["a file of ours", ourFile()],
 ];
 
-/** What complete lines say; they have no mistakes in them. */
+/** What complete lines say; they have no errors in them. */
 function simply(lines: readonly string[]): ReturnType<typeof stateOf> {
   const clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
   const members = new Map<string, string>();

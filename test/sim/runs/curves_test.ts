@@ -58,7 +58,7 @@ Deno.test("measureCurves() follows a join, two events and a failure to all nodes
   for (const { timesMs } of [join, event, busyEvent, failure]) {
     assert.deepEqual(timesMs, [...timesMs].sort((a, b) => a - b));
   }
-  // The sender knows first. News takes milliseconds, also in a busy cluster.
+  // The sender knows first. An update takes milliseconds, also in a busy cluster.
   assert.equal(event.timesMs[0], 0);
   assert.ok((reachedMs(busyEvent, 1) as number) < 100);
   assert.equal(firstDetectionsMs.length, 1);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { TrialResult } from "../../../lib/swim/output.ts";
 import { Arena, type Node } from "../arena.ts";
 
-/** Starts a trial. The returned value gets the result when the trial has ended. */
+/** Starts a connectivity test. The returned value gets the result when the test has ended. */
 function tryB(node: Node, arena: Arena): { result?: TrialResult | undefined } {
   const b = node.engine.member("b");
   assert(b);
@@ -12,7 +12,7 @@ function tryB(node: Node, arena: Arena): { result?: TrialResult | undefined } {
   return trial;
 }
 
-Deno.test("a trial finds all ways open although this process stood still meanwhile", () => {
+Deno.test("a connectivity test finds all paths open although this process stood still meanwhile", () => {
   const arena = new Arena();
   const [a] = arena.cluster(["a", "b"]) as [Node, Node];
   const trial = tryB(a, arena);
@@ -26,7 +26,7 @@ Deno.test("a trial finds all ways open although this process stood still meanwhi
   assert.equal(stream, "answered");
 });
 
-Deno.test("a trial says which ways are shut", () => {
+Deno.test("a connectivity test says which paths are blocked", () => {
   const arena = new Arena();
   const [a] = arena.cluster(["a", "b"]) as [Node, Node];
   const trial = (): TrialResult => {
@@ -42,7 +42,7 @@ Deno.test("a trial says which ways are shut", () => {
   assert.equal(trial().stream, "refused");
 });
 
-Deno.test("a trial counts how many pings are lost", () => {
+Deno.test("a connectivity test counts how many pings are lost", () => {
   const arena = new Arena();
   const [a] = arena.cluster(["a", "b"]) as [Node, Node];
   const pings = () => {

@@ -111,7 +111,7 @@ function resetWatches(arena: Arena, node: Node, other?: Node): void {
 }
 
 for (const count of [2, 3, 4, 12]) {
-  Deno.test(`a member of ${count} lives behind a firewall that refuses every witness`, () => {
+  Deno.test(`a member of ${count} lives behind a firewall that refuses every observer`, () => {
     const arena = new Arena();
     const nodes = quietCluster(arena, count);
     for (const node of nodes.slice(0, 4)) rejectFor3s(arena, node);
@@ -119,7 +119,7 @@ for (const count of [2, 3, 4, 12]) {
   });
 }
 
-Deno.test("a witness whose watch connection has closed believes a neighbour whose watch connection is open", () => {
+Deno.test("an observer whose watch connection has closed believes a neighbour whose watch connection is open", () => {
   for (const count of [4, 12]) {
     const arena = new Arena();
     const nodes = quietCluster(arena, count);

@@ -1,4 +1,6 @@
-/** Neighbours hold watch connections, which begin an inquiry when a process ends, and only then. */
+/**
+ * Neighbours hold watch connections, which begin a crash check when a process ends, and only then.
+ */
 
 import assert from "node:assert/strict";
 import { PROFILES, type SwimConfig } from "../../../lib/swim/config.ts";
@@ -88,7 +90,7 @@ Deno.test("no member sees a restart that takes less than half a second", () => {
   assert.ok(others.every((node) => node.stateOf(victim.name) === "alive"));
 });
 
-Deno.test("a port that closes after the watch connection does not end the inquiry", () => {
+Deno.test("a port that closes after the watch connection does not end the crash check", () => {
   const arena = new Arena();
   const [victim, ...others] = heldCluster(arena, 5);
   arena.crash(victim);
@@ -156,7 +158,7 @@ Deno.test("a member that holds no watch connections is asked less and less often
 });
 
 /**
- * A stranger opens a watch connection in the name of a member.
+ * An unknown peer opens a watch connection in the name of a member.
  *
  * @returns a function that closes it
  */
@@ -192,7 +194,7 @@ Deno.test("a watch connection ends when it brings a long message", () => {
   assert.ok(!a.engine.isLine(forged));
 });
 
-Deno.test("strangers that forge watch connections take up few streams, and cause few pings", () => {
+Deno.test("unknown peers that forge watch connections take up few streams, and cause few pings", () => {
   const arena = new Arena();
   const [a, victim, ...others] = heldCluster(arena, 20);
   const ends = others.map(({ name }) => forgeWatch(a, name));

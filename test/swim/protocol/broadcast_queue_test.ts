@@ -47,7 +47,7 @@ interface QueueVector {
   readonly ops: readonly Operation[];
 }
 
-/** A defect of the original that we do not have. */
+/** A defect of HashiCorp's Serf that we do not have. */
 const DEFECT = "queue-id-reuse-loses-message";
 
 for (const vector of vectorsOf<QueueVector>("queue")) {
@@ -97,7 +97,7 @@ for (const vector of vectorsOf<QueueVector>("queue")) {
   });
 }
 
-Deno.test("BroadcastQueue loses no message where the original reuses an id", () => {
+Deno.test("BroadcastQueue loses no message where HashiCorp's Serf reuses an id", () => {
   const queue = new BroadcastQueue<number>({ retransmitMult: 3, depthMax: 10 });
   const [a, b] = [new Uint8Array(10), new Uint8Array(10).fill(1)];
   queue.queue(a, "own");

@@ -63,7 +63,7 @@ Deno.test("a node asks a member that it does not know for its state", () => {
   }
 });
 
-Deno.test("strangers cannot make a node dial without limit", () => {
+Deno.test("unknown peers cannot make a node dial without limit", () => {
   const arena = new Arena();
   const a = arena.add("a");
   const ping = (number: number) =>

@@ -127,7 +127,7 @@ Deno.test("IPv6 addresses of one network are one source", () => {
   assert.ok(honest.every((stream) => bench.open.has(stream)));
 });
 
-Deno.test("members can connect while strangers flood us from many addresses", () => {
+Deno.test("members can connect while unknown peers flood us from many addresses", () => {
   const bench = new Bench("10.0.0.1", "10.0.0.2");
   const [member] = bench.fill("10.0.0.1", 1) as [InboundStream];
   for (let i = 0; i < 1_000; i++) {

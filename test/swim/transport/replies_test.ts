@@ -114,7 +114,7 @@ function countPackets(replies: ReplyLimiter, isAllowed: () => boolean): number {
   });
 }
 
-Deno.test("ReplyLimiter.admitRelayedPing() has budgets per sender, for strangers and in total", () => {
+Deno.test("ReplyLimiter.admitRelayedPing() has budgets per sender, for unknown peers and in total", () => {
   const { relayedPings, strangerPings } = SWIM_LIMITS;
   let replies = repliesOf();
   const ofOne = () => replies.admitRelayedPing(FROM, B);
@@ -143,7 +143,7 @@ Deno.test("ReplyLimiter.admitStaleClaim() only allows answers to members", () =>
   assert.equal(countOf(() => open.admitStaleClaim(STRANGER.address)), 10_000);
 });
 
-Deno.test("ReplyLimiter.admitHostReply() has a budget per kind, and a smaller one for strangers", () => {
+Deno.test("ReplyLimiter.admitHostReply() has a budget per kind, and a smaller one for unknown peers", () => {
   const replies = repliesOf();
   const kinds = [
     "queryReplies",

@@ -33,7 +33,7 @@ export class SmallDisk implements Disposable {
     return `${this.path}/filler`;
   }
 
-  /** Takes all the room there is. */
+  /** Takes all the free space. */
   fill(): void {
     using file = Deno.openSync(this.#filler, { create: true, append: true });
     assert.throws(() => {
@@ -41,7 +41,7 @@ export class SmallDisk implements Disposable {
     }, /No space left on device/i);
   }
 
-  /** Gives the room back. */
+  /** Gives the space back. */
   free(): void {
     Deno.removeSync(this.#filler);
   }

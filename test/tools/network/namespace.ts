@@ -77,7 +77,7 @@ export class Namespace implements AsyncDisposable {
     return process;
   }
 
-  /** Runs a program here to its end, in the current folder. */
+  /** Runs a program here to its end, in the current directory. */
   async run(command: readonly string[]): Promise<Outcome> {
     const limit = new AbortController();
     const timer = setTimeout(() => limit.abort(), COMMAND_MS_MAX);

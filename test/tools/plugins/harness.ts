@@ -53,7 +53,7 @@ export class PluginBench implements AsyncDisposable {
 
   /**
    * @param entry or several, which get the same members
-   * @throws {SyntaxError} if an entry has a mistake
+   * @throws {SyntaxError} if an entry has an error
    */
   static async start(
     entry: EntryJson | readonly EntryJson[],

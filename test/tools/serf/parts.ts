@@ -55,7 +55,7 @@ export function bodyOf(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(1);
 }
 
-/** A packet for one member of a cluster of one, with that much room, bytes. */
+/** A packet for one member of a cluster of one, with that much space, bytes. */
 export function room(
   roomBytes: number,
   options: { readonly members?: number; readonly copies?: number } = {},

@@ -61,7 +61,7 @@ function cut(scene: Scene, partOf: (place: number, node: SimNode) => number) {
 /**
  * A bad network for all, long enough for what is rare.
  *
- * @param alike what it looks like in the trials of one member, which must blame nobody
+ * @param alike what it looks like in the connectivity tests of one member, which must blame nobody
  */
 function noise(
   what: string,

@@ -56,7 +56,7 @@ export class Scenario implements ClusterObserver {
   constructor(seed: number) {
     this.#cluster = new Cluster({
       seed,
-      // A little jitter, no stragglers: stories should read the same in each run.
+      // A little jitter, no stragglers: scenarios should read the same in each run.
       link: { tailChance: 0 },
       settings: { swim: { logLevel: "DEBUG" } },
     });

@@ -60,7 +60,7 @@ export function rosterOf(
   };
 }
 
-/** The dials of a view driver whose members are made up: every machine is up. */
+/** The port probes of a view driver whose members are made up: every machine is up. */
 export function acceptDial(): Promise<PortReplies> {
   return Promise.resolve({ service: "accepted" });
 }
@@ -73,7 +73,7 @@ export class FakeCluster {
   readonly #pruned = new Set<string>();
   #epochs = 0;
   nowMs = 0;
-  /** Set it to have members dialed. Otherwise all count as answering. */
+  /** Set it to have the ports of members probed. Otherwise all count as answering. */
   replies: ((dial: PortProbe) => PortReplies) | undefined;
 
   /** @param rules those that differ from `RULES` */

@@ -2,7 +2,7 @@
  * Checks what the readers of one view see, as `lib/views/stable_list.ts` promises it.
  *
  * 1. *shrink*: all but `viewShrinkPercent` of the members that are live, or were lost within
- *    `viewHoldMs`, get traffic. Nothing dials here, so every port counts as answering.
+ *    `viewHoldMs`, get traffic. No port is probed here, so every port counts as answering.
  * 2. *alone*: no failure is published that leaves the agent, of three members or more, alone.
  * 3. *released*: no loss is held back for longer than `viewHoldMs`, unless no member of the
  *    view works, or the agent has no other member.
@@ -343,7 +343,7 @@ function stateOf(member: Member | undefined): string {
   return member.status + (isHere(member) && isCritical(member) ? "!" : "");
 }
 
-/** The published members, without forgotten ones that stay because they are the last servers. */
+/** The published members, without forgotten ones that are retained as last-known-good servers. */
 function knownIn(
   { members, retained }: Published,
   known: readonly Member[],

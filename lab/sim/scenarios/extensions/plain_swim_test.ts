@@ -1,4 +1,4 @@
-/** The protocol works without any addition, with the hooks of `PLAIN_SWIM`. */
+/** The protocol works without any extension, with the hooks of `PLAIN_SWIM`. */
 
 import assert from "node:assert/strict";
 import type { SimNode } from "../../../../lib/sim/node.ts";

@@ -1,9 +1,12 @@
-/** Each addition still shows a gain. `deno task sim --scenario extensions` has more scenes and seeds. */
+/**
+ * Each extension still shows a gain. `deno task sim --scenario extensions` has more scenarios and
+ * seeds.
+ */
 
 import assert from "node:assert/strict";
 import { figureOf, ROWS, showsGain } from "./table.ts";
 
-/** By addition, seeds that are enough for its first row. The others take too long for the suite. */
+/** Seeds needed for the first row of each extension. The other rows are too slow for the suite. */
 const SEEDS = {
   crashEvidence: 2,
   roundTrips: 2,

@@ -153,7 +153,7 @@ Deno.test("/v1/rtt and /v1/coordinates know what the agent has measured", async 
   await assert.rejects(get("/v1/rtt?to=b"), { status: 409 });
 });
 
-Deno.test("a mistake of the agent is logged, and not shown", async () => {
+Deno.test("a bug in the agent is logged, and not shown", async () => {
   const log: string[] = [];
   const target = new FakeTarget({
     stats: () => {

@@ -54,7 +54,7 @@ Deno.test("POST /v1/queries streams acks and answers, and who is missing", async
   ]);
 });
 
-Deno.test("a query ends when its asker disconnects", async () => {
+Deno.test("a query ends when its caller disconnects", async () => {
   const target = new FakeTarget({ onQuery: () => {} });
   await using port = await servePort(target);
   const answer = await post(port, "/v1/queries", { name: "x" });

@@ -11,7 +11,7 @@ import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { COLD } from "../../../tools/fake_views.ts";
 import { until } from "../../../tools/until.ts";
 
-/** Runs `config-sync` for the config `app`, beside files in a folder. */
+/** Runs `config-sync` for the config `app`, beside files in a directory. */
 class Bench implements AsyncDisposable, PushedFiles {
   readonly folder: Folder = tempFolder();
   readonly file = this.folder.at("app.conf");

@@ -40,7 +40,7 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
   }
 
   /**
-   * @param files the files and folders that it reads, which may be relative to `folder`
+   * @param files the files and directories that it reads, which may be relative to `folder`
    * @param env variables that only HAProxy has
    */
   async run(

@@ -57,7 +57,7 @@ testWithHaproxy("a refused file changes nothing", async (haproxy) => {
 });
 
 testWithHaproxy(
-  "inspect() finds the backend, the version and mistakes",
+  "inspect() finds the backend, the version and errors",
   async (haproxy) => {
     const { file, socket } = haproxy;
     const kind = await loadKind("haproxy");
@@ -83,7 +83,7 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
-  "a mistake elsewhere in its file does not keep members out",
+  "an error elsewhere in its file does not keep members out",
   async (haproxy) => {
     const a = serving(haproxy, "a");
     const b = serving(haproxy, "b");

@@ -139,7 +139,7 @@ testWithHaproxy(
   ["default-server ssl verify none"],
 );
 
-/** Moves the frontend and the backend into a file of a second folder, and returns its path. */
+/** Moves the frontend and the backend into a file of a second directory, and returns its path. */
 async function splitFiles(
   haproxy: HaproxyBench,
   { isRelative }: { readonly isRelative: boolean },

@@ -156,7 +156,7 @@ Deno.test("nagios is not restarted while its configuration is wrong", {
     [viewMember("a", {}, local)],
   );
   assert.match(await plugin.failure(), /Add to .*: cfg_file=/);
-  // Somebody adds the line, and makes a mistake in another one.
+  // Somebody adds the line, and introduces an error in another one.
   const before = await Deno.readTextFile(config);
   const added = `${before}cfg_file=${file}\n`;
   const mistake = `${added}cfg_file=${stage.write("new.cfg", "define")}\n`;
@@ -179,7 +179,7 @@ Deno.test("nagios: a member with the name of another host gets another one", {
   await using stage = new DemoSandbox();
   const nagios = new Nagios(stage);
   const { config, file } = nagios;
-  // A folder as Debian has it, with hosts of the user.
+  // A directory as Debian has it, with hosts of the user.
   stage.write(
     "hosts/more/printers.cfg",
     "define host {\n\tuse member\n\thost_name\tprinter ; a comment\n\taddress 10.0.0.9\n}\n",

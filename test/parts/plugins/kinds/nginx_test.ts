@@ -77,7 +77,7 @@ test("what it refuses is never left in its file", async (nginx) => {
   assert.equal(await Deno.readTextFile(nginx.file), good);
 });
 
-test("a mistake of somebody else does not take its file away", async (nginx) => {
+test("an error in somebody else's config does not take its file away", async (nginx) => {
   // The upstream includes it, so nginx would not even start without it.
   await Deno.remove(nginx.file);
   await nginx.break();
@@ -141,7 +141,7 @@ test("its process is found where its build says", async (nginx) => {
   await nginx.stop();
   const config = `${nginx.folder}/nginx.conf`;
   const text = await Deno.readTextFile(config);
-  // Leads to the same file from every folder.
+  // Leads to the same file from every directory.
   const pid = `${"../".repeat(20)}.${nginx.folder}/nginx.pid`;
   await Deno.writeTextFile(config, text.replace("nginx.pid", pid));
   await nginx.run();

@@ -1,5 +1,5 @@
 /**
- * A cluster in virtual time: members with real ledgers, messages that get lost, and load
+ * A cluster in virtual time: members with real state machines, messages that get lost, and load
  * balancers that follow late.
  */
 
@@ -118,7 +118,7 @@ interface FakeMember {
   status?: Member["status"];
   /** Whether a rollout has set its tag `drain`. */
   isDraining: boolean;
-  /** When the last news of it has reached all, ms. */
+  /** When the last update about it has reached all members, ms. */
   heardMs: number;
   /** When its last deploy ended, ms. */
   deployedMs?: number;

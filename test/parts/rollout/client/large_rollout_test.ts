@@ -1,7 +1,7 @@
 /**
  * The repeated checks of a rollout must not stop a good release in a large cluster, where
- * something unrelated always happens. It runs in virtual time, with the real steering, ledgers
- * and verification of checks.
+ * something unrelated always happens. It runs in virtual time, with the real coordinator, state
+ * machines and verification of checks.
  */
 
 import assert from "node:assert/strict";
@@ -67,7 +67,10 @@ class Fleet {
     return await work.then(() => "", (error: Error) => error.message);
   }
 
-  /** A ledger that verifies its deploys as an agent does. The fake cluster runs the handlers. */
+  /**
+   * A rollout state machine that verifies its deploys as an agent does. The fake cluster runs the
+   * handlers.
+   */
   #ledgerOf(name: string): RolloutStateMachine {
     const health = this.#healthOf(name);
     const verifier = new DeployVerifier({
