@@ -5,7 +5,7 @@ import type { RpcEventPage } from "../lib/control/protocol.ts";
 import {
   isInternalQuery,
   TimelineFormatter,
-} from "../lib/parts/http/ui/story.js";
+} from "../lib/parts/http/ui/event_text.js";
 import { agentCommand, type Command } from "./command.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
 import { booleanFlag, textFlag } from "./flags.ts";

@@ -17,7 +17,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Runs a demo, and exits with 1 if a program is missing or a step fails. */
 export async function runDemo(
-  act: (scene: DemoContext) => Promise<void>,
+  act: (context: DemoContext) => Promise<void>,
 ): Promise<void> {
   const startMs = performance.now();
   const resources = new AsyncDisposableStack();

@@ -41,7 +41,7 @@ const PROGRAM_FOLDERS = [
 /** Files in these directories that start no process. */
 const UNIT_FILES = ["test/released/inputs_test.ts"];
 /** Layers whose tests touch nothing outside of themselves. */
-const PURE_ROOMS = [
+const PURE_LAYERS = [
   "test/coordinate",
   "test/facts",
   "test/kit",
@@ -100,14 +100,14 @@ export function planOf(paths: readonly string[], isQuick = false): Plan {
 
 /** Joins the files of each pure layer, except for long ones, which stay first. */
 function batchesOf(files: readonly string[]): Batch[] {
-  const roomOf = (file: string) =>
+  const layerOf = (file: string) =>
     timeOf(file) > 0
       ? file
-      : PURE_ROOMS.find((room) => isWithin(file, room)) ?? file;
-  return [...Map.groupBy(files, roomOf)].map(([room, files]) =>
+      : PURE_LAYERS.find((layer) => isWithin(file, layer)) ?? file;
+  return [...Map.groupBy(files, layerOf)].map(([layer, files]) =>
     files.length === 1
       ? { name: files[0] as string, files }
-      : { name: room, files }
+      : { name: layer, files }
   ).sort((a, b) =>
     timeOf(b.name) - timeOf(a.name) || b.files.length - a.files.length
   );

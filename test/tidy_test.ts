@@ -155,7 +155,7 @@ const SWIM_RING = [...SWIM_BASE, "lib/swim/ring"];
  * import everything that their outer layer may, and the files directly in it.
  * Those files may import the inner layers. Another test refuses cycles.
  */
-const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
+const INNER_LAYERS: Readonly<Record<string, readonly string[]>> = {
   "lib/swim/protocol": SWIM_BASE,
   "lib/swim/transport": SWIM_BASE,
   "lib/swim/cluster_name": SWIM_BASE,
@@ -274,14 +274,14 @@ function importsOf(code: string): Import[] {
 /** A part's operations for the whole cluster. Commands run them, so they are above the agent. */
 const OPERATIONS = /^lib\/parts\/\w+\/client\//;
 
-function roomOf(path: string): string {
+function layerOf(path: string): string {
   if (OPERATIONS.test(path)) return "lib/client_side";
   const [top, next] = path.split("/");
   return top === "lib" ? `lib/${next}` : top as string;
 }
 
 /** The inner layer of a file, or its layer if it is directly in that. A part is a single one. */
-function innerRoomOf(path: string): string {
+function innerLayerOf(path: string): string {
   if (OPERATIONS.test(path)) return "lib/client_side";
   const folders = path.split("/").slice(0, -1);
   if (folders[0] !== "lib") return folders[0] ?? "";
@@ -297,7 +297,7 @@ function pureFilesOf(files: readonly SourceFile[]): readonly SourceFile[] {
   const isPure = ({ path, code }: SourceFile) =>
     importsOf(code).every(({ specifier }) => {
       const target = targetOf(path, specifier);
-      return PURE.includes(roomOf(target)) || pure.has(target);
+      return PURE.includes(layerOf(target)) || pure.has(target);
     });
   for (let count = 0; count !== pure.size;) {
     count = pure.size;
@@ -315,12 +315,12 @@ function problemOfImport(file: SourceFile, found: Import): string | undefined {
   const { specifier, isTypeOnly } = found;
   if (specifier.startsWith(".")) {
     const target = targetOf(file.path, specifier);
-    const from = roomOf(file.path);
-    const to = roomOf(target);
+    const from = layerOf(file.path);
+    const to = layerOf(target);
     const allowed = MAY_IMPORT[from];
     if (from === to) return problemInside(file, found, target);
     if (allowed === undefined) return undefined;
-    for (const place of [to, innerRoomOf(target)]) {
+    for (const place of [to, innerLayerOf(target)]) {
       if (allowed.includes(place)) return undefined;
       if (isTypeOnly && allowed.includes(`${place} (types)`)) return undefined;
     }
@@ -329,7 +329,7 @@ function problemOfImport(file: SourceFile, found: Import): string | undefined {
   const places = MAY_IMPORT_PACKAGE[specifier];
   if (places === undefined) {
     const isBuiltIn = specifier.startsWith("node:");
-    const isPure = PURE.includes(roomOf(file.path));
+    const isPure = PURE.includes(layerOf(file.path));
     return isPure || !isBuiltIn
       ? `${file.path}: ${specifier} has no place in this folder`
       : undefined;
@@ -347,12 +347,12 @@ function problemInside(
   found: Import,
   target: string,
 ): string | undefined {
-  const from = innerRoomOf(file.path);
-  const to = innerRoomOf(target);
+  const from = innerLayerOf(file.path);
+  const to = innerLayerOf(target);
   const neighbours = from.startsWith("lib/parts/")
     ? SHARED_PARTS
-    : INNER_ROOMS[from];
-  if (from === to || neighbours === undefined || to === roomOf(target)) {
+    : INNER_LAYERS[from];
+  if (from === to || neighbours === undefined || to === layerOf(target)) {
     return undefined;
   }
   return neighbours.includes(to)
@@ -434,16 +434,16 @@ Deno.test("imports follow the layering table", () => {
 });
 
 Deno.test("every layer is in a layering table", () => {
-  const rooms = new Set(
+  const layers = new Set(
     [...sourceFiles("lib")].map(({ path }) =>
-      innerRoomOf(path).replace(/^(lib\/parts)\/.*/, "$1")
+      innerLayerOf(path).replace(/^(lib\/parts)\/.*/, "$1")
     ),
   );
-  rooms.delete("lib");
+  layers.delete("lib");
   assert.deepEqual(
-    [...rooms].sort(),
-    [...Object.keys(MAY_IMPORT), ...Object.keys(INNER_ROOMS)]
-      .filter((room) => room.startsWith("lib/")).sort(),
+    [...layers].sort(),
+    [...Object.keys(MAY_IMPORT), ...Object.keys(INNER_LAYERS)]
+      .filter((layer) => layer.startsWith("lib/")).sort(),
   );
 });
 
@@ -579,7 +579,7 @@ Deno.test("plain SWIM reaches no extension, not even through another file", () =
   const files = new Map(
     [...sourceFiles("lib/swim")].map((file) => [file.path, file]),
   );
-  const isPlain = (path: string) => SWIM_BASE.includes(innerRoomOf(path));
+  const isPlain = (path: string) => SWIM_BASE.includes(innerLayerOf(path));
   const reached = new Set([...files.keys()].filter(isPlain));
   for (const path of reached) {
     for (const { specifier } of importsOf(files.get(path)?.code ?? "")) {

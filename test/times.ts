@@ -22,8 +22,9 @@ export function timesAfter(
   const entries = [...results]
     .map(([name, { seconds }]) => {
       const before = old[name] ?? SHORTEST_S / CHANGE;
-      const isNews = Math.max(seconds / before, before / seconds) > CHANGE;
-      return [name, isNews ? Math.round(seconds) : before] as const;
+      const isSignificant =
+        Math.max(seconds / before, before / seconds) > CHANGE;
+      return [name, isSignificant ? Math.round(seconds) : before] as const;
     })
     .filter(([, seconds]) => seconds >= SHORTEST_S);
   return Object.fromEntries(entries.sort(([a], [b]) => a < b ? -1 : 1));

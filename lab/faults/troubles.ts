@@ -38,7 +38,7 @@ interface Scenario {
   readonly db: Agent;
 }
 
-type Situation = (scene: Scenario) => unknown;
+type Situation = (scenario: Scenario) => unknown;
 
 const CALM: Readonly<Record<string, Situation>> = {
   "healthy": () => {},

@@ -171,7 +171,7 @@ const REPORT: ResultReport = {
     ms: 31,
   },
 };
-const REMINDER: RetransmissionRequest = {
+const SAMPLE_RETRANSMISSION: RetransmissionRequest = {
   ltime: 7n,
   id: 9,
   pieces: [1, 2],
@@ -323,7 +323,7 @@ export const WIRE_TARGETS: readonly FuzzTarget[] = [
   ),
   decoder(
     "decodeRetransmissionRequest",
-    () => [encodeRetransmissionRequest(REMINDER)],
+    () => [encodeRetransmissionRequest(SAMPLE_RETRANSMISSION)],
     decodeRetransmissionRequest,
   ),
   decoder(

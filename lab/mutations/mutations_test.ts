@@ -7,13 +7,13 @@ import { lacks, lacksAbility } from "../../test/tools/programs.ts";
 import { ROOT, runTask } from "../../test/tools/run.ts";
 import { applyMutation, LAYERS } from "./layers.ts";
 
-for (const [room, mistakes] of Object.entries(LAYERS)) {
-  Deno.test(`the mutations of ${room} apply to the code`, () => {
-    assert.ok(mistakes.length >= 5);
-    for (const mistake of mistakes) {
-      const text = Deno.readTextFileSync(join(ROOT, mistake.file));
-      assert.notEqual(applyMutation(text, mistake), text);
-      for (const path of mistake.tests) Deno.statSync(join(ROOT, path));
+for (const [layer, mutations] of Object.entries(LAYERS)) {
+  Deno.test(`the mutations of ${layer} apply to the code`, () => {
+    assert.ok(mutations.length >= 5);
+    for (const mutation of mutations) {
+      const text = Deno.readTextFileSync(join(ROOT, mutation.file));
+      assert.notEqual(applyMutation(text, mutation), text);
+      for (const path of mutation.tests) Deno.statSync(join(ROOT, path));
     }
   });
 }

@@ -31,16 +31,16 @@ Deno.test({
     const setup = { serf: SERF, logFolder: logs.path };
     const { history, failures } = await playInSandbox(PLAN, setup);
     const violations = violationsIn(history);
-    const story = timelineOf(history, violations);
-    assert.equal(violations.length, 0, story);
-    assert.deepEqual(failures, [], story);
+    const timeline = timelineOf(history, violations);
+    assert.equal(violations.length, 0, timeline);
+    assert.deepEqual(failures, [], timeline);
     // On an overloaded machine, a command may run out of time and say so.
     if (history.stalls.length > 0) return;
     const done = history.commands.filter(({ code }) => code === 0);
     for (const kind of ["drain", "undo", "push", "rotate"]) {
       assert.ok(
         done.some((each) => each.kind === kind),
-        `No ${kind}\n${story}`,
+        `No ${kind}\n${timeline}`,
       );
     }
   },

@@ -57,14 +57,14 @@ Deno.test("parsePlan() reads what planText() prints", () => {
 });
 
 Deno.test("parsePlan() says what is wrong with a step", () => {
-  const mistakes = {
+  const invalidPlans = {
     "": /write it like/,
     "5s melt w1": /the kinds are/,
     "5s restart w9": /the machines are/,
     "5s crash w1": /needs an end/,
     "5s sick db for 5s": /the servers are/,
   };
-  for (const [text, message] of Object.entries(mistakes)) {
+  for (const [text, message] of Object.entries(invalidPlans)) {
     assert.throws(() => parsePlan(text), message);
   }
 });

@@ -78,16 +78,16 @@ Deno.test("the wrapper itself breaks no rule", () => {
   }
 });
 
-for (const mistake of MUTATION_CASES) {
-  const { what, rule } = mistake;
+for (const mutation of MUTATION_CASES) {
+  const { what, rule } = mutation;
   Deno.test(`an engine that ${what} is caught by "${rule}"`, () => {
-    const rules = brokenRules(mistake, rule);
+    const rules = brokenRules(mutation, rule);
     assert.ok(rules.has(rule), `only ${[...rules].join()}`);
   });
 }
 
 Deno.test("an engine that does not refute is caught: live nodes are called dead on a bad network", () => {
-  const mistake: EngineMutation = {
+  const mutation: EngineMutation = {
     message: (message, self) =>
       (message.kind === "suspect" || message.kind === "dead") &&
         message.node === self
@@ -102,7 +102,7 @@ Deno.test("an engine that does not refute is caught: live nodes are called dead 
   assert.equal(deaths(lossScenario(options)), 0);
   assert.ok(
     deaths(
-      lossScenario({ ...options, makeEngine: mutantEngines(() => mistake) }),
+      lossScenario({ ...options, makeEngine: mutantEngines(() => mutation) }),
     ) > 10,
   );
 });
@@ -134,7 +134,7 @@ Deno.test("an engine that forwards updates forever, or back to their sender, is 
   // A ping and an ack per second.
   const usual = packetsAfterEvents(options);
   assert.ok(usual < 3, `${usual} packets per second`);
-  const mistakes: EngineMutation[] = [
+  const mutations: EngineMutation[] = [
     {
       config: (config) => {
         const profile = { ...config.swim.profile, retransmitMult: Infinity };
@@ -143,10 +143,10 @@ Deno.test("an engine that forwards updates forever, or back to their sender, is 
     },
     { echoes: true },
   ];
-  for (const mistake of mistakes) {
+  for (const mutation of mutations) {
     const packets = packetsAfterEvents({
       ...options,
-      makeEngine: mutantEngines(() => mistake),
+      makeEngine: mutantEngines(() => mutation),
     });
     assert.ok(packets > 4 * usual, `${packets} packets per second`);
   }
@@ -156,14 +156,14 @@ Deno.test("an engine that gossips events in the wrong order is caught: HashiCorp
   const options = { kinds: MIXED, names: SAME_LENGTH, loss: 0 };
   assert.equal(reversedPairs(options).theirs, 0);
   const codec = new PacketCodec(codecConfig());
-  const mistake: EngineMutation = {
+  const mutation: EngineMutation = {
     output: (output) => {
       if (output.kind !== "packet") return [output];
       const { parts } = codec.open(output.bytes);
       return [{ ...output, bytes: encodeCompound(parts.toReversed()) }];
     },
   };
-  const makeOurs = mutantEngines(() => mistake);
+  const makeOurs = mutantEngines(() => mutation);
   const { theirs } = reversedPairs({ ...options, makeOurs });
   assert.ok(theirs > 0.1, `${theirs}`);
 });

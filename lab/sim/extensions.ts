@@ -34,9 +34,9 @@ export function runExtensions(only = ""): boolean {
     "Without",
   ]);
   for (const row of rows) {
-    const { title, addition, measure, summary, seeds } = row;
+    const { title, extension, measure, summary, seeds } = row;
     const withIt = figureOf(row, []);
-    const withoutIt = figureOf(row, [addition]);
+    const withoutIt = figureOf(row, [extension]);
     if (showsGain(withIt, withoutIt)) useless.delete(title);
     printTableRow([
       title,

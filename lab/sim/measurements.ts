@@ -146,14 +146,14 @@ function scaleRow(report: CurveReport, nodes: number): (string | number)[] {
   const { gossipNodes: fanout, gossipIntervalMs: intervalMs } = PROFILES.lan;
   const model: GossipModel = { nodes, fanout, intervalMs, loss: 0, failed: 0 };
   const shares = [0.5, 0.99, 1];
-  const news = (curve: Curve) =>
+  const spread = (curve: Curve) =>
     shares.map((share) => milliseconds(reachedMs(curve, share))).join(" / ");
   return [
     nodes,
     seconds(formedMs),
-    news(join),
-    news(event),
-    news(busyEvent),
+    spread(join),
+    spread(event),
+    spread(busyEvent),
     [0.5, 0.99, 0.9999].map((share) => seconds(modelMs(model, share), 2))
       .join(" / "),
     [

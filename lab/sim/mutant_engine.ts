@@ -77,7 +77,7 @@ function withState(row: SwimMember, state: SwimMember["state"]): SwimMember {
 
 class MutantEngine implements SimEngine {
   readonly #engine: SerfEngine;
-  readonly #mistake: EngineMutation;
+  readonly #mutation: EngineMutation;
   readonly #codecConfig: CodecConfig;
   readonly #codec: PacketCodec;
   readonly #self: string;
@@ -96,7 +96,7 @@ class MutantEngine implements SimEngine {
 
   constructor(config: SerfConfig, seeds: EngineSeeds, mistake: EngineMutation) {
     this.#engine = new SerfEngine(mistake.config?.(config) ?? config, seeds);
-    this.#mistake = mistake;
+    this.#mutation = mistake;
     this.#self = config.swim.name;
     this.#codecConfig = {
       label: "",
@@ -118,11 +118,11 @@ class MutantEngine implements SimEngine {
     for (const part of this.#partsOf(bytes)) {
       const heard = decodeMessage(part);
       this.#noteLastWord(heard);
-      const message = this.#mistake.message
-        ? this.#mistake.message(heard, this.#self)
+      const message = this.#mutation.message
+        ? this.#mutation.message(heard, this.#self)
         : heard;
       if (message !== undefined) kept.push(encodeMessage(message));
-      if (this.#mistake.echoes && heard.kind === "user") {
+      if (this.#mutation.echoes && heard.kind === "user") {
         this.#echoes.push({ kind: "packet", to: from, bytes: part.slice() });
       }
     }
@@ -164,8 +164,8 @@ class MutantEngine implements SimEngine {
     }
     if (entry === undefined || message === undefined) return;
     entry.reader.restart();
-    const tampered = message.kind === "pushPull" && this.#mistake.pushPull
-      ? this.#mistake.pushPull(message, this.#self)
+    const tampered = message.kind === "pushPull" && this.#mutation.pushPull
+      ? this.#mutation.pushPull(message, this.#self)
       : message;
     // The accepting side reads what the dialing side has sent.
     const sender = entry.role === "accepting" ? "dialing" : "accepting";
@@ -178,7 +178,7 @@ class MutantEngine implements SimEngine {
   }
 
   drain(): Output[] {
-    const { output } = this.#mistake;
+    const { output } = this.#mutation;
     const outputs = [...this.#engine.drain(), ...this.#echoes];
     this.#echoes = [];
     for (const one of outputs) {
@@ -192,7 +192,7 @@ class MutantEngine implements SimEngine {
 
   handleTimeout(nowMs: number): void {
     this.#nowMs = nowMs;
-    const { dialTimeoutMs = Infinity } = this.#mistake;
+    const { dialTimeoutMs = Infinity } = this.#mutation;
     for (const [id, sinceMs] of this.#dials) {
       if (nowMs - sinceMs < dialTimeoutMs) continue;
       this.#dials.delete(id);
@@ -208,7 +208,7 @@ class MutantEngine implements SimEngine {
 
   nextDeadlineMs(): number | undefined {
     const ownMs = this.#engine.nextDeadlineMs();
-    const { dialTimeoutMs } = this.#mistake;
+    const { dialTimeoutMs } = this.#mutation;
     if (dialTimeoutMs === undefined || this.#dials.size === 0) return ownMs;
     const [firstMs] = this.#dials.values();
     return Math.min(ownMs ?? Infinity, (firstMs as number) + dialTimeoutMs);
@@ -217,7 +217,7 @@ class MutantEngine implements SimEngine {
   get swim(): SimEngine["swim"] {
     const real = this.#engine.swim;
     const accusation = this.#accusation;
-    if (this.#mistake.believesAccusations && accusation !== undefined) {
+    if (this.#mutation.believesAccusations && accusation !== undefined) {
       return {
         queueDepth: real.queueDepth,
         isLine: (id) => real.isLine(id),
@@ -228,7 +228,7 @@ class MutantEngine implements SimEngine {
           ),
       };
     }
-    if (this.#mistake.believesLastWord !== true) return real;
+    if (this.#mutation.believesLastWord !== true) return real;
     return {
       queueDepth: real.queueDepth,
       isLine: (id) => real.isLine(id),
@@ -335,6 +335,6 @@ class MutantEngine implements SimEngine {
   }
   stats(): Map<string, string> {
     const stats = this.#engine.stats();
-    return this.#mistake.stats?.(stats) ?? stats;
+    return this.#mutation.stats?.(stats) ?? stats;
   }
 }

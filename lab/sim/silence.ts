@@ -28,7 +28,7 @@ export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
       { length: runs },
       (_, i): SilenceOptions => ({ seed: seed + i, nodes, link: { loss } }),
     );
-  let mistakes = 0;
+  let falsePositives = 0;
   printTableHead([
     "nodes",
     "loss",
@@ -52,7 +52,7 @@ export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
       const sorted = times.map((each) => each[key]).sort((a, b) => a - b);
       return seconds(sorted[Math.round(share * (sorted.length - 1))], 2);
     };
-    mistakes += wrong;
+    falsePositives += wrong;
     printTableRow([
       nodes,
       `${100 * loss} %`,
@@ -78,9 +78,9 @@ export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
     for (const loss of new Set([0, Math.max(...losses)])) {
       const runs = optionsOf(nodes, loss);
       const wrong = runs.flatMap((each) => lostTraffic(each, trouble)).length;
-      mistakes += wrong;
+      falsePositives += wrong;
       printTableRow([nodes, `${100 * loss} %`, name, runs.length, wrong]);
     }
   }
-  return mistakes === 0;
+  return falsePositives === 0;
 }

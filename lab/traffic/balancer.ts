@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import type { Selector } from "../../lib/kit/selection.ts";
-import { PORT_PROBE_TIMEOUT_MS } from "../../lib/views/dial_port.ts";
+import { PORT_PROBE_TIMEOUT_MS } from "../../lib/views/tcp_probe.ts";
 import type { PortProbe, PortReplies } from "../../lib/views/port_probes.ts";
 import type { ViewEngine } from "../../lib/views/engine.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
@@ -97,7 +97,7 @@ export class Balancer {
     | { readonly engine: ViewEngine; readonly list: StableList }
     | undefined;
   #published: Published | undefined;
-  #dials: {
+  #probes: {
     readonly endMs: number;
     readonly result: readonly [PortProbe, PortReplies];
   }[] = [];
@@ -118,7 +118,7 @@ export class Balancer {
     return Math.min(
       engine?.nextDeadlineMs() ?? Infinity,
       engine?.nextProbeMs ?? Infinity,
-      ...this.#dials.map(({ endMs }) => endMs),
+      ...this.#probes.map(({ endMs }) => endMs),
     );
   }
 
@@ -129,35 +129,35 @@ export class Balancer {
 
   async startOrStop(nowMs: number): Promise<void> {
     const { ViewEngine, ServerStore, expectedMembers } = this.#views;
-    const census = this.#agent?.engine.memberStates;
+    const memberStates = this.#agent?.engine.memberStates;
     const expect = expectedMembers(
       { alive: this.#aliveBefore, hasSeeds: true },
       RULES,
     );
     const rules = { ...RULES, expect };
     // The file has the time of its writing by the real clock.
-    const epochMs = Date.now() + (census ? -nowMs : -this.#stoppedMs);
+    const epochMs = Date.now() + (memberStates ? -nowMs : -this.#stoppedMs);
     const wallMs = (ms: number) => epochMs + ms;
     const memory = new ServerStore({
       path: this.#serversPath,
       rules,
       wallMs,
       members: () =>
-        census
+        memberStates
           ? [
-            ...census.entries.values().map(({ view }) => view),
-            ...census.forgotten.values(),
+            ...memberStates.entries.values().map(({ view }) => view),
+            ...memberStates.forgotten.values(),
           ]
           : [],
       warn: console.error,
     });
-    if (census !== undefined) {
+    if (memberStates !== undefined) {
       memory.saveSoon();
       await memory.close();
       this.#aliveBefore = this.#gossip.aliveCount;
       this.#stoppedMs = nowMs;
       this.#agent = undefined;
-      this.#dials = [];
+      this.#probes = [];
       this.#gossip.restart();
       return;
     }
@@ -171,36 +171,36 @@ export class Balancer {
   step(reports: readonly Report[], nowMs: number): void {
     if (this.#agent === undefined) return;
     const { engine, list } = this.#agent;
-    const canDial = engine.takeProbes !== undefined;
-    if (canDial) engine.handleSilence(this.#gossip.hearsNobody(nowMs), nowMs);
+    const canProbe = engine.takeProbes !== undefined;
+    if (canProbe) engine.handleSilence(this.#gossip.hearsNobody(nowMs), nowMs);
     if (reports.length > 0) {
       engine.handleMembers(
         reports.map((each) => [each.name, this.#memberOf(each)]),
         nowMs,
       );
     }
-    const ended = this.#dials.filter(({ endMs }) => endMs <= nowMs);
-    this.#dials = this.#dials.filter(({ endMs }) => endMs > nowMs);
-    if (canDial) {
+    const ended = this.#probes.filter(({ endMs }) => endMs <= nowMs);
+    this.#probes = this.#probes.filter(({ endMs }) => endMs > nowMs);
+    if (canProbe) {
       engine.handleProbeResults(ended.map(({ result }) => result), nowMs);
     }
     engine.handleTimeout(nowMs);
-    for (const dial of canDial ? engine.takeProbes(nowMs) : []) {
-      this.#dial(dial, nowMs);
+    for (const probe of canProbe ? engine.takeProbes(nowMs) : []) {
+      this.#dial(probe, nowMs);
     }
     this.#read(list.published);
   }
 
-  #dial(dial: PortProbe, nowMs: number): void {
-    const service = dial.service && this.#world.reply(dial.service);
-    const gossip = dial.gossip && this.#world.reply(dial.gossip);
+  #dial(probe: PortProbe, nowMs: number): void {
+    const service = probe.service && this.#world.reply(probe.service);
+    const gossip = probe.gossip && this.#world.reply(probe.gossip);
     const endMs = nowMs +
       ((service ?? gossip) === "none" ? PORT_PROBE_TIMEOUT_MS : ROUND_TRIP_MS);
-    this.#dials.push({ endMs, result: [dial, { service, gossip }] });
+    this.#probes.push({ endMs, result: [probe, { service, gossip }] });
     this.dialCount++;
     if (service !== "accepted") return;
-    const count = (this.#emptyInRow.get(dial.name) ?? 0) + 1;
-    this.#emptyInRow.set(dial.name, count);
+    const count = (this.#emptyInRow.get(probe.name) ?? 0) + 1;
+    this.#emptyInRow.set(probe.name, count);
     this.emptyInRowMax = Math.max(this.emptyInRowMax, count);
   }
 

@@ -468,8 +468,8 @@ export class SerfEngine implements Engine<Output> {
     return this.#request("try a member", nowMs, () => {
       const core = this.#core;
       const operation = core.begin();
-      const end = (trial?: TrialResult) =>
-        core.finish(operation, trial && { trial });
+      const end = (testResult?: TrialResult) =>
+        core.finish(operation, testResult && { trial: testResult });
       const node = core.memberTable.entry(name)?.node;
       if (node === undefined) end();
       else core.swim.startConnectivityTest(node, end);

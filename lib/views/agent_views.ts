@@ -132,7 +132,7 @@ export class AgentViews implements ViewSource {
   }
 
   async #load(): Promise<ViewDriver> {
-    const { ViewDriver, dialPorts } = await import("./view_driver.ts");
+    const { ViewDriver, probePorts } = await import("./view_driver.ts");
     const { metrics, journal, node } = this.#host;
     const { swim } = node.engine;
     const driver = new ViewDriver({
@@ -145,7 +145,7 @@ export class AgentViews implements ViewSource {
       isUnreachable: (name) => swim.isUnreachable(name),
       hearsNobody: (nowMs) => swim.hearsNobody(nowMs),
       isMerging: () => swim.hasChores,
-      probe: dialPorts,
+      probe: probePorts,
       log: (level, text) => this.#host.log(level, text),
     });
     node.watchMembers((names) => driver.membersChanged(names));

@@ -1,6 +1,6 @@
 /**
  * Schedules port probes and interprets their results. A port probe is a TCP connection attempt that
- * shows whether an unhealthy member may still serve. This file has no I/O: `dial_port.ts` opens the
+ * shows whether an unhealthy member may still serve. This file has no I/O: `tcp_probe.ts` opens the
  * connections.
  *
  *                    probe fails         third consecutive failure, agent down

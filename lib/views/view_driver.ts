@@ -23,7 +23,7 @@ import { newRunId, seededRandom } from "../net/entropy.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import type { SerfView } from "../serf/engine.ts";
 import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
-import { PORT_PROBE_TIMEOUT_MS } from "./dial_port.ts";
+import { PORT_PROBE_TIMEOUT_MS } from "./tcp_probe.ts";
 import type { PortProbe, PortReplies } from "./port_probes.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
 import { type ViewMember, viewMember } from "./member.ts";
@@ -49,7 +49,7 @@ import type { StableList } from "./stable_list.ts";
 import { lastingProblemOf, namesText } from "./traffic_text.ts";
 import { UsedPorts } from "./used_ports.ts";
 
-export { dialPorts } from "./dial_port.ts";
+export { probePorts } from "./tcp_probe.ts";
 
 /**
  * The shortest time between two refreshes for changed members. In a large

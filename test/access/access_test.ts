@@ -158,8 +158,10 @@ Deno.test("a reload closes an open agent, also for clients that are connected", 
     await streaming.closed;
     await assert.rejects(idle.userEvent("after"), refused);
     assert.ok(!near.rights.allows("read"), "a stream over HTTP ends, too");
-    using stranger = await a.connect().catch(() => undefined);
-    if (stranger) await assert.rejects(stranger.members(), refused);
+    using unauthenticated = await a.connect().catch(() => undefined);
+    if (unauthenticated) {
+      await assert.rejects(unauthenticated.members(), refused);
+    }
     using friend = await a.connect(token);
     assert.equal((await friend.members()).length, 1);
 

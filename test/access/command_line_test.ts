@@ -49,9 +49,9 @@ Deno.test("serf doctor shows the arguments of seeds only to 'admin'", async () =
     retryJoin: ["exec:printf notify/k3y; exit 1"],
   });
   const seenWith = async (rights: Permissions) => {
-    const asker = { ...OPERATOR, rights };
-    const seeds = await a.agent.answers.seeds(undefined, asker);
-    const report = await a.agent.answers.doctor({ all: false }, asker);
+    const caller = { ...OPERATOR, rights };
+    const seeds = await a.agent.answers.seeds(undefined, caller);
+    const report = await a.agent.answers.doctor({ all: false }, caller);
     return JSON.stringify([seeds, report]).match(/exec:[^\s"']*|k3y/g);
   };
   assert.ok((await seenWith(ALL_PERMISSIONS))?.includes("k3y"));

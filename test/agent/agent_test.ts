@@ -102,9 +102,9 @@ Deno.test("Agent.stats() has values of this process", async () => {
 
 Deno.test("an agent encodes its members once for all clients", async () => {
   await using a = await TestAgent.start("a");
-  const asker = {} as RequestContext;
+  const caller = {} as RequestContext;
   const { members, membersFiltered } = a.agent.answers;
-  const answer = () => members(undefined, asker);
+  const answer = () => members(undefined, caller);
   const before = await answer();
   assert.ok(before instanceof EncodedResponse);
   assert.equal(await answer(), before);
@@ -115,7 +115,7 @@ Deno.test("an agent encodes its members once for all clients", async () => {
   assert.equal(own?.tags?.get("dc"), "east");
   // As HashiCorp's command asks.
   const all = { tags: new Map(), status: "", name: "" };
-  assert.equal(await membersFiltered(all, asker), await answer());
+  assert.equal(await membersFiltered(all, caller), await answer());
   assert.deepEqual(await client.members({ name: "b" }), []);
   client.close();
 });

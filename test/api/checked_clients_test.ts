@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { HttpClient, RpcClient, SerfNode } from "../../lib/mod.ts";
-import { ControlPort } from "../tools/command.ts";
+import { FakeRpcPort } from "../tools/command.ts";
 import { FakeTarget, member, userEvent } from "../tools/fake_agent.ts";
 
 const { signal } = new AbortController();
@@ -20,7 +20,7 @@ Deno.test("a misspelled key or token is refused", async () => {
         `start(): options.${field} is unknown. Did you mean "encryptKey"?`,
     });
   }
-  await using port = new ControlPort(new FakeTarget());
+  await using port = new FakeRpcPort(new FakeTarget());
   const address = port.rpcAddress;
   for (const field of ["authkey", "auth_key", "CA"]) {
     const connecting = RpcClient.connect({ address, [field]: "secret" });
@@ -32,7 +32,7 @@ Deno.test("a misspelled key or token is refused", async () => {
 
 Deno.test("a client takes objects with more fields than it needs", async () => {
   const agent = new FakeTarget({ memberList: [member("a", { tags })] });
-  await using port = new ControlPort(agent);
+  await using port = new FakeRpcPort(agent);
   const login = { address: port.rpcAddress, token: "for HTTP", cb: "x" };
   using client = await RpcClient.connect(login);
   class Collector {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { RpcClient, SerfNode } from "../../lib/mod.ts";
-import { ControlPort } from "../tools/command.ts";
+import { FakeRpcPort } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 
 const tags = { role: "web" };
@@ -10,7 +10,7 @@ const tags = { role: "web" };
 Deno.test("JSON.stringify() of a member has its tags", async () => {
   await using node = await SerfNode.start({ bind: "127.0.0.1:0", tags });
   const agent = new FakeTarget({ memberList: [member("a", { tags })] });
-  await using port = new ControlPort(agent);
+  await using port = new FakeRpcPort(agent);
   using client = await RpcClient.connect({ address: port.rpcAddress });
   for (const [first] of [node.members(), await client.members()]) {
     assert.deepEqual(JSON.parse(JSON.stringify(first)).tags, tags);

@@ -63,16 +63,16 @@ Deno.test({
   ignore: lacks("unshare") || lacksOwnMounts(),
   async fn() {
     using folder = tempFolder();
-    const trial = [
+    const smokeCommand = [
       ...[Deno.execPath(), "eval"],
       `import { smokeTest } from "./build/quick_smoke.ts";
       console.log(await smokeTest("/bin/false"));`,
     ];
-    const offline = await run(["unshare", "-n", ...trial]);
+    const offline = await run(["unshare", "-n", ...smokeCommand]);
     assert.match(offline.stdout, /^Smoke test skipped, because no port of 127/);
     const mount = 'mount -t tmpfs -o noexec none "$TMPDIR" && exec "$@"';
     const hardened = await run(
-      ["unshare", "-m", "sh", "-c", mount, "sh", ...trial],
+      ["unshare", "-m", "sh", "-c", mount, "sh", ...smokeCommand],
       { env: { TMPDIR: folder.path } },
     );
     assert.match(

@@ -208,16 +208,18 @@ Deno.test("agent says what is wrong with its files at once, in its log, and at a
       assert.deepEqual(changed, ["tags", "event_handlers"]);
       assert.match(later.join(), /\/no\/such\.sh/);
       for (
-        const mistake of [
+        const badSetting of [
           '"log_level": "loud"',
           '"profile": "moon"',
           `"tags": {"b": "${"x".repeat(600)}"}`,
         ]
       ) {
-        write(`{"tags": {"c": "3"}, "leave_on_terminate": true, ${mistake}}`);
-        await assert.rejects(client.reloadReport(), mistake);
+        write(
+          `{"tags": {"c": "3"}, "leave_on_terminate": true, ${badSetting}}`,
+        );
+        await assert.rejects(client.reloadReport(), badSetting);
         const [self] = await client.members();
-        assert.deepEqual(self?.tags, new Map([["a", "1"]]), mistake);
+        assert.deepEqual(self?.tags, new Map([["a", "1"]]), badSetting);
       }
     },
   );

@@ -13,7 +13,7 @@ import { parseIp, splitHostPort } from "../../lib/kit/address.ts";
 import { VERSION } from "../../lib/kit/version.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
-import { ControlPort, NOBODY, serf } from "../tools/command.ts";
+import { FakeRpcPort, NOBODY, serf } from "../tools/command.ts";
 import { until } from "../tools/until.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
@@ -145,7 +145,7 @@ async function replay(
   const target = new FakeTarget();
   prepare(target, call);
   const authKey = call.name.startsWith("auth-") ? TOKEN : "";
-  await using port = new ControlPort(target, authKey);
+  await using port = new FakeRpcPort(target, authKey);
   const isReached = !call.stdout.includes(
     "Error connecting to Serf agent: dial",
   );
@@ -376,7 +376,7 @@ for (const [name, [event, ending, exit]] of Object.entries(MONITORS)) {
     const after = rest.split("\n")
       .filter((line) => !line.startsWith("\t") && line !== "");
     const target = new FakeTarget({ backlog: before.trimEnd().split("\n") });
-    await using agent = new ControlPort(target);
+    await using agent = new FakeRpcPort(target);
     const terminal = new FakeTerminal();
     const shows = (text: string) =>
       until(`the screen shows ${text}`, () => terminal.stdout.includes(text));

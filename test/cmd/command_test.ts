@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { RpcServer } from "../../lib/control/port/server.ts";
-import { ControlPort, NOBODY, serf } from "../tools/command.ts";
+import { FakeRpcPort, NOBODY, serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 Deno.test("a command that cannot reach an agent tells people how to fix it", async () => {
-  await using agent = new ControlPort(new FakeTarget(), "key");
-  using stranger = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  await using agent = new FakeRpcPort(new FakeTarget(), "key");
+  using otherServer = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   (async () => {
-    for await (const connection of stranger) connection.close();
+    for await (const connection of otherServer) connection.close();
   })();
   const here = agent.rpcAddress;
   const cases: readonly (readonly [address: string, RegExp, ...string[]])[] = [
@@ -21,7 +21,7 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
     ["127.0.0.1:7373:7373", /^-rpc-addr takes HOST:PORT/],
     ["::1", /^-rpc-addr takes .* \[::1\]:7373/],
     [
-      `127.0.0.1:${stranger.addr.port}`,
+      `127.0.0.1:${otherServer.addr.port}`,
       /^Something answers here, but not the RPC port/,
     ],
     [here, /^The token is the agent's rpc_auth; give it with -rpc-auth/],

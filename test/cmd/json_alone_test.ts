@@ -1,7 +1,7 @@
 /** Wrappers read both outputs of a command as one, and parse them if the exit code is 0. */
 
 import assert from "node:assert/strict";
-import { ControlPort, NOBODY, serf } from "../tools/command.ts";
+import { FakeRpcPort, NOBODY, serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { lacksAbility } from "../tools/programs.ts";
@@ -55,7 +55,7 @@ Deno.test({
   name: "the program tells one pipe from two",
   ignore: lacksAbility("a POSIX shell", Deno.build.os !== "windows"),
   async fn() {
-    await using port = new ControlPort(new FakeTarget());
+    await using port = new FakeRpcPort(new FakeTarget());
     const env = { SERF_RPC_ADDR: port.rpcAddress };
     // The note of this command comes after it has given up its permissions.
     const command = [...SERF, "force-leave", "-format=json", "nosuch"] as const;

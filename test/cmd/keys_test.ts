@@ -5,7 +5,7 @@ import { endText } from "../../cmd/keys.ts";
 import { KeyError } from "../../lib/net/driver.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
 import { TestAgent } from "../agent/test_agent.ts";
-import { ControlPort, serf } from "../tools/command.ts";
+import { FakeRpcPort, serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 
@@ -63,7 +63,7 @@ Deno.test("serf keys -format=json prints one document, also for a failure", asyn
 
 Deno.test("serf keys fails when the connection is lost", async () => {
   const target = new FakeTarget({ onChangeKeys: () => new Promise(() => {}) });
-  await using agent = new ControlPort(target);
+  await using agent = new FakeRpcPort(target);
   const ended = serf(["keys", "-use=AAAA"], { agent });
   await until("the request", () => target.calls.length > 0);
   await agent[Symbol.asyncDispose]();

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { ControlPort } from "../tools/command.ts";
+import { FakeRpcPort } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { run } from "../tools/run.ts";
 
@@ -10,7 +10,7 @@ const BYTES_MAX = 16 * 1_024 * 1_024;
 
 Deno.test("serf event and serf config push take standard input", async () => {
   const target = new FakeTarget();
-  await using agent = new ControlPort(target);
+  await using agent = new FakeRpcPort(target);
   const type = (args: readonly string[], stdin: Uint8Array) =>
     run([
       ...[Deno.execPath(), "run", "--quiet", "--no-prompt", "--unstable-net"],

@@ -1,7 +1,7 @@
 /** Flags after an argument, and flags whose values match too much. */
 
 import assert from "node:assert/strict";
-import { ControlPort, NOBODY, serf } from "../tools/command.ts";
+import { FakeRpcPort, NOBODY, serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 
@@ -80,7 +80,7 @@ Deno.test("a late -rpc-addr that cannot be a payload chooses the agent, with a w
   ) {
     const [early, late] = [new FakeTarget(), new FakeTarget()];
     const expected = await serf(args, { agent: early });
-    await using port = new ControlPort(late);
+    await using port = new FakeRpcPort(late);
     const { code, stdout, stderr } = await serf(
       [...args, "-rpc-addr", port.rpcAddress],
       { agent: NOBODY },

@@ -1,7 +1,7 @@
 /** `serf monitor` beyond the captured calls. */
 
 import assert from "node:assert/strict";
-import { ControlPort, serf } from "../tools/command.ts";
+import { FakeRpcPort, serf } from "../tools/command.ts";
 import { FakeTarget, queryEvent } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { until } from "../tools/until.ts";
@@ -10,7 +10,7 @@ Deno.test("an interrupt ends serf monitor even if the agent has frozen", async (
   const target = new FakeTarget({
     backlog: ["2026/01/01 00:00:00 [INFO] here"],
   });
-  await using port = new ControlPort(target);
+  await using port = new FakeRpcPort(target);
   using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const terminal = new FakeTerminal();
   const agent = { rpcAddress: `127.0.0.1:${listener.addr.port}` };

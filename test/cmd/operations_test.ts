@@ -154,9 +154,9 @@ Deno.test("serf why prints what the examples show", () => {
   const shown = examples().filter(({ line }) => line.startsWith("serf why"));
   assert.equal(shown.length, ASKED.length);
   for (const [i, example] of shown.entries()) {
-    const [name, asker, moment] = ASKED[i] as typeof ASKED[number];
+    const [name, caller, moment] = ASKED[i] as typeof ASKED[number];
     const cell = investigate(name, 2).find((each) =>
-      each.asker === asker && each.moment === moment && each.all &&
+      each.asker === caller && each.moment === moment && each.all &&
       each.subject === "victim"
     );
     assert(cell);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { queryLimitMs } from "../../cmd/progress.ts";
 import { timeLeftText } from "../../cmd/terminal.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
-import { ControlPort, serf } from "../tools/command.ts";
+import { FakeRpcPort, serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { until } from "../tools/until.ts";
@@ -54,7 +54,7 @@ const SLOW_COMMANDS: readonly (readonly string[])[] = [
 
 Deno.test("slow commands count down on a terminal, and nowhere else", async () => {
   const { promise: gate, resolve: answer } = Promise.withResolvers<void>();
-  await using agent = new ControlPort(slowAgent(gate));
+  await using agent = new FakeRpcPort(slowAgent(gate));
   const start = (args: readonly string[], isTerminal: boolean) => {
     const terminal = new FakeTerminal();
     terminal.isTerminal = isTerminal;

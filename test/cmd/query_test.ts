@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { ReplyPrinter } from "../../cmd/query.ts";
-import { ControlPort, serf } from "../tools/command.ts";
+import { FakeRpcPort, serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { until } from "../tools/until.ts";
@@ -21,7 +21,7 @@ Deno.test("serf query stops without totals at an interrupt, and has them when th
         for (const reply of repliesIn(before)) listener.onReply(reply);
       },
     });
-    await using agent = new ControlPort(target);
+    await using agent = new FakeRpcPort(target);
     const terminal = new FakeTerminal();
     const args = call.argv.slice(1).filter((arg) => !/rpc-addr/.test(arg));
     const ended = serf(args, { agent, terminal });

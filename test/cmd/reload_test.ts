@@ -132,16 +132,16 @@ Deno.test("serf reload -pid sends a signal if the agent cannot be asked", {
   );
   assert.equal((await reload(answer, ["-pid=-1"])).code, 1);
   for (
-    const [stranger, why] of [
+    const [wrongPid, why] of [
       [999999999, "No such process"],
       [other.pid, "It is 'serf', not an agent"],
       [Deno.pid, "It is 'deno', not an agent"],
     ] as const
   ) {
-    assert.deepEqual(await reload(answer, [`-pid=${stranger}`], "secret"), {
+    assert.deepEqual(await reload(answer, [`-pid=${wrongPid}`], "secret"), {
       code: 1,
       stdout:
-        `Error reloading: Authentication required; SIGHUP to ${stranger}: ${why}\n`,
+        `Error reloading: Authentication required; SIGHUP to ${wrongPid}: ${why}\n`,
     });
   }
   assert.deepEqual([agent.signals(), other.signals()], [3, 0]);

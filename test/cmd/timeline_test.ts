@@ -3,16 +3,23 @@ import { timelineLines, type TimelineRecord } from "../../cmd/timeline.ts";
 import {
   isInternalQuery,
   TimelineFormatter,
-} from "../../lib/parts/http/ui/story.js";
+} from "../../lib/parts/http/ui/event_text.js";
 import { MEMBER_QUERIES } from "../../lib/serf/query/member_queries.ts";
 
 const AT = "2026-12-20T12:13:18.046Z";
 
 /** The lines for these records, without their times. */
-function storyOf(records: readonly object[], showsInternal = false): string[] {
-  const story = new TimelineFormatter();
+function timelineOf(
+  records: readonly object[],
+  showsInternal = false,
+): string[] {
+  const formatter = new TimelineFormatter();
   return records.flatMap((each) =>
-    timelineLines({ at: AT, ...each } as TimelineRecord, story, showsInternal)
+    timelineLines(
+      { at: AT, ...each } as TimelineRecord,
+      formatter,
+      showsInternal,
+    )
   ).map((line) => line.slice("2026-12-20 12:13:18Z  ".length));
 }
 
@@ -49,7 +56,7 @@ Deno.test("serf timeline says what a change of tags means", () => {
     members: [{ name: "web1", tags: { role: "web", ...tags } }, ...others],
   });
   assert.deepEqual(
-    storyOf([
+    timelineOf([
       update({ check: "warning:disk" }),
       update({ check: "critical:http+db" }, { name: "web2" }),
       update({ check: "critical:http+db", v: "2" }),
@@ -77,7 +84,7 @@ Deno.test("serf timeline uses the plural for members with the same change", () =
     members: ["a", "b", "c"].map((name) => ({ name, tags })),
   });
   assert.deepEqual(
-    storyOf([
+    timelineOf([
       record("member-join", {}),
       record("member-update", { check: "critical:http" }),
       record("member-update", { check: "warning:http", drain: "yes" }),
@@ -105,7 +112,7 @@ Deno.test("serf timeline tells a rollout once, without its polls", () => {
   const results = [{ node: "web1", state: "ok", ms: 2_140 }];
   const again = { ...sender, by: "c2" };
   assert.deepEqual(
-    storyOf([
+    timelineOf([
       begin,
       begin,
       { do: "run", ...sender },
@@ -133,7 +140,7 @@ Deno.test("serf timeline tells a rollout once, without its polls", () => {
 
 Deno.test("serf timeline says once who has asked for a rollout", () => {
   const text = 'token=- from=[::1]:1 change="rollout deploy" result=ok';
-  assert.deepEqual(storyOf(Array(3).fill({ type: "change", text })), [
+  assert.deepEqual(timelineOf(Array(3).fill({ type: "change", text })), [
     "rollout deploy, by [::1]:1",
   ]);
 });
@@ -141,8 +148,8 @@ Deno.test("serf timeline says once who has asked for a rollout", () => {
 Deno.test("serf timeline shows internal queries only if asked to", () => {
   const own = { type: "query", name: "serf-mine", from: "lb" };
   const records = [rolloutQuery({ do: "look" }), own];
-  assert.deepEqual(storyOf(records), ["query serf-mine from lb"]);
-  assert.deepEqual(storyOf(records, true), [
+  assert.deepEqual(timelineOf(records), ["query serf-mine from lb"]);
+  assert.deepEqual(timelineOf(records, true), [
     'query serf-rollout from lb {"do":"look"}',
     "query serf-mine from lb",
   ]);

@@ -3,7 +3,7 @@
  */
 
 import assert from "node:assert/strict";
-import { ControlPort, NOBODY, serf } from "../tools/command.ts";
+import { FakeRpcPort, NOBODY, serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 
@@ -136,7 +136,7 @@ Deno.test("a flag that an action would ignore is refused", async () => {
 });
 
 Deno.test("variables may end with white space, and are named when they are wrong", async () => {
-  await using port = new ControlPort(
+  await using port = new FakeRpcPort(
     new FakeTarget({ memberList: [member("web1")] }),
     "secret",
   );

@@ -160,10 +160,10 @@ Deno.test("Seq comes back exactly, in answers, refusals and records, whatever it
   ];
   for (const seq of numbers) {
     const decoded = seq <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(seq) : seq;
-    const stranger = shaken("s3cret");
-    stranger.handleBytes(request("stats", seq));
-    stranger.handleBytes(request("auth", seq, encodeAuth("s3cret")));
-    assert.deepEqual(seqsOf(stranger), [decoded, decoded]);
+    const unauthenticated = shaken("s3cret");
+    unauthenticated.handleBytes(request("stats", seq));
+    unauthenticated.handleBytes(request("auth", seq, encodeAuth("s3cret")));
+    assert.deepEqual(seqsOf(unauthenticated), [decoded, decoded]);
 
     const session = shaken();
     session.handleBytes(request("stats", seq));
@@ -254,9 +254,14 @@ function largeRequest(bytes: number): Uint8Array {
 
 Deno.test("ServerSession reads only small requests before access is given, and then large ones", () => {
   const length = UNAUTHENTICATED_LIMITS.bytesMax + 1;
-  const stranger = new ServerSession({ known: { authKey: "" }, peer: PEER });
-  stranger.handleBytes(Uint8Array.of(0xc6, 0, 0, length >> 8, length & 255));
-  assert.ok(stranger.isClosed, "before the handshake");
+  const unauthenticated = new ServerSession({
+    known: { authKey: "" },
+    peer: PEER,
+  });
+  unauthenticated.handleBytes(
+    Uint8Array.of(0xc6, 0, 0, length >> 8, length & 255),
+  );
+  assert.ok(unauthenticated.isClosed, "before the handshake");
   const waiting = shaken("s3cret");
   waiting.handleBytes(largeRequest(70_000));
   assert.ok(waiting.isClosed, "before auth");

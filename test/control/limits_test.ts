@@ -96,13 +96,13 @@ Deno.test("ClientSlots always keeps its limits", () => {
         slots[what as "admit" | "hold" | "release" | "remove"](client);
       }
       assert.ok(slots.size <= FEW.clientsMax);
-      const strangerCount = slots.size - [...slots.admitted].length;
-      assert.ok(strangerCount <= FEW.unauthenticatedMax);
+      const unauthenticatedCount = slots.size - [...slots.admitted].length;
+      assert.ok(unauthenticatedCount <= FEW.unauthenticatedMax);
       for (const other of ["0", "1", "2"]) {
-        const strangers = slots.all().filter((each) =>
+        const unauthenticated = slots.all().filter((each) =>
           each.startsWith(other) && ![...slots.admitted].includes(each)
         );
-        assert.ok(strangers.length <= FEW.unauthenticatedPerSourceMax);
+        assert.ok(unauthenticated.length <= FEW.unauthenticatedPerSourceMax);
       }
       for (const each of admitted) {
         if (what !== "remove") assert.ok([...slots.admitted].includes(each));

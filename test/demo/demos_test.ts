@@ -25,7 +25,7 @@ const lacksMounts = lacksAbility(
 );
 
 /** The text with the numbers that differ from run to run as "N". */
-function storyOf(text: string): string {
+function narrationOf(text: string): string {
   return text.replace(/\b\d+(\.\d+ s|(?= requests| of them| are lost))/g, "N")
     .replace(/\b\d+ of \d+ keys are found/, "N are found")
     .replace(/^ +/gm, "");
@@ -45,8 +45,8 @@ testAtOnce(
         ...[Deno.execPath(), "run", "--quiet", "-A", `${folder}/main.ts`],
       ]);
       assert.equal(stderr, "");
-      const story = storyOf(expected);
-      assert.equal(storyOf(stdout).slice(0, story.length), story);
+      const narration = narrationOf(expected);
+      assert.equal(narrationOf(stdout).slice(0, narration.length), narration);
       assert.equal(code, 0);
     },
   })),

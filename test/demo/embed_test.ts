@@ -75,8 +75,8 @@ Deno.test("play() is a function of its seed, and table() shows its extremes", ()
   const rule = () => new Leadership();
   assert.deepEqual(play(3, rule), play(3, rule));
   assert.notDeepEqual(play(3, rule), play(4, rule));
-  const stories = [3_000, 500, 1_000].map((ms) => new Map([["part", ms]]));
-  assert.deepEqual(table(stories), [
+  const timings = [3_000, 500, 1_000].map((ms) => new Map([["part", ms]]));
+  assert.deepEqual(table(timings), [
     " ".repeat(33) + "shortest   median  longest",
     "part" + " ".repeat(28) + "      0.5      1.0      3.0",
   ]);

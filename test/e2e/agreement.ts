@@ -78,7 +78,7 @@ export class Agreement {
   }
 
   /** Waits until every living agent lists exactly what is expected. */
-  async reach(patience: WaitOptions = {}): Promise<void> {
+  async reach(waitOptions: WaitOptions = {}): Promise<void> {
     const expected = [...this.#expected.values()]
       .map(({ agent, status, tags }) =>
         describe(agent.name, agent.gossip.text, status, tags)
@@ -101,7 +101,7 @@ export class Agreement {
             .sort();
           return listed.join() === expected.join() || listed;
         },
-        patience,
+        waitOptions,
       );
     }
   }
@@ -111,9 +111,9 @@ export class Agreement {
     agent: Agent,
     description: string,
     check: () => unknown | Promise<unknown>,
-    patience: WaitOptions = {},
+    waitOptions: WaitOptions = {},
   ): Promise<void> {
-    const { gossipDeadlineMs = GOSSIP_DEADLINE_MS } = patience;
+    const { gossipDeadlineMs = GOSSIP_DEADLINE_MS } = waitOptions;
     try {
       return await untilTrue(description, check, {
         withinMs: gossipDeadlineMs,
@@ -121,7 +121,7 @@ export class Agreement {
     } catch {
       this.#repairs.push(description);
     }
-    await (patience.repair ?? (() => this.#exchangeStates(agent)))();
+    await (waitOptions.repair ?? (() => this.#exchangeStates(agent)))();
     await this.#cluster.eventually(description, check, REPAIR_DEADLINE_MS);
   }
 

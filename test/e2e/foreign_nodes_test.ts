@@ -59,13 +59,13 @@ testCluster(
     });
     const groups = [[blue, other], [green], [plain, theirs]];
     await areApart(cluster, groups);
-    const mistakes = [
+    const wrongJoins = [
       [green, blue, "green"],
       [plain, blue, ""],
       [theirs, blue, ""],
       [blue, green, "blue"],
     ] as const;
-    for (const [from, to, label] of mistakes) {
+    for (const [from, to, label] of wrongJoins) {
       const args = [to.gossip.text];
       const { code, stdout } = await from.command("ours", "join", args);
       assert.equal(code, 1, `${from.name} joined ${to.name}: ${stdout}`);
@@ -142,19 +142,19 @@ testCluster(
     ) {
       const agentOf = (kind: string, key = "") =>
         agents.get(`${kind}-${key}`) as Agent;
-      const [original, ...others] = await Promise.all(
+      const [upstream, ...others] = await Promise.all(
         KINDS.toReversed().flatMap((joining) =>
           KINDS.toReversed().map((asked) =>
             refusal(agentOf(joining, from), agentOf(asked, to))
           )
         ),
       );
-      assert.equal(original?.code, 1);
+      assert.equal(upstream?.code, 1);
       assert.match(
-        original.text,
+        upstream.text,
         /^error joining the cluster: 1 error occurred:\n\t\* /,
       );
-      for (const other of others) assert.deepEqual(other, original);
+      for (const other of others) assert.deepEqual(other, upstream);
     }
     await areApart(cluster, [...agents.values()].map((agent) => [agent]));
   },

@@ -32,25 +32,25 @@ const SLEEPERS = ["o3", "h3"];
 testCluster(
   "a change of the key survives its operator, and members that are down",
   async (cluster, step) => {
-    const story = new Story(cluster);
-    await step("six agents have one key", () => story.assemble());
-    await step("a dry run changes nothing", () => story.preview());
-    await step("two agents go down", () => story.sleep());
+    const scenario = new Scenario(cluster);
+    await step("six agents have one key", () => scenario.assemble());
+    await step("a dry run changes nothing", () => scenario.preview());
+    await step("two agents go down", () => scenario.sleep());
     for (const [i, name] of [[0, "o1"], [STEPS.length - 1, "o2"]] as const) {
       await step(
         `the command is killed when it says "${STEPS[i]}"`,
-        () => story.killAt(name, i),
+        () => scenario.killAt(name, i),
       );
     }
-    await step("they come back with the old key", () => story.wake());
-    await step("the change is completed", () => story.complete());
-    await step("the files hold the new key only", () => story.checkFiles());
-    await step("no key was printed", () => story.checkSecrets());
+    await step("they come back with the old key", () => scenario.wake());
+    await step("the change is completed", () => scenario.complete());
+    await step("the files hold the new key only", () => scenario.checkFiles());
+    await step("no key was printed", () => scenario.checkSecrets());
   },
   { needs: ["serf"] },
 );
 
-class Story {
+class Scenario {
   readonly #cluster: Cluster;
   readonly #agreement: Agreement;
   readonly #agents = new Map<string, Agent>();

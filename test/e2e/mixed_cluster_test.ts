@@ -45,38 +45,45 @@ const LOST_CONNECTION =
   /connection refused|connection reset|broken pipe|i\/o timeout|EOF|use of closed/;
 
 /** What happens, in this order. */
-const STEPS: Readonly<Record<string, (story: Story) => void | Promise<void>>> =
-  {
-    "agents of both kinds join each other, at start and later": (story) =>
-      story.assemble(),
-    "all list the same members, asked with both programs": (story) =>
-      story.compareListings(),
-    "events reach every agent exactly once": (story) => story.sendEvents(),
-    "a change of tags is seen by all": (story) => story.changeTags(),
-    "all answer all, also through others": (story) => story.askAll(),
-    "killed agents are seen as failed by all": (story) => story.killTwo(),
-    "restarted agents are seen as alive by all": (story) => story.restartTwo(),
-    "events still cross after the restart": (story) => story.sendLateEvents(),
-    "agents killed again are seen as failed again": (story) => story.killTwo(),
-    "agents that leave are seen as left by all": (story) => story.leaveTwo(),
-    "failed members are forced out and forgotten": (story) => story.forceOut(),
-    "no agent logged an error about received data": (story) =>
-      story.checkComplaints(),
-    "gossip seldom needed a repair": (story) => story.checkRepairs(),
-    "no event came twice": (story) => story.checkNoDuplicates(),
-    "newcomers get the old events if they want them": (story) => story.replay(),
-    "a signal makes an agent print its metrics": (story) =>
-      story.printMetrics(),
-  };
+const STEPS: Readonly<
+  Record<string, (scenario: Scenario) => void | Promise<void>>
+> = {
+  "agents of both kinds join each other, at start and later": (scenario) =>
+    scenario.assemble(),
+  "all list the same members, asked with both programs": (scenario) =>
+    scenario.compareListings(),
+  "events reach every agent exactly once": (scenario) => scenario.sendEvents(),
+  "a change of tags is seen by all": (scenario) => scenario.changeTags(),
+  "all answer all, also through others": (scenario) => scenario.askAll(),
+  "killed agents are seen as failed by all": (scenario) => scenario.killTwo(),
+  "restarted agents are seen as alive by all": (scenario) =>
+    scenario.restartTwo(),
+  "events still cross after the restart": (scenario) =>
+    scenario.sendLateEvents(),
+  "agents killed again are seen as failed again": (scenario) =>
+    scenario.killTwo(),
+  "agents that leave are seen as left by all": (scenario) =>
+    scenario.leaveTwo(),
+  "failed members are forced out and forgotten": (scenario) =>
+    scenario.forceOut(),
+  "no agent logged an error about received data": (scenario) =>
+    scenario.checkComplaints(),
+  "gossip seldom needed a repair": (scenario) => scenario.checkRepairs(),
+  "no event came twice": (scenario) => scenario.checkNoDuplicates(),
+  "newcomers get the old events if they want them": (scenario) =>
+    scenario.replay(),
+  "a signal makes an agent print its metrics": (scenario) =>
+    scenario.printMetrics(),
+};
 
 testCluster("a mixed cluster lives one life", async (cluster, step) => {
-  const story = new Story(cluster);
+  const scenario = new Scenario(cluster);
   for (const [name, tell] of Object.entries(STEPS)) {
-    await step(name, () => tell(story));
+    await step(name, () => tell(scenario));
   }
 }, { needs: ["serf"] });
 
-class Story {
+class Scenario {
   readonly #cluster: Cluster;
   readonly #key = randomKey(24);
   readonly #agreement: Agreement;

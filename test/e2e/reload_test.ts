@@ -70,7 +70,7 @@ class Reloadable {
 }
 
 testCluster("SIGHUP reloads, again and again", async (cluster) => {
-  const story = await withBoth(async (kind) => {
+  const transcript = await withBoth(async (kind) => {
     const node = await Reloadable.start(cluster, kind, {
       tags: { a: "1" },
       log_level: "debug",
@@ -87,7 +87,7 @@ testCluster("SIGHUP reloads, again and again", async (cluster) => {
     return said.join("").replaceAll(/^ {4}line .*\n/gm, "");
   });
   assert.equal(
-    story,
+    transcript,
     "==> Caught signal: hangup\n==> Reloading configuration...\n" +
       "==> Caught signal: hangup\n==> Reloading configuration...\n" +
       "==> Error decoding 'FILE': 1 error(s) decoding:\n\n" +

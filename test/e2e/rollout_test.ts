@@ -92,7 +92,7 @@ testCluster("members with HashiCorp's agent take part", async (cluster) => {
   assert.match(drained.error, /g1: it runs HashiCorp's agent, which a rollout/);
 
   // The timeline also has the rollout that was steered through another member.
-  const story = [
+  const expectedLines = [
     /rollout deploy hung begins at 1 member, with the canary n1, from n1$/,
     /n1 has no known result in rollout deploy hung: not finished within 1s$/,
     /rollout deploy good is done: 3 of 3 succeeded$/,
@@ -103,6 +103,8 @@ testCluster("members with HashiCorp's agent take part", async (cluster) => {
     /rollout deploy v3 has deployed nothing. Not all members can take part/,
   ];
   const { stdout: told } = await ours.command("ours", "timeline", []);
-  for (const { source } of story) assert.match(told, new RegExp(source, "m"));
+  for (const { source } of expectedLines) {
+    assert.match(told, new RegExp(source, "m"));
+  }
   assert.doesNotMatch(told, /serf-rollout/);
 }, { needs: ["serf"] });

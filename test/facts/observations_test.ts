@@ -34,17 +34,17 @@ Deno.test("collectObservations() separates the member from the others, and forge
 });
 
 Deno.test("observations survive encoding, and shrink until they fit", () => {
-  const testimony = example();
-  const whole = encodeObservations(testimony, () => true) as Uint8Array;
-  assert.deepEqual(decodeObservations(whole), testimony);
+  const observations = example();
+  const whole = encodeObservations(observations, () => true) as Uint8Array;
+  assert.deepEqual(decodeObservations(whole), observations);
   const short = encodeObservations(
-    testimony,
+    observations,
     ({ length }) => length < whole.length,
   ) as Uint8Array;
   const decoded = decodeObservations(short);
   // The newest facts stay.
-  assert.deepEqual(decoded?.facts, testimony.facts.slice(0, 1));
-  assert.equal(encodeObservations(testimony, () => false), undefined);
+  assert.deepEqual(decoded?.facts, observations.facts.slice(0, 1));
+  assert.equal(encodeObservations(observations, () => false), undefined);
 });
 
 Deno.test("decodeObservations() takes anything", () => {

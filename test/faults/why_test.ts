@@ -25,9 +25,9 @@ const FOUR: readonly Place[] = [
   { kind: "hashicorp", name: "b1" },
 ];
 
-async function why(lan: Lan, asker: Host, name: string): Promise<WhyReport> {
+async function why(lan: Lan, caller: Host, name: string): Promise<WhyReport> {
   const line = ["why", "-all", "-format=json", name];
-  const { code, text } = await lan.command(asker, "ours", line);
+  const { code, text } = await lan.command(caller, "ours", line);
   assert.equal(code, 0, text);
   return JSON.parse(text);
 }

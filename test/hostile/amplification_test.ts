@@ -35,7 +35,7 @@ import { nodeOf } from "../tools/serf/parts.ts";
 import { codecConfig } from "../tools/wire/vectors.ts";
 
 const SELF = "self";
-const STRANGER = "203.0.113.9:4242";
+const UNKNOWN_PEER = "203.0.113.9:4242";
 /** No member of the cluster. */
 const VICTIM = { addr: Uint8Array.of(198, 51, 100, 7), port: 53, name: "" };
 const VICTIM_ADDRESS = "198.51.100.7:53";
@@ -43,7 +43,7 @@ const VICTIM_ADDRESS = "198.51.100.7:53";
  * Bytes out for each byte in that are allowed: to a third party hardly more
  * than the attacker could send itself, to a member a few times that.
  */
-const STRANGER_RATIO_MAX = 2.5;
+const UNKNOWN_PEER_RATIO_MAX = 2.5;
 const MEMBER_RATIO_MAX = 10;
 /** Bytes that may leave in a second, whatever comes in. */
 const ALL_BYTES_PER_SECOND_MAX = 1_000_000;
@@ -51,7 +51,7 @@ const MEMBERS = 300;
 /** When the target starts. The attacks begin at 0. */
 const START_MS = -150;
 /** Events that wait to be gossiped, three to a packet. */
-const NEWS = 40;
+const PENDING_EVENTS = 40;
 /** A realistic size for tags. */
 const TAGS = new Map([
   ["role", "database"],
@@ -103,9 +103,9 @@ class Target {
       this.engine.handlePacket(memberAddress(0), alive, START_MS);
     }
     assert.equal(this.engine.members().length, MEMBERS + 1);
-    for (let i = 0; i < NEWS; i++) {
-      const news = packetOf([eventOf(i)]);
-      this.engine.handlePacket(memberAddress(0), news, START_MS);
+    for (let i = 0; i < PENDING_EVENTS; i++) {
+      const eventPacket = packetOf([eventOf(i)]);
+      this.engine.handlePacket(memberAddress(0), eventPacket, START_MS);
     }
     // Acks repeat what was sent before, so all of it is sent once. Later the timers
     // never fire, so that all that leaves is caused by what comes in.
@@ -123,7 +123,7 @@ class Target {
     return this.bytesOut / this.bytesIn;
   }
 
-  feed(bytes: Uint8Array, from = STRANGER): void {
+  feed(bytes: Uint8Array, from = UNKNOWN_PEER): void {
     this.bytesIn += bytes.length;
     this.engine.handlePacket(from, bytes, this.nowMs);
     this.#perform();
@@ -343,7 +343,7 @@ for (const attack of ATTACKS) {
 
   Deno.test(`amplification: ${attack.name}, aimed at an unknown peer`, () => {
     for (const ratio of ratiosOf(attack, new Target(), VICTIM)) {
-      assert.ok(ratio <= STRANGER_RATIO_MAX, `${ratio}`);
+      assert.ok(ratio <= UNKNOWN_PEER_RATIO_MAX, `${ratio}`);
     }
   });
 
@@ -434,9 +434,9 @@ Deno.test("pings of unknown peers do not use up gossip", () => {
 
 Deno.test("a member is pinged for another one, and the requester gets the ack", () => {
   const target = new Target();
-  const asker = memberNamed(1);
+  const requester = memberNamed(1);
   target.feed(
-    packetOf([indirectPing(asker, memberNamed(2), 9)]),
+    packetOf([indirectPing(requester, memberNamed(2), 9)]),
     memberAddress(1),
   );
   const [relayedPing] = sent(target, memberAddress(2));

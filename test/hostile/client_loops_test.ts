@@ -70,9 +70,9 @@ Deno.test("requests of many clients share their connectivity tests", async () =>
   await a.hasJoined(2);
   const engine = a.agent.node.engine as SerfEngine;
   const tryMember = engine.tryMember.bind(engine);
-  let trials = 0;
+  let testCount = 0;
   engine.tryMember = (name, nowMs) => {
-    if (name === "b") trials++;
+    if (name === "b") testCount++;
     return tryMember(name, nowMs);
   };
   await using readers = new AsyncDisposableStack();
@@ -91,5 +91,5 @@ Deno.test("requests of many clients share their connectivity tests", async () =>
   }));
   // The bursts and the rates of `why` and `doctor`, for 150 questions.
   const allowed = 18 + 2.5 * (performance.now() - startMs) / 1_000;
-  assert.ok(trials <= allowed, `${trials} trials`);
+  assert.ok(testCount <= allowed, `${testCount} trials`);
 });

@@ -80,10 +80,10 @@ Deno.test("a token for rollouts replaces no config", async () => {
   };
   const begin = { do: "begin", ...from, plan };
   const run = { do: "run", ...from, name: plan.name };
-  await using stranger = await cluster.at(0).connect(attacker);
+  await using unauthorized = await cluster.at(0).connect(attacker);
   for (const request of [begin, run, { ...run, do: "hold" }]) {
     await assert.rejects(
-      () => ask(stranger, request),
+      () => ask(unauthorized, request),
       /^Error: Permission denied: the token does not allow 'event:config:app'$/,
     );
   }
@@ -91,7 +91,7 @@ Deno.test("a token for rollouts replaces no config", async () => {
   await using operator = await cluster.at(0).connect(both);
   assert.equal(await ask(operator, begin), "waiting");
   assert.equal(
-    await ask(stranger, { do: "run", ...from }),
+    await ask(unauthorized, { do: "run", ...from }),
     "named no rollout, but 1a2b3c4d is one of config:app",
   );
   assert.ok(await hasContent(file, NEW));

@@ -49,7 +49,7 @@ testCluster(
       const extraArgs = [`-config-file=${config}`];
       return cluster.start({ kind: "ours", name, join, extraArgs });
     };
-    using stranger = new Stranger();
+    using unknownPeer = new UnknownPeer();
 
     await step("a member that has the key, and sends plaintext", async () => {
       const agent = await start("prepared", {
@@ -65,7 +65,7 @@ testCluster(
       cluster.writeFile("plain.json", JSON.stringify({ keyring_file }));
       await refuses(agent, "plain", "prepared");
       cluster.writeFile("plain.json", '{"secret": ');
-      const { problem } = await stranger.ask(agent, "plain");
+      const { problem } = await unknownPeer.ask(agent, "plain");
       assert.equal(
         problem,
         "its configuration cannot be used: `serf agent -check` there says why",
@@ -79,7 +79,7 @@ testCluster(
       next: EncryptionStage,
     ) {
       for (const wanted of STAGES.slice(STAGES.indexOf(next))) {
-        const { stage, problem } = await stranger.ask(agent, wanted);
+        const { stage, problem } = await unknownPeer.ask(agent, wanted);
         assert.equal(stage, at, `after it was asked for '${wanted}'`);
         const why = wanted === next
           ? /has not proven that it has the key/
@@ -104,7 +104,7 @@ Deno.test("a recorded proof is worth nothing for another step or time", () => {
 });
 
 /** Sends queries from an address of its own, and reads the answers. */
-class Stranger implements Disposable {
+class UnknownPeer implements Disposable {
   readonly #socket = Deno.listenDatagram({
     transport: "udp",
     hostname: "127.0.0.1",

@@ -27,7 +27,7 @@ import { nodeOf, type SerfOptions } from "../tools/serf/parts.ts";
 import { query } from "../serf/query/queries.ts";
 import { packetOf, sealParts, VictimEngine } from "./traffic.ts";
 
-const STRANGER = "192.0.2.1:7946";
+const UNKNOWN_PEER = "192.0.2.1:7946";
 const END = 2n ** 64n - 1n;
 const INCARNATION_END = 0xffff_ffff;
 /** Longer than an event waits for earlier ones. */
@@ -69,14 +69,17 @@ function timesRefused(engine: VictimEngine["engine"]): number {
 for (const { what, options } of KINDS) {
   Deno.test(`queries go on after 18,000 near the end of time, ${what}`, () => {
     const victim = new VictimEngine(options);
-    victim.packet(STRANGER, packetOf([query(40n, 1)]));
+    victim.packet(UNKNOWN_PEER, packetOf([query(40n, 1)]));
     const packets = attack(18_000, (ltime) => query(ltime, 2, { name: "far" }));
-    for (const packet of packets) victim.packet(STRANGER, packet);
+    for (const packet of packets) victim.packet(UNKNOWN_PEER, packet);
     victim.outputs.length = 0;
 
     const clock = BigInt(victim.engine.stats().get("query_time") as string);
     victim.call((engine, nowMs) => engine.query({ name: "own" }, nowMs));
-    victim.packet(STRANGER, packetOf([query(clock + 2n, 3, { name: "new" })]));
+    victim.packet(
+      UNKNOWN_PEER,
+      packetOf([query(clock + 2n, 3, { name: "new" })]),
+    );
     assert.deepEqual(victim.seen, ["own", "new"]);
     const isBelieved = options === CREDULOUS;
     assert.equal(timesRefused(victim.engine), isBelieved ? 0 : 18_001);
@@ -86,13 +89,13 @@ for (const { what, options } of KINDS) {
   Deno.test(`events go on after a ring full of them near the end of time, ${what}`, () => {
     const victim = new VictimEngine(options);
     const packets = attack(5_000, (ltime) => userEvent("far", ltime, 1_000));
-    for (const packet of packets) victim.packet(STRANGER, packet);
+    for (const packet of packets) victim.packet(UNKNOWN_PEER, packet);
     victim.pass(EARLIER_EVENTS_MS);
     victim.outputs.length = 0;
     victim.call((engine, nowMs) =>
       engine.userEvent("own", new Uint8Array(0), { coalesce: false }, nowMs)
     );
-    victim.packet(STRANGER, packetOf([userEvent("new", 3n)]));
+    victim.packet(UNKNOWN_PEER, packetOf([userEvent("new", 3n)]));
     victim.pass(EARLIER_EVENTS_MS);
     assert.deepEqual(victim.seen, ["own", "new"]);
   });
@@ -109,7 +112,7 @@ for (const { what, options } of KINDS) {
       cluster.call(
         target,
         (engine, nowMs) =>
-          engine.handlePacket(STRANGER, packetOf(intents), nowMs),
+          engine.handlePacket(UNKNOWN_PEER, packetOf(intents), nowMs),
       );
     }
     cluster.settle();
@@ -149,7 +152,7 @@ Deno.test("an unknown peer's clock near the end is refused on a stream", () => {
   });
   const before = victim.engine.stats();
   victim.call((engine, nowMs) => {
-    const id = engine.handleStreamOpened(STRANGER, nowMs);
+    const id = engine.handleStreamOpened(UNKNOWN_PEER, nowMs);
     engine.handleStreamData(id, bytes, nowMs);
     engine.handleStreamClosed(id, nowMs);
   });
@@ -163,7 +166,7 @@ Deno.test("a snapshot with clocks near the end starts again", () => {
   const restored = readSnapshot(utf8Bytes(text), { rejoinAfterLeave: false });
   const victim = new VictimEngine({ snapshot: { restored } });
   assert.equal(timesRefused(victim.engine), 3);
-  victim.packet(STRANGER, packetOf([userEvent("new", 1n), query(1n, 1)]));
+  victim.packet(UNKNOWN_PEER, packetOf([userEvent("new", 1n), query(1n, 1)]));
   assert.deepEqual(victim.seen.sort(), ["load", "new"]);
   const written = victim.outputs.flatMap((output) =>
     output.kind === "persist" ? [output.text] : []
@@ -179,7 +182,7 @@ Deno.test("a snapshot follows a clock that wraps", () => {
   const times = [7n, END - 1n, END, 1n, 2n];
   // Those of one packet would be delivered in the order of their times.
   for (const time of times) {
-    victim.packet(STRANGER, packetOf([userEvent("e", time)]));
+    victim.packet(UNKNOWN_PEER, packetOf([userEvent("e", time)]));
     victim.pass(EARLIER_EVENTS_MS);
   }
   assert.equal(victim.seen.length, times.length);
@@ -210,7 +213,7 @@ Deno.test("a node still works with members that believe a far time", () => {
   for (const node of nodes) {
     cluster.call(
       node,
-      (engine, nowMs) => engine.handlePacket(STRANGER, packet, nowMs),
+      (engine, nowMs) => engine.handlePacket(UNKNOWN_PEER, packet, nowMs),
     );
   }
   // The periodic push/pull brings the clocks together.
@@ -224,13 +227,13 @@ Deno.test("a node still works with members that believe a far time", () => {
     node.answer = () => node.name;
     node.replies.length = 0;
   }
-  for (const [asker, other] of [[a, b], [b, a]] as const) {
+  for (const [originator, other] of [[a, b], [b, a]] as const) {
     cluster.call(
-      asker,
+      originator,
       (engine, nowMs) => engine.query({ name: "q", timeoutMs: 5_000 }, nowMs),
     );
     cluster.runUntil(
-      () => asker.replies.includes(`${other.name}: ${other.name}`),
+      () => originator.replies.includes(`${other.name}: ${other.name}`),
       5_000,
       `${other.name} answers`,
     );
@@ -250,7 +253,7 @@ Deno.test("clocks that a member has brought to their end wrap without harm", () 
   const packet = packetOf([userEvent("far", END - 1n)]);
   cluster.call(
     x,
-    (engine, nowMs) => engine.handlePacket(STRANGER, packet, nowMs),
+    (engine, nowMs) => engine.handlePacket(UNKNOWN_PEER, packet, nowMs),
   );
   const timeOf = ({ engine }: Node) => engine.stats().get("event_time");
   cluster.runUntil(
@@ -284,7 +287,7 @@ Deno.test("a far time causes no push/pull", () => {
     a.log.filter((line) => line.includes("Initiating push/pull")).length;
   const before = exchanges();
   for (let i = 0; i < 500; i++) {
-    const from = i % 2 === 0 ? STRANGER : b.address;
+    const from = i % 2 === 0 ? UNKNOWN_PEER : b.address;
     cluster.call(
       a,
       (engine, nowMs) =>
@@ -314,7 +317,7 @@ Deno.test("an incarnation at the end does not silence a member", () => {
       const packet = sealParts(claims.map((claim) => encodeMessage(claim)));
       cluster.call(
         target,
-        (engine, nowMs) => engine.handlePacket(STRANGER, packet, nowMs),
+        (engine, nowMs) => engine.handlePacket(UNKNOWN_PEER, packet, nowMs),
       );
     }
   }
@@ -348,7 +351,11 @@ Deno.test("a thousand accusations with rising incarnations are all refuted", () 
     cluster.call(
       b,
       (engine, nowMs) =>
-        engine.handlePacket(STRANGER, sealParts([encodeMessage(claim)]), nowMs),
+        engine.handlePacket(
+          UNKNOWN_PEER,
+          sealParts([encodeMessage(claim)]),
+          nowMs,
+        ),
     );
     cluster.run(20);
   }

@@ -24,7 +24,7 @@ import {
 import { nodeOf } from "../tools/serf/parts.ts";
 
 const MEMBER = nodeOf("member", 2);
-const STRANGER = {
+const UNKNOWN_PEER = {
   ...nodeOf("stranger", 9),
   addr: Uint8Array.of(192, 0, 2, 9),
 };
@@ -106,7 +106,7 @@ for (const name of Object.keys(MEMBER_QUERIES)) {
     const { perDestination: { burst, perSecond } } =
       SWIM_LIMITS.strangerInternalReplies;
     for (let i = 0; i < SECONDS * PER_SECOND; i++) {
-      target.ask(name, STRANGER, i);
+      target.ask(name, UNKNOWN_PEER, i);
     }
     const admitted = burst + perSecond * SECONDS;
     const lines = target.outputs.filter(({ kind }) => kind === "log").length;

@@ -22,7 +22,7 @@ import { nodeOf } from "../tools/serf/parts.ts";
 import { codecConfig } from "../tools/wire/vectors.ts";
 
 /** Where the attacker is. */
-const STRANGER = "10.0.9.9:7946";
+const UNKNOWN_PEER = "10.0.9.9:7946";
 const codec = new PacketCodec(codecConfig());
 
 /** Says that the name belongs to the attacker. */
@@ -35,7 +35,7 @@ function feed(cluster: Cluster, node: Node, message: Message): void {
   cluster.call(
     node,
     (engine, nowMs) =>
-      engine.handlePacket(STRANGER, encodeMessage(message), nowMs),
+      engine.handlePacket(UNKNOWN_PEER, encodeMessage(message), nowMs),
   );
 }
 

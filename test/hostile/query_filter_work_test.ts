@@ -20,7 +20,7 @@ import { query } from "../serf/query/queries.ts";
 import { packetOf, sealParts, VictimEngine } from "./traffic.ts";
 
 const { filterWork, filterWorkPerSource, expressionsPerPacket } = SERF_LIMITS;
-const STRANGER = "192.0.2.1:7946";
+const UNKNOWN_PEER = "192.0.2.1:7946";
 const TAGS = new Map([["role", "web-12"]]);
 
 /** Counts the compiled expressions, in units of work, and the matches. */
@@ -99,12 +99,12 @@ Deno.test("a packet of 400 queries stays within the budget of its source", () =>
   const { victim, compiler } = victimOf();
   const packet = bombs();
   assert.ok(packet.length < 8_000, `it has ${packet.length} bytes`);
-  victim.packet(STRANGER, packet);
+  victim.packet(UNKNOWN_PEER, packet);
   assert.ok(compiler.work <= filterWorkPerSource.burst);
   assert.equal(compiler.calls, 1, "it is remembered");
   assert.equal(victim.engine.stats().get("query_queue"), "400");
 
-  victim.packet(STRANGER, newBombs(400));
+  victim.packet(UNKNOWN_PEER, newBombs(400));
   assert.ok(compiler.work <= filterWorkPerSource.burst);
   assert.ok(refusedBy(victim) > 300, "what is left out is counted");
   const lines = victim.log.filter((line) =>
@@ -120,7 +120,7 @@ Deno.test("without limits, the same packets cause much work", () => {
   const compiler = new CountedCompiler();
   const options = { tags: TAGS, limits: NO_SERF_LIMITS };
   const victim = new VictimEngine(options, compiler.compile);
-  victim.packet(STRANGER, newBombs(400));
+  victim.packet(UNKNOWN_PEER, newBombs(400));
   assert.equal(compiler.calls, 400);
   assert.ok(compiler.work > 10 * filterWork.burst);
 });
@@ -152,9 +152,9 @@ Deno.test("the number of expressions per packet is limited, however small they a
     { length: 400 },
     (_, i) => asked("many", `w.b|${i}`),
   );
-  victim.packet(STRANGER, packetOf(many));
+  victim.packet(UNKNOWN_PEER, packetOf(many));
   assert.equal(compiler.calls, expressionsPerPacket);
-  victim.packet(STRANGER, packetOf([asked("one", "w.b-12")]));
+  victim.packet(UNKNOWN_PEER, packetOf([asked("one", "w.b-12")]));
   assert.deepEqual(
     victim.seen.slice(-1),
     ["one"],
@@ -168,7 +168,7 @@ Deno.test("matching uses the budget, too", () => {
   const victim = new VictimEngine({ tags }, compiler.compile);
   for (let i = 0; i < 100; i++) {
     victim.packet(
-      STRANGER,
+      UNKNOWN_PEER,
       packetOf(Array.from({ length: 64 }, () => asked("b", "(a?){300}!"))),
     );
   }
@@ -178,7 +178,7 @@ Deno.test("matching uses the budget, too", () => {
 
 Deno.test("refused queries are passed on", () => {
   const { victim } = victimOf();
-  victim.packet(STRANGER, newBombs(400));
+  victim.packet(UNKNOWN_PEER, newBombs(400));
   assert.equal(victim.engine.stats().get("query_queue"), "400");
 });
 
@@ -189,8 +189,8 @@ Deno.test("honest queries are answered during an attack", () => {
     victim.packet(`192.0.2.${i}:7946`, newBombs(40));
   }
   victim.outputs.length = 0;
-  victim.packet(STRANGER, packetOf([asked("plain", "web")]));
-  victim.packet(STRANGER, packetOf([asked("known", "^web-[0-9]+$")]));
+  victim.packet(UNKNOWN_PEER, packetOf([asked("plain", "web")]));
+  victim.packet(UNKNOWN_PEER, packetOf([asked("known", "^web-[0-9]+$")]));
   const filterTags = new Map([["role", "^web.*2$"]]);
   victim.call((engine, nowMs) =>
     engine.query({ name: "own", filterTags }, nowMs)
@@ -205,7 +205,7 @@ Deno.test("honest queries are answered during an attack", () => {
 Deno.test("queries that waited for the compiler stay within the budget, too", () => {
   const compiler = new CountedCompiler();
   const victim = new VictimEngine({ tags: TAGS });
-  victim.packet(STRANGER, newBombs(400));
+  victim.packet(UNKNOWN_PEER, newBombs(400));
   const wanted = victim.outputs.filter(({ kind }) => kind === "compilerWanted");
   assert.equal(wanted.length, 1);
   victim.engine.provideCompiler(compiler.compile, victim.nowMs);

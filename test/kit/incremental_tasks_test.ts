@@ -7,7 +7,7 @@ import {
 } from "../../lib/kit/incremental_tasks.ts";
 
 /** Deals with so many members, one by one. */
-function* choreOf(members: number, onEnd: () => void): IncrementalTask {
+function* taskOf(members: number, onEnd: () => void): IncrementalTask {
   for (let i = 0; i < members; i++) yield NEW_MEMBER_COST;
   onEnd();
 }
@@ -15,10 +15,10 @@ function* choreOf(members: number, onEnd: () => void): IncrementalTask {
 Deno.test("a short incremental task is done at once, a long one in steps, in their order", () => {
   const deadlines = new Deadlines();
   const moment = { nowMs: 0 };
-  const chores = new TaskRunner(deadlines, moment);
+  const tasks = new TaskRunner(deadlines, moment);
   const ended: [string, number][] = [];
   const start = (name: string, members: number) =>
-    chores.start(choreOf(members, () => ended.push([name, moment.nowMs])));
+    tasks.start(taskOf(members, () => ended.push([name, moment.nowMs])));
   start("short", 10);
   assert.deepEqual(ended, [["short", 0]]);
   start("long", 300);
@@ -32,21 +32,21 @@ Deno.test("a short incremental task is done at once, a long one in steps, in the
 });
 
 Deno.test("an incremental task may start any number of others", () => {
-  const chores = new TaskRunner(new Deadlines(), { nowMs: 0 });
+  const tasks = new TaskRunner(new Deadlines(), { nowMs: 0 });
   let count = 0;
   const startMany = () => {
     for (let i = 0; i < 100; i++) {
-      chores.start(choreOf(200, () => count++));
+      tasks.start(taskOf(200, () => count++));
     }
   };
-  chores.start(choreOf(1, startMany));
+  tasks.start(taskOf(1, startMany));
   // The last ones may take their time.
   assert.equal(count, 84);
 });
 
 Deno.test("an incremental task that throws is over, and the others go on", () => {
   const deadlines = new Deadlines();
-  const chores = new TaskRunner(deadlines, { nowMs: 0 });
+  const tasks = new TaskRunner(deadlines, { nowMs: 0 });
   const ended: string[] = [];
   const fail = () => {
     throw new Error("a bug");
@@ -56,12 +56,12 @@ Deno.test("an incremental task that throws is over, and the others go on", () =>
       deadlines.takeDue(nowMs)?.(nowMs);
     }
   };
-  assert.throws(() => chores.start(choreOf(1, fail)), /a bug/);
-  chores.start(choreOf(1, () => ended.push("first")));
+  assert.throws(() => tasks.start(taskOf(1, fail)), /a bug/);
+  tasks.start(taskOf(1, () => ended.push("first")));
   assert.deepEqual(ended, ["first"]);
 
-  chores.start(choreOf(200, fail));
-  chores.start(choreOf(1, () => ended.push("second")));
+  tasks.start(taskOf(200, fail));
+  tasks.start(taskOf(1, () => ended.push("second")));
   assert.throws(workThrough, /a bug/);
   workThrough();
   assert.deepEqual(ended, ["first", "second"]);

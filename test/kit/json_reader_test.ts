@@ -120,7 +120,7 @@ const REMEDIES: readonly (readonly [string, RegExp])[] = [
 
 Deno.test("readFirstJson() says what would be right", () => {
   for (const [text, expected] of REMEDIES) {
-    assert.match(mistakeIn(text)?.remedy ?? "", expected, text);
+    assert.match(syntaxErrorIn(text)?.remedy ?? "", expected, text);
   }
 });
 
@@ -133,9 +133,9 @@ Deno.test("readJson() has a remedy for any error, within the text and without it
   });
   fc.assert(fc.property(change, ({ at, left, put }) => {
     const changed = text.slice(0, at) + put + text.slice(at + left);
-    const mistake = mistakeIn(changed, readJson);
-    if (mistake === undefined) return;
-    const { line, column, remedy } = mistake;
+    const syntaxError = syntaxErrorIn(changed, readJson);
+    if (syntaxError === undefined) return;
+    const { line, column, remedy } = syntaxError;
     assert.notEqual(remedy, "", changed);
     assert.ok(!remedy.includes("s3cret"), changed);
     const shown = changed.split("\n")[line - 1];
@@ -143,7 +143,7 @@ Deno.test("readJson() has a remedy for any error, within the text and without it
   }));
 });
 
-function mistakeIn(
+function syntaxErrorIn(
   text: string,
   read: (text: string) => unknown = readFirstJson,
 ): TextSyntaxError | undefined {

@@ -23,7 +23,7 @@ const SET = new MetricSet({
 });
 
 /** `name=value`, or `name=count/sum` of a sample, of what is not zero. */
-function story(metrics: Metrics): string[] {
+function runScenario(metrics: Metrics): string[] {
   return metrics.read().flatMap((reading) => {
     const { name, labels } = reading.metric;
     const full = labels === undefined ? name : `${name}{${labels.state}}`;
@@ -54,7 +54,7 @@ Deno.test("Metrics.counter(), gauge() and sample() find fixed metrics and create
   const accepts = metrics.counter("agent.ipc.accept");
   assert.equal(metrics.counter("agent.ipc.accept"), accepts);
   accepts.add();
-  assert.deepEqual(story(metrics), ["agent.ipc.accept=1"]);
+  assert.deepEqual(runScenario(metrics), ["agent.ipc.accept=1"]);
   // Labels tell them apart, so that a name alone means neither.
   assert.notEqual(metrics.gauge("test.nodes"), set.alive);
   for (const name of ["test.joins", "agent.ipc.accept"]) {

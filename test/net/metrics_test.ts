@@ -18,7 +18,7 @@ Deno.test("NodeDriver.metrics counts packets that the system refuses to send", a
     hostname: "127.0.0.1",
     port: a.driver.bound.port,
   };
-  const stranger = Deno.listenDatagram({ ...at, port: 0 });
+  const unknownPeer = Deno.listenDatagram({ ...at, port: 0 });
   // To be passed on to an address that our socket cannot send to.
   const body = encodeSerfMessage({
     kind: "relay",
@@ -27,9 +27,9 @@ Deno.test("NodeDriver.metrics counts packets that the system refuses to send", a
     body: Uint8Array.of(SerfMessageType.queryResponse),
   });
   await until("the failure", async () => {
-    await stranger.send(encodeMessage({ kind: "user", body }), at);
+    await unknownPeer.send(encodeMessage({ kind: "user", body }), at);
     return udpSendsFailed.value > 0;
   });
-  stranger.close();
+  unknownPeer.close();
   assert.ok(a.log.some((line) => line.includes("Failed to send UDP packet")));
 });

@@ -34,9 +34,9 @@ Deno.test("addressProblem() says what a text is instead", () => {
     ["x".repeat(801), "is too long for an address", /HOST:PORT/],
   ];
   for (const [text, what, remedy] of cases) {
-    const mistake = addressProblem(text);
-    assert.equal(mistake?.what, what, text);
-    assert.match(mistake.remedy, remedy, text);
+    const problem = addressProblem(text);
+    assert.equal(problem?.what, what, text);
+    assert.match(problem.remedy, remedy, text);
   }
 });
 

@@ -81,7 +81,7 @@ async function makeProject(folder: string, packed: string): Promise<void> {
 }
 
 /** What an editor underlines in the programs, and in the declarations of the package. */
-function mistakesIn(folder: string): string[] {
+function errorsIn(folder: string): string[] {
   const types = new URL(import.meta.resolve("@types/node/package.json"));
   const entries = join(folder, "entries.ts");
   const names = Object.keys(config.exports).map((entry) => entry.slice(1));
@@ -89,7 +89,7 @@ function mistakesIn(folder: string): string[] {
     entries,
     names.map((name) => `import "${manifest.name}${name}";\n`).join(""),
   );
-  const files = Object.keys(STORIES).map((name) => join(folder, name));
+  const files = Object.keys(SCENARIOS).map((name) => join(folder, name));
   const program = ts.createProgram([entries, ...files], {
     allowJs: true,
     checkJs: true,
@@ -221,10 +221,10 @@ async function ask(port: string, path = "/", method = "GET"): Promise<string> {
   return answer.ok ? text : `${answer.status}`;
 }
 
-type Story = (command: readonly string[], folder: string) => Promise<void>;
+type Scenario = (command: readonly string[], folder: string) => Promise<void>;
 
 /** What the page says of each program. */
-const STORIES: Readonly<Record<string, Story>> = {
+const SCENARIOS: Readonly<Record<string, Scenario>> = {
   async [EMBEDDING](command, folder) {
     const { code, stdout, stderr } = await run([...command, EMBEDDING], {
       cwd: folder,
@@ -364,7 +364,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
     },
   });
   await test.step("an editor finds no mistake in the programs", () => {
-    assert.deepEqual(mistakesIn(project.path), []);
+    assert.deepEqual(errorsIn(project.path), []);
   });
   await test.step("programs of the releases that had a package work with it", async () => {
     using outsider = tempFolder({
@@ -400,7 +400,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
     const commands = [DENO, ...others];
     // All of them end before this does, whatever happens.
     const outcomes = await Promise.allSettled(
-      Object.entries(STORIES).map(([program, play], i) =>
+      Object.entries(SCENARIOS).map(([program, play], i) =>
         play([...commands[i % commands.length] ?? [], program], project.path)
       ),
     );

@@ -24,7 +24,7 @@ const SHIPPED = [
   ...filesBelow("docs").filter((path) => path.endsWith(".md")),
 ];
 const PAGES = [...SHIPPED, "lib/README.md", "docs/demo.svg"];
-const ROOMS = [
+const DIRECTORIES = [
   "build",
   "cmd",
   "demo",
@@ -34,7 +34,7 @@ const ROOMS = [
   "packaging",
   "test",
 ];
-const FILES = new Set([...SHIPPED, ...ROOMS.flatMap(filesBelow)]);
+const FILES = new Set([...SHIPPED, ...DIRECTORIES.flatMap(filesBelow)]);
 const FOLDERS = new Set([...FILES].flatMap((path) => {
   const parts = path.split("/").slice(0, -1);
   return parts.map((_, i) => parts.slice(0, i + 1).join("/"));
@@ -111,7 +111,7 @@ Deno.test("the pages that messages, comments and packaged files name exist", () 
 
 Deno.test("files, directories and tasks that the pages name exist", () => {
   const paths = new RegExp(
-    `(?<![\\w/.])((?:${ROOMS.join("|")})/[\\w./-]*)`,
+    `(?<![\\w/.])((?:${DIRECTORIES.join("|")})/[\\w./-]*)`,
     "g",
   );
   const vectors = found(/\b(test\/vectors\/[\w./-]*)/g, REFERENCE);

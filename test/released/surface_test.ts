@@ -92,8 +92,8 @@ Deno.test("programs can import everything that a release exports", async () => {
     const { exports } = JSON.parse(
       Deno.readTextFileSync(new URL("deno.json", ROOT)),
     );
-    const planted = { exports: { "./rpc PlantedRemoval": ["interface 0"] } };
-    const all = [...RELEASES, ["planted", planted]] as const;
+    const mutated = { exports: { "./rpc PlantedRemoval": ["interface 0"] } };
+    const all = [...RELEASES, ["planted", mutated]] as const;
     for (const [release, surface] of all) {
       const program = programWith(surface, exports);
       Deno.writeTextFileSync(`${folder}/${release}.ts`, program);

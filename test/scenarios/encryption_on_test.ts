@@ -22,7 +22,7 @@ const PREPARED = { verifyIncoming: false, verifyOutgoing: false };
 const SENDING = { verifyIncoming: false, verifyOutgoing: true };
 const ENCRYPTED = { verifyIncoming: true, verifyOutgoing: true };
 
-class Story {
+class Scenario {
   readonly cluster: Cluster;
   readonly views: Views;
   readonly checkers: Checkers;
@@ -67,14 +67,14 @@ class Story {
 }
 
 Deno.test("no member is lost while a cluster turns on encryption", () => {
-  const story = new Story(1);
-  const { nodes } = story.cluster;
+  const scenario = new Scenario(1);
+  const { nodes } = scenario.cluster;
   const [late, ours] = [nodes.slice(0, 5), nodes.slice(5)];
-  story.step(ours, PREPARED);
-  story.step(ours, { ...SENDING, speaksBoth: true });
+  scenario.step(ours, PREPARED);
+  scenario.step(ours, { ...SENDING, speaksBoth: true });
   // They refuse plaintext from the start, as HashiCorp's agents do.
-  story.step(late, ENCRYPTED);
-  story.step(ours, ENCRYPTED);
-  assert.equal(story.wrongMax, 0);
-  assert.deepEqual(story.checkers.violations, []);
+  scenario.step(late, ENCRYPTED);
+  scenario.step(ours, ENCRYPTED);
+  assert.equal(scenario.wrongMax, 0);
+  assert.deepEqual(scenario.checkers.violations, []);
 });

@@ -12,7 +12,7 @@ import {
 } from "../../lib/parts/keys/client/key_change.ts";
 import type { RotationEnd } from "../../lib/parts/keys/client/keys.ts";
 import { SerfEngine } from "../../lib/serf/engine.ts";
-import { Story } from "./key_scenario.ts";
+import { KeyScenario } from "./key_scenario.ts";
 
 const DAY_MS = 86_400_000;
 const RESUME: KeyTask = { kind: "resume", waits: undefined };
@@ -26,7 +26,7 @@ function changeTo(byte: number): KeyTask {
 /** Stops an operator, as Ctrl-C would. */
 class Interrupted extends Error {}
 
-class AwayStory extends Story {
+class AwayScenario extends KeyScenario {
   /** For which members the last command has kept the old key. */
   keptFor: readonly string[] = [];
 
@@ -79,131 +79,139 @@ class AwayStory extends Story {
 }
 
 Deno.test("a member that has left comes back during the change, and gets the new key", async () => {
-  const story = new AwayStory(12, 0);
-  story.stop(5);
-  const end = await story.rotate(0, changeTo(2), () => story.start(5, 1));
-  assert.deepEqual(story.keptFor, ["n05"]);
+  const scenario = new AwayScenario(12, 0);
+  scenario.stop(5);
+  const end = await scenario.rotate(0, changeTo(2), () => scenario.start(5, 1));
+  assert.deepEqual(scenario.keptFor, ["n05"]);
   assert.deepEqual([end.stuck, end.keys.unreached], [undefined, []]);
-  assert.deepEqual(story.keyrings(), { "2": 12 });
-  assert.equal(story.views.falseFailureCount, 0);
+  assert.deepEqual(scenario.keyrings(), { "2": 12 });
+  assert.equal(scenario.views.falseFailureCount, 0);
 });
 
 Deno.test("an agent that has started after members went away learns of them from the others", async () => {
-  const story = new AwayStory(5, 0);
-  story.stop(3);
-  story.cluster.crash(story.cluster.node(4));
-  story.stop(1);
-  story.pass(60_000);
-  story.start(1, 0);
-  story.pass(5_000);
-  assert.equal(story.cluster.node(1).engine?.members().length, 3);
-  await story.interrupt(1, changeTo(2));
-  assert.deepEqual(story.keptFor, ["n4", "n3"]);
+  const scenario = new AwayScenario(5, 0);
+  scenario.stop(3);
+  scenario.cluster.crash(scenario.cluster.node(4));
+  scenario.stop(1);
+  scenario.pass(60_000);
+  scenario.start(1, 0);
+  scenario.pass(5_000);
+  assert.equal(scenario.cluster.node(1).engine?.members().length, 3);
+  await scenario.interrupt(1, changeTo(2));
+  assert.deepEqual(scenario.keptFor, ["n4", "n3"]);
 });
 
 Deno.test("members that were all restarted remember from their snapshots who is away", async () => {
-  let story: AwayStory | undefined = undefined;
-  const wallMs = () => story?.cluster.nowMs ?? 0;
-  story = new AwayStory(6, 0, {
+  let scenario: AwayScenario | undefined = undefined;
+  const wallMs = () => scenario?.cluster.nowMs ?? 0;
+  scenario = new AwayScenario(6, 0, {
     snapshots: { rejoinAfterLeave: true },
     makeEngine: (config, seeds) => new SerfEngine(config, { ...seeds, wallMs }),
   });
-  const { cluster } = story;
+  const { cluster } = scenario;
   const forceOut = (target: number) =>
     cluster.perform({ kind: "forceLeave", node: 0, target, prune: false });
   // n2 is retired, n3 fails, n4 leaves, and n5 goes down together with the rest.
-  story.stop(2);
+  scenario.stop(2);
   forceOut(2);
-  story.pass(2_000);
+  scenario.pass(2_000);
   cluster.crash(cluster.node(3));
-  story.stop(4);
-  story.pass(60_000);
+  scenario.stop(4);
+  scenario.pass(60_000);
   for (const index of [0, 1, 5]) cluster.crash(cluster.node(index));
-  story.start(0, 1);
-  story.start(1, 0);
-  story.pass(5_000);
+  scenario.start(0, 1);
+  scenario.start(1, 0);
+  scenario.pass(5_000);
   assert.deepEqual(
     cluster.node(0).engine?.members().map(({ name, status }) =>
       `${name} ${status}`
     ),
     ["n0 alive", "n1 alive", "n3 failed", "n4 left", "n5 failed"],
   );
-  await story.interrupt(0, changeTo(2));
-  assert.deepEqual(story.keptFor.toSorted(), ["n3", "n4", "n5"]);
+  await scenario.interrupt(0, changeTo(2));
+  assert.deepEqual(scenario.keptFor.toSorted(), ["n3", "n4", "n5"]);
 
-  story.start(4, 0);
-  story.pass(5_000);
+  scenario.start(4, 0);
+  scenario.pass(5_000);
   for (const index of [3, 5]) forceOut(index);
-  story.pass(2_000);
-  await story.rotate(1, RESUME);
-  assert.deepEqual(story.keyrings(), { "2": 3, "1": 3 });
+  scenario.pass(2_000);
+  await scenario.rotate(1, RESUME);
+  assert.deepEqual(scenario.keyrings(), { "2": 3, "1": 3 });
 });
 
 Deno.test("a member that is away during two changes gets the last key", async () => {
-  const story = new AwayStory(4, 0);
-  story.stop(3);
-  await story.interrupt(0, changeTo(2));
-  await story.rotate(1, changeTo(3), () => story.start(3, 0));
-  assert.deepEqual(story.keyrings(), { "3": 4 });
+  const scenario = new AwayScenario(4, 0);
+  scenario.stop(3);
+  await scenario.interrupt(0, changeTo(2));
+  await scenario.rotate(1, changeTo(3), () => scenario.start(3, 0));
+  assert.deepEqual(scenario.keyrings(), { "3": 4 });
 });
 
 Deno.test("members that were forced to leave are named, and not waited for", async () => {
-  const story = new AwayStory(5, 0);
-  story.stop(3);
-  story.cluster.crash(story.cluster.node(4));
-  story.pass(60_000);
+  const scenario = new AwayScenario(5, 0);
+  scenario.stop(3);
+  scenario.cluster.crash(scenario.cluster.node(4));
+  scenario.pass(60_000);
   for (const target of [3, 4]) {
-    story.cluster.perform({
+    scenario.cluster.perform({
       kind: "forceLeave",
       node: 1,
       target,
       prune: false,
     });
   }
-  story.pass(2_000);
-  const { keys } = await story.rotate(0, changeTo(2));
+  scenario.pass(2_000);
+  const { keys } = await scenario.rotate(0, changeTo(2));
   assert.deepEqual(keys.unreached, ["n3", "n4"]);
 
   // The next life of such a member counts again.
-  story.cluster.node(3).savedKeys = story.cluster.node(0).savedKeys;
-  story.start(3, 0);
-  story.pass(5_000);
-  story.stop(3);
-  await story.interrupt(0, changeTo(3));
-  assert.deepEqual(story.keptFor, ["n3"]);
-  await story.rotate(0, { kind: "resume", waits: { keepOldMs: 0 } });
-  assert.deepEqual(story.keyrings(), { "3": 3, "2": 1, "1": 1 });
+  scenario.cluster.node(3).savedKeys = scenario.cluster.node(0).savedKeys;
+  scenario.start(3, 0);
+  scenario.pass(5_000);
+  scenario.stop(3);
+  await scenario.interrupt(0, changeTo(3));
+  assert.deepEqual(scenario.keptFor, ["n3"]);
+  await scenario.rotate(0, { kind: "resume", waits: { keepOldMs: 0 } });
+  assert.deepEqual(scenario.keyrings(), { "3": 3, "2": 1, "1": 1 });
 });
 
 for (const [kind, key] of [["resume", /^[23]$/], ["abort", /^1$/]] as const) {
   Deno.test(`both sides of a cut change the key, meet again, and end with one key by -${kind}`, async () => {
-    const story = new AwayStory(9, 0);
-    story.cluster.partition([0, 0, 0, 0, 0, 1, 1, 1, 1]);
-    story.pass(90_000);
-    await story.interrupt(0, changeTo(2));
-    await story.interrupt(8, changeTo(3));
-    assert.deepEqual(story.keyrings(), { "2,1": 5, "3,1": 4 });
-    story.cluster.heal();
-    story.becomeWhole(120_000);
-    const failures = story.views.falseFailureCount;
-    story.pass(120_000);
-    assert.equal(story.views.falseFailureCount, failures, "they stay together");
+    const scenario = new AwayScenario(9, 0);
+    scenario.cluster.partition([0, 0, 0, 0, 0, 1, 1, 1, 1]);
+    scenario.pass(90_000);
+    await scenario.interrupt(0, changeTo(2));
+    await scenario.interrupt(8, changeTo(3));
+    assert.deepEqual(scenario.keyrings(), { "2,1": 5, "3,1": 4 });
+    scenario.cluster.heal();
+    scenario.becomeWhole(120_000);
+    const failures = scenario.views.falseFailureCount;
+    scenario.pass(120_000);
+    assert.equal(
+      scenario.views.falseFailureCount,
+      failures,
+      "they stay together",
+    );
 
-    const end = await story.rotate(4, { ...RESUME, kind });
+    const end = await scenario.rotate(4, { ...RESUME, kind });
     assert.equal(end.stuck, undefined);
-    assert.match(Object.keys(story.keyrings()).join(" "), key);
+    assert.match(Object.keys(scenario.keyrings()).join(" "), key);
   });
 }
 
 Deno.test("of two commands that wait on two sides of a cut, one gives way", async () => {
-  const story = new AwayStory(4, 0);
-  story.cluster.partition([0, 0, 1, 1]);
-  story.pass(90_000);
-  await story.interrupt(0, changeTo(2));
-  await story.interrupt(0, changeTo(4));
-  const end = await story.rotate(3, changeTo(3), () => story.cluster.heal());
+  const scenario = new AwayScenario(4, 0);
+  scenario.cluster.partition([0, 0, 1, 1]);
+  scenario.pass(90_000);
+  await scenario.interrupt(0, changeTo(2));
+  await scenario.interrupt(0, changeTo(4));
+  const end = await scenario.rotate(
+    3,
+    changeTo(3),
+    () => scenario.cluster.heal(),
+  );
   assert.equal(end.replacedBy?.revision, 2);
-  story.becomeWhole(120_000);
-  await story.rotate(3, RESUME);
-  assert.deepEqual(story.keyrings(), { "4": 4 });
+  scenario.becomeWhole(120_000);
+  await scenario.rotate(3, RESUME);
+  assert.deepEqual(scenario.keyrings(), { "4": 4 });
 });

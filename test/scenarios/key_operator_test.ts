@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import type { KeyRotator } from "../../lib/parts/keys/client/keys.ts";
 import type { RotationRecord } from "../../lib/serf/query/key_record.ts";
 import type { RotationStep } from "../../lib/parts/keys/rotation.ts";
-import { OLD_KEY, Story } from "./key_scenario.ts";
+import { KeyScenario, OLD_KEY } from "./key_scenario.ts";
 
 const NEW_KEY = new Uint8Array(16).fill(2);
 
@@ -27,8 +27,8 @@ function begin(operator: KeyRotator): RotationRecord {
 
 Deno.test("60 nodes that lose 5 % of all packets change their key, though each step has another operator", async () => {
   const nodes = 60;
-  const story = new Story(nodes, 0.05);
-  const first = story.operatorAt(0);
+  const scenario = new KeyScenario(nodes, 0.05);
+  const first = scenario.operatorAt(0);
   const record = begin(first);
   assert.ok(await first.publishRecord(record));
   const steps: RotationStep["kind"][] = [];
@@ -43,7 +43,7 @@ Deno.test("60 nodes that lose 5 % of all packets change their key, though each s
       });
     } catch (error) {
       if (!(error instanceof Killed)) throw error;
-      operator = story.operatorAt((i + 1) * 14);
+      operator = scenario.operatorAt((i + 1) * 14);
       const known = (await operator.survey()).record;
       assert.equal(known?.to, record.to, "others know of the change");
     }
@@ -52,30 +52,30 @@ Deno.test("60 nodes that lose 5 % of all packets change their key, though each s
     steps.join(" "),
     "install use use settle settle remove settle remove done",
   );
-  assert.deepEqual(story.keyrings(), { "2": nodes });
+  assert.deepEqual(scenario.keyrings(), { "2": nodes });
   assert.equal((await operator.survey()).record?.isDone, true);
-  assert.equal(story.views.falseFailureCount, 0);
-  assert.ok(story.cluster.faults.loss > 1_000);
+  assert.equal(scenario.views.falseFailureCount, 0);
+  assert.ok(scenario.cluster.faults.loss > 1_000);
 });
 
 Deno.test("the old key is not removed while one node lacks the new one", async () => {
-  const story = new Story(6, 0);
-  const keyring = story.cluster.node(3).keyring;
+  const scenario = new KeyScenario(6, 0);
+  const keyring = scenario.cluster.node(3).keyring;
   assert.ok(keyring !== undefined);
   keyring.add = () => {
     throw new RangeError("no room for another key");
   };
-  const operator = story.operatorAt(0);
+  const operator = scenario.operatorAt(0);
   const { keys, stuck } = await operator.run(begin(operator), () => {});
   assert.equal(stuck?.step, "install");
   assert.deepEqual([...stuck?.why ?? []], [["n3", "no room for another key"]]);
   assert.equal(keys.keyrings.size, 6);
-  assert.deepEqual(story.keyrings(), { "1,2": 5, "1": 1 });
+  assert.deepEqual(scenario.keyrings(), { "1,2": 5, "1": 1 });
 });
 
 Deno.test("no key is used that one node could not save, and the way back is open", async () => {
-  const story = new Story(6, 0);
-  const node = story.cluster.node(3);
+  const scenario = new KeyScenario(6, 0);
+  const node = scenario.cluster.node(3);
   const { engine } = node;
   assert.ok(engine !== undefined);
   const saved = engine.keyringSaved.bind(engine);
@@ -83,17 +83,17 @@ Deno.test("no key is used that one node could not save, and the way back is open
   const errorOf = () =>
     node.savedKeys?.length === 1 ? undefined : "no space left on device";
   engine.keyringSaved = (saveId, _, nowMs) => saved(saveId, errorOf(), nowMs);
-  const operator = story.operatorAt(0);
+  const operator = scenario.operatorAt(0);
   const record = begin(operator);
   const { stuck } = await operator.run(record, () => {});
   assert.equal(stuck?.step, "install");
   const why = "Failed to write keyring file: no space left on device";
   assert.deepEqual([...stuck?.why ?? []], [["n3", why]]);
-  assert.deepEqual(story.keyrings(), { "1,2": 6 });
+  assert.deepEqual(scenario.keyrings(), { "1,2": 6 });
 
   const [to = ""] = record.from;
   const back = { ...record, revision: 2, to, from: [record.to] };
-  const end = await story.operatorAt(1).run(back, () => {});
+  const end = await scenario.operatorAt(1).run(back, () => {});
   assert.equal(end.stuck, undefined);
-  assert.deepEqual(story.keyrings(), { "1": 6 });
+  assert.deepEqual(scenario.keyrings(), { "1": 6 });
 });

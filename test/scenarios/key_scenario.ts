@@ -14,7 +14,7 @@ import { startPlan } from "../../lib/sim/runs/simulate.ts";
 
 export const OLD_KEY = new Uint8Array(16).fill(1);
 
-export class Story {
+export class KeyScenario {
   readonly cluster: Cluster;
   readonly views: Views;
   readonly #ended = new Map<string, OperationResult>();

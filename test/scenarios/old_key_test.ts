@@ -19,7 +19,7 @@ const OLD_KEY = new Uint8Array(16).fill(1);
 const NEW_KEY = new Uint8Array(16).fill(2);
 const NODES = 6;
 
-class Story {
+class Scenario {
   readonly cluster: Cluster;
   readonly views: Views;
   readonly checkers: Checkers;
@@ -79,46 +79,46 @@ class Story {
 }
 
 Deno.test("a member with the old key comes back and is given the new one", () => {
-  const story = new Story(1);
-  const { cluster, sleeper, views } = story;
-  story.sleepThroughChange();
+  const scenario = new Scenario(1);
+  const { cluster, sleeper, views } = scenario;
+  scenario.sleepThroughChange();
   cluster.restart(sleeper);
-  story.runUntil("it is let in", 60_000, () => story.isWhole);
+  scenario.runUntil("it is let in", 60_000, () => scenario.isWhole);
   assert.equal(sleeper.keyring?.size, 1, "it knows only the old key");
   cluster.call(cluster.node(0), (engine, nowMs) => {
     engine.userEvent("back", utf8Bytes(""), { coalesce: false }, nowMs);
   });
-  story.runUntil(
+  scenario.runUntil(
     "it gets events",
     30_000,
     () => views.delivered("back") === NODES,
   );
-  story.change(
+  scenario.change(
     { kind: "install", key: NEW_KEY },
     () => sleeper.keyring?.size === 2,
   );
-  story.change(
+  scenario.change(
     { kind: "use", key: NEW_KEY },
-    () => story.haveKeys(2, true),
+    () => scenario.haveKeys(2, true),
   );
-  story.change(
+  scenario.change(
     { kind: "remove", key: OLD_KEY },
-    () => story.haveKeys(1, true),
+    () => scenario.haveKeys(1, true),
   );
   cluster.runUntil(cluster.nowMs + 60_000);
-  assert.ok(story.isWhole, "nobody is lost afterwards");
-  assert.deepEqual(story.checkers.violations, []);
+  assert.ok(scenario.isWhole, "nobody is lost afterwards");
+  assert.deepEqual(scenario.checkers.violations, []);
 });
 
 Deno.test("a member with a removed key stays out", () => {
-  const story = new Story(1);
-  const { cluster, sleeper } = story;
-  story.sleepThroughChange();
-  story.change(
+  const scenario = new Scenario(1);
+  const { cluster, sleeper } = scenario;
+  scenario.sleepThroughChange();
+  scenario.change(
     { kind: "remove", key: OLD_KEY },
-    () => story.haveKeys(1, true),
+    () => scenario.haveKeys(1, true),
   );
   cluster.restart(sleeper);
   cluster.runUntil(cluster.nowMs + 60_000);
-  assert.ok(!story.isWhole);
+  assert.ok(!scenario.isWhole);
 });

@@ -6,7 +6,13 @@ import {
   encodeSerfMessage,
   type SerfMessage,
 } from "../../lib/wire/serf_messages.ts";
-import { bodyOf, nodeOf, Parts, room, SELF } from "../tools/serf/parts.ts";
+import {
+  bodyOf,
+  nodeOf,
+  Parts,
+  SELF,
+  takeOptions,
+} from "../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -51,8 +57,8 @@ class Bench extends Parts {
   queued(): Uint8Array[] {
     const { queues } = this;
     return [
-      ...queues.takeUrgent(room(10_000)),
-      ...queues.take(room(10_000)),
+      ...queues.takeUrgent(takeOptions(10_000)),
+      ...queues.take(takeOptions(10_000)),
     ]
       .map(bodyOf);
   }
@@ -97,7 +103,7 @@ Deno.test("Inbox passes on a leave before everything else", () => {
   const bench = new Bench();
   const leave = { ...LEAVE, ltime: 6n } as SerfMessage;
   for (const message of [EVENT, JOIN, leave]) bench.handle(message);
-  const urgent = bench.queues.takeUrgent(room(1_000));
+  const urgent = bench.queues.takeUrgent(takeOptions(1_000));
   assert.deepEqual(
     urgent.map((bytes) => decodeSerfMessage(bodyOf(bytes))),
     [leave],

@@ -20,7 +20,13 @@ import {
 } from "../../lib/wire/serf_messages.ts";
 import { ChangeWatch, unmentioned } from "../kit/metric_changes.ts";
 import { type Cluster, joined, type Node } from "../tools/serf/cluster.ts";
-import { mergeState, nodeOf, Parts, room, SELF } from "../tools/serf/parts.ts";
+import {
+  mergeState,
+  nodeOf,
+  Parts,
+  SELF,
+  takeOptions,
+} from "../tools/serf/parts.ts";
 import { query, reply } from "./query/queries.ts";
 
 const PREFIX = "serf.";
@@ -209,7 +215,7 @@ const ONE_ENGINE: readonly Situation<Stage>[] = [
   ["two messages are gossiped to three members", "msgs.sent=6", (s) => {
     s.queues.put("Event", userMessage(Uint8Array.of(3, 1, 2)), "own");
     s.queues.put("Intent", userMessage(Uint8Array.of(0, 1)), "own");
-    s.queues.take(room(1_000, { members: 10, copies: 3 }));
+    s.queues.take(takeOptions(1_000, { members: 10, copies: 3 }));
   }],
   ["queues are sampled", "queue.Intent queue.Event queue.Query", (s) => {
     s.queues.check();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { userMessage } from "../../lib/serf/queues.ts";
-import { bodyOf, Parts, room } from "../tools/serf/parts.ts";
+import { bodyOf, Parts, takeOptions } from "../tools/serf/parts.ts";
 
 /** What a packet spends on each part. */
 const OVERHEAD_BYTES = 2;
@@ -19,7 +19,7 @@ Deno.test("Queues fills a packet with queries, then events, and keeps a quarter 
     queues.put("Intent", message(10, 1, i), "own");
   }
   const countsIn = (messages: number) => {
-    const marks = queues.take(room(messages * 13)).map((bytes) =>
+    const marks = queues.take(takeOptions(messages * 13)).map((bytes) =>
       bodyOf(bytes)[0]
     );
     return [2, 3, 1].map((mark) =>
@@ -40,11 +40,11 @@ Deno.test("Queues returns leaves separately, our own before those of others", ()
     taken.map((bytes) => bodyOf(bytes)[0]);
   assert.equal(queues.depth("Intent"), 3, "all of them are intents");
   const urgent = (roomBytes: number) =>
-    marksOf(queues.takeUrgent(room(roomBytes)));
+    marksOf(queues.takeUrgent(takeOptions(roomBytes)));
   assert.deepEqual(urgent(12), []);
   assert.deepEqual(urgent(13), [1]);
   assert.deepEqual(urgent(1_000), [1, 2]);
-  assert.deepEqual(marksOf(queues.take(room(1_000))), [3]);
+  assert.deepEqual(marksOf(queues.take(takeOptions(1_000))), [3]);
   for (let i = 0; i < 2; i++) assert.deepEqual(urgent(1_000), [1, 2]);
   assert.deepEqual(urgent(1_000), [2]);
   assert.deepEqual(urgent(1_000), []);
@@ -58,7 +58,7 @@ Deno.test("Queues.takeUrgent() limits leaves of others to a quarter of the space
     queues.putLeave("others", message(47, 2, i));
   }
   const countsIn = (roomBytes: number) => {
-    const marks = queues.takeUrgent(room(roomBytes))
+    const marks = queues.takeUrgent(takeOptions(roomBytes))
       .map((bytes) => bodyOf(bytes)[0]);
     return [1, 2].map((mark) => marks.filter((each) => each === mark).length);
   };
@@ -78,8 +78,8 @@ Deno.test("Queues.putLeave() queues a leave too long for that share with the oth
   queues.putLeave("own", message(longest + 2, 3));
   const marksOf = (taken: Uint8Array[]) =>
     taken.map((bytes) => bodyOf(bytes)[0]);
-  assert.deepEqual(marksOf(queues.takeUrgent(room(1_398))), [3, 1]);
-  assert.deepEqual(marksOf(queues.take(room(1_398))), [2]);
+  assert.deepEqual(marksOf(queues.takeUrgent(takeOptions(1_398))), [3, 1]);
+  assert.deepEqual(marksOf(queues.take(takeOptions(1_398))), [2]);
 });
 
 Deno.test("Queues counts dropped leaves as intents", () => {
@@ -100,7 +100,7 @@ Deno.test("Queues.drainFinished() returns what follows when a leave was gossiped
   queues.putLeave("own", message(10, 1), follow);
   queues.putLeave("others", message(10, 2));
   assert.deepEqual(queues.drainFinished(), []);
-  for (let i = 0; i < 4; i++) queues.takeUrgent(room(1_000));
+  for (let i = 0; i < 4; i++) queues.takeUrgent(takeOptions(1_000));
   assert.deepEqual(queues.drainFinished(), [follow]);
   assert.deepEqual(queues.drainFinished(), []);
 });
@@ -138,7 +138,7 @@ Deno.test("Queues drops messages beyond its depth and logs it at the next check"
 Deno.test("Queues.repeatLeave() makes a leave fresh that is still being gossiped", () => {
   const { queues } = new Parts();
   queues.putLeave("own", message(10, 1));
-  queues.takeUrgent(room(100));
+  queues.takeUrgent(takeOptions(100));
   assert.equal(queues.backlog.own, 0);
   queues.repeatLeave(message(10, 1));
   assert.equal(queues.backlog.own, 1);

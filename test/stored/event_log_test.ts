@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { timelineLines } from "../../cmd/timeline.ts";
 import { packFile, unpackPage } from "../../lib/net/packed_lines.ts";
-import { TimelineFormatter } from "../../lib/parts/http/ui/story.js";
+import { TimelineFormatter } from "../../lib/parts/http/ui/event_text.js";
 import { JournalDisk } from "../../lib/parts/journal/disk.ts";
 import {
   Journal,
@@ -177,8 +177,10 @@ Deno.test("any byte in the place of another costs only the record in its line", 
     const ids = idsOf(reading);
     assert.deepEqual([ids[0], ids.at(-1)], [`${RUN}-1`, `${RUN}-3`]);
     assert.equal(ids.length + reading.lost, 3);
-    const story = new TimelineFormatter();
-    for (const json of reading.records) timelineLines(JSON.parse(json), story);
+    const formatter = new TimelineFormatter();
+    for (const json of reading.records) {
+      timelineLines(JSON.parse(json), formatter);
+    }
   });
   await fc.assert(property, FEW_RUNS);
 });

@@ -7,7 +7,7 @@ import { payloadBytes } from "../../lib/parts/journal/journal.ts";
 import { AgentLog } from "../../lib/log/log.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
 import fc, { ANY_BYTES, ANY_TEXT, VALID_TEXT } from "../properties.ts";
-import { ControlPort } from "../tools/command.ts";
+import { FakeRpcPort } from "../tools/command.ts";
 import { FakeTarget, userEvent } from "../tools/fake_agent.ts";
 import { servePort } from "../tools/http_port.ts";
 
@@ -65,7 +65,7 @@ Deno.test("lines of JSON bring any event to HttpClient", async () => {
 
 Deno.test("the RPC port brings any event to RpcClient", async () => {
   const agent = new FakeTarget();
-  await using port = new ControlPort(agent);
+  await using port = new FakeRpcPort(agent);
   using client = await RpcClient.connect({ address: port.rpcAddress });
   const events = (await client.events())[Symbol.asyncIterator]();
   await checkStream(agent, VALID_TEXT, async () => (await events.next()).value);

@@ -11,16 +11,21 @@ function message(mark: number): Uint8Array {
 }
 
 function marksIn(core: SwimCore, roomBytes: number): (number | undefined)[] {
-  const room = { which: "any", roomBytes, copies: 1, members: 2 } as const;
-  return core.takeBroadcasts(room).map(([mark]) => mark);
+  const takeOptions = {
+    which: "any",
+    roomBytes,
+    copies: 1,
+    members: 2,
+  } as const;
+  return core.takeBroadcasts(takeOptions).map(([mark]) => mark);
 }
 
 Deno.test("SwimCore.takeBroadcasts() puts urgent messages and our departure before all other broadcasts", () => {
   const { core, host } = coreOf("self");
   /** Space that the host was offered, urgent first. */
-  const rooms: number[] = [];
+  const offeredBytes: number[] = [];
   const take = (mark: number) => ({ roomBytes }: TakeOptions) => {
-    rooms.push(roomBytes);
+    offeredBytes.push(roomBytes);
     return [message(mark)];
   };
   Object.assign(host, {
@@ -33,10 +38,14 @@ Deno.test("SwimCore.takeBroadcasts() puts urgent messages and our departure befo
   }
   core.departures.queueNamed("self", message(2));
   assert.deepEqual(marksIn(core, 250), [1, 2, 3, 3, 3]);
-  assert.deepEqual(rooms, [200], "there is no room for what is in no hurry");
+  assert.deepEqual(
+    offeredBytes,
+    [200],
+    "there is no room for what is in no hurry",
+  );
   core.departures.queueNamed("self", message(2));
   assert.deepEqual(marksIn(core, 50), [1, 2], "the host has to fit in itself");
-  assert.deepEqual(rooms, [200, 0]);
+  assert.deepEqual(offeredBytes, [200, 0]);
 });
 
 Deno.test("a departure replaces an announcement that is still queued", () => {

@@ -8,13 +8,15 @@ Deno.test("only nodes with a key can join an encrypted cluster", () => {
   const key = Uint8Array.from({ length: 16 }, (_, i) => i);
   const arena = new Arena();
   const a = arena.add("a", { keyring: new Keyring([key]) });
-  const stranger = arena.add("stranger");
+  const unknownPeer = arena.add("stranger");
   const friend = arena.add("friend", { keyring: new Keyring([key]) });
-  const joins = [stranger, friend].map((node) => arena.join(node, [a.address]));
+  const joins = [unknownPeer, friend].map((node) =>
+    arena.join(node, [a.address])
+  );
   arena.advance(1_000);
   assert.equal(a.stateOf("friend"), "alive");
   assert.equal(a.stateOf("stranger"), undefined);
-  assert.equal(stranger.stateOf("a"), undefined);
+  assert.equal(unknownPeer.stateOf("a"), undefined);
   assert.equal(joins[0]?.outcome?.contacted, 0);
   assert.equal(joins[0]?.outcome?.errors.length, 1);
 });

@@ -24,7 +24,7 @@ import { ChangeWatch, unmentioned } from "../kit/metric_changes.ts";
 import { aliveOf, Arena, feed, type Node } from "./arena.ts";
 
 const PREFIX = "memberlist.";
-const STRANGER = "10.9.9.9:7946";
+const UNKNOWN_PEER = "10.9.9.9:7946";
 const KEY = new Uint8Array(16);
 const FULL_REPLIES = SWIM_LIMITS.fullReplies.perDestination.burst;
 
@@ -104,7 +104,7 @@ class Stage {
   }
 
   packet(bytes: Uint8Array): void {
-    this.a.engine.handlePacket(STRANGER, bytes);
+    this.a.engine.handlePacket(UNKNOWN_PEER, bytes);
   }
 
   join(node: Node, address: string): void {
@@ -238,14 +238,14 @@ const SITUATIONS: readonly Situation[] = [
     "a plain stream to a node with a key, which answers with an error",
     "tcp.accept tcp.received=2 tcp.sent+ tcp.refused decrypt.failed refused",
     ({ a }) => {
-      const id = a.engine.handleStreamOpened(STRANGER);
+      const id = a.engine.handleStreamOpened(UNKNOWN_PEER);
       const bytes = Uint8Array.of(MessageType.pushPull, 0x80);
       a.engine.handleStreamData(id, bytes);
     },
     { keyring: new Keyring([KEY]) },
   ],
   ["a silent stream", "tcp.accept tcp.refused refused", ({ a, arena }) => {
-    a.engine.handleStreamOpened(STRANGER);
+    a.engine.handleStreamOpened(UNKNOWN_PEER);
     arena.advance(30_000);
   }],
   [
@@ -374,7 +374,7 @@ Deno.test("SWIM_METRICS have the right values", () => {
   assert.equal(metrics.queueBroadcasts.last, a.engine.queueDepth);
   const packet = encodeMessage(member(0));
   const before = metrics.udpReceived.value;
-  a.engine.handlePacket(STRANGER, packet);
+  a.engine.handlePacket(UNKNOWN_PEER, packet);
   assert.equal(metrics.udpReceived.value - before, packet.length);
 });
 

@@ -15,7 +15,7 @@ interface Reachable {
 export const NOBODY: Reachable = { rpcAddress: "127.0.0.1:1" };
 
 /** The RPC port of a fake agent, until its scope ends. */
-export class ControlPort implements Reachable, AsyncDisposable {
+export class FakeRpcPort implements Reachable, AsyncDisposable {
   readonly #server: RpcServer;
 
   constructor(target: FakeTarget, authKey = "") {
@@ -54,7 +54,7 @@ export async function serf(
   }: CommandOptions = {},
 ): Promise<Outcome> {
   await using port = agent instanceof FakeTarget
-    ? new ControlPort(agent, authKey)
+    ? new FakeRpcPort(agent, authKey)
     : undefined;
   const { rpcAddress } = port ?? agent as Reachable;
   terminal.variables["SERF_RPC_ADDR"] ??= rpcAddress;

@@ -215,13 +215,13 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
       ),
     eventPart: (part) => agent.eventPart(part),
     readEvents: (request) => agent.readEvents(request),
-    query: (args, asker) =>
-      asker.openQuery((listener) => {
+    query: (args, caller) =>
+      caller.openQuery((listener) => {
         const { payload = EMPTY_BYTES, filterTags = new Map() } = args;
         return agent.query({ ...args, payload, filterTags }, listener);
       }),
-    queryResults: (args, asker) =>
-      asker.openQuery((listener) => {
+    queryResults: (args, caller) =>
+      caller.openQuery((listener) => {
         const { payload = EMPTY_BYTES, filterTags = new Map() } = args;
         return agent.query({ ...args, payload, filterTags }, listener);
       }),

@@ -16,7 +16,7 @@ const LOOK_INTERVAL_MS = 5;
 /** For conditions that ask an agent, which must not keep it busy. */
 const ASK_INTERVAL_MS = 50;
 
-export interface Patience {
+export interface UntilOptions {
   /** A deadline in real time. By default 75 s, without the time in which the machine stood still. */
   readonly withinMs?: number;
   /** The pause between two looks. */
@@ -33,7 +33,7 @@ export interface Patience {
  */
 export async function comesTrue(
   isSo: () => boolean | Promise<boolean>,
-  { withinMs, everyMs = LOOK_INTERVAL_MS, wakeUp }: Patience = {},
+  { withinMs, everyMs = LOOK_INTERVAL_MS, wakeUp }: UntilOptions = {},
 ): Promise<boolean> {
   const countedMsMax = withinMs === undefined ? COUNTED_MS_MAX : Infinity;
   let leftMs = withinMs ?? WAIT_TIMEOUT_MS;
@@ -60,9 +60,9 @@ export async function comesTrue(
 export async function until(
   what: string,
   isSo: () => boolean | Promise<boolean>,
-  patience: Patience = {},
+  options: UntilOptions = {},
 ): Promise<void> {
-  if (await comesTrue(isSo, patience)) return;
+  if (await comesTrue(isSo, options)) return;
   throw new Error(`Never happened: ${what}`);
 }
 
@@ -76,7 +76,8 @@ export async function until(
 export async function untilTrue(
   what: string,
   ask: () => unknown,
-  { explain, ...patience }: Patience & { readonly explain?: () => string } = {},
+  { explain, ...options }: UntilOptions & { readonly explain?: () => string } =
+    {},
 ): Promise<void> {
   let last: unknown;
   const isTrue = async () => {
@@ -88,7 +89,7 @@ export async function untilTrue(
     return last === true;
   };
   const startMs = performance.now();
-  if (await comesTrue(isTrue, { everyMs: ASK_INTERVAL_MS, ...patience })) {
+  if (await comesTrue(isTrue, { everyMs: ASK_INTERVAL_MS, ...options })) {
     return;
   }
   const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);

@@ -1,7 +1,7 @@
 /** Which ports are probed and how often, in virtual time, and probe connections on loopback. */
 
 import assert from "node:assert/strict";
-import { dialPorts } from "../../lib/views/dial_port.ts";
+import { probePorts } from "../../lib/views/tcp_probe.ts";
 import {
   PORT_PROBES_MAX,
   type PortProbe,
@@ -19,15 +19,15 @@ const BY_ROLE = { tags: new Map([["role", "web"]]) };
 
 /** Four web servers and a database. `dialed` grows with the name of each probed member. */
 function site(
-  replies: (dial: PortProbe) => PortReplies,
+  replies: (probe: PortProbe) => PortReplies,
 ): { cluster: FakeCluster; dialed: string[] } {
   const cluster = formed("lb x");
   const dialed: string[] = [];
   cluster.set("alive", "a b c d", WEB);
   cluster.set("alive", "db", { role: "db", port: "5432" });
-  cluster.replies = (dial) => {
-    dialed.push(dial.name);
-    return replies(dial);
+  cluster.replies = (probe) => {
+    dialed.push(probe.name);
+    return replies(probe);
   };
   return { cluster, dialed };
 }
@@ -221,12 +221,12 @@ Deno.test("5,000 members whose agents are down are probed in turn, and each subs
   cluster.open();
   cluster.set("failed", names);
   const dialed = new Set<string>();
-  for (let dials; (dials = engine.takeProbes(cluster.nowMs)).length > 0;) {
-    assert.ok(dials.length <= PORT_PROBES_MAX);
+  for (let probes; (probes = engine.takeProbes(cluster.nowMs)).length > 0;) {
+    assert.ok(probes.length <= PORT_PROBES_MAX);
     assert.deepEqual(engine.takeProbes(cluster.nowMs), []);
-    for (const { name } of dials) dialed.add(name);
+    for (const { name } of probes) dialed.add(name);
     engine.handleProbeResults(
-      dials.map((dial) => [dial, { service: "accepted" }]),
+      probes.map((probe) => [probe, { service: "accepted" }]),
       cluster.nowMs,
     );
   }
@@ -236,7 +236,7 @@ Deno.test("5,000 members whose agents are down are probed in turn, and each subs
   assert.equal(Math.round(perSecondOfAllReaders), 100);
 });
 
-Deno.test("dialPorts() tells an open port from a closed one, and sends nothing", async () => {
+Deno.test("probePorts() tells an open port from a closed one, and sends nothing", async () => {
   using open = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   // The local port of a connection is in use, and refuses others.
   using client = await Deno.connect({
@@ -249,7 +249,7 @@ Deno.test("dialPorts() tells an open port from a closed one, and sends nothing",
     port,
   }));
   const { signal } = new AbortController();
-  const first = await dialPorts({
+  const first = await probePorts({
     name: "a",
     service: listening,
     gossip: closed,
@@ -257,13 +257,13 @@ Deno.test("dialPorts() tells an open port from a closed one, and sends nothing",
   assert.equal(first.service, "accepted");
   using conn = await open.accept();
   assert.equal(await conn.read(new Uint8Array(1)), null);
-  const second = await dialPorts({
+  const second = await probePorts({
     name: "a",
     service: closed,
     gossip: undefined,
   }, signal);
   assert.deepEqual(second, { service: "refused", gossip: undefined });
-  const third = await dialPorts({
+  const third = await probePorts({
     name: "a",
     service: undefined,
     gossip: closed,

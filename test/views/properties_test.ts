@@ -66,9 +66,9 @@ const STATUSES: Readonly<Record<Change, MemberStatus | "forgotten">> = {
 function brokenRules(
   steps: readonly Step[],
   rules: Partial<ViewSettings> = {},
-  planted: Partial<ViewSettings> = {},
+  mutation: Partial<ViewSettings> = {},
 ): string[] {
-  const cluster = new FakeCluster({ ...rules, ...planted });
+  const cluster = new FakeCluster({ ...rules, ...mutation });
   const broken: string[] = [];
   const watched = ["", "[a-d]"].map((name) => {
     const expression = new RegExp(`^${name || ".*"}$`);
@@ -151,7 +151,7 @@ const NO_GUARDS: Partial<ViewSettings> = {
 };
 
 /** Views with wrong rules, the rule that they break, and the other rules of that run. */
-const PLANTED: readonly (readonly [
+const MUTATIONS: readonly (readonly [
   what: string,
   rule: string,
   planted: Partial<ViewSettings>,
@@ -177,12 +177,12 @@ const PLANTED: readonly (readonly [
   ],
 ];
 
-for (const [what, rule, planted, rules] of PLANTED) {
+for (const [what, rule, mutation, rules] of MUTATIONS) {
   Deno.test(`a view that ${what} is caught by "${rule}"`, () => {
     const isCaught = fc.sample(steps, { numRuns: 2_000, seed: 1 }).some((
       each,
     ) =>
-      brokenRules(each, { expect: 3, ...rules }, planted)
+      brokenRules(each, { expect: 3, ...rules }, mutation)
         .some((text) => text.startsWith(rule))
     );
     assert.ok(isCaught);

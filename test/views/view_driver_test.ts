@@ -15,7 +15,11 @@ import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
-import { acceptDial, memberNamed, rosterOf } from "../tools/views/cluster.ts";
+import {
+  acceptProbe,
+  memberNamed,
+  memberTableOf,
+} from "../tools/views/cluster.ts";
 import { readSettings } from "../agent/read_settings.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 
@@ -31,8 +35,8 @@ function viewsOf(
     rules,
     startedMs,
     metrics: new Metrics(),
-    engine: rosterOf(members, startedMs),
-    probe: acceptDial,
+    engine: memberTableOf(members, startedMs),
+    probe: acceptProbe,
     log: (_, text) => lines.push(text),
   });
   return { views, lines };
@@ -93,13 +97,13 @@ Deno.test("equal selections share a view, which outlives its readers", async () 
 Deno.test("a view probes only the ports of its current subscribers, and a new subscriber gets the results", async () => {
   const tags = { port: "80", "port.api": "81" };
   let members = [memberNamed("a"), memberNamed("b", "alive", tags)];
-  const dialed: (number | undefined)[] = [];
+  const probed: (number | undefined)[] = [];
   const views = new ViewDriver({
     rules: viewRules(SETTINGS, undefined),
     startedMs: monotonicMs(),
     metrics: new Metrics(),
-    engine: rosterOf(() => members),
-    probe: ({ port }) => (dialed.push(port), acceptDial()),
+    engine: memberTableOf(() => members),
+    probe: ({ port }) => (probed.push(port), acceptProbe()),
     portLingerMs: 0,
     log: () => {},
   });
@@ -112,7 +116,7 @@ Deno.test("a view probes only the ports of its current subscribers, and a new su
     views.membersChanged(new Set(["b"]));
     await until("the hold", () => view.published.held !== undefined);
     await views.open({ name: "b" }, { ports: ["api"] });
-    assert.deepEqual(new Set(dialed), new Set([81]));
+    assert.deepEqual(new Set(probed), new Set([81]));
     assert.match(view.published.retainedText, /\(check critical\)/);
     await views.open({ name: "b" });
     await until(

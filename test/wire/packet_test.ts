@@ -249,17 +249,20 @@ Deno.test("PacketCodec.open() returns at most 1,024 messages", () => {
 });
 
 Deno.test("PacketCodec subtracts its layers from the room for broadcasts", () => {
-  const room = (given: Parameters<typeof codecConfig>[0]) => {
+  const capacityOf = (given: Parameters<typeof codecConfig>[0]) => {
     const codec = new PacketCodec(codecConfig(given));
     return [codec.piggybackRoomBytes(100, 1_400), codec.gossipRoomBytes(1_400)];
   };
-  assert.deepEqual(room({}), [1_298, 1_398]);
-  assert.deepEqual(room({ label: "dc1" }), [1_293, 1_393]);
-  assert.deepEqual(room({ keys: [KEY] }), [1_269, 1_369]);
-  assert.deepEqual(room({ keys: [KEY], protocolVersion: 1 }), [1_253, 1_353]);
-  assert.deepEqual(room({ keys: [KEY], verifyOutgoing: false }), [
+  assert.deepEqual(capacityOf({}), [1_298, 1_398]);
+  assert.deepEqual(capacityOf({ label: "dc1" }), [1_293, 1_393]);
+  assert.deepEqual(capacityOf({ keys: [KEY] }), [1_269, 1_369]);
+  assert.deepEqual(capacityOf({ keys: [KEY], protocolVersion: 1 }), [
+    1_253,
+    1_353,
+  ]);
+  assert.deepEqual(capacityOf({ keys: [KEY], verifyOutgoing: false }), [
     1_298,
     1_369,
   ]);
-  assert.deepEqual(room({ keys: [] }), [1_298, 1_398]);
+  assert.deepEqual(capacityOf({ keys: [] }), [1_298, 1_398]);
 });

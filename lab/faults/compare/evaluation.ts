@@ -104,9 +104,9 @@ export function detailsOf({ rounds }: Row): string[] {
       const head = `round ${i + 1}, ${program}`;
       if (result.kind === "broken") return [`${head}: ${result.reason}`];
       return [...Map.groupBy(result.mistakes, ({ measure }) => measure)].map((
-        [measure, mistakes],
+        [measure, anomalies],
       ) =>
-        `${head}, ${measure}: ${mistakes.map(({ text }) => text).join(", ")}`
+        `${head}, ${measure}: ${anomalies.map(({ text }) => text).join(", ")}`
       );
     })
   );

@@ -41,7 +41,7 @@ export class Site {
   readonly #machines: Machine[] = [];
   readonly #sent: Sent[] = [];
   /** By text, so that a pair of members counts once. */
-  readonly #mistakes = new Map<string, Anomaly>();
+  readonly #anomalies = new Map<string, Anomaly>();
   #areFailuresRight = false;
 
   /** Creates the network, and replaces the system's files for name resolution. */
@@ -102,7 +102,7 @@ export class Site {
    */
   async agree(): Promise<void> {
     if (await comesTrue(() => this.#isWhole(), AGREEMENT)) return;
-    const lost = await this.#mistakesInLists();
+    const lost = await this.#anomaliesInLists();
     assert.fail(
       `The members never agree: ${lost.map(({ text }) => text).join(", ")}`,
     );
@@ -220,8 +220,8 @@ export class Site {
     if (!holds) this.#add({ measure: "other", text: `not so: ${claim}` });
   }
 
-  #add(mistake: Anomaly): void {
-    this.#mistakes.set(mistake.text, mistake);
+  #add(anomaly: Anomaly): void {
+    this.#anomalies.set(anomaly.text, anomaly);
   }
 
   #onLine(observer: Machine, line: string): void {
@@ -252,13 +252,17 @@ export class Site {
   async finish(timeoutSeconds: number): Promise<Anomaly[]> {
     await comesTrue(
       async () =>
-        !this.#mistakesInRuns().some(({ measure }) => measure === "missed") &&
+        !this.#anomaliesInRuns().some(({ measure }) => measure === "missed") &&
         await this.#isWhole(),
       { withinMs: 1_000 * timeoutSeconds, everyMs: 1_000 },
     );
     await pause(AFTERMATH_MS);
-    const inLists = await this.#mistakesInLists();
-    return [...this.#mistakes.values(), ...this.#mistakesInRuns(), ...inLists];
+    const inLists = await this.#anomaliesInLists();
+    return [
+      ...this.#anomalies.values(),
+      ...this.#anomaliesInRuns(),
+      ...inLists,
+    ];
   }
 
   get #members(): Machine[] {
@@ -288,7 +292,7 @@ export class Site {
     return true;
   }
 
-  async #mistakesInLists(): Promise<Anomaly[]> {
+  async #anomaliesInLists(): Promise<Anomaly[]> {
     const anomalies: Anomaly[] = [];
     for (const observer of this.#members) {
       const list = await observer.members();
@@ -312,7 +316,7 @@ export class Site {
     return anomalies;
   }
 
-  #mistakesInRuns(): Anomaly[] {
+  #anomaliesInRuns(): Anomaly[] {
     return this.#machines.flatMap(({ name, cluster, runs, isMember }) =>
       anomaliesInRuns(this.#sent, { machine: name, cluster, names: runs })
         // An agent that was stopped for good owes nothing.

@@ -178,10 +178,10 @@ Deno.test("partOf() leaves out nodes that are not there", () => {
 });
 
 Deno.test("shrink() finds the crash that an engine reports twice", () => {
-  const mistake = MUTATION_CASES.find(({ what }) =>
+  const mutation = MUTATION_CASES.find(({ what }) =>
     what === "reports failures twice"
   );
-  assert.ok(mistake);
+  assert.ok(mutation);
   const { plan: whole, ...options } = optionsOf(56);
   // A firewall that stays on for long causes a failure, too.
   const plan = whole.filter(({ action }) => action.kind !== "firewall");
@@ -192,9 +192,9 @@ Deno.test("shrink() finds the crash that an engine reports twice", () => {
       settings: { swim: options.settings?.swim ?? {} },
       nodes: part.nodes,
       plan: partOf(plan, part),
-      makeEngine: mutantEngines(mistake.make),
+      makeEngine: mutantEngines(mutation.make),
     });
-  const { rule } = mistake;
+  const { rule } = mutation;
   const found = shrink(plan, options.nodes, {
     rule,
     play: playPart,

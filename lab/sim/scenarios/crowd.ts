@@ -46,7 +46,7 @@ export class Crowd implements ClusterObserver {
   readonly #settled: ReadonlySet<SimNode>;
   readonly #untilMs: number;
   /** By the type of the event, and what it is about. */
-  readonly #news = new Map<string, Update>();
+  readonly #updates = new Map<string, Update>();
 
   /** @param cluster with all its nodes */
   constructor(cluster: Cluster, options: CrowdOptions) {
@@ -72,12 +72,12 @@ export class Crowd implements ClusterObserver {
 
   /** Events and joins that some settled member has not heard of. */
   get missed(): number {
-    return this.#news.size;
+    return this.#updates.size;
   }
 
   #follow(news: string): void {
     const startMs = this.#cluster.nowMs;
-    this.#news.set(news, { startMs, waiting: this.#settled.size });
+    this.#updates.set(news, { startMs, waiting: this.#settled.size });
   }
 
   onLifecycle(node: SimNode, change: Lifecycle): void {
@@ -98,9 +98,9 @@ export class Crowd implements ClusterObserver {
   }
 
   #heard(about: string, timesMs: number[]): void {
-    const news = this.#news.get(about);
+    const news = this.#updates.get(about);
     if (news === undefined || --news.waiting > 0) return;
-    this.#news.delete(about);
+    this.#updates.delete(about);
     timesMs.push(this.#cluster.nowMs - news.startMs);
   }
 

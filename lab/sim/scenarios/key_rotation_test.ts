@@ -16,21 +16,21 @@ const SEED = 1;
 const NEW_KEY = new Uint8Array(16).fill(2);
 
 Deno.test(`${NODES} nodes change their key under load without any loss`, () => {
-  const story = keyRotationScenario({ seed: SEED, nodes: NODES });
-  assert.deepEqual(story.violations, []);
-  for (const { name, tookMs, falseFailures } of story.chapters) {
+  const scenario = keyRotationScenario({ seed: SEED, nodes: NODES });
+  assert.deepEqual(scenario.violations, []);
+  for (const { name, tookMs, falseFailures } of scenario.chapters) {
     assert.notEqual(tookMs, undefined, `${name}: never`);
     assert.equal(falseFailures, 0, name);
   }
-  assert.deepEqual(story.suspicions, []);
-  assert.deepEqual(story.complaints, []);
+  assert.deepEqual(scenario.suspicions, []);
+  assert.deepEqual(scenario.complaints, []);
 
   assert.deepEqual(
-    story.changes.map(({ kind }) => kind),
+    scenario.changes.map(({ kind }) => kind),
     ["install", "use", "remove", "list"],
   );
-  assert.equal(new Set(story.changes.map(({ by }) => by)).size, 4);
-  for (const { kind, error, report } of story.changes) {
+  assert.equal(new Set(scenario.changes.map(({ by }) => by)).size, 4);
+  for (const { kind, error, report } of scenario.changes) {
     assert.equal(error, undefined, kind);
     const { nodes, responses, errors, messages } = report;
     assert.deepEqual(
@@ -40,12 +40,12 @@ Deno.test(`${NODES} nodes change their key under load without any loss`, () => {
     );
   }
   const counts = new Map([[NEW_KEY.toBase64(), NODES]]);
-  assert.deepEqual(story.changes.at(-1)?.report.keyCounts, counts);
-  assert.deepEqual(story.changes.at(-1)?.report.primaryCounts, counts);
-  assert.equal(story.renewed, NODES);
+  assert.deepEqual(scenario.changes.at(-1)?.report.keyCounts, counts);
+  assert.deepEqual(scenario.changes.at(-1)?.report.primaryCounts, counts);
+  assert.equal(scenario.renewed, NODES);
 
-  assert.ok(story.delivered.size > 30, `${story.delivered.size} events`);
-  for (const [name, nodes] of story.delivered) {
+  assert.ok(scenario.delivered.size > 30, `${scenario.delivered.size} events`);
+  for (const [name, nodes] of scenario.delivered) {
     assert.equal(nodes, NODES, `${name} was delivered by ${nodes} nodes`);
   }
 });

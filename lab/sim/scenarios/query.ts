@@ -95,24 +95,24 @@ class ObservationCollector {
 }
 
 /** Follows the queries of a run, of which each member asks one at most. */
-class Inquiries implements ClusterObserver {
-  readonly #byAsker = new Map<string, ObservationCollector>();
+class Collectors implements ClusterObserver {
+  readonly #byOriginator = new Map<string, ObservationCollector>();
 
   get all(): readonly ObservationCollector[] {
-    return [...this.#byAsker.values()];
+    return [...this.#byOriginator.values()];
   }
 
   get areDone(): boolean {
     return this.all.every(({ isDone }) => isDone);
   }
 
-  add(asker: SimNode, inquiry: ObservationCollector): void {
-    this.#byAsker.set(asker.name, inquiry);
+  add(originator: SimNode, collector: ObservationCollector): void {
+    this.#byOriginator.set(originator.name, collector);
   }
 
   onEvent(node: SimNode, event: SerfEvent): void {
     if (event.type !== "query" || event.sourceNode === node.name) return;
-    this.#byAsker.get(event.sourceNode)?.received.add(node.name);
+    this.#byOriginator.get(event.sourceNode)?.received.add(node.name);
   }
 
   onReply(node: SimNode, operation: OperationId, reply: QueryReply): void {
@@ -122,27 +122,27 @@ class Inquiries implements ClusterObserver {
   }
 
   onDone(node: SimNode, { operation }: OperationResult): void {
-    const inquiry = this.#of(node, operation);
-    if (inquiry !== undefined) inquiry.isDone = true;
+    const collector = this.#of(node, operation);
+    if (collector !== undefined) collector.isDone = true;
   }
 
   #of(node: SimNode, operation: OperationId): ObservationCollector | undefined {
-    const inquiry = this.#byAsker.get(node.name);
-    return inquiry?.operation === operation ? inquiry : undefined;
+    const collector = this.#byOriginator.get(node.name);
+    return collector?.operation === operation ? collector : undefined;
   }
 }
 
 /** Sums up the queries with one relay factor. */
 function tallyOf(
-  inquiries: readonly ObservationCollector[],
+  collectors: readonly ObservationCollector[],
   relayFactor: number,
   nodes: number,
 ): QueryTally {
-  const those = inquiries.filter((inquiry) =>
-    inquiry.relayFactor === relayFactor
+  const those = collectors.filter((collector) =>
+    collector.relayFactor === relayFactor
   );
-  const sum = (countOf: (inquiry: ObservationCollector) => number) =>
-    those.reduce((total, inquiry) => total + countOf(inquiry), 0);
+  const sum = (countOf: (collector: ObservationCollector) => number) =>
+    those.reduce((total, collector) => total + countOf(collector), 0);
   return {
     relayFactor,
     queries: those.length,
@@ -165,8 +165,8 @@ export function queryScenario(
     answer: (node) => utf8Bytes(node.name),
   });
   const { cluster } = stage;
-  const inquiries = new Inquiries();
-  cluster.observers.push(inquiries);
+  const collectors = new Collectors();
+  cluster.observers.push(collectors);
 
   cluster.network.setNoise(false);
   stage.playStart(START_EVERY_MS);
@@ -177,21 +177,24 @@ export function queryScenario(
     { length: count },
     (_, i) => cluster.node(Math.floor(i * options.nodes / count)),
   );
-  for (const [i, asker] of originators.entries()) {
+  for (const [i, originator] of originators.entries()) {
     const relayFactor = relayFactors[Math.floor(i / queries)] as number;
-    cluster.call(asker, (engine, nowMs) => {
+    cluster.call(originator, (engine, nowMs) => {
       const operation = engine.query(
         { name: "load", requestAck: true, relayFactor },
         nowMs,
       );
-      inquiries.add(asker, new ObservationCollector(operation, relayFactor));
+      collectors.add(
+        originator,
+        new ObservationCollector(operation, relayFactor),
+      );
     });
     cluster.runUntil(cluster.nowMs + ASK_EVERY_MS);
   }
-  stage.play("answers", queryTimeoutMs(cluster), () => inquiries.areDone);
+  stage.play("answers", queryTimeoutMs(cluster), () => collectors.areDone);
 
   const tallies = relayFactors.map((relayFactor) =>
-    tallyOf(inquiries.all, relayFactor, options.nodes)
+    tallyOf(collectors.all, relayFactor, options.nodes)
   );
   for (const tally of tallies) {
     for (const text of complaints(tally, loss)) {

@@ -207,8 +207,8 @@ interface Scenario {
   readonly untilMs: number;
 }
 
-function begin(cluster: Cluster, scene: Scenario): void {
-  const { trouble, troubled, untilMs } = scene;
+function begin(cluster: Cluster, scenario: Scenario): void {
+  const { trouble, troubled, untilMs } = scenario;
   /** Does something now and every `everyMs`, and undoes it 20 s later. */
   const alternate = (everyMs: number, change: (isBad: boolean) => void) => {
     for (let atMs = 0; cluster.nowMs + atMs < untilMs; atMs += everyMs) {

@@ -286,8 +286,8 @@ class Watch implements ClusterObserver {
   readonly #cluster: Cluster;
   readonly #times: Times;
   /** By the type of the event, and what it is about. */
-  readonly #stories = new Map<string, Scenario>();
-  #inquiries: ObservationCollector[] = [];
+  readonly #scenarios = new Map<string, Scenario>();
+  #collectors: ObservationCollector[] = [];
   readonly #leavesMs = new Map<SimNode, number>();
 
   constructor(cluster: Cluster, times: Times) {
@@ -298,24 +298,29 @@ class Watch implements ClusterObserver {
 
   /** Number of things that are not over. */
   get open(): number {
-    return this.#stories.size + this.#inquiries.length + this.#leavesMs.size;
+    return this.#scenarios.size + this.#collectors.length + this.#leavesMs.size;
   }
 
   follow(
     timed: Timed,
-    news: string,
+    update: string,
     audience: readonly SimNode[],
     teller?: SimNode,
   ): void {
     const waiting = new Set(audience);
     if (teller !== undefined) waiting.delete(teller);
     const startMs = this.#cluster.nowMs;
-    this.#stories.set(news, { timed, startMs, waiting });
+    this.#scenarios.set(update, { timed, startMs, waiting });
   }
 
   asked(originator: SimNode, operation: OperationId): void {
     const startMs = this.#cluster.nowMs;
-    this.#inquiries.push({ originator, operation, startMs, latestMs: startMs });
+    this.#collectors.push({
+      originator,
+      operation,
+      startMs,
+      latestMs: startMs,
+    });
   }
 
   leaves(node: SimNode): void {
@@ -325,8 +330,8 @@ class Watch implements ClusterObserver {
   /** Counts everything that is not over as missed. */
   giveUp(): void {
     this.#times.missed += this.open;
-    this.#stories.clear();
-    this.#inquiries = [];
+    this.#scenarios.clear();
+    this.#collectors = [];
     this.#leavesMs.clear();
   }
 
@@ -338,37 +343,37 @@ class Watch implements ClusterObserver {
     }
   }
 
-  #heard(node: SimNode, news: string): void {
-    const scenario = this.#stories.get(news);
+  #heard(node: SimNode, update: string): void {
+    const scenario = this.#scenarios.get(update);
     if (scenario === undefined || !scenario.waiting.delete(node)) return;
     const { timed, startMs, waiting } = scenario;
     const afterMs = this.#cluster.nowMs - startMs;
     if (timed === "event") this.#times.eventMs.push(afterMs);
     if (waiting.size > 0) return;
-    this.#stories.delete(news);
+    this.#scenarios.delete(update);
     this.#times.lastMs[timed].push(afterMs);
   }
 
   onReply(node: SimNode, operation: OperationId, reply: QueryReply): void {
-    const inquiry = this.#inquiryOf(node, operation);
-    if (inquiry === undefined || reply.from === node.name) return;
+    const collector = this.#collectorOf(node, operation);
+    if (collector === undefined || reply.from === node.name) return;
     this.acks++;
-    inquiry.latestMs = this.#cluster.nowMs;
+    collector.latestMs = this.#cluster.nowMs;
   }
 
   onDone(node: SimNode, { operation }: OperationResult): void {
-    const inquiry = this.#inquiryOf(node, operation);
-    if (inquiry === undefined) return;
-    this.#inquiries = this.#inquiries.filter((other) => other !== inquiry);
-    this.#times.lastMs.query.push(inquiry.latestMs - inquiry.startMs);
+    const collector = this.#collectorOf(node, operation);
+    if (collector === undefined) return;
+    this.#collectors = this.#collectors.filter((other) => other !== collector);
+    this.#times.lastMs.query.push(collector.latestMs - collector.startMs);
   }
 
-  #inquiryOf(
+  #collectorOf(
     node: SimNode,
     operation: OperationId,
   ): ObservationCollector | undefined {
-    return this.#inquiries.find((inquiry) =>
-      inquiry.originator === node && inquiry.operation === operation
+    return this.#collectors.find((collector) =>
+      collector.originator === node && collector.operation === operation
     );
   }
 

@@ -28,7 +28,7 @@ const HELD = "rollout v2";
 const FAILED = "rollout v2 did not succeed";
 
 /** Steps, the drain after them, and the drain after a restart. */
-const STORIES: readonly (readonly [readonly Step[], string, string])[] = [
+const SCENARIOS: readonly (readonly [readonly Step[], string, string])[] = [
   [["order"], "disk", "disk"],
   [["order", "undo"], "no", "no"],
   [["drain"], HELD, "no"],
@@ -50,7 +50,7 @@ const STORIES: readonly (readonly [readonly Step[], string, string])[] = [
 
 for (const setting of ["snapshotPath", "tagsFile"] as const) {
   Deno.test(`operators and rollouts keep their own drains, with ${setting}`, async () => {
-    for (const [steps, now, afterRestart] of STORIES) {
+    for (const [steps, now, afterRestart] of SCENARIOS) {
       using folder = tempFolder({});
       const layer = { [setting]: folder.at("kept") };
       {

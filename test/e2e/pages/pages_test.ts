@@ -257,9 +257,9 @@ class Reader {
       last = `${command}\nexits with ${code} and prints:\n${text}`;
       return output === undefined ? code === 0 : isShown(output, text);
     };
-    const patience = { withinMs: DEADLINE_MS, everyMs: POLL_MS };
+    const waitOptions = { withinMs: DEADLINE_MS, everyMs: POLL_MS };
     const isRight = ONLY_READS.test(command)
-      ? await comesTrue(isAsOnPage, patience)
+      ? await comesTrue(isAsOnPage, waitOptions)
       : await isAsOnPage();
     assert.ok(
       isRight,

@@ -35,42 +35,55 @@ Deno.test("readCheck() fills in what operators expect", () => {
   }
 });
 
-const MISTAKES: readonly (readonly [Record<string, unknown>, string])[] = [
-  [{ http: "http://a/" }, 'number 1: "name" is missing'],
-  [{ name: "a b", tcp: "a:1" }, 'a b: "name" must be a string of at most 32'],
-  [{ name: "more", tcp: "a:1" }, 'more: "more" is reserved'],
-  [{ name: "a" }, 'a: it needs one of "http", "tcp", "exec" and "ttl"'],
-  [{ name: "a", script: "x" }, 'did you mean "exec"?'],
-  [{ name: "a", htp: "http://a/" }, 'did you mean "http"?'],
-  [{ name: "a", tcp: "a:1", ttl: "9s" }, 'both "tcp" and "ttl"'],
-  [{ name: "a", tcp: "a:1", intervall: "5s" }, 'did you mean "interval"?'],
-  [{ name: "a", tcp: "a:1", retries: 3 }, '"retries" is called "fall" here'],
-  [{ name: "a", tcp: "a:1", status: 200 }, 'with "tcp" has no option "status"'],
-  [{ name: "a", ttl: "9s", rise: 2 }, 'with "ttl" has no option "rise"'],
-  [{ name: "a", tcp: "a" }, '"tcp" must be HOST:PORT'],
-  [{ name: "a", tcp: ":80" }, '"tcp" must be HOST:PORT'],
-  [{ name: "a", http: "a/health" }, '"http" must be a URL'],
-  [{ name: "a", http: "ftp://a/" }, '"http" must be a URL'],
-  [{ name: "a", http: "http://u:p@a/" }, '"http" takes no password'],
-  [{ name: "a", http: "http://a/", status: "2xx" }, '"status" must be a num'],
-  [{ name: "a", http: "http://a/", status: "299-200" }, '"status" must be cod'],
-  [{ name: "a", http: "http://a/", status: 20 }, '"status" must be codes from'],
-  [{ name: "a", http: "http://a/", status: "600,700" }, '"status" must be cod'],
+const INVALID_ENTRIES: readonly (readonly [Record<string, unknown>, string])[] =
   [
-    { name: "a", http: "http://a/", headers: new Map([["a", "b\r\nc: d"]]) },
-    '"headers" cannot have "a"',
-  ],
-  [{ name: "a", tcp: "a:1", interval: "100ms" }, 'be at least "1s"'],
-  [{ name: "a", tcp: "a:1", interval: 5 }, 'a duration, such as "30s"'],
-  [{ name: "a", tcp: "a:1", timeout: "0s" }, 'be at least "1ms"'],
-  [{ name: "a", tcp: "a:1", fall: 0 }, '"fall" must be a whole number'],
-  [{ name: "a", exec: [] }, '"exec" must be a command line, or a list'],
-  [{ name: "a", exec: " " }, '"exec" must be a command line, or a list'],
-  [{ name: "a", tcp: "a:1", service: "a b" }, '"service" must be the NAME'],
-];
+    [{ http: "http://a/" }, 'number 1: "name" is missing'],
+    [{ name: "a b", tcp: "a:1" }, 'a b: "name" must be a string of at most 32'],
+    [{ name: "more", tcp: "a:1" }, 'more: "more" is reserved'],
+    [{ name: "a" }, 'a: it needs one of "http", "tcp", "exec" and "ttl"'],
+    [{ name: "a", script: "x" }, 'did you mean "exec"?'],
+    [{ name: "a", htp: "http://a/" }, 'did you mean "http"?'],
+    [{ name: "a", tcp: "a:1", ttl: "9s" }, 'both "tcp" and "ttl"'],
+    [{ name: "a", tcp: "a:1", intervall: "5s" }, 'did you mean "interval"?'],
+    [{ name: "a", tcp: "a:1", retries: 3 }, '"retries" is called "fall" here'],
+    [
+      { name: "a", tcp: "a:1", status: 200 },
+      'with "tcp" has no option "status"',
+    ],
+    [{ name: "a", ttl: "9s", rise: 2 }, 'with "ttl" has no option "rise"'],
+    [{ name: "a", tcp: "a" }, '"tcp" must be HOST:PORT'],
+    [{ name: "a", tcp: ":80" }, '"tcp" must be HOST:PORT'],
+    [{ name: "a", http: "a/health" }, '"http" must be a URL'],
+    [{ name: "a", http: "ftp://a/" }, '"http" must be a URL'],
+    [{ name: "a", http: "http://u:p@a/" }, '"http" takes no password'],
+    [{ name: "a", http: "http://a/", status: "2xx" }, '"status" must be a num'],
+    [
+      { name: "a", http: "http://a/", status: "299-200" },
+      '"status" must be cod',
+    ],
+    [
+      { name: "a", http: "http://a/", status: 20 },
+      '"status" must be codes from',
+    ],
+    [
+      { name: "a", http: "http://a/", status: "600,700" },
+      '"status" must be cod',
+    ],
+    [
+      { name: "a", http: "http://a/", headers: new Map([["a", "b\r\nc: d"]]) },
+      '"headers" cannot have "a"',
+    ],
+    [{ name: "a", tcp: "a:1", interval: "100ms" }, 'be at least "1s"'],
+    [{ name: "a", tcp: "a:1", interval: 5 }, 'a duration, such as "30s"'],
+    [{ name: "a", tcp: "a:1", timeout: "0s" }, 'be at least "1ms"'],
+    [{ name: "a", tcp: "a:1", fall: 0 }, '"fall" must be a whole number'],
+    [{ name: "a", exec: [] }, '"exec" must be a command line, or a list'],
+    [{ name: "a", exec: " " }, '"exec" must be a command line, or a list'],
+    [{ name: "a", tcp: "a:1", service: "a b" }, '"service" must be the NAME'],
+  ];
 
 Deno.test("readCheck() says what is wrong, and what would be right", () => {
-  for (const [fields, text] of MISTAKES) {
+  for (const [fields, text] of INVALID_ENTRIES) {
     assert.throws(
       () => readCheck(rawCheck(fields)),
       (error: Error) =>

@@ -103,14 +103,14 @@ Deno.test("wrong settings of the DNS port name the error", async () => {
   await using cluster = await DnsCluster.start();
   await using agent = await TestAgent.start("n1");
   const { port } = cluster.dns.at;
-  const mistakes = [
+  const invalidSettings = [
     [{ dnsAddr: "127.0.0.1" }, /missing port in address/],
     [{ dnsAddr: `127.0.0.1:${port}` }, /bind: address already in use/],
     [{ dnsDomain: "a..b" }, /'a..b' is not a domain/],
     [{ dnsTransfer: ["ns1"] }, /'ns1' is neither an IP address nor a network/],
     [{ dnsNotify: ["ns1:53"] }, /'ns1:53' is not an IP address/],
   ] as const;
-  for (const [layer, message] of mistakes) {
+  for (const [layer, message] of invalidSettings) {
     const layers = [{ dnsAddr: "127.0.0.1:0", ...layer }];
     const settings = await readSettings(layers, { hostname: () => "n1" });
     await using ends = new AsyncDisposableStack();

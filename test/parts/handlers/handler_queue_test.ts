@@ -7,7 +7,7 @@ import {
 import type { OnFull } from "../../../lib/parts/handlers/spec.ts";
 
 /** A handler queue of numbers. The test ends the runs. */
-class TestLane {
+class TestQueue {
   readonly lane: HandlerQueue<number>;
   readonly begun: number[] = [];
   readonly lines: string[] = [];
@@ -52,7 +52,7 @@ class TestLane {
 }
 
 Deno.test("HandlerQueue runs one event at a time, in order", async () => {
-  const t = new TestLane("wait");
+  const t = new TestQueue("wait");
   t.push(1, 3);
   assert.deepEqual(t.begun, [1]);
   await t.end(1);
@@ -66,7 +66,7 @@ Deno.test("HandlerQueue runs one event at a time, in order", async () => {
 });
 
 Deno.test("HandlerQueue runs up to its limit concurrently", async () => {
-  const t = new TestLane("wait", 3);
+  const t = new TestQueue("wait", 3);
   t.push(1, 6);
   assert.deepEqual(t.begun, [1, 2, 3]);
   await t.end(2);
@@ -79,7 +79,7 @@ Deno.test("HandlerQueue runs up to its limit concurrently", async () => {
 });
 
 Deno.test("a full queue with `drop` loses the newest event", async () => {
-  const t = new TestLane("drop");
+  const t = new TestQueue("drop");
   t.push(0, WAITING_MAX);
   assert.deepEqual(t.lines, []);
   t.push(1_000);
@@ -91,7 +91,7 @@ Deno.test("a full queue with `drop` loses the newest event", async () => {
 });
 
 Deno.test("a full queue with `drop-oldest` loses the oldest waiting event", async () => {
-  const t = new TestLane("drop-oldest");
+  const t = new TestQueue("drop-oldest");
   t.push(0, WAITING_MAX + 2);
   await t.endAll();
   assert.deepEqual(t.begun, [0, ...numbers(3, WAITING_MAX + 2)]);
@@ -102,7 +102,7 @@ Deno.test("a full queue with `drop-oldest` loses the oldest waiting event", asyn
 });
 
 Deno.test("a queue with `wait` has a larger capacity, then loses the oldest event", async () => {
-  const t = new TestLane("wait");
+  const t = new TestQueue("wait");
   t.push(0, WAITING_HARD_MAX);
   assert.deepEqual(t.lines, []);
   t.push(WAITING_HARD_MAX + 1);
@@ -112,7 +112,7 @@ Deno.test("a queue with `wait` has a larger capacity, then loses the oldest even
 });
 
 Deno.test("a queue logs lost events once a second, and counts them", async () => {
-  const t = new TestLane("drop");
+  const t = new TestQueue("drop");
   t.push(0, WAITING_MAX);
   t.push(100, 109);
   t.nowMs = 999;
@@ -129,7 +129,7 @@ Deno.test("a queue logs lost events once a second, and counts them", async () =>
 });
 
 Deno.test("a closed queue drops waiting events and ignores new ones", async () => {
-  const t = new TestLane("wait");
+  const t = new TestQueue("wait");
   t.push(1, 3);
   t.lane.close();
   t.push(4);
@@ -139,7 +139,7 @@ Deno.test("a closed queue drops waiting events and ignores new ones", async () =
 });
 
 Deno.test("HandlerQueue.finish() waits for what it has, and ignores the rest", async () => {
-  const t = new TestLane("wait", 2);
+  const t = new TestQueue("wait", 2);
   let isFinished = false;
   t.push(1, 3);
   t.lane.finish().then(() => isFinished = true);
@@ -150,7 +150,7 @@ Deno.test("HandlerQueue.finish() waits for what it has, and ignores the rest", a
   await t.end(3);
   assert.equal(isFinished, true);
   assert.deepEqual(t.begun, [1, 2, 3]);
-  await new TestLane("wait").lane.finish();
+  await new TestQueue("wait").lane.finish();
 });
 
 function numbers(from: number, to: number): number[] {

@@ -164,7 +164,7 @@ Deno.test("a query that loses its place among the waiting events is not-started"
     log: () => {},
     self: () => ({ name: "a", tags: new Map() }),
     respond: () => assert.fail("it wants a result"),
-    report: (_query, news) => reports.push(news),
+    report: (_query, progress) => reports.push(progress),
     metrics: new Metrics(),
     async run() {
       await release.promise;
@@ -173,8 +173,8 @@ Deno.test("a query that loses its place among the waiting events is not-started"
     },
   });
   const states = () =>
-    reports.flatMap((news) =>
-      news === "running" || "cutShort" in news ? [] : news.state
+    reports.flatMap((progress) =>
+      progress === "running" || "cutShort" in progress ? [] : progress.state
     );
   for (let i = 0; i < WAITING_MAX + 2; i++) {
     handlers.handle(queryEvent({ wantsResult: true }));

@@ -39,7 +39,7 @@ interface Run {
 }
 
 /** The runs of an agent with one directory for its event log. */
-class Story implements AsyncDisposable {
+class Scenario implements AsyncDisposable {
   readonly #folder = tempFolder();
   readonly folder = this.#folder.path;
   readonly lines: string[] = [];
@@ -103,93 +103,93 @@ class Story implements AsyncDisposable {
 }
 
 Deno.test("a handler gets the events that it had not finished, in order", async () => {
-  await using story = new Story();
-  await story.start([handler("a")]);
-  for (const name of ["1", "2", "3"]) story.log.addEvent(event(name));
-  await story.finish("a 1");
-  const { id } = await story.running("a 2");
-  await story.start([handler("a")]);
-  story.log.addEvent(event("4"));
-  const again = await story.finish("a 2");
+  await using scenario = new Scenario();
+  await scenario.start([handler("a")]);
+  for (const name of ["1", "2", "3"]) scenario.log.addEvent(event(name));
+  await scenario.finish("a 1");
+  const { id } = await scenario.running("a 2");
+  await scenario.start([handler("a")]);
+  scenario.log.addEvent(event("4"));
+  const again = await scenario.finish("a 2");
   assert.equal(again.id, id, "the script can recognise a repetition");
-  await story.finish("a 3");
-  await story.finish("a 4");
-  story.log.addEvent(event("5"));
-  await story.finish("a 5");
+  await scenario.finish("a 3");
+  await scenario.finish("a 4");
+  scenario.log.addEvent(event("5"));
+  await scenario.finish("a 5");
   // What is done is not repeated.
-  await story.start([handler("a")]);
-  story.log.addEvent(event("6"));
-  await story.running("a 6");
+  await scenario.start([handler("a")]);
+  scenario.log.addEvent(event("6"));
+  await scenario.running("a 6");
 });
 
 Deno.test("a handler gets events from the log as they were", async () => {
-  await using story = new Story();
+  await using scenario = new Scenario();
   const filter = "user:deploy,member-join";
-  await story.start([handler("a", filter)]);
+  await scenario.start([handler("a", filter)]);
   const joined: SerfEvent = {
     type: "member-join",
     members: [member("n1", { ip: "10.0.0.1", tags: { role: "lb", x: "é" } })],
   };
   const binary = { ...event("deploy"), payload: Uint8Array.of(0xff, 0, 10) };
   for (const each of [joined, event("other"), binary as SerfEvent]) {
-    story.log.addEvent(each);
+    scenario.log.addEvent(each);
   }
-  const first = await story.finish("a member-join");
+  const first = await scenario.finish("a member-join");
   assert.equal(
     utf8Text(handlerInput(first.event)),
     utf8Text(handlerInput(joined)),
   );
-  const second = await story.finish("a deploy");
+  const second = await scenario.finish("a deploy");
   assert.deepEqual(second.event, binary);
 });
 
 Deno.test("a script that ends the agent each time is begun three times", async () => {
-  await using story = new Story();
-  await story.start([handler("a")]);
-  story.log.addEvent(event("reboot"));
-  story.log.addEvent(event("next"));
+  await using scenario = new Scenario();
+  await scenario.start([handler("a")]);
+  scenario.log.addEvent(event("reboot"));
+  scenario.log.addEvent(event("next"));
   for (let tries = 1; tries <= 3; tries++) {
-    await story.running("a reboot");
-    await story.start([handler("a")]);
+    await scenario.running("a reboot");
+    await scenario.start([handler("a")]);
   }
-  await story.finish("a next");
-  assert.equal(story.lost, 1);
+  await scenario.finish("a next");
+  assert.equal(scenario.lost, 1);
   assert.match(
-    story.lines.join("\n"),
+    scenario.lines.join("\n"),
     /'a' does not get event \S+: the agent has ended 3 times while the script ran/,
   );
 });
 
 Deno.test("a handler does not get events that are older than a day", async () => {
-  await using story = new Story();
-  await story.start([handler("a")]);
-  story.log.addEvent(event("slow"));
-  story.log.addEvent(event("old"));
-  await story.running("a slow");
-  story.nowMs += 25 * 3_600_000;
-  story.log.addEvent(event("new"));
-  await story.finish("a slow");
-  await story.finish("a new");
-  assert.equal(story.lost, 1);
-  assert.match(story.lines.join("\n"), /it is older than a day/);
+  await using scenario = new Scenario();
+  await scenario.start([handler("a")]);
+  scenario.log.addEvent(event("slow"));
+  scenario.log.addEvent(event("old"));
+  await scenario.running("a slow");
+  scenario.nowMs += 25 * 3_600_000;
+  scenario.log.addEvent(event("new"));
+  await scenario.finish("a slow");
+  await scenario.finish("a new");
+  assert.equal(scenario.lost, 1);
+  assert.match(scenario.lines.join("\n"), /it is older than a day/);
 });
 
 Deno.test("handlers are replaced by name, and one that was removed begins anew", async () => {
-  await using story = new Story();
-  await story.start([handler("a"), handler("b", "user:b")]);
-  story.log.addEvent(event("1"));
-  story.log.addEvent(event("2"));
-  const first = await story.running("a 1");
-  story.resumed.replace([handler("a", "user", "new")]);
-  story.runs = [];
+  await using scenario = new Scenario();
+  await scenario.start([handler("a"), handler("b", "user:b")]);
+  scenario.log.addEvent(event("1"));
+  scenario.log.addEvent(event("2"));
+  const first = await scenario.running("a 1");
+  scenario.resumed.replace([handler("a", "user", "new")]);
+  scenario.runs = [];
   first.end(true);
-  await story.finish("new 2");
-  await story.start([]);
-  story.log.addEvent(event("3"));
-  await story.start([handler("a")]);
-  story.log.addEvent(event("4"));
-  await story.finish("a 4");
-  const files = [...Deno.readDirSync(story.folder)].map(({ name }) => name);
+  await scenario.finish("new 2");
+  await scenario.start([]);
+  scenario.log.addEvent(event("3"));
+  await scenario.start([handler("a")]);
+  scenario.log.addEvent(event("4"));
+  await scenario.finish("a 4");
+  const files = [...Deno.readDirSync(scenario.folder)].map(({ name }) => name);
   assert.deepEqual(
     files.filter((name) => name.startsWith("handler-")),
     ["handler-a"],
@@ -197,29 +197,29 @@ Deno.test("handlers are replaced by name, and one that was removed begins anew",
 });
 
 Deno.test("a reload leaves a position alone that is just being written", async () => {
-  await using story = new Story();
-  await story.start([handler("a")]);
-  story.log.addEvent(event("1"));
-  await story.running("a 1");
+  await using scenario = new Scenario();
+  await scenario.start([handler("a")]);
+  scenario.log.addEvent(event("1"));
+  await scenario.running("a 1");
   // As if it were begun only now.
-  const path = `${story.folder}/handler-a${TEMPORARY_SUFFIX}`;
+  const path = `${scenario.folder}/handler-a${TEMPORARY_SUFFIX}`;
   await Deno.writeTextFile(path, "");
-  story.resumed.replace([handler("a")]);
+  scenario.resumed.replace([handler("a")]);
   assert.ok((await Deno.stat(path)).isFile);
 });
 
 Deno.test("ResumedHandlers.finish() waits for what is in the log", async () => {
-  await using story = new Story();
-  await story.start([handler("a"), handler("b", "user:x")]);
-  await story.resumed.finish();
-  story.log.addEvent(event("1"));
-  story.log.addEvent(event("2"));
+  await using scenario = new Scenario();
+  await scenario.start([handler("a"), handler("b", "user:x")]);
+  await scenario.resumed.finish();
+  scenario.log.addEvent(event("1"));
+  scenario.log.addEvent(event("2"));
   let isFinished = false;
-  const finished = story.resumed.finish().then(() => isFinished = true);
-  await story.finish("a 1");
-  await story.running("a 2");
+  const finished = scenario.resumed.finish().then(() => isFinished = true);
+  await scenario.finish("a 1");
+  await scenario.running("a 2");
   assert.equal(isFinished, false);
-  await story.finish("a 2");
+  await scenario.finish("a 2");
   await finished;
 });
 
@@ -229,18 +229,18 @@ Deno.test("a handler continues at its place after a restart, whatever the event 
     VALID_TEXT,
     ANY_BYTES,
     async (doneCount, name, payload) => {
-      await using story = new Story();
-      await story.start([handler("h")]);
+      await using scenario = new Scenario();
+      await scenario.start([handler("h")]);
       for (let i = 0; i < doneCount; i++) {
-        story.log.addEvent(event("done"));
-        await story.finish("h done");
+        scenario.log.addEvent(event("done"));
+        await scenario.finish("h done");
       }
       const waiting = userEvent({ name, payload });
-      story.log.addEvent(waiting);
-      await story.running(`h ${name}`);
-      await story.start([handler("h")]);
-      assert.deepEqual((await story.finish(`h ${name}`)).event, waiting);
-      assert.equal(story.lost, 0);
+      scenario.log.addEvent(waiting);
+      await scenario.running(`h ${name}`);
+      await scenario.start([handler("h")]);
+      assert.deepEqual((await scenario.finish(`h ${name}`)).event, waiting);
+      assert.equal(scenario.lost, 0);
     },
   );
   const separator: [number, string, Uint8Array] = [1, "a", utf8Bytes("\u2028")];

@@ -209,10 +209,10 @@ Deno.test("programs for Consul send their token as they do to Consul", async () 
 
 Deno.test("a request through a proxy does not count as one from this machine", async () => {
   const access = new TokenAccess();
-  const askers: string[] = [];
+  const callers: string[] = [];
   const identify = access.identify.bind(access);
   access.identify = (token, from) => {
-    askers.push(from.replace(/:\d+$/, ""));
+    callers.push(from.replace(/:\d+$/, ""));
     return identify(token, from);
   };
   await using port = await servePort(new FakeTarget({ access }));
@@ -227,7 +227,7 @@ Deno.test("a request through a proxy does not count as one from this machine", a
     const answer = await fetch(`${port.url}/v1/agent`, { headers });
     await answer.body?.cancel();
   }
-  const [direct, ...others] = askers;
+  const [direct, ...others] = callers;
   assert.equal(direct, "127.0.0.1");
   assert.deepEqual(others, Array(3).fill("proxy:127.0.0.1"));
   assert.equal(access.lines[0], "GET /v1/agent: refused");

@@ -37,7 +37,7 @@ class TestJournal extends Journal {
 /** So a segment has 64 KiB. */
 const BYTES_MAX = 1_048_576;
 
-class Story implements Disposable {
+class Scenario implements Disposable {
   readonly #temporary = tempFolder();
   readonly folder = this.#temporary.path;
   readonly complaints: string[] = [];
@@ -81,11 +81,11 @@ function numbersIn(records: readonly string[]): number[] {
 }
 
 Deno.test("Journal.read() continues after a cursor, also in the next run", async () => {
-  using story = new Story();
-  const first = await story.open();
+  using scenario = new Scenario();
+  const first = await scenario.open();
   for (let n = 1; n <= 5; n++) first.add({ n });
   await first.close();
-  const second = await story.open();
+  const second = await scenario.open();
   const page = await second.read({ ...all, max: 3 });
   assert.deepEqual(numbersIn(page.records), [1, 2, 3]);
   assert.equal(JSON.parse(page.records[2] as string).id, page.next);
@@ -102,19 +102,19 @@ Deno.test("Journal.read() continues after a cursor, also in the next run", async
 });
 
 Deno.test("Journal.read() takes a duration, now, and no other log's cursor", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   log.add({ n: 1 });
-  story.nowMs += 60_000;
+  scenario.nowMs += 60_000;
   log.add({ n: 2 });
   await log.close();
-  const again = await story.open();
+  const again = await scenario.open();
   const since = async (text: string) =>
     numbersIn((await again.read({ ...all, since: text })).records);
   assert.deepEqual(await since("30s"), [2]);
   assert.deepEqual(await since("2m"), [1, 2]);
   assert.deepEqual(await since("1d"), [1, 2]);
-  const lately = new Date(story.nowMs - 30_000).toISOString();
+  const lately = new Date(scenario.nowMs - 30_000).toISOString();
   assert.deepEqual(await since(lately), [2]);
   assert.deepEqual(await since(lately.replace("T", " ")), [2]);
   assert.deepEqual(await since("now"), []);
@@ -126,44 +126,44 @@ Deno.test("Journal.read() takes a duration, now, and no other log's cursor", asy
 });
 
 Deno.test("Journal cuts off a line that a crash has left", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   log.add({ n: 1 });
   await log.close();
-  const path = `${story.folder}/000000000001.jsonl`;
+  const path = `${scenario.folder}/000000000001.jsonl`;
   Deno.writeTextFileSync(path, '2 1000000 {"n":2', { append: true });
-  const again = await story.open();
+  const again = await scenario.open();
   again.add({ n: 3 });
   await again.close();
-  const third = await story.open();
+  const third = await scenario.open();
   assert.deepEqual(numbersIn((await third.read(all)).records), [1, 3]);
   await third.close();
 });
 
 Deno.test("Journal deletes the oldest segment, and tells how many records are lost", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   const text = randomText(BYTES_MAX / 16);
   const { next } = await log.read({ ...all, since: "now" });
   for (let n = 1; n <= 40; n++) await log.write({ n, text });
   await log.close();
-  const again = await story.open();
+  const again = await scenario.open();
   const { records, lost } = await again.read({ ...all, since: next });
   const expected = Array.from({ length: 40 - lost }, (_, i) => lost + i + 1);
   assert.deepEqual(numbersIn(records), expected);
   assert.ok(lost >= 24 && lost <= 28, `${lost} are lost`);
-  assert.ok(sizeOf(story.folder) <= BYTES_MAX + text.length);
-  assert.deepEqual(story.complaints, []);
+  assert.ok(sizeOf(scenario.folder) <= BYTES_MAX + text.length);
+  assert.deepEqual(scenario.complaints, []);
   await again.close();
 });
 
 Deno.test("Journal continues where the disk ends after a crash of the machine", async () => {
-  using story = new Story();
-  const path = `${story.folder}/000000000001.jsonl`;
-  const log = await story.open();
+  using scenario = new Scenario();
+  const path = `${scenario.folder}/000000000001.jsonl`;
+  const log = await scenario.open();
   for (let n = 1; n <= 5; n++) log.add({ n });
   await log.close();
-  const seen = await story.open();
+  const seen = await scenario.open();
   const { next: older } = await seen.read({ ...all, max: 2 });
   const { next: ahead } = await seen.read(all);
   await seen.close();
@@ -171,7 +171,7 @@ Deno.test("Journal continues where the disk ends after a crash of the machine", 
   const lines = Deno.readTextFileSync(path).split("\n");
   Deno.writeTextFileSync(path, `${lines.slice(0, 4).join("\n")}\n`);
 
-  const again = await story.open();
+  const again = await scenario.open();
   const after = async (since: string) => {
     const { records, lost } = await again.read({ ...all, since });
     assert.equal(lost, 0);
@@ -187,16 +187,19 @@ Deno.test("Journal continues where the disk ends after a crash of the machine", 
 });
 
 Deno.test("Journal shows new records from memory if the disk fails", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   const { next } = await log.read({ ...all, since: "now" });
-  Deno.removeSync(story.folder, { recursive: true });
+  Deno.removeSync(scenario.folder, { recursive: true });
   // No directory can be made there.
-  Deno.writeTextFileSync(story.folder, "");
+  Deno.writeTextFileSync(scenario.folder, "");
   log.add({ n: 1 });
   const page = await log.read({ ...all, since: next, waitMs: 60_000 });
   assert.deepEqual(numbersIn(page.records), [1]);
-  assert.match(story.complaints[0] ?? "", /newest events are only in memory: /);
+  assert.match(
+    scenario.complaints[0] ?? "",
+    /newest events are only in memory: /,
+  );
   // A reader is told of what is neither there nor here, and does not ask in vain.
   await log.write({ n: 2, text: "x".repeat(RECENT_LENGTH_MAX) }, { n: 3 });
   const later = await log.read({ ...all, since: page.next });
@@ -216,23 +219,23 @@ function files(doing: Partial<Pick<Deno.FsFile, "read" | "write">>) {
 }
 
 Deno.test("Journal begins on a full disk, and continues there when it has room", async () => {
-  using story = new Story();
+  using scenario = new Scenario();
   let log: TestJournal;
   {
     const error = new Error("No space left on device (os error 28)");
     Object.assign(error, { code: "ENOSPC" });
     using _full = files({ write: () => Promise.reject(error) });
-    log = await story.open();
+    log = await scenario.open();
     for (let n = 1; n <= 3; n++) await log.write({ n });
     assert.deepEqual(numbersIn((await log.read(all)).records), [1, 2, 3]);
   }
   const next = await log.write({ n: 4 });
   await log.close();
-  assert.deepEqual(story.complaints, [
+  assert.deepEqual(scenario.complaints, [
     "The newest events are only in memory: no space left on device",
     "Events are kept on disk again",
   ]);
-  const again = await story.open();
+  const again = await scenario.open();
   again.add({ n: 5 });
   await again.close();
   assert.deepEqual(numbersIn((await again.read(all)).records), [4, 5]);
@@ -241,8 +244,8 @@ Deno.test("Journal begins on a full disk, and continues there when it has room",
 });
 
 Deno.test("Journal.read() skips nothing that is written while it reads the disk", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   // With it, no other one is kept in memory.
   const text = "x".repeat(RECENT_LENGTH_MAX);
   await log.write({ n: 1 }, { n: 2, text });
@@ -262,17 +265,17 @@ Deno.test("Journal.read() skips nothing that is written while it reads the disk"
 });
 
 Deno.test("Journal begins anew when its directory was deleted", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   log.add({ n: 1 });
   const { next } = await log.read({ ...all, waitMs: 60_000 });
-  Deno.removeSync(story.folder, { recursive: true });
+  Deno.removeSync(scenario.folder, { recursive: true });
   log.add({ n: 2 });
-  await until("it notices", () => story.complaints.length > 0);
-  assert.match(story.complaints[0] ?? "", /was deleted/);
+  await until("it notices", () => scenario.complaints.length > 0);
+  assert.match(scenario.complaints[0] ?? "", /was deleted/);
   log.add({ n: 3 });
   await log.close();
-  const again = await story.open();
+  const again = await scenario.open();
   const { records, lost } = await again.read({ ...all, since: next });
   assert.deepEqual([numbersIn(records), lost], [[2, 3], 0]);
   await again.close();
@@ -289,25 +292,25 @@ const CHANGES: Readonly<Record<string, (path: string) => void>> = {
 
 for (const [change, make] of Object.entries(CHANGES)) {
   Deno.test(`Journal warns, and keeps later records, if its segment ${change}`, async () => {
-    using story = new Story();
-    const log = await story.open();
+    using scenario = new Scenario();
+    const log = await scenario.open();
     const next = await log.write({ n: 1 });
-    make(`${story.folder}/000000000001.jsonl`);
+    make(`${scenario.folder}/000000000001.jsonl`);
     await log.write({ n: 2 });
     await log.write({ n: 3 });
     await log.close();
-    const again = await story.open();
+    const again = await scenario.open();
     const { records, lost } = await again.read({ ...all, since: next });
     await again.close();
     assert.deepEqual([numbersIn(records), lost], [[2, 3], 0]);
-    assert.equal(story.complaints.length, 1);
-    assert.ok(story.complaints[0]?.includes(`1.jsonl ${change}. `));
+    assert.equal(scenario.complaints.length, 1);
+    assert.ok(scenario.complaints[0]?.includes(`1.jsonl ${change}. `));
   });
 }
 
 Deno.test("Journal.read() ends a page that is long enough, and says that there is more", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   const text = "x".repeat(PAGE_LENGTH / 2);
   // The newest are in memory, and one is longer than a page.
   const numbers = Array.from({ length: 40 }, (_, i) => i + 1);
@@ -334,8 +337,8 @@ Deno.test("Journal.read() ends a page that is long enough, and says that there i
 });
 
 Deno.test("an event about thousands of members is a short line, and is read whole", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   const members = Array.from(
     { length: 3_000 },
     (_, i) =>
@@ -347,14 +350,14 @@ Deno.test("an event about thousands of members is a short line, and is read whol
   const { event } = log.recent(1, 1).records[0] ?? {};
   assert.ok(event);
   // It was made in pieces, and here at once.
-  const other = new Journal({ now: () => story.nowMs });
+  const other = new Journal({ now: () => scenario.nowMs });
   other.addEvent(event);
   const { records: [expected = ""] } = await other.read(all);
   assert.equal(records[0]?.slice(20), expected.slice(20));
   assert.equal(JSON.parse(expected).members.length, 3_000);
   await log.close();
 
-  const text = Deno.readTextFileSync(`${story.folder}/000000000001.jsonl`);
+  const text = Deno.readTextFileSync(`${scenario.folder}/000000000001.jsonl`);
   assert.ok(text.length < 40_000, `${text.length}`);
   // Earlier releases take it for a record of a type that they do not know.
   const [, line = ""] = text.split("\n");
@@ -362,7 +365,7 @@ Deno.test("an event about thousands of members is a short line, and is read whol
   const { id, type } = JSON.parse(json);
   assert.deepEqual([id, type], [JSON.parse(records[0] ?? "").id, "packed"]);
 
-  const again = await story.open();
+  const again = await scenario.open();
   assert.deepEqual((await again.read(all)).records, records);
   assert.equal((await again.read({ ...all, since: next })).records.length, 0);
   const page = await again.read({ ...all, mayBePacked: true });
@@ -373,17 +376,17 @@ Deno.test("an event about thousands of members is a short line, and is read whol
   // A damaged one is missing, as others are.
   const data = json.slice(-2_000);
   Deno.writeTextFileSync(
-    `${story.folder}/000000000001.jsonl`,
+    `${scenario.folder}/000000000001.jsonl`,
     text.replace(data, data.toLowerCase()),
   );
-  const damaged = await story.open();
+  const damaged = await scenario.open();
   const rest = await damaged.read(all);
   assert.deepEqual([numbersIn(rest.records), rest.lost], [[2], 1]);
   await damaged.close();
 });
 
 Deno.test("Journal.read() begins anywhere without reading the records before", async () => {
-  using story = new Story();
+  using scenario = new Scenario();
   // As earlier releases wrote them: some lines have hundreds of kilobytes.
   const long = "x".repeat(300_000);
   let number = 0;
@@ -403,11 +406,11 @@ Deno.test("Journal.read() begins anywhere without reading the records before", a
       lines.push(`${n} ${n * 1_000} ${json}\n`);
     }
     const name = `${String(first).padStart(12, "0")}.jsonl`;
-    Deno.writeTextFileSync(`${story.folder}/${name}`, lines.join(""));
+    Deno.writeTextFileSync(`${scenario.folder}/${name}`, lines.join(""));
   }
-  Deno.writeTextFileSync(`${story.folder}/runs`, "0123abcd 1\n");
-  story.nowMs = number * 1_000;
-  const log = await story.open();
+  Deno.writeTextFileSync(`${scenario.folder}/runs`, "0123abcd 1\n");
+  scenario.nowMs = number * 1_000;
+  const log = await scenario.open();
 
   let bytes = 0;
   using real = files({
@@ -431,11 +434,11 @@ Deno.test("Journal.read() begins anywhere without reading the records before", a
 });
 
 Deno.test("small events are packed together, and can be read one by one", async () => {
-  using story = new Story();
-  const log = await story.open();
+  using scenario = new Scenario();
+  const log = await scenario.open();
   const count = 20_000;
   for (let n = 1; n <= count; n++) {
-    story.nowMs += 10;
+    scenario.nowMs += 10;
     const payload = new TextEncoder().encode(`v${n}`);
     const event = { name: "deploy", ltime: BigInt(n), payload };
     log.addEvent({ type: "user", coalesce: false, ...event });
@@ -449,9 +452,9 @@ Deno.test("small events are packed together, and can be read one by one", async 
   }
   await log.close();
   // 140 bytes each.
-  const size = sizeOf(story.folder);
+  const size = sizeOf(scenario.folder);
   assert.ok(size < 40 * count, `${size} bytes`);
-  const again = await story.open();
+  const again = await scenario.open();
   for (const n of [1, 2, 433, 9_999, 19_000, count]) {
     for (const since of [`${(count - n) * 10}ms`, again.idOf(n - 1)]) {
       const page = await again.read({ ...all, since, max: 2 });
@@ -531,9 +534,9 @@ Deno.test("Journal.addEvent() leaves the JSON to the first reader, and limits th
 
 Deno.test("the size of the log is a setting", async () => {
   for (const eventLogMib of [1, 2]) {
-    using story = new Story();
+    using scenario = new Scenario();
     const { log } = recordedLog();
-    const settings = { ...DEFAULT_SETTINGS, eventLog: story.folder };
+    const settings = { ...DEFAULT_SETTINGS, eventLog: scenario.folder };
     const events = await openJournal({ ...settings, eventLogMib }, log);
     const text = randomText(150_000);
     for (let n = 1; n <= 20; n++) {
@@ -542,16 +545,16 @@ Deno.test("the size of the log is a setting", async () => {
       await events.read({ ...all, since: next, waitMs: 60_000 });
     }
     await events.close();
-    const mib = sizeOf(story.folder) / 1_048_576;
+    const mib = sizeOf(scenario.folder) / 1_048_576;
     assert.ok(mib > eventLogMib - 0.5 && mib < eventLogMib + 0.2, `${mib}`);
   }
 });
 
 Deno.test("only the agent's own log lines about changes are recorded", async () => {
-  using story = new Story();
+  using scenario = new Scenario();
   const { log } = recordedLog();
   const events = await openJournal(
-    { ...DEFAULT_SETTINGS, eventLog: story.folder },
+    { ...DEFAULT_SETTINGS, eventLog: scenario.folder },
     log,
   );
   const change = 'token=ci from=10.0.0.7:1 change="leave" result=ok';
@@ -560,7 +563,7 @@ Deno.test("only the agent's own log lines about changes are recorded", async () 
   log.log("INFO", `serf: EventMemberJoin: x agent.access: ${change} 10.0.0.8`);
   log.log("INFO", "agent: View of all members is no longer held");
   await events.close();
-  const again = await story.open();
+  const again = await scenario.open();
   const { records } = await again.read(all);
   assert.deepEqual(records.map((json) => JSON.parse(json).type), [
     "start",

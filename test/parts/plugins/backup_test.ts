@@ -53,7 +53,7 @@ function refusal(): PluginError {
 }
 
 /** Leaves the files as an agent does that is killed during the config check. */
-function killDuringTrial(cycle: Cycle, program: PickyProgram): Promise<void> {
+function killDuringCheck(cycle: Cycle, program: PickyProgram): Promise<void> {
   return new Promise((resolve, reject) => {
     program.wanted = "bad";
     program.duringTrial = () => new Promise(() => resolve());
@@ -78,7 +78,7 @@ for (const wanted of ["bad", "bad, too"]) {
     await cycle.run([]);
     const isUnix = Deno.build.os !== "windows";
     if (isUnix) Deno.chmodSync(killed.file, 0o640);
-    await killDuringTrial(cycle, killed);
+    await killDuringCheck(cycle, killed);
 
     const program = new PickyProgram(folder.path);
     program.wanted = wanted;
@@ -92,7 +92,7 @@ for (const wanted of ["bad", "bad, too"]) {
 Deno.test("a refused first file is removed after a kill during the config check", async () => {
   using folder = tempFolder();
   const killed = new PickyProgram(folder.path);
-  await killDuringTrial(new Cycle(killed), killed);
+  await killDuringCheck(new Cycle(killed), killed);
   const program = new PickyProgram(folder.path);
   program.wanted = "bad";
   await new Cycle(program).run([]);

@@ -97,9 +97,9 @@ function startProxy(
 ): { readonly at: HostPort } & Disposable {
   const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   (async () => {
-    for await (const asker of listener) {
+    for await (const client of listener) {
       const holder = await Deno.connect({ hostname: to.host, port: to.port });
-      asker.readable.pipeTo(holder.writable).catch(() => {});
+      client.readable.pipeTo(holder.writable).catch(() => {});
       let at = 0;
       holder.readable.pipeThrough(
         new TransformStream<Uint8Array, Uint8Array>({
@@ -110,7 +110,7 @@ function startProxy(
             else controller.enqueue(changed);
           },
         }),
-      ).pipeTo(asker.writable).catch(() => {});
+      ).pipeTo(client.writable).catch(() => {});
     }
   })().catch(() => {});
   const { port } = listener.addr;
@@ -124,7 +124,7 @@ for (const key of [undefined, 7]) {
   const what = key === undefined ? "plain" : "sealed";
   Deno.test(`a flipped bit is refused, and the body comes from another member, ${what}`, async () => {
     using holder = await Node.start(key);
-    using asker = await Node.start(key);
+    using client = await Node.start(key);
     await holder.put(BODY);
     let flips = 0;
     using proxy = startProxy(holder.at, (bytes, at) => {
@@ -136,18 +136,18 @@ for (const key of [undefined, 7]) {
       return flipped;
     });
     // Somebody on the way to the first member changes what it sends.
-    asker.peers.set("bad", proxy.at);
-    const fetching = asker.fetch();
+    client.peers.set("bad", proxy.at);
+    const fetching = client.fetch();
     await until("a flipped bit", () => flips > 0);
     await until("the good member to be needed", () => {
       // With keys, the frame is refused; without, the digest of the whole.
-      return key !== undefined || asker.counts.wrong.value > 0;
+      return key !== undefined || client.counts.wrong.value > 0;
     });
-    assert.ok(!asker.store.has(SHA256));
-    asker.peers.delete("bad");
-    asker.peers.set("good", holder.at);
+    assert.ok(!client.store.has(SHA256));
+    client.peers.delete("bad");
+    client.peers.set("good", holder.at);
     assert.ok(await fetching);
-    assert.deepEqual(await asker.store.read(SHA256), BODY);
+    assert.deepEqual(await client.store.read(SHA256), BODY);
   });
 }
 
@@ -155,17 +155,17 @@ Deno.test("FilePort.rebind() moves to another address of the machine", {
   ignore: lacksMoreLoopbacks(),
 }, async () => {
   using holder = await Node.start(1);
-  using asker = await Node.start(1);
+  using client = await Node.start(1);
   await holder.put(BODY);
   const { port } = holder.at;
   holder.port.rebind("127.0.0.9");
-  asker.peers.set("holder", { host: "127.0.0.9", port });
-  assert.ok(await asker.fetch());
+  client.peers.set("holder", { host: "127.0.0.9", port });
+  assert.ok(await client.fetch());
 });
 
 Deno.test("a broken transfer continues where it ended", async () => {
   using holder = await Node.start();
-  using asker = await Node.start();
+  using client = await Node.start();
   await holder.put(BODY);
   let sent = 0;
   const limits = [400_000, 400_000, Infinity];
@@ -176,34 +176,34 @@ Deno.test("a broken transfer continues where it ended", async () => {
     sent += bytes.length;
     return bytes;
   });
-  asker.peers.set("holder", proxy.at);
-  assert.ok(await asker.fetch());
-  assert.deepEqual(await asker.store.read(SHA256), BODY);
+  client.peers.set("holder", proxy.at);
+  assert.ok(await client.fetch());
+  assert.deepEqual(await client.store.read(SHA256), BODY);
   assert.equal(connections, 2);
   // Parts that were cut are sent again, and each part has a head.
   assert.ok(sent < BODY.length + 2 * 65_536 + 1_000, `${sent} bytes`);
 });
 
 Deno.test("a body that no member can have is given up, with one warning a second", async () => {
-  using asker = await Node.start();
+  using client = await Node.start();
   const wanted = { size: 0, holders: [] };
   const digests = Array.from({ length: 8 }, (_, i) => `${i}`.repeat(64));
   const startMs = performance.now();
   const found = await Promise.all(
-    digests.map((sha256) => asker.fetcher.fetch({ ...wanted, sha256 })),
+    digests.map((sha256) => client.fetcher.fetch({ ...wanted, sha256 })),
   );
   assert.ok(!found.some(({ isStored }) => isStored));
   const seconds = Math.floor((performance.now() - startMs) / 1_000);
-  const { length } = asker.warnings;
+  const { length } = client.warnings;
   assert.ok(length >= 1 && length <= 1 + seconds, `${length} warnings`);
 });
 
 Deno.test("a member without the keys gets nothing", async () => {
   using holder = await Node.start(7);
-  using stranger = await Node.start(8, 500);
+  using unknownPeer = await Node.start(8, 500);
   await holder.put(BODY);
-  stranger.peers.set("holder", holder.at);
-  assert.equal(await stranger.fetch(), false);
+  unknownPeer.peers.set("holder", holder.at);
+  assert.equal(await unknownPeer.fetch(), false);
   assert.ok(holder.counts.refused.value > 0);
   assert.equal(holder.counts.sent.value, 0);
   assert.match(

@@ -71,8 +71,8 @@ Deno.test("a member tells why its disk has not taken a version", async () => {
     ["fetching", first.sha256, "no space left on device"],
   );
   const { signal } = new AbortController();
-  const trial = await keeper.stage(second, ["a"], signal);
-  assert.equal(trial, "no space left on device");
+  const staged = await keeper.stage(second, ["a"], signal);
+  assert.equal(staged, "no space left on device");
   refusals.clear();
   assert.equal(await keeper.learn(second, ["a"]), "here");
   assert.equal(keeper.statusOf("app").state, "kept");
@@ -146,7 +146,7 @@ Deno.test("a version is in use when all plug-ins say so, and refused when one do
   slow.report(good.sha256);
   assert.equal(state(), "used");
 
-  const trial = keeper.stage(bad, ["a"], new AbortController().signal);
+  const staged = keeper.stage(bad, ["a"], new AbortController().signal);
   await until("the trial", () => calls === 2);
   fast.report(bad.sha256);
   assert.equal(state(), "kept");
@@ -154,7 +154,7 @@ Deno.test("a version is in use when all plug-ins say so, and refused when one do
   // Each plug-in reports again after each of its cycles.
   fast.report(bad.sha256);
   assert.equal(state(), "refused");
-  assert.equal(await trial, "no");
+  assert.equal(await staged, "no");
   // A plug-in that was removed has no say.
   slow.close();
   assert.equal(state(), "used");

@@ -143,13 +143,13 @@ Deno.test("coordinating a rollout needs the scope of what it runs", () => {
 });
 
 Deno.test("a member refuses a request that names another rollout", () => {
-  const ledger = new RolloutStateMachine({
+  const stateMachine = new RolloutStateMachine({
     inability: () => undefined,
     isStagedPush: ({ name }) => name === "config:app",
   });
   const from = { id: "1a2b3c4d", by: "5e6f7a8b" };
   const ask = (request: Parameters<RolloutStateMachine["handle"]>[0]) =>
-    ledger.handle(request, 0, 0);
+    stateMachine.handle(request, 0, 0);
   ask({ do: "begin", ...from, plan: PLAN });
   const refused = "asked for a rollout of other, but 1a2b3c4d is one of deploy";
   const plan = { ...PLAN, name: "other" };

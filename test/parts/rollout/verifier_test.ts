@@ -25,7 +25,7 @@ class Member {
   isDrained = false;
   isClosed = false;
   #deploys = 0;
-  readonly #ledger = new RolloutStateMachine({
+  readonly #stateMachine = new RolloutStateMachine({
     inability: () => undefined,
     isStagedPush: () => false,
   });
@@ -45,15 +45,15 @@ class Member {
   /** Runs a rollout after whose handler these checks fail. */
   async deploy(...failing: string[]): Promise<MemberRollout> {
     const from = { id: `${++this.#deploys}`, by: "command" };
-    this.#ledger.handle({ do: "begin", ...from, plan: PLAN }, 0, 0);
-    const { task } = this.#ledger.handle({ do: "run", ...from }, 0, 0);
+    this.#stateMachine.handle({ do: "begin", ...from, plan: PLAN }, 0, 0);
+    const { task } = this.#stateMachine.handle({ do: "run", ...from }, 0, 0);
     assert.ok(task);
     const attempt = this.verifier.begin(task.rollout);
     this.failing = failing;
     const { signal } = new AbortController();
     const failure = await this.verifier.verify(attempt, false, signal);
     task.rollout.ended(failure === undefined, "", 1);
-    this.#ledger.handle({ do: "end", ...from }, 0, 0);
+    this.#stateMachine.handle({ do: "end", ...from }, 0, 0);
     return task.rollout;
   }
 }

@@ -24,12 +24,12 @@ Deno.test("relativeToMedian() finds the clock that is wrong, also if it is ours"
 Deno.test("clients that ask all members the same at once cause one query", async () => {
   await using a = await TestAgent.start("a");
   const { answers, node } = a.agent;
-  const asker = {
+  const caller = {
     rights: ALL_PERMISSIONS,
     pendingQuery: () => undefined,
     openQuery: () => {},
   };
-  const why = () => answers.why({ node: "a", all: true }, asker);
+  const why = () => answers.why({ node: "a", all: true }, caller);
   // The first question loads the part.
   await why();
   const before = node.engine.nextQueryTime;

@@ -355,7 +355,7 @@ Deno.test("suspicionsOf() has what a node noted in the last ten minutes", () => 
 
 Deno.test("doctor advises the profile wan only where it is not in use", () => {
   const adviceWith = (timeoutMs: number) => {
-    const trial = {
+    const testResult = {
       shortMs: 700,
       longMs: 700,
       stream: "answered",
@@ -363,7 +363,7 @@ Deno.test("doctor advises the profile wan only where it is not in use", () => {
     } as const;
     const { checks } = examine({
       ...HEALTHY,
-      testResults: new Map([["b", trial]]),
+      testResults: new Map([["b", testResult]]),
     });
     return checks.find(({ name }) => name === "udp")?.advice ?? "";
   };
@@ -373,13 +373,13 @@ Deno.test("doctor advises the profile wan only where it is not in use", () => {
 
 Deno.test("doctor names a handler that keeps other events waiting", () => {
   const checkOf = (runningMs: number, waiting: number) => {
-    const lane = {
+    const queue = {
       script: "sleep 99",
       event: "query:slow",
       runningMs,
       waiting,
     };
-    return examine({ ...HEALTHY, blockedQueues: [lane] }).checks
+    return examine({ ...HEALTHY, blockedQueues: [queue] }).checks
       .find(({ name }) => name === "handlers");
   };
   assert.equal(

@@ -5,7 +5,7 @@ import { explain } from "../../../lib/parts/why/hypotheses.ts";
 import { ObservationCollector } from "../../../lib/parts/why/evidence.ts";
 
 /** Says that something of this kind happened, so long ago, and perhaps more. */
-function testimony(
+function observations(
   kind: FactKind,
   agoMs: number,
   ...others: Testimony["facts"]
@@ -25,10 +25,10 @@ function testimony(
 Deno.test("an answer that was on its way for seconds makes no restart of a first start", () => {
   /** b has started 5 s ago. Before that, a may have seen another process of it. */
   const causeOf = (joinedAgoMs: number, answerMs: number) => {
-    const inquiry = new ObservationCollector("b", "a", 0);
-    inquiry.add("b", testimony(FactKind.started, 5_000), answerMs);
-    const own = testimony(FactKind.joined, joinedAgoMs + answerMs);
-    return explain(inquiry.end(own, answerMs))[0].cause;
+    const collector = new ObservationCollector("b", "a", 0);
+    collector.add("b", observations(FactKind.started, 5_000), answerMs);
+    const own = observations(FactKind.joined, joinedAgoMs + answerMs);
+    return explain(collector.end(own, answerMs))[0].cause;
   };
   assert.equal(causeOf(4_900, 10), "healthy");
   assert.equal(causeOf(4_900, 3_000), "healthy");
@@ -39,7 +39,7 @@ Deno.test("an answer that was on its way for seconds makes no restart of a first
 Deno.test("a member that was restarted on a busy machine was restarted", () => {
   /** b has started 5 s ago, and soon stood still for so long. a has known it for a minute. */
   const causeOf = (stillMs: number) => {
-    const inquiry = new ObservationCollector("b", "a", 0);
+    const collector = new ObservationCollector("b", "a", 0);
     const late = {
       kind: FactKind.late,
       count: 1,
@@ -48,8 +48,8 @@ Deno.test("a member that was restarted on a busy machine was restarted", () => {
       firstAgoMs: 4_000,
       lastAgoMs: 4_000,
     };
-    inquiry.add("b", testimony(FactKind.started, 5_000, late), 10);
-    return explain(inquiry.end(testimony(FactKind.joined, 60_000), 10))[0]
+    collector.add("b", observations(FactKind.started, 5_000, late), 10);
+    return explain(collector.end(observations(FactKind.joined, 60_000), 10))[0]
       .cause;
   };
   assert.equal(causeOf(600), "restartedBlank");

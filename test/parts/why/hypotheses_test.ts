@@ -46,7 +46,7 @@ function fact(
   };
 }
 
-function testimony(
+function observations(
   facts: readonly TimedFact[] = [],
   more: Partial<Testimony> = {},
 ): Testimony {
@@ -63,15 +63,15 @@ function testimony(
 }
 
 function ask(
-  trials: Readonly<Record<string, ConnectivityResult>>,
-  testimonies: Readonly<Record<string, Testimony>> = {},
+  testResults: Readonly<Record<string, ConnectivityResult>>,
+  byObserver: Readonly<Record<string, Testimony>> = {},
   more: Partial<DiagnosisInput> = {},
 ): WhyReport {
   return reportOf({
     subject: "x",
     originator: "a",
-    testResults: new Map(Object.entries(trials)),
-    observations: new Map(Object.entries({ a: testimony(), ...testimonies })),
+    testResults: new Map(Object.entries(testResults)),
+    observations: new Map(Object.entries({ a: observations(), ...byObserver })),
     ...more,
   });
 }
@@ -84,14 +84,14 @@ function judge(...given: Parameters<typeof ask>): string {
 
 Deno.test("a member that answered late is not slow once it is dead", () => {
   const late = [fact("answeredLate", 3, { count: 4 })];
-  const dead = { a: testimony(late, { state: "dead" }) };
+  const dead = { a: observations(late, { state: "dead" }) };
   assert.equal(
-    judge({ x: REFUSED, b: GOOD }, { a: testimony(late) }),
+    judge({ x: REFUSED, b: GOOD }, { a: observations(late) }),
     "crashed: x",
   );
   assert.equal(judge({ x: SILENT, b: GOOD }, dead), "silent: x");
   assert.equal(judge({ x: CONNECTED, b: GOOD }, dead), "hung: x");
-  const undecided = ask({ x: CONNECTED, b: GOOD }, { a: testimony(late) });
+  const undecided = ask({ x: CONNECTED, b: GOOD }, { a: observations(late) });
   assert.match(
     undecided.verdict,
     /answers late\. But .* may also have stopped/,
@@ -99,12 +99,12 @@ Deno.test("a member that answered late is not slow once it is dead", () => {
 });
 
 Deno.test("the current connectivity test overrules other old facts, too", () => {
-  const wrongKey = { a: testimony([fact("keyDiffers", 20)]) };
+  const wrongKey = { a: observations([fact("keyDiffers", 20)]) };
   assert.equal(judge({ x: REFUSED, b: GOOD }, wrongKey), "crashed: x");
-  const reachedOnce = { a: testimony([fact("answeredAround", 400)]) };
+  const reachedOnce = { a: observations([fact("answeredAround", 400)]) };
   assert.equal(judge({ x: SILENT, b: GOOD }, reachedOnce), "silent: x");
   const tallies = [{ kind: FactKind.answeredAround, count: 9, members: 3 }];
-  const lost = testimony([], { tallies });
+  const lost = observations([], { tallies });
   assert.equal(
     judge({ x: GOOD, b: GOOD }, { a: lost, b: lost }),
     "healthy: nobody",
@@ -112,7 +112,10 @@ Deno.test("the current connectivity test overrules other old facts, too", () => 
 });
 
 Deno.test("a member that has answered the question of all has not crashed", () => {
-  assert.equal(judge({ x: REFUSED, b: GOOD }, { x: testimony() }), "link: x,a");
+  assert.equal(
+    judge({ x: REFUSED, b: GOOD }, { x: observations() }),
+    "link: x,a",
+  );
 });
 
 Deno.test("loss is counted, and is no filter or small MTU", () => {
@@ -172,7 +175,7 @@ Deno.test("a refusal is no crash if running members refuse, too", () => {
 
 Deno.test("one late answer does not make an agent that is cut off overloaded", () => {
   const tallies = [{ kind: FactKind.answeredLate, count: 1, members: 1 }];
-  const own = { a: testimony([], { tallies }) };
+  const own = { a: observations([], { tallies }) };
   assert.equal(judge({ x: SILENT, b: SILENT }, own), "isolated: a");
 });
 
@@ -181,10 +184,10 @@ Deno.test("failures seen by the originator do not count as silence of the member
     address: "[fd00::2]:7946",
     text: "network is unreachable",
   };
-  const heard = { a: testimony([fact("heard", 1, { other: "10.0.0.2" })]) };
-  for (const trial of [SILENT, TCP_ONLY]) {
+  const heard = { a: observations([fact("heard", 1, { other: "10.0.0.2" })]) };
+  for (const testResult of [SILENT, TCP_ONLY]) {
     const { verdict, blamed } = ask(
-      { x: { ...trial, sendError }, b: GOOD },
+      { x: { ...testResult, sendError }, b: GOOD },
       heard,
     );
     assert.equal(
@@ -234,8 +237,8 @@ Deno.test("is healthy says what was looked at", () => {
 Deno.test("a planned or an old restart needs no action", () => {
   const adviceAfter = (end: FactName, agoSeconds: number) =>
     ask({ x: GOOD }, {
-      a: testimony([fact(end, agoSeconds + 5)]),
-      x: testimony([fact("started", agoSeconds, { value: 1 })]),
+      a: observations([fact(end, agoSeconds + 5)]),
+      x: observations([fact("started", agoSeconds, { value: 1 })]),
     }).advice;
   assert.equal(adviceAfter("failed", 10), "Its log says why it exited.");
   assert.equal(

@@ -10,7 +10,7 @@ function fact(kind: FactKind, other = "", agoS = 1): TimedFact {
 }
 
 /** @param notes to which addresses the member has moved, and how long ago, s */
-function testimony(...notes: readonly [string, number][]): Testimony {
+function observationsWith(...notes: readonly [string, number][]): Testimony {
   return {
     state: "dead",
     live: 2,
@@ -27,8 +27,11 @@ Deno.test("what several members noted at about one time is one line", () => {
     subject: "x",
     originator: "a",
     observations: new Map([
-      ["a", testimony(["10.0.0.1", 90], ["10.0.0.2", 60], ["10.0.0.1", 20])],
-      ["b", testimony(["10.0.0.1", 80], ["10.0.0.1", 30])],
+      [
+        "a",
+        observationsWith(["10.0.0.1", 90], ["10.0.0.2", 60], ["10.0.0.1", 20]),
+      ],
+      ["b", observationsWith(["10.0.0.1", 80], ["10.0.0.1", 30])],
     ]),
   });
   assert.deepEqual(timeline.map(({ text, count }) => [text, count]), [
@@ -43,7 +46,7 @@ Deno.test("the timeline tells from where a member writes that does not answer", 
     fact(FactKind.heard, "10.0.0.33", 1),
     fact(FactKind.heard, "", 90),
   ];
-  const observations = new Map([["a", { ...testimony(), facts }]]);
+  const observations = new Map([["a", { ...observationsWith(), facts }]]);
   const { timeline } = reportOf({
     subject: "x",
     originator: "a",
@@ -60,14 +63,17 @@ Deno.test("a refused connection proves that the network of the originator works"
   const refused: ConnectivityResult = { ...nothing, stream: "refused" };
   const failed: ConnectivityResult = { ...nothing, stream: "failed" };
   const verdictOf = (
-    trial: ConnectivityResult,
+    testResult: ConnectivityResult,
     companion: ConnectivityResult,
   ) => {
     const { cause, blamed } = reportOf({
       subject: "x",
       originator: "a",
-      observations: new Map([["a", testimony()]]),
-      testResults: new Map([["x", trial], ["b", companion], ["c", companion]]),
+      observations: new Map([["a", observationsWith()]]),
+      testResults: new Map([["x", testResult], ["b", companion], [
+        "c",
+        companion,
+      ]]),
     });
     return `${cause} ${blamed}`;
   };
@@ -86,7 +92,7 @@ Deno.test("a thousand observers may say forty different things each", () => {
     // If each line were compared with all others, this would take a minute.
     observations: new Map(witnesses.map((name) => [
       name,
-      testimony(
+      observationsWith(
         ...Array.from(
           { length: 40 },
           (_, i): [string, number] => [`${name} ${i}`, i],

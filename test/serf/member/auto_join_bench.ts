@@ -5,7 +5,7 @@ import type { JoinListener } from "../../../lib/swim/engine.ts";
 import { Parts, type SerfOptions } from "../../tools/serf/parts.ts";
 import { readText } from "../../tools/serf/snapshots.ts";
 
-export class FinderBench {
+export class AutoJoinerBench {
   readonly parts: Parts;
   /** When each address was tried, ms. */
   readonly tries: [atMs: number, address: string][] = [];

@@ -8,7 +8,7 @@ import type {
   MemberTable,
 } from "../../../lib/serf/member/member_table.ts";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
-import { FinderBench } from "./auto_join_bench.ts";
+import { AutoJoinerBench } from "./auto_join_bench.ts";
 
 const SEEDS = { intervalMs: 30_000, ignoreOld: true };
 
@@ -76,7 +76,7 @@ Deno.test("a seed that opens its port late is found within two seconds", () => {
   }
 });
 
-class Bench extends FinderBench {
+class Bench extends AutoJoinerBench {
   readonly alive = new Set<string>();
 
   constructor(seeds: readonly string[], options: Partial<SeedOptions> = {}) {

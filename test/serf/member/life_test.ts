@@ -26,7 +26,7 @@ class Life {
   readonly #up = new Map<string, Node>();
   readonly #gone = new Map<string, { node: Node; status: "left" | "failed" }>();
   readonly #startedMs = new Map<string, number>();
-  readonly #story: string[] = [];
+  readonly #history: string[] = [];
 
   constructor(seed: number) {
     this.#random = new Random(seed);
@@ -126,7 +126,7 @@ class Life {
       if (event !== undefined && name !== about) {
         // A forced leave may be so recent that the member seems to be leaving for a moment.
         const seen = events.map((line) => line.replace("(leaving)", "(alive)"));
-        assert.deepEqual(seen, [event], `${name}: ${this.#story.slice(-6)}`);
+        assert.deepEqual(seen, [event], `${name}: ${this.#history.slice(-6)}`);
       }
       events.length = 0;
     }
@@ -142,12 +142,12 @@ class Life {
 
   #where(node: Node): string {
     return `${node.name} shows ${node.statuses()} after ${
-      this.#story.slice(-6)
+      this.#history.slice(-6)
     }`;
   }
 
   #tell(what: string): void {
-    this.#story.push(`${Math.round(this.#cluster.nowMs)} ms: ${what}`);
+    this.#history.push(`${Math.round(this.#cluster.nowMs)} ms: ${what}`);
   }
 
   #one<T>(items: readonly T[]): T | undefined {

@@ -13,7 +13,7 @@ const SEEDS = [1, 2, 3, 4];
 type Nodes = [SimNode, SimNode, SimNode, SimNode, ...SimNode[]];
 
 /** A simulated cluster that records which user events each node runs. */
-class Story {
+class Scenario {
   readonly sim: Cluster;
   readonly nodes: Nodes;
   readonly #runs: { node: SimNode; name: string }[] = [];
@@ -43,139 +43,142 @@ class Story {
 
 Deno.test("an event that has waited for a paused member does not run again after a restart", () => {
   for (const seed of SEEDS) {
-    const story = new Story({ seed, snapshots: { rejoinAfterLeave: true } });
-    const { sim, nodes: [sender, paused] } = story;
+    const scenario = new Scenario({
+      seed,
+      snapshots: { rejoinAfterLeave: true },
+    });
+    const { sim, nodes: [sender, paused] } = scenario;
     sim.start(sender);
     sim.start(paused, [sender]);
-    story.run(10_000);
+    scenario.run(10_000);
     sim.pause(paused);
-    story.send(sender, "deploy");
-    story.run(2_000);
+    scenario.send(sender, "deploy");
+    scenario.run(2_000);
     sim.crash(sender);
     sim.restart(sender, []);
-    story.run(15_000);
+    scenario.run(15_000);
     sim.resume(paused);
-    story.run(2 * MINUTE_MS);
-    assert.deepEqual(story.ranAt(sender), ["deploy"]);
-    assert.deepEqual(story.ranAt(paused), ["deploy"]);
+    scenario.run(2 * MINUTE_MS);
+    assert.deepEqual(scenario.ranAt(sender), ["deploy"]);
+    assert.deepEqual(scenario.ranAt(paused), ["deploy"]);
   }
 });
 
 /** How an event comes to wait in a member that is paused. */
-const WAITS: Record<string, (story: Story, paused: SimNode) => void> = {
-  "socket": (story, paused) => {
-    story.sim.pause(paused);
-    story.send(story.nodes[0], "deploy");
+const WAITS: Record<string, (scenario: Scenario, paused: SimNode) => void> = {
+  "socket": (scenario, paused) => {
+    scenario.sim.pause(paused);
+    scenario.send(scenario.nodes[0], "deploy");
   },
-  "queue": (story, paused) => {
-    story.send(story.nodes[0], "deploy");
-    story.run(20);
-    story.sim.pause(paused);
+  "queue": (scenario, paused) => {
+    scenario.send(scenario.nodes[0], "deploy");
+    scenario.run(20);
+    scenario.sim.pause(paused);
   },
 };
 
 for (const [place, holdUp] of Object.entries(WAITS)) {
   Deno.test(`an event in the ${place} of a paused member is old for a node that came later`, () => {
     for (const seed of SEEDS) {
-      const story = new Story({ seed }, 5);
-      const { sim, nodes: [sender, paused, cut, second] } = story;
+      const scenario = new Scenario({ seed }, 5);
+      const { sim, nodes: [sender, paused, cut, second] } = scenario;
       const late = sim.node(4);
       sim.start(sender);
       for (const node of [paused, cut]) sim.start(node, [sender]);
-      story.run(MINUTE_MS);
+      scenario.run(MINUTE_MS);
       // This member misses the event, and would believe gossip that brings it much later.
       sim.partition([0, 0, 1, 0, 0]);
-      holdUp(story, paused);
-      story.run(1_000);
+      holdUp(scenario, paused);
+      scenario.run(1_000);
       sim.start(second, [sender]);
-      story.run(11_000);
+      scenario.run(11_000);
       sim.start(late, [second]);
-      story.run(500);
+      scenario.run(500);
       sim.crash(sender);
       sim.heal();
       sim.resume(paused);
-      story.run(5 * MINUTE_MS);
-      assert.deepEqual(story.ranAt(late), [], `seed ${seed}`);
-      assert.deepEqual(story.ranAt(cut), ["deploy"], `seed ${seed}`);
+      scenario.run(5 * MINUTE_MS);
+      assert.deepEqual(scenario.ranAt(late), [], `seed ${seed}`);
+      assert.deepEqual(scenario.ranAt(cut), ["deploy"], `seed ${seed}`);
     }
   });
 }
 
 Deno.test("an event that is sent right after a pause is gossiped as usual", () => {
-  const story = new Story({ seed: 1 });
-  const { sim, nodes: [paused, other] } = story;
+  const scenario = new Scenario({ seed: 1 });
+  const { sim, nodes: [paused, other] } = scenario;
   sim.start(paused);
   sim.start(other, [paused]);
-  story.run(10_000);
-  story.send(paused, "before");
-  story.run(20);
+  scenario.run(10_000);
+  scenario.send(paused, "before");
+  scenario.run(20);
   sim.pause(paused);
-  story.run(12_000);
+  scenario.run(12_000);
   sim.resume(paused);
-  story.send(paused, "after");
-  story.run(100);
-  assert.deepEqual(story.ranAt(other), ["before", "after"]);
+  scenario.send(paused, "after");
+  scenario.run(100);
+  assert.deepEqual(scenario.ranAt(other), ["before", "after"]);
 });
 
 Deno.test("a newcomer keeps the order of a sender whose first event has an old Lamport time", () => {
   for (const seed of SEEDS) {
     for (const sinceJoinMs of [3_000, 500]) {
-      const story = new Story({ seed }, 3);
-      const { sim, nodes: [first, sender, late] } = story;
+      const scenario = new Scenario({ seed }, 3);
+      const { sim, nodes: [first, sender, late] } = scenario;
       sim.start(first);
       sim.start(sender, [first]);
-      story.run(5_000);
+      scenario.run(5_000);
       sim.partition([0, 1, 0]);
-      story.send(first, "x1");
-      story.send(first, "x2");
-      story.run(3_000 - sinceJoinMs + 200);
+      scenario.send(first, "x1");
+      scenario.send(first, "x2");
+      scenario.run(3_000 - sinceJoinMs + 200);
       sim.start(late, [first]);
-      story.run(sinceJoinMs);
+      scenario.run(sinceJoinMs);
       sim.heal();
-      story.send(sender, "open");
-      story.run(20);
-      story.send(first, "x3");
-      story.run(20);
-      story.send(sender, "shut");
-      story.run(90_000);
-      const ofSender = story.ranAt(late).filter((name) => name !== "x3");
+      scenario.send(sender, "open");
+      scenario.run(20);
+      scenario.send(first, "x3");
+      scenario.run(20);
+      scenario.send(sender, "shut");
+      scenario.run(90_000);
+      const ofSender = scenario.ranAt(late).filter((name) => name !== "x3");
       assert.deepEqual(ofSender, ["open", "shut"], `${seed} ${sinceJoinMs}`);
     }
   }
 });
 
 Deno.test("a newcomer does not wait for an event from before it came", () => {
-  const story = new Story({ seed: 1 });
-  const { sim, nodes: [sender, other, late] } = story;
+  const scenario = new Scenario({ seed: 1 });
+  const { sim, nodes: [sender, other, late] } = scenario;
   sim.start(sender);
   sim.start(other, [sender]);
-  story.run(5_000);
-  story.send(sender, "before");
-  story.run(500);
+  scenario.run(5_000);
+  scenario.send(sender, "before");
+  scenario.run(500);
   sim.start(late, [other]);
-  story.run(500);
-  story.send(sender, "after");
-  story.run(20);
-  assert.deepEqual(story.ranAt(late), ["after"]);
+  scenario.run(500);
+  scenario.send(sender, "after");
+  scenario.run(20);
+  assert.deepEqual(scenario.ranAt(late), ["after"]);
 });
 
 Deno.test("an event during the join of a node does not delay its next event", () => {
   for (const seed of SEEDS) {
     for (const afterMs of [1, 1.5]) {
-      const story = new Story({ seed }, 13);
-      const { sim, nodes } = story;
+      const scenario = new Scenario({ seed }, 13);
+      const { sim, nodes } = scenario;
       const [sender, late] = [sim.node(5), sim.node(12)];
       sim.startFormed(nodes.slice(0, 12));
-      story.run(500);
-      story.send(sender, "before");
-      story.run(1_000);
+      scenario.run(500);
+      scenario.send(sender, "before");
+      scenario.run(1_000);
       sim.start(late, [nodes[0]]);
-      story.run(afterMs);
-      story.send(sender, "during");
-      story.run(12_000);
-      story.send(sender, "next");
-      story.run(100);
-      assert.equal(story.ranAt(late).at(-1), "next", `${seed} ${afterMs}`);
+      scenario.run(afterMs);
+      scenario.send(sender, "during");
+      scenario.run(12_000);
+      scenario.send(sender, "next");
+      scenario.run(100);
+      assert.equal(scenario.ranAt(late).at(-1), "next", `${seed} ${afterMs}`);
     }
   }
 });

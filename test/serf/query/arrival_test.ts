@@ -5,7 +5,7 @@ import {
   encodeFilter,
 } from "../../../lib/wire/serf_messages.ts";
 import { Parts } from "../../tools/serf/parts.ts";
-import { ASKER, query } from "./queries.ts";
+import { ORIGINATOR, query } from "./queries.ts";
 
 const byRole = (expr: string) => [
   encodeFilter({ kind: "tag", tag: "role", expr }),
@@ -24,7 +24,7 @@ Deno.test("ArrivedQueries acks a query for us before delivering it", () => {
   parts.queries.handleQuery(query(5n, 7, { flags: 1 }), "");
   const [sent, ...others] = parts.answersSent;
   assert.deepEqual(others, []);
-  assert.equal(sent?.to, ASKER);
+  assert.equal(sent?.to, ORIGINATOR);
   const ack = decodeSerfMessage(sent?.body as Uint8Array);
   assert.deepEqual(
     ack,

@@ -7,7 +7,13 @@ import {
   encodeConflictResponse,
 } from "../../../lib/wire/serf_messages.ts";
 import { joined, type Node } from "../../tools/serf/cluster.ts";
-import { bodyOf, nodeOf, Parts, room, SELF } from "../../tools/serf/parts.ts";
+import {
+  bodyOf,
+  nodeOf,
+  Parts,
+  SELF,
+  takeOptions,
+} from "../../tools/serf/parts.ts";
 import { query } from "./queries.ts";
 
 const SELF_VIEW = { name: SELF, address: "10.0.0.0:7946" } as SwimMember;
@@ -26,7 +32,7 @@ function knowing(others: number): Parts {
 /** Finds a conflict about our name, and returns how to vote on it. */
 function voting(parts: Parts): (from: string, payload: Uint8Array) => void {
   parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
-  const [body] = parts.queues.take(room(1_400)).map(bodyOf);
+  const [body] = parts.queues.take(takeOptions(1_400)).map(bodyOf);
   const message = decodeSerfMessage(body as Uint8Array);
   assert.ok(message.kind === "query");
   assert.equal(message.name, "_serf_conflict");
@@ -165,10 +171,10 @@ Deno.test("NameConflicts holds one vote at a time, and pauses after it", () => {
   parts.core.handleDue();
   parts.nowMs = 33_199;
   parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
-  assert.equal(parts.queues.take(room(1_400)).length, 0);
+  assert.equal(parts.queues.take(takeOptions(1_400)).length, 0);
   parts.nowMs = 33_200;
   parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
-  assert.equal(parts.queues.take(room(1_400)).length, 1);
+  assert.equal(parts.queues.take(takeOptions(1_400)).length, 1);
 });
 
 Deno.test("NameConflicts limits its log lines during a flood of conflicts", () => {

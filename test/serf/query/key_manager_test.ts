@@ -14,7 +14,13 @@ import {
   type QueryMessage,
 } from "../../../lib/wire/serf_messages.ts";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
-import { bodyOf, nodeOf, Parts, room, SELF } from "../../tools/serf/parts.ts";
+import {
+  bodyOf,
+  nodeOf,
+  Parts,
+  SELF,
+  takeOptions,
+} from "../../tools/serf/parts.ts";
 
 function key(byte: number, bytes = 16): Uint8Array {
   return new Uint8Array(bytes).fill(byte);
@@ -39,7 +45,7 @@ function no(message: string): Uint8Array {
 }
 
 /** An originator that knows the members a, b and c besides itself. */
-class Asker {
+class Originator {
   readonly parts: Parts;
   #lastLtime = 0n;
 
@@ -59,7 +65,7 @@ class Asker {
 
   /** The queries begun since the last call; older ones are still gossiped. */
   asked(): QueryMessage[] {
-    const queries = this.parts.queues.take(room(60_000)).map((bytes) => {
+    const queries = this.parts.queues.take(takeOptions(60_000)).map((bytes) => {
       const message = decodeSerfMessage(bodyOf(bytes));
       assert.ok(message.kind === "query");
       return message;
@@ -90,11 +96,11 @@ function reportOf(end: OperationResult | undefined): KeyReport {
 }
 
 Deno.test("KeyManager asks all members, with the raw key and time to save it", () => {
-  const asker = new Asker();
+  const originator = new Originator();
   const kinds = ["install", "use", "remove"] as const;
   for (const kind of kinds) {
-    asker.start({ kind, key: K2, relayFactor: 3 });
-    const [query, ...more] = asker.asked();
+    originator.start({ kind, key: K2, relayFactor: 3 });
+    const [query, ...more] = originator.asked();
     assert.ok(query !== undefined && more.length === 0);
     assert.equal(
       query.name,
@@ -109,11 +115,11 @@ Deno.test("KeyManager asks all members, with the raw key and time to save it", (
     assert.equal(query.relayFactor, 3);
     assert.equal(query.timeoutNs, 10_000_000_000n);
     assert.deepEqual(query.filters, []);
-    for (const from of ["a", "b", "c"]) asker.reply(query, from, yes());
-    assert.equal(asker.ends().size, 1);
+    for (const from of ["a", "b", "c"]) originator.reply(query, from, yes());
+    assert.equal(originator.ends().size, 1);
   }
-  asker.start({ kind: "list" });
-  const [query] = asker.asked();
+  originator.start({ kind: "list" });
+  const [query] = originator.asked();
   assert.equal(query?.name, "_serf_list-keys");
   assert.equal(query?.timeoutNs, 3_200_000_000n);
   assert.deepEqual(query?.payload, Uint8Array.fromHex("0781a34b6579a0"));
@@ -121,17 +127,17 @@ Deno.test("KeyManager asks all members, with the raw key and time to save it", (
 });
 
 Deno.test("KeyManager counts keys and ends with the last alive member", () => {
-  const asker = new Asker(new Keyring([K1, K2]));
-  const operation = asker.start({ kind: "list" });
-  const [query] = asker.asked() as [QueryMessage];
-  asker.reply(query, "a", yes("", [T2, T1]));
-  asker.reply(query, "b", yes("", [T1]));
-  asker.reply(query, "b", yes("", [T1]));
-  assert.equal(asker.ends().size, 0);
+  const originator = new Originator(new Keyring([K1, K2]));
+  const operation = originator.start({ kind: "list" });
+  const [query] = originator.asked() as [QueryMessage];
+  originator.reply(query, "a", yes("", [T2, T1]));
+  originator.reply(query, "b", yes("", [T1]));
+  originator.reply(query, "b", yes("", [T1]));
+  assert.equal(originator.ends().size, 0);
   const note = "truncated key list response, showing first 1 of 9 keys";
-  asker.parts.takeLog();
-  asker.reply(query, "c", yes(note, [T1]));
-  const end = asker.ends().get(operation);
+  originator.parts.takeLog();
+  originator.reply(query, "c", yes(note, [T1]));
+  const end = originator.ends().get(operation);
   assert.deepEqual(end, {
     kind: "done",
     operation,
@@ -150,33 +156,35 @@ Deno.test("KeyManager counts keys and ends with the last alive member", () => {
       errors: 0,
     },
   });
-  assert.deepEqual(asker.parts.takeLog(), [`[WARN] serf: ${note}`]);
-  asker.reply(query, "d", yes("", [T1]));
-  asker.parts.nowMs = 60_000;
-  asker.parts.core.handleDue();
-  assert.equal(asker.ends().size, 0, "it ends once");
+  assert.deepEqual(originator.parts.takeLog(), [`[WARN] serf: ${note}`]);
+  originator.reply(query, "d", yes("", [T1]));
+  originator.parts.nowMs = 60_000;
+  originator.parts.core.handleDue();
+  assert.equal(originator.ends().size, 0, "it ends once");
 });
 
 Deno.test("KeyManager takes the first key for the primary if a member names none", () => {
-  const asker = new Asker();
-  const operation = asker.start({ kind: "list" });
-  const [query] = asker.asked() as [QueryMessage];
+  const originator = new Originator();
+  const operation = originator.start({ kind: "list" });
+  const [query] = originator.asked() as [QueryMessage];
   // Serf before 0.9.4 has no such field.
   const old = { result: true, message: "", keys: [T2, T1], primaryKey: "" };
-  for (const from of "abc") asker.reply(query, from, encodeKeyResponse(old));
-  const report = asker.ends().get(operation)?.keys;
+  for (const from of "abc") {
+    originator.reply(query, from, encodeKeyResponse(old));
+  }
+  const report = originator.ends().get(operation)?.keys;
   assert.deepEqual(report?.rings.get("a"), [T2, T1]);
   assert.deepEqual(report?.primaryCounts, new Map([[T1, 1], [T2, 3]]));
 });
 
 Deno.test("KeyManager reports which members failed, and why", () => {
-  const asker = new Asker();
-  const operation = asker.start({ kind: "use", key: K2 });
-  const [query] = asker.asked() as [QueryMessage];
-  asker.reply(query, "a", yes());
-  asker.reply(query, "b", no(""));
-  asker.reply(query, "c", no("Requested key is not in the keyring"));
-  const end = asker.ends().get(operation);
+  const originator = new Originator();
+  const operation = originator.start({ kind: "use", key: K2 });
+  const [query] = originator.asked() as [QueryMessage];
+  originator.reply(query, "a", yes());
+  originator.reply(query, "b", no(""));
+  originator.reply(query, "c", no("Requested key is not in the keyring"));
+  const end = originator.ends().get(operation);
   assert.equal(end?.error, "3/4 nodes reported failure");
   assert.deepEqual(
     [...reportOf(end).messages].sort(),
@@ -191,13 +199,13 @@ Deno.test("KeyManager reports which members failed, and why", () => {
 });
 
 Deno.test("KeyManager counts an unreadable answer as a failure, and shows its bytes", () => {
-  const asker = new Asker();
-  asker.start({ kind: "install", key: K2 });
-  const [query] = asker.asked() as [QueryMessage];
-  asker.reply(query, "a", new Uint8Array(0));
-  asker.reply(query, "b", Uint8Array.fromHex("0780"));
-  asker.reply(query, "c", Uint8Array.fromHex("0881a6526573756c74"));
-  const [end] = asker.ends().values();
+  const originator = new Originator();
+  originator.start({ kind: "install", key: K2 });
+  const [query] = originator.asked() as [QueryMessage];
+  originator.reply(query, "a", new Uint8Array(0));
+  originator.reply(query, "b", Uint8Array.fromHex("0780"));
+  originator.reply(query, "c", Uint8Array.fromHex("0881a6526573756c74"));
+  const [end] = originator.ends().values();
   assert.equal(end?.error, "3/4 nodes reported failure");
   assert.deepEqual(
     reportOf(end).messages,
@@ -210,7 +218,7 @@ Deno.test("KeyManager counts an unreadable answer as a failure, and shows its by
       ],
     ]),
   );
-  const other = new Asker();
+  const other = new Originator();
   other.start({ kind: "install", key: K2 });
   const [next] = other.asked() as [QueryMessage];
   other.reply(next, "a", new Uint8Array(40_000));
@@ -223,16 +231,16 @@ Deno.test("KeyManager counts an unreadable answer as a failure, and shows its by
 });
 
 Deno.test("KeyManager waits until the deadline for a member that does not answer", () => {
-  const asker = new Asker();
-  const operation = asker.start({ kind: "install", key: K2 });
-  const [query] = asker.asked() as [QueryMessage];
-  for (const from of ["a", "b"]) asker.reply(query, from, yes());
-  asker.parts.nowMs = 9_999;
-  asker.parts.core.handleDue();
-  assert.equal(asker.ends().size, 0);
-  asker.parts.nowMs = 10_000;
-  asker.parts.core.handleDue();
-  const end = asker.ends().get(operation);
+  const originator = new Originator();
+  const operation = originator.start({ kind: "install", key: K2 });
+  const [query] = originator.asked() as [QueryMessage];
+  for (const from of ["a", "b"]) originator.reply(query, from, yes());
+  originator.parts.nowMs = 9_999;
+  originator.parts.core.handleDue();
+  assert.equal(originator.ends().size, 0);
+  originator.parts.nowMs = 10_000;
+  originator.parts.core.handleDue();
+  const end = originator.ends().get(operation);
   assert.equal(end?.error, "3/4 nodes reported success");
   assert.equal(reportOf(end).errors, 0);
 });
@@ -240,10 +248,10 @@ Deno.test("KeyManager waits until the deadline for a member that does not answer
 Deno.test("KeyManager reports at the end why it could not ask", () => {
   const parts = new Parts({ protocolVersion: 3 });
   parts.queries.changeKeys({ kind: "list" });
-  const asker = new Asker();
-  asker.start({ kind: "install", key: new Uint8Array(2_000) });
-  asker.start({ kind: "list", relayFactor: 256 });
-  const ends = [...parts.take("done"), ...asker.ends().values()];
+  const originator = new Originator();
+  originator.start({ kind: "install", key: new Uint8Array(2_000) });
+  originator.start({ kind: "list", relayFactor: 256 });
+  const ends = [...parts.take("done"), ...originator.ends().values()];
   assert.deepEqual(ends.map(({ error }) => error), [
     "Feature not supported",
     "query exceeds limit of 1024 bytes",
@@ -261,8 +269,8 @@ Deno.test("KeyManager reports at the end why it could not ask", () => {
     });
   }
   // The line moves on.
-  asker.start({ kind: "use", key: K1 });
-  assert.equal(asker.asked().length, 1);
+  originator.start({ kind: "use", key: K1 });
+  assert.equal(originator.asked().length, 1);
 });
 
 // --- Order ------------------------------------------------------------------------
@@ -272,65 +280,65 @@ function names(queries: QueryMessage[]): string[] {
   return queries.map(({ name }) => name.slice("_serf_".length));
 }
 
-function answerAll(asker: Asker, query: QueryMessage): void {
-  for (const from of ["a", "b", "c"]) asker.reply(query, from, yes());
+function answerAll(originator: Originator, query: QueryMessage): void {
+  for (const from of ["a", "b", "c"]) originator.reply(query, from, yes());
 }
 
 Deno.test("KeyManager makes one change at a time, in order", () => {
-  const asker = new Asker();
-  const first = asker.start({ kind: "install", key: K2 });
-  const second = asker.start({ kind: "use", key: K2 });
-  const third = asker.start({ kind: "remove", key: K1 });
-  const [query, ...more] = asker.asked() as [QueryMessage];
+  const originator = new Originator();
+  const first = originator.start({ kind: "install", key: K2 });
+  const second = originator.start({ kind: "use", key: K2 });
+  const third = originator.start({ kind: "remove", key: K1 });
+  const [query, ...more] = originator.asked() as [QueryMessage];
   assert.deepEqual(names([query, ...more]), ["install-key"]);
-  answerAll(asker, query);
-  assert.deepEqual([...asker.ends().keys()], [first]);
-  const [next] = asker.asked() as [QueryMessage];
+  answerAll(originator, query);
+  assert.deepEqual([...originator.ends().keys()], [first]);
+  const [next] = originator.asked() as [QueryMessage];
   assert.equal(next.name, "_serf_use-key");
-  answerAll(asker, next);
-  assert.deepEqual([...asker.ends().keys()], [second]);
-  const [last] = asker.asked() as [QueryMessage];
+  answerAll(originator, next);
+  assert.deepEqual([...originator.ends().keys()], [second]);
+  const [last] = originator.asked() as [QueryMessage];
   // It began at 1 ms.
-  asker.parts.nowMs = 10_001;
-  asker.parts.core.handleDue();
+  originator.parts.nowMs = 10_001;
+  originator.parts.core.handleDue();
   assert.equal(last.name, "_serf_remove-key");
-  assert.deepEqual([...asker.ends().keys()], [third]);
+  assert.deepEqual([...originator.ends().keys()], [third]);
 });
 
 Deno.test("KeyManager runs lists in parallel, but not beside a change", () => {
-  const asker = new Asker();
-  asker.start({ kind: "list" });
-  asker.start({ kind: "list" });
-  asker.start({ kind: "install", key: K2 });
-  asker.start({ kind: "list" });
-  const lists = asker.asked() as [QueryMessage, QueryMessage];
+  const originator = new Originator();
+  originator.start({ kind: "list" });
+  originator.start({ kind: "list" });
+  originator.start({ kind: "install", key: K2 });
+  originator.start({ kind: "list" });
+  const lists = originator.asked() as [QueryMessage, QueryMessage];
   assert.deepEqual(names(lists), ["list-keys", "list-keys"]);
-  answerAll(asker, lists[0]);
-  assert.deepEqual(asker.asked(), [], "a list still runs");
-  answerAll(asker, lists[1]);
-  const changes = asker.asked() as [QueryMessage];
+  answerAll(originator, lists[0]);
+  assert.deepEqual(originator.asked(), [], "a list still runs");
+  answerAll(originator, lists[1]);
+  const changes = originator.asked() as [QueryMessage];
   assert.deepEqual(
     names(changes),
     ["install-key"],
     "and the list behind it waits",
   );
-  answerAll(asker, changes[0]);
-  assert.deepEqual(names(asker.asked()), ["list-keys"]);
-  assert.equal(asker.ends().size, 3);
+  answerAll(originator, changes[0]);
+  assert.deepEqual(names(originator.asked()), ["list-keys"]);
+  assert.equal(originator.ends().size, 3);
 });
 
 Deno.test("KeyManager lets 64 requests wait and refuses more", () => {
-  const asker = new Asker();
-  asker.start({ kind: "install", key: K2 });
-  for (let i = 0; i < 64; i++) asker.start({ kind: "list" });
-  assert.throws(() => asker.start({ kind: "list" }), {
+  const originator = new Originator();
+  originator.start({ kind: "install", key: K2 });
+  for (let i = 0; i < 64; i++) originator.start({ kind: "list" });
+  assert.throws(() => originator.start({ kind: "list" }), {
     name: "StateError",
     message: "Too many key requests are waiting",
   });
-  const [query] = asker.asked() as [QueryMessage];
-  answerAll(asker, query);
-  assert.equal(asker.asked().length, 64, "all of them lists");
-  asker.start({ kind: "list" });
+  const [query] = originator.asked() as [QueryMessage];
+  answerAll(originator, query);
+  assert.equal(originator.asked().length, 64, "all of them lists");
+  originator.start({ kind: "list" });
 });
 
 Deno.test("changeKeys() reports a node that cannot save its keys", () => {

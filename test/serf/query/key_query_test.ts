@@ -9,7 +9,7 @@ import {
   type KeyResponse,
 } from "../../../lib/wire/serf_messages.ts";
 import { Parts, type SerfOptions } from "../../tools/serf/parts.ts";
-import { ASKER, query } from "./queries.ts";
+import { ORIGINATOR, query } from "./queries.ts";
 
 /** A key of one repeated byte. */
 function key(byte: number, bytes = 16): Uint8Array {
@@ -45,7 +45,7 @@ class Asked {
   /** What was answered since the last call. */
   answers(): KeyResponse[] {
     return this.parts.answersSent.splice(0).map(({ to, body }) => {
-      assert.equal(to, ASKER);
+      assert.equal(to, ORIGINATOR);
       const message = decodeSerfMessage(body);
       assert.ok(message.kind === "queryResponse");
       return decodeKeyResponse(message.payload);

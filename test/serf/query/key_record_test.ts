@@ -53,7 +53,7 @@ Deno.test("decodeRecord() reads what encodeRecord() writes, and nothing else", (
 });
 
 Deno.test("decodeKeyCapabilities() reads what encodeKeyCapabilities() writes", () => {
-  const habits = {
+  const capabilities = {
     savesKeys: true,
     takesSteps: true,
     isEncrypting: false,
@@ -63,11 +63,11 @@ Deno.test("decodeKeyCapabilities() reads what encodeKeyCapabilities() writes", (
     away: { failed: ["a"], left: [{ name: "b", ageMs: 5 }] },
   };
   assert.deepEqual(
-    decodeKeyCapabilities(encodeKeyCapabilities(habits)),
-    habits,
+    decodeKeyCapabilities(encodeKeyCapabilities(capabilities)),
+    capabilities,
   );
   // Earlier releases do not tell what the file has.
-  const { file: _, ...earlier } = habits;
+  const { file: _, ...earlier } = capabilities;
   assert.equal(decodeKeyCapabilities(JSON.stringify(earlier))?.file, undefined);
   assert.equal(decodeKeyCapabilities("No keyring"), undefined);
 });

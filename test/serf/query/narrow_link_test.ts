@@ -27,7 +27,7 @@ function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
   let isNarrow = false;
   const isNear = (address: string) =>
     sim.nodes.slice(0, NEAR).some((node) => node.address === address);
-  class Asker extends SerfEngine {
+  class Originator extends SerfEngine {
     override drain() {
       const outputs = super.drain();
       for (const output of outputs) {
@@ -50,7 +50,8 @@ function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
       longestWaitMs = Math.max(longestWaitMs, freeMs - nowMs);
       sim.after(
         freeMs - nowMs,
-        () => sim.call(asker, (_, ms) => super.handlePacket(from, packet, ms)),
+        () =>
+          sim.call(originator, (_, ms) => super.handlePacket(from, packet, ms)),
       );
     }
   }
@@ -59,10 +60,10 @@ function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
     keys: [new Uint8Array(32)],
     pathMs: (from, to) => from < NEAR === to < NEAR ? 0.25 : roundTripMs / 2,
     makeEngine: (config, seeds) =>
-      new (config.swim.name === "n0" ? Asker : SerfEngine)(config, seeds),
+      new (config.swim.name === "n0" ? Originator : SerfEngine)(config, seeds),
   });
   const { sim } = cluster;
-  const asker = sim.node(0);
+  const originator = sim.node(0);
   sim.runUntil(sim.nowMs + 20_000);
   isNarrow = true;
   let suspicions = 0;

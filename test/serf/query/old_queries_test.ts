@@ -161,32 +161,36 @@ for (const hasSnapshot of [false, true]) {
     const { cluster, sim, wait, send } = overheard(
       hasSnapshot ? { snapshots: { rejoinAfterLeave: false } } : {},
     );
-    const [asker, restarted, other] = [sim.node(0), sim.node(1), sim.node(2)];
+    const [originator, restarted, other] = [
+      sim.node(0),
+      sim.node(1),
+      sim.node(2),
+    ];
     // The originator misses some queries, so its clock is behind the next join.
-    sim.partition(sim.nodes.map((node) => Number(node === asker)));
+    sim.partition(sim.nodes.map((node) => Number(node === originator)));
     const tick = { name: "tick", filterNodes: ["nobody"], timeoutMs: 1 };
     for (let i = 0; i < 3; i++) {
       sim.call(other, (engine, nowMs) => engine.query(tick, nowMs));
     }
     // A member that joins learns only of live members.
-    const statusOfAsker = ({ engine }: SimNode) =>
-      (engine as SerfEngine).metMember(asker.name)?.status;
-    const hasFailed = () => statusOfAsker(other) === "failed";
+    const statusOfOriginator = ({ engine }: SimNode) =>
+      (engine as SerfEngine).metMember(originator.name)?.status;
+    const hasFailed = () => statusOfOriginator(other) === "failed";
     assert.ok(sim.runUntil(sim.nowMs + 60_000, hasFailed));
     sim.crash(restarted);
     sim.restart(restarted, [other]);
     wait(100);
-    assert.equal(statusOfAsker(restarted), undefined);
+    assert.equal(statusOfOriginator(restarted), undefined);
     // Only datagrams between these two get through, so they cannot meet.
     sim.heal();
     sim.network.refuse();
     for (const node of sim.nodes.slice(2)) {
-      sim.block(asker, node);
-      sim.block(node, asker);
+      sim.block(originator, node);
+      sim.block(node, originator);
     }
     send(false);
     wait(4_000);
-    assert.equal(statusOfAsker(restarted), undefined);
+    assert.equal(statusOfOriginator(restarted), undefined);
     assert.deepEqual(cluster.runs, ["n1"]);
   });
 }

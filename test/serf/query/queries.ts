@@ -13,9 +13,9 @@ import type {
 } from "../../../lib/wire/serf_messages.ts";
 
 /** Where the originator of `query` is. */
-export const ASKER = "10.0.0.9:7946";
+export const ORIGINATOR = "10.0.0.9:7946";
 
-/** A query of a member at `ASKER`. */
+/** A query of a member at `ORIGINATOR`. */
 export function query(
   ltime: bigint,
   id: number,

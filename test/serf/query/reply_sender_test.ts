@@ -6,7 +6,7 @@ import {
   type QueryMessage,
 } from "../../../lib/wire/serf_messages.ts";
 import { nodeOf, Parts, SELF } from "../../tools/serf/parts.ts";
-import { ASKER, query } from "./queries.ts";
+import { ORIGINATOR, query } from "./queries.ts";
 
 const PREFIX = "failed to respond to key query: ";
 
@@ -33,7 +33,7 @@ Deno.test("ReplySender.respond() sends the answer to the originator", () => {
   parts.nowMs = 1_000;
   parts.queries.respond(event, utf8Bytes("up 3 days"));
   assert.equal(parts.answersSent.length, 1);
-  assert.equal(parts.answersSent[0]?.to, ASKER);
+  assert.equal(parts.answersSent[0]?.to, ORIGINATOR);
   const answer = decodeSerfMessage(parts.answersSent[0]?.body as Uint8Array);
   assert.deepEqual(answer, {
     kind: "queryResponse",
@@ -79,7 +79,7 @@ Deno.test("ReplySender sends as many relayed copies as requested", () => {
   parts.answersSent.length = 0;
   parts.queries.respond(event, utf8Bytes("x"));
   const [straight, ...relayed] = parts.answersSent;
-  assert.equal(straight?.to, ASKER);
+  assert.equal(straight?.to, ORIGINATOR);
   assert.equal(relayed.length, 3);
   assert.equal(new Set(relayed.map(({ to }) => to)).size, 3, "all different");
   for (const { to, body } of relayed) {
@@ -143,7 +143,7 @@ Deno.test("ReplySender understands the longer form of an IPv4 address", () => {
   const addr = new Uint8Array(16);
   addr.set([0xff, 0xff, 10, 0, 0, 9], 10);
   parts.queries.handleQuery(query(5n, 1, { addr, flags: 1 }), "");
-  assert.equal(parts.answersSent[0]?.to, ASKER);
+  assert.equal(parts.answersSent[0]?.to, ORIGINATOR);
 });
 
 Deno.test("ReplySender sends no more than the budgets allow", () => {
@@ -157,14 +157,14 @@ Deno.test("ReplySender sends no more than the budgets allow", () => {
   parts.takeLog();
   parts.queries.handleQuery(query(6n, 8, changes), "");
   assert.deepEqual(parts.takeLog(), [
-    `[ERR] serf: failed to send ack: too many go to ${ASKER}`,
+    `[ERR] serf: failed to send ack: too many go to ${ORIGINATOR}`,
   ]);
   const [next] = parts.take("event").map((output) => output.event);
   const respond = () =>
     parts.queries.respond(next as QueryEvent, utf8Bytes("x"));
   assert.throws(respond, {
     name: "StateError",
-    message: `${PREFIX}too many go to ${ASKER}`,
+    message: `${PREFIX}too many go to ${ORIGINATOR}`,
   });
   parts.refusedReplies.clear();
   respond();

@@ -82,16 +82,16 @@ export class ResultCluster {
     params: Partial<QueryParams> = {},
   ): { results: MemberResult[]; ms: number } {
     const { sim } = this;
-    const asker = sim.node(0);
+    const originator = sim.node(0);
     const list = new ResultList();
     const beganMs = sim.nowMs;
     let isDone = false;
     sim.observers.push({
       onReply: (_node, _operation, reply) => list.add(reply),
-      onDone: (node) => void (isDone ||= node === asker),
+      onDone: (node) => void (isDone ||= node === originator),
     });
     sim.call(
-      asker,
+      originator,
       (engine, nowMs) =>
         engine.query({ name: "job", ...params, wantsResults: true }, nowMs),
     );
@@ -107,15 +107,15 @@ export class ResultCluster {
     const { outcome, takesMs = 0 } = handler;
     const { life } = node;
     this.runs.push(node.name);
-    const report = (afterMs: number, news: "running" | Outcome) =>
+    const report = (afterMs: number, progress: "running" | Outcome) =>
       this.sim.after(afterMs, () => {
         if (node.life !== life || !node.isUp) return;
         this.sim.call(node, (engine, nowMs) => {
           if ("report" in engine) {
-            (engine as SerfEngine).report(query, news, nowMs);
-          } else if (news !== "running" && news.output?.length) {
+            (engine as SerfEngine).report(query, progress, nowMs);
+          } else if (progress !== "running" && progress.output?.length) {
             // The engine of an earlier release knows only answers.
-            engine.respond(query, news.output, nowMs);
+            engine.respond(query, progress.output, nowMs);
           }
         });
       });

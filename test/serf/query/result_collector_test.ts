@@ -239,7 +239,7 @@ Deno.test("output beyond the limit of a query is left out, and is no success", (
  *
  * @returns how many packets it sends for that
  */
-function remind(
+function requestRetransmission(
   { sim }: ResultCluster,
   { ltime, id }: QueryEvent,
   sender: { readonly name: string; readonly addr: Uint8Array },
@@ -291,15 +291,18 @@ function askedOften(count: number): [ResultCluster, QueryEvent[]] {
 Deno.test("output goes only to the originator at its own address, and within the budget", () => {
   const [cluster, [asked]] = askedOften(1);
   assert.ok(asked);
-  const asker = cluster.sim.node(0);
+  const originator = cluster.sim.node(0);
   const many = Array.from({ length: 80 }, (_, i) => i);
-  const elsewhere = { name: asker.name, addr: Uint8Array.of(10, 9, 9, 9) };
-  assert.equal(remind(cluster, asked, elsewhere, many), 0);
+  const elsewhere = { name: originator.name, addr: Uint8Array.of(10, 9, 9, 9) };
+  assert.equal(requestRetransmission(cluster, asked, elsewhere, many), 0);
   // Another member only hears that there is no such result.
-  assert.equal(remind(cluster, asked, cluster.sim.node(2), many), 1);
+  assert.equal(
+    requestRetransmission(cluster, asked, cluster.sim.node(2), many),
+    1,
+  );
   let packets = 0;
   for (let i = 0; i < 100; i++) {
-    const sent = remind(cluster, asked, asker, many);
+    const sent = requestRetransmission(cluster, asked, originator, many);
     assert.ok(sent <= 16);
     packets += sent;
   }
@@ -311,7 +314,8 @@ Deno.test("a member forgets results when it needs the space, and soon after thei
     BYTES_MAX / RESULT_OUTPUT_BYTES_MAX + 1,
   );
   const isKept = (asked: QueryEvent | undefined) =>
-    asked && remind(cluster, asked, cluster.sim.node(0), [1, 2]) === 2;
+    asked &&
+    requestRetransmission(cluster, asked, cluster.sim.node(0), [1, 2]) === 2;
   assert.deepEqual([queries[0], queries[1]].map(isKept), [false, true]);
   cluster.sim.runUntil(cluster.sim.nowMs + 330_000);
   assert.equal(isKept(queries.at(-1)), false);
@@ -320,14 +324,14 @@ Deno.test("a member forgets results when it needs the space, and soon after thei
 Deno.test("of 1,000 members with 4 KB each all results arrive, and the originator answers its pings", () => {
   const cluster = new ResultCluster(1_000, { seed: 1 });
   const { sim } = cluster;
-  const asker = sim.node(0);
+  const originator = sim.node(0);
   // Packets wait for it, and are lost when the kernel's buffer is full.
-  sim.slow(asker, 20);
+  sim.slow(originator, 20);
   cluster.handlerOf = (name) => prints(outputOf(name, 4_096));
   const pingsMs: number[] = [];
   sim.observers.push({
     onDone(node, { trial }) {
-      if (node !== asker) pingsMs.push(trial?.shortMs ?? Infinity);
+      if (node !== originator) pingsMs.push(trial?.shortMs ?? Infinity);
     },
   });
   for (let i = 1; i <= 100; i++) {
@@ -337,13 +341,13 @@ Deno.test("of 1,000 members with 4 KB each all results arrive, and the originato
         sim.call(
           sim.node(i),
           (engine, nowMs) =>
-            (engine as SerfEngine).tryMember(asker.name, nowMs),
+            (engine as SerfEngine).tryMember(originator.name, nowMs),
         ),
     );
   }
   const { results } = cluster.ask();
   sim.runUntil(sim.nowMs + 5_000, () => pingsMs.length === 100);
-  const { probeTimeoutMs } = sim.configOf(asker).swim.profile;
+  const { probeTimeoutMs } = sim.configOf(originator).swim.profile;
   assert.equal(pingsMs.filter((ms) => ms < probeTimeoutMs).length, 100);
   assert.deepEqual(cluster.complaints, []);
   assert.equal(results.length, 1_000);

@@ -7,9 +7,9 @@ import {
   bodyOf,
   nodeOf,
   Parts,
-  room,
   SELF,
   type SerfOptions,
+  takeOptions,
 } from "../../tools/serf/parts.ts";
 import { reply } from "./queries.ts";
 
@@ -33,7 +33,7 @@ function ask(
 ): QueryMessage {
   parts.nowMs = nowMs;
   parts.queries.ask({ name: "load", ...params });
-  const bodies = parts.queues.take(room(1_400)).map(bodyOf);
+  const bodies = parts.queues.take(takeOptions(1_400)).map(bodyOf);
   // What was sent least often comes first, and so the newest.
   const message = decodeSerfMessage(bodies[0] as Uint8Array);
   assert.ok(message.kind === "query");

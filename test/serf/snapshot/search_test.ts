@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 import { nodeOf } from "../../tools/serf/parts.ts";
-import { FinderBench } from "../member/auto_join_bench.ts";
+import { AutoJoinerBench } from "../member/auto_join_bench.ts";
 import { readText } from "../../tools/serf/snapshots.ts";
 
 const EMPTY = { snapshot: { restored: readText("") } };
@@ -17,7 +17,7 @@ function members(count: number, kind: "alive" | "failed" = "alive"): string {
 }
 
 Deno.test("AutoJoiner tries the members of a snapshot four at a time, each once, in random order", () => {
-  const bench = new FinderBench(members(30));
+  const bench = new AutoJoinerBench(members(30));
   assert.equal(bench.tried.length, 4);
   for (let i = 1; i <= 30; i++) {
     assert.equal(bench.tried.length, Math.min(30, i + 3));
@@ -39,7 +39,7 @@ Deno.test("AutoJoiner tries the members of a snapshot four at a time, each once,
 const MINUTE_MS = 60_000;
 
 Deno.test("AutoJoiner looks for the members of a snapshot again, quickly at first", () => {
-  const bench = new FinderBench(members(3));
+  const bench = new AutoJoinerBench(members(3));
   bench.failAll();
   bench.run(25_000);
   const quick = bench.tried.length;
@@ -55,7 +55,7 @@ Deno.test("AutoJoiner looks for the members of a snapshot again, quickly at firs
 });
 
 Deno.test("AutoJoiner tries a few of very many missing members at a time", () => {
-  const bench = new FinderBench(members(200) + members(100, "failed"));
+  const bench = new AutoJoinerBench(members(200) + members(100, "failed"));
   bench.failAll();
   assert.equal(bench.tried.length, 300);
   // Who was alive is tried before who had failed.
@@ -69,7 +69,7 @@ Deno.test("AutoJoiner tries a few of very many missing members at a time", () =>
 });
 
 Deno.test("AutoJoiner forgets members of a snapshot that are members again, under any name", () => {
-  const bench = new FinderBench(members(3) + members(1, "failed"));
+  const bench = new AutoJoinerBench(members(3) + members(1, "failed"));
   bench.failAll();
   const { roster, core } = bench.parts;
   roster.joined(nodeOf("n0", 100));
@@ -88,14 +88,14 @@ Deno.test("AutoJoiner forgets members of a snapshot that are members again, unde
 });
 
 Deno.test("AutoJoiner gives up when failed members would be forgotten, and at a leave", () => {
-  const bench = new FinderBench(members(1) + members(1, "failed"));
+  const bench = new AutoJoinerBench(members(1) + members(1, "failed"));
   bench.failAll();
   bench.run(24 * 60 * MINUTE_MS - 1);
   assert.deepEqual(bench.givenUp, []);
   bench.run(24 * 60 * MINUTE_MS + 7 * MINUTE_MS);
   assert.deepEqual(bench.givenUp.toSorted(), ["failed0", "n0"]);
   assert.equal(bench.parts.core.deadlines.nextMs(), undefined);
-  const leaving = new FinderBench(members(1));
+  const leaving = new AutoJoinerBench(members(1));
   leaving.failAll();
   leaving.parts.core.become("leaving");
   leaving.run(MINUTE_MS);
@@ -104,7 +104,7 @@ Deno.test("AutoJoiner gives up when failed members would be forgotten, and at a 
 });
 
 Deno.test("AutoJoiner tries members of a snapshot once if the reconnect interval is 0", () => {
-  const bench = new FinderBench(members(3), { reconnectIntervalMs: 0 });
+  const bench = new AutoJoinerBench(members(3), { reconnectIntervalMs: 0 });
   bench.failAll();
   assert.equal(bench.parts.core.deadlines.nextMs(), undefined);
   assert.equal(bench.parts.takeLog().length, 4);
@@ -147,7 +147,7 @@ Deno.test("SerfEngine: two halves that start apart with their snapshots meet", (
 
 Deno.test("AutoJoiner ends when we leave or shut down", () => {
   for (const state of ["leaving", "left", "shutdown"] as const) {
-    const bench = new FinderBench(members(30));
+    const bench = new AutoJoinerBench(members(30));
     bench.parts.core.become(state);
     bench.parts.takeLog();
     for (let i = 1; i <= 4; i++) bench.end(i, i % 2);
@@ -157,7 +157,7 @@ Deno.test("AutoJoiner ends when we leave or shut down", () => {
 });
 
 Deno.test("AutoJoiner, after a restart, stops at the first success", () => {
-  const bench = new FinderBench(members(30));
+  const bench = new AutoJoinerBench(members(30));
   bench.end(2, 1);
   for (const other of [1, 3, 4]) bench.end(other, other % 2);
   bench.end(99, 1);
@@ -172,7 +172,7 @@ Deno.test("AutoJoiner, after a restart, stops at the first success", () => {
 Deno.test("AutoJoiner skips invalid addresses, and logs only a few of them", () => {
   const bad = ["", "x", "1.1.1.1", "host:7946", "1.1.1.1:0", "1.1.1.1:x"];
   const lines = bad.map((address, i) => `alive: n${i} ${address}\n`);
-  const bench = new FinderBench(
+  const bench = new AutoJoinerBench(
     lines.join("") + "alive: v6 [FD00:0::1]:07946\nalive: v4 [10.0.1.1]:7946\n",
   );
   assert.deepEqual(bench.tried.toSorted(), [
@@ -188,7 +188,7 @@ Deno.test("AutoJoiner skips invalid addresses, and logs only a few of them", () 
       '[WARN] serf: Cannot re-join "n3", whose address in the snapshot is "host:7946"',
     ),
   );
-  const many = new FinderBench(
+  const many = new AutoJoinerBench(
     Array.from({ length: 500 }, (_, i) => `alive: n${i} x\n`).join(""),
   );
   assert.ok(many.parts.takeLog().length <= 11);

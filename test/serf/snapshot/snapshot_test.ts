@@ -191,13 +191,13 @@ for (const rejoinAfterLeave of [false, true]) {
 
 Deno.test("Snapshot replaces a damaged file before it adds to it", () => {
   const life = new Life("alive: a 1.1.1.1:1\nclock: 3\0\0clock: 2\nalive: b");
-  const mended =
+  const repaired =
     "alive: a 1.1.1.1:1\nclock: 2\nevent-clock: 0\nquery-clock: 0\n";
-  assert.equal(life.text, mended);
+  assert.equal(life.text, repaired);
   assert.deepEqual(life.writes, ["replace sync"]);
   assert.match(life.parts.takeLog().join(), /damaged: cut 18 bytes/);
   life.member("member-join", "c", "1.1.1.1:3");
-  assert.equal(life.text, `${mended}alive: c 1.1.1.1:3\n`);
+  assert.equal(life.text, `${repaired}alive: c 1.1.1.1:3\n`);
 });
 
 /** Anything that is recorded, as a line that `play` understands. */

@@ -6,22 +6,25 @@ import { Arena, type Node } from "../arena.ts";
 function tryB(node: Node, arena: Arena): { result?: TrialResult | undefined } {
   const b = node.engine.member("b");
   assert(b);
-  const trial: { result?: TrialResult | undefined } = {};
-  node.engine.startConnectivityTest(b.node, (result) => trial.result = result);
+  const connectivityTest: { result?: TrialResult | undefined } = {};
+  node.engine.startConnectivityTest(
+    b.node,
+    (result) => connectivityTest.result = result,
+  );
   arena.perform(node);
-  return trial;
+  return connectivityTest;
 }
 
 Deno.test("a connectivity test finds all paths open although this process stood still meanwhile", () => {
   const arena = new Arena();
   const [a] = arena.cluster(["a", "b"]) as [Node, Node];
-  const trial = tryB(a, arena);
+  const connectivityTest = tryB(a, arena);
   // The timers are late, and come before the answers that have arrived by now.
   arena.nowMs += 5_000;
   a.engine.handleTimeout();
   arena.perform(a);
-  arena.runUntil(() => trial.result !== undefined, 5_000);
-  const { shortMs, longMs, stream } = trial.result ?? {};
+  arena.runUntil(() => connectivityTest.result !== undefined, 5_000);
+  const { shortMs, longMs, stream } = connectivityTest.result ?? {};
   assert.ok(shortMs !== undefined && longMs !== undefined);
   assert.equal(stream, "answered");
 });
@@ -29,26 +32,26 @@ Deno.test("a connectivity test finds all paths open although this process stood 
 Deno.test("a connectivity test says which paths are blocked", () => {
   const arena = new Arena();
   const [a] = arena.cluster(["a", "b"]) as [Node, Node];
-  const trial = (): TrialResult => {
-    const trial = tryB(a, arena);
-    arena.runUntil(() => trial.result !== undefined, 5_000);
-    return trial.result as TrialResult;
+  const connectivityTest = (): TrialResult => {
+    const connectivityTest = tryB(a, arena);
+    arena.runUntil(() => connectivityTest.result !== undefined, 5_000);
+    return connectivityTest.result as TrialResult;
   };
   arena.block = ({ kind }) => kind === "stream";
-  const { shortMs, stream } = trial();
+  const { shortMs, stream } = connectivityTest();
   assert.deepEqual([shortMs !== undefined, stream], [true, "failed"]);
   arena.block = () => false;
   arena.refuse = () => true;
-  assert.equal(trial().stream, "refused");
+  assert.equal(connectivityTest().stream, "refused");
 });
 
 Deno.test("a connectivity test counts how many pings are lost", () => {
   const arena = new Arena();
   const [a] = arena.cluster(["a", "b"]) as [Node, Node];
   const pings = () => {
-    const trial = tryB(a, arena);
-    arena.runUntil(() => trial.result !== undefined, 5_000);
-    return trial.result?.pings ?? { sent: 0, answered: 0, lost: 0 };
+    const connectivityTest = tryB(a, arena);
+    arena.runUntil(() => connectivityTest.result !== undefined, 5_000);
+    return connectivityTest.result?.pings ?? { sent: 0, answered: 0, lost: 0 };
   };
   assert.deepEqual(pings(), { sent: 20, answered: 20, lost: 0 });
   let packets = 0;

@@ -218,8 +218,8 @@ Deno.test("unknown peers that forge watch connections take up few streams, and c
     arena.advance(100);
   }
   const { burst, perSecond } = SWIM_LIMITS.verifications.perDestination;
-  const inquiries = burst + perSecond * seconds;
+  const crashChecks = burst + perSecond * seconds;
   // As many probes and acks at most, and a few repeated broadcasts.
-  assert.ok(packets >= burst && packets <= inquiries + 2 * seconds);
+  assert.ok(packets >= burst && packets <= crashChecks + 2 * seconds);
   assert.ok(!wasCalledDead([a, ...others], victim.name));
 });

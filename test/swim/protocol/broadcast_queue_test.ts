@@ -21,7 +21,7 @@ import { COMPOUND_PART_BYTES } from "../../../lib/wire/compound.ts";
 import { vectorsOf } from "../vectors.ts";
 
 /** A packet for one member. */
-function room(roomBytes: number, members: number): TakeOptions {
+function takeOptions(roomBytes: number, members: number): TakeOptions {
   return { which: "any", roomBytes, copies: 1, members };
 }
 
@@ -77,7 +77,9 @@ for (const vector of vectorsOf<QueueVector>("queue")) {
           queue.queue(bytes, "others", { token, key: `${token}` });
         } else queue.queueNamed(name, bytes, token);
       } else if (operation.op === "get") {
-        const taken = queue.take(room(operation.limit ?? 0, vector.num_nodes));
+        const taken = queue.take(
+          takeOptions(operation.limit ?? 0, vector.num_nodes),
+        );
         assert.deepEqual(
           taken.map((bytes) => idOfBytes.get(bytes)),
           operation.expect_ids,
@@ -101,9 +103,9 @@ Deno.test("BroadcastQueue loses no message where HashiCorp's Serf reuses an id",
   const queue = new BroadcastQueue<number>({ retransmitMult: 3, depthMax: 10 });
   const [a, b] = [new Uint8Array(10), new Uint8Array(10).fill(1)];
   queue.queue(a, "own");
-  assert.deepEqual(queue.take(room(12, 10)), [a]);
+  assert.deepEqual(queue.take(takeOptions(12, 10)), [a]);
   queue.queue(b, "own");
-  assert.deepEqual(queue.take(room(12, 10)), [b]);
+  assert.deepEqual(queue.take(takeOptions(12, 10)), [b]);
   assert.equal(queue.size, 2);
 });
 
@@ -143,7 +145,7 @@ Deno.test("take() gives what was never sent of one origin, or everything, our ow
   queue.queueNamed("x", c as Uint8Array);
   queue.queueNamed("self", d as Uint8Array);
   const take = (which: TakeOptions["which"]) =>
-    queue.take({ ...room(100, 10), which }).map(([mark]) => mark);
+    queue.take({ ...takeOptions(100, 10), which }).map(([mark]) => mark);
   assert.deepEqual({ ...backlog }, { size: 4, own: 2, others: 2 });
   assert.deepEqual(take("sent"), []);
   assert.deepEqual(take("own"), [4, 2]);
@@ -164,7 +166,7 @@ Deno.test("heard() counts a copy as a transmission, once a message was sent", ()
   for (let copy = 0; copy < 100; copy++) queue.heard(keyOfMessage(message));
   assert.equal(queue.size, 1, "it has yet to be sent");
   // Four transmissions in a cluster of nine.
-  assert.deepEqual(queue.take(room(100, 9)), [message]);
+  assert.deepEqual(queue.take(takeOptions(100, 9)), [message]);
   queue.heard(keyOfMessage(Uint8Array.of(99)));
   for (let copy = 0; copy < 2; copy++) queue.heard(keyOfMessage(message));
   assert.equal(queue.size, 1);
@@ -203,12 +205,12 @@ Deno.test("copies from both neighbours finish a message, once it was sent", () =
   hear(late, 2);
   assert.equal(queue.size, 3);
   assert.equal(silent(), 0, "none was sent");
-  queue.take(room(100, 9));
+  queue.take(takeOptions(100, 9));
   assert.deepEqual(queue.drainFinished(), [1]);
   assert.equal(silent(), BOTH_SIDES);
   hear(own, BOTH_SIDES);
   assert.equal(silent(), 1);
-  queue.take(room(100, 9));
+  queue.take(takeOptions(100, 9));
   assert.equal(silent(), 0, "it was sent a second time");
   hear(late, 1);
   assert.deepEqual(queue.drainFinished(), [3, 2]);
@@ -224,12 +226,12 @@ Deno.test("members that do not echo get a message twice before copies finish it"
   const { queue, hear, silent } = echoedQueue();
   const message = Uint8Array.of(1);
   // Eight transmissions in a cluster of twenty.
-  const forOthers = { ...room(100, 20), reachesLegacyPeers: true };
+  const forOthers = { ...takeOptions(100, 20), reachesLegacyPeers: true };
   queue.queue(message, "others", { token: 1 });
   queue.take(forOthers);
   hear(message, BOTH_SIDES);
   // A ping takes it along to some member.
-  queue.take(room(100, 20));
+  queue.take(takeOptions(100, 20));
   assert.equal(silent(), LEGACY_PEERS);
   assert.deepEqual(queue.take(forOthers), [message]);
   assert.deepEqual(queue.drainFinished(), [1]);
@@ -239,7 +241,7 @@ Deno.test("BroadcastQueue.take() puts the newest Lamport time first, whatever el
   const queue = new BroadcastQueue<number>({ retransmitMult: 4, depthMax: 8 });
   const messageOf = (ltime: bigint) =>
     new Uint8Array(ltime === 2n ? 9 : 5).fill(Number(ltime));
-  const take = () => queue.take(room(100, 2)).map(([ltime]) => ltime);
+  const take = () => queue.take(takeOptions(100, 2)).map(([ltime]) => ltime);
   queue.queue(messageOf(3n), "others", { ltime: 3n });
   assert.deepEqual(take(), [3]);
   // The others come late, and one of them is longer.
@@ -254,7 +256,7 @@ Deno.test("BroadcastQueue.queue() of a message that waits already changes nothin
   const message = Uint8Array.of(1);
   queue.queue(message, "others");
   queue.queue(message.slice(), "others");
-  assert.deepEqual(queue.take(room(100, 2)), [message]);
+  assert.deepEqual(queue.take(takeOptions(100, 2)), [message]);
   assert.equal(queue.size, 0);
   assert.equal(queue.hasFresh, false);
 });

@@ -14,7 +14,7 @@ import { NO_SWIM_LIMITS } from "../../tools/swim/no_limits.ts";
 
 const FROM = "10.9.9.9:7946";
 const B = { name: "b", address: "10.0.0.2:7946" };
-const STRANGER = { name: "x", address: "10.0.0.8:7946" };
+const UNKNOWN_PEER = { name: "x", address: "10.0.0.8:7946" };
 
 function coreWithMembers(limits?: SwimLimits): SwimCore {
   const { core } = coreOf("a", limits && { limits });
@@ -59,7 +59,11 @@ Deno.test("ReplyLimiter.replyAddress() trusts the address of a member, otherwise
     [source("c", 2), FROM, `${FROM} nothing`],
     [source("", 2), FROM, `${FROM} nothing`],
     [source("x", 8), FROM, `${FROM} nothing`],
-    [source("x", 8), STRANGER.address, `${STRANGER.address} coordinate`],
+    [
+      source("x", 8),
+      UNKNOWN_PEER.address,
+      `${UNKNOWN_PEER.address} coordinate`,
+    ],
     [source(""), FROM, `${FROM} coordinate`],
     // A port of 0 or an address of no known length is none.
     [{ ...source("b", 2), sourcePort: 0 }, FROM, `${FROM} coordinate`],
@@ -125,14 +129,17 @@ Deno.test("ReplyLimiter.admitRelayedPing() has budgets per sender, for unknown p
   replies = repliesOf();
   assert.equal(countPackets(replies, ofMany(B)), relayedPings.overAll.burst);
   replies = repliesOf();
-  assert.equal(countPackets(replies, ofMany(STRANGER)), strangerPings.burst);
+  assert.equal(
+    countPackets(replies, ofMany(UNKNOWN_PEER)),
+    strangerPings.burst,
+  );
   assert.equal(countPackets(replies, ofMany({ ...B, name: "c" })), 0);
 });
 
 Deno.test("ReplyLimiter.admitStaleClaim() only allows answers to members", () => {
   const replies = repliesOf();
   assert.equal(
-    countPackets(replies, () => replies.admitStaleClaim(STRANGER.address)),
+    countPackets(replies, () => replies.admitStaleClaim(UNKNOWN_PEER.address)),
     0,
   );
   assert.equal(
@@ -140,7 +147,10 @@ Deno.test("ReplyLimiter.admitStaleClaim() only allows answers to members", () =>
     SWIM_LIMITS.staleClaims.perDestination.burst,
   );
   const open = repliesOf(NO_SWIM_LIMITS);
-  assert.equal(countOf(() => open.admitStaleClaim(STRANGER.address)), 10_000);
+  assert.equal(
+    countOf(() => open.admitStaleClaim(UNKNOWN_PEER.address)),
+    10_000,
+  );
 });
 
 Deno.test("ReplyLimiter.admitHostReply() has a budget per kind, and a smaller one for unknown peers", () => {
@@ -160,8 +170,8 @@ Deno.test("ReplyLimiter.admitHostReply() has a budget per kind, and a smaller on
     const { perDestination } = kind === "internalReplies"
       ? SWIM_LIMITS.strangerInternalReplies
       : SWIM_LIMITS.strangerReplies;
-    for (const stranger of [STRANGER, { ...STRANGER, name: "b" }]) {
-      const count = countOf(() => replies.admitHostReply(kind, stranger));
+    for (const unknownPeer of [UNKNOWN_PEER, { ...UNKNOWN_PEER, name: "b" }]) {
+      const count = countOf(() => replies.admitHostReply(kind, unknownPeer));
       assert.ok(count <= perDestination.burst, kind);
     }
   }

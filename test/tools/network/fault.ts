@@ -279,10 +279,10 @@ export function faultSupport(): FaultSupport {
   const none = (missing: string) => ({ missing, hasDelays: false });
   if (Deno.build.os !== "linux") return none("needs Linux");
   if (!canMakeNamespaces()) return none("needs the program ip, and root");
-  const trial = new Namespace("trial");
+  const probe = new Namespace("trial");
   const works = (...command: string[]): boolean => {
     try {
-      trial.mustRun(...command);
+      probe.mustRun(...command);
       return true;
     } catch {
       return false;
@@ -303,6 +303,6 @@ export function faultSupport(): FaultSupport {
     const hasTaps = works("sh", "-c", "ip tuntap add dev tap0 mode tap");
     return { missing: undefined, hasDelays: has("socat") && hasTaps };
   } finally {
-    trial.remove();
+    probe.remove();
   }
 }

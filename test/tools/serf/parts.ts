@@ -56,7 +56,7 @@ export function bodyOf(bytes: Uint8Array): Uint8Array {
 }
 
 /** A packet for one member of a cluster of one, with that much space, bytes. */
-export function room(
+export function takeOptions(
   roomBytes: number,
   options: { readonly members?: number; readonly copies?: number } = {},
 ): TakeOptions {

@@ -14,7 +14,7 @@ export interface Cast {
 export type Role = keyof Cast;
 export const ROLES: readonly Role[] = ["victim", "neighbour", "third"];
 
-export interface Scene extends Cast {
+export interface IncidentContext extends Cast {
   readonly cluster: Cluster;
   run(forMs: number): void;
 }
@@ -23,9 +23,9 @@ export interface Incident {
   /** For people. */
   readonly what: string;
   /** Makes it happen, and runs until it has had its effect. */
-  begin(scene: Scene): void;
+  begin(context: IncidentContext): void;
   /** Repairs it. */
-  end(scene: Scene): void;
+  end(context: IncidentContext): void;
   /** What each may say of the victim while it lasts; by default, what the third may. */
   readonly says:
     & { readonly third: readonly Cause[] }
@@ -43,12 +43,16 @@ export interface Incident {
   readonly link?: Partial<LinkProfile>;
 }
 
-const heal = ({ cluster }: Scene) => cluster.heal();
-const restart = ({ cluster, victim }: Scene) => cluster.restart(victim);
+const heal = ({ cluster }: IncidentContext) => cluster.heal();
+const restart = ({ cluster, victim }: IncidentContext) =>
+  cluster.restart(victim);
 
 /** Cuts the cluster into parts by the place of a node, the victim being in the first. */
-function cut(scene: Scene, partOf: (place: number, node: SimNode) => number) {
-  const { cluster, victim, run } = scene;
+function cut(
+  context: IncidentContext,
+  partOf: (place: number, node: SimNode) => number,
+) {
+  const { cluster, victim, run } = context;
   const { length } = cluster.nodes;
   cluster.partition(
     cluster.nodes.map((node) =>
@@ -87,7 +91,7 @@ function noise(
 
 /** Starts a member with other keys than the cluster has. */
 function startWith(
-  { cluster, victim, run }: Scene,
+  { cluster, victim, run }: IncidentContext,
   keys: readonly Uint8Array[],
 ): void {
   victim.savedKeys = keys;
@@ -215,19 +219,19 @@ export const INCIDENTS = {
   },
   isolated: {
     what: "one member is cut off",
-    begin: (scene) => cut(scene, (place) => Number(place === 0)),
+    begin: (context) => cut(context, (place) => Number(place === 0)),
     end: heal,
     says: { third: ["silent"], victim: ["isolated"] },
     history: ["isolated"],
   },
   halves: {
     what: "the network is cut in halves",
-    begin: (scene) =>
+    begin: (context) =>
       cut(
-        scene,
+        context,
         (place, node) =>
           Number(
-            node === scene.neighbour || (node !== scene.third && place < 4),
+            node === context.neighbour || (node !== context.third && place < 4),
           ),
       ),
     end: heal,
@@ -241,11 +245,15 @@ export const INCIDENTS = {
   },
   threeParts: {
     what: "the network is cut in three parts",
-    begin: (scene) =>
+    begin: (context) =>
       cut(
-        scene,
+        context,
         (place, node) =>
-          node === scene.third ? 2 : node === scene.neighbour ? 0 : place % 3,
+          node === context.third
+            ? 2
+            : node === context.neighbour
+            ? 0
+            : place % 3,
       ),
     end: heal,
     says: {
@@ -390,10 +398,10 @@ export const INCIDENTS = {
   wrongKey: {
     ...OTHER_KEYS,
     what: "a member has another key",
-    begin(scene) {
-      scene.cluster.crash(scene.victim);
-      scene.run(5_000);
-      startWith(scene, [new Uint8Array(16).fill(2)]);
+    begin(context) {
+      context.cluster.crash(context.victim);
+      context.run(5_000);
+      startWith(context, [new Uint8Array(16).fill(2)]);
     },
   },
   rotation: {
@@ -410,14 +418,14 @@ export const INCIDENTS = {
   oldKey: {
     ...OTHER_KEYS,
     what: "a member has missed a change of keys",
-    begin(scene) {
-      const { cluster, victim, third, run } = scene;
+    begin(context) {
+      const { cluster, victim, third, run } = context;
       cluster.crash(victim);
       run(5_000);
       const keys = third.keyring?.keys().map((key) => key.slice()) ?? [];
       cluster.perform({ kind: "rotateKeys", untilMs: cluster.nowMs + 60_000 });
       run(40_000);
-      startWith(scene, keys);
+      startWith(context, keys);
     },
     common: ["keysChanged"],
   },

@@ -86,9 +86,9 @@ export function* investigate(
   const past: Cause[] = [];
   if (before !== undefined) {
     const earlier: Incident = INCIDENTS[before];
-    const scene = { cluster, run, ...castFrom(4) };
-    earlier.begin(scene);
-    earlier.end(scene);
+    const context = { cluster, run, ...castFrom(4) };
+    earlier.begin(context);
+    earlier.end(context);
     run(10_000);
     past.push(...earlier.common ?? []);
   }
@@ -114,10 +114,10 @@ export function* investigate(
       }
     }
   };
-  const scene = { cluster, run, ...cast };
-  incident.begin(scene);
+  const context = { cluster, run, ...cast };
+  incident.begin(context);
   yield* ask("during");
-  incident.end(scene);
+  incident.end(context);
   run(10_000);
   yield* ask("10 s after");
   run(10 * 60_000);
@@ -155,15 +155,18 @@ function collect(
 ): DiagnosisInput {
   const engine = asker.engine as SerfEngine;
   const nowMs = () => asker.clockMs(cluster.nowMs);
-  const inquiry = new ObservationCollector(subject.name, asker.name, nowMs());
+  const collector = new ObservationCollector(subject.name, asker.name, nowMs());
   const testResults = new Map<string, TrialResult>();
   const pending = new Map<unknown, string>();
   const before = engine.testimony(subject.name, nowMs());
-  const companions = referenceMembersOf(engine.members(), before, inquiry);
+  const companions = referenceMembersOf(engine.members(), before, collector);
   for (const name of [subject.name, ...companions]) {
     if (name === asker.name) continue;
-    const trial = cluster.call(asker, (_, ms) => engine.tryMember(name, ms));
-    pending.set(trial, name);
+    const connectivityTest = cluster.call(
+      asker,
+      (_, ms) => engine.tryMember(name, ms),
+    );
+    pending.set(connectivityTest, name);
   }
   if (all) {
     const query = cluster.call(asker, (each) =>
@@ -179,7 +182,7 @@ function collect(
     onReply(node, of, reply) {
       if (node !== asker || !pending.has(of)) return;
       if (reply.kind !== "response") return;
-      inquiry.answered(reply.from, reply.payload, nowMs());
+      collector.answered(reply.from, reply.payload, nowMs());
     },
     onDone(node, done) {
       const name = pending.get(done.operation);
@@ -190,5 +193,5 @@ function collect(
   cluster.runUntil(cluster.nowMs + 6_000, () => pending.size === 0);
   cluster.observers.pop();
   const own = engine.testimony(subject.name, nowMs());
-  return { ...inquiry.end(own, nowMs()), testResults };
+  return { ...collector.end(own, nowMs()), testResults };
 }

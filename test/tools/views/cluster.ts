@@ -48,7 +48,7 @@ export function memberNamed(
 }
 
 /** What a view driver asks its node, for a list that a test changes. */
-export function rosterOf(
+export function memberTableOf(
   members: () => readonly Member[],
   statusMs = 0,
 ): ViewDriverOptions["engine"] {
@@ -61,7 +61,7 @@ export function rosterOf(
 }
 
 /** The port probes of a view driver whose members are made up: every machine is up. */
-export function acceptDial(): Promise<PortReplies> {
+export function acceptProbe(): Promise<PortReplies> {
   return Promise.resolve({ service: "accepted" });
 }
 
@@ -74,7 +74,7 @@ export class FakeCluster {
   #epochs = 0;
   nowMs = 0;
   /** Set it to have the ports of members probed. Otherwise all count as answering. */
-  replies: ((dial: PortProbe) => PortReplies) | undefined;
+  replies: ((probe: PortProbe) => PortReplies) | undefined;
 
   /** @param rules those that differ from `RULES` */
   constructor(rules: Partial<ViewSettings> = {}) {
@@ -132,7 +132,7 @@ export class FakeCluster {
       engine.handleTimeout(nowMs);
       if (replies === undefined) continue;
       engine.handleProbeResults(
-        engine.takeProbes(nowMs).map((dial) => [dial, replies(dial)]),
+        engine.takeProbes(nowMs).map((probe) => [probe, replies(probe)]),
         nowMs,
       );
     }
@@ -140,8 +140,8 @@ export class FakeCluster {
   }
 
   get #nextMs(): number {
-    const dialMs = this.replies ? this.engine.nextProbeMs : Infinity;
-    return Math.min(this.engine.nextDeadlineMs() ?? Infinity, dialMs);
+    const probeMs = this.replies ? this.engine.nextProbeMs : Infinity;
+    return Math.min(this.engine.nextDeadlineMs() ?? Infinity, probeMs);
   }
 }
 

@@ -199,7 +199,7 @@ export class ViewChecker {
   ): void {
     const { rules: { viewShrinkPercent, viewHoldMs }, selects, report } =
       this.#options;
-    const graded = members.filter(selects).filter((member) => {
+    const tiered = members.filter(selects).filter((member) => {
       const { wellMs, lossesMs = [] } = this.#pasts.get(member.name) ?? {};
       const lostMs = wellMs === Infinity ? lossesMs.at(-1) : undefined;
       return isLive(member) ||
@@ -209,8 +209,8 @@ export class ViewChecker {
       published.members.filter((each) =>
         each.getsTraffic ?? acceptsTraffic(each)
       ).length;
-    if (100 * listed >= (100 - viewShrinkPercent) * graded) return;
-    report("shrink", `${listed} of ${graded} members get traffic`);
+    if (100 * listed >= (100 - viewShrinkPercent) * tiered) return;
+    report("shrink", `${listed} of ${tiered} members get traffic`);
   }
 
   #checkAlone(

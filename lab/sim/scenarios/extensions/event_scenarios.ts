@@ -12,7 +12,7 @@ import {
 class Events {
   /** How often a member got the second event of a pair before the first. */
   reversed = 0;
-  readonly #scene: ExtensionScenario;
+  readonly #scenario: ExtensionScenario;
   readonly #sent = new Map<
     string,
     { atMs: number; tookMs: number; at: Set<SimNode> }
@@ -23,7 +23,7 @@ class Events {
     scenario: ExtensionScenario,
     readonly receivers = scenario.members,
   ) {
-    this.#scene = scenario;
+    this.#scenario = scenario;
     scenario.cluster.observers.push({
       onEvent: (node, event) => {
         if (event.type !== "user" || !receivers.includes(node)) return;
@@ -38,7 +38,7 @@ class Events {
   }
 
   send(from: SimNode, name = `event-${this.#sent.size}`): void {
-    const { cluster } = this.#scene;
+    const { cluster } = this.#scenario;
     this.#sent.set(name, { atMs: cluster.nowMs, tookMs: 0, at: new Set() });
     cluster.perform({ kind: "userEvent", node: from.index, name });
   }
@@ -48,7 +48,7 @@ class Events {
     const all = [...this.#sent.values()];
     const isWhole = ({ at }: { at: Set<SimNode> }) =>
       at.size === this.receivers.length;
-    this.#scene.timeUntil(() => all.every(isWhole));
+    this.#scenario.timeUntil(() => all.every(isWhole));
     return all.map((sent) => isWhole(sent) ? sent.tookMs : LIMIT_MS);
   }
 }

@@ -8,25 +8,25 @@ import { ExtensionScenario, type Variant } from "./scenario.ts";
 const PLAIN: Variant = { seed: 1, without: ["all"] };
 
 Deno.test("plain SWIM takes in a member, refutes a suspicion, and notices a crash", () => {
-  const scene = new ExtensionScenario(PLAIN, { nodes: 8, spare: 1 });
-  const { cluster, members, spares } = scene;
+  const scenario = new ExtensionScenario(PLAIN, { nodes: 8, spare: 1 });
+  const { cluster, members, spares } = scenario;
   const [observer, paused, crashed] = members as [SimNode, SimNode, SimNode];
   const stateOf = ({ name }: SimNode) =>
     observer.engine?.swim.member(name)?.state;
 
   cluster.start(spares[0] as SimNode, [observer]);
-  const joinMs = scene.timeUntil(() => scene.agree(cluster.nodes));
+  const joinMs = scenario.timeUntil(() => scenario.agree(cluster.nodes));
   assert.ok(joinMs < 2_000, `${joinMs}`);
 
   cluster.pause(paused);
-  scene.timeUntil(() => stateOf(paused) !== "alive");
+  scenario.timeUntil(() => stateOf(paused) !== "alive");
   assert.equal(stateOf(paused), "suspect");
   cluster.resume(paused);
-  scene.timeUntil(() => stateOf(paused) !== "suspect");
+  scenario.timeUntil(() => stateOf(paused) !== "suspect");
   assert.equal(stateOf(paused), "alive");
 
   cluster.crash(crashed);
-  const crashMs = scene.timeUntil(() => stateOf(crashed) === "dead");
+  const crashMs = scenario.timeUntil(() => stateOf(crashed) === "dead");
   // Without crash evidence, it takes a failed probe and a whole suspicion.
   assert.ok(crashMs >= 5_000 && crashMs < 30_000, `${crashMs}`);
 });

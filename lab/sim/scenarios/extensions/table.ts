@@ -28,7 +28,7 @@ export type Summary = "median" | "p90" | "mean" | "sum";
 export interface Row {
   /** The name in `docs/internals/gossip.md`. */
   readonly title: string;
-  readonly addition: Switch;
+  readonly extension: Switch;
   /** What is measured. Less is better. */
   readonly measure: string;
   readonly summary: Summary;
@@ -41,7 +41,7 @@ const HUNDRED = { nodes: 100 };
 export const ROWS: readonly Row[] = [
   {
     title: "eager push",
-    addition: "eagerPush",
+    extension: "eagerPush",
     measure: "event reaches all 100 members",
     summary: "median",
     seeds: 5,
@@ -49,7 +49,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "eager push",
-    addition: "eagerPush",
+    extension: "eagerPush",
     measure: "event reaches all 15 members in a storm",
     summary: "median",
     seeds: 3,
@@ -57,7 +57,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "ring forwarding",
-    addition: "neighbours",
+    extension: "neighbours",
     measure: "event reaches all 100 members",
     summary: "p90",
     seeds: 5,
@@ -65,7 +65,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "legacy peers",
-    addition: "legacyPeers",
+    extension: "legacyPeers",
     measure: "event reaches all 60 members, mixed",
     summary: "p90",
     seeds: 5,
@@ -73,7 +73,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "implicit acks",
-    addition: "implicitAcks",
+    extension: "implicitAcks",
     measure: "packets per member and event, 100 members",
     summary: "mean",
     seeds: 5,
@@ -81,7 +81,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "crash detection",
-    addition: "crashEvidence",
+    extension: "crashEvidence",
     measure: "crash detected everywhere, 12 members",
     summary: "median",
     seeds: 30,
@@ -89,7 +89,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "crash detection",
-    addition: "crashEvidence",
+    extension: "crashEvidence",
     measure: "the same, mixed",
     summary: "median",
     seeds: 30,
@@ -97,7 +97,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "adaptive timeouts",
-    addition: "roundTrips",
+    extension: "roundTrips",
     measure: "crash detected everywhere, 12 members",
     summary: "median",
     seeds: 30,
@@ -105,7 +105,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "unreachability detection",
-    addition: "silenceEvidence",
+    extension: "silenceEvidence",
     measure: "silent machine gets no traffic, 15 members",
     summary: "median",
     seeds: 30,
@@ -113,7 +113,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "ring probes",
-    addition: "ringProbes",
+    extension: "ringProbes",
     measure: "silent machine gets no traffic, 15 members",
     summary: "p90",
     seeds: 100,
@@ -121,7 +121,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "ring probes",
-    addition: "ringProbes",
+    extension: "ringProbes",
     measure: "10 silent machines get no traffic, 30 members",
     summary: "median",
     seeds: 11,
@@ -129,7 +129,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "resent suspicions",
-    addition: "reminders",
+    extension: "reminders",
     measure: "false positives in 360 partitions of 3 s, 8 members",
     summary: "sum",
     seeds: 30,
@@ -137,7 +137,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "stale claims",
-    addition: "staleClaims",
+    extension: "staleClaims",
     measure: "false positives in an hour of 45 % loss, 8 members",
     summary: "sum",
     seeds: 30,
@@ -145,7 +145,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "reported deaths",
-    addition: "reportedDeaths",
+    extension: "reportedDeaths",
     measure: "false positives spread after 30 long isolations, 12 members",
     summary: "sum",
     seeds: 30,
@@ -153,7 +153,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "reported deaths",
-    addition: "reportedDeaths",
+    extension: "reportedDeaths",
     measure: "the same, mixed",
     summary: "sum",
     seeds: 30,
@@ -161,7 +161,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "refutation requests",
-    addition: "prompts",
+    extension: "prompts",
     measure: "rejoin through a new member after a leave",
     summary: "median",
     seeds: 30,
@@ -169,7 +169,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "push/pull: unknown peer",
-    addition: "stranger",
+    extension: "stranger",
     measure: "rejoin after a restart without seeds",
     summary: "median",
     seeds: 30,
@@ -177,7 +177,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "push/pull: introduction",
-    addition: "introduction",
+    extension: "introduction",
     measure: "clusters of 3 and 40 members merge",
     summary: "median",
     seeds: 20,
@@ -185,7 +185,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "push/pull: address change",
-    addition: "move",
+    extension: "move",
     measure: "rejoin with a new address",
     summary: "median",
     seeds: 30,
@@ -193,7 +193,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "push/pull: digest",
-    addition: "digest",
+    extension: "digest",
     measure: "last event recovered after a partition of 1.5 s",
     summary: "median",
     seeds: 30,
@@ -201,7 +201,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "push/pull: gap",
-    addition: "gap",
+    extension: "gap",
     measure: "missed event recovered among HashiCorp's agents",
     summary: "median",
     seeds: 30,
@@ -209,7 +209,7 @@ export const ROWS: readonly Row[] = [
   },
   {
     title: "event links",
-    addition: "eventLinks",
+    extension: "eventLinks",
     measure: "event pairs reordered, of 9,000 at 30 % loss",
     summary: "sum",
     seeds: 20,

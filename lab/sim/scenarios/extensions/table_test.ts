@@ -20,12 +20,12 @@ const SEEDS = {
   gap: 3,
 } as const;
 
-for (const [addition, seeds] of Object.entries(SEEDS)) {
-  const row = ROWS.find((row) => row.addition === addition);
+for (const [extension, seeds] of Object.entries(SEEDS)) {
+  const row = ROWS.find((row) => row.extension === extension);
   Deno.test(`without ${row?.title}, this gets worse: ${row?.measure}`, () => {
     assert.ok(row);
     const withIt = figureOf(row, [], seeds);
-    const withoutIt = figureOf(row, [row.addition], seeds);
+    const withoutIt = figureOf(row, [row.extension], seeds);
     assert.ok(showsGain(withIt, withoutIt), `${withIt} and ${withoutIt}`);
   });
 }

@@ -1,6 +1,6 @@
 /** Converts the responses of the HTTP port into the page's state; see `state.js`. */
 
-import { isInternalQuery } from "./story.js";
+import { isInternalQuery } from "./event_text.js";
 
 /**
  * @typedef {import("./state.js").Entry} Entry
@@ -97,7 +97,7 @@ export function heldOf(held) {
 
 /**
  * @param {import("./stream.js").Message} message
- * @param {import("./story.js").TimelineFormatter} formatter has received the earlier messages
+ * @param {import("./event_text.js").TimelineFormatter} formatter has received the earlier messages
  * @returns {Entry[]} oldest first
  */
 export function entriesOf({ event, id = "", data }, formatter) {

@@ -36,9 +36,9 @@ import {
   retry,
   userToken,
 } from "./stream.js";
-import { TimelineFormatter } from "./story.js";
+import { TimelineFormatter } from "./event_text.js";
 import { chartEnd, Timeline, withEntries } from "./timeline.js";
-import { overallStatusOf, problemsOf } from "./verdict.js";
+import { overallStatusOf, problemsOf } from "./overall_status.js";
 
 /** @typedef {import("./state.js").State} State */
 

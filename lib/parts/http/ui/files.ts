@@ -28,11 +28,11 @@ import rolesStyle from "./roles.css" with { type: "text" };
 import send from "./send.js" with { type: "text" };
 import state from "./state.js" with { type: "text" };
 import states from "./states.js" with { type: "text" };
-import story from "./story.js" with { type: "text" };
+import eventText from "./event_text.js" with { type: "text" };
 import stream from "./stream.js" with { type: "text" };
 import style from "./style.css" with { type: "text" };
 import timeline from "./timeline.js" with { type: "text" };
-import verdict from "./verdict.js" with { type: "text" };
+import overallStatus from "./overall_status.js" with { type: "text" };
 import where from "./where.js" with { type: "text" };
 import whyStyle from "./why.css" with { type: "text" };
 import why from "./why.js" with { type: "text" };
@@ -59,10 +59,10 @@ const SCRIPTS = {
   "send.js": send,
   "state.js": state,
   "states.js": states,
-  "story.js": story,
+  "event_text.js": eventText,
   "stream.js": stream,
   "timeline.js": timeline,
-  "verdict.js": verdict,
+  "overall_status.js": overallStatus,
   "where.js": where,
   "why.js": why,
 };

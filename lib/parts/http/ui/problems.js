@@ -8,7 +8,7 @@ import { Bar } from "./roles.js";
 
 /**
  * @typedef {import("./state.js").State} State
- * @typedef {import("./verdict.js").Problem} Problem
+ * @typedef {import("./overall_status.js").Problem} Problem
  * @typedef {(changes: Partial<State>) => void} Change
  */
 

@@ -6,7 +6,7 @@
 import { html, pure } from "./html.js";
 import { LEVEL_MARKS, Mark } from "./marks.js";
 import { severityOf } from "./states.js";
-import { isAlarm } from "./verdict.js";
+import { isAlarm } from "./overall_status.js";
 
 /**
  * @typedef {import("./state.js").Role} Role

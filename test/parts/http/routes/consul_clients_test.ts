@@ -117,8 +117,8 @@ function shown(body: any): string {
   return Node ?? Object.keys(body).join(" ");
 }
 
-for (const scene of TRANSCRIPT.split("\n# ").slice(1)) {
-  const [title = "", ...lines] = scene.trim().split("\n");
+for (const scenario of TRANSCRIPT.split("\n# ").slice(1)) {
+  const [title = "", ...lines] = scenario.trim().split("\n");
   Deno.test(`unmodified: ${title}`, async () => {
     const views = new FakeViews(START);
     const target = new FakeTarget({ name: "db1", views, coordinate });

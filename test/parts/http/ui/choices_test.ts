@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { choiceOf, hashOf } from "../../../../lib/parts/http/ui/address.js";
 import { Ages } from "../../../../lib/parts/http/ui/ages.js";
-import { overallStatusOf } from "../../../../lib/parts/http/ui/verdict.js";
+import { overallStatusOf } from "../../../../lib/parts/http/ui/overall_status.js";
 import { conditionOf, whereOf } from "../../../../lib/parts/http/ui/where.js";
 
 function member(

@@ -159,8 +159,10 @@ Deno.test("nagios is not restarted while its configuration is wrong", {
   // Somebody adds the line, and introduces an error in another one.
   const before = await Deno.readTextFile(config);
   const added = `${before}cfg_file=${file}\n`;
-  const mistake = `${added}cfg_file=${stage.write("new.cfg", "define")}\n`;
-  await Deno.writeTextFile(config, mistake);
+  const invalidConfig = `${added}cfg_file=${
+    stage.write("new.cfg", "define")
+  }\n`;
+  await Deno.writeTextFile(config, invalidConfig);
   await until(
     "the reason",
     () => /refuses the configuration/.test(plugin.status.error?.text ?? ""),

@@ -219,14 +219,14 @@ Deno.test("a changed template takes effect, and a broken one keeps the file", as
 });
 
 Deno.test("words that have no effect are named, and the file is written", async () => {
-  const mistakes: Readonly<Record<string, RegExp>> = {
+  const invalidTemplates: Readonly<Record<string, RegExp>> = {
     '{% for s in members if s.status == "alive" %}{% endfor %}':
       /"if s\.status == "alive"" has no effect after the list of a loop/,
     "{% for s in members | sort: 'name' %}{% endfor %}": /has no effect after/,
     "{% for s in members reverse %}{% endfor %}": /did you mean "reversed"\?/,
     '{% if servers[0].port == "80" %}{% endif %}': /a number never equals the/,
   };
-  for (const [template, reason] of Object.entries(mistakes)) {
+  for (const [template, reason] of Object.entries(invalidTemplates)) {
     const { options } = await folderWith(template);
     await using plugin = await PluginBench.start(options, [viewMember("a")]);
     await plugin.inStep();

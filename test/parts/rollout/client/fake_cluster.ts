@@ -156,7 +156,7 @@ export class FakeCluster {
   constructor(seed: number, ours: number, foreign: number) {
     this.random = new Random(seed);
     for (let i = 0; i < ours; i++) {
-      this.members.set(`n${i}`, { ledger: newLedger(), ...IDLE });
+      this.members.set(`n${i}`, { ledger: newStateMachine(), ...IDLE });
     }
     for (let i = 0; i < foreign; i++) this.members.set(`g${i}`, { ...IDLE });
   }
@@ -164,7 +164,7 @@ export class FakeCluster {
   /** @param name of a new member that is not deployed, or of a present one */
   addBalancer(name: string, lateMs: number): FakeBalancer {
     if (!this.members.has(name)) {
-      this.members.set(name, { ledger: newLedger(), ...IDLE });
+      this.members.set(name, { ledger: newStateMachine(), ...IDLE });
     }
     const balancer = new FakeBalancer(this, lateMs);
     this.balancers.set(name, balancer);
@@ -174,7 +174,7 @@ export class FakeCluster {
   /** Its agent forgets everything. */
   restart(name: string): void {
     const member = this.members.get(name) as FakeMember;
-    if (member.ledger !== undefined) member.ledger = newLedger();
+    if (member.ledger !== undefined) member.ledger = newStateMachine();
     this.#setDrain(name, false);
   }
 
@@ -381,7 +381,7 @@ export class FakeCluster {
   }
 }
 
-function newLedger(): RolloutStateMachine {
+function newStateMachine(): RolloutStateMachine {
   return new RolloutStateMachine({
     inability: () => undefined,
     isStagedPush: () => false,

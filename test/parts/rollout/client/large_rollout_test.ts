@@ -55,7 +55,10 @@ class Fleet {
     this.cluster.addBalancer("b1", 500);
     for (let i = 0; i < size; i++) {
       const name = `n${i}`;
-      this.cluster.members.set(name, { ...IDLE, ledger: this.#ledgerOf(name) });
+      this.cluster.members.set(name, {
+        ...IDLE,
+        ledger: this.#stateMachineOf(name),
+      });
     }
   }
 
@@ -71,7 +74,7 @@ class Fleet {
    * A rollout state machine that verifies its deploys as an agent does. The fake cluster runs the
    * handlers.
    */
-  #ledgerOf(name: string): RolloutStateMachine {
+  #stateMachineOf(name: string): RolloutStateMachine {
     const health = this.#healthOf(name);
     const verifier = new DeployVerifier({
       checks: () => health,

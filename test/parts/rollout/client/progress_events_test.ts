@@ -6,21 +6,25 @@ import {
 } from "../../../../lib/parts/rollout/client/progress_events.ts";
 
 Deno.test("ProgressEvents has each result once, in groups that fit into a request", () => {
-  const news = new ProgressEvents();
+  const progressEvents = new ProgressEvents();
   const text = '\u0001"\u{1f4a5}'.repeat(200);
   const nodes = Array.from({ length: 100 }, (_, i) => `web${i}`);
   for (const [i, node] of nodes.entries()) {
-    news.add(node, { state: "running" });
-    news.add(node, { state: i % 10 === 0 ? "failed" : "ok", text, ms: 5 });
+    progressEvents.add(node, { state: "running" });
+    progressEvents.add(node, {
+      state: i % 10 === 0 ? "failed" : "ok",
+      text,
+      ms: 5,
+    });
   }
-  const groups = news.drain();
+  const groups = progressEvents.drain();
   assert.deepEqual(groups.flat().map(({ node }) => node), nodes);
   const outcome = outcomeOf(undefined, text);
   assert.ok(outcome.error?.isWellFormed());
   for (const results of groups) {
     assert.ok(utf8Bytes(JSON.stringify({ results, outcome })).length < 650);
   }
-  assert.deepEqual(news.drain(), []);
+  assert.deepEqual(progressEvents.drain(), []);
 });
 
 Deno.test("ProgressEvents says why a member has failed, without what it has printed", () => {
@@ -32,9 +36,9 @@ Deno.test("ProgressEvents says why a member has failed, without what it has prin
     "nginx: exit status 2",
   ];
   for (const reason of reasons) {
-    const news = new ProgressEvents();
+    const progressEvents = new ProgressEvents();
     const text = `${reason}: cannot connect: postgres://app:hunter2@db`;
-    news.add("web1", { state: "failed", text });
-    assert.equal(news.drain()[0]?.[0]?.text, reason);
+    progressEvents.add("web1", { state: "failed", text });
+    assert.equal(progressEvents.drain()[0]?.[0]?.text, reason);
   }
 });

@@ -15,7 +15,7 @@ const HEAD_START_MS = 200;
 const ENDED = new Error("The dial has ended");
 
 /** Ends within `PORT_PROBE_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */
-export async function dialPorts(
+export async function probePorts(
   { service, gossip }: PortProbe,
   closed: AbortSignal,
 ): Promise<PortReplies> {
