@@ -76,6 +76,7 @@ export function readFlags<Table extends FlagTable>(
   table: Table,
   args: readonly string[],
   terminal: Pick<Terminal, "env" | "err" | "out">,
+  // Which flags are still parsed after the first positional argument.
   lateFlags: LateFlags = "none",
 ): ParsedFlags<Table> | undefined {
   try {
@@ -140,8 +141,8 @@ export interface AgentCommand<Table extends FlagTable> extends HelpText {
    */
   readonly refusesLate?: readonly string[];
   /**
-   * Whether any later argument that looks like a flag is an error, even if it
-   * is misspelled.
+   * Whether anything that looks like a flag is an error after the first positional argument, even
+   * if it is misspelled.
    */
   refusesAllLate?(values: FlagValues<Table>): boolean;
   /**
@@ -330,7 +331,7 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
     return failUsage(this.command, errorText, this.terminal, format);
   }
 
-  /** Returns the flags that were given and are not in `used`. */
+  /** Returns the given flags, except for `used`: the flags that apply to the chosen action. */
   flagsOtherThan(used: readonly string[]): readonly string[] {
     return this.given.filter((name) => !used.includes(name));
   }

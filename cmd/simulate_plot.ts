@@ -48,7 +48,9 @@ export function simulationPlot(
   const curves: readonly (readonly [string, readonly Point[]])[] = [
     ["a join", pointsOf(report.join)],
     ["an event", pointsOf(report.event)],
+    // An event that competes with other gossip.
     ["an event, busy", pointsOf(report.busyEvent)],
+    // The prediction of the analytical gossip model.
     ["the formula", modelPoints(model)],
     ["a failure", pointsOf(report.failure)],
   ];

@@ -44,6 +44,7 @@ export const command: Command = agentCommand({
     const what = all ? "Asking all members" : `Testing connectivity to ${node}`;
     return await call.withClient(ERROR_PREFIX, async (client) => {
       const report = await client.why(node, { all });
+      // `work` reports whether the member gets traffic.
       const { work, balancers, also, ...rest } = report;
       return call.print({
         text: whyText(report, { all }),
@@ -69,6 +70,7 @@ export function whyText(
   },
 ): string {
   const { certain, verdict, advice, witnesses, timeline, work } = report;
+  // `examined` says what the diagnosis checked, if the member seems healthy.
   const { also = [], examined } = report;
   const lines = [
     oneLine(certain ? `${verdict}.` : `Most likely: ${verdict}.`),

@@ -3,11 +3,11 @@
  *
  *     waiting ──SIGINT──▶ leaving ──left──▶ handlers finish ──▶ exit 0
  *      ▲ │ │ │               │                  └──3 s, or any further signal──▶ exit 0
- *      │ │ │ │               ├──no member confirmed it: says so──┐
+ *      │ │ │ │               ├──no member acked: print an error──┐
  *      │ │ │ │               └──3 s, or any further signal───────┴──▶ exit 1
  *      │ │ │ └──SIGTERM──▶ exit 1
- *      │ │ ├──went down by itself, after a leave by command──▶ exit 0
- *      │ │ │                     └──because it has lost its name──▶ exit 1
+ *      │ │ ├──shut down without a signal, after `serf leave`──▶ exit 0
+ *      │ │ │                     └──after losing a name conflict──▶ exit 1
  *      │ │ └──gave up (no member to join)──▶ exit 1
  *      └─SIGHUP──▶ reload
  *
@@ -143,7 +143,7 @@ export function ignoreSignals(): Disposable {
   return onSignals(ignoredSignalsOf(Deno.build.os), () => {});
 }
 
-/** Ignores SIGHUP between two agents of a process. The next agent reads the settings anyway. */
+/** Ignores SIGHUP during an in-process restart. The new agent reads the settings anyway. */
 export function ignoreReloads(): Disposable {
   const names = signalTableOf(Deno.build.os)
     .filter(([, signal]) => signal === "hangup").map(([name]) => name);
@@ -204,7 +204,7 @@ export async function awaitEnd(
 ): Promise<number> {
   const reloads = new Reloads(() => options.reload());
   const ends: Promise<number>[] = [
-    // An agent that has lost its name exits with a failure, so that a supervisor restarts it.
+    // An agent that lost a name conflict exits with a failure, so that a supervisor restarts it.
     agent.down.then((reason) => reason === "shutdown" ? 0 : 1),
     reloads.failure,
   ];
@@ -280,6 +280,7 @@ async function leaveGracefully(
   let code = 1;
   let cancelLimit = () => {};
   await new Promise<void>((end) => {
+    // This timeout starts once more if our own process was stalled.
     cancelLimit = setPeerTimeout(gracefulLimitMs, end);
     signals.next().then(() => end()).catch(reportError);
     agent.leaveCluster().then(() => {

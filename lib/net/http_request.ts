@@ -3,7 +3,7 @@
  * aborted, reads a limited number of bytes, and closes what it has opened. `tls_client.ts` decides
  * which servers are trusted.
  *
- * A request for a document goes through `fetch`, which supports proxies, redirects and compression.
+ * A download, such as a seed list, uses `fetch`, which supports proxies, redirects and compression.
  * A direct request, which checks the health of one particular server, cannot use it: Deno's `fetch`
  * always obeys `HTTP_PROXY`, blocks ports such as 6000, cannot skip the verification, refuses a
  * certificate that `openssl req -x509` has made, and verifies the name in the URL instead of the
@@ -16,7 +16,8 @@
  *     fetch           1.2 MB, 0.5 ms   1.3 MB, 1.2 ms
  *     bare sockets    0.1 MB, 0.2 ms   0.2 MB, 1.7 ms
  *
- * With its relay (`relay.ts`), a whole direct request over HTTPS takes about 3 ms.
+ * A direct HTTPS request takes about 3 ms in total. That includes the loopback proxy (`relay.ts`)
+ * that lets us abort a TLS handshake.
  */
 
 import { concatBytes } from "../kit/bytes.ts";

@@ -1,6 +1,6 @@
 /**
  * The error of key requests. It has its own file so that a client can load it
- * without the engine.
+ * without loading the Serf protocol implementation.
  */
 
 import type { RpcKeyReport } from "../control/protocol.ts";

@@ -1,5 +1,7 @@
 /**
- * All parts of an agent. `part.ts` describes their life cycle. The other tables of this file are
+ * Lists the parts of an agent: its built-in subsystems, such as health checks and discovery.
+ *
+ * `part.ts` describes their life cycle. The other tables of this file are
  * derived from `PARTS`. `lib/README.md` lists the documentation and tests that a new part needs.
  */
 
@@ -68,6 +70,7 @@ function joined<
 
 /** The settings that parts declare. */
 export const PART_SETTINGS = joined("settings");
+/** The top-level configuration keys that hold a nested object of a part's settings. */
 export const PART_OUTER_KEYS = joined("outerKeys");
 /** The client requests that parts handle. */
 export const PART_REQUESTS = joined("requests");
@@ -75,5 +78,5 @@ export const PART_REQUESTS = joined("requests");
 /** The settings that parts parse, with their types after parsing. */
 export type ParsedSettings = AllOf<Awaited<ReturnType<FieldOf<"parse">>>>;
 
-/** A function for each of `PART_REQUESTS`. */
+/** An RPC handler for each of `PART_REQUESTS`. */
 export type PartAnswers = RpcHandlersFor<typeof PART_REQUESTS>;

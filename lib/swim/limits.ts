@@ -22,10 +22,11 @@ export interface SwimLimits {
   /**
    * Whether to trust the source address in a ping only if the member named in the ping has
    * announced it. With `false`, every stated address is trusted, unknown peers get the same replies
-   * as members, and stale accusations are answered from any address.
+   * as members, and stale accusations are answered from any address. A stale accusation is a
+   * suspect or dead message with an outdated incarnation number.
    */
   readonly believesMembersOnly: boolean;
-  /** How many pings, indirect pings and stale accusations of one packet are answered, each. */
+  /** Replies per packet, counted separately for pings, indirect pings and stale accusations. */
   readonly repliesPerPacket: number;
   /**
    * Acks, nacks and relayed pings that carry gossip and our coordinate. Further ones are sent bare.
@@ -35,9 +36,12 @@ export interface SwimLimits {
   readonly relayedPings: ReplyRates;
   /** Relayed pings to addresses that do not belong to a member, in total. */
   readonly strangerPings: BudgetRate;
-  /** Direct answers to members that pass on outdated accusations. */
+  /** Refutations sent directly to members that gossip stale accusations. */
   readonly staleClaims: ReplyRates;
-  /** Crash checks that an accusation or a closed watch connection has caused. */
+  /**
+   * Crash checks, which test whether a member's port refuses connections. They follow an accusation
+   * or the closing of a watch connection (an idle TCP connection kept open to detect crashes).
+   */
   readonly verifications: ReplyRates;
   /** Acks and answers to queries, by the query's originator. */
   readonly queryReplies: ReplyRates;
@@ -51,13 +55,16 @@ export interface SwimLimits {
   /** Copies that we relay for other members, by the member that they are for. */
   readonly forwards: ReplyRates;
   /**
-   * Query replies, copies and forwards, each, for addresses that the named member has not
-   * announced.
+   * Query replies, copies and forwards for addresses that the named member has not announced.
+   * Each of the three has a separate budget of this size.
    */
   readonly strangerReplies: ReplyRates;
   /** Answers to internal queries, for addresses that the named member has not announced. */
   readonly strangerInternalReplies: ReplyRates;
-  /** Packets of the eager push, see `eager_push.ts`. With a burst of 0, broadcasts wait for a round. */
+  /**
+   * Packets that send new broadcasts immediately (`eager_push.ts`). With a burst of 0, broadcasts
+   * wait for the next gossip round.
+   */
   readonly news: BudgetRate;
   /** An incarnation at or above this value is only accepted if it is close to the known one. */
   readonly farIncarnation: number;
@@ -66,7 +73,7 @@ export interface SwimLimits {
 /** The default limits. */
 export const SWIM_LIMITS: SwimLimits = {
   believesMembersOnly: true,
-  // Members put one ping in a packet, next to gossip. Of several, the first is
+  // Members put one ping in a packet, next to gossip. If a packet has several, only the first is
   // answered, so that the sender learns that we are alive.
   repliesPerPacket: 1,
   // Each member probes one other per second. So we get one ping a second on average,
@@ -94,7 +101,7 @@ export const SWIM_LIMITS: SwimLimits = {
   },
   // A live member that is suspected again and again has to refute each time, so this is
   // rare without an attack. If half of a cluster dies, each survivor has 6 dead
-  // neighbours on average.
+  // peers among its watch connections on average.
   verifications: {
     perDestination: { perSecond: 0.5, burst: 3 },
     overAll: { perSecond: 10, burst: 40 },
@@ -158,6 +165,7 @@ export const UNREACHABILITY_CHECKS: ReplyRates = {
 
 /**
  * Limits the push/pulls beyond the periodic ones and those of a join (`extra_push_pulls.ts`). Any
- * peer can give us a reason for one. The burst covers two introductions of another group.
+ * peer can give us a reason for one. The burst covers two merges with another group of
+ * members, each of which takes up to three push/pulls.
  */
 export const EXTRA_PUSH_PULLS: BudgetRate = { perSecond: 0.2, burst: 6 };

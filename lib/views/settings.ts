@@ -24,7 +24,7 @@ export const VIEW_SETTINGS = {
     key: "expect",
     takes: "a whole number, such as 5",
     effect:
-      "Number of members, including this one, that must be alive after a start before views list any. An alarm is raised if fewer are alive for a minute. With 0, the seeds and the snapshot decide, and there is no alarm",
+      "Number of members, including this one, that must be alive after a start before views (the member lists behind plug-ins and DNS) list any. An alarm is raised if fewer are alive for a minute. With 0, there is no alarm, and the number is derived from the snapshot; without a snapshot it is 2 if seeds are configured, otherwise 1",
     appliedBy: "reload",
   },
   viewWaitMinMs: time(
@@ -41,7 +41,7 @@ export const VIEW_SETTINGS = {
     ...PERCENT,
     key: "views.shrink_percent",
     effect:
-      "If more than this percentage of a list's servers are unhealthy but their ports respond, the list retains them; 100 turns this off",
+      "If more than this percentage of the servers in a load balancer's server list are unhealthy but their ports respond, the list retains them; 100 turns this off",
   },
   viewShrinkWindowMs: time(
     "views.shrink_window",
@@ -52,7 +52,7 @@ export const VIEW_SETTINGS = {
     ...PERCENT,
     key: "views.alone_percent",
     effect:
-      "With 100, an isolated agent still removes failed members from its views; any lower value prevents that",
+      "Acts as a switch: with any value below 100, an isolated agent keeps failed members in its views; with 100, it removes them",
   },
   viewHoldMs: time(
     "views.hold",

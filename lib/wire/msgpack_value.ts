@@ -76,7 +76,7 @@ export function decodeValue(bytes: Uint8Array): MsgpackValue {
       }
       case "array": {
         offset = contentAt(bytes, start);
-        // Grows with its items: a few bytes can claim any size.
+        // Not preallocated, because the declared length is untrusted.
         const items: MsgpackValue[] = [];
         for (let left = sizeAt(bytes, start); left > 0; left--) {
           items.push(next());

@@ -1,12 +1,15 @@
 /**
- * The messages of a query for results, which is an ordinary query with `QueryFlag.results`.
+ * The messages of `serf query -results`, in which each member reports the outcome of its handlers.
+ * It is an ordinary query with `QueryFlag.results`.
  *
  *     originator ──query, by gossip────────▶ member   HashiCorp's agents ack and answer as usual
- *                ◀──lease request───────────          may handlers begin? 0.2.1 sends an ack
+ *                ◀──lease request───────────          asks for permission to start handlers
  *                ──lease response──────────▶
  *                ◀──report 0────────────────          the outcome, and the first chunk of output
  *                ──retransmission request──▶          if something is missing
  *                ◀──reports─────────────────          further chunks, or whether it still runs
+ *
+ * Members that run release 0.2.1 send an ack instead of a lease request.
  *
  * A report is the payload of a response with `ResponseFlag.report`. A retransmission request is the
  * payload of a query that goes directly to one member. Its filter matches no member, so agents that
@@ -41,7 +44,7 @@ export const RESULTS_TIMEOUT_MS = 60_000;
 export const RESULT_OUTPUT_BYTES_MAX = 65_536;
 /** The same for standard error. */
 export const RESULT_STDERR_BYTES_MAX = 8_192;
-/** Bytes of output in one report. With the longest head and a long name, it fits into a packet. */
+/** Output bytes per report. Leaves room in a packet for any `ResultHead` and a long node name. */
 export const RESULT_CHUNK_BYTES = 768;
 /** Maximum number of chunks in one retransmission request. */
 export const CHUNKS_AT_ONCE_MAX = 16;
@@ -151,7 +154,7 @@ const LEASE_MESSAGE = struct({
       /** How long ago the query began, and how long it still runs, ms. */
       ageMs: ["Age", f64],
       leftMs: ["Left", f64],
-      /** For how long a handler may begin, ms. */
+      /** The duration of the lease: a handler may start until this long after `sentMs`, ms. */
       beginMs: ["Begin", f64],
     }),
   ],
@@ -170,7 +173,7 @@ const RESULT = struct({
   /** Whether the query was sent to no member at all. */
   isUnsent: ["Unsent", bool],
   /**
-   * Marks a note instead of a result: the member was not queried, because it has just left and
+   * Marks an informational entry: the member was not queried, because it has just left and
    * counts as temporarily absent.
    */
   isAway: ["Away", bool],

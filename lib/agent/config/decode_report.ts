@@ -51,6 +51,7 @@ interface Problem {
 export class DecodeReport {
   /** Each is a sentence without its period. */
   readonly warnings = new Set<string>();
+  /** Settings that are present in the file but ignored. */
   readonly unread: UnreadSettings[] = [];
 
   readonly #document: JsonDocument;
@@ -87,6 +88,7 @@ export class DecodeReport {
     if (rest === "") return false;
     const written = settingsIn(rest);
     const names = [...written.keys()].map((key) => `"${key}"`).join(", ");
+    // The hint points to the closing brace of the top-level settings object.
     const remedy = remedyForTrailing(rest);
     const text = `${names} after the end of the settings would be ignored`;
     const hint =
@@ -114,6 +116,7 @@ export class DecodeReport {
    * always an error.
    */
   reportRepeats(): void {
+    // `outer` is the top-level key that contains the duplicate, or the duplicate key itself.
     const repeats = this.#document.repeats.filter(({ outer }) =>
       isKnown(outer)
     );
@@ -122,6 +125,7 @@ export class DecodeReport {
       const first = `the first one, in line ${ignored.line}`;
       const hint =
         `line ${last.line}: ${first}, would be ignored; put both into one, or remove one`;
+      // Guards are settings that are dangerous to ignore, such as encryption keys and tokens.
       const guards = key === outer ? guardsIn(new Map([[key, "set"]])) : [];
       if (key === outer && isKeyOfJobList(key)) this.#addProblem(text, hint);
       else if (i < KEYS_SHOWN || guards.length > 0) {

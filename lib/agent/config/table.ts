@@ -153,7 +153,7 @@ export function isJobList(setting: Setting | undefined): boolean {
   return setting?.kind === "handlers" || setting?.kind === "objects";
 }
 
-/** The settings that give this protection. Each can substitute for the others. */
+/** The guard settings of one category, such as "keys". Each can substitute for the others. */
 export function settingsOfGuard(guard: Guard): Setting[] {
   return SETTINGS.filter((setting) => setting.guard === guard);
 }
@@ -170,6 +170,7 @@ export function hasGuard(
  * Whether the setting is a key or a token, or names a file that contains them.
  */
 export function isSecretOrFile(setting: Setting | undefined): boolean {
+  // `holds` describes the secret contents of the file that the setting names.
   return setting?.isSecret === true || setting?.holds !== undefined;
 }
 
@@ -178,7 +179,7 @@ export function needsRestart({ appliedBy }: Setting): boolean {
   return appliedBy === "restart";
 }
 
-/** Whether a port is a socket in the file system: `unix:///PATH`. */
+/** Whether a listener's address is a Unix socket: `unix:///PATH`. */
 export function isSocket({ limitsAccess }: Setting, value: unknown): boolean {
   return limitsAccess === true && String(value).startsWith("unix:");
 }

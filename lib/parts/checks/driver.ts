@@ -67,6 +67,7 @@ export class CheckDriver implements ServiceHealth {
 
   /** Encodes the failing and flapping checks with their output, as the answer to another member. */
   failed(): Uint8Array {
+    // `held_until` is set while flap damping delays the announcement of a recovery.
     return encodeFailed(
       this.reports().filter(({ state, held_until }) =>
         held_until !== undefined || state !== "passing" && state !== "pending"
@@ -193,6 +194,7 @@ export class CheckDriver implements ServiceHealth {
 
   /** Puts the failing checks into this member's tags, with as many names as fit. */
   #publish(failures: readonly FailingChecks[]): void {
+    // `fits` tests whether candidate tags stay within the size limit for all tags.
     const choice: TagChoice = (fits) => {
       if (!this.#hasWarned && !fits(tagsOf(failures))) {
         this.#hasWarned = true;

@@ -43,6 +43,7 @@ function shownEvent({ json }: JournalRecord): StreamRecord {
 }
 
 export interface JournalReaderOptions {
+  /** The local agent, whose journal is read. */
   readonly target: HttpPortAgent;
   /** The number of the first record to read. */
   readonly next: number;

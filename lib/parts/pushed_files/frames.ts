@@ -30,7 +30,7 @@ import { FILE_BYTES_MAX } from "./limits.ts";
 
 /** A file is sent in frames of this size, bytes. */
 export const CHUNK_BYTES = 65_536;
-/** The largest content of a frame, bytes. A full table of configs fits into it. */
+/** The largest content of a frame, bytes. The longest list of pushed configs fits into it. */
 const CONTENT_BYTES_MAX = CHUNK_BYTES;
 /** The size of the random number that identifies a connection, bytes. */
 export const SESSION_BYTES = 16;
@@ -49,7 +49,7 @@ export type FileRequest =
     readonly size: number;
     readonly from: string;
   }
-  /** Asks for the member's table of configs. */
+  /** Requests the member's list of pushed configuration files, without their contents. */
   | { readonly kind: "configs" };
 
 export type FileAnswer =
@@ -127,6 +127,7 @@ export function decodeAnswer(bytes: Uint8Array): FileAnswer {
     : { kind };
 }
 
+/** Reads the size of a pushed file or large event payload, which messages call a "body". */
 function sizeAt(bytes: Uint8Array, at: number): number {
   const size = new DataView(bytes.buffer, bytes.byteOffset).getUint32(at);
   if (size <= FILE_BYTES_MAX) return size;

@@ -10,7 +10,7 @@ export const SETTINGS = {
     flag: "bodies-dir=FOLDER",
     takes: PATH,
     effect:
-      "Directory for large event payloads and pushed files, up to 64 MiB. Without it, this member receives neither",
+      "Directory for large event payloads and pushed files, up to 64 MiB in total. Without it, this member receives neither",
     limitsAccess: true,
     isClosedByEmptyText: true,
     needs: ["read", "write"],

@@ -32,6 +32,10 @@ const CHANGES = {
   remove: requests.removeKey,
 } as const;
 
+/**
+ * Adds the keyring routes. `forwards` names the RPC request to which a route delegates, `ask` sends
+ * a request to the local agent, and `change` describes a modification for the log.
+ */
 export function addKeys(app: App): void {
   app.add("GET", "/v1/keys", {
     about: "List the encryption keys of all members",

@@ -62,6 +62,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       // Without this line, dnsmasq forwards questions about departed members upstream.
       ...(domain ? [`  local=/${domain}/`] : []),
     ].join("\n"),
+  // The commands that an unprivileged agent needs to have run as root.
   rootCommands: ({ pid_file: path }) => [signalCommand(path, "SIGHUP")],
   inspect: async ({ file, server }) => [
     await programFinding(["dnsmasq", "--version"], "dnsmasq"),

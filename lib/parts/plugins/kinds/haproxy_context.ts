@@ -6,7 +6,7 @@
  * | ---------------------------- | ------------------------------------------------------------- |
  * | variables                    | `show env` at the socket                                      |
  * | the other files, in order    | its variable `HAPROXY_CFGFILES`, or else the `haproxy` option |
- * | predicates about the program | `haproxy -cc`                                                 |
+ * | version and feature tests    | `haproxy -cc`                                                 |
  *
  * Source: HAProxy's management.txt, 3 (`-f`, `--`, `-cc`) and 9.3; configuration.txt, 2.3.
  */
@@ -27,8 +27,9 @@ export interface ConfigContext {
   /** The files that HAProxy reads before the plug-in's file, and after it. */
   readonly before: readonly HaproxyConfigFile[];
   readonly after: readonly HaproxyConfigFile[];
-  /** Set if an earlier file is missing. `before` then has only the files that follow it. */
+  /** A message, if an earlier file is unavailable. `before` then has only the files after it. */
   readonly gap: string | undefined;
+  /** HAProxy's environment and build features, for evaluating `.if` conditions. */
   readonly facts: Facts;
   readonly check: CheckInputs;
 }
@@ -122,8 +123,8 @@ export class ConfigContextReader {
         ...[...before, ...after].map(({ text }) => text),
       ]),
     };
-    // In the plug-in's own file, only the conditions count, so a change of the servers runs no
-    // program.
+    // Only the `.if` and `.elif` lines of the plug-in's own file are part of the cache key, so a
+    // change of servers does not rerun `haproxy -cc`.
     const inputs = [
       this.#envText,
       gap,
@@ -218,6 +219,7 @@ async function otherPaths(
   }
   const isFirst = fileNameOf(running[0] ?? "") === fileNameOf(file);
   const other = running[isFirst ? 1 : 0];
+  // The command in the `haproxy` option has no `-f` argument for this file.
   const gap = `HAProxy also reads ${other}, which the option "haproxy" lacks`;
   return { before: [], after: [], gap, isFirst };
 }
@@ -250,7 +252,7 @@ async function filesAt(paths: readonly string[]): Promise<string[]> {
         .map(({ name }) => name).filter((name) => /^[^.].*\.cfg$/.test(name));
       files.push(...names.sort().map((name) => pathIn(path, name)));
     } catch {
-      // It is a file, or reading it will give the reason.
+      // Not a directory, or unreadable. If it is unreadable, the later read reports the error.
       files.push(path);
     }
   }

@@ -3,7 +3,8 @@
  * servers, and must not be the process that ran before the file was last changed.
  *
  * The statistics have no process id, so the second in which a process started identifies it. It is
- * not compared with the file's time, because the clock may have been set back in between.
+ * compared with the file's modification time only after the agent starts, because the clock may
+ * have been set back in between.
  */
 
 import { querySocket, ResponseTimeoutError } from "../query_socket.ts";
@@ -72,7 +73,7 @@ export class TwemproxyStatistics {
       // restart.
       if ((start + 1) * 1_000 < modifiedMs) this.#oldStart = start;
     } else if (this.#seen.modifiedMs !== modifiedMs) {
-      // Others change the file too, such as the plug-in of another pool, and may have restarted it.
+      // Another writer, such as another pool's plug-in, may already have restarted twemproxy.
       this.#oldStart = this.#seen.start;
     }
     this.#seen = { modifiedMs, start };
