@@ -168,7 +168,7 @@ export function argumentAdvice(
  * returns. As in HashiCorp's Serf, pairs are taken literally, so `a=1,b=2` is a
  * single pair.
  */
-export function wordAdvice(
+export function suspiciousValueAdvice(
   table: FlagTable,
   args: readonly string[],
   given: Parsed["given"],

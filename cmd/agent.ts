@@ -28,7 +28,7 @@ import { followLocalTime } from "../lib/agent/time_zone.ts";
 import { formatDuration, parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { Metrics } from "../lib/kit/metrics.ts";
-import { ignoredPart, wordAdvice } from "./advice.ts";
+import { ignoredPart, suspiciousValueAdvice } from "./advice.ts";
 import { checkAgent } from "./agent_check.ts";
 import { type Command, failUsage, readFlags } from "./command.ts";
 import { debuggerGuardError } from "../lib/platform/debugger_guard.ts";
@@ -218,7 +218,7 @@ function sourcesOf(
   const texts: Readonly<Record<string, unknown>> = values;
   const flags: Record<string, unknown> = {};
   const flagErrors: ConfigError[] = [];
-  const warnings = wordAdvice(AGENT_FLAGS, args, given);
+  const warnings = suspiciousValueAdvice(AGENT_FLAGS, args, given);
   for (const setting of SETTINGS) {
     const { name, kind, flagName } = setting;
     const own = given.filter((flag) => flag.name === flagName);

@@ -9,7 +9,11 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
-import { argumentAdvice, ignoredAdvice, wordAdvice } from "./advice.ts";
+import {
+  argumentAdvice,
+  ignoredAdvice,
+  suspiciousValueAdvice,
+} from "./advice.ts";
 import {
   FlagError,
   type FlagTable,
@@ -208,7 +212,7 @@ export function agentCommand<Table extends FlagTable>(
         ...takesArguments || isAnywhere
           ? argumentAdvice(table, args, flags)
           : ignoredAdvice(table, args, flags, definition.advice),
-        ...wordAdvice(table, args, flags.given),
+        ...suspiciousValueAdvice(table, args, flags.given),
       ];
       for (const sentence of advice) terminal.err(`${sentence}.\n`);
       if (

@@ -29,7 +29,7 @@ const BAR_WIDTH = 30;
  * The formula never reaches all nodes. The simulator on Serf's website stops at
  * this share.
  */
-export const MODEL_ALL = 0.9999;
+export const MODEL_CONVERGED_SHARE = 0.9999;
 const SHARES = [0.5, 0.9, 0.99, 1] as const;
 
 /**
@@ -49,9 +49,9 @@ const measured = (curve: Curve): Spread => ({
 });
 
 const byFormula = (model: GossipModel): Spread => ({
-  reachedMs: (share) => modelMs(model, Math.min(share, MODEL_ALL)),
+  reachedMs: (share) => modelMs(model, Math.min(share, MODEL_CONVERGED_SHARE)),
   shareAt: (ms) => modelShare(model, ms),
-  endMs: modelMs(model, MODEL_ALL),
+  endMs: modelMs(model, MODEL_CONVERGED_SHARE),
 });
 
 export function simulationText(

@@ -13,7 +13,7 @@ import {
   modelMs,
   modelShare,
 } from "../lib/sim/runs/gossip_model.ts";
-import { MODEL_ALL } from "./simulate_output.ts";
+import { MODEL_CONVERGED_SHARE } from "./simulate_output.ts";
 
 const WIDTH = 800;
 const HEIGHT = 420;
@@ -108,14 +108,14 @@ ${text((LEFT + RIGHT) / 2, HEIGHT - 12, "time until nodes know")}
 }
 
 /** Returns a staircase with one step for each node that receives the update. */
-function pointsOf({ timesMs, of }: Curve): Point[] {
+function pointsOf({ timesMs, of: total }: Curve): Point[] {
   return timesMs.flatMap((ms, i) =>
-    [i, i + 1].map((count): Point => [ms, count / of])
+    [i, i + 1].map((count): Point => [ms, count / total])
   );
 }
 
 function modelPoints(model: GossipModel): Point[] {
-  const endMs = modelMs(model, MODEL_ALL);
+  const endMs = modelMs(model, MODEL_CONVERGED_SHARE);
   return Array.from({ length: MODEL_STEPS }, (_, i): Point => {
     const ms = endMs * (i + 1) / MODEL_STEPS;
     return [ms, modelShare(model, ms)];

@@ -104,7 +104,7 @@ function openPacket(codec: PacketCodec, packet: Uint8Array): void {
   }
 }
 
-/** Reads a stream whole and in two pieces, which must come to the same. */
+/** Reads a stream whole and in two chunks, which must come to the same. */
 function readStream(
   bytes: Uint8Array,
   config: CodecConfig,
@@ -129,15 +129,15 @@ interface Outcome {
 }
 
 function outcomeOf(
-  pieces: readonly Uint8Array[],
+  chunks: readonly Uint8Array[],
   config: CodecConfig,
   role: StreamRole,
 ): Outcome {
   const reader = new StreamReader(config, role);
   try {
     let encoded = "";
-    for (const piece of pieces) {
-      const message = push(reader, piece);
+    for (const chunk of chunks) {
+      const message = push(reader, chunk);
       if (message !== undefined) encoded = encodeStreamMessage(message).toHex();
     }
     reader.end();
@@ -160,7 +160,7 @@ function decoder(
 /** HashiCorp's agents send none of these, so there are no recorded ones. */
 const REPORT: ResultReport = {
   index: 0,
-  piece: Uint8Array.of(1, 2, 3),
+  chunk: Uint8Array.of(1, 2, 3),
   head: {
     state: "failed",
     error: "exit status 5",
@@ -174,7 +174,7 @@ const REPORT: ResultReport = {
 const SAMPLE_RETRANSMISSION: RetransmissionRequest = {
   ltime: 7n,
   id: 9,
-  pieces: [1, 2],
+  chunks: [1, 2],
   query: Uint8Array.of(4),
   ageMs: 250,
 };
@@ -182,7 +182,7 @@ const CONFIRMATION: LeaseMessage = {
   nonce: 5,
   sentMs: 1_000,
   isRelayed: false,
-  lease: { ageMs: 1, leftMs: 59_999, beginMs: 3_200 },
+  lease: { ageMs: 1, leftMs: 59_999, durationMs: 3_200 },
 };
 
 export const WIRE_TARGETS: readonly FuzzTarget[] = [

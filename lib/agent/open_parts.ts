@@ -17,7 +17,7 @@ import type { RequestContext } from "../control/port/rpc_handlers.ts";
 import { defined } from "../kit/assert.ts";
 import { pause } from "../net/clock.ts";
 import type { OpenServices, StageContexts } from "../parts/context.ts";
-import type { PartAnswers, PartName } from "../parts/list.ts";
+import type { PartName, PartRpcHandlers } from "../parts/list.ts";
 import type {
   Answerer,
   OpenPart,
@@ -177,7 +177,7 @@ export class OpenParts {
   }
 
   /** A handler for each request that a part serves. It opens a part on demand if necessary. */
-  get answers(): PartAnswers {
+  get answers(): PartRpcHandlers {
     return Object.fromEntries(PART_NAMES.flatMap((name) => {
       const { requests = {} } = declarationOf(name);
       return Object.keys(requests).map((request) => [
@@ -192,7 +192,7 @@ export class OpenParts {
           throw new Error(defined(refusal, `the refusal of ${name}`)(request));
         },
       ]);
-    })) as PartAnswers;
+    })) as PartRpcHandlers;
   }
 
   #serviceOf(name: PartName): unknown {

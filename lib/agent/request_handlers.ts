@@ -35,7 +35,7 @@ import * as requests from "../control/requests.ts";
 import { commandsOf, type RpcCommands } from "../control/commands.ts";
 import type { KeyReport } from "../serf/output.ts";
 import type { AgentContext } from "../parts/context.ts";
-import { PART_REQUESTS, type PartAnswers } from "../parts/list.ts";
+import { PART_REQUESTS, type PartRpcHandlers } from "../parts/list.ts";
 import { reportError } from "../platform/mod.ts";
 
 /** The interface of the agent that request handlers use. `agent.ts` implements it. */
@@ -55,7 +55,7 @@ export const COMMANDS: RpcCommands = commandsOf({
   ...PART_REQUESTS,
 });
 
-export type AgentAnswers = RpcHandlers & PartAnswers;
+export type AgentRpcHandlers = RpcHandlers & PartRpcHandlers;
 
 type QueryArgs = ArgsOf<typeof requests.queryResults>;
 
@@ -67,7 +67,7 @@ function paramsOf(args: QueryArgs): QueryParams {
 /** Returns a handler for each request in `lib/control/requests.ts` that no part handles. */
 export function requestHandlersOf(
   agent: AnsweringAgent,
-): Omit<RpcHandlers, keyof PartAnswers> {
+): Omit<RpcHandlers, keyof PartRpcHandlers> {
   const info = (text: string) => agent.log("INFO", `agent: ${text}`);
   const failed = (what: string, error: unknown) => {
     agent.log("WARN", `agent: ${what}: ${(error as Error).message}`);
@@ -209,7 +209,7 @@ export function requestHandlersOf(
       } finally {
         // The shutdown is not awaited, so that the command gets its reply before the connection
         // ends. A handler that has called `serf leave` would otherwise also wait for itself.
-        agent.handlers.finishSoon().then(() => agent.shutdown()).catch(
+        agent.handlers.finishWithTimeout().then(() => agent.shutdown()).catch(
           reportError,
         );
       }

@@ -188,7 +188,7 @@ export interface EndOptions {
 
 export interface EndingAgent
   extends Pick<Agent, "down" | "leaveCluster" | "shutdown"> {
-  readonly handlers: Pick<Agent["handlers"], "finishSoon">;
+  readonly handlers: Pick<Agent["handlers"], "finishWithTimeout">;
 }
 
 /**
@@ -285,7 +285,7 @@ async function leaveGracefully(
     signals.next().then(() => end()).catch(reportError);
     agent.leaveCluster().then(() => {
       code = 0;
-      agent.handlers.finishSoon().then(end).catch(reportError);
+      agent.handlers.finishWithTimeout().then(end).catch(reportError);
     }).catch((error) => {
       // The agent stays up until the time limit, because members may still receive the leave
       // intent.

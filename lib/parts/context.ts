@@ -20,7 +20,7 @@ import type { Member } from "../serf/member/member.ts";
 import type { AgentViews } from "../views/agent_views.ts";
 import type { EventHandlers } from "./handlers/event_handlers.ts";
 import type { Journal } from "./journal/journal.ts";
-import type { PartAnswers, PARTS } from "./list.ts";
+import type { PartRpcHandlers, PARTS } from "./list.ts";
 import type {
   FilesContext,
   PartAgent,
@@ -77,7 +77,7 @@ export interface AgentContext extends PartAgent, RpcTarget {
   readonly locks: FileLocks;
   readonly process: AgentProcess;
   /** A handler for each client request, whether the agent or a part implements it. */
-  readonly answers: RpcHandlers & PartAnswers;
+  readonly answers: RpcHandlers & PartRpcHandlers;
   /** The latest lines of the log at this level. */
   recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
   /**

@@ -79,4 +79,4 @@ export const PART_REQUESTS = joined("requests");
 export type ParsedSettings = AllOf<Awaited<ReturnType<FieldOf<"parse">>>>;
 
 /** An RPC handler for each of `PART_REQUESTS`. */
-export type PartAnswers = RpcHandlersFor<typeof PART_REQUESTS>;
+export type PartRpcHandlers = RpcHandlersFor<typeof PART_REQUESTS>;

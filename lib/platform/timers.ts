@@ -25,7 +25,7 @@ interface Core {
     args: readonly unknown[] | undefined,
     isRepeated: boolean,
     keepsProcessAlive: boolean,
-    isOfRuntime: boolean,
+    isSystemTimer: boolean,
   ): Timer;
   cancelTimer(timer: Timer): void;
 }

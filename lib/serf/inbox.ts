@@ -125,7 +125,7 @@ export class Inbox {
         return this.#rebroadcast("Event", isFresh, message, received, from);
       }
       case "query":
-        if ((message.flags & QueryFlag.reminder) !== 0) {
+        if ((message.flags & QueryFlag.retransmissionRequest) !== 0) {
           return this.#onRetransmissionRequest(message, from);
         }
         this.#packetQueries.push({ query: message, received, from });

@@ -99,7 +99,7 @@ const OUTCOME_FIELDS = {
   isTruncated: ["Cut", bool],
 } as const;
 
-const OUTCOME_OPTIONS = {
+const OPTIONAL_OUTCOME_FIELDS = {
   /** Absent unless a script has exited by itself. */
   exitCode: ["Exit", int],
   /** From the arrival of the query to the end of the handlers, ms. */
@@ -111,13 +111,13 @@ const HEAD = struct({
   ...OUTCOME_FIELDS,
   outputBytes: ["Out", u32],
   stderrBytes: ["Err", u32],
-}, OUTCOME_OPTIONS);
+}, OPTIONAL_OUTCOME_FIELDS);
 export type ResultHead = Of<typeof HEAD>;
 
 /** One chunk of a result. Chunk 0 comes with the head; without a head, it means "no result yet". */
 const REPORT = struct({
   index: ["Index", u16],
-  piece: ["Piece", bytesOrNil],
+  chunk: ["Piece", bytesOrNil],
 }, { head: ["Head", HEAD], isRunning: ["Running", bool] });
 export type ResultReport = Of<typeof REPORT>;
 
@@ -126,7 +126,7 @@ const RETRANSMISSION_REQUEST = struct({
   ltime: ["LTime", u64],
   id: ["ID", u32],
   /** The indexes of the requested chunks. */
-  pieces: ["Pieces", slice(u16)],
+  chunks: ["Pieces", slice(u16)],
   /** The whole query if the member has not acknowledged it; empty otherwise. */
   query: ["Query", bytesOrNil],
   /** How long ago the query began, ms. */
@@ -155,7 +155,7 @@ const LEASE_MESSAGE = struct({
       ageMs: ["Age", f64],
       leftMs: ["Left", f64],
       /** The duration of the lease: a handler may start until this long after `sentMs`, ms. */
-      beginMs: ["Begin", f64],
+      durationMs: ["Begin", f64],
     }),
   ],
 });
@@ -167,7 +167,7 @@ const RESULT = struct({
   output: ["Output", bytesOrNil],
   stderr: ["Stderr", bytesOrNil],
 }, {
-  ...OUTCOME_OPTIONS,
+  ...OPTIONAL_OUTCOME_FIELDS,
   /** When the originator saw the member fail, ms since 1970. */
   failedSinceMs: ["FailedSince", f64],
   /** Whether the query was sent to no member at all. */

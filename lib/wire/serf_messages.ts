@@ -79,9 +79,9 @@ export const QueryFlag = {
   /** Our own: members report how their handlers have ended; see `query_results.ts`. */
   results: 0x100,
   /** Our own: the payload is a retransmission request for a query with `results`. */
-  reminder: 0x200,
+  retransmissionRequest: 0x200,
   /** Our own: the originator grants leases on request, and no handler may begin without a lease. */
-  confirmed: 0x400,
+  requiresLease: 0x400,
 } as const;
 
 /** Bits of a response's flags; others are ignored. */
@@ -91,9 +91,9 @@ export const ResponseFlag = {
   /** Our own: the payload is a report. In an ack: reports will follow. */
   report: 0x100,
   /** Our own: a lease request, which asks whether a query still runs; see `query_results.ts`. */
-  confirmationRequest: 0x200,
+  leaseRequest: 0x200,
   /** Our own: the originator's response to a lease request. */
-  confirmation: 0x400,
+  leaseResponse: 0x400,
 } as const;
 
 const writer = new MsgpackWriter();

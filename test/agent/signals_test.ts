@@ -24,7 +24,7 @@ const doing = (act: () => void) => () => {
 /** An agent whose leave succeeds. */
 const AGENT: EndingAgent = {
   down: never(),
-  handlers: { finishSoon: done },
+  handlers: { finishWithTimeout: done },
   shutdown: done,
   leaveCluster: done,
 };
@@ -119,7 +119,7 @@ Deno.test("awaitEnd() stops the agent before anything else when it does not leav
 });
 
 Deno.test("awaitEnd() has left when handlers take too long after it", async () => {
-  const handlers = { finishSoon: never };
+  const handlers = { finishWithTimeout: never };
   for (const signals of ["interrupt", "interrupt terminated"]) {
     assert.equal(await end(signals, { handlers }), "0 interrupt leaving");
   }

@@ -20,7 +20,7 @@ import {
 import type { ViewSource } from "../../lib/views/published.ts";
 import { FakeViews } from "./fake_views.ts";
 import {
-  type AgentAnswers,
+  type AgentRpcHandlers,
   type AnsweringAgent,
   COMMANDS,
   requestHandlersOf,
@@ -32,7 +32,7 @@ import type {
   RpcTarget,
 } from "../../lib/control/port/rpc_handlers.ts";
 import { decodeBody } from "../../lib/control/request.ts";
-import { type PartAnswers, PARTS } from "../../lib/parts/list.ts";
+import { type PartRpcHandlers, PARTS } from "../../lib/parts/list.ts";
 import type { Part } from "../../lib/parts/part.ts";
 import { answersOf as pluginAnswersOf } from "../../lib/parts/plugins/open.ts";
 import type { RpcLimits } from "../../lib/control/limits.ts";
@@ -160,7 +160,7 @@ export class OpenAccess implements AccessControl, RpcAccess {
 }
 
 /** Parts that can be off refuse their requests, and the others give empty answers. */
-function idlePartAnswers(): PartAnswers {
+function idlePartRpcHandlers(): PartRpcHandlers {
   const answers: Record<string, () => unknown> = {};
   for (const { requests = {}, refusal } of Object.values<Part>(PARTS)) {
     for (const [name, { answer }] of Object.entries(requests)) {
@@ -170,11 +170,11 @@ function idlePartAnswers(): PartAnswers {
       };
     }
   }
-  return answers as unknown as PartAnswers;
+  return answers as unknown as PartRpcHandlers;
 }
 
 /** The answers of an agent, without a cluster. */
-function fakeAnswers(agent: FakeTarget): AgentAnswers {
+function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
   const own = {
     tags: { change: (changes: RpcTagChanges) => agent.changeTags(changes) },
     process: {
@@ -195,7 +195,7 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
     Object.getOwnPropertyDescriptors(own),
   );
   return {
-    ...idlePartAnswers(),
+    ...idlePartRpcHandlers(),
     ...requestHandlersOf(whole as AnsweringAgent),
     ...pluginAnswersOf(plugins, own),
     why: ({ node, all }) => agent.why(node, all),
@@ -237,7 +237,7 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
 
 /** What a test can replace in an agent. */
 type Given = Partial<Omit<FakeTarget, "answers">> & {
-  readonly answers?: Partial<AgentAnswers>;
+  readonly answers?: Partial<AgentRpcHandlers>;
 };
 
 /**
@@ -247,7 +247,7 @@ type Given = Partial<Omit<FakeTarget, "answers">> & {
  */
 export class FakeTarget implements RpcTarget, HttpPortAgent {
   readonly commands: RpcTarget["commands"] = COMMANDS;
-  readonly answers: AgentAnswers;
+  readonly answers: AgentRpcHandlers;
   readonly name: string = "n1";
   readonly advertised: HostPort = { host: "127.0.0.1", port: 7946 };
   readonly metrics: Metrics = new Metrics();

@@ -66,7 +66,7 @@ export class CheckDriver implements ServiceHealth {
   }
 
   /** Encodes the failing and flapping checks with their output, as the answer to another member. */
-  failed(): Uint8Array {
+  encodeFailedChecks(): Uint8Array {
     // `held_until` is set while flap damping delays the announcement of a recovery.
     return encodeFailed(
       this.reports().filter(({ state, held_until }) =>

@@ -47,7 +47,7 @@ export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
         agent.answer(
           query,
           start === undefined
-            ? driver.failed()
+            ? driver.encodeFailedChecks()
             : encodePage(driver.reports(), start),
         );
       },

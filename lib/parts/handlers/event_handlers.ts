@@ -57,7 +57,7 @@ const NOT_RUN_CODES = [126, 127];
 const TERMINAL_CONTROLS =
   // deno-lint-ignore no-control-regex
   /\x1b(\[[\x30-\x3f]*[\x20-\x2f]*[\x40-\x7e]|[^[])|[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]/g;
-/** How long `finishSoon` waits for the handlers after a leave, ms. */
+/** How long `finishWithTimeout` waits for the handlers after a leave, ms. */
 const FINISH_MS_MAX = 3_000;
 /** The maximum number of characters of a script's output that an error message quotes. */
 const LINE_MAX = 200;
@@ -281,7 +281,7 @@ export class EventHandlers {
    * Works like `finish`, but waits at most 3 s. It is used after a leave: our own `member-leave` is
    * among the queued events, and its handler may take this machine out of a load balancer.
    */
-  async finishSoon(): Promise<void> {
+  async finishWithTimeout(): Promise<void> {
     let cancelLimit = () => {};
     await Promise.race([
       this.finish(),

@@ -20,7 +20,9 @@ const BATCH_MAX = 128;
 const HEAD = /^\{"id":"([^"]*)",("at":"[^"]*"),"type":"([^"]*)"/;
 
 /** Converts a journal record for `/v1/event-log`, which sends its JSON unchanged. */
-export function shownRecord({ json }: JournalRecord): StreamRecord | undefined {
+export function toLogStreamRecord(
+  { json }: JournalRecord,
+): StreamRecord | undefined {
   const [, id, , event] = HEAD.exec(json) ?? [];
   return id === undefined || event === undefined
     ? undefined
@@ -28,9 +30,9 @@ export function shownRecord({ json }: JournalRecord): StreamRecord | undefined {
 }
 
 /** The converted events of `/v1/events`, which all readers share. */
-const shownEvents = new WeakMemo<JournalRecord, StreamRecord>();
+const eventStreamRecords = new WeakMemo<JournalRecord, StreamRecord>();
 
-function shownEvent({ json }: JournalRecord): StreamRecord {
+function toEventStreamRecord({ json }: JournalRecord): StreamRecord {
   // Cut the text instead of parsing it, because an event may list thousands of members.
   const [head = "", id = "", at, event = ""] = HEAD.exec(json) ?? [];
   const data = `{${at}${json.slice(head.length, -1)}`;
@@ -49,7 +51,7 @@ export interface JournalReaderOptions {
   readonly next: number;
   read(next: number, max: number): JournalPage | Promise<JournalPage>;
   /** Converts a record for the stream, or returns `undefined` to skip it. */
-  show(record: JournalRecord): StreamRecord | undefined;
+  convert(record: JournalRecord): StreamRecord | undefined;
   /**
    * Returns the records that report a gap.
    *
@@ -63,7 +65,7 @@ export interface JournalReaderOptions {
 
 /** Returns the journal from a position on, as the source of a stream. */
 export function readJournal(options: JournalReaderOptions): RecordSource {
-  const { target, read, show, gap } = options;
+  const { target, read, convert, gap } = options;
   const { journal, metrics } = target;
   let { next: first, begin = [] } = options;
   const take = async (): Promise<readonly StreamRecord[]> => {
@@ -75,8 +77,8 @@ export function readJournal(options: JournalReaderOptions): RecordSource {
       taken.push(...gap(lost, first));
     }
     for (const record of records) {
-      const shown = show(record);
-      if (shown !== undefined) taken.push(shown);
+      const converted = convert(record);
+      if (converted !== undefined) taken.push(converted);
     }
     const isAtEnd = next === first;
     first = next;
@@ -135,11 +137,11 @@ export function readEvents(
       })
       : [],
     read: (next, max) => journal.recent(next, max),
-    show(record) {
+    convert(record) {
       const { event } = record;
       if (event === undefined || !isEventWanted(filters, event)) return;
       if (isCurrent !== undefined && !isCurrent(event)) return;
-      return shownEvents.of(record, () => shownEvent(record));
+      return eventStreamRecords.of(record, () => toEventStreamRecord(record));
     },
     gap(lost, first) {
       const to = journal.idOf(first + lost - 1);
@@ -155,11 +157,11 @@ export function readEvents(
   return {
     ...source,
     subscribe(wake) {
-      const ends = [
+      const unsubscribes = [
         source.subscribe(wake),
         target.addResponder((query) => isEventWanted(filters, query)),
       ];
-      return () => ends.forEach((end) => end());
+      return () => unsubscribes.forEach((unsubscribe) => unsubscribe());
     },
   };
 }

@@ -217,7 +217,7 @@ export class ArrivedQueries {
     const query = { ...given, filters: [] };
     const { event, flags, source } = query;
     const alwaysNeedsLease = source !== undefined &&
-      (flags & QueryFlag.confirmed) !== 0;
+      (flags & QueryFlag.requiresLease) !== 0;
     if (event.wantsResult) results.open(event, flags);
     if (!alwaysNeedsLease && !this.#mayBeOld(query)) {
       return this.#deliver(query);
@@ -226,7 +226,7 @@ export class ArrivedQueries {
       core.swim.wantPushPull("query", source);
     }
     const onEnd = (decision: LeaseResult) => {
-      if (decision.kind !== "confirmed") {
+      if (decision.kind !== "granted") {
         core.log("DEBUG", `Not running the old query ${event.name}`);
         return results.refuse(event, decision);
       }

@@ -48,7 +48,7 @@ const DIRECT_TRIES = 2;
  * the local clock.
  */
 export type LeaseResult =
-  | { readonly kind: "confirmed"; readonly deadlineMs: number }
+  | { readonly kind: "granted"; readonly deadlineMs: number }
   | { readonly kind: "beforeJoin" | "over" | "unanswered" };
 
 export interface LeaseRequestOptions {
@@ -123,7 +123,7 @@ export class QueryLeases {
     const { query, nonce, untilMs } = pending;
     if (pending.isCleared?.()) {
       const { deadlineMs } = query;
-      return this.#end(pending, { kind: "confirmed", deadlineMs });
+      return this.#end(pending, { kind: "granted", deadlineMs });
     }
     if (nowMs >= untilMs) return this.#end(pending, { kind: "unanswered" });
     const firstMs = config.swim.profile.probeTimeoutMs / 2;
@@ -135,7 +135,7 @@ export class QueryLeases {
     const isRelayed = pending.tries++ >= DIRECT_TRIES;
     if (pending.mayAsk?.() === false) return;
     const request = { nonce, sentMs: nowMs, isRelayed };
-    this.#send(query, ResponseFlag.confirmationRequest, request, "charged");
+    this.#send(query, ResponseFlag.leaseRequest, request, "charged");
   }
 
   /**
@@ -162,9 +162,9 @@ export class QueryLeases {
       sentMs + lease.leftMs,
       pending.query.deadlineMs,
     );
-    const isInTime = nowMs < Math.min(sentMs + lease.beginMs, deadlineMs);
+    const isInTime = nowMs < Math.min(sentMs + lease.durationMs, deadlineMs);
     if (earliestMs >= this.#startedMs && isInTime) {
-      this.#end(pending, { kind: "confirmed", deadlineMs });
+      this.#end(pending, { kind: "granted", deadlineMs });
     }
   }
 
@@ -202,7 +202,7 @@ export class QueryLeases {
         sourcePort: node.port,
         relayFactor: 0,
       },
-      ResponseFlag.confirmation,
+      ResponseFlag.leaseResponse,
       { nonce, sentMs, isRelayed, ...(lease && { lease }) },
       // All members of a large cluster request leases at once, which would exceed any budget.
       lease === undefined ? "charged" : "free",

@@ -179,9 +179,9 @@ export class Queries {
 
   /** Handles an ack or a response to one of our queries, a lease grant, or a lease request. */
   handleResponse(response: QueryResponse): void {
-    if ((response.flags & ResponseFlag.confirmation) !== 0) {
+    if ((response.flags & ResponseFlag.leaseResponse) !== 0) {
       this.#leases.handleLeaseResponse(response);
-    } else if ((response.flags & ResponseFlag.confirmationRequest) !== 0) {
+    } else if ((response.flags & ResponseFlag.leaseRequest) !== 0) {
       this.#leases.handleRequest(
         response,
         (ltime, id, member) => this.#running.grant(ltime, id, member),
@@ -243,7 +243,7 @@ export class Queries {
       const limitMs = core.nowMs + this.#running.timeoutMs(undefined);
       this.#leases.request(query, {
         untilMs: Math.min(query.deadlineMs, limitMs),
-        onEnd: ({ kind }) => end(kind === "confirmed"),
+        onEnd: ({ kind }) => end(kind === "granted"),
       });
     }
     return operation;

@@ -331,16 +331,16 @@ export class ResultCollector {
 
   #onReport(member: Awaited, report: ResultReport): void {
     const { phase } = member;
-    const { head, index, piece, isRunning } = report;
+    const { head, index, chunk, isRunning } = report;
     if (phase.kind === "fetching") {
       if (head?.state !== "unknown") {
-        return this.#options.fetcher.handleChunk(phase.fetch, index, piece);
+        return this.#options.fetcher.handleChunk(phase.fetch, index, chunk);
       }
       // The member has restarted, or has dropped the result to make room.
       const { received } = phase.fetch;
       this.#conclude(member, withOutput(phase.head, received, head.error));
     } else if (head !== undefined) {
-      this.#onHead(member, head, piece);
+      this.#onHead(member, head, chunk);
     } else if (index === 0) {
       if (phase.kind !== "running") {
         member.phase = { kind: isRunning ? "running" : "received" };
@@ -373,7 +373,7 @@ export class ResultCollector {
         first,
         firstMs: this.#core.nowMs - (member.firstLeaseMs ?? -Infinity) -
           (head.ms ?? 0),
-        request: (pieces) => this.#requestRetransmission(member, pieces),
+        request: (chunks) => this.#requestRetransmission(member, chunks),
         onComplete: () => this.#conclude(member, this.#substitute(member)),
       });
     if (fetch === undefined) {
@@ -447,7 +447,7 @@ export class ResultCollector {
     if (this.#awaited.size === 0) this.#options.onComplete();
   }
 
-  #requestRetransmission(member: Awaited, pieces: readonly number[]): void {
+  #requestRetransmission(member: Awaited, chunks: readonly number[]): void {
     const { query, queryFor, requestLocally } = this.#options;
     const { name, queryClock, memberTable, swim } = this.#core;
     const isSilent = member.phase.kind === "silent";
@@ -457,12 +457,12 @@ export class ResultCollector {
       ltime: queryClock.time > 0n ? queryClock.time - 1n : 0n,
       id: RETRANSMISSION_REQUEST_ID,
       filters: [encodeFilter({ kind: "node", nodes: [] })],
-      flags: QueryFlag.reminder | QueryFlag.noBroadcast,
+      flags: QueryFlag.retransmissionRequest | QueryFlag.noBroadcast,
       name: "_serf_reminder",
       payload: encodeRetransmissionRequest({
         ltime: query.ltime,
         id: query.id,
-        pieces,
+        chunks,
         query: isSilent
           ? encodeSerfMessage(queryFor(member.name))
           : EMPTY_BYTES,

@@ -142,7 +142,7 @@ export class ResultStore {
     const entry: Entry = {
       key,
       arrivedMs: nowMs,
-      usesLeases: (flags & QueryFlag.confirmed) !== 0,
+      usesLeases: (flags & QueryFlag.requiresLease) !== 0,
       timer: deadlines.add(
         query.deadlineMs + RETENTION_MS,
         () => this.#forget(entry),
@@ -240,7 +240,7 @@ export class ResultStore {
       decodeRetransmissionRequest(message.payload)
     );
     if (request === undefined) return undefined;
-    const { ltime, id, ageMs, query, pieces, isLast } = request;
+    const { ltime, id, ageMs, query, chunks, isLast } = request;
     const originator = { ...eventOf(message, core.nowMs), ltime, id };
     const send = (report: ResultReport) =>
       this.#replySender.repeat(originator, encodeReport(report));
@@ -249,7 +249,7 @@ export class ResultStore {
       const missed = query.length > 0 ? this.#missedQuery(request) : undefined;
       const mayBeOlder = core.nowMs - this.#startedMs < ageMs + TRANSIT_MS;
       // An originator running 0.2.1 grants no lease, so we cannot determine the query's exact age.
-      const usesLeases = ((missed?.flags ?? 0) & QueryFlag.confirmed) !== 0;
+      const usesLeases = ((missed?.flags ?? 0) & QueryFlag.requiresLease) !== 0;
       if (usesLeases || !mayBeOlder && query.length > 0) return missed;
       const why = mayBeOlder ? JUST_STARTED : FORGOTTEN;
       send(chunkOf(lostResult(why), 0));
@@ -259,12 +259,12 @@ export class ResultStore {
     const { progress, result } = entry;
     if (result === undefined) {
       const isRunning = progress !== "received";
-      send({ index: 0, piece: EMPTY_BYTES, isRunning });
+      send({ index: 0, chunk: EMPTY_BYTES, isRunning });
       return undefined;
     }
-    for (const index of pieces.slice(0, CHUNKS_AT_ONCE_MAX)) {
+    for (const index of chunks.slice(0, CHUNKS_AT_ONCE_MAX)) {
       const report = chunkOf(result, index);
-      if (index === 0 || report.piece.length > 0) send(report);
+      if (index === 0 || report.chunk.length > 0) send(report);
     }
     return undefined;
   }
@@ -288,7 +288,8 @@ export class ResultStore {
     const message = this.#core.read(() => decodeSerfMessage(query));
     if (message?.kind !== "query") return undefined;
     const timeoutNs = message.timeoutNs - nanosecondsOf(ageMs);
-    const isRetransmissionRequest = (message.flags & QueryFlag.reminder) !== 0;
+    const isRetransmissionRequest =
+      (message.flags & QueryFlag.retransmissionRequest) !== 0;
     const flags = message.flags | QueryFlag.noBroadcast;
     return isRetransmissionRequest || timeoutNs <= 0n
       ? undefined
@@ -366,11 +367,11 @@ function lostResult(error: string): Result {
 }
 
 function chunkOf({ head, body }: Result, index: number): ResultReport {
-  const piece = body.subarray(
+  const chunk = body.subarray(
     index * RESULT_CHUNK_BYTES,
     (index + 1) * RESULT_CHUNK_BYTES,
   );
-  return index === 0 ? { index, piece, head } : { index, piece };
+  return index === 0 ? { index, chunk, head } : { index, chunk };
 }
 
 /** The beginning of a string, in whole characters. */

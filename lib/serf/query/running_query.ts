@@ -298,11 +298,11 @@ export class RunningQueries {
     if (query?.id !== id || query.hasEnded) return undefined;
     query.direct?.heard(member);
     const leftMs = query.deadlineMs - nowMs;
-    const beginMs = Math.min(leftMs, this.timeoutMs(undefined));
+    const durationMs = Math.min(leftMs, this.timeoutMs(undefined));
     const isGranted = leftMs > 0 &&
-      query.request.sink.grant?.(member, nowMs + beginMs) !== false;
+      query.request.sink.grant?.(member, nowMs + durationMs) !== false;
     const ageMs = nowMs - query.beganMs;
-    return isGranted ? { ageMs, leftMs, beginMs } : undefined;
+    return isGranted ? { ageMs, leftMs, durationMs } : undefined;
   }
 
   /** Ends a query that has all its replies, and stops sending it; `done` is called. */
@@ -376,7 +376,7 @@ export class RunningQueries {
       sourceNode: config.swim.name,
       filters,
       flags: (params.requestAck ? QueryFlag.ack : 0) |
-        (params.wantsResults ? QueryFlag.results | QueryFlag.confirmed : 0),
+        (params.wantsResults ? QueryFlag.results | QueryFlag.requiresLease : 0),
       relayFactor,
       timeoutNs: nanosecondsOf(timeoutMs),
       name: params.name,

@@ -21,7 +21,7 @@ export interface Handler {
   readonly takesMs?: number;
 }
 
-/** A text in which each piece differs, so that a wrong order shows. */
+/** A text in which each chunk differs, so that a wrong order shows. */
 export function outputOf(name: string, bytes: number): string {
   let text = "";
   for (let i = 0; text.length < bytes; i++) text += `${name} ${i}\n`;

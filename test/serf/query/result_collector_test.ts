@@ -243,16 +243,16 @@ function requestRetransmission(
   { sim }: ResultCluster,
   { ltime, id }: QueryEvent,
   sender: { readonly name: string; readonly addr: Uint8Array },
-  pieces: readonly number[],
+  chunks: readonly number[],
 ): number {
   const body = encodeSerfMessage(query(ltime, 0, {
     sourceNode: sender.name,
     addr: sender.addr,
-    flags: QueryFlag.reminder,
+    flags: QueryFlag.retransmissionRequest,
     payload: encodeRetransmissionRequest({
       ltime,
       id,
-      pieces,
+      chunks,
       query: EMPTY_BYTES,
       ageMs: 0,
     }),

@@ -8,7 +8,11 @@ import { RECENT_MAX } from "../../journal/journal.ts";
 import { parseEventFilters } from "../../../control/event_filter.ts";
 import { eventMemberJson } from "../../../views/member_json.ts";
 import { type App, perform } from "../app.ts";
-import { readEvents, readJournal, shownRecord } from "../journal_reader.ts";
+import {
+  readEvents,
+  readJournal,
+  toLogStreamRecord,
+} from "../journal_reader.ts";
 import { PAYLOAD, payloadOf } from "../payload.ts";
 import { HttpProblem } from "../problem.ts";
 import { flag, integer, object, optional, text } from "../../../kit/schema.ts";
@@ -90,7 +94,7 @@ export function addEvents(app: App): void {
       target: app.agent,
       next: await perform(() => journal.startNumberOf(since)),
       read: (next, max) => journal.readWritten(next, max),
-      show: shownRecord,
+      convert: toLogStreamRecord,
       gap: (lost) => [{ event: "gap", json: JSON.stringify({ lost }) }],
     });
     return streamOf(call, reader);

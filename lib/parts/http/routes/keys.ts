@@ -70,11 +70,11 @@ export function addKeys(app: App): void {
  * @throws {HttpProblem} with the report, if the request did not succeed on every member
  */
 async function answerWith(
-  change: () => Promise<RpcKeyReport>,
+  request: () => Promise<RpcKeyReport>,
   hasKeys: boolean,
 ): Promise<HttpResponse> {
   try {
-    return json(reportJson(await change(), hasKeys));
+    return json(reportJson(await request(), hasKeys));
   } catch (problem) {
     const { cause } = problem as Error;
     if (!(cause instanceof KeyError)) throw problem;

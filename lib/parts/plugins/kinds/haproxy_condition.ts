@@ -15,11 +15,11 @@ export type Value = string | null | undefined;
 type Truth = boolean | undefined;
 
 /** Evaluates a predicate about the program, such as `feature(QUIC)` or `version_before(2.8)`. */
-export type AskBuild = (predicate: string) => Truth;
+export type BuildPredicateTest = (predicate: string) => Truth;
 
 interface Sources {
   valueOf(name: string): Value;
-  readonly askBuild: AskBuild;
+  readonly testBuildPredicate: BuildPredicateTest;
 }
 
 const TOKEN =
@@ -89,6 +89,6 @@ function predicateTruth(predicate: string, sources: Sources): Truth {
     case "strstr":
       return first.includes(second);
     default:
-      return sources.askBuild(predicate);
+      return sources.testBuildPredicate(predicate);
   }
 }

@@ -156,7 +156,10 @@ export class ConfigContextReader {
     const answers = new Map<string, boolean | undefined>();
     // The parser enters branches of unknown conditions, so one pass finds all predicates.
     const needed = new Set<string>();
-    readSections(files, { env, askBuild: (each) => void needed.add(each) });
+    readSections(files, {
+      env,
+      testBuildPredicate: (each) => void needed.add(each),
+    });
     for (const predicate of needed.values().take(PREDICATES_MAX)) {
       const command = [...this.#options.haproxy, "-cc", predicate];
       const end = await tryCommand(command).catch(() => undefined);
@@ -165,7 +168,7 @@ export class ConfigContextReader {
         answers.set(predicate, end.code === 0);
       }
     }
-    return { env, askBuild: (predicate) => answers.get(predicate) };
+    return { env, testBuildPredicate: (predicate) => answers.get(predicate) };
   }
 }
 

@@ -11,13 +11,17 @@
  * Source: HAProxy's configuration.txt, 2.1 to 2.4.
  */
 
-import { type AskBuild, truthOf, type Value } from "./haproxy_condition.ts";
+import {
+  type BuildPredicateTest,
+  truthOf,
+  type Value,
+} from "./haproxy_condition.ts";
 
 /** Inputs that only the running HAProxy and its binary can provide. */
 export interface Facts {
   /** The environment of the process; `undefined` if it is unknown. */
   readonly env: ReadonlyMap<string, string> | undefined;
-  readonly askBuild: AskBuild;
+  readonly testBuildPredicate: BuildPredicateTest;
 }
 
 export interface HaproxyConfigFile {
@@ -80,7 +84,10 @@ const SECTIONS = new Set([
 ]);
 
 /** The default if HAProxy has not been queried. */
-export const NO_FACTS: Facts = { env: undefined, askBuild: () => undefined };
+export const NO_FACTS: Facts = {
+  env: undefined,
+  testBuildPredicate: () => undefined,
+};
 
 /** Reads the sections of files, which must be in HAProxy's order. */
 export function readSections(
@@ -94,7 +101,7 @@ export function readSections(
 function sectionsIn(
   { path, lines }: HaproxyConfigFile,
   variables: Variables,
-  { askBuild }: Facts,
+  { testBuildPredicate }: Facts,
 ): Section[] {
   const sections: Section[] = [];
   let conditionals: readonly Conditional[] = [];
@@ -116,7 +123,7 @@ function sectionsIn(
       let truth: boolean | undefined = !block.isDecided;
       if (truth && keyword !== ".else") {
         truth = unknown === undefined
-          ? truthOf(rest.join(" "), { valueOf, askBuild })
+          ? truthOf(rest.join(" "), { valueOf, testBuildPredicate })
           : undefined;
       }
       block.isSkipping = truth === false;

@@ -12,7 +12,7 @@ import { PluginError, type VerifyResult } from "../plugin.ts";
 import { pollUntil } from "../poll_until.ts";
 
 /** How long we wait for a process to become a second old, and how often we poll meanwhile, ms. */
-const AGING = { msMax: 2_000, everyMs: 100 };
+const UPTIME_POLLING = { msMax: 2_000, everyMs: 100 };
 
 interface Options {
   readonly file: string;
@@ -42,7 +42,10 @@ export class TwemproxyStatistics {
   /** Notes the current process as the one that must be replaced. */
   async beforeRestart(): Promise<void> {
     // A process that starts in the same second as the old one could not be distinguished from it.
-    await pollUntil(async () => (await this.#ask())?.uptime !== 0, AGING);
+    await pollUntil(
+      async () => (await this.#ask())?.uptime !== 0,
+      UPTIME_POLLING,
+    );
     const statistics = await this.#ask();
     const start = this.#oldStart = statistics && startOf(statistics);
     this.#seen = { modifiedMs: await this.#modifiedMs(), start };

@@ -35,7 +35,7 @@ Deno.test("wordsOf() reads a line as HAProxy does", () => {
 Deno.test("truthOf() has a third result for what is unknown", () => {
   const sources = {
     valueOf: (name: string) => ({ SET: "", UNSET: null })[name],
-    askBuild: (text: string) => ({ "feature(A)": true })[text],
+    testBuildPredicate: (text: string) => ({ "feature(A)": true })[text],
   };
   for (
     const [text, expected] of [
@@ -126,7 +126,10 @@ Deno.test("readBackend() knows whether a request is tried at another server", ()
 Deno.test("readBackend() has a doubt only if it matters for servers", () => {
   const unknown = (line: number) =>
     `h.cfg:${line} has a condition whose result is unknown`;
-  const facts = { env: new Map([["A", "1"]]), askBuild: () => undefined };
+  const facts = {
+    env: new Map([["A", "1"]]),
+    testBuildPredicate: () => undefined,
+  };
   const gap = "a.cfg cannot be read";
   const table: [string, string | undefined, Partial<ConfigContext>?][] = [
     ["backend web\n.if new()\ntimeout server 1s\n.endif", undefined],
