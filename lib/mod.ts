@@ -4,8 +4,8 @@
  * - `SerfNode` is an embedded node: members, events, queries, keys, coordinates.
  * - `RpcClient` controls a running agent, of this implementation or HashiCorp's. Its methods have
  *   the same names and options. `@serf/serf/rpc` has it without the engine and loads faster.
- * - `HttpClient` reads the HTTP port of our agents: lists of members that are safe to act on, and
- *   streams that resume after a disconnect.
+ * - `HttpClient` reads the HTTP port of our agents: member lists that are protected against mass
+ *   removal during a partition or at startup, and streams that resume after a disconnect.
  * - `@serf/serf/engine` is the protocol without sockets, for drivers of your own.
  * - `@serf/serf/sim` is the simulator, for tests.
  *
@@ -61,6 +61,7 @@ export type { LogLevel } from "./kit/log.ts";
 
 export * from "./api/http_client.ts";
 export type {
+  // Why an agent serves an older member list instead of the current one.
   HttpHeld,
   HttpMember,
   HttpMemberList,
@@ -82,7 +83,7 @@ export { StateError } from "./serf/engine.ts";
 
 export { VERSION } from "./kit/version.ts";
 
-// --- Names of earlier releases ----------------------------------------------------
+// --- Kept for backward compatibility ----------------------------------------------
 
 // Import these from `@serf/serf/engine`.
 export * from "./engine.ts";

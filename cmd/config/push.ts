@@ -1,13 +1,13 @@
 /**
- * Pushes a file to all members and waits until they use it.
+ * Pushes a file to all members and waits until they have applied it.
  *
- *     staged:  store ──▶ wave ──▶ wave ──all use it──▶ push ──▶ wait for the others
+ *     staged:  store ──▶ wave ──▶ wave ──all accept──▶ push ──▶ wait for the others
  *                          └──one rejects──▶ all roll back, nothing is pushed
  *     plain:                                           push ──▶ wait for all
  *
  * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`. The waves consist of the
- * members that use the file. The others get it with the final push, and so do members of older
- * releases, which cannot test a staged config.
+ * members that have a plug-in for the file. The others get it with the final push, and so do
+ * members that run older releases, which cannot test a staged config.
  */
 
 import {
@@ -66,7 +66,7 @@ export interface PushOutcome {
 /**
  * Pushes a file, in waves if the flags ask for that, and prints the outcome.
  *
- * @returns the exit code, which is 1 unless all members use the file
+ * @returns the exit code, which is 1 unless all members have applied this version
  */
 export async function pushFile(
   call: PushCall,
@@ -160,6 +160,7 @@ async function pushToAll(
 ): Promise<PushOutcome> {
   const beforePush = call.errorFields;
   call.errorFields = { sent: true };
+  // The number of other members that have already stored the content.
   const copies = await call.countDown(
     SENDING,
     () => client.pushConfig(name, content, { displace }),
@@ -186,6 +187,7 @@ async function pushToAll(
       "To push without waiting for them, add -wait=false";
     return { text: `${text}\n`, json, results: [], error: text };
   }
+  // `away`, also a JSON field, lists the temporarily absent members.
   const { nodes, away, successor } = use;
   return {
     text: nodesText(nodes) + awayText(away) +

@@ -31,6 +31,7 @@ export function queryScopes(
   if (name !== ROLLOUT) return [`query:${name}`];
   const { action, rollout } = rolloutCommandIn(payload);
   if (rollout === undefined) return ["rollout"];
+  // The "look" action only reads the status of a rollout.
   const isPush = rollout.startsWith("config:") && action !== "look";
   return [
     `rollout:${rollout}`,

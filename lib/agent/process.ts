@@ -81,6 +81,7 @@ type Outcome = number | { readonly nodeName: string; readonly pauseMs: number };
 interface ProcessResources {
   init?: InitProcess | undefined;
   service?: ServiceNotifier | undefined;
+  /** Counts open file descriptors and dropped gossip packets, for diagnostics. */
   descriptors?: OwnDescriptors | undefined;
   /** The limit of open files; `Infinity` if it is not known. */
   readonly openFilesMax: number;
@@ -174,7 +175,8 @@ async function run(
   if (Deno.pid === 1) resources.init ??= InitProcess.start(log);
   console.say("Starting Serf agent...");
   const warnings = await logWarnings(merged, sources, log);
-  // The C library must be opened now, before any peer can reach the agent.
+  // Load libc through FFI now, before the agent drops that permission and before any peer can reach
+  // it.
   resources.descriptors ??= OwnDescriptors.open();
   resources.memory ??= openMemoryFreer();
   const { descriptors, memory } = resources;
@@ -249,6 +251,7 @@ async function run(
   signals.add(["interrupt", "terminated"]);
   console.announceLog();
   log.open();
+  // The systemd watchdog heartbeat stops if the agent's timers are overdue for too long.
   service?.ready(() => agent.overdueMs);
   let hasLostName = false;
   agent.down.then((reason) => hasLostName = reason === "nameLost").catch(
@@ -274,7 +277,7 @@ async function run(
   return hasLostName ? afterNameLoss(reloader.current) : code;
 }
 
-/** Opens the log and the metrics, and the parts that get copies of them. */
+/** Opens the log and the metrics, and the optional parts that export them, such as syslog. */
 async function openLogAndMetrics(
   { console, env, queueOutput, warnings }: ProcessOptions,
   settings: MergedSettings,

@@ -289,7 +289,7 @@ checkCalls(RpcClient, {
   keyHabits: { record: is.optional(is.text) },
 });
 
-// --- Names of earlier releases ------------------------------------------------------
+// --- Kept for backward compatibility ------------------------------------------------
 
 /** @deprecated Use `KeyError`. */
 export const KeyRequestError: typeof KeyError = KeyError;

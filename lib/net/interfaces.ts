@@ -1,17 +1,17 @@
 /**
  * Ranks the addresses that a node may announce if it is bound to every interface.
  *
- * A private address that leads to a network comes before a public one, as with HashiCorp's
- * agent. Among equals, the interface with the default route wins, then IPv4. Only interfaces
- * that are up count.
+ * A private address that other machines can probably reach comes before a public one, as with
+ * HashiCorp's agent. Among equals, the interface with the default route wins, then IPv4. Only
+ * interfaces that are up count.
  *
- * The following rank last: a temporary or deprecated IPv6 address; then an address that leads
- * to no other machine; then one on the loopback interface. HashiCorp's agents announce
+ * The following rank last: a temporary or deprecated IPv6 address; then a host-internal address,
+ * such as that of Docker's bridge; then one on the loopback interface. HashiCorp's agents announce
  * 172.17.0.1 on each machine that has Docker and no other private address.
  *
  * Routes are read from /proc, so no packet is sent. Where they are unknown, the system's order
- * decides among equals. A wrong guess is corrected when members do not answer there; see
- * `address_watch.ts` in `lib/serf/member`.
+ * decides among equals. A wrong guess is corrected when other members cannot reach this node at the
+ * announced address; see `address_watch.ts` in `lib/serf/member`.
  *
  * Source: memberlist `NetTransport.FinalAdvertiseAddr`; go-sockaddr
  * `GetPrivateIP`, `rfc.go` and `IfByFlag("forwardable")`.
@@ -166,8 +166,8 @@ function stableFirst(addresses: string[]): string[] {
 }
 
 /**
- * Reads the facts from /proc/net. Our executables may have to run `cat` for that, which blocks
- * for a moment.
+ * Reads the facts from /proc/net. The packaged executables lack Deno's permission to read /proc, so
+ * they run `cat`, which blocks for a moment.
  */
 export function interfaceFacts(): InterfaceFacts {
   const text = readSystemFile(

@@ -11,7 +11,8 @@ const MISSING_MAX = 256;
 /** The `serf info` section for members that are in the snapshot, but not in the member list. */
 export const MISSING_SECTION = "missing";
 /**
- * The section that lists the status of servers which the views remember but the member list lacks.
+ * The section that lists the status of servers that are still recorded in this agent's server
+ * lists, but are not in its member list.
  */
 export const REMEMBERED_SECTION = "remembered";
 /**
@@ -30,5 +31,6 @@ export function missingSection(
   nowMs: number,
 ): ReadonlyMap<string, string> {
   const names = unmetMembers(engine, nowMs).slice(0, MISSING_MAX);
+  // `serf info` prints this value. It means: no contact since this agent started.
   return new Map(names.map((name) => [name, "not met since the start"]));
 }

@@ -173,7 +173,7 @@ export class Cluster {
     return defined(this.nodes[index], `node ${index}`);
   }
 
-  // --- Names of earlier releases ----------------------------------------------
+  // --- Kept for backward compatibility ----------------------------------------
 
   /** @deprecated Look at `keyring` of a node. */
   get isEncrypted(): boolean {

@@ -1,7 +1,9 @@
 /**
- * Decides when an agent evicts a member that is in an outage, by deleting its outage record. No
- * server list retains an evicted member until it has been healthy again. The exception is point 3
- * of the traffic policy, if the member is alive and was not released by an operator.
+ * Decides when an agent evicts an unhealthy member. Server lists can retain such a member as a
+ * fallback only while it has an outage record. Eviction deletes that record, so no list retains the
+ * member until it has been healthy again. There is one exception: a list whose priority tiers are
+ * all empty falls back to live members whose port responds (`docs/reference/traffic.md`), unless an
+ * operator has ended their retention with `serf plugin release`.
  *
  *     healthy ──▶ outage ──`views.hold`──▶ expired ──agent down, not retained──▶ evicted
  *                   │                                                               ▲
@@ -30,8 +32,8 @@ export function markExpired(memberStates: MemberStates, nowMs: number): void {
 }
 
 /**
- * Evicts members whose agent is down and whose outage has expired, unless their role or a view
- * retains them.
+ * Evicts members whose agent is down and whose outage has expired, unless the traffic policy
+ * retains them as fallback servers, for their role or in the server list of a view.
  */
 export function evictExpired(
   memberStates: MemberStates,
@@ -89,6 +91,7 @@ export function evict(
   evictOlderOutages(
     memberStates,
     members.flatMap((each) =>
+      // Skip members that this agent has not seen healthy: the start of their outage is unknown.
       each.outage && !each.outage.isUnseen
         ? [[each, each.outage.atMs] as const]
         : []
@@ -98,9 +101,10 @@ export function evict(
 }
 
 /**
- * Call this when members no longer count for their roles. Members whose outage began more than
- * `views.shrink_window` earlier would otherwise become the last-known-good servers, so they are
- * evicted, unless they may still have a priority tier.
+ * Call this when members are evicted, or a tag change removes them from the servers of their role.
+ * Members whose outage began more than `views.shrink_window` earlier would otherwise become the
+ * last-known-good servers, so they are evicted, unless they may still get traffic because their
+ * agent is up or their service port responds.
  *
  * @param gone each member with the time until which it was healthy
  */

@@ -38,7 +38,7 @@ export interface HttpService {
   readonly port_health?: Readonly<Record<string, "warning" | "critical">>;
 }
 
-/** A member in a list that is safe to act on. */
+/** A member in a list that is protected against mass removal during a partition or at startup. */
 export interface HttpMember {
   /** The member's name, which is unique in the cluster. */
   readonly name: string;

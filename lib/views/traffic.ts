@@ -164,7 +164,7 @@ export function trafficOf(
 }
 
 /**
- * Assigns a server's priority tier, with the time limit from point 2 of the policy.
+ * Assigns a server's priority tier, with the policy's time limit for tiers B and C.
  *
  * @param lastMs when the most recent outage began; `undefined` while any server is healthy
  * @param liveMs when the most recent outage of a live server with a responsive port began

@@ -4,8 +4,8 @@
  *
  * Each connection has its own read loop and write loop, so a client that reads
  * slowly does not delay the others. The data that waits for a client is
- * limited: the session bounds the records, and further requests are read only
- * after the previous responses have been written.
+ * limited: the session caps the queued stream records (events, log lines and query replies), and
+ * further requests are read only after the previous responses have been written.
  *
  * Measured with 30 members, a response to `members` takes about 30 µs of CPU time. HashiCorp's
  * agent takes 60 µs.
@@ -50,9 +50,9 @@ import type { RpcMetrics } from "../../net/metrics.ts";
 const READ_BYTES = 16_384;
 /**
  * How long the end of a query is delayed after its last ack or response.
- * HashiCorp's `serf query` stops at the end even if responses still wait in
- * another channel of its client. HashiCorp's agent rarely ends a query right
- * after a response, but ours does.
+ * HashiCorp's `serf query` exits on the `done` record, even if its RPC client still has responses
+ * buffered in another Go channel. HashiCorp's agent rarely ends a query right after a response, but
+ * ours does.
  */
 const QUERY_END_DELAY_MS = 200;
 /** How long a client that will be refused may take to send a request. */
@@ -85,6 +85,7 @@ export interface ClientPort {
   readonly slots: ClientSlots<RpcConnection>;
   /** Refused clients that are still being sent the reason. */
   readonly refused: Set<RpcConnection>;
+  /** Scales a connection limit down to the available file descriptors. */
   readonly fit: ScaleLimit;
 }
 
@@ -326,6 +327,7 @@ export class RpcConnection {
         return;
       case "refused": {
         const { name, request, args } = output.asked;
+        // `change` returns the description for the audit log, unless the request only reads.
         const what = request.change?.(args) ?? name;
         this.#access.refuse(this.#author, what);
         return;
@@ -423,8 +425,8 @@ export class RpcConnection {
     let cancel = start({
       finishSignal: finish.signal,
       onReply: (reply) => {
-        // HashiCorp's command never asks for results, so their end needs no
-        // delay.
+        // Only `query-results` streams are lossless. HashiCorp's `serf query` never opens one, so
+        // their `done` record needs no delay.
         if (!stream.content.isLossless) lastReplyMs = monotonicMs();
         stream.offer(reply);
         this.#processOutputs();

@@ -79,6 +79,7 @@ export function addEndpoints(app: App): void {
     forwards: requests.reportCheck,
     query: CLIENT_QUERY,
     isQueryLenient: true,
+    // Like Consul, accept any `Content-Type`, and body keys in any case.
     isLenient: true,
     body: object({
       Status: oneOf(LEVELS, "Its health"),

@@ -38,8 +38,8 @@ const END_CHARS_MAX = 16;
 const KILLED = 137;
 
 /**
- * Returns the line that would allow a command in root's allowlist. Returns `undefined` if an
- * argument would need quoting, and on Windows.
+ * Returns the line that would allow a command in the root command allowlist. Returns `undefined` if
+ * an argument would need quoting, and on Windows.
  */
 export function rootLine(command: readonly string[]): string | undefined {
   return Deno.build.os !== "windows" &&
@@ -73,7 +73,10 @@ export async function missingRootSteps(
   return steps.length === 0 ? undefined : steps.join(", and ");
 }
 
-/** Whether root's allowlist allows a line; `undefined` if this user cannot read the allowlist. */
+/**
+ * Whether the root command allowlist allows a line; `undefined` if this user cannot read the
+ * allowlist.
+ */
 export async function isListed(line: string): Promise<boolean | undefined> {
   try {
     const lines = (await Deno.readTextFile(ROOT_SOCKET.list)).split("\n")
@@ -84,7 +87,7 @@ export async function isListed(line: string): Promise<boolean | undefined> {
   }
 }
 
-/** The advice to put a line into root's allowlist. */
+/** The advice to put a line into the root command allowlist. */
 export function listingStep(line: string): string {
   return `add to ${ROOT_COMMANDS}: ${line}`;
 }

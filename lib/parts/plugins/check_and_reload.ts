@@ -61,14 +61,15 @@ export function rootCheckOf(check: Command | undefined, file: string): Command {
 
 /**
  * The default of `rootWrite`: any content may change, and the file must not be empty. It exists for
- * operators who have added such a line to root's allowlist; no message recommends it.
+ * operators who have added such a line to the root command allowlist; no message recommends it.
  */
 export function defaultRootWrite(file: string): RootWrite {
   return { check: rootCheckOf(undefined, file), hasOnlyServers: false };
 }
 
 /**
- * The line of root's allowlist that lets root write a plug-in's file; `undefined` if no line can.
+ * The line of the root command allowlist that lets root write a plug-in's file; `undefined` if no
+ * line can.
  */
 export function rootWriteLine(plugin: FilePlugin): string | undefined {
   const root = plugin.rootWrite ?? defaultRootWrite(plugin.file);

@@ -86,7 +86,8 @@ export async function runCommand(
 /**
  * Runs a program like `runCommand`, but returns a failing exit status instead of throwing.
  *
- * A failed command without input is repeated by root, if root's allowlist allows it (`as_root.ts`).
+ * A failed command without input is repeated by root, if the root command allowlist allows it
+ * (`as_root.ts`).
  *
  * @throws {PluginError} if the program cannot start or takes too long
  */

@@ -446,7 +446,7 @@ async function adviceAfterRefusal(
 ): Promise<string> {
   const advice = await writeAdvice(plugin, error);
   if (advice !== undefined) return advice;
-  // Nothing seems to be missing, so the agent cannot read root's allowlist.
+  // Nothing seems to be missing, so the agent cannot read the root command allowlist.
   const line = rootWriteLine(plugin);
   return line !== undefined && plugin.rootWrite?.hasOnlyServers
     ? `To let root write it, ${listingStep(line)}`

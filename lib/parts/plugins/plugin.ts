@@ -287,7 +287,10 @@ interface WritesFile {
 export interface RootWrite {
   /** The command that checks the candidate. It must be in root's list of allowed commands. */
   readonly check: readonly string[];
-  /** Whether only lines of servers change. If not, root's allowlist must allow any content. */
+  /**
+   * Whether only lines of servers change. If not, the root command allowlist must allow any
+   * content.
+   */
   readonly hasOnlyServers: boolean;
   /** Extracts the reason from the output of a failed check. The default is the whole output. */
   reasonIn?(output: string): string;

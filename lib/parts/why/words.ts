@@ -26,8 +26,8 @@ export interface Verdict {
    */
   readonly doubt?: string;
   /**
-   * Whether all members look like this to the originator, so that the fault is
-   * probably its own.
+   * Whether the originator (the agent that runs the diagnosis) sees the same symptom with all
+   * members, so that the fault is probably on the originator.
    */
   readonly isOwn?: boolean;
   /** Replaces the usual advice for the cause. */
@@ -49,7 +49,7 @@ function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(1)} s`;
 }
 
-/** What has happened to a member, or why it counts as failed. */
+/** What has happened to a member, or why it counts as failed. The values appear in JSON output. */
 export type Cause =
   // The member is gone.
   | "left"
@@ -58,6 +58,7 @@ export type Cause =
   | "remembered"
   | "crashed"
   | "hung"
+  // Its gossip port accepts TCP connections, but closes them without a response.
   | "turnsAway"
   | "silent"
   // It runs, or may run, but not where or how the others expect it.
@@ -77,9 +78,10 @@ export type Cause =
   | "tcpFiltered"
   | "lossy"
   | "cannotSend"
-  // It runs, but gets no traffic.
+  // It runs, but its traffic is affected. `WorkCause` covers health checks, flapping and drains.
   | WorkCause
   | "balancerDown"
+  // A plug-in has not applied the current server list.
   | "notInStep"
   | "noPort"
   | "unselected"
@@ -87,6 +89,7 @@ export type Cause =
   // It runs, and something happened to it.
   | "wasUnreachable"
   | "restarted"
+  // It restarted without a snapshot of the cluster.
   | "restartedBlank"
   | "paused"
   | "clockJumped"
@@ -257,7 +260,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice:
       "Look at the link, its error counters and queues, and the load there.",
   },
-  // It runs, but gets no traffic.
+  // It runs, but its traffic is affected.
   checkFails: {
     says: (who, { detail }) => `${who} ${detail}`,
     advice: "Look at that service and its log; the member's agent answers.",
@@ -277,6 +280,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice:
       "If no rollout is under way, `serf drain -undo NODE` ends that. `serf timeline` there says who asked for it.",
   },
+  // The member is unhealthy, but the traffic policy retains it in the server lists.
   held: {
     says: (who, { detail }) => `${who} still gets traffic, although ${detail}`,
     advice:
@@ -421,9 +425,11 @@ export const FACT_WORDS: Readonly<
 > = {
   started: (_, __, value) =>
     value === 1 ? "started, and remembers the cluster" : "started",
+  // The observer's own timer fired late.
   late: (_, __, value) => `stalled, or its clock jumped, by ${seconds(value)}`,
   unanswered: (who) => `got no answer in time from ${who}`,
   answeredLate: (who, _, value) => `got a late answer from ${who}, ${value} ms`,
+  // Only an indirect probe was acknowledged.
   answeredAround: (who) => `reached ${who} only through other members`,
   answeredByStream: (who) => `reached ${who} only over TCP`,
   silent: (who) => `could not reach ${who} in any way`,
@@ -447,6 +453,7 @@ export const FACT_WORDS: Readonly<
       ["installed", "began to use", "removed"][value]
     } a key, as ${other} asked`,
   forced: (who) => `was told by an operator to force ${who} out`,
+  // `other` is the source IP address of the pings, if it differs from the member's address.
   heard: (who, other) =>
     `got pings of ${who}${
       other === "" ? "" : ` from ${other}`

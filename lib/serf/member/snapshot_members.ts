@@ -1,5 +1,5 @@
 /**
- * The members that a node knew before its restart, and has not met since.
+ * The members that a node knew before its restart, and has had no contact with since.
  *
  * A state exchange brings only live members, so a restarted node would forget the members that are
  * down. Once it has tried to rejoin, the member table therefore lists the rest of its snapshot as

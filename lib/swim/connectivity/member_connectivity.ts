@@ -23,7 +23,7 @@ import type { TrialResult } from "../output.ts";
 import type { DialOutcome } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
 
-/** The duration of a test is divided into this many tries. Each repeats the unanswered pings. */
+/** A test consists of this many equal intervals ("tries"). Each resends the unanswered pings. */
 const TRIES = 8;
 /** Duration of a test, as a multiple of the probe timeout. */
 const TIMEOUTS = 3;
@@ -36,8 +36,9 @@ const SAMPLES_MAX = 60;
 const SAMPLING_TRIES = 5;
 /**
  * After this many tries without an ack, each try sends only one short ping. More would exceed the
- * member's `fullReplies` budget. It would then answer to the source of the packet instead of our
- * announced address, which would hide a wrong announced address.
+ * member's rate limit for acks that carry gossip (`fullReplies`). It would then answer to the
+ * source of the packet instead of our announced address, which would hide a wrong announced
+ * address.
  */
 const EAGER_TRIES = 3;
 /** How many connections must be closed without an ack before we report `isTurnedAway`. */
@@ -168,7 +169,8 @@ export class ConnectivityTests {
     const { member: { address, name }, seqNos, shortMs } = test;
     const ping = this.#core.pingTo(name, seqNos.short);
     test.sent++;
-    // Later pings omit our name, so that the member does not use up its gossip on the acks.
+    // Later pings omit our name, so that the member does not piggyback broadcasts on the acks,
+    // which would use up their retransmissions.
     this.#core.sendAlone(
       address,
       shortMs === undefined ? ping : { ...ping, sourceNode: "" },
@@ -232,6 +234,7 @@ export class ConnectivityTests {
       longMs,
       stream,
       pings: { sent: test.sent, answered: test.answered, lost: test.lost },
+      // The member accepted our connections, but closed them without an ack.
       isTurnedAway: stream === "connected" && test.closings >= CLOSINGS,
       timeoutMs: core.config.profile.probeTimeoutMs,
     };

@@ -23,9 +23,10 @@ export async function checkConfiguration(
 }
 
 /**
- * The check command as it appears in root's allowlist. It depends only on the options, so that the
- * line stays valid. Root cannot trust the agent, so its script looks up the other files and the
- * variables itself.
+ * The check command as it appears in the allowlist of commands that a privileged script runs as
+ * root for the agent (`../as_root.ts`). It depends only on the plug-in's options, so that the
+ * allowlist entry keeps matching. The script cannot trust the agent, so it looks up the other files
+ * and the variables itself.
  */
 export function rootCheckOf(
   { haproxy, file }: {
@@ -34,7 +35,7 @@ export function rootCheckOf(
   },
 ): string[] {
   const candidate = candidateOf(file);
-  // If the option names all files, the candidate replaces the plug-in's file among them.
+  // If the `haproxy` option already passes the plug-in's file with `-f`, substitute the candidate.
   const at = haproxy.indexOf(file);
   if (haproxy[at - 1] === "-f") return [...haproxy.with(at, candidate), "-c"];
   return [...haproxy, "-c", "-f", candidate];
@@ -42,8 +43,8 @@ export function rootCheckOf(
 
 /** Extracts the errors from the output of `haproxy -c`. */
 export function reasonIn(output: string, { check }: ConfigContext): string {
-  // Root gives its own reasons. They come first, because they say what to do, and a long
-  // warning is cut short.
+  // Errors from the privileged script begin with "Root". They come first, because they say what to
+  // do, and a long warning is cut short.
   const errors = [
     /^(Root .*)/gm,
     /^\[ALERT\]\s+\(\d+\) : (?:config : )?(.*)/gm,

@@ -189,6 +189,7 @@ export function isUpToDate({ state, isNewest }: NodeStatus): boolean {
 /** The outcome of a push. Each member that receives files is in `nodes` or in `away`. */
 export interface PushedUse {
   readonly nodes: readonly NodeStatus[];
+  /** Temporarily absent members, which receive the file when they return. */
   readonly away: readonly string[];
   /** The digest of a version that another client has pushed after our push, if any. */
   readonly successor: string | undefined;

@@ -98,6 +98,7 @@ export class Balancers {
           this.#remember(agent, answer);
           const { plugins } = answer;
           if (plugins === "none") ready.add(agent);
+          // "late" means that the agent's plug-ins have not applied the change yet.
           if (plugins === "late") {
             lateText = `${agent} has not passed the ` +
               `${isDraining ? "drain" : "end of the drain"} on` +
@@ -127,6 +128,7 @@ export class Balancers {
     if (agents.length === 0 || nodes.length === 0) return undefined;
     for (const names of groupsOf(nodes, NAMES_BYTES)) {
       const { answers } = await this.cluster.ask(
+        // With "needed", each agent also reports a member whose drain would empty a server list.
         { do: "check", nodes: names, isDraining, asks: "needed" },
         { of: agents, toAll: "ifMany", rounds: 3 },
       );
