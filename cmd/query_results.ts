@@ -111,11 +111,14 @@ class LiveRows {
   }
 
   /** Renders the rows of the members whose results never came, and the summary. */
-  rest(results: readonly MemberResult[], away: readonly string[]): string {
+  rest(
+    results: readonly MemberResult[],
+    absentMembers: readonly string[],
+  ): string {
     const missing = results.filter(({ node }) => !this.#printed.has(node));
     const names = missing.map(({ node }) => node);
     const rows = missing.map((result) => this.#row(result, names));
-    return [...rows, ...endLines(results, away), ""].join("\n");
+    return [...rows, ...endLines(results, absentMembers), ""].join("\n");
   }
 
   #row(result: MemberResult, others: Iterable<string>): string {
@@ -135,7 +138,7 @@ class LiveRows {
 export function renderResults(
   results: readonly MemberResult[],
   now: Date,
-  away: readonly string[] = [],
+  absentMembers: readonly string[] = [],
 ): string {
   const times = results.map(durationText);
   const width = times.reduce(
@@ -150,7 +153,7 @@ export function renderResults(
     const time = (times[i] ?? "").padStart(width);
     return rowLines(`${heads[i]}${time}`, result, now);
   });
-  return [...lines, ...endLines(results, away), ""].join("\n");
+  return [...lines, ...endLines(results, absentMembers), ""].join("\n");
 }
 
 /**
@@ -175,7 +178,7 @@ function durationText({ ms }: MemberResult): string {
 export function renderGroups(
   results: readonly MemberResult[],
   now: Date,
-  away: readonly string[] = [],
+  absentMembers: readonly string[] = [],
 ): string {
   const groups = Map.groupBy(results, (result) => {
     const { node, ms: _ms, ...rest } = resultJson(result);
@@ -197,7 +200,7 @@ export function renderGroups(
         ...indented(hasLine ? [remark, ...below] : below),
       ];
     });
-  return [...lines, ...endLines(results, away), ""].join("\n");
+  return [...lines, ...endLines(results, absentMembers), ""].join("\n");
 }
 
 /** The lines that a handler has printed, to be shown below the line of its member. */
@@ -214,10 +217,12 @@ export function indented(lines: readonly string[]): string[] {
 
 function endLines(
   results: readonly MemberResult[],
-  away: readonly string[],
+  absentMembers: readonly string[],
 ): string[] {
-  const note = `Not asked, because they have just left: ${shortList(away)}`;
-  return [...(away.length > 0 ? [note] : []), summaryOf(results)];
+  const note = `Not asked, because they have just left: ${
+    shortList(absentMembers)
+  }`;
+  return [...(absentMembers.length > 0 ? [note] : []), summaryOf(results)];
 }
 
 function summaryOf(results: readonly MemberResult[]): string {

@@ -238,7 +238,7 @@ async function usersOfPush(
   const { stagingMembers } = await import(
     "../lib/parts/pushed_files/client/pushed_files.ts"
   );
-  return (await stagingMembers(client, pushedName)).users;
+  return (await stagingMembers(client, pushedName)).withPlugin;
 }
 
 /** Starts or resumes a rollout, and prints its report. */

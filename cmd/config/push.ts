@@ -19,11 +19,11 @@ import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
 import { oneLine, shortList } from "../../lib/kit/visible.ts";
 import {
+  type ApplyResults,
   awaitRollback,
   awaitUse,
   isUpToDate,
   planWaves,
-  type PushedUse,
   readVersion,
   stagingMembers,
 } from "../../lib/parts/pushed_files/client/pushed_files.ts";
@@ -174,9 +174,9 @@ async function pushToAll(
   call.progress(`Config '${name}' pushed. ${copiesText(copies)}\n`);
   const json = { name, size: content.length, copies };
   if (timeoutMs === undefined) return { text: "", json, results: [] };
-  let use: PushedUse;
+  let status: ApplyResults;
   try {
-    use = await call.countDown(
+    status = await call.countDown(
       { what: "Waiting for the members", limitMs: timeoutMs },
       () => awaitUse(client, name, content, timeoutMs),
     );
@@ -188,7 +188,7 @@ async function pushToAll(
     return { text: `${text}\n`, json, results: [], error: text };
   }
   // `away`, also a JSON field, lists the temporarily absent members.
-  const { nodes, away, successor } = use;
+  const { nodes, away, successor } = status;
   return {
     text: nodesText(nodes) + awayText(away) +
       (successor
@@ -223,29 +223,29 @@ async function pushInWaves(
   push: () => Promise<number>,
 ): Promise<number> {
   const { canary, batch, settle: settleMs, timeout: timeoutMs } = call.values;
-  const { able, users } = await call.withQueryCountdown(
+  const { stagingCapable, withPlugin } = await call.withQueryCountdown(
     client,
     () => stagingMembers(client, name),
   );
-  if (canary !== "" && !able.has(canary)) {
+  if (canary !== "" && !stagingCapable.has(canary)) {
     return call.fail(
       `${canary} cannot try it: no live member of this name accepts configs, or it has an earlier release`,
     );
   }
   const warn = (text: string) =>
     call.terminal.err(`Warning: ${oneLine(text)}.\n`);
-  if (users.size === 0) {
+  if (withPlugin.size === 0) {
     warn(
       `no live member has a plug-in for '${name}', so it is pushed without waves`,
     );
     return await push();
   }
-  if (canary !== "" && !users.has(canary)) {
+  if (canary !== "" && !withPlugin.has(canary)) {
     warn(
       `the canary ${canary} has no plug-in for '${name}', so it tests nothing`,
     );
   }
-  const selected = canary === "" ? users : new Set(users).add(canary);
+  const selected = canary === "" ? withPlugin : new Set(withPlugin).add(canary);
   const waves = { batch: batch || "1/1", canary, settleMs, timeoutMs };
   const plan = await call.countDown(
     SENDING,

@@ -91,7 +91,7 @@ function serverSeeds(): Uint8Array[] {
 /** Runs a client that sends `bytes`, with an agent that refuses everything. */
 function serve(bytes: Uint8Array, authKey: string): void {
   const session = new ServerSession({
-    known: { authKey },
+    knownTokens: { authKey },
     peer: "127.0.0.1:40000",
   });
   session.handleBytes(bytes);

@@ -66,7 +66,7 @@ interface AccessSettings {
 }
 
 export class AgentAccess implements AccessControl, RpcAccess {
-  readonly turns: AuthRateLimiter;
+  readonly authLimiter: AuthRateLimiter;
 
   #settings: AccessSettings = { rpcAuth: "", tokensFile: "" };
   /**
@@ -104,7 +104,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
   }
 
   private constructor(log: AgentLog, metrics: Metrics, limits: RpcLimits) {
-    this.turns = new AuthRateLimiter(limits);
+    this.authLimiter = new AuthRateLimiter(limits);
     this.#log = log;
     this.#counts = metrics.of(RPC_METRICS);
     this.#lines = new ClientLogLimiter(log, this.#counts.unloggedLines, limits);
@@ -184,7 +184,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
 
   close(): void {
     clearTimeout(this.#expiry);
-    this.turns.clear();
+    this.authLimiter.clear();
     this.#lines.close();
   }
 
@@ -204,12 +204,14 @@ export class AgentAccess implements AccessControl, RpcAccess {
     const source = sourceOf(from.replace(PROXY_PREFIX, ""));
     return new Promise((resolve) => {
       const compare = () => resolve(this.#compare(token, from, source));
-      if (this.turns.isOpen(source)) {
+      if (this.authLimiter.mayAuthenticate(source)) {
         compare();
         return;
       }
-      this.#counts.heldTokens.add();
-      if (!this.turns.wait({}, source, compare)) resolve({ refused: "busy" });
+      this.#counts.delayedAuths.add();
+      if (!this.authLimiter.wait({}, source, compare)) {
+        resolve({ refused: "busy" });
+      }
     });
   }
 
@@ -217,7 +219,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     const found = holderOf(token, this);
     if (typeof found !== "string") return found;
     this.#counts.wrongTokens.add();
-    this.turns.onWrong(source);
+    this.authLimiter.onWrong(source);
     const what = found === "expired" ? "Expired" : "Wrong";
     this.#lines.logProblem("WARN", `agent.access: ${what} token of ${from}`);
     return { refused: found };

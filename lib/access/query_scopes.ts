@@ -12,9 +12,9 @@ import type { AgentQueryName } from "../serf/query/member_queries.ts";
 import type { Scope } from "./permissions.ts";
 
 const DRAIN: AgentQueryName = "serf-drain";
-const DRAIN_NOTE: AgentQueryName = "serf-drain-note";
+const DRAIN_REASON_QUERY: AgentQueryName = "serf-drain-note";
 const ENCRYPT: AgentQueryName = "serf-encrypt";
-const PUSHED: AgentQueryName = "serf-config";
+const CONFIG_STATUS_QUERY: AgentQueryName = "serf-config";
 const ROLLOUT: AgentQueryName = "serf-rollout";
 
 /**
@@ -27,7 +27,7 @@ export function queryScopes(
   payload: Uint8Array,
 ): readonly Scope[] {
   if (name === ENCRYPT) return ["keys"];
-  if (name === DRAIN_NOTE) return [`query:${DRAIN}`];
+  if (name === DRAIN_REASON_QUERY) return [`query:${DRAIN}`];
   if (name !== ROLLOUT) return [`query:${name}`];
   const { action, rollout } = rolloutCommandIn(payload);
   if (rollout === undefined) return ["rollout"];
@@ -43,12 +43,12 @@ export function queryScopes(
  * The description of a query for the audit log; `undefined` if it only reads,
  * or continues a rollout.
  */
-export function queryChange(
+export function queryAuditText(
   name: string,
   payload: Uint8Array,
 ): string | undefined {
-  if (name === PUSHED) return undefined;
-  if (name === DRAIN_NOTE && payload.length === 0) return undefined;
+  if (name === CONFIG_STATUS_QUERY) return undefined;
+  if (name === DRAIN_REASON_QUERY && payload.length === 0) return undefined;
   const { action, rollout } = name === ROLLOUT ? rolloutCommandIn(payload) : {};
   if (action === undefined) return `query ${name}`;
   if (action === "abort") return `rollout -abort ${rollout}`;

@@ -70,7 +70,7 @@ export class InitProcess {
   }
 
   /** Sends SIGTERM to all other processes, and waits for them to exit. */
-  async endOthers(): Promise<void> {
+  async terminateOtherProcesses(): Promise<void> {
     try {
       Deno.kill(-1, "SIGTERM");
     } catch (error) {

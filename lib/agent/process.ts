@@ -110,7 +110,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     console.sayError(explainError(error, sources.layers));
     return 1;
   } finally {
-    await resources.init?.endOthers();
+    await resources.init?.terminateOtherProcesses();
     resources.service?.[Symbol.dispose]();
     resources.descriptors?.close();
     await resources.memory?.close();
@@ -192,7 +192,9 @@ async function run(
   const agent = await Agent.start(settings, log, metrics, process, parts);
   cleanup.defer(() => agent.shutdown());
   let isLast = true;
-  cleanup.defer(() => isLast ? service?.stopping() : service?.awaitNext());
+  cleanup.defer(() =>
+    isLast ? service?.stopping() : service?.keepAliveUntilNextAgent()
+  );
   const rpcAt = await agent.serveRpc();
   await parts.open("ports", agent, settings, cleanup);
   await parts.openConfigured();

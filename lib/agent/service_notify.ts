@@ -130,7 +130,7 @@ export class ServiceNotifier implements Disposable {
   }
 
   /** Keeps the heartbeat going after an agent has ended, because another agent will follow. */
-  awaitNext(): void {
+  keepAliveUntilNextAgent(): void {
     this.#overdueMs = () => 0;
   }
 

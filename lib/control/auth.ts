@@ -45,27 +45,28 @@ function currentPermissions(find: () => Permissions | undefined): Permissions {
  * present.
  */
 export function holderWithoutToken(
-  known: KnownTokens,
+  knownTokens: KnownTokens,
 ): TokenHolder | undefined {
   const find = () =>
-    isOpenToAll(known) ? ALL_PERMISSIONS : known.tokens?.anonymous;
+    isOpenToAll(knownTokens) ? ALL_PERMISSIONS : knownTokens.tokens?.anonymous;
   return find() && { name: NO_TOKEN, rights: currentPermissions(find) };
 }
 
 export function holderOf(
   token: string,
-  known: KnownTokens,
+  knownTokens: KnownTokens,
 ): TokenHolder | "expired" | "wrong" {
-  const { authKey } = known;
+  const { authKey } = knownTokens;
   // If the agent has no tokens, the empty token is correct, as in HashiCorp's
   // Serf.
   const hasOwner = () =>
-    known.authKey === authKey && (authKey !== "" || isOpenToAll(known));
+    knownTokens.authKey === authKey &&
+    (authKey !== "" || isOpenToAll(knownTokens));
   if (hasOwner() && isSameSecret(token, authKey)) {
     const find = () => hasOwner() ? ALL_PERMISSIONS : undefined;
     return { name: OWNER, rights: currentPermissions(find) };
   }
-  return known.tokens?.find(token) ?? "wrong";
+  return knownTokens.tokens?.find(token) ?? "wrong";
 }
 
 /**
@@ -75,9 +76,9 @@ export function holderOf(
  */
 export function hasFullAccess(
   { name, rights }: TokenHolder,
-  known: KnownTokens,
+  knownTokens: KnownTokens,
 ): boolean {
-  return rights.allows("admin") && (name === OWNER || isOpenToAll(known));
+  return rights.allows("admin") && (name === OWNER || isOpenToAll(knownTokens));
 }
 
 /**

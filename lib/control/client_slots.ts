@@ -50,7 +50,7 @@ type SlotLimits = Pick<
 
 export class ClientSlots<T> {
   readonly #limits: SlotLimits;
-  readonly #fit: ScaleLimit;
+  readonly #scaleLimit: ScaleLimit;
   readonly #admitted = new Set<T>();
   readonly #sources = new Map<T, string>();
   /** The unauthenticated clients of each source, oldest first. No set is empty. */
@@ -61,11 +61,14 @@ export class ClientSlots<T> {
   /**
    * Makes an empty table.
    *
-   * @param fit lowers the limits if the process may open only a few files
+   * @param scaleLimit lowers the limits if the process may open only a few files
    */
-  constructor(limits: SlotLimits, fit: ScaleLimit = (usualMax) => usualMax) {
+  constructor(
+    limits: SlotLimits,
+    scaleLimit: ScaleLimit = (usualMax) => usualMax,
+  ) {
     this.#limits = limits;
-    this.#fit = fit;
+    this.#scaleLimit = scaleLimit;
   }
 
   /** The clients that may send commands. */
@@ -91,9 +94,10 @@ export class ClientSlots<T> {
     const { clientsMax, unauthenticatedMax, unauthenticatedPerSourceMax } =
       this.#limits;
     const own = this.#unauthenticated.get(source) ?? new Set<T>();
-    const isShareUsed = own.size >= this.#fit(unauthenticatedPerSourceMax);
-    const isFull = this.size >= this.#fit(clientsMax) ||
-      this.#sources.size >= this.#fit(unauthenticatedMax);
+    const isShareUsed =
+      own.size >= this.#scaleLimit(unauthenticatedPerSourceMax);
+    const isFull = this.size >= this.#scaleLimit(clientsMax) ||
+      this.#sources.size >= this.#scaleLimit(unauthenticatedMax);
     let evicted: T | undefined;
     if (isShareUsed || isFull) {
       evicted = this.#oldestOf(

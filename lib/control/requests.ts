@@ -10,7 +10,7 @@
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/internals/protocol/rpc.md` 5.
  */
 
-import { queryChange, queryScopes } from "../access/query_scopes.ts";
+import { queryAuditText, queryScopes } from "../access/query_scopes.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { millisecondsOf, nanosecondsOf } from "../kit/duration.ts";
 import {
@@ -329,7 +329,7 @@ export const query = request("query", {
   }),
   form: "records",
   scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
-  change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),
+  change: ({ name, payload = EMPTY_BYTES }) => queryAuditText(name, payload),
 });
 
 /**
@@ -345,7 +345,7 @@ export const queryResults = request("query-results", {
   }),
   form: "records",
   scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
-  change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),
+  change: ({ name, payload = EMPTY_BYTES }) => queryAuditText(name, payload),
 });
 
 /** Answers a query that arrived on an event stream of the same connection. */

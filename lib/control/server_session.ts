@@ -19,7 +19,7 @@
  *                │                                      ▼               │
  *                └──command without body────────▶ performing ──answer──┘
  *
- *     body of auth ──too many wrong tokens lately──▶ heldToken ──compareToken──▶ header
+ *     body of auth ──too many wrong tokens lately──▶ authDelay ──compareToken──▶ header
  *
  *                from any state: closed
  *
@@ -90,7 +90,7 @@ import type {
 } from "./session_output.ts";
 
 export interface SessionOptions {
-  readonly known: KnownTokens;
+  readonly knownTokens: KnownTokens;
   /** The client's address as the log names it, `ip:port`. */
   readonly peer: string;
   /** The commands that the agent answers; the default is `CORE_COMMANDS`. */
@@ -104,7 +104,7 @@ export interface SessionOptions {
   /** Limits how often tokens can be tried. */
   readonly guard?: {
     /** Whether a token of this client may be compared now. */
-    isOpen(): boolean;
+    mayAuthenticate(): boolean;
     onWrong(): void;
   };
 }
@@ -119,13 +119,13 @@ type Reading =
   | { readonly kind: "header" }
   | { readonly kind: "body"; readonly of: Omit<IncomingRequest, "args"> }
   | { readonly kind: "droppedBody" }
-  | { readonly kind: "performing"; readonly asked: IncomingRequest }
-  | { readonly kind: "heldToken"; readonly key: string }
+  | { readonly kind: "performing"; readonly incoming: IncomingRequest }
+  | { readonly kind: "authDelay"; readonly key: string }
   | { readonly kind: "closed" };
 
 export class ServerSession {
   readonly streams: RecordStreams;
-  #holder: TokenHolder = { name: NO_TOKEN, rights: NO_PERMISSIONS };
+  #tokenHolder: TokenHolder = { name: NO_TOKEN, rights: NO_PERMISSIONS };
   #responseBytes = 0;
 
   readonly #framer = new MsgpackFramer(UNAUTHENTICATED_LIMITS);
@@ -158,8 +158,8 @@ export class ServerSession {
   }
 
   /** The name and the permissions of the client's token. */
-  get holder(): TokenHolder {
-    return this.#holder;
+  get tokenHolder(): TokenHolder {
+    return this.#tokenHolder;
   }
 
   /** How many bytes of responses wait to be written. */
@@ -168,19 +168,19 @@ export class ServerSession {
   }
 
   get wantsBytes(): boolean {
-    return !["performing", "heldToken", "closed"].includes(this.#reading.kind);
+    return !["performing", "authDelay", "closed"].includes(this.#reading.kind);
   }
 
   /**
    * Whether a token waits to be compared. The driver keeps reading, to notice
    * if the client disconnects.
    */
-  get isTokenHeld(): boolean {
-    return this.#reading.kind === "heldToken";
+  get isAuthDelayed(): boolean {
+    return this.#reading.kind === "authDelay";
   }
 
   /** Whether the client may send commands. Once true, it stays true. */
-  get isOpen(): boolean {
+  get isAuthenticated(): boolean {
     return this.#access === "open";
   }
 
@@ -199,7 +199,7 @@ export class ServerSession {
   handleBytes(bytes: Uint8Array): void {
     if (this.isClosed) return;
     this.#framer.push(bytes);
-    if (this.isTokenHeld) {
+    if (this.isAuthDelayed) {
       if (this.#framer.heldBytes <= UNAUTHENTICATED_LIMITS.bytesMax) return;
       this.#logRequestError("too many bytes before the answer to auth");
       this.#close();
@@ -235,10 +235,10 @@ export class ServerSession {
   answer(answer: RpcResponse): void {
     if (this.isClosed) return;
     assert(this.#reading.kind === "performing", "a request is being performed");
-    const { request, args } = this.#reading.asked;
+    const { request, args } = this.#reading.incoming;
     const scope = answer.body === undefined || request.closesPort
       ? undefined
-      : missingScope(request, args, this.#holder.rights);
+      : missingScope(request, args, this.#tokenHolder.rights);
     if (scope === undefined) this.#queue(answer);
     else this.#queueRefusal(request, scope);
     this.#isOpeningQuery = false;
@@ -254,7 +254,7 @@ export class ServerSession {
    */
   refuseIfPermissionLost(): boolean {
     if (this.#reading.kind !== "performing") return true;
-    if (!this.#refuseUnlessAllowed(this.#reading.asked)) return false;
+    if (!this.#refuseUnlessAllowed(this.#reading.incoming)) return false;
     this.#reading = { kind: "header" };
     this.#advance();
     return true;
@@ -264,18 +264,18 @@ export class ServerSession {
    * Opens the stream for the replies to the current request, which is a query.
    */
   openQuery(): QueryStream {
-    const asked = this.#reading.kind === "performing"
-      ? this.#reading.asked
+    const incoming = this.#reading.kind === "performing"
+      ? this.#reading.incoming
       : undefined;
-    const scopes = asked ? scopesOf(asked.request, asked.args) : [];
-    this.#isOpeningQuery = asked !== undefined;
-    const hasResults = asked?.request === requests.queryResults;
+    const scopes = incoming ? scopesOf(incoming.request, incoming.args) : [];
+    this.#isOpeningQuery = incoming !== undefined;
+    const hasResults = incoming?.request === requests.queryResults;
     return this.streams.openQuery(this.#header.seq, scopes, { hasResults });
   }
 
   /** Compares the held token, answers, and continues with the next request. */
   compareToken(): void {
-    if (this.#reading.kind !== "heldToken") return;
+    if (this.#reading.kind !== "authDelay") return;
     const { key } = this.#reading;
     this.#reading = { kind: "header" };
     this.#authenticate(key);
@@ -283,7 +283,7 @@ export class ServerSession {
   }
 
   refuseToken(): void {
-    if (this.#reading.kind !== "heldToken") return;
+    if (this.#reading.kind !== "authDelay") return;
     this.#respond(RpcErrorText.tooManyTokens);
     const { peer } = this.options;
     this.#logClientError(
@@ -302,7 +302,7 @@ export class ServerSession {
 
   /** Ends the connection if it has a stream that its token no longer allows. */
   recheckPermissions(): void {
-    const { rights } = this.#holder;
+    const { rights } = this.#tokenHolder;
     const isAllowed =
       (!this.streams.hasEventStreams || rights.allows("stream")) &&
       (this.streams.monitorSeq === undefined || rights.allows("admin")) &&
@@ -334,11 +334,11 @@ export class ServerSession {
       const count = longAt < 0 ? this.#responses.length : Math.max(1, longAt);
       const bytes = joined(this.#responses.splice(0, count));
       this.#responseBytes -= bytes.length;
-      return { of: "answer", bytes };
+      return { contentKind: "answer", bytes };
     }
     if (this.#isOpeningQuery) return undefined;
     const write = this.streams.take();
-    return write && { of: write.word, bytes: joined(write.records) };
+    return write && { contentKind: write.word, bytes: joined(write.records) };
   }
 
   #advance(): void {
@@ -375,10 +375,10 @@ export class ServerSession {
     const { command } = this.#header;
     const { peer, requestCount, limits = RPC_LIMITS } = this.options;
     const { commands = CORE_COMMANDS } = this.options;
-    const known = commands.get(command);
-    const hasBody = known?.request.args !== undefined;
+    const definition = commands.get(command);
+    const hasBody = definition?.request.args !== undefined;
     const isRequest = this.#access !== "new" || command === "handshake";
-    if (!this.isOpen) this.#unauthenticatedRequests++;
+    if (!this.isAuthenticated) this.#unauthenticatedRequests++;
     if (isRequest && this.#refusal === undefined) requestCount?.add();
     if (this.#refusal !== undefined) {
       this.#respond(this.#refusal);
@@ -400,31 +400,31 @@ export class ServerSession {
       this.#logClientError("Client sending commands before auth");
       this.#respond(RpcErrorText.authRequired);
       if (hasBody) this.#reading = { kind: "droppedBody" };
-    } else if (known === undefined) {
+    } else if (definition === undefined) {
       this.#respond(RpcErrorText.unsupportedCommand);
       this.#logRequestError(`command '${command}' not recognized`);
       this.#close();
     } else if (hasBody) {
-      this.#reading = { kind: "body", of: known };
+      this.#reading = { kind: "body", of: definition };
     } else {
-      this.#onRequest({ ...known, args: undefined });
+      this.#onRequest({ ...definition, args: undefined });
     }
   }
 
-  #onRequest(asked: IncomingRequest): void {
+  #onRequest(incoming: IncomingRequest): void {
     this.#reading = { kind: "header" };
-    if (this.#refuseUnlessAllowed(asked)) return;
-    const answer = this.#handlers[asked.name as keyof SessionHandlers];
+    if (this.#refuseUnlessAllowed(incoming)) return;
+    const answer = this.#handlers[incoming.name as keyof SessionHandlers];
     if (answer !== undefined) {
-      answer(asked.args as never);
+      answer(incoming.args as never);
       return;
     }
-    if (this.#isOverQueryLimit(asked.request)) {
+    if (this.#isOverQueryLimit(incoming.request)) {
       this.#respond(RpcErrorText.tooManyQueries);
       return;
     }
-    this.#reading = { kind: "performing", asked };
-    this.#outputs.push({ kind: "request", asked });
+    this.#reading = { kind: "performing", incoming };
+    this.#outputs.push({ kind: "request", incoming });
   }
 
   #isOverQueryLimit(request: AnyRequest): boolean {
@@ -438,9 +438,9 @@ export class ServerSession {
   #shakeHands(version: number): string {
     if (version !== RPC_VERSION) return RpcErrorText.unsupportedVersion;
     if (this.#access !== "new") return RpcErrorText.duplicateHandshake;
-    const holder = holderWithoutToken(this.options.known);
-    if (holder === undefined) this.#access = "shaken";
-    else this.#open(holder);
+    const tokenHolder = holderWithoutToken(this.options.knownTokens);
+    if (tokenHolder === undefined) this.#access = "shaken";
+    else this.#open(tokenHolder);
     return "";
   }
 
@@ -449,17 +449,17 @@ export class ServerSession {
    *
    * @returns whether the request was refused
    */
-  #refuseUnlessAllowed(asked: IncomingRequest): boolean {
-    const { request, args } = asked;
-    const scope = missingScope(request, args, this.#holder.rights);
+  #refuseUnlessAllowed(incoming: IncomingRequest): boolean {
+    const { request, args } = incoming;
+    const scope = missingScope(request, args, this.#tokenHolder.rights);
     if (scope === undefined) return false;
-    this.#outputs.push({ kind: "refused", asked });
+    this.#outputs.push({ kind: "refused", incoming });
     this.#queueRefusal(request, scope);
     return true;
   }
 
   #queueRefusal(request: AnyRequest, scope: Scope): void {
-    const { name, rights } = this.#holder;
+    const { name, rights } = this.#tokenHolder;
     if (name === NO_TOKEN) {
       this.#respond(RpcErrorText.authRequired);
       return;
@@ -472,19 +472,19 @@ export class ServerSession {
 
   #onToken(key: string): void {
     const { guard } = this.options;
-    if (this.#hasFullAccess || !guard || guard.isOpen()) {
+    if (this.#hasFullAccess || !guard || guard.mayAuthenticate()) {
       this.#authenticate(key);
       return;
     }
-    this.#reading = { kind: "heldToken", key };
-    this.#outputs.push({ kind: "holdToken" });
+    this.#reading = { kind: "authDelay", key };
+    this.#outputs.push({ kind: "delayAuth" });
   }
 
   #authenticate(key: string): void {
-    const { known, peer, guard, limits = RPC_LIMITS } = this.options;
-    const holder = holderOf(key, known);
-    if (typeof holder !== "string") {
-      this.#open(holder);
+    const { knownTokens, peer, guard, limits = RPC_LIMITS } = this.options;
+    const tokenHolder = holderOf(key, knownTokens);
+    if (typeof tokenHolder !== "string") {
+      this.#open(tokenHolder);
       this.#respond("");
       return;
     }
@@ -494,7 +494,7 @@ export class ServerSession {
     this.#wrongTokens++;
     const isLast = this.#wrongTokens >= limits.wrongTokensMax;
     const end = isLast ? `, closed after ${this.#wrongTokens}` : "";
-    const what = holder === "expired" ? "Expired" : "Wrong";
+    const what = tokenHolder === "expired" ? "Expired" : "Wrong";
     this.#logClientError(`${what} token of ${peer}${end}`);
     if (isLast) this.#close();
   }
@@ -504,13 +504,14 @@ export class ServerSession {
    * limit.
    */
   get #hasFullAccess(): boolean {
-    return this.isOpen && hasFullAccess(this.#holder, this.options.known);
+    return this.isAuthenticated &&
+      hasFullAccess(this.#tokenHolder, this.options.knownTokens);
   }
 
-  #open(holder: TokenHolder): void {
-    if (!this.isOpen) this.#outputs.push({ kind: "open" });
+  #open(tokenHolder: TokenHolder): void {
+    if (!this.isAuthenticated) this.#outputs.push({ kind: "open" });
     this.#access = "open";
-    this.#holder = holder;
+    this.#tokenHolder = tokenHolder;
     this.#framer.setLimits(REQUEST_LIMITS);
   }
 

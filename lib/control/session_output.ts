@@ -9,7 +9,7 @@ export type SessionOutput =
   /** The client may send commands from now on. */
   | { readonly kind: "open" }
   /** Perform the request, then call `answer` or `refuse`. */
-  | { readonly kind: "request"; readonly asked: IncomingRequest }
+  | { readonly kind: "request"; readonly incoming: IncomingRequest }
   /** Follow the log at this level: call `startMonitor`, then `offerLog`. */
   | { readonly kind: "openMonitor"; readonly level: LogLevel }
   | { readonly kind: "closeMonitor" }
@@ -19,9 +19,9 @@ export type SessionOutput =
    * Call `compareToken` or `refuseToken` when the rate limit on guesses allows
    * it.
    */
-  | { readonly kind: "holdToken" }
+  | { readonly kind: "delayAuth" }
   /** The client has tried something that its token does not allow. */
-  | { readonly kind: "refused"; readonly asked: IncomingRequest }
+  | { readonly kind: "refused"; readonly incoming: IncomingRequest }
   | {
     readonly kind: "log";
     readonly level: LogLevel;
@@ -46,6 +46,6 @@ export interface SessionWrite {
    * What the bytes are: responses to requests, or records beginning with this
    * kind.
    */
-  readonly of: "answer" | RecordKind;
+  readonly contentKind: "answer" | RecordKind;
   readonly bytes: Uint8Array;
 }

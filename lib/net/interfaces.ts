@@ -74,7 +74,7 @@ const NO_ADDRESS = "00000000";
 /** Routes and states of the network interfaces, as the Linux kernel reports them. */
 export interface InterfaceFacts {
   /** The interface with the default route; absent if there is none or it is unknown. */
-  readonly byDefault?: string;
+  readonly defaultRouteInterface?: string;
   /** The interfaces that are up; absent if unknown. */
   readonly up?: ReadonlySet<string>;
   /** The interfaces that have an IPv4 route; absent if unknown. */
@@ -106,7 +106,7 @@ export function rankAddresses(
   addresses: readonly LocalAddress[],
   facts: InterfaceFacts,
 ): AddressChoice[] {
-  const { byDefault, up, unstable } = facts;
+  const { defaultRouteInterface, up, unstable } = facts;
   const usable = addresses.filter(({ name, address }) =>
     purposeOf(address) !== "local" && (up?.has(name) ?? true)
   );
@@ -121,9 +121,14 @@ export function rankAddresses(
       (isInternal ? 32 : 0) +
       (unstable?.has(address) ? 16 : 0) +
       PREFERENCE[purposeOf(address) ?? "public"] * 4 +
-      (name === byDefault ? 0 : 2) +
+      (name === defaultRouteInterface ? 0 : 2) +
       (isVersion6 ? 1 : 0);
-    return { name, address, rank, isForOthers: !isLoopback && !isInternal };
+    return {
+      name,
+      address,
+      rank,
+      isExternallyReachable: !isLoopback && !isInternal,
+    };
   });
   return choices.sort((a, b) => a.rank - b.rank);
 }
@@ -188,7 +193,7 @@ export function interfaceFacts(): InterfaceFacts {
  * flags, but perhaps those of another network namespace.)
  */
 export function parseInterfaceFacts(text: string): InterfaceFacts {
-  let byDefault: string | undefined;
+  let defaultRouteInterface: string | undefined;
   let device = "";
   const up = new Set<string>();
   let routed: Set<string> | undefined;
@@ -200,7 +205,7 @@ export function parseInterfaceFacts(text: string): InterfaceFacts {
     if (name !== undefined) device = name;
     if (/^\s+(010000E0|E0000001)\s/.test(line)) up.add(device);
     const isDefault = second === NO_ADDRESS && columns[7] === NO_ADDRESS;
-    if (isDefault && columns[2] !== NO_ADDRESS) byDefault ??= first;
+    if (isDefault && columns[2] !== NO_ADDRESS) defaultRouteInterface ??= first;
     if (first === "Iface") routed = new Set();
     else if (/^[0-9A-F]{8}$/.test(second)) routed?.add(first);
     if (!/^[0-9a-f]{32}$/.test(first)) continue;
@@ -208,10 +213,12 @@ export function parseInterfaceFacts(text: string): InterfaceFacts {
     const fifth = columns[4] ?? "";
     if (columns.length === 6) {
       if (parseInt(fifth, 16) & UNSTABLE_FLAGS) unstable.add(ipOfHex(first));
-    } else if (second === "00" && /[^0]/.test(fifth)) byDefault ??= columns[9];
+    } else if (second === "00" && /[^0]/.test(fifth)) {
+      defaultRouteInterface ??= columns[9];
+    }
   }
   return {
-    ...(byDefault !== undefined && { byDefault }),
+    ...(defaultRouteInterface !== undefined && { defaultRouteInterface }),
     // The loopback interface is always there, unless the kernel lacks the file.
     ...(up.size > 0 && { up }),
     ...(routed && { routed }),

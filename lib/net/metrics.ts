@@ -59,7 +59,7 @@ export const RPC_METRICS = new MetricSet({
     "agent.ipc.auth_failed",
     "Wrong tokens. If it rises, someone is guessing, or a program has an old token",
   ),
-  heldTokens: counter(
+  delayedAuths: counter(
     "agent.ipc.auth_delayed",
     "Tokens delayed, or refused without a comparison, after wrong ones. If above 0, someone is guessing",
   ),

@@ -65,7 +65,7 @@ export type OpenServices = {
  * The agent, as its parts see it.
  *
  * The node starts after the `events` stage. A part that opens earlier must not use `node`, `tags`,
- * `answers` or anything about members within `open`.
+ * `rpcHandlers` or anything about members within `open`.
  */
 export interface AgentContext extends PartAgent, RpcTarget {
   // The agent itself.
@@ -77,7 +77,7 @@ export interface AgentContext extends PartAgent, RpcTarget {
   readonly locks: FileLocks;
   readonly process: AgentProcess;
   /** A handler for each client request, whether the agent or a part implements it. */
-  readonly answers: RpcHandlers & PartRpcHandlers;
+  readonly rpcHandlers: RpcHandlers & PartRpcHandlers;
   /** The latest lines of the log at this level. */
   recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
   /**

@@ -14,7 +14,7 @@ import {
   viewMemberOf,
 } from "../views/member.ts";
 import { queryMembers, type QuerySender } from "./query_members.ts";
-import { DRAIN, DRAIN_NOTE } from "./query_definitions.ts";
+import { DRAIN, DRAIN_REASON_QUERY } from "./query_definitions.ts";
 import {
   DRAIN_DONE,
   DRAIN_NOT_ALLOWED,
@@ -243,8 +243,8 @@ async function drainOther(
   node: string,
   { isDraining, reason }: DrainRequest,
 ): Promise<DrainReport | undefined> {
-  const of = [node];
-  const options = { of, timeoutMs: DRAIN_MS_MAX };
+  const targets = [node];
+  const options = { targets, timeoutMs: DRAIN_MS_MAX };
   const { acks, answers } = await queryMembers(
     client,
     DRAIN,
@@ -266,8 +266,9 @@ async function drainOther(
     throw new DrainError(kind, oneLine(`${node}: ${answer}`));
   }
   try {
-    const briefly = { of, rounds: 2, timeoutMs: REPORT_MS_MAX };
-    return (await queryMembers(client, DRAIN_NOTE, reason, briefly)).answers
+    const briefly = { targets, rounds: 2, timeoutMs: REPORT_MS_MAX };
+    return (await queryMembers(client, DRAIN_REASON_QUERY, reason, briefly))
+      .answers
       .get(node);
   } catch {
     // The drain has succeeded. An agent of an earlier release may refuse this query because of the

@@ -2,7 +2,7 @@
  * The queries that agents answer by themselves, without the user's handlers. Each `QueryDefinition`
  * has the name of a query, and the encoding of its payload and its answers:
  *
- *     const { answers } = await queryMembers(client, STEP, { stage: "plain" }, { of: names });
+ *     const { answers } = await queryMembers(client, STEP, { stage: "plain" }, { targets: names });
  *
  * `lib/serf/query/member_queries.ts` lists the cost and the side effects of each query.
  */
@@ -60,7 +60,7 @@ export interface AgentQueryDefinition<Payload, Answer>
 }
 
 /** Asks which version of a pushed file a member has. */
-export const PUSHED: AgentQueryDefinition<string, PushedStatus> = {
+export const CONFIG_STATUS_QUERY: AgentQueryDefinition<string, PushedStatus> = {
   name: "serf-config",
   encode: utf8Bytes,
   decode: decodePushedStatus,
@@ -81,7 +81,7 @@ export const DRAIN: AgentQueryDefinition<boolean, string> = {
  * separate query, because earlier releases treat any `DRAIN` payload other than "yes" as the end of
  * the drain.
  */
-export const DRAIN_NOTE: AgentQueryDefinition<string, DrainReport> = {
+export const DRAIN_REASON_QUERY: AgentQueryDefinition<string, DrainReport> = {
   name: "serf-drain-note",
   encode: utf8Bytes,
   decode: decodeDrainReport,

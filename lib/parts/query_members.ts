@@ -36,9 +36,9 @@ export interface QuerySender {
 
 export interface MemberQueryOptions {
   /** Names of the members that must answer. The wait ends as soon as all of them have. */
-  readonly of: readonly string[];
+  readonly targets: readonly string[];
   /** Sends one query to all members instead: always, or if the names need several groups. */
-  readonly toAll?: "always" | "ifMany";
+  readonly broadcast?: "always" | "ifMany";
   /** The maximum number of attempts per member, to tolerate packet loss. The default is 1. */
   readonly rounds?: number;
   /** The timeout of each round, ms. The default is the agent's timeout for queries. */
@@ -52,7 +52,7 @@ export interface MemberResponses<Answer> {
 }
 
 /**
- * Queries the members in `of`. A member that does not respond is missing from the result.
+ * Queries the members in `targets`. A member that does not respond is missing from the result.
  *
  * @param request the content of the query, which `definition` encodes
  */
@@ -60,7 +60,7 @@ export async function queryMembers<Payload, Answer>(
   client: QuerySender,
   definition: QueryDefinition<Payload, Answer>,
   request: Payload,
-  { of, toAll, rounds = 1, timeoutMs = 0 }: MemberQueryOptions,
+  { targets, broadcast, rounds = 1, timeoutMs = 0 }: MemberQueryOptions,
 ): Promise<MemberResponses<Answer>> {
   const { name, tags, bytesMax = 0 } = definition;
   const payload = definition.encode(request);
@@ -90,15 +90,15 @@ export async function queryMembers<Payload, Answer>(
     }
   };
 
-  let silent = of;
+  let silent = targets;
   for (let round = 0; round < rounds; round++) {
     const groups = groupsOf(silent, nameBytesMax);
-    const isForAll = toAll === "always" ||
-      toAll === "ifMany" && groups.length > 1;
+    const isForAll = broadcast === "always" ||
+      broadcast === "ifMany" && groups.length > 1;
     await (isForAll
       ? queryGroup(silent, true)
       : Promise.all(groups.map((names) => queryGroup(names, false))));
-    silent = of.filter((name) => !answers.has(name));
+    silent = targets.filter((name) => !answers.has(name));
     if (silent.length === 0) break;
   }
   return { acks, answers };

@@ -23,7 +23,7 @@ const VPN: AddressChoice = {
   name: "tun0",
   address: VPN_IP,
   rank: 1,
-  isForOthers: true,
+  isExternallyReachable: true,
 };
 const CHECK_INTERVAL_MS = 1_000;
 
@@ -94,9 +94,12 @@ export class Machines implements ClusterObserver {
     this.#followers.set(node, undefined);
     if (!this.#canMove || !(engine instanceof SerfEngine)) return;
     const addresses = (): AddressChoice[] =>
-      this.#cluster.network.isOffline(node.index)
-        ? [VPN]
-        : [{ name: "eth0", address: node.ip, rank: 0, isForOthers: true }, VPN];
+      this.#cluster.network.isOffline(node.index) ? [VPN] : [{
+        name: "eth0",
+        address: node.ip,
+        rank: 0,
+        isExternallyReachable: true,
+      }, VPN];
     const watch = new AddressWatch({ addresses, choices: addresses });
     const follower = { engine, watch, current: engine.localMember().ip };
     this.#followers.set(node, follower);

@@ -65,10 +65,10 @@ export function addressOwnersOf(
   const downByIp = Map.groupBy(members.filter(isAgentDown), ({ ip }) => ip);
   const owners = new Map<ViewMember, string>();
   if (downByIp.size === 0) return owners;
-  for (const { view } of entries.values()) {
-    if (isAgentDown(view)) continue;
-    for (const down of downByIp.get(view.ip) ?? []) {
-      if (down.port === view.port) owners.set(down, view.name);
+  for (const { view: member } of entries.values()) {
+    if (isAgentDown(member)) continue;
+    for (const down of downByIp.get(member.ip) ?? []) {
+      if (down.port === member.port) owners.set(down, member.name);
     }
   }
   return owners;

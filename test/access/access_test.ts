@@ -257,7 +257,7 @@ Deno.test("identify() gives HTTP the same tokens, and clients without one their 
 
 Deno.test("wrong tokens at one port delay tokens at the other", async () => {
   const metrics = new Metrics();
-  const { heldTokens, wrongTokens } = metrics.of(RPC_METRICS);
+  const { delayedAuths, wrongTokens } = metrics.of(RPC_METRICS);
   const settings = { rpcAuth: "master", tokensFile: "" };
   const access = await AgentAccess.open(settings, recordedLog().log, metrics, {
     ...RPC_LIMITS,
@@ -276,12 +276,12 @@ Deno.test("wrong tokens at one port delay tokens at the other", async () => {
   (await connect()).close();
   const from = "127.0.0.1:5";
   for (let i = 0; i < 2; i++) await access.identify(`guess ${i}`, from);
-  assert.deepEqual([wrongTokens.value, heldTokens.value], [2, 0]);
+  assert.deepEqual([wrongTokens.value, delayedAuths.value], [2, 0]);
   // Even the right token must wait now, at both ports.
   const connecting = assert.rejects(connect());
-  await until("the token is held", () => heldTokens.value === 1);
+  await until("the token is held", () => delayedAuths.value === 1);
   access.identify("master", from);
-  assert.equal(heldTokens.value, 2);
+  assert.equal(delayedAuths.value, 2);
   assert.deepEqual(await access.identify("master", from), { refused: "busy" });
   // Other sources do not wait.
   assert.ok(!("refused" in await access.identify("master", "10.0.0.2:5")));

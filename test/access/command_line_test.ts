@@ -50,8 +50,8 @@ Deno.test("serf doctor shows the arguments of seeds only to 'admin'", async () =
   });
   const seenWith = async (rights: Permissions) => {
     const caller = { ...OPERATOR, rights };
-    const seeds = await a.agent.answers.seeds(undefined, caller);
-    const report = await a.agent.answers.doctor({ all: false }, caller);
+    const seeds = await a.agent.rpcHandlers.seeds(undefined, caller);
+    const report = await a.agent.rpcHandlers.doctor({ all: false }, caller);
     return JSON.stringify([seeds, report]).match(/exec:[^\s"']*|k3y/g);
   };
   assert.ok((await seenWith(ALL_PERMISSIONS))?.includes("k3y"));

@@ -74,10 +74,10 @@ class Client {
   constructor(entries: readonly TokenEntry[], authKey = "") {
     this.book.replace(entries);
     this.session = shaken({
-      known: { authKey, tokens: this.book },
+      knownTokens: { authKey, tokens: this.book },
       commands: COMMANDS,
       limits: { ...RPC_LIMITS, unauthenticatedRequestsMax: Infinity },
-      guard: { isOpen: () => true, onWrong: () => this.wrong++ },
+      guard: { mayAuthenticate: () => true, onWrong: () => this.wrong++ },
     });
   }
 
@@ -142,7 +142,7 @@ Deno.test("expired, foreign, revoked, wrong and empty tokens open nothing", () =
         "Authentication required",
       ], command);
     }
-    assert.equal(client.session.isOpen, false);
+    assert.equal(client.session.isAuthenticated, false);
   }
 });
 

@@ -228,7 +228,7 @@ async function askRpc(
   token?: string,
 ): Promise<Outcome> {
   const session = shaken({
-    known: { authKey: "master", tokens },
+    knownTokens: { authKey: "master", tokens },
     commands: COMMANDS,
   });
   if (token !== undefined) {
@@ -241,8 +241,8 @@ async function askRpc(
   const outputs = session.drain();
   for (const output of outputs) {
     if (output.kind !== "request") continue;
-    const answer = await dispatchRequest(output.asked, agent.answers, {
-      rights: session.holder.rights,
+    const answer = await dispatchRequest(output.incoming, agent.rpcHandlers, {
+      rights: session.tokenHolder.rights,
       pendingQuery: () => undefined,
       openQuery: () => {},
     });

@@ -103,7 +103,7 @@ Deno.test("Agent.stats() has values of this process", async () => {
 Deno.test("an agent encodes its members once for all clients", async () => {
   await using a = await TestAgent.start("a");
   const caller = {} as RequestContext;
-  const { members, membersFiltered } = a.agent.answers;
+  const { members, membersFiltered } = a.agent.rpcHandlers;
   const answer = () => members(undefined, caller);
   const before = await answer();
   assert.ok(before instanceof EncodedResponse);

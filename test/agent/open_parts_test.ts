@@ -212,7 +212,7 @@ Deno.test("a part that a question opens during a reload gets the new settings", 
   for (const moment of ["while files are read", "just before", "just after"]) {
     await t.step(moment, async () => {
       await using test = await TestAgent.start("n1");
-      const { answers, parts } = test.agent;
+      const { rpcHandlers: answers, parts } = test.agent;
       const ask = async () => await answers.checks(undefined, OPERATOR);
       const apply = await parts.prepareReload(forParts(next));
       if (moment === "while files are read") await ask();

@@ -46,7 +46,7 @@ export const OPERATOR: RequestContext = {
 
 /** Sends a query through an agent. */
 export async function sendQuery(
-  { answers }: Agent,
+  { rpcHandlers: answers }: Agent,
   query: ArgsOf<typeof requests.query>,
   listener: QueryListener,
 ): Promise<void> {

@@ -157,7 +157,9 @@ Deno.test({
     const { interfaceAddresses, interfaceFacts } = await import(
       "../../lib/net/interfaces.ts"
     );
-    const route = JSON.stringify(interfaceFacts().byDefault ?? null);
+    const route = JSON.stringify(
+      interfaceFacts().defaultRouteInterface ?? null,
+    );
     const lo = JSON.stringify(interfaceAddresses("lo"));
     const same = (code: string, value: string) =>
       `if (JSON.stringify(${code}) !== ${JSON.stringify(value)})
@@ -165,7 +167,10 @@ Deno.test({
     const prologue = `import * as all from "${ROOT}/lib/net/interfaces.ts";`;
     assert.deepEqual(
       await attempt({
-        route: same("all.interfaceFacts().byDefault ?? null", route),
+        route: same(
+          "all.interfaceFacts().defaultRouteInterface ?? null",
+          route,
+        ),
         addresses: same('all.interfaceAddresses("lo")', lo),
         none: same('all.interfaceAddresses("none0") ?? null', "null"),
       }, prologue),

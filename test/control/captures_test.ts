@@ -83,7 +83,7 @@ function playServer(
   const hasToken = /auth/.test(capture.id) &&
     !/not-configured/.test(capture.id);
   const session = new ServerSession({
-    known: { authKey: hasToken ? "s3cret" : "" },
+    knownTokens: { authKey: hasToken ? "s3cret" : "" },
     peer: "127.0.0.1:40000",
   });
   const result = { doubledRefusals: 0, skippedRecords: 0 };
@@ -101,8 +101,8 @@ function playServer(
     for (const output of session.drain()) {
       if (output.kind === "openMonitor") session.streams.startMonitor([]);
       if (output.kind !== "request") continue;
-      checkRequest(output.asked, message);
-      performing = { asked: output.asked, of: message };
+      checkRequest(output.incoming, message);
+      performing = { asked: output.incoming, of: message };
     }
   };
   const expect = (message: CapturedMessage) => {

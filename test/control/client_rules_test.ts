@@ -197,14 +197,14 @@ Deno.test("an answer's header and body leave together, before and between record
   session.answer({ error: "", body });
   session.streams.offerEvent(EVENT);
   const answer = session.takeWrite();
-  assert.equal(answer?.of, "answer");
+  assert.equal(answer?.contentKind, "answer");
   const [header, ...rest] = valuesOf(answer.bytes);
   assert.ok(header instanceof Map && header.get("Seq") === 3);
   assert.equal(rest.length, 0);
   // Others may get the same long body, so it is not copied.
   assert.equal(session.takeWrite()?.bytes, body);
   const records = session.takeWrite();
-  assert.equal(records?.of, "event");
+  assert.equal(records?.contentKind, "event");
   assert.equal(valuesOf(records.bytes).length, 4, "two records, each a pair");
   assert.equal(session.takeWrite(), undefined);
 });
@@ -255,7 +255,7 @@ function largeRequest(bytes: number): Uint8Array {
 Deno.test("ServerSession reads only small requests before access is given, and then large ones", () => {
   const length = UNAUTHENTICATED_LIMITS.bytesMax + 1;
   const unauthenticated = new ServerSession({
-    known: { authKey: "" },
+    knownTokens: { authKey: "" },
     peer: PEER,
   });
   unauthenticated.handleBytes(
@@ -287,7 +287,10 @@ Deno.test("ServerSession reads only small requests before access is given, and t
 });
 
 Deno.test("ServerSession with a refusal answers the first request and ends", () => {
-  const session = new ServerSession({ known: { authKey: "s" }, peer: PEER });
+  const session = new ServerSession({
+    knownTokens: { authKey: "s" },
+    peer: PEER,
+  });
   session.rejectClient("Too many clients of this agent");
   const first = request("handshake", 2n ** 64n - 1n, encodeHandshake());
   session.handleBytes(first.subarray(0, 8));

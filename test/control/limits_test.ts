@@ -144,26 +144,26 @@ Deno.test("AuthRateLimiter lets a source guess as fast as its budget fills", asy
   const line = new Line();
   line.turns.onWrong("a");
   line.turns.onWrong("a");
-  assert.equal(line.turns.isOpen("a"), false);
-  assert.equal(line.turns.isOpen("b"), true);
+  assert.equal(line.turns.mayAuthenticate("a"), false);
+  assert.equal(line.turns.mayAuthenticate("b"), true);
   assert.equal(line.wait("a 1"), true);
   assert.equal(line.wait("a 2"), true);
   assert.equal(line.wait("a 3"), false);
-  assert.equal(line.turns.isOpen("b"), false, "nobody overtakes");
+  assert.equal(line.turns.mayAuthenticate("b"), false, "nobody overtakes");
   assert.equal(line.wait("b 1"), true);
   assert.deepEqual(line.compared, ["b 1"], "another source is not held up");
   clock.pass(1_000);
   // The first one is right, and costs nothing.
   await until("their turn", () => line.compared.length === 3);
   assert.deepEqual(line.compared, ["b 1", "a 1", "a 2"]);
-  assert.equal(line.turns.isOpen("a"), true);
+  assert.equal(line.turns.mayAuthenticate("a"), true);
 });
 
 Deno.test("AuthRateLimiter limits the guesses of all sources together", async () => {
   using clock = new HeldClock();
   const line = new Line();
   for (const source of ["a", "b", "c"]) line.turns.onWrong(source);
-  assert.equal(line.turns.isOpen("d"), false);
+  assert.equal(line.turns.mayAuthenticate("d"), false);
   line.wrong.push("d 1");
   line.wait("d 1");
   line.wait("e 1");
@@ -173,7 +173,7 @@ Deno.test("AuthRateLimiter limits the guesses of all sources together", async ()
   assert.deepEqual(line.compared, ["d 1"]);
   line.forget("e 1");
   clock.pass(500);
-  assert.equal(line.turns.isOpen("e"), true);
+  assert.equal(line.turns.mayAuthenticate("e"), true);
 });
 
 Deno.test("AuthRateLimiter: with the defaults, a correct token waits for seconds, not minutes", () => {
@@ -190,8 +190,8 @@ Deno.test("ServerSession holds a token until its turn, and processes nothing aft
   let isOpen = false;
   let wrong = 0;
   const session = shaken({
-    known: { authKey: "s3cret" },
-    guard: { isOpen: () => isOpen, onWrong: () => wrong++ },
+    knownTokens: { authKey: "s3cret" },
+    guard: { mayAuthenticate: () => isOpen, onWrong: () => wrong++ },
   });
   session.handleBytes(concatBytes([
     request("auth", 2, encodeAuth("no")),
@@ -199,16 +199,16 @@ Deno.test("ServerSession holds a token until its turn, and processes nothing aft
     request("stats", 4),
   ]));
   assert.equal(session.wantsBytes, false);
-  assert.deepEqual(session.drain(), [{ kind: "holdToken" }]);
+  assert.deepEqual(session.drain(), [{ kind: "delayAuth" }]);
   session.compareToken();
   assert.equal(wrong, 1);
   assert.deepEqual(session.drain().map(({ kind }) => kind), [
     "log",
-    "holdToken",
+    "delayAuth",
   ]);
   isOpen = true;
   session.compareToken();
-  assert.ok(session.isOpen);
+  assert.ok(session.isAuthenticated);
   assert.equal(session.drain().at(-1)?.kind, "request");
   session.compareToken();
   assert.ok(!session.isClosed, "nothing is held any more");
@@ -216,7 +216,7 @@ Deno.test("ServerSession holds a token until its turn, and processes nothing aft
 
 Deno.test("ServerSession without limits lets unauthenticated clients try forever, like HashiCorp's Serf", () => {
   const known = { authKey: "s3cret" };
-  const session = shaken({ known, limits: NO_RPC_LIMITS });
+  const session = shaken({ knownTokens: known, limits: NO_RPC_LIMITS });
   for (let i = 0; i < 1_000; i++) {
     session.handleBytes(request("auth", i, encodeAuth(`${i}`)));
     session.handleBytes(request("stats", i));
@@ -225,11 +225,11 @@ Deno.test("ServerSession without limits lets unauthenticated clients try forever
 });
 
 Deno.test("ServerSession limits the bytes that it keeps after a held token", () => {
-  const guard = { isOpen: () => false, onWrong: () => {} };
+  const guard = { mayAuthenticate: () => false, onWrong: () => {} };
   const begin = () => {
-    const session = shaken({ known: { authKey: "k" }, guard });
+    const session = shaken({ knownTokens: { authKey: "k" }, guard });
     session.handleBytes(request("auth", 2, encodeAuth("k")));
-    assert.ok(session.isTokenHeld);
+    assert.ok(session.isAuthDelayed);
     return session;
   };
   const greedy = begin();

@@ -50,7 +50,7 @@ function logOf(outputs: readonly SessionOutput[]): string[] {
 /** The names of the requests that the agent has to answer. */
 function askedIn(outputs: readonly SessionOutput[]): string[] {
   return outputs.flatMap((output) =>
-    output.kind === "request" ? [output.asked.name] : []
+    output.kind === "request" ? [output.incoming.name] : []
   );
 }
 
@@ -65,7 +65,10 @@ function userEvent(name: string, ltime = 1n): UserEvent {
 }
 
 Deno.test("ServerSession requires a handshake", () => {
-  const session = new ServerSession({ known: { authKey: "" }, peer: PEER });
+  const session = new ServerSession({
+    knownTokens: { authKey: "" },
+    peer: PEER,
+  });
   session.handleBytes(request("members", 7));
   assert.deepEqual(written(session), ["7 Handshake required"]);
   const outputs = session.drain();

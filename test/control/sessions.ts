@@ -33,10 +33,10 @@ export function shaken(
   options: Partial<SessionOptions> | string = "",
 ): ServerSession {
   const given = typeof options === "string"
-    ? { known: { authKey: options } }
+    ? { knownTokens: { authKey: options } }
     : options;
   const session = new ServerSession({
-    known: { authKey: "" },
+    knownTokens: { authKey: "" },
     peer: PEER,
     ...given,
   });

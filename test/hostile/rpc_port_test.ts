@@ -257,7 +257,7 @@ Deno.test("guesses over many connections are limited, and the right token still 
       { length: 20 },
       () => attack().catch(() => {}),
     );
-    await until("tokens are delayed", () => counts.heldTokens.value > 50);
+    await until("tokens are delayed", () => counts.delayedAuths.value > 50);
     for (let i = 0; i < 3; i++) await assertServed(address);
     isOver = true;
     assert.ok(
@@ -279,7 +279,10 @@ Deno.test("a token beyond the waiting line is refused without a check", () =>
     async ({ connect, counts, address }) => {
       const first = await connect();
       await send(first, HANDSHAKE, guess("a"), guess("b"));
-      await until("the second one waits", () => counts.heldTokens.value === 1);
+      await until(
+        "the second one waits",
+        () => counts.delayedAuths.value === 1,
+      );
       await assert.rejects(RpcClient.connect({ address, authKey: TOKEN }), {
         message: "Too many wrong tokens from this address",
       });
@@ -292,7 +295,7 @@ Deno.test("many honest clients are never delayed", () =>
     await Promise.all(
       Array.from({ length: 300 }, () => assertServed(address)),
     );
-    assert.equal(counts.heldTokens.value, 0);
+    assert.equal(counts.delayedAuths.value, 0);
     assert.equal(counts.evictions.value, 0);
   }));
 

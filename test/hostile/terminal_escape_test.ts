@@ -96,7 +96,7 @@ for (const isJson of [false, true]) {
       good.copied.some((text) => text.includes(part));
     await until("the script's output", logged("script output: x"));
     await until("the query", logged("Received event: query: x"));
-    await evil.agent.answers.leave(undefined, OPERATOR);
+    await evil.agent.rpcHandlers.leave(undefined, OPERATOR);
     await until("the leave", logged("EventMemberLeave"));
 
     for (const text of good.shown) {

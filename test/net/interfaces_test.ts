@@ -34,7 +34,7 @@ const MACHINE = [
   { name: "eth0", address: "fe80::1" },
 ];
 
-const ETH0 = { byDefault: "eth0" };
+const ETH0 = { defaultRouteInterface: "eth0" };
 
 Deno.test("rankAddresses() prefers private, the default route, then IPv4", () => {
   assert.equal(best("0.0.0.0", MACHINE, ETH0), "192.168.1.5");
@@ -64,7 +64,7 @@ Deno.test("rankAddresses() takes an address that all machines have only if there
   for (const name of shared) {
     const bridge = { name, address: "172.17.0.1" };
     const choose = (...others: typeof MACHINE) =>
-      best("0.0.0.0", [bridge, ...others], { byDefault: name });
+      best("0.0.0.0", [bridge, ...others], { defaultRouteInterface: name });
     assert.equal(choose({ name: "eth0", address: "9.9.9.9" }), "9.9.9.9");
     assert.equal(choose(), "172.17.0.1");
   }
@@ -159,7 +159,8 @@ Deno.test("parseInterfaceFacts() finds the default route with a gateway", () => 
   const vpn = "wg0\t00000000\t00000000\t0001\t0\t0\t0\t00000000";
   const route = "eth0\t00000000\t010200C0\t0003\t0\t0\t0\t00000000";
   const find = (...lines: string[]) =>
-    parseInterfaceFacts([ROUTES, ...lines, GROUPS].join("\n")).byDefault;
+    parseInterfaceFacts([ROUTES, ...lines, GROUPS].join("\n"))
+      .defaultRouteInterface;
   assert.equal(find(LOCAL_ROUTE, vpn, route), "eth0");
   assert.equal(find(LOCAL_ROUTE, vpn), undefined);
 });

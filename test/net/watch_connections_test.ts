@@ -1,7 +1,11 @@
-/** Watch connections between neighbours on real connections. `test/swim/crashes/watch_connections_test.ts` has their rules. */
+/**
+ * Watch connections on real sockets. `test/swim/crashes/watch_connections_test.ts` tests their
+ * rules.
+ */
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
+import { PROFILES } from "../../lib/swim/config.ts";
 import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
 import { until } from "../tools/until.ts";
 import { Node } from "./driver_node.ts";
@@ -25,11 +29,14 @@ async function watchOf(name: string, to: Node): Promise<Deno.TcpConn> {
 }
 
 Deno.test("a watch connection closes without a goodbye if its process ends, but not in a shutdown", async () => {
-  using a = new Node("a");
-  using b = new Node("b");
+  // With the local profile, a stall of one second would time out a connection.
+  using a = new Node("a", { profile: PROFILES.wan });
+  using b = new Node("b", { profile: PROFILES.wan });
   await b.join(a.address);
-  const { linesClosed } = a.driver.engine.swim.metrics;
-  // Each of them has opened one.
+  const { linesClosed, tcpAccept } = a.driver.engine.swim.metrics;
+  await until("the join and b's watch connection", () => tcpAccept.value >= 2);
+  // After another round trip, a has read b's request, which would otherwise replace ours.
+  await b.join(a.address);
   await until("two watch connections", () => a.driver.streamCount === 2);
 
   const watch = await watchOf("b", a);

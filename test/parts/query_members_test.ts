@@ -39,7 +39,7 @@ class Cluster {
 
 Deno.test("queryMembers() divides the names among queries, and asks silent members again", async () => {
   const cluster = new Cluster((name) => name === "member-7" ? 3 : 1);
-  const options = { of: ALL, rounds: 3 };
+  const options = { targets: ALL, rounds: 3 };
   const { answers } = await queryMembers(cluster, QUESTION, "?", options);
   assert.equal(answers.size, 100);
   const asked = cluster.queries.map(({ nodes }) => nodes);
@@ -49,10 +49,13 @@ Deno.test("queryMembers() divides the names among queries, and asks silent membe
 
 Deno.test("queryMembers() asks all at once if that saves queries", async () => {
   const cluster = new Cluster(() => 1);
-  await queryMembers(cluster, QUESTION, "?", { of: ALL, toAll: "ifMany" });
   await queryMembers(cluster, QUESTION, "?", {
-    of: ["member-1"],
-    toAll: "ifMany",
+    targets: ALL,
+    broadcast: "ifMany",
+  });
+  await queryMembers(cluster, QUESTION, "?", {
+    targets: ["member-1"],
+    broadcast: "ifMany",
   });
   const asked = cluster.queries.map(({ nodes }) => nodes);
   assert.deepEqual(asked, [undefined, ["member-1"]]);
@@ -61,7 +64,9 @@ Deno.test("queryMembers() asks all at once if that saves queries", async () => {
 Deno.test("queryMembers() tells members that do not know the question by their acks", async () => {
   const cluster = new Cluster((name) => name === "member-1" ? Infinity : 1);
   const of = ["member-0", "member-1"];
-  const { acks, answers } = await queryMembers(cluster, QUESTION, "?", { of });
+  const { acks, answers } = await queryMembers(cluster, QUESTION, "?", {
+    targets: of,
+  });
   assert.deepEqual([...acks], of);
   assert.deepEqual([...answers], [["member-0", "yes"]]);
 });

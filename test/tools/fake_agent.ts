@@ -135,10 +135,10 @@ export function viewMember(
  */
 export class OpenAccess implements AccessControl, RpcAccess {
   readonly lines: string[] = [];
-  readonly turns: AuthRateLimiter;
+  readonly authLimiter: AuthRateLimiter;
 
   constructor(readonly authKey = "", limits?: RpcLimits) {
-    this.turns = new AuthRateLimiter(limits);
+    this.authLimiter = new AuthRateLimiter(limits);
   }
 
   identify(_token: string | undefined, from: string): Promise<Caller> {
@@ -236,7 +236,7 @@ function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
 }
 
 /** What a test can replace in an agent. */
-type Given = Partial<Omit<FakeTarget, "answers">> & {
+type Given = Partial<Omit<FakeTarget, "rpcHandlers">> & {
   readonly answers?: Partial<AgentRpcHandlers>;
 };
 
@@ -247,7 +247,7 @@ type Given = Partial<Omit<FakeTarget, "answers">> & {
  */
 export class FakeTarget implements RpcTarget, HttpPortAgent {
   readonly commands: RpcTarget["commands"] = COMMANDS;
-  readonly answers: AgentRpcHandlers;
+  readonly rpcHandlers: AgentRpcHandlers;
   readonly name: string = "n1";
   readonly advertised: HostPort = { host: "127.0.0.1", port: 7946 };
   readonly metrics: Metrics = new Metrics();
@@ -299,7 +299,7 @@ export class FakeTarget implements RpcTarget, HttpPortAgent {
 
   constructor({ answers, ...given }: Given = {}) {
     Object.assign(this, given);
-    this.answers = { ...fakeAnswers(this), ...answers };
+    this.rpcHandlers = { ...fakeAnswers(this), ...answers };
   }
 
   get monitorCount(): number {

@@ -90,7 +90,7 @@ function answerTo(asked: IncomingRequest, name: string, tally: Tally): string {
 /** Runs an agent that has next to nothing to say. */
 function serve(bytes: Uint8Array, client: number, tally: Tally): void {
   const session = new ServerSession({
-    known: { authKey: TOKEN },
+    knownTokens: { authKey: TOKEN },
     peer: "10.9.9.9:40000",
   });
   let requests = 0;
@@ -100,7 +100,7 @@ function serve(bytes: Uint8Array, client: number, tally: Tally): void {
       if (output.kind === "openMonitor") session.streams.startMonitor([]);
       if (output.kind !== "request") continue;
       const name = `request ${++requests} of client ${client}`;
-      session.answer({ error: answerTo(output.asked, name, tally) });
+      session.answer({ error: answerTo(output.incoming, name, tally) });
     }
   }
   for (let write; (write = session.takeWrite()) !== undefined;) {

@@ -50,7 +50,12 @@ export function interfaceChoices(
     )
     .map((address) => {
       const isPreferred = address.includes(":") === (wildcard === "::");
-      return { name, address, rank: isPreferred ? 0 : 1, isForOthers: true };
+      return {
+        name,
+        address,
+        rank: isPreferred ? 0 : 1,
+        isExternallyReachable: true,
+      };
     })
     .sort((a, b) => a.rank - b.rank);
 }

@@ -44,7 +44,7 @@ export class AuthRateLimiter {
   }
 
   /** Whether a token of this source may be compared now. */
-  isOpen(source: string): boolean {
+  mayAuthenticate(source: string): boolean {
     return this.#waiting.size === 0 && this.#mayGuess(source);
   }
 

@@ -81,12 +81,12 @@ export interface ClientPort {
   readonly target: RpcTarget;
   readonly limits: RpcLimits;
   readonly counts: RpcMetrics;
-  readonly lines: ClientLogLimiter;
+  readonly logLimiter: ClientLogLimiter;
   readonly slots: ClientSlots<RpcConnection>;
   /** Refused clients that are still being sent the reason. */
   readonly refused: Set<RpcConnection>;
   /** Scales a connection limit down to the available file descriptors. */
-  readonly fit: ScaleLimit;
+  readonly scaleLimit: ScaleLimit;
 }
 
 export class RpcConnection {
@@ -102,7 +102,7 @@ export class RpcConnection {
   readonly #queryCancels = new Set<() => void>();
   /** Controllers that end a running query early, by the query's sequence number. */
   readonly #finishControllers = new Map<bigint, AbortController>();
-  #writing: SessionWrite["of"] | undefined;
+  #writing: SessionWrite["contentKind"] | undefined;
   #isWriteLoopRunning = false;
   #isProcessing = false;
   /** Whether a shutdown waits for the response to the current request. */
@@ -120,24 +120,24 @@ export class RpcConnection {
     this.#conn = conn;
     this.#port = port;
     const { endpoint, target, counts, limits } = port;
-    const { turns } = target.access;
+    const { authLimiter } = target.access;
     const peer = peerOf(conn, endpoint);
     const source = sourceOf(peer);
-    this.#authLimiter = turns;
+    this.#authLimiter = authLimiter;
     this.#access = target.access;
     this.#peer = peer;
     this.#source = source;
     this.#session = new ServerSession({
-      known: target.access,
+      knownTokens: target.access,
       limits,
       peer,
       commands: target.commands,
       requestCount: counts.commands,
       guard: {
-        isOpen: () => turns.isOpen(source),
+        mayAuthenticate: () => authLimiter.mayAuthenticate(source),
         onWrong() {
           counts.wrongTokens.add();
-          turns.onWrong(source);
+          authLimiter.onWrong(source);
         },
       },
     });
@@ -146,7 +146,7 @@ export class RpcConnection {
 
   /** Serves the client if it gets a slot, and refuses it otherwise. */
   start(): void {
-    const { slots, counts, lines, limits } = this.#port;
+    const { slots, counts, logLimiter, limits } = this.#port;
     const admission = slots.allocate(this, this.#source);
     if (admission.kind === "refused") {
       this.#refuse();
@@ -159,7 +159,7 @@ export class RpcConnection {
       );
     }
     counts.accepts.add();
-    lines.accepted(this.#peer);
+    logLimiter.accepted(this.#peer);
     this.#setLimit(limits.authTimeoutMs, () => {
       counts.authTimeouts.add();
       this.#end(
@@ -174,13 +174,13 @@ export class RpcConnection {
    * `REFUSALS_MAX`.
    */
   #refuse(): void {
-    const { refused, counts, lines, fit } = this.#port;
+    const { refused, counts, logLimiter, scaleLimit } = this.#port;
     counts.refusals.add();
-    lines.logProblem(
+    logLimiter.logProblem(
       "WARN",
       `agent.ipc: Too many clients, refused: ${this.#peer}`,
     );
-    if (refused.size >= fit(REFUSALS_MAX)) {
+    if (refused.size >= scaleLimit(REFUSALS_MAX)) {
       closeQuietly(this.#conn);
       return;
     }
@@ -218,8 +218,8 @@ export class RpcConnection {
 
   /** Whether the client gets this query, and is allowed to answer it. */
   mayAnswer(query: QueryEvent): boolean {
-    const { holder, streams } = this.#session;
-    return streams.wants(query) && holder.rights.allows("respond");
+    const { tokenHolder, streams } = this.#session;
+    return streams.wants(query) && tokenHolder.rights.allows("respond");
   }
 
   /** Ends the connection after its pending responses. */
@@ -247,7 +247,7 @@ export class RpcConnection {
     const session = this.#session;
     const mayRead = () =>
       session.isClosed || !this.#isAnswering &&
-        (session.wantsBytes || session.isTokenHeld);
+        (session.wantsBytes || session.isAuthDelayed);
     while (true) {
       await this.#until(mayRead);
       if (session.isClosed) return;
@@ -285,13 +285,13 @@ export class RpcConnection {
    * that it may connect.
    */
   #logClientError(level: LogLevel, text: string): void {
-    const { endpoint, lines, target } = this.#port;
+    const { endpoint, logLimiter, target } = this.#port;
     // File permissions restrict who can use a Unix socket, so it counts as
     // proof without a token.
-    const isKnown = this.#session.isOpen &&
-      (this.#session.holder.name !== NO_TOKEN || "path" in endpoint);
+    const isKnown = this.#session.isAuthenticated &&
+      (this.#session.tokenHolder.name !== NO_TOKEN || "path" in endpoint);
     if (isKnown) target.log(level, text);
-    else lines.logProblem(level, text);
+    else logLimiter.logProblem(level, text);
   }
 
   #announceChange(): void {
@@ -306,7 +306,7 @@ export class RpcConnection {
         this.#port.slots.admit(this);
         return;
       case "request":
-        this.#perform(output.asked).catch(this.#fail);
+        this.#perform(output.incoming).catch(this.#fail);
         return;
       case "openMonitor":
         this.#openMonitor(output.level);
@@ -318,15 +318,15 @@ export class RpcConnection {
       case "wrapUpQuery":
         this.#finishControllers.get(output.seq)?.abort();
         return;
-      case "holdToken":
-        this.#holdToken();
+      case "delayAuth":
+        this.#delayAuth();
         return;
       case "log":
         if (output.isComplaint) this.#logClientError(output.level, output.text);
         else this.#port.target.log(output.level, output.text);
         return;
       case "refused": {
-        const { name, request, args } = output.asked;
+        const { name, request, args } = output.incoming;
         // `change` returns the description for the audit log, unless the request only reads.
         const what = request.change?.(args) ?? name;
         this.#access.refuse(this.#author, what);
@@ -340,9 +340,9 @@ export class RpcConnection {
     }
   }
 
-  #holdToken(): void {
+  #delayAuth(): void {
     const { counts, slots } = this.#port;
-    counts.heldTokens.add();
+    counts.delayedAuths.add();
     slots.hold(this);
     const isWaiting = this.#authLimiter.wait(this, this.#source, () => {
       slots.release(this);
@@ -377,7 +377,7 @@ export class RpcConnection {
       }
     }
     const { target } = this.#port;
-    const { holder, streams } = this.#session;
+    const { tokenHolder, streams } = this.#session;
     const { endsAgent = false, closesPort = endsAgent } = incoming.request;
     this.#isAwaited = closesPort;
     if (endsAgent) {
@@ -386,8 +386,8 @@ export class RpcConnection {
       target.log("INFO", "agent.ipc: Graceful leave triggered");
     }
     try {
-      const pending = dispatchRequest(incoming, target.answers, {
-        rights: holder.rights,
+      const pending = dispatchRequest(incoming, target.rpcHandlers, {
+        rights: tokenHolder.rights,
         pendingQuery: (id) => streams.pendingQuery(id),
         openQuery: (start) => this.#openQuery(start),
       });
@@ -408,7 +408,7 @@ export class RpcConnection {
   }
 
   get #author(): Author {
-    return { name: this.#session.holder.name, from: this.#peer };
+    return { name: this.#session.tokenHolder.name, from: this.#peer };
   }
 
   #audit({ request, args }: IncomingRequest, result: string): void {
@@ -462,7 +462,7 @@ export class RpcConnection {
     while (
       !this.#isDropped && (write = this.#session.takeWrite()) !== undefined
     ) {
-      this.#writing = write.of;
+      this.#writing = write.contentKind;
       try {
         await writeAll(this.#conn, write.bytes);
       } catch (error) {
@@ -470,9 +470,9 @@ export class RpcConnection {
           const why = systemErrorText(error);
           this.#logClientError(
             "ERR",
-            write.of === "answer"
+            write.contentKind === "answer"
               ? `agent.ipc: Failed to evaluate request: ${why}`
-              : `agent.ipc: Failed to stream ${write.of} to ipc.client: ${this.#peer}: ${why}`,
+              : `agent.ipc: Failed to stream ${write.contentKind} to ipc.client: ${this.#peer}: ${why}`,
           );
         }
         this.#drop();

@@ -64,7 +64,7 @@ export type RpcHandlers = RpcHandlersFor<Omit<Requests, SessionRequests>>;
 /** The agent's tokens and audit log, which all ports share. */
 export interface RpcAccess
   extends KnownTokens, Pick<AccessControl, "audit" | "refuse" | "subscribe"> {
-  readonly turns: AuthRateLimiter;
+  readonly authLimiter: AuthRateLimiter;
 }
 
 /** What the RPC port needs from an agent. */
@@ -72,7 +72,7 @@ export interface RpcTarget {
   /** All requests that the agent answers. */
   readonly commands: RpcCommands;
   /** The handlers, under the names in `commands`. */
-  readonly answers: RpcHandlers;
+  readonly rpcHandlers: RpcHandlers;
   readonly access: RpcAccess;
   readonly metrics: Metrics;
   /**
@@ -113,7 +113,7 @@ export class FatalRequestError extends Error {}
  */
 export function dispatchRequest(
   { name, request, args }: IncomingRequest,
-  answers: RpcHandlers,
+  rpcHandlers: RpcHandlers,
   context: RequestContext,
 ): RpcResponse | Promise<RpcResponse> {
   const { answer, form } = request;
@@ -133,7 +133,7 @@ export function dispatchRequest(
       : { error, ...emptyResponse(request) };
   };
   try {
-    const run = answers[name as keyof RpcHandlers] as (
+    const run = rpcHandlers[name as keyof RpcHandlers] as (
       args: unknown,
       context: RequestContext,
     ) => unknown;

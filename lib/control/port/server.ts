@@ -49,8 +49,11 @@ export class RpcServer {
     { target, at, certificates, limits = RPC_LIMITS }: RpcServerOptions,
   ) {
     const counts = target.metrics.of(RPC_METRICS);
-    const fit = CONNECTIONS.claim("rpc", limits.clientsMax + REFUSALS_MAX);
-    const slots = new ClientSlots<RpcConnection>(limits, fit);
+    const scaleLimit = CONNECTIONS.claim(
+      "rpc",
+      limits.clientsMax + REFUSALS_MAX,
+    );
+    const slots = new ClientSlots<RpcConnection>(limits, scaleLimit);
     this.#listener = RpcListener.open(at, certificates);
     this.endpoint = this.#listener.endpoint;
     this.#port = {
@@ -59,9 +62,9 @@ export class RpcServer {
       limits,
       counts,
       slots,
-      lines: new ClientLogLimiter(target, counts.unloggedLines, limits),
+      logLimiter: new ClientLogLimiter(target, counts.unloggedLines, limits),
       refused: new Set(),
-      fit,
+      scaleLimit,
     };
     this.#unsubscribe = [
       target.subscribeEvents((event) => {
@@ -103,11 +106,11 @@ export class RpcServer {
     this.#isShutDown = true;
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     const closing = this.#listener.close();
-    const { slots, refused, lines } = this.#port;
+    const { slots, refused, logLimiter } = this.#port;
     const connections = [...slots.all(), ...refused];
     await Promise.all(connections.map((each) => each.shutdown()));
     await closing;
-    lines.close();
+    logLimiter.close();
   }
 }
 

@@ -33,14 +33,14 @@ export function addEndpoints(app: App): void {
     about: "List the checks of this agent with their states",
     forwards: requests.checks,
     answer: object({ checks: list(CHECK, "In the configured order") }),
-  }, async (_, ask) => json({ checks: await ask() }));
+  }, async (_, forward) => json({ checks: await forward() }));
 
   app.add("POST", "/v1/checks/{name}/run", {
     about: "Run a check now, and return its result",
     forwards: requests.runChecks,
     answer: CHECK,
     args: ({ path }) => path,
-  }, async (_, ask) => json((await orNotFound(ask))[0]));
+  }, async (_, forward) => json((await orNotFound(forward))[0]));
 
   app.add("PUT", "/v1/checks/{name}", {
     about: 'Report the health of an application, for its check with "ttl"',
@@ -54,8 +54,8 @@ export function addEndpoints(app: App): void {
       state,
       output,
     }),
-  }, async (_, ask) => {
-    await orNotFound(ask);
+  }, async (_, forward) => {
+    await orNotFound(forward);
   });
 
   for (const [verb, state] of Object.entries(REPORTS)) {
@@ -80,7 +80,7 @@ export function addEndpoints(app: App): void {
     query: CLIENT_QUERY,
     isQueryLenient: true,
     // Like Consul, accept any `Content-Type`, and body keys in any case.
-    isLenient: true,
+    isBodyLenient: true,
     body: object({
       Status: oneOf(LEVELS, "Its health"),
       Output: optional(text("The reason, as free text")),
@@ -96,10 +96,10 @@ export function addEndpoints(app: App): void {
     forwards: requests.checks,
     query: { ...CLIENT_QUERY, filter: UNSUPPORTED_FILTERS.filter },
     isQueryLenient: true,
-  }, async ({ query }, ask) => {
+  }, async ({ query }, forward) => {
     requireSupported(query);
     return json(Object.fromEntries(
-      (await ask()).map((
+      (await forward()).map((
         check,
       ) => [check.name, consulCheck(check, app.agent.name)]),
     ));

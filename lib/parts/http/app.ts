@@ -94,10 +94,11 @@ export class App {
     method: Method,
     paths: P | readonly P[],
     spec: EndpointSpec<P, Q, B, R>,
-    handle: (call: Call<P, Q, B>, ask: ForwardRequest<R>) => Handled = async (
-      _,
-      ask,
-    ) => void await ask(),
+    handle: (call: Call<P, Q, B>, forward: ForwardRequest<R>) => Handled =
+      async (
+        _,
+        forward,
+      ) => void await forward(),
   ): void {
     const { forwards } = spec;
     const argsOf = (call: Call<P, Q, B>) => spec.args?.(call) as ArgsOf<R>;
@@ -159,7 +160,7 @@ export class App {
     request: HttpRequest,
     onAccepted: () => void,
   ): Promise<HttpResponse> {
-    const { access, answers, commands } = this.agent;
+    const { access, rpcHandlers, commands } = this.agent;
     refuseForeignPages(request, this.hosts);
     const path = pathOf(request);
     if (request.method === "OPTIONS") {
@@ -190,7 +191,7 @@ export class App {
       body: spec.body && await readBody(request, spec.body.json, spec),
       async ask({ command }, args, more) {
         const answer = await perform(() =>
-          answers[commands.get(command)?.name as keyof RpcHandlers](
+          rpcHandlers[commands.get(command)?.name as keyof RpcHandlers](
             args as never,
             {
               rights: caller.rights,
@@ -500,11 +501,11 @@ function converted(text: string, schema: JsonSchema | undefined): unknown {
 async function readBody(
   request: HttpRequest,
   schema: JsonSchema,
-  { isLenient = false }: { readonly isLenient?: boolean },
+  { isBodyLenient = false }: { readonly isBodyLenient?: boolean },
 ): Promise<unknown> {
   const type = request.headers.get("content-type");
   // Other sites can make a browser send other content types without a CORS preflight.
-  if (!isLenient && !/^application\/json *(;|$)/i.test(type ?? "")) {
+  if (!isBodyLenient && !/^application\/json *(;|$)/i.test(type ?? "")) {
     throw new HttpProblem(
       415,
       `The body must be JSON, sent with the header Content-Type: application/json` +
@@ -519,14 +520,14 @@ async function readBody(
   let value: unknown;
   try {
     value = parseJson(text);
-    if (!isLenient) refuseRepeats(readJson(text));
+    if (!isBodyLenient) refuseRepeats(readJson(text));
   } catch (error) {
     throw new HttpProblem(
       400,
       `The body is not valid JSON: ${(error as Error).message}`,
     );
   }
-  if (isLenient) value = withSchemaCase(value, schema);
+  if (isBodyLenient) value = withSchemaCase(value, schema);
   const validationError = schemaErrorIn(schema, value);
   if (validationError !== undefined) {
     throw new HttpProblem(400, validationError);

@@ -25,7 +25,9 @@ import type {
 
 /** What the endpoints need from their agent. */
 export interface HttpPortAgent
-  extends PortAgent, Pick<RpcTarget, "addResponder" | "answers" | "commands"> {
+  extends
+    PortAgent,
+    Pick<RpcTarget, "addResponder" | "rpcHandlers" | "commands"> {
   /** The record of the events that the agent has seen. */
   readonly journal: Journal;
   readonly access: AccessControl;
@@ -130,7 +132,7 @@ export interface EndpointSpec<
    * Whether the body may have any `Content-Type`, and its keys any case, as Go programs expect. Use
    * it only for methods that an HTML form cannot send.
    */
-  readonly isLenient?: boolean;
+  readonly isBodyLenient?: boolean;
   /** The schema of a JSON response. */
   readonly answer?: Schema<unknown>;
   /** A status other than 200 whose response has the same schema. */

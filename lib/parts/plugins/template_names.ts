@@ -92,10 +92,16 @@ export function checkNames(
   templates: readonly Template[],
   example: Names,
 ): TextSyntaxError[] {
-  const own = Map.groupBy(variablesAssignedIn(templates), (name) => name);
-  const names = { ...example, ...withUnknownShapes([...own.keys()]) };
+  const assignedVariables = Map.groupBy(
+    variablesAssignedIn(templates),
+    (name) => name,
+  );
+  const names = {
+    ...example,
+    ...withUnknownShapes([...assignedVariables.keys()]),
+  };
   const warnings: TextSyntaxError[] = [];
-  const isOnce = (name: string) => own.get(name)?.length === 1;
+  const isOnce = (name: string) => assignedVariables.get(name)?.length === 1;
   checkAll(templates, names, isOnce, (warning) => warnings.push(warning));
   return warnings;
 }
@@ -289,9 +295,9 @@ function checkTypes(
   report: Report,
 ): void {
   const text = values.find(TypeGuards.isQuotedToken);
-  const isEquation = operators.length === 1 &&
+  const isEqualityTest = operators.length === 1 &&
     operators.every((each) => /^[=!]=$/.test(each.getText().trim()));
-  if (!isEquation || text === undefined || values.length !== 2) return;
+  if (!isEqualityTest || text === undefined || values.length !== 2) return;
   if (!examples.some((each) => typeof each === "number")) return;
   report(syntaxErrorAt(
     text,

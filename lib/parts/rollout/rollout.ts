@@ -71,7 +71,7 @@ import { groupsOf } from "../../kit/name_groups.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { reportError } from "../../platform/mod.ts";
 import { recentlyLeft } from "../../serf/query/target_members.ts";
-import { DRAIN, DRAIN_NOTE } from "../query_definitions.ts";
+import { DRAIN, DRAIN_REASON_QUERY } from "../query_definitions.ts";
 import {
   DRAIN_DONE,
   DRAIN_NOT_ALLOWED,
@@ -187,7 +187,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
 
   #answer(query: QueryEvent): void | Promise<void> {
     if (query.name === DRAIN.name) return this.#answerDrain(query);
-    if (query.name === DRAIN_NOTE.name) return this.#answerDrainNote(query);
+    if (query.name === DRAIN_REASON_QUERY.name) {
+      return this.#answerDrainNote(query);
+    }
     const request = decodeRequest(query.payload);
     const from = quoteText(query.sourceNode);
     if (request === undefined) {

@@ -51,7 +51,7 @@ type ServiceAnswers = RpcHandlersFor<{
 }>;
 
 export interface ExaminedAgent extends PartAgent {
-  readonly answers: RpcHandlers & Partial<ServiceAnswers>;
+  readonly rpcHandlers: RpcHandlers & Partial<ServiceAnswers>;
   readonly process: {
     readonly descriptors: OwnDescriptors | undefined;
     readonly warnings: readonly string[];

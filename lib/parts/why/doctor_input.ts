@@ -115,14 +115,14 @@ async function observeAll(
     readonly surveys: MemberSurveys;
   },
 ) {
-  const { name, node, answers, process } = agent;
+  const { name, node, rpcHandlers, process } = agent;
   const { engine } = node;
   const isEncrypted = engine.stats().get("encrypted") === "true";
   const selfTest = surveys.selfTest(async () => {
     const [testResults, files] = await Promise.all([
       testConnectivity(node, membersToTest(engine.members(), name)),
       checkFiles(settings),
-      waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, caller)),
+      waitAtMost(CHECKS_MS_MAX, rpcHandlers.runChecks?.({ name: "" }, caller)),
     ]);
     return { testResults, files };
   });
@@ -137,12 +137,13 @@ async function observeAll(
         dampedMembers(agent, others),
       ],
     );
-  const services = (await answers.checks?.(undefined, caller) ?? []).flatMap((
-    { name, level, output },
-  ) => level === undefined ? [] : [{ name, level, output }]);
+  const services = (await rpcHandlers.checks?.(undefined, caller) ?? [])
+    .flatMap((
+      { name, level, output },
+    ) => level === undefined ? [] : [{ name, level, output }]);
   const isFailing = services.some(({ level }) => level === "critical");
   const traffic = isFailing ? await trafficStatusOf(agent, name) : undefined;
-  const plugins = pluginsOf(await answers.plugins(undefined, caller));
+  const plugins = pluginsOf(await rpcHandlers.plugins(undefined, caller));
   const { roles } = await rolesOf(agent, damped);
   // Everything else is read from the agent's own state, at one moment.
   const { observations } = reported;
@@ -372,10 +373,10 @@ export function senderAt(
 
 /** The configured seeds, each with an error if it cannot be resolved now. */
 async function seedsOf(
-  { name, answers }: ExaminedAgent,
+  { name, rpcHandlers }: ExaminedAgent,
   caller: RequestContext,
 ) {
-  const { seeds } = await answers.seeds(undefined, caller);
+  const { seeds } = await rpcHandlers.seeds(undefined, caller);
   return seeds.map(({ seed, error, places }) => ({
     address: seed,
     isOwn: places.length > 0 && places.every(({ member }) => member === name),

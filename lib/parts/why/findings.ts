@@ -54,7 +54,7 @@ export function blameFor(
     case "member":
       return { detail };
     case "originator":
-      return { detail, blamed: [originator], isOwn: true };
+      return { detail, blamed: [originator], isOriginatorFault: true };
     case "either":
       return { detail, blamed: [], doubt: uncomparedText(originator) };
     case "several":

@@ -290,10 +290,12 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
         (networkWideLoss(e) ?? networkWideFinding(e, "answeredLate")) !==
           undefined;
       if (isCommon) return undefined;
-      const isOwn = finding.isOwn === true;
-      const detail = lossText(isOwn ? e.testResults : [e.testResult]);
+      const isOriginatorFault = finding.isOriginatorFault === true;
+      const detail = lossText(
+        isOriginatorFault ? e.testResults : [e.testResult],
+      );
       // One observer cannot tell a lossy network from its own bad cable, so no member is blamed.
-      return { ...finding, detail, ...(isOwn && { blamed: [] }) };
+      return { ...finding, detail, ...(isOriginatorFault && { blamed: [] }) };
     },
   },
 
@@ -415,7 +417,9 @@ export function explain(
   );
   const [best, ...rest] = found.filter(({ cause }) => !beaten.has(cause))
     .sort((a, b) =>
-      a.agoMs - b.agoMs || Number(a.isOwn ?? false) - Number(b.isOwn ?? false)
+      a.agoMs - b.agoMs ||
+      Number(a.isOriginatorFault ?? false) -
+        Number(b.isOriginatorFault ?? false)
     );
   if (best !== undefined) {
     return [best, ...rest.filter(({ agoMs }) => agoMs === 0)];

@@ -29,7 +29,7 @@ export interface Verdict {
    * Whether the originator (the agent that runs the diagnosis) sees the same symptom with all
    * members, so that the fault is probably on the originator.
    */
-  readonly isOwn?: boolean;
+  readonly isOriginatorFault?: boolean;
   /** Replaces the usual advice for the cause. */
   readonly advice?: string;
 }
@@ -223,38 +223,38 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice: "Look for a firewall or a missing route between these two.",
   },
   refusal: {
-    says: (who, { detail, isOwn }) =>
-      isOwn
+    says: (who, { detail, isOriginatorFault }) =>
+      isOriginatorFault
         ? `All connections of ${detail} are refused, although pings are answered: suspect the firewall of ${detail} first`
         : `${who} answers pings, but refuses connections of ${detail}`,
     advice: "Let its firewall accept TCP to the gossip port, as it does UDP.",
   },
   mtu: {
-    says: (who, { detail, isOwn }) =>
-      isOwn
+    says: (who, { detail, isOriginatorFault }) =>
+      isOriginatorFault
         ? `${detail} gets only short packets through to any member: those of 1,400 bytes are lost, probably on its own link`
         : `${who} gets short packets only: those of 1,400 bytes are lost on the way`,
     advice:
       "Look for a tunnel or a link with a smaller MTU; let ICMP pass, or raise the MTU.",
   },
   udpFiltered: {
-    says: (who, { detail, isOwn }) =>
-      isOwn
+    says: (who, { detail, isOriginatorFault }) =>
+      isOriginatorFault
         ? `${detail} gets answers over TCP only: UDP is filtered, or its advertised address leads elsewhere`
         : `${who} answers over TCP only: UDP is filtered`,
     advice: "Allow UDP to and from its gossip port; see -advertise.",
   },
   tcpFiltered: {
-    says: (who, { detail, isOwn }) =>
-      isOwn
+    says: (who, { detail, isOriginatorFault }) =>
+      isOriginatorFault
         ? `All connections of ${detail} time out, although pings are answered: suspect the firewall of ${detail} first`
         : `${who} answers pings, but connections of ${detail} time out: TCP is filtered`,
     advice:
       "Allow TCP to its gossip port; joins and state synchronization need it.",
   },
   lossy: {
-    says: (who, { detail, isOwn }) =>
-      isOwn
+    says: (who, { detail, isOriginatorFault }) =>
+      isOriginatorFault
         ? `This agent loses packets with all members, on its own link or in the whole network: ${detail}`
         : `Packets to or from ${who} are lost: ${detail}`,
     advice:

@@ -67,7 +67,7 @@ export interface AddressChoice extends MachineAddress {
   /**
    * False if the address seems to be reachable only from this machine and its containers or VMs.
    */
-  readonly isForOthers: boolean;
+  readonly isExternallyReachable: boolean;
 }
 
 /** The source of the machine's addresses: the operating system, or the simulator. */
@@ -283,7 +283,7 @@ export class AddressWatch {
         nowMs - (this.#seen?.sinceMs ?? nowMs) >= FALLBACK_DELAY_MS;
       const choices = this.#choices()
         .filter((choice) =>
-          closeness(choice) > 0 || (takesAny && choice.isForOthers)
+          closeness(choice) > 0 || (takesAny && choice.isExternallyReachable)
         )
         .sort((a, b) => closeness(b) - closeness(a));
       return { reason: "lost", choices };
@@ -307,7 +307,9 @@ export class AddressWatch {
     const all = this.#choices();
     const { rank = Infinity } =
       all.find(({ address }) => address === current) ?? {};
-    const choices = all.filter((each) => each.isForOthers && each.rank < rank);
+    const choices = all.filter((each) =>
+      each.isExternallyReachable && each.rank < rank
+    );
     return { reason: "better", choices };
   }
 

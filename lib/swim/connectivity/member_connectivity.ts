@@ -26,7 +26,7 @@ import type { Streams } from "../transport/streams.ts";
 /** A test consists of this many equal intervals ("tries"). Each resends the unanswered pings. */
 const TRIES = 8;
 /** Duration of a test, as a multiple of the probe timeout. */
-const TIMEOUTS = 3;
+const PROBE_TIMEOUT_MULTIPLIER = 3;
 /**
  * How many short pings we send if all are answered within the first try, and how many otherwise.
  */
@@ -119,7 +119,7 @@ export class ConnectivityTests {
   }
 
   get #timeMs(): number {
-    return TIMEOUTS * this.#core.config.profile.probeTimeoutMs;
+    return PROBE_TIMEOUT_MULTIPLIER * this.#core.config.profile.probeTimeoutMs;
   }
 
   /** Repeats the pings and the dial that got no answer, or ends the test after the last try. */
@@ -218,8 +218,11 @@ export class ConnectivityTests {
     // A stream may still report after the test has ended.
     if (test.timer.isClosed) return;
     const isStreamOver = stream === "answered" || stream === "refused";
-    const isCounted = shortMs !== undefined && test.answered === test.sent;
-    if (isStreamOver && isCounted && longMs !== undefined) this.#finish(test);
+    const areAllPingsAcked = shortMs !== undefined &&
+      test.answered === test.sent;
+    if (isStreamOver && areAllPingsAcked && longMs !== undefined) {
+      this.#finish(test);
+    }
   }
 
   #finish(test: ConnectivityTest): void {

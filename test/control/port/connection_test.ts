@@ -192,8 +192,8 @@ function connectionOf(conn: NarrowConn, target: FakeTarget): RpcConnection {
     limits: RPC_LIMITS,
     counts,
     slots: new ClientSlots(RPC_LIMITS),
-    fit: (usualMax) => usualMax,
-    lines: new ClientLogLimiter(target, counts.unloggedLines, RPC_LIMITS),
+    scaleLimit: (usualMax) => usualMax,
+    logLimiter: new ClientLogLimiter(target, counts.unloggedLines, RPC_LIMITS),
     refused: new Set(),
   });
 }

@@ -47,7 +47,7 @@ Deno.test("other members see which checks fail, and can ask why", async () => {
   await until("b knows", () => "check.admin" in tagsOf(b, "a"));
   assert.deepEqual(tagsOf(b, "a"), told);
   const ask = () =>
-    b.agent.answers.failedChecks({ nodes: ["a", "b"] }, OPERATOR);
+    b.agent.rpcHandlers.failedChecks({ nodes: ["a", "b"] }, OPERATOR);
   const answers = new Map(await ask());
   assert.deepEqual(answers.get("b"), []);
   assert.deepEqual(
@@ -63,7 +63,7 @@ Deno.test("other members see which checks fail, and can ask why", async () => {
   assert.ok(
     Date.now() - Date.parse(answers.get("a")?.[0]?.since ?? "") < 60_000,
   );
-  const { cause, verdict } = await b.agent.answers.why(
+  const { cause, verdict } = await b.agent.rpcHandlers.why(
     { node: "a", all: false },
     OPERATOR,
   );
@@ -80,7 +80,7 @@ Deno.test("serf doctor tries the checks, and says which services are not well", 
     { name: "web", exec: "echo 503; exit 2", interval: "1h" },
   ]);
   const services = async () => {
-    const { answers } = a.agent;
+    const { rpcHandlers: answers } = a.agent;
     const { checks } = await answers.doctor({ all: false }, OPERATOR);
     const { level, text } = checks.find(({ name }) => name === "services") ??
       {};
@@ -99,7 +99,7 @@ async function reporter(name: string) {
   const test = await start(name, [{ name: "web", ttl: "1h" }], {
     tags: new Map([["role", "web"]]),
   });
-  const { answers } = test.agent;
+  const { rpcHandlers: answers } = test.agent;
   const report = (state: string) =>
     answers.reportCheck({ name: "web", state, output: "500" }, OPERATOR);
   await report("passing");
@@ -122,7 +122,10 @@ Deno.test("serf why says what agents can know of members whose checks all fail",
     const haveFailed = () =>
       ["b", "c"].every((name) => "check" in tagsOf(test, name));
     await until("both", haveFailed);
-    return await test.agent.answers.why({ node: "b", all: false }, OPERATOR);
+    return await test.agent.rpcHandlers.why(
+      { node: "b", all: false },
+      OPERATOR,
+    );
   };
   const known = await whyAt(a);
   assert.match(
@@ -153,7 +156,7 @@ Deno.test("serf why does not call a check failed that is only kept back", async 
     await b.report("passing");
   }
   await until("a knows", () => "check" in tagsOf(a, "b"));
-  const { verdict } = await a.agent.answers.why(
+  const { verdict } = await a.agent.rpcHandlers.why(
     { node: "b", all: false },
     OPERATOR,
   );
@@ -168,7 +171,7 @@ Deno.test("the tags of checks stay apart from those of the user", async () => {
   const tagsFile = folder.at("tags.json");
   await using a = await start("a", [{ name: "jobs", ttl: "1h" }], { tagsFile });
   const report = async (state: string) =>
-    await a.agent.answers.reportCheck(
+    await a.agent.rpcHandlers.reportCheck(
       { name: "jobs", state, output: "" },
       OPERATOR,
     );
@@ -219,7 +222,7 @@ Deno.test("a reload ends the program of a check that it changes", async () => {
 
 Deno.test("a reload adds, refuses and removes checks", async () => {
   await using a = await TestAgent.start("a");
-  const { answers } = a.agent;
+  const { rpcHandlers: answers } = a.agent;
   const rows = async () => [...await answers.checks(undefined, OPERATOR)];
   await a.reload({
     nodeName: "a",

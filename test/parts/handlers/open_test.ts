@@ -125,7 +125,7 @@ Deno.test({
     for (const payload of ["1", "2", "3"]) {
       a.agent.userEvent("n", utf8Bytes(payload), false);
     }
-    await a.agent.answers.leave(undefined, OPERATOR);
+    await a.agent.rpcHandlers.leave(undefined, OPERATOR);
     assert.equal(await a.agent.down, "shutdown");
     const output = (type: string) => {
       const start = `[DEBUG] agent: Event '${type}' script output: `;

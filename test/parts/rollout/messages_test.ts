@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
-import { queryChange, queryScopes } from "../../../lib/access/query_scopes.ts";
+import {
+  queryAuditText,
+  queryScopes,
+} from "../../../lib/access/query_scopes.ts";
 import { ROLLOUT } from "../../../lib/parts/query_definitions.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { RolloutStateMachine } from "../../../lib/parts/rollout/state_machine.ts";
@@ -133,13 +136,13 @@ Deno.test("coordinating a rollout needs the scope of what it runs", () => {
   for (const [request, scopes, change] of cases) {
     const payload = encodeMessage(request);
     assert.equal(queryScopes(ROLLOUT.name, payload).join(" "), scopes);
-    assert.equal(queryChange(ROLLOUT.name, payload), change);
+    assert.equal(queryAuditText(ROLLOUT.name, payload), change);
   }
   const other = utf8Bytes("{}");
   assert.deepEqual(queryScopes(ROLLOUT.name, other), ["rollout"]);
-  assert.equal(queryChange(ROLLOUT.name, other), "query serf-rollout");
+  assert.equal(queryAuditText(ROLLOUT.name, other), "query serf-rollout");
   assert.deepEqual(queryScopes("deploy", other), ["query:deploy"]);
-  assert.equal(queryChange("deploy", other), "query deploy");
+  assert.equal(queryAuditText("deploy", other), "query deploy");
 });
 
 Deno.test("a member refuses a request that names another rollout", () => {

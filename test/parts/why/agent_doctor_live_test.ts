@@ -23,7 +23,7 @@ Deno.test("relativeToMedian() finds the clock that is wrong, also if it is ours"
 
 Deno.test("clients that ask all members the same at once cause one query", async () => {
   await using a = await TestAgent.start("a");
-  const { answers, node } = a.agent;
+  const { rpcHandlers: answers, node } = a.agent;
   const caller = {
     rights: ALL_PERMISSIONS,
     pendingQuery: () => undefined,

@@ -14,7 +14,7 @@ const choice = (
   name,
   address,
   rank,
-  isForOthers: name !== "docker0",
+  isExternallyReachable: name !== "docker0",
 });
 const OWN = choice("eth0", "10.0.0.3", 0);
 const LEASE = choice("eth0", "10.0.0.33", 0);

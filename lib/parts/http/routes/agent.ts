@@ -65,7 +65,7 @@ async function drainHeaders(
   { rights }: Caller,
 ): Promise<Record<string, string>> {
   const callContext = { rights, pendingQuery: () => undefined, openQuery() {} };
-  const stats = await agent.answers.stats(undefined, callContext);
+  const stats = await agent.rpcHandlers.stats(undefined, callContext);
   const warning = stats.get("drain")?.get("warning");
   if (warning === undefined) return {};
   // The warning may contain a file name, but a header allows only printable ASCII.
@@ -77,8 +77,8 @@ export function addAgent(app: App): void {
     about: "Describe this agent",
     forwards: requests.stats,
     answer: AGENT,
-  }, async (_, ask) => {
-    const stats = [...await ask()].map(([section, figures]) =>
+  }, async (_, forward) => {
+    const stats = [...await forward()].map(([section, figures]) =>
       [section, Object.fromEntries(figures)] as const
     );
     return json({
@@ -92,7 +92,7 @@ export function addAgent(app: App): void {
     about: "List the tags of this agent",
     forwards: requests.stats,
     answer: TAGS,
-  }, async (_, ask) => ownTags(await ask()));
+  }, async (_, forward) => ownTags(await forward()));
 
   app.add("PATCH", "/v1/tags", {
     about: "Set tags of this agent, or delete those that are null",
@@ -143,10 +143,10 @@ export function addAgent(app: App): void {
     }),
     answer: object({ contacted: integer("How many addresses answered") }),
     args: ({ body: { addresses, replay = false } }) => ({ addresses, replay }),
-  }, async (_, ask) => json({ contacted: await ask() }));
+  }, async (_, forward) => json({ contacted: await forward() }));
 
   app.add("POST", "/v1/leave", {
     about: "Leave the cluster and stop this agent",
     forwards: requests.leave,
-  }, (_, ask) => explainTimeout(ask(), "the agent ends anyway"));
+  }, (_, forward) => explainTimeout(forward(), "the agent ends anyway"));
 }

@@ -41,7 +41,7 @@ export function addKeys(app: App): void {
     about: "List the encryption keys of all members",
     forwards: requests.listKeys,
     answer: REPORT,
-  }, (_, ask) => answerWith(ask, true));
+  }, (_, forward) => answerWith(forward, true));
 
   app.add(
     "POST",

@@ -132,11 +132,11 @@ export function addMembers(app: App): void {
       node: path.name,
       prune: query.prune ?? false,
     }),
-  }, async ({ path: { name } }, ask) => {
+  }, async ({ path: { name } }, forward) => {
     if (!app.agent.members().some((member) => member.name === name)) {
       throw new HttpProblem(404, `There is no member ${name}`);
     }
-    await ask();
+    await forward();
   });
 }
 

@@ -72,13 +72,13 @@ export function addPlugins(app: App): void {
     about: "Report the status of this agent's plug-ins",
     forwards: requests.plugins,
     answer: object({ plugins: list(PLUGIN, "In the configured order") }),
-  }, async (_, ask) => json({ plugins: (await ask()).plugins }));
+  }, async (_, forward) => json({ plugins: (await forward()).plugins }));
 
   app.add("POST", "/v1/plugins/{name}/release", {
     about: "Release the held list of a plug-in",
     forwards: requests.releasePlugin,
     args: ({ path }) => path,
-  }, async (_, ask) => {
-    await orNotFound(ask);
+  }, async (_, forward) => {
+    await orNotFound(forward);
   });
 }

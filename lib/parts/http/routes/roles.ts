@@ -75,11 +75,11 @@ export function addRoles(app: App): void {
     about: "Summarize the health of each role, and of this agent's plug-ins",
     forwards: requests.roles,
     answer: REPORT,
-  }, async (_, ask) => json(await ask()));
+  }, async (_, forward) => json(await forward()));
   app.add("GET", "/v1/roles/examined", {
     about:
       "Summarize the roles, after asking critical members whether their checks pass again",
     forwards: requests.examinedRoles,
     answer: REPORT,
-  }, async (_, ask) => json(await ask()));
+  }, async (_, forward) => json(await forward()));
 }

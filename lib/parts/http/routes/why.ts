@@ -122,9 +122,9 @@ export function addWhy(app: App): void {
     },
     answer: REPORT,
     args: ({ path: { name }, query: { all = false } }) => ({ node: name, all }),
-  }, async ({ request }, ask) => {
+  }, async ({ request }, forward) => {
     spend(request.peer.source);
-    return json(await ask());
+    return json(await forward());
   });
 
   app.add("GET", "/v1/why/{name}/checks", {
@@ -132,8 +132,8 @@ export function addWhy(app: App): void {
     forwards: requests.memberChecks,
     answer: CHECKS,
     args: ({ path: { name } }) => ({ node: name }),
-  }, async ({ request }, ask) => {
+  }, async ({ request }, forward) => {
     spend(request.peer.source);
-    return json(await ask());
+    return json(await forward());
   });
 }

@@ -84,7 +84,7 @@ async function askForStep(
   stage: EncryptionStage,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, StepAnswer>> {
-  const options = { of: names, rounds: ROUNDS };
+  const options = { targets: names, rounds: ROUNDS };
   return (await queryMembers(client, STEP, { stage }, options)).answers;
 }
 

@@ -55,5 +55,7 @@ export function reasonIn(output: string, { check }: ConfigContext): string {
   const reason = `HAProxy refuses the file: ${
     shortText(text, QUOTED_OUTPUT_MAX)
   }`;
-  return check.gap === undefined ? reason : `${reason} (${check.gap})`;
+  return check.missingFileNote === undefined
+    ? reason
+    : `${reason} (${check.missingFileNote})`;
 }

@@ -82,7 +82,7 @@ const FOR_SERVERS = ["default-server", "cookie", "dynamic-cookie-key"];
 export function readBackend(
   path: string,
   { name, others, at, lines: blockLines }: Block,
-  { before, gap, facts }: ConfigContext = NO_CONFIG_CONTEXT,
+  { before, missingFileNote, facts }: ConfigContext = NO_CONFIG_CONTEXT,
 ): Backend | undefined {
   // Empty lines keep the line numbers in messages right.
   const lines = at === undefined
@@ -140,7 +140,7 @@ export function readBackend(
     insertAfter,
     isBlockMisplaced: at !== undefined && mark === undefined,
     doubt: decisive.find(({ doubt }) => doubt)?.doubt ??
-      (isComplete ? undefined : gap ?? missingParentText(chain)),
+      (isComplete ? undefined : missingFileNote ?? missingParentText(chain)),
   };
 }
 

@@ -28,7 +28,7 @@ export interface ConfigContext {
   readonly before: readonly HaproxyConfigFile[];
   readonly after: readonly HaproxyConfigFile[];
   /** A message, if an earlier file is unavailable. `before` then has only the files after it. */
-  readonly gap: string | undefined;
+  readonly missingFileNote: string | undefined;
   /** HAProxy's environment and build features, for evaluating `.if` conditions. */
   readonly facts: Facts;
   readonly check: CheckInputs;
@@ -44,14 +44,14 @@ export interface CheckInputs {
   /** The variables of the running HAProxy that the files mention. */
   readonly env: Readonly<Record<string, string>>;
   /** Set if HAProxy reads a file that is not among these, which may be why the check fails. */
-  readonly gap?: string | undefined;
+  readonly missingFileNote?: string | undefined;
 }
 
 /** The context of a file that is read on its own, as for a preview. */
 export const NO_CONFIG_CONTEXT: ConfigContext = {
   before: [],
   after: [],
-  gap: undefined,
+  missingFileNote: undefined,
   facts: NO_FACTS,
   check: { program: ["haproxy"], before: [], after: [], env: {} },
 };
@@ -88,7 +88,7 @@ export class ConfigContextReader {
       .catch(() => this.#envText);
     const env = envIn(this.#envText);
     const paths = await otherPaths(this.#options, env);
-    let gap = paths.isFirst ? undefined : paths.gap;
+    let missingFileNote = paths.isFirst ? undefined : paths.missingFileNote;
     /** Files that were deleted since HAProxy's start, or exist only in its container. */
     const missing = new Set<string>();
     const readOther = async (path: string) => {
@@ -102,7 +102,7 @@ export class ConfigContextReader {
       try {
         before.push(await readOther(path));
       } catch (error) {
-        gap = (error as Error).message;
+        missingFileNote = (error as Error).message;
         before = [];
       }
     }
@@ -117,7 +117,7 @@ export class ConfigContextReader {
       program,
       before: paths.before.filter(isChecked),
       after: paths.after.filter(isChecked),
-      gap: paths.gap,
+      missingFileNote: paths.missingFileNote,
       env: mentionedVariables(env, [
         own,
         ...[...before, ...after].map(({ text }) => text),
@@ -127,7 +127,7 @@ export class ConfigContextReader {
     // change of servers does not rerun `haproxy -cc`.
     const inputs = [
       this.#envText,
-      gap,
+      missingFileNote,
       JSON.stringify(check),
       own.match(/^\s*\.(el)?if\b.*/gm)?.join(),
       ...[...before, ...after].flatMap(({ path, text }) => [path, text]),
@@ -142,7 +142,7 @@ export class ConfigContextReader {
     return this.#last = {
       before: files.slice(0, before.length),
       after: files.slice(before.length + 1),
-      gap,
+      missingFileNote,
       facts,
       check,
     };
@@ -203,7 +203,7 @@ async function otherPaths(
   before: string[];
   after: string[];
   /** Set if there are other files, but their paths are unknown. */
-  gap?: string;
+  missingFileNote?: string;
   /** Whether all of these unknown files come after the plug-in's file. */
   isFirst?: boolean;
 }> {
@@ -223,8 +223,9 @@ async function otherPaths(
   const isFirst = fileNameOf(running[0] ?? "") === fileNameOf(file);
   const other = running[isFirst ? 1 : 0];
   // The command in the `haproxy` option has no `-f` argument for this file.
-  const gap = `HAProxy also reads ${other}, which the option "haproxy" lacks`;
-  return { before: [], after: [], gap, isFirst };
+  const missingFileNote =
+    `HAProxy also reads ${other}, which the option "haproxy" lacks`;
+  return { before: [], after: [], missingFileNote, isFirst };
 }
 
 /** Takes the files and directories after each `-f`, and after `--`, out of the `haproxy` option. */

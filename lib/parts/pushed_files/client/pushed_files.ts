@@ -19,7 +19,7 @@ import {
 } from "../../../control/requests.ts";
 import { pushEventName } from "../file_reference.ts";
 import { FILES_TAG, type PushedStatus } from "../pushed_status.ts";
-import { PUSHED } from "../../query_definitions.ts";
+import { CONFIG_STATUS_QUERY } from "../../query_definitions.ts";
 import type { RolloutPlan } from "../../rollout/messages.ts";
 import { queryMembers } from "../../query_members.ts";
 import { unlistedMembers } from "../../../client_side/members.ts";
@@ -70,21 +70,22 @@ export function isAlive({ status }: RpcMember): boolean {
 export async function versionsAt(
   client: RpcClient,
   name: string,
-  of: readonly string[],
+  targets: readonly string[],
   rounds = 1,
 ): Promise<ReadonlyMap<string, PushedStatus>> {
-  const options = { of, toAll: "ifMany", rounds } as const;
-  return (await queryMembers(client, PUSHED, name, options)).answers;
+  const options = { targets, broadcast: "ifMany", rounds } as const;
+  return (await queryMembers(client, CONFIG_STATUS_QUERY, name, options))
+    .answers;
 }
 
 /** The live members that a staged push can ask to try a version. */
 export interface StagingMembers {
   /** The members whose release can try a version before it is pushed to all. */
-  readonly able: ReadonlySet<string>;
+  readonly stagingCapable: ReadonlySet<string>;
   /**
-   * The members in `able` that have a plug-in for the config. Only these members form the waves.
+   * The members in `stagingCapable` that have a plug-in for the config. Only they form the waves.
    */
-  readonly users: ReadonlySet<string>;
+  readonly withPlugin: ReadonlySet<string>;
 }
 
 export async function stagingMembers(
@@ -93,12 +94,12 @@ export async function stagingMembers(
 ): Promise<StagingMembers> {
   const nodes = fileReceivers(await client.members({ status: "alive" }));
   // Ask three times, because a member whose answer is lost would get the file unstaged.
-  const able = [...await versionsAt(client, name, nodes, 3)]
+  const stagingCapable = [...await versionsAt(client, name, nodes, 3)]
     .filter(([, { isTrial }]) => isTrial !== undefined);
-  const users = able.filter(([, status]) => mayUse(status));
+  const withPlugin = stagingCapable.filter(([, status]) => mayUse(status));
   return {
-    able: new Set(able.map(([node]) => node)),
-    users: new Set(users.map(([node]) => node)),
+    stagingCapable: new Set(stagingCapable.map(([node]) => node)),
+    withPlugin: new Set(withPlugin.map(([node]) => node)),
   };
 }
 
@@ -187,7 +188,7 @@ export function isUpToDate({ state, isNewest }: NodeStatus): boolean {
 }
 
 /** The outcome of a push. Each member that receives files is in `nodes` or in `away`. */
-export interface PushedUse {
+export interface ApplyResults {
   readonly nodes: readonly NodeStatus[];
   /** Temporarily absent members, which receive the file when they return. */
   readonly away: readonly string[];
@@ -204,7 +205,7 @@ export async function awaitUse(
   name: string,
   content: Uint8Array,
   timeoutMs: number,
-): Promise<PushedUse> {
+): Promise<ApplyResults> {
   const sha256 = await digestOf(content);
   // If the agent does not list its versions, the time of our push is unknown, and counts as 0.
   const versions = await client.call(configVersions, { name }).catch(() => []);

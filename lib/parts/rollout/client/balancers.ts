@@ -70,25 +70,26 @@ export class Balancers {
     const ready = new Set<string>();
     return async (nodes) => {
       const alive = await this.cluster.alive();
-      let asked = alive.filter((agent) =>
+      let targets = alive.filter((agent) =>
         !ready.has(agent) && (acksOnly.get(agent) ?? 0) < ACKS_MAX
       );
       // The load balancer of an absent agent probably still runs, with its old list.
       const absent = this.#withLists().find((agent) =>
         !ready.has(agent) && !alive.includes(agent) && this.isAwaited(agent)
       );
-      let lateText = absent && `${absent} has plug-ins, and its agent is down`;
+      let waitReason = absent &&
+        `${absent} has plug-ins, and its agent is down`;
       const groups = nodes.length === 0 ? [[]] : groupsOf(nodes, NAMES_BYTES);
       for (const names of groups) {
-        if (asked.length === 0) break;
+        if (targets.length === 0) break;
         const { acks, answers } = await this.cluster.ask(
           { do: "check", nodes: names, isDraining },
-          { of: asked, toAll: "ifMany" },
+          { targets, broadcast: "ifMany" },
         );
-        asked = asked.filter((agent) => {
+        targets = targets.filter((agent) => {
           const answer = answers.get(agent);
           if (answer === undefined) {
-            lateText ??= `${agent} does not answer`;
+            waitReason ??= `${agent} does not answer`;
             if (acks.has(agent)) {
               acksOnly.set(agent, (acksOnly.get(agent) ?? 0) + 1);
             }
@@ -100,15 +101,15 @@ export class Balancers {
           if (plugins === "none") ready.add(agent);
           // "late" means that the agent's plug-ins have not applied the change yet.
           if (plugins === "late") {
-            lateText = `${agent} has not passed the ` +
+            waitReason = `${agent} has not passed the ` +
               `${isDraining ? "drain" : "end of the drain"} on` +
               (answer.text === undefined ? "" : ` (${answer.text})`);
           }
           return plugins === "ready";
         });
       }
-      for (const agent of asked) ready.add(agent);
-      return lateText;
+      for (const agent of targets) ready.add(agent);
+      return waitReason;
     };
   }
 
@@ -130,7 +131,7 @@ export class Balancers {
       const { answers } = await this.cluster.ask(
         // With "needed", each agent also reports a member whose drain would empty a server list.
         { do: "check", nodes: names, isDraining, asks: "needed" },
-        { of: agents, toAll: "ifMany", rounds: 3 },
+        { targets: agents, broadcast: "ifMany", rounds: 3 },
       );
       for (const [agent, { needed }] of answers) {
         if (needed && names.includes(needed.node)) return { ...needed, agent };
@@ -146,13 +147,13 @@ export class Balancers {
    */
   async refreshDown(candidates: readonly string[] = []): Promise<void> {
     const alive = new Set(await this.cluster.alive());
-    const of = [...new Set([...candidates, ...this.#withLists()])]
+    const targets = [...new Set([...candidates, ...this.#withLists()])]
       .filter((agent) => alive.has(agent));
     this.#down.clear();
-    if (of.length === 0) return;
+    if (targets.length === 0) return;
     const { answers } = await this.cluster.ask(
       { do: "check", nodes: [], isDraining: false },
-      { of, toAll: "ifMany" },
+      { targets, broadcast: "ifMany" },
     );
     for (const [agent, answer] of answers) this.#remember(agent, answer);
   }

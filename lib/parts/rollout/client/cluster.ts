@@ -80,7 +80,7 @@ export class ClientCluster {
       if (!this.#agentReportsLeaves) break;
       const away = await this.ask(
         { do: "check", nodes, isDraining: false, asks: "away" },
-        { of: [own] },
+        { targets: [own] },
       ).then(
         ({ answers }) => answers.get(own)?.away,
         // The token may only allow reading the status of a rollout.
@@ -102,7 +102,7 @@ export class ClientCluster {
   /** Sends a request, and waits a few seconds for the answers of the members in `options.of`. */
   async ask(
     request: RolloutRequest,
-    options: Pick<MemberQueryOptions, "of" | "rounds" | "toAll">,
+    options: Pick<MemberQueryOptions, "targets" | "rounds" | "broadcast">,
   ): Promise<MemberResponses<RolloutAnswer>> {
     const replies = await queryMembers(
       this.client,
@@ -113,7 +113,7 @@ export class ClientCluster {
         timeoutMs: this.#answerMs,
       },
     );
-    const isSlow = options.of.some((node) =>
+    const isSlow = options.targets.some((node) =>
       !replies.acks.has(node) && !replies.answers.has(node)
     );
     this.#answerMs = isSlow
@@ -137,7 +137,10 @@ export class ClientCluster {
   async query(
     name: string,
     payload: string,
-    options: { readonly of: readonly string[]; readonly timeoutMs: number },
+    options: {
+      readonly targets: readonly string[];
+      readonly timeoutMs: number;
+    },
   ): Promise<ReadonlyMap<string, string>> {
     // These agents send each answer only once, so two other members relay a copy.
     const handlers = { name, encode: utf8Bytes, decode: utf8Text };

@@ -419,7 +419,7 @@ export class RolloutCoordinator {
       pending = await this.#askWave("drain", pending);
       const [undrained] = this.#inState(pending, "waiting");
       const drained = this.#inState(pending, "draining");
-      const lateText = undrained !== undefined
+      const waitReason = undrained !== undefined
         ? `${undrained} is not drained`
         : drained.length === 0
         ? undefined
@@ -427,7 +427,7 @@ export class RolloutCoordinator {
       await traffic.requireOthers(
         this.#inState(pending, "waiting", "draining"),
       );
-      return lateText;
+      return waitReason;
     });
     return pending;
   }
@@ -479,7 +479,7 @@ export class RolloutCoordinator {
     const { isForced } = this.options;
     const { answers } = await this.cluster.ask(
       { do: request, ...this.#sender, ...(isForced && { isForced }) },
-      { of: nodes },
+      { targets: nodes },
     );
     for (const [node, answer] of answers) {
       if (answer.refused !== undefined) {
@@ -516,7 +516,7 @@ export class RolloutCoordinator {
     }
     for (const node of nodes) this.#change(node, { state: "running" });
     const startMs = this.cluster.now();
-    const options = { of: nodes, timeoutMs };
+    const options = { targets: nodes, timeoutMs };
     const answers = await this.cluster.query(name, payload, options);
     const ms = Math.round(this.cluster.now() - startMs);
     for (const node of nodes) {
@@ -596,7 +596,11 @@ export class RolloutCoordinator {
     request: Parameters<RolloutCluster["ask"]>[0],
     rounds = 1,
   ) {
-    const options = { of: this.#recorders, toAll: "always", rounds } as const;
+    const options = {
+      targets: this.#recorders,
+      broadcast: "always",
+      rounds,
+    } as const;
     return await this.cluster.ask(request, options);
   }
 

@@ -82,7 +82,7 @@ export class Rechecks {
     this.#unchecked.clear();
     const late = await pollUntilClear(timeoutMs, async () => {
       if (pending.length === 0) return undefined;
-      const { answers } = await cluster.ask(request, { of: pending });
+      const { answers } = await cluster.ask(request, { targets: pending });
       for (const [node, answer] of answers) {
         const { refused, waitsFor, isChecking, state } = answer;
         if (refused !== undefined) throw refusalError(node, refused);

@@ -107,12 +107,12 @@ export async function readOutputs(
   cluster: RolloutCluster,
   { id, members }: Rollout,
 ): Promise<ReadonlyMap<string, PrintedText>> {
-  const of = [...members].filter(([, { hasOutput }]) => hasOutput)
+  const targets = [...members].filter(([, { hasOutput }]) => hasOutput)
     .map(([node]) => node);
-  if (of.length === 0) return new Map();
-  const replies = await cluster.ask({ do: "output", id }, { of })
+  if (targets.length === 0) return new Map();
+  const replies = await cluster.ask({ do: "output", id }, { targets })
     .catch(() => undefined);
-  return new Map(of.flatMap((node) => {
+  return new Map(targets.flatMap((node) => {
     const printed = replies?.answers.get(node)?.printed;
     if (printed === undefined) return [];
     return [[node, { output: printed.output, stderr: printed.stderr }]];
@@ -147,7 +147,10 @@ export async function queryAllMembers(
     if (round >= ROUNDS && (unreached.length === 0 || cluster.now() >= endMs)) {
       break;
     }
-    const replies = await cluster.ask(request, { of: silent, toAll: "always" });
+    const replies = await cluster.ask(request, {
+      targets: silent,
+      broadcast: "always",
+    });
     for (const node of replies.acks) acks.add(node);
     for (const [node, answer] of replies.answers) answers.set(node, answer);
     silent = silent.filter((node) => !answers.has(node));
@@ -188,7 +191,7 @@ export async function recallStates(
   for (const some of messageSizedGroups(nodes)) {
     const { answers } = await cluster.ask(
       { do: "recall", id, nodes: some },
-      { of: recorders, toAll: "always" },
+      { targets: recorders, broadcast: "always" },
     );
     for (const { notes = {} } of answers.values()) {
       for (const [node, state] of Object.entries(notes)) {

@@ -207,13 +207,13 @@ export class RolloutTraffic {
   /**
    * Polls until the load balancers are ready.
    *
-   * @param lateText polls once, and returns the reason to keep waiting, if any
+   * @param waitReason polls once, and returns the reason to keep waiting, if any
    * @throws {RolloutError} if there is still a reason after `BALANCERS_MS`
    */
   async awaitBalancers(
-    lateText: () => Promise<string | undefined>,
+    waitReason: () => Promise<string | undefined>,
   ): Promise<void> {
-    const text = await pollUntilClear(BALANCERS_MS, lateText, this.cluster);
+    const text = await pollUntilClear(BALANCERS_MS, waitReason, this.cluster);
     if (text === undefined) return;
     const limit = formatDuration(BALANCERS_MS);
     throw new RolloutError(`Stopped after ${limit}, because ${text}`);
@@ -331,7 +331,7 @@ export class RolloutTraffic {
     if (members.length === 0) return new Map();
     const { answers } = await this.cluster.ask(
       { do: "recall", id: this.rollout.id, nodes: [] },
-      { of: members.map(({ name }) => name) },
+      { targets: members.map(({ name }) => name) },
     );
     return answers;
   }

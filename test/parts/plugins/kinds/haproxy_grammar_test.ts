@@ -149,9 +149,9 @@ Deno.test("readBackend() has a doubt only if it matters for servers", () => {
       "h.cfg:2 has $B, whose value is unknown",
       { facts },
     ],
-    ["backend web", gap, { gap }],
-    ["defaults\nbackend web", undefined, { gap }],
-    ["defaults a from b\nbackend web", gap, { gap }],
+    ["backend web", gap, { missingFileNote: gap }],
+    ["defaults\nbackend web", undefined, { missingFileNote: gap }],
+    ["defaults a from b\nbackend web", gap, { missingFileNote: gap }],
     [
       "backend web from base",
       '"defaults base" is not in the files that the option "haproxy" names',

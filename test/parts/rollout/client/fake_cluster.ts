@@ -203,7 +203,9 @@ export class FakeCluster {
       ask: (request, options) => alive(this.#ask(request, options)),
       broadcast: (request) =>
         alive(
-          this.#ask(request, { of: [], toAll: "always" }).then(() => {}),
+          this.#ask(request, { targets: [], broadcast: "always" }).then(
+            () => {},
+          ),
         ),
       query: (_, __, options) => alive(this.#query(options)),
     };
@@ -229,7 +231,7 @@ export class FakeCluster {
 
   async #ask(
     request: RolloutRequest,
-    { of, toAll }: Parameters<RolloutCluster["ask"]>[1],
+    { targets: of, broadcast: toAll }: Parameters<RolloutCluster["ask"]>[1],
   ): ReturnType<RolloutCluster["ask"]> {
     const acks = new Set<string>();
     const answers = new Map<string, RolloutAnswer>();
@@ -322,7 +324,7 @@ export class FakeCluster {
   }
 
   async #query(
-    { of: nodes, timeoutMs }: Parameters<RolloutCluster["query"]>[2],
+    { targets: nodes, timeoutMs }: Parameters<RolloutCluster["query"]>[2],
   ): Promise<ReadonlyMap<string, string>> {
     const answers = new Map<string, string>();
     for (const name of nodes) {
