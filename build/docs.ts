@@ -97,7 +97,7 @@ export function withRestartKeys(page: string): string {
 
 /** What each right allows, and the commands that need it only sometimes. */
 const RIGHTS = [
-  ["read", "members, statistics, metrics, coordinates, causes"],
+  ["read", "members, statistics, metrics, coordinates, diagnoses"],
   ["stream", "following events and queries"],
   ["respond", "answering queries"],
   ["event:NAME", "sending events with this name"],

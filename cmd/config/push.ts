@@ -229,7 +229,7 @@ async function pushInWaves(
   );
   if (canary !== "" && !stagingCapable.has(canary)) {
     return call.fail(
-      `${canary} cannot try it: no live member of this name accepts configs, or it has an earlier release`,
+      `${canary} cannot be the canary: no live member of this name accepts configs, or it runs an older release`,
     );
   }
   const warn = (text: string) =>

@@ -180,7 +180,7 @@ Deno.test("serf why knows a server that only a list remembers", () => {
   });
   assert.match(
     verdict,
-    /^x is not in contact with this agent, but its server lists still have a record of it/,
+    /^x is not in contact with this agent, but is still recorded in this agent's server lists/,
   );
   assert.equal(
     work?.text,

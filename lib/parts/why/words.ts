@@ -129,7 +129,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   remembered: {
     says: (who) =>
-      `${who} is not in contact with this agent, but its server lists still have a record of it`,
+      `${who} is not in contact with this agent, but is still recorded in this agent's server lists`,
     advice:
       "`serf why -all NODE` asks the others what happened. If it is permanently gone, `serf force-leave NODE` on this agent removes it.",
   },
@@ -145,7 +145,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   turnsAway: {
     says: (who) =>
-      `Connections to ${who} are closed without an answer: its agent is gone behind a proxy, or it has other keys or another label, or another program has its port`,
+      `Connections to ${who} are closed without an answer: a proxy accepts them while its agent is down, or its keys or label differ, or another program uses its port`,
     advice:
       "Look at what listens on its gossip port, and at the log of its agent.",
   },
@@ -225,8 +225,8 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   refusal: {
     says: (who, { detail, isOriginatorFault }) =>
       isOriginatorFault
-        ? `All connections of ${detail} are refused, although pings are answered: suspect the firewall of ${detail} first`
-        : `${who} answers pings, but refuses connections of ${detail}`,
+        ? `All connections from ${detail} are refused, although pings are answered: suspect the firewall of ${detail} first`
+        : `${who} answers pings, but refuses connections from ${detail}`,
     advice: "Let its firewall accept TCP to the gossip port, as it does UDP.",
   },
   mtu: {
@@ -247,15 +247,15 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   tcpFiltered: {
     says: (who, { detail, isOriginatorFault }) =>
       isOriginatorFault
-        ? `All connections of ${detail} time out, although pings are answered: suspect the firewall of ${detail} first`
-        : `${who} answers pings, but connections of ${detail} time out: TCP is filtered`,
+        ? `All connections from ${detail} time out, although pings are answered: suspect the firewall of ${detail} first`
+        : `${who} answers pings, but connections from ${detail} time out: TCP is filtered`,
     advice:
       "Allow TCP to its gossip port; joins and state synchronization need it.",
   },
   lossy: {
     says: (who, { detail, isOriginatorFault }) =>
       isOriginatorFault
-        ? `This agent loses packets with all members, on its own link or in the whole network: ${detail}`
+        ? `This agent sees packet loss to every member, on its own link or in the whole network: ${detail}`
         : `Packets to or from ${who} are lost: ${detail}`,
     advice:
       "Look at the link, its error counters and queues, and the load there.",
@@ -273,7 +273,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   flaps: {
     says: (who, { detail }) => `${who} is healthy again, but it ${detail}`,
     advice:
-      "Find out what fails again and again; `serf timeline` shows when. `serf plugin release NAME` restores its traffic now.",
+      "Find out what fails again and again; `serf timeline` shows when. To restore its traffic now, run `serf plugin release NAME` with the name of the plug-in.",
   },
   drained: {
     says: (who, { detail }) => `${who} gets no traffic: ${detail}`,
@@ -284,7 +284,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   held: {
     says: (who, { detail }) => `${who} still gets traffic, although ${detail}`,
     advice:
-      "Repair the service, or a dependency that they share, such as a database. Until then, `serf drain NODE` takes one out.",
+      "Repair the service, or a dependency that the failing servers share, such as a database. Until then, `serf drain NODE` takes a server out of service.",
   },
   balancerDown: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
@@ -294,7 +294,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   notInStep: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
     advice:
-      "Start or repair the program of that plug-in. `serf plugin status` there shows more.",
+      "Start or repair the program that the plug-in configures. `serf plugin status` there shows more.",
   },
   noPort: {
     says: (who) => `${who} gets no traffic: it has no port in its tags`,
@@ -353,7 +353,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   keysChanged: {
     says: (who, { detail }) =>
-      `${who} is healthy; ${detail} changed its encryption keys`,
+      `${who} is healthy; its encryption keys were changed at the request of ${detail}`,
     advice: "`serf keys -status` shows whether all members have the same keys.",
   },
   // The network as a whole.
@@ -455,10 +455,10 @@ export const FACT_WORDS: Readonly<
   forced: (who) => `was told by an operator to force ${who} out`,
   // `other` is the source IP address of the pings, if it differs from the member's address.
   heard: (who, other) =>
-    `got pings of ${who}${
-      other === "" ? "" : ` from ${other}`
-    }, which did not answer`,
-  repeated: (who) => `got an answer of ${who} twice`,
+    `got pings from ${who}${
+      other === "" ? "" : ` (source address ${other})`
+    }, but no answer to its own pings`,
+  repeated: (who) => `got an answer from ${who} twice`,
   labelDiffers: (_, other) => `refused ${other}, which has another label`,
   missed: () => "lost packets that it did not read in time",
   unreachable: (who) =>

@@ -53,8 +53,8 @@ Deno.test("the timeline tells from where a member writes that does not answer", 
     observations,
   });
   assert.deepEqual(timeline.map(({ text }) => text), [
-    "a got pings of x, which did not answer",
-    "a got pings of x from 10.0.0.33, which did not answer",
+    "a got pings from x, but no answer to its own pings",
+    "a got pings from x (source address 10.0.0.33), but no answer to its own pings",
   ]);
 });
 

@@ -101,8 +101,10 @@ export class Balancers {
           if (plugins === "none") ready.add(agent);
           // "late" means that the agent's plug-ins have not applied the change yet.
           if (plugins === "late") {
-            waitReason = `${agent} has not passed the ` +
-              `${isDraining ? "drain" : "end of the drain"} on` +
+            waitReason = `${agent} has not applied the ` +
+              `${
+                isDraining ? "drain" : "end of the drain"
+              } to its load balancer` +
               (answer.text === undefined ? "" : ` (${answer.text})`);
           }
           return plugins === "ready";

@@ -450,7 +450,7 @@ Deno.test("a load balancer that does not follow stops a rollout", async () => {
   const { error, steering } = await finish(cluster, begin(DRAINING));
   assert.equal(
     error,
-    "Stopped after 1m0s, because b1 has not passed the drain on",
+    "Stopped after 1m0s, because b1 has not applied the drain to its load balancer",
   );
   const states = [...steering.rollout?.members.values() ?? []].map((
     { state },
