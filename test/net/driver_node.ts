@@ -7,7 +7,7 @@ import type { SocketPair } from "../../lib/net/bind.ts";
 import { type DriverOptions, NodeDriver } from "../../lib/net/driver.ts";
 import { SnapshotStore } from "../../lib/net/disk/snapshot_store.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
-import { type Profile, PROFILES } from "../../lib/swim/config.ts";
+import { PROFILES, type SwimProfile } from "../../lib/swim/config.ts";
 import { Keyring } from "../../lib/wire/keyring.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
@@ -24,7 +24,7 @@ export class Node {
       host?: string;
       port?: number;
       key?: Uint8Array;
-      profile?: Profile;
+      profile?: SwimProfile;
       advertise?: DriverOptions["advertise"];
       interfaceChoices?: DriverOptions["interfaceChoices"];
       onTimer?: DriverOptions["onTimer"];
