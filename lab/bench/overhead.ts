@@ -202,10 +202,10 @@ async function measureStarts(
   });
   return [
     compare("start of an agent", agents, ({ ms }) => ms),
-    compare("start of an agent: processor time", agents, ({ cpuMs }) => cpuMs),
+    compare("start of an agent: CPU time", agents, ({ cpuMs }) => cpuMs),
     compare("start of a production agent", productionAgents, ({ ms }) => ms),
     compare(
-      "start of a production agent: processor time",
+      "start of a production agent: CPU time",
       productionAgents,
       ({ cpuMs }) => cpuMs,
     ),

@@ -27,7 +27,7 @@ const LOOK_EVERY_MS = 250;
 const ASK_EVERY_MS = 1_000;
 /** A command or join that takes longer has failed, ms. */
 const ASK_LIMIT_MS = 30_000;
-/** Unit of processor times in /proc, ms. */
+/** Unit of CPU times in /proc, ms. */
 const TICK_MS = 10;
 
 /** One kind of flood. */

@@ -26,7 +26,7 @@ const HELP = `Usage: deno task operation [options]
   --no-shrink     the same as --replays 0
   --replay PLAN   play a printed plan, and tell all that happens
   --plans         only print the plans of the seeds
-  --traffic       measure failed requests for each way in which a server goes
+  --traffic       measure failed requests during each kind of incident
   --older FILE    with --traffic: the executable that the rolling upgrade replaces
   --logs FOLDER   for the timeline of each run and the agents' logs (dist/operation)
   --help          this text

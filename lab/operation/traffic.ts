@@ -85,9 +85,9 @@ const ROWS: Readonly<Record<string, (stage: Stage) => Promise<unknown>>> = {
     Promise.all(SERVERS.map((name) => site.restartAgent(name))),
   "all agents restarted at once": ({ site }) =>
     Promise.all(MACHINES.map((name) => site.restartAgent(name))),
-  "partition, 2 of 4 beyond": ({ site, lasting, without }) =>
+  "partition, 2 of 4 cut off": ({ site, lasting, without }) =>
     without(["w3", "w4"], () => lasting(25, site.cut(["w3", "w4", "db"]))),
-  "partition, 3 of 4 beyond": ({ site, lasting, without }) =>
+  "partition, 3 of 4 cut off": ({ site, lasting, without }) =>
     without(
       ["w2", "w3", "w4"],
       () => lasting(30, site.cut(["w2", "w3", "w4"])),
@@ -153,7 +153,7 @@ export async function measureTraffic(
     secondsWhile(dns, span, (listed) => listed === null),
   ]);
   const head = [
-    "How the server goes",
+    "Incident",
     ...["Recipe", "No Serf"],
     ...["DNS stale, s", "DNS empty, s", "DNS without answer, s"],
   ];

@@ -99,7 +99,7 @@ export const BOUNDS = {
     perByte: 0.25,
     perInput: 1,
     why:
-      "Refusals of two engines are 22 lines a second. Members that come and go have a line each, as in the original, and 1,000 of them fit a packet of 4 KB",
+      "Refusals of two engines are 22 lines a second. Members that come and go have a line each, as in HashiCorp's Serf, and 1,000 of them fit a packet of 4 KB",
   },
   "events delivered": {
     perSecond: 64,
@@ -121,7 +121,7 @@ export const BOUNDS = {
     why:
       "A member that comes or goes is one line of its name and address, an event one of its time, up to 34 bytes; 1,000 events fit a packet of 5 KB",
   },
-  "processor time": {
+  "CPU time": {
     perSecond: 10_000,
     perByte: 1,
     perInput: 400,

@@ -161,7 +161,7 @@ export class EngineMeter {
       });
     }
     const tookMs = performance.now() - startMs;
-    this.#tally.add("processor time", tookMs / this.#unitMs);
+    this.#tally.add("CPU time", tookMs / this.#unitMs);
   }
 
   #count(output: Output): void {

@@ -85,7 +85,7 @@ function drawQuestions(random: Random): PreparedAttack {
         tally.add("bytes of multicast answers", answer?.length ?? 0);
         endpointsIn(bytes, SERVICE.cluster);
       }
-      tally.add("processor time", (performance.now() - startMs) / unitMs);
+      tally.add("CPU time", (performance.now() - startMs) / unitMs);
       tally.compare({
         bytes: packets * bytes.length,
         inputs: packets,

@@ -131,7 +131,7 @@ function drawRequests(random: Random): PreparedAttack {
       const tally = new Tally();
       const startMs = performance.now();
       for (let i = 0; i < connections; i++) serve(bytes, i, tally);
-      tally.add("processor time", (performance.now() - startMs) / unitMs);
+      tally.add("CPU time", (performance.now() - startMs) / unitMs);
       tally.compare({
         bytes: connections * bytes.length,
         inputs: connections,

@@ -79,7 +79,7 @@ export function fuzzWork(
     }
     for (const excess of excesses) {
       if (
-        excess.quantity === "processor time" && !isSlow(attack, unitMs)
+        excess.quantity === "CPU time" && !isSlow(attack, unitMs)
       ) continue;
       const { name } = target;
       const finding = { ...excess, target: name, seed, words: attack.words };
@@ -96,7 +96,7 @@ export function fuzzWork(
 function isSlow(attack: PreparedAttack, unitMs: () => number): boolean {
   for (let i = 0; i < TIMED_AGAIN; i++) {
     const { excesses } = attack.measure(unitMs());
-    if (!excesses.some(({ quantity }) => quantity === "processor time")) {
+    if (!excesses.some(({ quantity }) => quantity === "CPU time")) {
       return false;
     }
   }

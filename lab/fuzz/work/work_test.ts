@@ -113,7 +113,7 @@ Deno.test("a slow attack is timed again before it becomes a finding", () => {
         times-- > 0
           ? {
             ...NOTHING,
-            excesses: [{ quantity: "processor time", amount: 2, allowed: 1 }],
+            excesses: [{ quantity: "CPU time", amount: 2, allowed: 1 }],
           }
           : NOTHING,
     }),

@@ -87,12 +87,12 @@ export function describe(circumstances: Circumstances): string {
   const { isWide, hasReaders, isLong } = circumstances;
   return [
     `${nodes} nodes`,
-    ...isMixed ? ["half of them follow the original"] : [],
+    ...isMixed ? ["half of them follow the upstream rules"] : [],
     ...isEncrypted ? ["encrypted"] : [],
     ...hasSnapshots ? [] : ["without snapshots"],
     ...hasLabel ? ["labelled"] : [],
     ...isWide ? ["wide-area"] : [],
-    ...hasReaders ? ["with readers of views"] : [],
+    ...hasReaders ? ["with view subscribers"] : [],
     ...isLong ? ["for hours"] : [],
   ].join(", ");
 }

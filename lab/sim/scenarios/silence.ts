@@ -157,7 +157,7 @@ export const HARMLESS_TROUBLES: Readonly<Record<string, Trouble>> = {
     run.cluster.resume(node);
     return undefined;
   },
-  "a cut of 0.3 s": (run, node) => {
+  "a partition of 0.3 s": (run, node) => {
     run.cut([node]);
     run.wait(300);
     run.cluster.heal();
@@ -170,7 +170,7 @@ export const HARMLESS_TROUBLES: Readonly<Record<string, Trouble>> = {
     // The suspicion may call it failed.
     return node;
   },
-  "a deaf observer": (run, node) => {
+  "an observer receives nothing": (run, node) => {
     for (const other of run.cluster.nodes) run.cluster.block(other, node);
     run.wait(3_000);
     run.cluster.heal();
