@@ -51,6 +51,11 @@ const STEPS_PER_WAIT = 10;
  */
 const CONTROLS = 3;
 /**
+ * The latest step that leaves the controls time to respond. This node may be cut off during the
+ * check, so only a response to a late ping shows that its network worked for the first dials.
+ */
+const FIRST_CONTROL_STEP = STEPS - STEPS_PER_WAIT;
+/**
  * HashiCorp's agents and our earlier releases do not say whether their dial was answered. Up to
  * this many members we check their suspects all the same. Any listen queue holds that many dials.
  */
@@ -226,7 +231,8 @@ export class UnreachabilityDetector {
     const { deadlines, nowMs } = this.#core;
     // Give our last dial as much time as the control needed. Otherwise a slow node would receive
     // the ack for its first control ping, but no response to any of its dials.
-    const isOver = index >= STEPS + (check.controlStep ?? 0);
+    const { controlStep = FIRST_CONTROL_STEP } = check;
+    const isOver = index >= STEPS + controlStep - FIRST_CONTROL_STEP;
     if (isOver || check.isAnswered || check.suspicion.isOver) {
       this.#end(check);
       return;
@@ -242,14 +248,14 @@ export class UnreachabilityDetector {
     const ping = core.pingTo(member.name, seqNo);
     // The ping carries no gossip, which would probably be lost.
     core.sendAlone(member.address, ping);
-    if (check.controlStep === undefined) {
+    if (index >= FIRST_CONTROL_STEP && check.controlStep === undefined) {
       for (const { name, address } of this.#randomControls()) {
         core.sendAlone(address, core.pingTo(name, check.controlSeqNo));
       }
     }
     // A healthy member answers the first ping, and needs no dial.
     if (index > 0) {
-      // The dial must outlast the check, which a slow control can make twice as long.
+      // The dial must outlast the check, which a slow control can make much longer.
       const endMs = core.nowMs + (2 * STEPS - index) * stepMs;
       this.#streams.ping(member, ping, endMs, {
         onDial: (_, outcome) => check.isAnswered ||= outcome !== "failed",

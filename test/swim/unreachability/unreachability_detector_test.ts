@@ -5,15 +5,15 @@ import { Arena, feed, type Node } from "../arena.ts";
 
 const NAMES = ["n0", "n1", "n2", "n3", "n4", "n5"];
 
-/** A cluster in which the first member is a reader, and that reader's view of the second. */
-function readerAndOther(names = NAMES) {
+/** A cluster in which the first member is a subscriber, and that subscriber's view of the second. */
+function subscriberAndOther(names = NAMES) {
   const arena = new Arena();
   const nodes = arena.cluster(names);
-  const [reader, other] = nodes as [Node, Node];
-  reader.engine.watchReachability();
+  const [subscriber, other] = nodes as [Node, Node];
+  subscriber.engine.watchReachability();
   arena.advance(15_000);
   const accuse = (more: { isSilent?: boolean } = {}) =>
-    feed(arena, reader, {
+    feed(arena, subscriber, {
       kind: "suspect",
       incarnation: 1,
       node: other.name,
@@ -24,32 +24,32 @@ function readerAndOther(names = NAMES) {
     arena.block = ({ from, to }) =>
       from === other.address || to === other.address;
   };
-  const isMarked = () => reader.engine.isUnreachable(other.name);
-  return { arena, nodes, reader, other, accuse, cutOff, isMarked };
+  const isMarked = () => subscriber.engine.isUnreachable(other.name);
+  return { arena, nodes, subscriber, other, accuse, cutOff, isMarked };
 }
 
 Deno.test("a silent member is unreachable from its check until its suspicion ends", () => {
   for (const end of ["alive", "dead"]) {
-    const { arena, reader, other, cutOff, isMarked } = readerAndOther();
+    const { arena, subscriber, other, cutOff, isMarked } = subscriberAndOther();
     cutOff();
     arena.runUntil(isMarked, 4_000);
-    assert.equal(reader.stateOf(other.name), "suspect");
+    assert.equal(subscriber.stateOf(other.name), "suspect");
     if (end === "alive") arena.block = () => false;
     arena.runUntil(() => !isMarked(), 30_000);
-    assert.equal(reader.stateOf(other.name), end);
+    assert.equal(subscriber.stateOf(other.name), end);
   }
 });
 
-Deno.test("a member that only the reader cannot reach is never unreachable", () => {
-  const { arena, reader, other, isMarked } = readerAndOther();
+Deno.test("a member that only the subscriber cannot reach is never unreachable", () => {
+  const { arena, subscriber, other, isMarked } = subscriberAndOther();
   arena.block = ({ from, to }) =>
-    from === reader.address && to === other.address;
+    from === subscriber.address && to === other.address;
   assert.throws(() => arena.runUntil(isMarked, 30_000));
 });
 
 Deno.test("a suspect whose machine accepts or refuses a dial is not unreachable", () => {
   for (const isRefused of [false, true]) {
-    const { arena, other, accuse, isMarked } = readerAndOther();
+    const { arena, other, accuse, isMarked } = subscriberAndOther();
     arena.block = ({ to, kind }) => kind === "packet" && to === other.address;
     arena.refuse = () => isRefused;
     accuse({ isSilent: true });
@@ -57,9 +57,9 @@ Deno.test("a suspect whose machine accepts or refuses a dial is not unreachable"
   }
 });
 
-Deno.test("a reader that nobody answers marks nobody, and checks again at the next accusation", () => {
-  const { arena, reader, accuse, cutOff, isMarked } = readerAndOther();
-  arena.block = ({ from }) => from === reader.address;
+Deno.test("a subscriber that nobody answers marks nobody, and checks again at the next accusation", () => {
+  const { arena, subscriber, accuse, cutOff, isMarked } = subscriberAndOther();
+  arena.block = ({ from }) => from === subscriber.address;
   accuse();
   assert.throws(() => arena.runUntil(isMarked, 300));
   cutOff();
@@ -67,8 +67,20 @@ Deno.test("a reader that nobody answers marks nobody, and checks again at the ne
   arena.runUntil(isMarked, 300);
 });
 
-Deno.test("a reader that comes during a suspicion checks it, and the setting ends its marks", () => {
-  const { arena, nodes, other, cutOff } = readerAndOther();
+Deno.test("a subscriber that is cut off during a check does not mark a paused member", () => {
+  for (let afterMs = 1; afterMs < 150; afterMs += 4) {
+    const { arena, subscriber, other, accuse, isMarked } = subscriberAndOther();
+    arena.block = ({ to, kind }) => kind === "packet" && to === other.address;
+    accuse({ isSilent: true });
+    arena.advance(afterMs);
+    arena.block = ({ from, to }) => [from, to].includes(subscriber.address);
+    arena.advance(500);
+    assert.equal(isMarked(), false, `cut off after ${afterMs} ms`);
+  }
+});
+
+Deno.test("a subscriber that comes during a suspicion checks it, and the setting ends its marks", () => {
+  const { arena, nodes, other, cutOff } = subscriberAndOther();
   const late = nodes[2] as Node;
   cutOff();
   arena.advance(3_500);
@@ -91,7 +103,7 @@ Deno.test("the accuser's own dial decides who checks; without it, only small clu
     [many, { isSilent: true }, true],
   ] as const;
   for (const [names, more, isChecked] of cases) {
-    const { arena, accuse, cutOff, isMarked } = readerAndOther([...names]);
+    const { arena, accuse, cutOff, isMarked } = subscriberAndOther([...names]);
     cutOff();
     accuse(more);
     arena.advance(800);
@@ -103,8 +115,8 @@ Deno.test("the accuser's own dial decides who checks; without it, only small clu
   }
 });
 
-Deno.test("the word of a late accuser reaches readers, although the suspicion needs no more", () => {
-  const { arena, nodes, other, cutOff, isMarked } = readerAndOther();
+Deno.test("the word of a late accuser reaches subscribers, although the suspicion needs no more", () => {
+  const { arena, nodes, other, cutOff, isMarked } = subscriberAndOther();
   const suspect = {
     kind: "suspect",
     incarnation: 1,
