@@ -12,13 +12,16 @@ import type { SimNode } from "./node.ts";
 /** Wait before a failed join is repeated, ms, as in an agent with `-retry-join`. */
 const REJOIN_MS = 5_000;
 
+/** A join or a leave that is under way. */
+interface PendingOperation {
+  readonly operation: OperationId;
+  readonly joinTargets?: readonly { readonly address: string }[];
+  onDone(result: OperationResult): void;
+}
+
 export class SimAgents implements ClusterObserver {
   readonly #driver: SimDriver;
-  /** What each node does when its join or its leave has ended. */
-  readonly #waiting = new Map<
-    SimNode,
-    { operation: OperationId; onDone: (result: OperationResult) => void }
-  >();
+  readonly #waiting = new Map<SimNode, PendingOperation>();
 
   constructor(driver: SimDriver) {
     this.#driver = driver;
@@ -32,8 +35,15 @@ export class SimAgents implements ClusterObserver {
       const onDone = ({ contacted = 0 }: OperationResult) => {
         if (contacted === 0) this.#joinLater(node, via);
       };
-      this.#waiting.set(node, { operation, onDone });
+      this.#waiting.set(node, { operation, joinTargets: targets, onDone });
     });
+  }
+
+  /** Whether a join that is under way was asked to contact this address. */
+  isJoining(address: string): boolean {
+    return [...this.#waiting.values()].some(({ joinTargets }) =>
+      joinTargets?.some((target) => target.address === address)
+    );
   }
 
   leave(node: SimNode): void {

@@ -442,7 +442,12 @@ export class Cluster {
       case "withdrawSeed":
         return withdrawSeed(this, this.node(action.node));
       case "reuseAddress":
-        return reuseAddress(this, this.node(action.node), action.by);
+        return reuseAddress(
+          this,
+          this.#agents,
+          this.node(action.node),
+          action.by,
+        );
       case "loseAddress":
         this.#machines.loseAddress(this.node(action.node));
         return this.#notifyTopology();

@@ -11,6 +11,7 @@ import { EMPTY_BYTES } from "../kit/bytes.ts";
 import type { SerfConfig } from "../serf/config.ts";
 import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
 import type { StrangerKind } from "./actions.ts";
+import type { SimAgents } from "./agents.ts";
 import type { FaultCounts } from "./faults.ts";
 import type { SimNode } from "./node.ts";
 import type { SimEngine } from "./sim_engine.ts";
@@ -78,25 +79,33 @@ export function makeSeed(cluster: Cluster, seed: SimNode): void {
 }
 
 /**
- * Gives the address of a node that is down to a foreign node. Two cases are exceptions:
+ * Gives the address of a node that is down to a foreign node, except where the clusters merge by
+ * design (`docs/reference/seeds.md`):
  *
- * - If neither cluster has a name, the address is reused only if all members know that the node
- *   has left. At the address of a failed member such clusters merge, as those of HashiCorp do.
- * - A foreign node with the same node name answers the pings of an unnamed cluster, which would
- *   never notice the failure. So the foreign node gets another name in that case.
+ * - A requested join to that address is under way, and at least one cluster has no name.
+ * - Neither has a name, and they have the same label or key, which foreign nodes here always copy.
+ * - Neither has a name, and some member does not know that the node has left. HashiCorp's clusters
+ *   also merge at the address of a failed member.
+ *
+ * A foreign node with the same node name answers the pings of an unnamed cluster, which would never
+ * notice the failure. So the foreign node gets another name in that case.
  */
 export function reuseAddress(
   cluster: Cluster,
+  agents: SimAgents,
   node: SimNode,
   kind: StrangerKind,
 ): void {
   if (node.isUp) return;
-  const { addr } = node;
+  const { addr, address } = node;
   cluster.changeAddress(node);
   node.disk = "";
-  const isNamed = cluster.configOf(node).clusterName !== "";
-  if (!isNamed && kind === "unnamed" && !isLeftEverywhere(cluster, node)) {
-    return;
+  const { clusterName, swim } = cluster.configOf(node);
+  const isNamed = clusterName !== "";
+  if ((!isNamed || kind === "unnamed") && agents.isJoining(address)) return;
+  if (!isNamed && kind === "unnamed") {
+    const hasLabelOrKey = swim.label !== "" || node.keyring !== undefined;
+    if (hasLabelOrKey || !isLeftEverywhere(cluster, node)) return;
   }
   cluster.faults.addressReuse++;
   const name = kind === "namesake" && isNamed ? node.name : FOREIGN_MARKER;

@@ -50,7 +50,7 @@ Deno.test("a named cluster with the model of HashiCorp's Serf keeps its events f
   assert.deepEqual(report.violations, []);
 });
 
-Deno.test("a slow reader leaves a paused member its traffic", () => {
+Deno.test("a slow subscriber leaves a paused member its traffic", () => {
   const run = 574;
   const options = {
     ...optionsOf(run),
