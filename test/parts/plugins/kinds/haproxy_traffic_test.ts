@@ -183,6 +183,7 @@ class Site {
         stats socket ${haproxy.socket} level admin
         nbthread 1
         maxconn 200
+        max-spread-checks 2s
         external-check
         insecure-fork-wanted
       defaults
@@ -245,8 +246,10 @@ class Site {
   }
 
   /** In the arguments of a row, `{SERVICE}` stands for the port of that service at web1. */
-  #argsOf({ args = "check" }: Backend): string {
-    return args.replace(
+  #argsOf({ args = "check", lines }: Backend): string {
+    // The interval of a check is also the timeout of its TLS handshake, 2 s by default.
+    const hasTls = /\bssl(?!-)/.test([args, ...lines].join());
+    return (hasTls ? `${args} inter 20s` : args).replace(
       /\{(\w+)\}/,
       (_, service) => `${this.services.portOf(service, "web1")}`,
     );
