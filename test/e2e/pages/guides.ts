@@ -288,7 +288,7 @@ export const GUIDES: Readonly<Record<string, Page>> = {
         } &&
           serf plugin install twemproxy -where cache=yes -set pool=cache -set port=cache > said &&
           grep 'systemctl disable --now nutcracker' said && grep KillMode=process said &&
-          ${statusSays("folder, run 'chown serf /etc/nutcracker")} &&
+          ${statusSays("directory, run 'chown serf /etc/nutcracker")} &&
           rm /etc/serf/plugin-twemproxy.json`,
       },
       "printf 'get": {
