@@ -24,7 +24,7 @@ export async function checkConfiguration(
 
 /**
  * The check command as it appears in the allowlist of commands that a privileged script runs as
- * root for the agent (`../as_root.ts`). It depends only on the plug-in's options, so that the
+ * root for the agent (`as_root.ts`). It depends only on the plug-in's options, so that the
  * allowlist entry keeps matching. The script cannot trust the agent, so it looks up the other files
  * and the variables itself.
  */
