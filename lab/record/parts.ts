@@ -5,7 +5,7 @@
  * across commands. A command that exits with an error has found a violated guarantee, and changes
  * no document.
  *
- * The whole record must take less than half an hour on two processors, so that it is repeated
+ * The whole record must take less than an hour on two processors, so that it is repeated
  * for each release. Longer measurements are listed in lab/README.md.
  */
 
@@ -91,7 +91,7 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
       "deno task sim --scenario scale --seed 1 --nodes 300-3000",
     ],
     quick: ["deno task sim --scenario scale --seed 1 --nodes 10-20"],
-    minutes: 3.5,
+    minutes: 7,
     show: ([sizes = []]) => [
       transpose(lastValues(columns(sizes, {
         "nodes": "Members",
@@ -110,7 +110,7 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
   silence: {
     commands: ["deno task sim --scenario silence --loss 20"],
     quick: ["deno task sim --scenario silence --nodes 5 --loss 20"],
-    minutes: 3,
+    minutes: 22,
     show: ([times = [], troubles = []]) => [
       columns(times, {
         "nodes": "Members",
@@ -136,7 +136,7 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
       "deno task sim --scenario crashes --seed 1 --nodes 100 --loss 20",
     ],
     quick: ["deno task sim --scenario crashes --seed 1 --nodes 5"],
-    minutes: 0.7,
+    minutes: 1.5,
     show: ([crashes = []]) => [
       columns(rowsWith(crashes, "crash of a", "process"), {
         "nodes": "Members",
@@ -196,7 +196,7 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
       "deno task bench:crowd -real-time -members=10000 -rounds=3 -jobs=idle,departures,restart",
     ],
     quick: ["deno task bench:crowd -members=20 -jobs=restart"],
-    minutes: 4,
+    minutes: 3,
     isTimed: true,
     show: ([jobs = []]) => [
       columns(jobs, {
