@@ -188,12 +188,19 @@ Deno.test(
   async () => {
     await using stage = new DemoSandbox();
     await using caches = new Caches(stage, "memcached");
+    // Like a service manager, it waits for the old process to exit and for the new PID file.
+    // The first wait is limited, because `kill` also succeeds for a zombie.
     const script = stage.write(
       "restart.sh",
-      `[ -e ${caches.pidFile} ] && kill $(cat ${caches.pidFile})
+      `if [ -e ${caches.pidFile} ]; then
+  old=$(cat ${caches.pidFile})
+  for _ in $(seq 30); do kill $old 2>/dev/null || break; sleep 0.1; done
+  rm -f ${caches.pidFile}
+fi
 echo restarted >>${stage.folder}/restarts
-exec ${pathOf("nutcracker")} -d -a 127.0.0.1 -s ${caches.statsPort} \\
-  -c ${caches.file} -p ${caches.pidFile} -o ${stage.folder}/log
+${pathOf("nutcracker")} -d -a 127.0.0.1 -s ${caches.statsPort} \\
+  -c ${caches.file} -p ${caches.pidFile} -o ${stage.folder}/log || exit
+until [ -s ${caches.pidFile} ]; do sleep 0.1; done
 `,
     );
     const entry = entryFor(caches, { restart: ["sh", script] });
