@@ -3,6 +3,7 @@
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { utf8Text } from "../lib/kit/bytes.ts";
 import { renderJson } from "../lib/kit/json_writer.ts";
+import { withFilters } from "../lib/api/requests.ts";
 import type { QueryFilters } from "../lib/kit/query_filters.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { QueryReply } from "../lib/control/records.ts";
@@ -17,7 +18,6 @@ import {
 } from "./flags.ts";
 import { formatFlag } from "./format.ts";
 import { AGENT_FLAG_NAMES } from "./late_flags.ts";
-import { notePartialMatches } from "./partial_matches.ts";
 import { queryLimitMs } from "./progress.ts";
 import type { Terminal } from "./terminal.ts";
 import { untilInterrupted } from "./watch.ts";
@@ -115,16 +115,15 @@ export const command: Command = agentCommand({
         terminal.err("    -format takes text or json\n");
         return 1;
       }
-      await notePartialMatches(
-        call,
-        client,
-        values.node,
-        parsePairs(values.tag),
-      );
+      if (values.tag.length > 0) {
+        const { notePartialMatches } = await import("./partial_matches.ts");
+        const tags = parsePairs(values.tag);
+        await notePartialMatches(call, client, values.node, tags);
+      }
       const targets = await filtersOf(wanted, client, terminal);
       const explain = () => printNoMatchReason(wanted, client, terminal);
       const timeoutMs = values.timeout;
-      const options = { ...targets, payload, relayFactor, timeoutMs };
+      const options = withFilters({ payload, relayFactor, timeoutMs }, targets);
       if (values.results) {
         const { runResultsQuery } = await import(
           "./query_results.ts"

@@ -66,12 +66,16 @@ export async function runResultsQuery(
   };
   try {
     const list = await call.countDown(wait, () =>
-      client.collectResults(name, {
-        ...options,
-        signal: giveUp.signal,
-        onProgress: (members) => waiting = members,
-        onResult: (result) => live?.print(result, waiting),
-      }, finalCollection.signal));
+      client.collectResults(
+        name,
+        {
+          ...options,
+          signal: giveUp.signal,
+          onProgress: (members) => waiting = members,
+        },
+        finalCollection.signal,
+        (result) => live?.print(result, waiting),
+      ));
     const results = list.sorted();
     if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
       throw new Error("the agent has not reported the target members");

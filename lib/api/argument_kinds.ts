@@ -145,7 +145,10 @@ function options(
       // A field such as `tokens: 5` cannot have been meant as the token.
       const losesGuard = SECURITY_OPTIONS.includes(meant) && given !== "" &&
         kinds[meant]?.(given, name) === undefined;
-      if (losesGuard || filters.includes(meant)) return advice;
+      // `here` and `there` are words of their own, not a mistyped `where`.
+      const losesFilter = filters.includes(meant) &&
+        field[0]?.toLowerCase() === meant[0];
+      if (losesGuard || losesFilter) return advice;
       warn?.(advice);
     }
     return undefined;

@@ -5,8 +5,7 @@
  * The commands of `serf` use the class in `rpc_client.ts` directly, so they load none of this.
  */
 
-import type { Coordinate } from "../coordinate/coordinate.ts";
-import type { RpcKeyReport, RpcQuery as Query } from "../control/protocol.ts";
+import type { RpcKeyReport } from "../control/protocol.ts";
 import { RecordText, type RecordValue } from "../control/records.ts";
 import type { QueryReply } from "../serf/output.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
@@ -22,7 +21,6 @@ import {
   KeyError,
   RpcClient as Requests,
   type RpcClientOptions,
-  type RpcMemberSelection,
 } from "./rpc_client.ts";
 import type { RpcEvent, RpcEventsOptions } from "./rpc_event.ts";
 import type { Subscription } from "./subscription.ts";
@@ -299,18 +297,35 @@ export type KeyRequestError = KeyError;
 export const NewerRequests: typeof Requests = Requests;
 /** @deprecated Use `RpcRequests`. */
 export type NewerRequests = Requests;
+// These types are written out, because a type that is derived from a current one changes with it.
 /** @deprecated Use `RpcMemberSelection`. */
-export type MemberFilter = Required<RpcMemberSelection> & {
+export interface MemberFilter {
+  readonly name: string;
+  readonly status: string;
   readonly tags: ReadonlyMap<string, string>;
-};
+  readonly where?: TextMap;
+}
 /** @deprecated Use `QueryOptions`. */
-export type RpcQuery = Query;
+export interface RpcQuery {
+  readonly name: string;
+  readonly payload: Uint8Array;
+  readonly filterNodes: readonly string[];
+  readonly filterTags: ReadonlyMap<string, string>;
+  readonly requestAck: boolean;
+  readonly relayFactor: number;
+  readonly timeoutMs: number;
+}
 /** @deprecated Use `QueryOptions`. */
 export type RpcQueryRequest =
   & Pick<RpcQuery, "name">
   & { readonly [Field in keyof RpcQuery]?: RpcQuery[Field] | undefined };
 /** @deprecated Use `Coordinate`. */
-export type CoordinateRecord = Coordinate;
+export interface CoordinateRecord {
+  readonly vec: readonly number[];
+  readonly error: number;
+  readonly adjustment: number;
+  readonly height: number;
+}
 /** @deprecated Use `RecordText`. */
 export const MsgpackText: typeof RecordText = RecordText;
 /** @deprecated Use `RecordText`. */

@@ -187,6 +187,7 @@ export class HttpClient implements Disposable {
    *
    * @returns sorted by name; empty if no member matches, and then nothing was sent
    * @throws {HttpClientError} if it is refused; with status 404 by an agent older than 0.2.1
+   * @throws {RangeError} if the expression for a tag is empty
    */
   async queryResults(
     name: string,
@@ -195,7 +196,10 @@ export class HttpClient implements Disposable {
     const { payload = "", nodes, tags, relayFactor, timeoutMs = 0 } = options;
     const where = options.where && Object.fromEntries(textMap(options.where));
     const payloadFields = payloadJson(payload);
-    await checkResultFilters(textMap(tags));
+    // The agent refuses a malformed expression, which makes it an `HttpClientError`.
+    await checkResultFilters(textMap(tags)).catch((error) => {
+      if (!(error instanceof SyntaxError)) throw error;
+    });
     // A 0.2.1 agent would treat an empty list as all members.
     if (nodes?.length === 0) return [];
     const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + REQUEST_TIMEOUT_MS;

@@ -1,6 +1,6 @@
 /** Waits for the results of a query, for a node and for a client. */
 
-import { ResultList } from "../control/member_results.ts";
+import { type MemberResult, ResultList } from "../control/member_results.ts";
 import { checkResultFilters } from "../control/where.ts";
 import type { QueryReplies } from "./query_replies.ts";
 import { type QueryResultsOptions, textMap } from "./requests.ts";
@@ -8,11 +8,13 @@ import { type QueryResultsOptions, textMap } from "./requests.ts";
 /**
  * Sends a query unless it has no target members, and reads replies until it ends or is aborted.
  *
+ * @param onResult called with each result as it arrives
  * @throws {RangeError} if an expression is empty
  */
 export async function collectResults(
-  { nodes, tags, onProgress, onResult, onAway }: QueryResultsOptions,
+  { nodes, tags, onProgress, onAway }: QueryResultsOptions,
   send: () => Promise<QueryReplies>,
+  onResult?: (result: MemberResult) => void,
 ): Promise<ResultList> {
   await checkResultFilters(textMap(tags));
   const list = new ResultList();

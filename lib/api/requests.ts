@@ -1,7 +1,8 @@
 /** Arguments and options that `SerfNode` and `RpcClient` share. */
 
-import type { MemberResult } from "../control/member_results.ts";
 import { copyBytes, utf8Bytes } from "../kit/bytes.ts";
+import { internalOf, withInternal } from "../kit/internal_options.ts";
+import type { QueryFilters } from "../kit/query_filters.ts";
 import type { QueryParams } from "../serf/engine.ts";
 
 /** Bytes, or a string that is sent as UTF-8. */
@@ -87,34 +88,11 @@ export interface QueryOptions {
   readonly timeoutMs?: number;
   /** Aborting this signal abandons the query. */
   readonly signal?: AbortSignal;
-  /**
-   * Lets our agents request retransmission of lost packets, as `queryResults`
-   * does.
-   *
-   * @internal for the agents' own queries in `lib/parts/query_definitions.ts`
-   */
-  readonly isReliable?: true;
-  /**
-   * Whether `nodes` was expanded from a pattern, not listed explicitly.
-   *
-   * @internal for `serf query -where`
-   */
-  readonly areNodesMatched?: boolean;
-  /**
-   * Targets and counts only members with one of these statuses; absent for all, and empty for
-   * none. An `RpcClient` needs the `read` scope for this.
-   *
-   * @internal for `where`
-   */
-  readonly statuses?: readonly string[];
 }
 
 /** The options of `queryResults`. */
-export interface QueryResultsOptions extends
-  Pick<
-    QueryOptions,
-    "payload" | "where" | "relayFactor" | "areNodesMatched" | "statuses"
-  > {
+export interface QueryResultsOptions
+  extends Pick<QueryOptions, "payload" | "where" | "relayFactor"> {
   /** Targets only these members; absent for all. An empty list targets no members. */
   readonly nodes?: readonly string[];
   /**
@@ -139,14 +117,17 @@ export interface QueryResultsOptions extends
    * set.
    */
   readonly onProgress?: (waiting: ReadonlySet<string>) => void;
-  /**
-   * Called with each result as it arrives.
-   *
-   * @internal for `serf query -results`
-   */
-  readonly onResult?: (result: MemberResult) => void;
   /** Called at the end with the members that were skipped because they left recently, if any. */
   readonly onAway?: (names: readonly string[]) => void;
+}
+
+/** Replaces `tags` and `nodes` in the options with the filters derived from them and `where`. */
+export function withFilters<Options extends QueryOptions>(
+  options: Options,
+  { tags, nodes, ...internal }: QueryFilters,
+): Options {
+  // An empty list that meant all members is dropped, because it now means no members.
+  return withInternal({ ...options, tags, nodes }, internal);
 }
 
 /** Converts the options of a query to the engine's parameters, which the RPC protocol shares. */
@@ -166,7 +147,8 @@ export function queryParams(
       | "statuses"
     >
   > {
-  const { payload, tags, statuses, areNodesMatched } = options;
+  const { payload, tags } = options;
+  const { statuses, areNodesMatched } = internalOf(options);
   return {
     name,
     ...(payload !== undefined && { payload: payloadBytes(payload) }),

@@ -23,6 +23,7 @@ import {
   type RpcStats,
 } from "../control/protocol.ts";
 import { defined } from "../kit/assert.ts";
+import { internalOf } from "../kit/internal_options.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { KeyError } from "../net/key_error.ts";
 import { decodeEvent, decodeLine, decodeReply } from "../control/records.ts";
@@ -412,12 +413,14 @@ export class RpcClient {
    * Works like `queryResults`.
    *
    * @param finishSignal ends the query early, as if its deadline had passed
+   * @param onResult called with each result as it arrives
    * @internal for `serf query -results`
    */
   async collectResults(
     name: string,
     options: QueryResultsOptions,
     finishSignal?: AbortSignal,
+    onResult?: (result: MemberResult) => void,
   ): Promise<ResultList> {
     // Copy before the first `await`, because the caller may then reuse its array.
     const payload = options.payload && payloadBytes(options.payload);
@@ -434,6 +437,7 @@ export class RpcClient {
           resolved,
           AbortSignal.any(stops),
         ),
+      onResult,
     );
     const isStopped = stops.some(({ aborted }) => aborted);
     if (options.where && !isStopped && list.sorted().length === 0) {
@@ -467,7 +471,9 @@ export class RpcClient {
     if (replies.isEnded) return replies;
     this.#subscriptions.add(replies);
     const { payload, filterTags, ...query } = queryParams(name, options);
-    const { isReliable, areNodesMatched = false, statuses } = options;
+    const { isReliable, areNodesMatched = false, statuses } = internalOf(
+      options,
+    );
     let args: ArgsOf<typeof request> & ArgsOf<typeof requests.query> = {
       ...query,
       payload,

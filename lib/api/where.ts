@@ -8,10 +8,15 @@ import {
   selectWhere,
 } from "../control/where.ts";
 import { conditionsFrom, conditionText } from "../kit/conditions.ts";
-import type { QueryFilters, QueryTargets } from "../kit/query_filters.ts";
+import type { QueryTargets } from "../kit/query_filters.ts";
 import { type Condition, type Selectable, tagOf } from "../kit/selection.ts";
 import { warnOnce } from "./misspelled_options.ts";
-import { type QueryOptions, type TextMap, textMap } from "./requests.ts";
+import {
+  type QueryOptions,
+  type TextMap,
+  textMap,
+  withFilters,
+} from "./requests.ts";
 
 /** @throws {RangeError} if the expression for the name or the status is empty */
 export function conditionsIn(where: TextMap | undefined): Condition[] {
@@ -32,15 +37,6 @@ export function targetsIn(
     tags: [...textMap(tags)],
     nodes: wantsResults || nodes?.length ? nodes : undefined,
   };
-}
-
-/** Replaces `tags` and `nodes` in the options with the filters derived from them and `where`. */
-export function withFilters<Options extends QueryOptions>(
-  options: Options,
-  filters: QueryFilters,
-): Options {
-  // An empty list that meant all members is dropped, because it now means no members.
-  return { ...options, nodes: undefined, ...filters };
 }
 
 /** Filters a member list by the `where` conditions. */

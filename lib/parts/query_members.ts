@@ -11,6 +11,7 @@
  * these queries, and only send an ack.
  */
 
+import { withInternal } from "../kit/internal_options.ts";
 import { groupsOf, NAMES_BYTES } from "../kit/name_groups.ts";
 import type { QueryReply } from "../serf/output.ts";
 import type { QueryDefinition } from "./query_definitions.ts";
@@ -20,7 +21,6 @@ export interface QuerySendOptions {
   readonly payload: Uint8Array;
   readonly timeoutMs: number;
   readonly acks?: boolean;
-  readonly isReliable?: true;
   readonly relayFactor?: number;
   readonly tags?: Readonly<Record<string, string>>;
   readonly nodes?: readonly string[];
@@ -62,7 +62,7 @@ export async function queryMembers<Payload, Answer>(
   request: Payload,
   { targets, broadcast, rounds = 1, timeoutMs = 0 }: MemberQueryOptions,
 ): Promise<MemberResponses<Answer>> {
-  const { name, tags, bytesMax = 0 } = definition;
+  const { name, tags, isReliable, bytesMax = 0 } = definition;
   const payload = definition.encode(request);
   const nameBytesMax = NAMES_BYTES - Math.max(payload.length, bytesMax);
   const acks = new Set<string>();
@@ -70,14 +70,17 @@ export async function queryMembers<Payload, Answer>(
 
   const queryGroup = async (names: readonly string[], isForAll: boolean) => {
     const awaited = new Set(names);
-    const replies = await client.query(name, {
+    const options: QuerySendOptions = {
       payload,
       timeoutMs,
       ...(definition.acks && { acks: true }),
-      ...(definition.isReliable && { isReliable: true }),
       ...(definition.relays && { relayFactor: definition.relays }),
       ...(isForAll ? tags && { tags } : { nodes: names }),
-    });
+    };
+    const replies = await client.query(
+      name,
+      withInternal(options, { isReliable }),
+    );
     for await (const reply of replies) {
       if (reply.kind === "ack") {
         acks.add(reply.from);

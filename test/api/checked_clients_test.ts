@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { HttpClient, RpcClient, SerfNode } from "../../lib/mod.ts";
+import { TestAgent } from "../agent/test_agent.ts";
 import { FakeRpcPort } from "../tools/command.ts";
 import { FakeTarget, member, userEvent } from "../tools/fake_agent.ts";
 
@@ -50,4 +51,25 @@ Deno.test("a client takes objects with more fields than it needs", async () => {
   assert.equal((await client.readEvents(state)).lost, 0);
   const [first] = await client.members();
   assert.deepEqual(await client.members(first as object), [first]);
+});
+
+Deno.test("a program's own fields are not taken for internal options", async () => {
+  await using node = await SerfNode.start({ name: "a", bind: "127.0.0.1:0" });
+  node.respondTo("load", () => "idle");
+  const job = {
+    timeoutMs: 60_000,
+    statuses: ["failed"],
+    onResult: "print",
+    here: "eu",
+    there: "us",
+  };
+  const results = await node.queryResults("load", job);
+  assert.deepEqual(results.map(({ output }) => output), ["idle"]);
+  const { responses } = await node.query("load", job).collect();
+  assert.equal(responses.length, 1);
+
+  await using agent = await TestAgent.start("b");
+  using client = await RpcClient.connect({ address: agent.rpcAddress });
+  const viaRpc = await client.queryResults("load", job);
+  assert.deepEqual(viaRpc.map(({ node }) => node), ["b"]);
 });

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { namesForStatuses } from "../../lib/api/status_fallback.ts";
 import type { RpcMember } from "../../lib/control/protocol.ts";
+import { withInternal } from "../../lib/kit/internal_options.ts";
 
 function member(name: string, status: string, role = "web"): RpcMember {
   const tags: ReadonlyMap<string, string> = new Map([["role", role]]);
@@ -21,7 +22,7 @@ const MANY = Array.from(
 
 Deno.test("statuses become the names of the members that all filters select", async () => {
   for (
-    const [options, names] of [
+    const [{ statuses, ...options }, names] of [
       [{ statuses: ["alive"], tags: { role: "^(web|db)$" } }, ["w1", "d1"]],
       [{ statuses: ["failed"] }, ["w2"]],
       [{ statuses: ["alive"], nodes: ["w1", "w2", "w9"] }, ["w1"]],
@@ -32,7 +33,11 @@ Deno.test("statuses become the names of the members that all filters select", as
     ] as const
   ) {
     assert.deepEqual(
-      await namesForStatuses([...FEW, ...MANY], options, true),
+      await namesForStatuses(
+        [...FEW, ...MANY],
+        withInternal(options, { statuses }),
+        true,
+      ),
       names,
     );
   }
@@ -50,7 +55,7 @@ Deno.test("too many names are left out only if that changes nothing", async () =
     const members = [...MANY, member("other", otherStatus)];
     const names = await namesForStatuses(
       members,
-      { statuses: ["alive"] },
+      withInternal({}, { statuses: ["alive"] }),
       wantsResults,
     );
     assert.equal(names.length, count, otherStatus);

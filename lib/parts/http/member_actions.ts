@@ -7,6 +7,7 @@
 import * as requests from "../../control/requests.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import type { Member } from "../../serf/member/member.ts";
+import { internalOf } from "../../kit/internal_options.ts";
 import type { QueryReply } from "../../serf/output.ts";
 import { isDraining as hasDrainTag } from "../../views/member.ts";
 import type { QuerySendOptions } from "../query_members.ts";
@@ -285,7 +286,7 @@ async function* repliesTo(
     filterTags: new Map(Object.entries(options.tags ?? {})),
     requestAck: options.acks ?? false,
     relayFactor: options.relayFactor ?? 0,
-    ...(options.isReliable && { isReliable: true }),
+    ...(internalOf(options).isReliable && { isReliable: true }),
   }, {
     openQuery(start) {
       giveUp = start({ onReply: add, onDone: () => add("done") });

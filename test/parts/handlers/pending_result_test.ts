@@ -5,6 +5,7 @@ import { renderResults } from "../../../cmd/query_results.ts";
 import { DEFAULT_SETTINGS } from "../../../lib/agent/config/table.ts";
 import { OpenParts } from "../../../lib/agent/open_parts.ts";
 import { HttpClient, type MemberResult } from "../../../lib/mod.ts";
+import { withInternal } from "../../../lib/kit/internal_options.ts";
 import { Metrics } from "../../../lib/kit/metrics.ts";
 import { EventHandlers } from "../../../lib/parts/handlers/event_handlers.ts";
 import { WAITING_MAX } from "../../../lib/parts/handlers/handler_queue.ts";
@@ -15,6 +16,8 @@ import { freeAddress } from "../../tools/e2e/ports.ts";
 import { serf } from "../../tools/command.ts";
 import { until } from "../../tools/until.ts";
 import { TestAgent } from "../../agent/test_agent.ts";
+
+const RELIABLE = { isReliable: true };
 
 type Shown = Pick<MemberResult, "node" | "state" | "output" | "error">;
 
@@ -88,7 +91,10 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
     assert.equal(held?.state, "ok");
     assert.match(held.output, /^early\n/);
     // A query without results still gets its response.
-    const replies = await client.query("held", { nodes, isReliable: true });
+    const replies = await client.query(
+      "held",
+      withInternal({ nodes }, RELIABLE),
+    );
     const { responses } = await replies.collect();
     assert.match(responses[0]?.text ?? "", /^early\n/);
   });
@@ -120,7 +126,7 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
   await t.step(
     "as ordinary replies, for the requests of a rollout",
     async () => {
-      const replies = await client.query("job", { isReliable: true });
+      const replies = await client.query("job", withInternal({}, RELIABLE));
       const { acks, responses } = await replies.collect();
       assert.deepEqual(acks.toSorted(), ["agent", "node"]);
       assert.deepEqual(responses.map(({ from, text }) => from + text), [
