@@ -389,6 +389,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "276e419",
       "ade7060",
       "10dfaf4",
+      "12b2982",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

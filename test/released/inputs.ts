@@ -8,7 +8,14 @@ import assert from "node:assert/strict";
 import { type Folder, tempFolder } from "../tools/folder.ts";
 import type { Outcome } from "../tools/run.ts";
 
-export type Release = "0.1.0" | "0.1.1" | "0.1.2" | "0.2.0" | "0.2.1" | "0.2.2";
+export type Release =
+  | "0.1.0"
+  | "0.1.1"
+  | "0.1.2"
+  | "0.2.0"
+  | "0.2.1"
+  | "0.2.2"
+  | "0.2.3";
 
 export interface Input {
   readonly what: string;

@@ -4,6 +4,7 @@
 #
 # The agent is killed while its handler runs for the event e2, so e2 and e3 still wait.
 # Since 0.2.1 a second agent, which has no tags file, adds a drain and the servers of a list.
+# Since 0.2.3 a proxy adds its pool file and its snapshot, with a live, a failed and a left cache.
 set -euo pipefail
 release=$1
 here=$(cd "$(dirname "$0")" && pwd)/$release/stored
@@ -65,3 +66,36 @@ serf drain -reason='new disk'
 kill -9 "$agent"
 wait "$agent" || true
 cp second.drain "$here/snapshot.drain"
+
+[ -e src/lib/parts/plugins/member_store.ts ] || exit 0
+mkdir proxy
+printf 'cache:\n  listen: 127.0.0.1:22121\n' > nutcracker.yml
+cat > proxy.json <<J
+{
+  "node_name": "n1", "bind": "127.0.0.1:7946", "snapshot_path": "proxy/snapshot",
+  "plugins": [{
+    "use": "twemproxy", "where": {"role": "cache"}, "pool": "cache",
+    "file": "$work/nutcracker.yml", "nutcracker": ["true"], "restart": ["true"]
+  }]
+}
+J
+start() { exec deno run -A --config src/deno.json src/main.ts agent "$@" > /dev/null; }
+(start -config-file=proxy.json) &
+agent=$!
+eventually serf info > /dev/null
+caches=()
+for n in 1 2 3; do
+  (start -node=c$n -bind=127.0.0.1$n -rpc-addr=127.0.0.1$n:7373 -join=127.0.0.1 \
+    -tag role=cache -tag port=11211 -tag slot=cache$n) &
+  caches+=($!)
+done
+pool_has() { grep -qE "$1" proxy/.*.serf.members; }
+eventually pool_has '"c1".*"c2".*"c3"'
+serf leave -rpc-addr=127.0.0.13:7373
+kill -9 "${caches[1]}"
+eventually pool_has '"alive".*"failed".*"left"'
+kill -9 "$agent" "${caches[0]}"
+wait || true
+# The name of the pool file has a checksum of the path of twemproxy's file.
+cp proxy/.*.serf.members "$here/pool"
+cp proxy/snapshot "$here/pool.snapshot"

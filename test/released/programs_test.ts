@@ -30,6 +30,7 @@ const PROGRAMS = {
   "276e419": ["http", "control"],
   ade7060: ["http", "control"],
   "10dfaf4": ["http", "control"],
+  "12b2982": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

@@ -1,7 +1,7 @@
 /**
  * Writes down what a release offers, so that tests can see whether later versions still do:
- * `deno task released COMMIT` makes `test/released/COMMIT/` with `surface.json` and
- * `conversations.json`.
+ * `deno task released COMMIT` makes `test/released/COMMIT/` with `surface.json`,
+ * `conversations.json` and `errors.json`.
  *
  * The program of that commit runs from a checkout of its own, which is removed afterwards.
  */
@@ -31,9 +31,11 @@ try {
   // These modules read the variable when they are loaded.
   const { commandsOfProgram, surfaceOf } = await import("./surface.ts");
   const { recordConversations } = await import("./conversations.ts");
+  const { errorsOf } = await import("./errors.ts");
   const files = {
     "surface.json": await surfaceOf(root),
     "conversations.json": await recordConversations(await commandsOfProgram()),
+    "errors.json": await errorsOf(root),
   };
   Deno.mkdirSync(`${FOLDER}/${name}`, { recursive: true });
   for (const [file, content] of Object.entries(files)) {

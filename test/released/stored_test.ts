@@ -25,11 +25,23 @@ import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
 import { ServerStore } from "../../lib/views/server_store.ts";
+import { MemberStore } from "../../lib/parts/plugins/member_store.ts";
+import { compileSelection } from "../../lib/kit/selection.ts";
+import { FakeViews, NO_OTHERS } from "../tools/fake_views.ts";
 import { until } from "../tools/until.ts";
 
-const RELEASES = ["4d971d7", "ea336f8", "276e419", "ade7060", "10dfaf4"];
+const RELEASES = [
+  "4d971d7",
+  "ea336f8",
+  "276e419",
+  "ade7060",
+  "10dfaf4",
+  "12b2982",
+];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
+/** The releases that store a pool file, and tags in the snapshot. */
+const SINCE_0_2_3 = RELEASES.slice(RELEASES.indexOf("12b2982"));
 const SPELLINGS = ["absolute", "relative", "linked"] as const;
 type Spelling = typeof SPELLINGS[number];
 const SEGMENT = "events/000000000001.jsonl";
@@ -390,6 +402,49 @@ for (const release of SINCE_0_2_1) {
     assert.deepEqual(
       servers.map(({ name, ip, tags }) => [name, ip, Object.fromEntries(tags)]),
       [["n1", "127.0.0.1", { role: "web", port: "80" }]],
+    );
+  });
+}
+
+for (const release of SINCE_0_2_3) {
+  Deno.test(`a proxy finds the pool and the tags that ${release} has stored`, async () => {
+    await using directory = new Folder(release);
+    const path = `${directory.path}/pool`;
+    const [{ since }] = JSON.parse(Deno.readTextFileSync(path)).members;
+    const store = new MemberStore({
+      cluster: { ...NO_OTHERS, departureOf: () => undefined },
+      selector: compileSelection(
+        { tags: new Map([["role", "cache"]]) },
+        undefined,
+      ),
+      poolPort: "port",
+      path,
+      wallMs: () => since + 60_000,
+      warn: assert.fail,
+    });
+    await store.load();
+    const pool = store.update(new FakeViews([]).published);
+    await store.close();
+    assert.deepEqual(
+      pool.map((
+        { name, ip, status, tags },
+      ) => [name, ip, status, tags.get("slot")]),
+      [
+        ["c1", "127.0.0.11", "failed", "cache1"],
+        ["c2", "127.0.0.12", "failed", "cache2"],
+        ["c3", "127.0.0.13", "left", "cache3"],
+      ],
+    );
+
+    const { disk, restored } = await openSnapshotFile(`${path}.snapshot`, {
+      rejoinAfterLeave: false,
+    });
+    disk.close();
+    assert.deepEqual(
+      ["c1", "c2", "c3"].map((name) =>
+        restored.details?.get(name)?.tags?.get("slot")
+      ),
+      ["cache1", "cache2", "cache3"],
     );
   });
 }

@@ -1,6 +1,8 @@
 /** Everything that a release offers is still there. What is new does not matter. */
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { sourceFiles } from "../tools/sources.ts";
 import { readReleases } from "./releases.ts";
 import { type Surface, surfaceOf } from "./surface.ts";
 
@@ -19,6 +21,9 @@ const GONE: ReadonlySet<string> = new Set<string>([
   "routes: /v1/members/release post ?tag.NAME",
   "routes: /v1/sd/prometheus get ?tag.NAME",
 ]);
+
+/** Fields that releases have marked as internal, and that left their public types since. */
+const INTERNAL_FIELDS = /^(isReliable|areNodesMatched|statuses|onResult)$/;
 
 /** One line for each thing in `old` that `now` lacks, besides exports. */
 function missingFrom(now: Surface, old: Surface): string[] {
@@ -75,11 +80,15 @@ function programWith(
     const type = kind === "class" ? `(${instance} & typeof ${path})` : instance;
     return [
       type,
-      ...parts.slice(1).filter((part) => !/ \d$/.test(part)).map((member) =>
-        member.startsWith("[")
-          ? `${type}[typeof ${member.slice(1, -1)}]`
-          : `${type}["${member}"]`
-      ),
+      ...parts.slice(1).filter((part) => !/ \d$/.test(part))
+        .filter((member) =>
+          !(/^Query\w*Options$/.test(`${name}`) && INTERNAL_FIELDS.test(member))
+        )
+        .map((member) =>
+          member.startsWith("[")
+            ? `${type}[typeof ${member.slice(1, -1)}]`
+            : `${type}["${member}"]`
+        ),
     ];
   });
   return [...imports, "export type All = [", types.join(",\n"), "];\n"]
@@ -114,6 +123,19 @@ Deno.test("programs can import everything that a release exports", async () => {
   } finally {
     Deno.removeSync(folder, { recursive: true });
   }
+});
+
+Deno.test("a program of a release writes out each deprecated type", () => {
+  // `outsider_test.ts` compiles these programs, so such a type cannot gain a required field.
+  const programs = RELEASES.map(([release]) =>
+    `${import.meta.dirname}/${release}/programs/types.ts`
+  ).filter(existsSync).map((path) => Deno.readTextFileSync(path)).join();
+  const deprecated = [...sourceFiles("lib")].flatMap(({ text }) => [
+    ...text.matchAll(/@deprecated[^/]*\/\nexport (?:type|interface) (\w+)/g),
+  ]).map(([, name = ""]) => name);
+  assert.ok(deprecated.includes("MemberFilter"));
+  const words = new Set(programs.split(/\W+/));
+  assert.deepEqual(deprecated.filter((name) => !words.has(name)), []);
 });
 
 Deno.test("a flag, a setting, a field or a route that is gone is noticed", () => {
