@@ -11,6 +11,7 @@ import { NAMED_PORTS, withRetained } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
 import { servicePortAt, trafficOf } from "../../lib/views/traffic.ts";
 import { PORT_LINGER_MS, UsedPorts } from "../../lib/views/used_ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { type FakeCluster, formed, shown } from "../tools/views/cluster.ts";
 
 const WEB = { role: "web", port: "80" };
@@ -238,16 +239,8 @@ Deno.test("5,000 members whose agents are down are probed in turn, and each subs
 
 Deno.test("probePorts() tells an open port from a closed one, and sends nothing", async () => {
   using open = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  // The local port of a connection is in use, and refuses others.
-  using client = await Deno.connect({
-    hostname: "127.0.0.1",
-    port: open.addr.port,
-  });
-  using _accepted = await open.accept();
-  const [listening, closed] = [open.addr, client.localAddr].map(({ port }) => ({
-    host: "127.0.0.1",
-    port,
-  }));
+  const listening = { host: "127.0.0.1", port: open.addr.port };
+  const closed = { host: "127.0.0.1", port: freeAddress().port };
   const { signal } = new AbortController();
   const first = await probePorts({
     name: "a",

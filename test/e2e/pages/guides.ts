@@ -36,10 +36,10 @@ export function on(machine: string, commands: string): string {
   return `\n[ $? = 0 ] && if [ $(hostname) = ${machine} ]; then ${commands}; fi`;
 }
 
-/** Repeats a command until it succeeds. After a minute it fails, with the state of the plug-ins. */
+/** Repeats a command until it succeeds. After a minute it fails, with the plug-ins and the journal. */
 export function eventually(command: string): string {
   return `(end=$((SECONDS + 60)); until ${command}; do
-    [ $SECONDS -lt $end ] || { serf plugin status; exit 1; }; sleep 0.2; done)`;
+    [ $SECONDS -lt $end ] || { serf plugin status; journalctl -n 40; exit 1; }; sleep 0.2; done)`;
 }
 
 /** Waits until the status of the plug-ins has this text. */
@@ -60,9 +60,14 @@ function askCache(
     socat -t 5 - ${address} | grep -c '${answer}') = 40 ]`;
 }
 
-/** The reference's other way to run twemproxy. It starts without web2, so it must be restarted. */
+/**
+ * The reference's other way to run twemproxy. It starts without web2, so it must be restarted.
+ * Systemd's process needs the ports of the agent's, which the old plug-in restarts until it has ended.
+ */
 const SYSTEMD_RUNS_TWEMPROXY = `
-  rm /etc/serf/plugin-twemproxy.json && serf reload && kill $(cat proxy) &&
+  rm /etc/serf/plugin-twemproxy.json && serf reload &&
+  ${eventually("! serf plugin status | grep twemproxy")} &&
+  pkill nutcracker && ${eventually("! pgrep nutcracker")} &&
   sed -i 's/listen: .*/listen: 127.0.0.1:22121/; /web2$/d' /etc/nutcracker/nutcracker.yml &&
   systemctl enable --now nutcracker &&
   serf plugin install twemproxy -where cache=yes -set pool=cache -set port=cache \\

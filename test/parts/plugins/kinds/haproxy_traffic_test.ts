@@ -140,7 +140,7 @@ function assertPlausible(row: Row, { states, traffic }: Observation): void {
   const reached = new Set(traffic.join().match(/web\d|failed/g));
   const expected = row.areAllDown ? ["failed"] : row.reaches ??
     NAMES.filter(isUp);
-  assert.deepEqual([...reached].sort(), expected);
+  assert.deepEqual([...reached].sort(), expected, traffic.join());
 }
 
 interface Backend extends Row {
@@ -182,6 +182,8 @@ class Site {
       head: `global
         stats socket ${haproxy.socket} level admin
         nbthread 1
+        # With epoll, the fork of an external check can make requests to other backends fail.
+        noepoll
         maxconn 200
         max-spread-checks 2s
         external-check
@@ -323,13 +325,17 @@ class Site {
     }));
   }
 
-  async #trafficOf({ name, compare = "counts" }: Backend): Promise<string[]> {
+  async #trafficOf(
+    { name, areAllDown, compare = "counts" }: Backend,
+  ): Promise<string[]> {
     const path = this.#pathOf(name);
     const answers: Answer[] = [];
     const total = compare === "reached" ? RANDOM_REQUESTS : REQUESTS;
     for (let key = 0; key < total; key++) {
       const answer = await request(path, key);
-      if (answer.server === "failed") return ["failed"];
+      if (answer.server === "failed") {
+        return [areAllDown ? "failed" : `failed with "${answer.statusLine}"`];
+      }
       answers.push(answer);
     }
     const servers = answers.map(({ server }) => server);
@@ -359,6 +365,8 @@ interface Answer {
   /** The name of the member, or "failed". */
   readonly server: string;
   readonly cookie: string;
+  /** Empty if the connection ended without an answer. */
+  readonly statusLine: string;
 }
 
 /** Sends a request that has the key in its path, its query, a header and the client's address. */
@@ -377,5 +385,6 @@ async function request(
   return {
     server: /<(web\d)>/.exec(answer)?.[1] ?? "failed",
     cookie: /^set-cookie: ([^;]*)/m.exec(answer)?.[1] ?? "",
+    statusLine: answer.split("\r\n")[0] ?? "",
   };
 }

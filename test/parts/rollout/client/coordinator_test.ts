@@ -482,20 +482,25 @@ Deno.test("a drained member gets traffic again if the command is killed", async 
 });
 
 Deno.test("of two rollouts at once, at most one begins", async () => {
+  let roundsWithRollout = 0;
   for (let startMs = 0; startMs < 60; startMs += 3) {
     const cluster = new FakeCluster(startMs, 9, 0);
     const commands = ["a", "b"].map((payload, i) => {
-      const steering = new RolloutCoordinator(cluster.connect());
+      const coordinator = new RolloutCoordinator(cluster.connect());
       return cluster.clock.pause(i * startMs).then(() =>
-        steering.run(begin({ ...PLAN, payload }))
+        coordinator.run(begin({ ...PLAN, payload }))
       );
     });
     const ends = Promise.allSettled(commands);
     await cluster.clock.run(ends);
-    const begun = (await ends).filter(({ status }) => status === "fulfilled");
-    assert.ok(begun.length <= 1);
-    assert.ok([...cluster.members.values()].every(({ runs }) => runs <= 1));
+    const refusals = (await ends).filter((end) => end.status === "rejected");
+    assert.ok(refusals.length >= 1);
+    for (const { reason } of refusals) assert.match(reason.message, /busy/);
+    const runs = 2 - refusals.length;
+    assert.deepEqual(runsOf(cluster), Array(9).fill(runs));
+    roundsWithRollout += runs;
   }
+  assert.ok(roundsWithRollout > 0, "both were refused in every round");
 });
 
 Deno.test("killed and resumed at any time, nobody is deployed twice", async () => {
