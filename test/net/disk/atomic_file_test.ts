@@ -6,7 +6,6 @@ import {
 } from "../../../lib/net/disk/atomic_file.ts";
 import { checkReplaceable } from "../../../lib/net/disk/usable.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
-import { lacksOwnMounts } from "../../tools/programs.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
 const PRIVATE = { mode: 0o600 };
@@ -84,41 +83,4 @@ Deno.test("replaceFile() writes in place what lies in a directory of others", {
   assert.equal(await Deno.readTextFile(path("tags")), "new");
   assert.equal(await Deno.readTextFile(path("foreign")), "old");
   assert.deepEqual(namesIn(path("")), ["foreign", "tags"]);
-});
-
-Deno.test("replaceFile() writes in place what is mounted by itself", {
-  ignore: lacksOwnMounts(),
-}, async () => {
-  using folder = tempFolder();
-  const path = folder.at;
-  for (const name of ["host", "data", "fixed"]) {
-    await Deno.writeTextFile(path(name), "a much longer text");
-  }
-  const modules = ["atomic_file.ts", "usable.ts"].map((name) =>
-    import.meta.resolve(`../../../lib/net/disk/${name}`)
-  );
-  const script = `
-    import { replaceFile } from "${modules[0]}";
-    import { checkReplaceable } from "${modules[1]}";
-    const bytes = new TextEncoder().encode("new");
-    for (const path of ["${path("data")}", "${path("fixed")}"]) {
-      for (const work of [checkReplaceable, replaceFile]) {
-        const end = work(path, ...work === replaceFile ? [bytes, { mode: 0 }] : []);
-        console.info(await end.then(() => "done", ({ code }) => code));
-      }
-    }`;
-  const mounts = `mount --bind "$1" "$2" && mount --bind -o ro "$1" "$3" &&
-    exec "$4" eval --no-check "$5"`;
-  const { stdout } = await new Deno.Command("unshare", {
-    args: [
-      ...["-m", "sh", "-c", mounts, "sh", path("host"), path("data")],
-      ...[path("fixed"), Deno.execPath(), script],
-    ],
-    env: { NO_COLOR: "1" },
-    stderr: "inherit",
-  }).output();
-  const said = new TextDecoder().decode(stdout).trim().split("\n");
-  assert.deepEqual(said, ["done", "done", "EROFS", "EROFS"]);
-  assert.equal(await Deno.readTextFile(path("host")), "new");
-  assert.deepEqual(namesIn(path("")), ["data", "fixed", "host"]);
 });

@@ -8,10 +8,8 @@ import {
   openSnapshotFile,
 } from "../../../lib/net/disk/snapshot_disk.ts";
 import { SnapshotError } from "../../../lib/net/disk/snapshot_error.ts";
-import { lacksAbility } from "../../tools/programs.ts";
 import { untilReleased } from "../../tools/until.ts";
 import { tempFolder } from "../../tools/folder.ts";
-import { SmallDisk } from "../../tools/faults/small_disk.ts";
 
 const PLAIN = { rejoinAfterLeave: false };
 
@@ -148,30 +146,6 @@ Deno.test("openSnapshotFile() detects another process, also after a replacement"
   const third = await openSnapshotFile(path("s"), PLAIN);
   assert.deepEqual(third.restored.complaints, []);
   third.disk.close();
-});
-
-Deno.test({
-  name: "SnapshotDisk undoes an incomplete write on a full disk",
-  ignore: lacksAbility("the right to mount a disk", SmallDisk.isPossible()),
-  fn: async () => {
-    using small = SmallDisk.make();
-    const path = `${small.path}/s`;
-    const { disk } = await openSnapshotFile(path, PLAIN);
-    await disk.append(utf8Bytes("clock: 1\n"));
-    // More than there is room for, so that a part of it is written first.
-    const much = utf8Bytes("clock: 2\n".repeat(10_000));
-    const full = { message: `write ${path}: no space left on device` };
-    await assert.rejects(disk.append(much), full);
-    assert.equal(Deno.readTextFileSync(path), "clock: 1\n");
-    await assert.rejects(disk.replace(much), {
-      message: /failed to install new snapshot: .*no space left on device$/,
-    });
-    assert.deepEqual(namesIn(small.path), ["s"]);
-    assert.equal(Deno.readTextFileSync(path), "clock: 1\n");
-    await disk.append(utf8Bytes("clock: 3\n"));
-    assert.equal(Deno.readTextFileSync(path), "clock: 1\nclock: 3\n");
-    disk.close();
-  },
 });
 
 Deno.test("openSnapshotFile() moves garbage aside, but no text in any encoding", async () => {

@@ -1,8 +1,6 @@
 /**
- * The cycle of all plug-ins under faults. The other program here is a pair of scripts: it
- * reads its file when it is reloaded, and serves that until the next reload. Whatever
- * happens, it must keep serving the last good content, and get the new one by itself when
- * the fault is over.
+ * The cycle of all plug-ins under faults. Whatever happens, the other program must keep serving the
+ * last good content, and get the new one by itself when the fault is over.
  */
 
 import assert from "node:assert/strict";
@@ -13,68 +11,16 @@ import {
   type VerifyResult,
 } from "../../../lib/parts/plugins/plugin.ts";
 import type { ViewMember } from "../../../lib/views/member.ts";
-import { SmallDisk } from "../../tools/faults/small_disk.ts";
-import { lacksAbility } from "../../tools/programs.ts";
-import { type EntryJson, PluginBench } from "../../tools/plugins/harness.ts";
+import { PluginBench } from "../../tools/plugins/harness.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
 import { COLD } from "../../tools/fake_views.ts";
 import { until } from "../../tools/until.ts";
+import { leftovers, Target } from "./cycle_target.ts";
 
 const A = viewMember("a");
 const B = viewMember("b");
 /** The other program refuses a file that contains it. */
 const POISON = viewMember("poison");
-
-class Target {
-  readonly folder = Deno.makeTempDirSync({ prefix: "serf_plugin_" });
-  readonly file: string;
-
-  /** @param folder of the file, if not of the program */
-  constructor(folder?: string) {
-    this.file = `${folder ?? this.folder}/members`;
-    this.#write("in", "{% for m in members %}{{ m.name }} {% endfor %}");
-    this.#write("check", 'if grep poison "$1"; then exit 1; fi');
-    this.#write(
-      "reload",
-      `test -e ${this.folder}/down && { echo "not running"; exit 1; }\n` +
-        `if grep -q poison ${this.file}; then echo "bad file"; exit 1; fi\n` +
-        `echo >> ${this.folder}/reloads\n` +
-        `cat ${this.file} > ${this.folder}/served`,
-    );
-  }
-
-  /** @param isChecked whether the candidate is checked before it replaces the file */
-  entry(isChecked = true): EntryJson {
-    return {
-      use: "template",
-      template: `${this.folder}/in`,
-      file: this.file,
-      ...(isChecked && { check: ["sh", `${this.folder}/check`, "{file}"] }),
-      reload: ["sh", `${this.folder}/reload`],
-    };
-  }
-
-  set isDown(isDown: boolean) {
-    if (isDown) this.#write("down", "");
-    else Deno.removeSync(`${this.folder}/down`);
-  }
-
-  get written(): string {
-    return Deno.readTextFileSync(this.file);
-  }
-
-  get served(): string {
-    return Deno.readTextFileSync(`${this.folder}/served`);
-  }
-
-  get reloads(): number {
-    return Deno.readTextFileSync(`${this.folder}/reloads`).length;
-  }
-
-  #write(name: string, text: string): void {
-    Deno.writeTextFileSync(`${this.folder}/${name}`, text);
-  }
-}
 
 Deno.test("a program that is down gets the members when it is back", async () => {
   const target = new Target();
@@ -115,22 +61,6 @@ Deno.test("a file that a reload refuses is rolled back", async () => {
   plugin.set([B]);
   await plugin.inStep();
   assert.equal(target.served, "b ");
-});
-
-Deno.test("a full disk keeps the old file", {
-  ignore: lacksAbility("the right to mount a disk", SmallDisk.isPossible()),
-}, async () => {
-  using disk = SmallDisk.make();
-  const target = new Target(disk.path);
-  await using plugin = await PluginBench.start(target.entry(), [A]);
-  await plugin.inStep();
-  disk.fill();
-  plugin.set([A, B]);
-  assert.match(await plugin.failure(), /members: no space left on device$/);
-  assert.deepEqual([target.written, target.served], ["a ", "a "]);
-  disk.free();
-  await plugin.inStep();
-  assert.equal(target.served, "a b ");
 });
 
 Deno.test("a restarted agent completes what a killed one has begun", async () => {
@@ -175,23 +105,6 @@ Deno.test("the same members cause no reload", async () => {
   await plugin.inStep();
   assert.equal(target.reloads, 1);
   assert.equal(plugin.status.held?.text, "held");
-});
-
-Deno.test("a file that cannot be replaced is written in place", {
-  ignore: lacksAbility("the right to mount a disk", SmallDisk.isPossible()),
-}, async () => {
-  const target = new Target();
-  await Deno.writeTextFile(target.file, "something longer than the new text");
-  // As /etc/hosts is in a container.
-  mount("--bind", target.file, target.file);
-  try {
-    await using plugin = await PluginBench.start(target.entry(), [A]);
-    await plugin.inStep();
-    assert.deepEqual([target.written, target.served], ["a ", "a "]);
-    assert.deepEqual(leftovers(target), [".members.serf.old"]);
-  } finally {
-    new Deno.Command("umount", { args: [target.file] }).outputSync();
-  }
 });
 
 Deno.test("a replaced file keeps its rights and its place behind a link", async () => {
@@ -347,13 +260,3 @@ Deno.test("a refused file does not keep the running program from the members", a
   assert.equal(fileError, undefined);
   assert.equal(await Deno.readTextFile(program.file), "b");
 });
-
-function leftovers({ folder }: Target): string[] {
-  return [...Deno.readDirSync(folder)].map(({ name }) => name)
-    .filter((name) => name.startsWith("."));
-}
-
-function mount(...args: string[]): void {
-  const { success } = new Deno.Command("mount", { args }).outputSync();
-  assert.ok(success);
-}

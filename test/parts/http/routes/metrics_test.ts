@@ -1,33 +1,8 @@
 import assert from "node:assert/strict";
-import { RUNTIME_METRICS } from "../../../../lib/agent/runtime_metrics.ts";
-import { prometheusText } from "../../../../lib/parts/http/routes/metrics.ts";
-import { HTTP_METRICS } from "../../../../lib/parts/http/metrics.ts";
-import { Metrics } from "../../../../lib/kit/metrics.ts";
-import { RPC_METRICS } from "../../../../lib/net/metrics.ts";
-import { SERF_METRICS } from "../../../../lib/serf/metrics.ts";
-import { SWIM_METRICS } from "../../../../lib/swim/metrics.ts";
-import { lacks } from "../../../tools/programs.ts";
 import { FakeTarget, viewMember } from "../../../tools/fake_agent.ts";
 import { FakeViews } from "../../../tools/fake_views.ts";
-import { run } from "../../../tools/run.ts";
 import { servePort } from "../../../tools/http_port.ts";
-
-/** All metrics, some of them with names from the network. */
-function exampleText(): string {
-  const metrics = new Metrics();
-  const serf = metrics.of(SERF_METRICS);
-  const runtime = metrics.of(RUNTIME_METRICS);
-  for (const set of [SWIM_METRICS, HTTP_METRICS, RPC_METRICS]) metrics.of(set);
-  serf.userEvents.add("deploy");
-  serf.userEvents.add("deploy");
-  serf.userEvents.add('"}\n1 \\');
-  serf.userEvents.add("");
-  serf.userEvents.add("long".repeat(100));
-  serf.membersAlive.set(3);
-  runtime.loopDelay.record(1_500);
-  metrics.sample("agent.invoke./opt/run it").record(250);
-  return prometheusText(metrics.read());
-}
+import { exampleText } from "./metrics_example.ts";
 
 /** The values of the series whose names begin so. */
 function seriesOf(text: string, name: string): string[] {
@@ -69,16 +44,6 @@ Deno.test("prometheusText() counts each event once, whatever its name", () => {
     'serf_events_total{name="deploy"} 2',
     'serf_events_total{name="\\"}\\n1 \\\\"} 1',
   ]);
-});
-
-Deno.test("promtool finds nothing to improve in the metrics", {
-  ignore: lacks("promtool"),
-}, async () => {
-  const stdin = exampleText();
-  assert.deepEqual(
-    await run(["promtool", "check", "metrics"], { stdin }),
-    { code: 0, stdout: "", stderr: "" },
-  );
 });
 
 Deno.test("/metrics has the metrics of the agent", async () => {

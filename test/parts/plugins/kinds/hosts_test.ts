@@ -2,9 +2,7 @@ import assert from "node:assert/strict";
 import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import { readNameOptions } from "../../../../lib/parts/plugins/host_names.ts";
 import { renderHosts } from "../../../../lib/parts/plugins/kinds/hosts.ts";
-import { lacks, lacksOwnMounts } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
-import { run } from "../../../tools/run.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 
 const OWN =
@@ -107,19 +105,4 @@ Deno.test("hosts gives no member the name of something else", () => {
   assert.match(lines[0] ?? "", /^10.0.0.2 localhost-\w{6}$/);
   assert.match(lines[1] ?? "", /^10.0.0.3 mirror-example-org-\w{6}$/);
   assert.match(lines[2] ?? "", /^10.0.0.4 wpad-\w{6}$/);
-});
-
-Deno.test("hosts: the system's resolver finds the members", {
-  ignore: lacks("unshare") || lacksOwnMounts(),
-}, async () => {
-  await using stage = new DemoSandbox();
-  const file = stage.write("hosts", OWN);
-  const program = new URL("../system_hosts.ts", import.meta.url).pathname;
-  const mounted = 'mount --bind "$1" /etc/hosts && exec "$0" run -A "$2"';
-  const { stdout, stderr } = await run([
-    ...["unshare", "-m", "sh", "-c", mounted],
-    ...[Deno.execPath(), file, program],
-  ]);
-  assert.match(stdout, /"verified":true/, stderr);
-  assert.match(Deno.readTextFileSync(file), /\n10\.0\.0\.1 web1\n/);
 });
