@@ -16,6 +16,7 @@ import "./interrupts.ts";
 import { lacks, lacksAbility, lacksOwnMounts } from "./programs.ts";
 import { type Outcome, run } from "./run.ts";
 import { SERF_FILE } from "./serf.ts";
+import { unpackedModel } from "./unpacked_model.ts";
 import { until } from "./until.ts";
 
 const TARGET = Deno.build.arch === "aarch64" ? "linux-arm64" : "linux-x64";
@@ -233,6 +234,18 @@ export class DebianMachine implements AsyncDisposable {
   async addPackage(path: string): Promise<void> {
     const bytes = await (builtPackage ??= buildPackage());
     await Deno.writeFile(this.path(path), bytes);
+  }
+
+  /** Spares root's commands and the service the time to unpack a self-extracting executable. */
+  async addUnpacked(): Promise<void> {
+    const model = await unpackedModel();
+    if (model === undefined) return;
+    for (const cache of ["/root/.cache/serf", "/var/cache/serf"]) {
+      await this.call(`mkdir -p ${cache}`);
+      const copy = ["cp", "-a", `${model}/.`, this.path(cache)];
+      const { code, stderr } = await run(copy);
+      assert.equal(code, 0, stderr);
+    }
   }
 
   /** Puts our package there, as /opt/serf.deb, and the same as version 99, /opt/next.deb. */

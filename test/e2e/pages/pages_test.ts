@@ -144,6 +144,9 @@ async function followOnMachines(
     readers.set(name, new Reader(terminal));
   }
   if (page.continuesStart) {
+    for (const machine of cluster.machines.values()) {
+      await machine.addUnpacked();
+    }
     const [steps = ""] = read("docs/start.md").split(SET_UP.endsBefore);
     await follow(SET_UP, blocksOf(steps), readers);
   }

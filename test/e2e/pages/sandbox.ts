@@ -20,6 +20,7 @@ import { resolve } from "node:path";
 import { lacks, lacksAbility } from "../../tools/programs.ts";
 import { DebianMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
+import { unpackedModel } from "../../tools/unpacked_model.ts";
 import { comesTrue } from "../../tools/until.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname.replace(/\/$/, "");
@@ -45,6 +46,7 @@ mount -t overlay none \
   -o "lowerdir=$2,upperdir=checkout,workdir=checkout-work" root/root/serf
 chmod 1777 root/tmp
 rm -rf root/etc/serf root/var/lib/serf
+[ -z "$4" ] || { mkdir -p root/root/.cache/serf && cp -a "$4/." root/root/.cache/serf; }
 hostname web1
 ip link set lo up
 `;
@@ -142,7 +144,7 @@ export class Sandbox implements AsyncDisposable {
   ): Promise<Sandbox> {
     const sandbox = hasSystemd
       ? await Sandbox.#boot(shared)
-      : Sandbox.#copy(shared);
+      : Sandbox.#copy(shared, await unpackedModel());
     const { code, text } = await sandbox.run(`${NETWORK} && ${installation()}`);
     if (code === 0) return sandbox;
     await sandbox[Symbol.asyncDispose]();
@@ -154,7 +156,7 @@ export class Sandbox implements AsyncDisposable {
     return new Sandbox(shellOn(machine), () => Promise.resolve());
   }
 
-  static #copy(shared: string): Sandbox {
+  static #copy(shared: string, unpacked = ""): Sandbox {
     const folder = Deno.makeTempDirSync({ prefix: "serf_pages_" });
     const shell = `${SET_UP}
       cd root
@@ -163,7 +165,7 @@ export class Sandbox implements AsyncDisposable {
         bash -c '${SHELL}'`;
     const command = [
       ...["unshare", ...NAMESPACES, "sh", "-c", shell],
-      ...["sh", folder, ROOT, shared],
+      ...["sh", folder, ROOT, shared, unpacked],
     ];
     return new Sandbox(command, () => Deno.remove(folder));
   }
