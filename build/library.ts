@@ -1,7 +1,7 @@
 /**
  * Writes the library as JavaScript with declarations, for Node, Bun and Deno: one file of either
  * kind for each source, so that stack traces and editors show its structure. Type errors are not
- * reported here; `deno task test` does that.
+ * reported here; `deno task types` does that.
  */
 
 import { dirname, join, relative } from "node:path";

@@ -1,6 +1,8 @@
 /**
  * Each task that runs a program of `lab/` is in the table of `README.md`, with its short form. It
  * answers `--help`, and refuses wrong arguments.
+ *
+ * @slow it starts each task several times
  */
 
 import assert from "node:assert/strict";

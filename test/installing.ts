@@ -1,10 +1,10 @@
 /**
- * Installs the programs that tests need, before a full run.
+ * Installs the programs that the long tier needs.
  *
  * Only root installs Debian's packages, through `install_packages.sh`, which starts no
  * service. Other users get the command to copy; this file never runs sudo. Programs that
  * Debian lacks come from conda-forge into the user's cache, if micromamba exists. Tests
- * that need a program that is still missing are skipped.
+ * that need a program that is still missing are skipped, which fails a run in CI (`skips.ts`).
  */
 
 import { existsSync } from "node:fs";
@@ -12,10 +12,10 @@ import {
   CONDA_FOLDER,
   debianOf,
   describe,
+  has,
   howToInstall,
   INSTALLER,
   isDebian,
-  missingPrograms,
   packagesOf,
   type ProgramName,
 } from "./tools/programs.ts";
@@ -23,15 +23,16 @@ import {
 const ROOT = new URL("..", import.meta.url);
 
 /** Installs the missing programs as far as it may, and lists the rest. */
-export async function installMissing(): Promise<void> {
-  const missing = missingPrograms();
+export async function installMissing(
+  missing: readonly ProgramName[],
+): Promise<void> {
   if (missing.length === 0) return;
   await installFromDebian(packagesOf(missing));
   await installFromConda(
     missing.filter((name) => debianOf(name) === undefined),
   );
-  const left = missingPrograms();
-  if (left.length > 0) say("The tests that need these will be skipped:", left);
+  const left = missing.filter((name) => !has(name));
+  if (left.length > 0) say("These programs are not installed:", left);
 }
 
 async function installFromDebian(packages: readonly string[]): Promise<void> {
@@ -41,8 +42,7 @@ async function installFromDebian(packages: readonly string[]): Promise<void> {
 }
 
 async function installFromConda(names: readonly string[]): Promise<void> {
-  if (names.length === 0) return;
-  if (!await succeeds(["micromamba", "--version"], "null")) return;
+  if (names.length === 0 || !await hasMicromamba()) return;
   console.log(`Installing ${names.join(" ")} into ${CONDA_FOLDER}`);
   // `create` would remove the programs that are already there.
   const verb = existsSync(`${CONDA_FOLDER}/conda-meta`) ? "install" : "create";
@@ -50,6 +50,10 @@ async function installFromConda(names: readonly string[]): Promise<void> {
     ...["micromamba", verb, "--quiet", "--yes", `--prefix=${CONDA_FOLDER}`],
     ...["--override-channels", "--channel=conda-forge", ...names],
   ]);
+}
+
+export function hasMicromamba(): Promise<boolean> {
+  return succeeds(["micromamba", "--version"], "null");
 }
 
 function say(title: string, programs: readonly ProgramName[]): void {

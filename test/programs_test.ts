@@ -43,6 +43,7 @@ Deno.test(
         assert.ok(missing.includes("serf") && !missing.includes("zsh"));
         // Part of every Debian.
         assert.ok(!missing.includes("tar"));
+        assert.ok(missingPrograms("all").includes("tar"));
       });
       assert.equal(Deno.readTextFileSync(notes), "tar\nthe right to mount\n");
     } finally {

@@ -1,418 +1,230 @@
 /**
- * The test command: `deno task test [--quick] [PATH ...] [FLAG ...]`.
+ * The test command; see `USAGE`. `tiers.ts` assigns the files to tiers, `plan.ts` groups and orders
+ * them, and `jobs.ts` runs them.
  *
- * It runs the tests in the given files and directories. Without paths, it runs all
- * tests under `test/` and the examples in the documentation of `lib/` and its
- * pages. `plan.ts` decides which files run at the same time. Flags such as
- * `--filter=NAME` are passed on to `deno test`; their value must follow an
- * equals sign.
+ * Before the tests, it may install programs (`installing.ts`), check types, and build the
+ * executable (`tools/executable.ts`). Afterwards it prints the errors, the skipped tests, what it
+ * did not run, and last `N passed, N failed`, followed by `, N skipped` if there are any. A file
+ * that cannot be loaded counts as a failed test. So does a failed preparation, after which no test
+ * runs.
  *
- * `--quick` leaves out whole programs, examples and the files that take longest.
- *
- * A file of tests has a process of its own, or shares it with others of pure code,
- * one after another. `deno test --parallel` would run
- * all files as threads of one process, where they disturb each other. They
- * would share the environment, the working directory and the umask. And while
- * one thread starts a program, the new process has copies of all descriptors
- * for some milliseconds, so the ports and locks that another thread gives up at
- * that moment stay taken.
- *
- * Before the tests, it checks their types, or without paths those of all code. If
- * some tests start whole programs, it builds the executable (`executable.ts`).
- * Without paths, it also installs the external programs that tests need, as far as
- * it may (`installing.ts`). `--no-install` switches this off. Tests that need a
- * missing program are skipped.
- *
- * Files that take long begin first (`times.ts`). With `--write-times`, a complete run
- * that passes updates these times. No other run changes a file under version control.
- *
- * It prints a line with the time for each test, then the slowest files, the files with
- * failed tests and the beginnings of their errors, the skipped tests, the missing programs
- * and the number of tests skipped for each, the kind of executable, and finally `N passed, N failed`, followed by
- * `, N skipped` if there are any. Tests are counted, but not their steps. A file
- * that cannot be loaded counts as a failed test, and so do wrong types, with
- * which no test runs.
- *
- * Every test runs with Deno's checks for leaks: it fails if it leaves a file, a socket,
- * a process, a timer or an operation behind. `--trace-leaks` shows where a leak began.
- * Each test runs once, because a second try would hide races.
+ * Only `--write-times` changes a file under version control.
  */
 
-import { Executable } from "./tools/executable.ts";
 import { installMissing } from "./installing.ts";
-import { type Batch, type Plan, planOf } from "./plan.ts";
+import { JobRunner, write } from "./jobs.ts";
+import { type Plan, planOf, type Scope } from "./plan.ts";
+import { type Counts, lastLine, slowestOf, sum } from "./results.ts";
+import { allowedSkips, forbiddenSkips } from "./skips.ts";
+import { isWithin } from "./tiers.ts";
+import { TIMES, timesAfter, writeTimes } from "./times.ts";
+import { Executable } from "./tools/executable.ts";
 import {
   addFoldersOfRoot,
   listOfSkipped,
-  SKIPPED_FILE,
+  missingPrograms,
 } from "./tools/programs.ts";
-import { TIMES, timesAfter, writeTimes } from "./times.ts";
+import { ROOT } from "./tools/run.ts";
 
-const ROOT = new URL("..", import.meta.url);
-/** Each needs up to a few hundred MB of memory. */
-const PROCESSES_MAX = 8;
-/** How many files with whole programs run at the same time. */
-const PROGRAMS_AT_ONCE = 4;
-/** Flags for us, not for Deno. */
-const NO_INSTALL = "--no-install";
-const QUICK = "--quick";
-const WRITE_TIMES = "--write-times";
-const OWN_FLAGS = [NO_INSTALL, QUICK, WRITE_TIMES];
-const NO_CHECK = "--no-check";
-const LEAK_CHECKS = [
-  "--sanitize-ops",
-  "--sanitize-resources",
-  "--preload=./test/after_each.ts",
+const USAGE = `Usage: deno task test [FLAG ...]           the short tier
+       deno task test:all [FLAG ...]       types, and both tiers
+       deno task test PATH ... [FLAG ...]  types, and all tests in these paths
+
+  --quick         types, and only the short tier
+  --long          only the long tier
+  --no-check      skips the check of types
+  --no-install    does not install the programs that the long tier needs
+  --ci            fails if a test is skipped, unless test/skips.ts allows it
+  --write-times   updates test/times.json, which decides the order of the jobs
+
+Other flags go to deno test, such as --filter=NAME or --trace-leaks. Their
+values must follow an equals sign.`;
+
+const OWN_FLAGS = [
+  "--all",
+  "--quick",
+  "--long",
+  "--no-install",
+  "--ci",
+  "--write-times",
 ];
-/** All code. */
-const TYPED = ["main.ts", "build", "cmd", "demo", "lab", "lib", "test"];
-/** How much of the errors of a file is repeated at the end, characters. */
-const REASON_LENGTH_MAX = 1_500;
-/** How many of the slowest files are listed. */
-const SLOWEST_FILES = 15;
+/** The tests that must run the executable. Others in the short tier can run the source. */
+const SMOKE_TESTS = "test/smoke";
 
 /** A call of the test command. */
-interface Run {
-  /** For Deno, as they were given. */
+interface Call {
+  readonly paths: readonly string[];
+  /** For `deno test`. */
   readonly flags: readonly string[];
-  /** A directory for what the run needs. */
-  readonly scratch: string;
-  /** Variables for all tests. */
-  readonly env: Readonly<Record<string, string>>;
-  /** By file, or by what several files are called together. */
-  readonly results: Map<string, Result>;
-  /** Set when the user ends the test command. No further file begins. */
-  isStopped: boolean;
+  readonly scope: Scope;
+  readonly installs: boolean;
+  readonly checksTypes: boolean;
+  readonly forbidsSkips: boolean;
+  readonly writesTimes: boolean;
 }
 
-/** What came of a file of tests. */
-interface Result {
-  readonly counts: Counts;
-  /** The beginning of its errors, if it failed. */
-  readonly reason: string;
-  /** The names of skipped tests. */
-  readonly skippedTests: readonly string[];
-  readonly seconds: number;
-}
+/** A step before the tests has failed. */
+class PreparationError extends Error {}
 
-/** How many tests came to which end. */
-export interface Counts {
-  readonly passed: number;
-  readonly failed: number;
-  readonly skipped: number;
-}
-
-/** Runs the tests of a plan. */
-async function runPlan(plan: Plan, run: Run): Promise<void> {
-  const { units, programs, examples } = plan;
-  const processors = Math.min(navigator.hardwareConcurrency, PROCESSES_MAX);
-  // Without whole programs beside them, these leave a processor idle at times.
-  const processes = programs.length === 0 ? 2 * processors : processors;
-  const isSingle = units.length + programs.length === 1 &&
-    examples.length === 0;
-  const batchOf = (file: string): Batch => ({ name: file, files: [file] });
-  const together = async (batches: Batch[], atOnce: number) => {
-    const runNext = async () => {
-      for (let batch; !run.isStopped && (batch = batches.shift());) {
-        await runBatch(batch, run, isSingle);
-      }
-    };
-    await Promise.all(Array.from({ length: atOnce }, runNext));
+function callOf(args: readonly string[]): Call {
+  const has = (flag: string) => args.includes(flag);
+  const paths = args.filter((arg) => !arg.startsWith("-"));
+  let scope: Scope = has("--all") || paths.length > 0 ? "all" : "short";
+  if (has("--long")) scope = "long";
+  if (has("--quick")) scope = "short";
+  return {
+    paths,
+    flags: args.filter((arg) =>
+      arg.startsWith("-") && !OWN_FLAGS.includes(arg)
+    ),
+    scope,
+    installs: !has("--no-install"),
+    checksTypes: (scope === "all" || has("--quick")) && !has("--no-check"),
+    forbidsSkips: has("--ci"),
+    writesTimes: has("--write-times"),
   };
-  await Promise.all([
-    together([...units], processes),
-    together(programs.map(batchOf), PROGRAMS_AT_ONCE),
-    examples.length > 0 && runExamples(examples, run),
-  ]);
 }
 
-async function runBatch(
-  { name, files }: Batch,
-  run: Run,
-  isAlone: boolean,
+/** In CI, a program that is still missing fails the run at once, not after all other tests. */
+async function preparePrograms(
+  { installs, forbidsSkips }: Call,
 ): Promise<void> {
-  const path = files.length === 1 ? name : writeEntry(name, files, run);
-  const args = [...new Set([NO_CHECK, ...run.flags]), path];
-  // With this flag, each line names the file.
-  if (!isAlone) args.unshift("--parallel");
-  run.results.set(name, await runTests(args, run, isAlone));
-}
-
-/** Writes a file that imports others, and returns its path. */
-function writeEntry(
-  name: string,
-  files: readonly string[],
-  { scratch }: Run,
-): string {
-  const path = `${scratch}/${name.replace(/.*\//, "")}.ts`;
-  const imports = files.map((file) => `import "${new URL(file, ROOT)}";\n`);
-  Deno.writeTextFileSync(path, imports.join(""));
-  return path;
-}
-
-async function runExamples(files: readonly string[], run: Run): Promise<void> {
-  const config = exampleConfig();
-  try {
-    const args = [
-      ...[`--config=${config}`, "--no-lock", "--doc", "--parallel"],
-      ...run.flags,
-      ...files,
-    ];
-    run.results.set("examples", await runTests(args, run, false));
-  } finally {
-    Deno.removeSync(config);
+  if (!forbidsSkips) {
+    if (installs) await installMissing(missingPrograms());
+    return;
   }
-}
-
-/** @param isAlone whether no other process writes at the same time */
-async function runTests(
-  args: readonly string[],
-  run: Run,
-  isAlone: boolean,
-): Promise<Result> {
-  const startMs = performance.now();
-  const child = new Deno.Command(Deno.execPath(), {
-    args: ["test", "-A", "--permit-no-files", ...LEAK_CHECKS, ...args],
-    cwd: ROOT,
-    env: run.env,
-    stdout: "piped",
-  }).spawn();
-  // Ending the test command also ends the tests and their agents.
-  const stop = () => {
-    run.isStopped = true;
-    try {
-      child.kill("SIGTERM");
-    } catch {
-      // It has just ended.
-    }
-  };
-  Deno.addSignalListener("SIGTERM", stop);
-  const output = await copyOutput(child.stdout, isAlone);
-  const { success } = await child.status;
-  Deno.removeSignalListener("SIGTERM", stop);
-  const counts = countsOf(output);
-  // A type error or a leak may leave no failed test in the summary.
-  const failed = success ? counts.failed : Math.max(1, counts.failed);
-  return {
-    counts: { ...counts, failed },
-    reason: failed > 0 ? reasonIn(output) : "",
-    skippedTests: skippedIn(output),
-    seconds: (performance.now() - startMs) / 1_000,
-  };
-}
-
-/**
- * Writes the configuration for examples and returns its path. Deno adds an
- * import of the whole documented file to each, which would count as unused.
- */
-function exampleConfig(): string {
-  const read = Deno.readTextFileSync(new URL("deno.json", ROOT));
-  const { unstable, nodeModulesDir, compilerOptions, imports, name, exports } =
-    JSON.parse(read);
-  const entries = Object.entries<string>(exports).map(([entry, file]) => [
-    name + entry.slice(1),
-    new URL(file, ROOT).href,
-  ]);
-  const path = Deno.makeTempFileSync({ suffix: ".json" });
-  Deno.writeTextFileSync(
-    path,
-    JSON.stringify({
-      unstable,
-      nodeModulesDir,
-      compilerOptions: { ...compilerOptions, noUnusedLocals: false },
-      imports: { ...imports, ...Object.fromEntries(entries) },
-    }),
-  );
-  return path;
-}
-
-/**
- * Shows the output as it comes, and returns it.
- *
- * @param isAlone with false it shows whole lines, without empty ones and summaries of
- * success
- */
-async function copyOutput(
-  stream: ReadableStream<Uint8Array>,
-  isAlone: boolean,
-): Promise<string> {
-  const decoder = new TextDecoder();
-  let text = "";
-  let shown = 0;
-  for await (const chunk of stream) {
-    text += decoder.decode(chunk, { stream: true });
-    const end = isAlone ? text.length : text.lastIndexOf("\n") + 1;
-    if (end <= shown) continue;
-    const fresh = text.slice(shown, end);
-    write(isAlone ? fresh : fresh.replace(/^(\S*ok\S* \| .*)?\n/gm, ""));
-    shown = end;
-  }
-  write(text.slice(shown));
-  return text;
-}
-
-function write(text: string): void {
-  const bytes = new TextEncoder().encode(text);
-  for (let at = 0; at < bytes.length;) {
-    try {
-      at += Deno.stdout.writeSync(bytes.subarray(at));
-    } catch (error) {
-      // Another program has made the pipe non-blocking, and now it is full.
-      if (!(error instanceof Deno.errors.WouldBlock)) throw error;
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
-    }
-  }
-}
-
-/**
- * Reads `ok | 12 passed (3 steps) | 0 failed | 2 ignored (1s)`, Deno's last
- * line.
- */
-export function countsOf(output: string): Counts {
-  const summary =
-    /^(?:ok|FAILED) \| (\d+) passed(?: \(.*?\))? \| (\d+) failed(?: \(.*?\))?(?: \| (\d+) ignored)?/gm;
-  const last = [...withoutColours(output).matchAll(summary)].at(-1);
-  return {
-    passed: Number(last?.[1] ?? 0),
-    failed: Number(last?.[2] ?? 0),
-    skipped: Number(last?.[3] ?? 0),
-  };
-}
-
-/** The names of the skipped tests, and of skipped steps. */
-export function skippedIn(output: string): string[] {
-  const line = /^(?:\S+ => )?\s*(.*) \.\.\. ignored(?: \(.*\))?$/gm;
-  return [...withoutColours(output).matchAll(line)]
-    .map(([, name = ""]) => name);
-}
-
-/** The beginning of the errors in Deno's output, or of all if it has no such part. */
-export function reasonIn(output: string): string {
-  const plain = withoutColours(output);
-  const [, errors = plain] = /^ ERRORS $(.*?)^ FAILURES $/ms.exec(plain) ?? [];
-  return errors.trim().slice(0, REASON_LENGTH_MAX);
-}
-
-function withoutColours(text: string): string {
-  // deno-lint-ignore no-control-regex -- colours begin with an escape character
-  return text.replaceAll(/\x1b\[[\d;]*m/g, "");
-}
-
-/** Adds the counts of files. */
-export function sum(all: readonly Counts[]): Counts {
-  const total = (of: (counts: Counts) => number) =>
-    all.reduce((sum, counts) => sum + of(counts), 0);
-  return {
-    passed: total(({ passed }) => passed),
-    failed: total(({ failed }) => failed),
-    skipped: total(({ skipped }) => skipped),
-  };
-}
-
-/** The files that took longest. */
-export function slowestOf(
-  results: ReadonlyMap<string, { readonly seconds: number }>,
-): string[] {
-  return [...results].sort(([, a], [, b]) => b.seconds - a.seconds)
-    .slice(0, SLOWEST_FILES)
-    .map(([file, { seconds }]) =>
-      `  ${seconds.toFixed(0).padStart(4)} s  ${file}`
-    );
-}
-
-/** Prints the errors of each file that failed, then the names of these files. */
-function listFailures(results: ReadonlyMap<string, Result>): void {
-  const failed = [...results].filter(([, { counts }]) => counts.failed > 0);
-  if (failed.length === 0) return;
-  for (const [file, { reason }] of failed) write(`\n--- ${file}\n${reason}\n`);
-  const files = failed.map(([file]) => file);
-  write(`\n${["Files with failed tests:", ...files].join("\n  ")}\n`);
-}
-
-/** The last line of all. */
-export function lastLine({ passed, failed, skipped }: Counts): string {
-  const line = `${passed} passed, ${failed} failed`;
-  return skipped === 0 ? line : `${line}, ${skipped} skipped`;
-}
-
-/** Ends the run if there is no executable, with the reason. */
-async function prepareExecutable(): Promise<Executable> {
-  try {
-    return await Executable.prepare();
-  } catch (error) {
-    console.error(`error: no test was run: ${(error as Error).message}`);
-    Deno.exit(1);
+  const allowed = (await allowedSkips()).map(({ program }) => program);
+  const required = () =>
+    missingPrograms("all").filter((name) => !allowed.includes(name));
+  if (installs) await installMissing(required());
+  const missing = required();
+  if (missing.length > 0) {
+    throw new PreparationError(`CI needs ${missing.join(", ")}`);
   }
 }
 
 /** Once for all files takes much less time than for each. */
-async function checkTypes(paths: readonly string[]): Promise<boolean> {
+async function checkTypes({ paths }: Call, { jobs }: Plan): Promise<void> {
+  const files = jobs.flatMap(({ files }) => files);
+  if (files.length === 0) return;
   const { success } = await new Deno.Command(Deno.execPath(), {
-    args: ["check", "--quiet", ...paths],
+    args: paths.length === 0
+      ? ["task", "--quiet", "types"]
+      : ["check", "--quiet", ...files],
     cwd: ROOT,
   }).spawn().status;
-  return success;
+  if (!success) throw new PreparationError("the check of types has failed");
 }
 
-if (import.meta.main) {
-  const args = Deno.args.filter((arg) => !OWN_FLAGS.includes(arg));
-  const isQuick = Deno.args.includes(QUICK);
-  const paths = args.filter((arg) => !arg.startsWith("-"));
-  const flags = args.filter((arg) => arg.startsWith("-"));
-  const isComplete = paths.length === 0 && !isQuick;
-  const writesTimes = Deno.args.includes(WRITE_TIMES);
-  if (writesTimes && (!isComplete || flags.some((flag) => flag !== NO_CHECK))) {
-    console.error(`error: ${WRITE_TIMES} needs a run of all tests`);
-    Deno.exit(1);
+async function buildExecutable(
+  { jobs }: Plan,
+): Promise<Executable | undefined> {
+  const isNeeded = jobs.some(({ tier, files }) =>
+    tier === "long" || files.some((file) => isWithin(file, SMOKE_TESTS))
+  );
+  if (!isNeeded) return undefined;
+  write("Building the executable\n");
+  return await Executable.prepare().catch((error) => {
+    throw new PreparationError(error.message);
+  });
+}
+
+/** Prints a title and its indented lines, unless there are none. */
+function list(title: string, lines: readonly string[]): void {
+  if (lines.length > 0) write(`\n${[title, ...lines].join("\n  ")}\n`);
+}
+
+/** Prints the failures and the skipped tests. Returns the counts, with forbidden skips as failures. */
+async function report(call: Call, runner: JobRunner): Promise<Counts> {
+  const results = [...runner.results];
+  const failures = results.filter(([, { counts }]) => counts.failed > 0);
+  if (!runner.isSingleFile) {
+    if (call.scope !== "short") list("Slowest:", slowestOf(runner.results));
+    for (const [name, { errors }] of failures) {
+      write(`\n--- ${name}\n${errors}\n`);
+    }
+    list(
+      "Failed tests:",
+      failures.flatMap(([name, { failedTests }]) =>
+        failedTests.length > 0 ? failedTests : [name]
+      ),
+    );
+  }
+  list(
+    "Skipped tests:",
+    results.flatMap(([name, { skippedTests }]) =>
+      skippedTests.map((test) => `${name}: ${test}`)
+    ),
+  );
+  const missing = listOfSkipped(runner.missing);
+  if (missing.length > 0) write(`\n${missing.join("\n")}\n`);
+
+  const counts = sum(results.map(([, { counts }]) => counts));
+  if (!call.forbidsSkips) return counts;
+  const forbidden = forbiddenSkips(
+    results.flatMap(([, { skippedTests }]) => skippedTests),
+    runner.missing,
+    await allowedSkips(),
+  );
+  list("These must not be skipped in CI (see test/skips.ts):", forbidden);
+  return { ...counts, failed: counts.failed + forbidden.length };
+}
+
+function omissionText({ omitted }: Plan): string {
+  return `Not run: the long tier, ${omitted.length} files. It has the end-to-end tests, long
+simulations, and tests that need other programs, root or the Git history.
+'deno task test:all' runs everything.\n`;
+}
+
+/** @returns whether all tests have passed */
+async function runTests(call: Call, signal: AbortSignal): Promise<boolean> {
+  const { paths, scope, flags } = call;
+  if (scope !== "short" && paths.length === 0) await preparePrograms(call);
+  const plan = planOf(paths, scope);
+  if (call.checksTypes) await checkTypes(call, plan);
+  using executable = await buildExecutable(plan);
+  const env = executable?.env ?? {};
+  using runner = new JobRunner(plan, { flags, env, signal });
+  await runner.run();
+  const counts = await report(call, runner);
+  write(`\n${executable?.description ?? ""}`);
+  if (scope === "short" && plan.omitted.length > 0) write(omissionText(plan));
+  const isEmpty = counts.passed + counts.failed + counts.skipped === 0;
+  if (signal.aborted) console.error("error: the run was interrupted");
+  else if (isEmpty) console.error("error: no test was run");
+  write(`${lastLine(counts)}\n`);
+  const hasPassed = counts.failed === 0 && !isEmpty && !signal.aborted;
+  if (hasPassed && call.writesTimes) {
+    writeTimes(timesAfter(TIMES, runner.results));
+  }
+  return hasPassed;
+}
+
+async function main(args: readonly string[]): Promise<number> {
+  if (args.includes("--help") || args.includes("-h")) {
+    console.info(USAGE);
+    return 0;
+  }
+  const call = callOf(args);
+  const isComplete = call.scope === "all" && call.paths.length === 0 &&
+    call.flags.every((flag) => flag === "--no-check");
+  if (call.writesTimes && !isComplete) {
+    console.error("error: --write-times needs a run of all tests");
+    return 1;
   }
   addFoldersOfRoot();
-  if (isComplete && !Deno.args.includes(NO_INSTALL)) await installMissing();
-  const plan = planOf(paths, isQuick);
-  const files = [
-    ...plan.units.flatMap(({ files }) => files),
-    ...plan.programs,
-  ];
-  const hasPrograms = plan.programs.length > 0;
-  const [executable, hasRightTypes] = await Promise.all([
-    hasPrograms ? prepareExecutable() : undefined,
-    flags.includes(NO_CHECK) || files.length === 0 ||
-    checkTypes(paths.length === 0 ? TYPED : files),
-  ]);
-  const scratch = Deno.makeTempDirSync({ prefix: "serf_tests_" });
-  const skippedFile = `${scratch}/skipped`;
-  Deno.writeTextFileSync(skippedFile, "");
-  const run: Run = {
-    flags,
-    scratch,
-    env: { ...executable?.env, [SKIPPED_FILE]: skippedFile },
-    results: new Map(),
-    isStopped: false,
-  };
-  if (hasRightTypes) await runPlan(plan, run);
-  executable?.[Symbol.dispose]();
-  const skippedLines = listOfSkipped(Deno.readTextFileSync(skippedFile));
-  Deno.removeSync(scratch, { recursive: true });
-  const counts = hasRightTypes
-    ? sum([...run.results.values()].map(({ counts }) => counts))
-    : { passed: 0, failed: 1, skipped: 0 };
-  const { passed, failed, skipped } = counts;
-  // Finding nothing to run is an error, not a success.
-  const isEmpty = passed + failed + skipped === 0;
-  if (isEmpty) console.error("error: no test was run");
-  if (run.results.size > 1) {
-    write(`\n${["Slowest files:", ...slowestOf(run.results)].join("\n")}\n`);
+  const stop = new AbortController();
+  for (const signal of ["SIGINT", "SIGTERM"] as const) {
+    Deno.addSignalListener(signal, () => stop.abort());
   }
-  if (writesTimes && failed === 0 && !isEmpty && !run.isStopped) {
-    writeTimes(timesAfter(TIMES, run.results));
+  try {
+    return await runTests(call, stop.signal) ? 0 : 1;
+  } catch (error) {
+    if (!(error instanceof PreparationError)) throw error;
+    console.error(`error: no test was run: ${error.message}`);
+    write(`${lastLine({ passed: 0, failed: 1, skipped: 0 })}\n`);
+    return 1;
   }
-  listFailures(run.results);
-  const skippedTests = [...run.results].flatMap(([file, { skippedTests }]) =>
-    skippedTests.map((test) => `${file}: ${test}`)
-  );
-  if (skippedTests.length > 0) {
-    write(`\n${["Skipped tests:", ...skippedTests].join("\n  ")}\n`);
-  }
-  if (skippedLines.length > 0) write(`\n${skippedLines.join("\n")}\n`);
-  write(`\n${executable?.description ?? ""}${lastLine(counts)}\n`);
-  Deno.exit(failed === 0 && !isEmpty ? 0 : 1);
 }
+
+Deno.exit(await main(Deno.args));

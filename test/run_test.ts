@@ -10,13 +10,31 @@ import {
   listOfSkipped,
   packagesOf,
 } from "./tools/programs.ts";
-import { planOf } from "./plan.ts";
-import { countsOf, lastLine, skippedIn, slowestOf, sum } from "./run.ts";
+import { type Plan, planOf } from "./plan.ts";
+import { lastLine, type Result, resultOf, slowestOf, sum } from "./results.ts";
+import { forbiddenSkips } from "./skips.ts";
+import { tierOf } from "./tiers.ts";
 import { TIMES, timesAfter } from "./times.ts";
+import { filesIn } from "./tools/files_in.ts";
 import { tempFolder } from "./tools/folder.ts";
-import { run } from "./tools/run.ts";
+import { type Outcome, run } from "./tools/run.ts";
 
-Deno.test("countsOf() reads the last summary of Deno", () => {
+const TOOLS = new URL("tools", import.meta.url);
+
+function resultOfText(stdout: string, success = true, stderr = ""): Result {
+  return resultOf({ success, stdout, stderr }, 0);
+}
+
+function filesOf({ jobs }: Plan): string[] {
+  return jobs.flatMap(({ files }) => files).sort();
+}
+
+function runTests(...args: readonly string[]): Promise<Outcome> {
+  const command = [Deno.execPath(), "run", "-A", "test/run.ts", "--no-check"];
+  return run([...command, ...args]);
+}
+
+Deno.test("resultOf() reads the last summary of Deno", () => {
   const cases: readonly (readonly [string, number[]])[] = [
     ["ok | 12 passed | 0 failed (1s)", [12, 0, 0]],
     ["ok | 12 passed (3 steps) | 0 failed | 2 ignored (1s)", [12, 0, 2]],
@@ -30,55 +48,134 @@ Deno.test("countsOf() reads the last summary of Deno", () => {
   ];
   for (const [output, [passed, failed, skipped]] of cases) {
     assert.deepEqual(
-      countsOf(`a test ... ok\n\n${output}\n\n`),
+      resultOfText(`a test ... ok\n\n${output}\n\n`).counts,
       { passed, failed, skipped },
       output,
     );
   }
 });
 
-Deno.test("skippedIn() finds skipped tests, alone and beside others", () => {
+Deno.test("resultOf() counts a process that ends without a report as a failure", () => {
+  const { counts, errors } = resultOfText("a ... ok\n", false, "out of memory");
+  assert.equal(counts.failed, 1);
+  assert.equal(errors, "a ... ok\nout of memory");
+});
+
+Deno.test("resultOf() finds skipped tests, alone and beside others", () => {
   const output = `a ... ok (1ms)
 b, with colours ... \x1b[33mignored\x1b[0m (0ms)
 ./test/x_test.ts => c ... ignored (0ms)
   a step ... ignored
 the test was ignored`;
-  assert.deepEqual(skippedIn(output), ["b, with colours", "c", "a step"]);
+  assert.deepEqual(resultOfText(output).skippedTests, [
+    "b, with colours",
+    "c",
+    "a step",
+  ]);
 });
 
-Deno.test("slowestOf() lists files in descending order", () => {
+Deno.test("slowestOf() lists jobs in descending order", () => {
   const results = new Map([
     ["a", { seconds: 1.2 }],
     ["b", { seconds: 100.4 }],
     ["c", { seconds: 12 }],
   ]);
-  assert.deepEqual(slowestOf(results), [
-    ...["   100 s  b", "    12 s  c", "     1 s  a"],
-  ]);
+  assert.deepEqual(slowestOf(results), [" 100 s  b", "  12 s  c", "   1 s  a"]);
 });
 
-Deno.test("planOf() has each file once, the longest first, whole programs apart", () => {
-  const { programs, examples, ...rest } = planOf([]);
-  const units = rest.units.flatMap(({ files }) => files);
-  const all = [...units, ...programs];
-  assert.equal(new Set(all).size, all.length);
-  const timeOf = (file: string | undefined) => TIMES[`${file}`] ?? 0;
-  for (const files of [units, programs]) {
-    assert.equal(timeOf(files[0]), Math.max(...files.map(timeOf)));
+Deno.test("tierOf() follows the directory, and what a file declares", () => {
+  const tiers = {
+    "test/wire/packet_test.ts": "short",
+    "test/smoke/cluster_test.ts": "short",
+    // It needs only more loopback addresses.
+    "test/net/tcp_test.ts": "short",
+    "test/e2e/console_text_test.ts": "long",
+    "test/parts/plugins/kinds/nginx_test.ts": "long",
+    // Its helper declares HAProxy.
+    "test/parts/plugins/kinds/haproxy_test.ts": "long",
+    "lab/sim/faults_sweep_test.ts": "slow",
+  };
+  for (const [file, tier] of Object.entries(tiers)) {
+    assert.equal(tierOf(file), tier, file);
   }
-  assert.ok(units.includes("test/run_test.ts"));
-  assert.ok(programs.includes("test/e2e/cli_test.ts"));
-  assert.ok(examples.includes("lib/mod.ts"));
-  assert.deepEqual(planOf(["test/e2e/cli_test.ts"]).programs, [
+});
+
+Deno.test("planOf() has each file in exactly one tier, and the longest job first", () => {
+  const [short, long, all] = [
+    planOf([], "short"),
+    planOf([], "long"),
+    planOf([], "all"),
+  ];
+  const files = ["lab", "test"].flatMap(filesIn)
+    .filter((file) => file.endsWith("_test.ts")).sort();
+  assert.deepEqual(filesOf(all), files);
+  assert.deepEqual([...filesOf(short), ...filesOf(long)].sort(), files);
+  assert.deepEqual(short.omitted, filesOf(long));
+  assert.deepEqual([short.examples, long.examples], [[], all.examples]);
+  assert.ok(all.examples.includes("lib/mod.ts"));
+  const times = all.jobs.map(({ name }) => TIMES[name] ?? 0);
+  assert.deepEqual(times, times.toSorted((a, b) => b - a));
+});
+
+Deno.test("planOf() lets only short files share a process", () => {
+  const paths = [
+    "./test/facts/",
     "test/e2e/cli_test.ts",
-  ]);
-  const quick = planOf(["test"], true);
-  assert.deepEqual(quick.programs, []);
-  const short = quick.units.flatMap(({ files }) => files);
-  assert.ok(short.length < units.length && !short.includes(`${units[0]}`));
-  assert.deepEqual(planOf(["test/facts"]).units.map(({ name }) => name), [
+    "test/e2e/top_test.ts",
+  ];
+  const namesOf = ({ jobs }: Plan) => jobs.map(({ name }) => name).sort();
+  assert.deepEqual(namesOf(planOf(paths, "all")), [
+    ...paths.slice(1),
     "test/facts",
   ]);
+  assert.deepEqual(namesOf(planOf(paths, "short")), ["test/facts"]);
+});
+
+Deno.test("forbiddenSkips() allows only the listed tests and programs", () => {
+  const allowed = [{ test: "on ARM", program: "qemu-aarch64-static" }] as const;
+  assert.deepEqual(
+    forbiddenSkips(
+      ["on ARM (wants qemu)", "haproxy: a drain"],
+      ["qemu-aarch64-static", "haproxy", "haproxy"],
+      allowed,
+    ),
+    ["haproxy: a drain", "the tests that need haproxy"],
+  );
+});
+
+Deno.test("a skipped test is listed, and with --ci it fails the run", async () => {
+  using folder = tempFolder({
+    "a_test.ts": `Deno.test("runs", () => {});
+      Deno.test("is skipped", { ignore: true }, () => {});`,
+    "b_test.ts": `Deno.test("has a step", async (t) => {
+        await t.step({ name: "left out", ignore: true, fn() {} });
+      });`,
+  });
+  const [plain, ci] = await Promise.all([
+    runTests(folder.path),
+    runTests("--ci", folder.path),
+  ]);
+  assert.match(plain.stdout, /a_test.ts: is skipped\n/);
+  assert.match(plain.stdout, /\n2 passed, 0 failed, 1 skipped\n$/);
+  assert.match(ci.stdout, /\n2 passed, 2 failed, 1 skipped\n$/);
+  assert.deepEqual([plain.code, ci.code], [0, 1]);
+});
+
+Deno.test("the short tier leaves no temporary file, and refuses a hidden need", async () => {
+  using folder = tempFolder({
+    "litter_test.ts": `Deno.test("it", () =>
+      Deno.writeTextFileSync(new URL("litter", import.meta.url), Deno.makeTempDirSync()));`,
+    "hidden_test.ts":
+      `import { lacksAbility as misses } from "${TOOLS}/programs.ts";
+      Deno.test("it", { ignore: misses("root", true) }, () => {});`,
+  });
+  const { stdout } = await runTests(folder.path);
+  assert.match(stdout, /A test of the short tier needs root/);
+  assert.match(stdout, /\n1 passed, 1 failed\n$/);
+  assert.throws(
+    () => Deno.statSync(folder.read("litter")),
+    Deno.errors.NotFound,
+  );
 });
 
 Deno.test("timesAfter() keeps a time until it has changed much, and long files alone", () => {
@@ -118,9 +215,8 @@ Deno.test("the last line has the totals of all phases, with skipped tests if the
   );
 });
 
-Deno.test("each file runs once, in a process of its own; errors and leaks fail it, and are listed", async () => {
+Deno.test("each file runs once; errors and leaks fail it, and are listed", async () => {
   using folder = tempFolder({ pids: "" });
-  const steps = new URL("tools/steps.ts", import.meta.url);
   const tests = {
     passes:
       `testAtOnce("it", [{ name: "a", fn() {} }, { name: "b", fn() {} }])`,
@@ -133,15 +229,14 @@ Deno.test("each file runs once, in a process of its own; errors and leaks fail i
   for (const [name, test] of Object.entries(tests)) {
     folder.write(
       `${name}_test.ts`,
-      `import { testAtOnce } from "${steps}";
+      `import { testAtOnce } from "${TOOLS}/steps.ts";
       Deno.writeTextFileSync("${
         folder.at("pids")
       }", Deno.pid + "\\n", { append: true });
       ${test};`,
     );
   }
-  const command = [Deno.execPath(), "run", "-A", "test/run.ts", "--no-check"];
-  const { code, stdout } = await run([...command, folder.path]);
+  const { code, stdout } = await runTests(folder.path);
   const reasonOf = (name: string): string =>
     stdout.split("\n--- ").find((part) => part.startsWith(folder.at(name))) ??
       "";
@@ -151,7 +246,7 @@ Deno.test("each file runs once, in a process of its own; errors and leaks fail i
   assert.match(reasonOf("step"), /Leaks detected:\n.* file was opened/);
   assert.match(
     stdout,
-    /\nFiles with failed tests:\n( {2}\S+_test.ts\n){4}\n1 passed, 4 failed\n$/,
+    /\nFailed tests:\n( {2}it => \S+\n){4}\n1 passed, 4 failed\n$/,
   );
   assert.equal(code, 1);
   const pids = folder.read("pids").trim().split("\n");
@@ -159,8 +254,13 @@ Deno.test("each file runs once, in a process of its own; errors and leaks fail i
 });
 
 Deno.test("listOfSkipped() counts tests for each program, in descending order", () => {
-  assert.deepEqual(listOfSkipped(""), []);
-  const lines = listOfSkipped("zsh\nserf\nthe right to mount a disk\nserf\n");
+  assert.deepEqual(listOfSkipped([]), []);
+  const lines = listOfSkipped([
+    "zsh",
+    "serf",
+    "the right to mount a disk",
+    "serf",
+  ]);
   assert.deepEqual(
     lines.slice(0, 4),
     [
@@ -178,7 +278,7 @@ Deno.test("listOfSkipped() counts tests for each program, in descending order", 
   );
   // A right cannot be installed, and systemd is not to be.
   assert.equal(
-    listOfSkipped("systemd-analyze\nthe right to mount\n").length,
+    listOfSkipped(["systemd-analyze", "the right to mount"]).length,
     3,
   );
 });

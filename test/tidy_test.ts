@@ -493,7 +493,7 @@ Deno.test("the agent imports nothing from the directory of a part", () => {
 
 /** The directories of `test/` for whole programs, shared tools and data. */
 const UNMIRRORED =
-  /^test\/(e2e|faults|hostile|released|scenarios|stored|tools|vectors)\//;
+  /^test\/(e2e|faults|hostile|released|scenarios|smoke|stored|tools|vectors)\//;
 
 Deno.test("the directories of test/ mirror those of the source", () => {
   const misplaced = [...sourceFiles("test")].map(({ path }) => path)

@@ -1,15 +1,15 @@
 /**
- * How long the files of tests take, in `times.json`. A run begins with the longest.
- * `deno task test --write-times` writes down the times that have changed much.
+ * How long the jobs of a run take, in `times.json`. This decides only their order: the longest
+ * begin first. `deno task test:all --write-times` writes down the times that have changed much.
  */
 
 const FILE = new URL("times.json", import.meta.url);
-/** What takes less can run at any time, also in a quick run, seconds. */
+/** What takes less can run at any time, seconds. */
 const SHORTEST_S = 3;
 /** A busy machine doubles a time; that is not a significant change. */
 const CHANGE = 2;
 
-/** Seconds by file, or by layer if its files share a process. What is missing is short. */
+/** Seconds by the name of the job. What is missing is short. */
 export type Times = Readonly<Record<string, number>>;
 
 export const TIMES: Times = JSON.parse(Deno.readTextFileSync(FILE));

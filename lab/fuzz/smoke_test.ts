@@ -1,6 +1,8 @@
 /**
  * A quick run of every fuzz target with fixed seeds. `main.ts` runs other seeds
  * for longer.
+ *
+ * @slow it runs every fuzzer
  */
 
 import assert from "node:assert/strict";

@@ -12,7 +12,7 @@ const MEMBERS: readonly Mutation[] = [
     file: "lib/serf/member/address_watch.ts",
     right: "if (best !== undefined && !hasMembers) {",
     wrong: 'if (best !== undefined && (!hasMembers || reason === "lost")) {',
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/member/address_watch_test.ts"],
   },
   {
     effect: "a withdrawn seed is still tried, and joins a stranger",
@@ -21,7 +21,7 @@ const MEMBERS: readonly Mutation[] = [
     wrong:
       `const isTried = [...this.#running].some((one) => one.candidate === candidate);
       if (isGone && !isTried) this.#drop(candidate);`,
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/member/auto_join_test.ts"],
   },
   {
     effect: "a seed whose member has left joins a stranger",
@@ -36,28 +36,28 @@ const MEMBERS: readonly Mutation[] = [
     right:
       "if (this.#extensions.guard.refusesPacket(clusterMark, from)) return;",
     wrong: "",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/member/reused_address_test.ts"],
   },
   {
     effect: "a firewall that refuses for three seconds fails a live member",
     file: "lib/swim/crashes/crash_detector.ts",
     right: "const { refusals, hasLostWatch } = state;",
     wrong: "const { refusals } = state, hasLostWatch = true;",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/swim/crashes/crash_detector_test.ts"],
   },
   {
     effect: "a suspicion that nobody has heard fails a healthy member later",
     file: "lib/swim/refutation/resend_suspicion.ts",
     right: "if (suspicion?.isOver !== false) return;",
     wrong: "return;",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["lab/sim/first_seeds_test.ts"],
   },
   {
     effect: "an inquiry loses its timer, and a crash is noticed seconds later",
     file: "lib/swim/crashes/crash_detector.ts",
     right: "if (!check.timer.isSet) check.timer.set(countsFromMs);",
     wrong: "",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["lab/sim/first_seeds_test.ts"],
   },
   {
     effect: "a member that was forced out while it is up stays in `leaving`",
@@ -174,28 +174,28 @@ const EVENTS: readonly Mutation[] = [
     file: "lib/serf/queues.ts",
     right: "const expiresMs = this.#core.nowMs + lifetimeMs;",
     wrong: "const expiresMs = Infinity * lifetimeMs;",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/queues_test.ts"],
   },
   {
     effect: "an event of a lone member waits for the next member",
     file: "lib/serf/queues.ts",
     right: "if (Event.size > 0 && !swim.hasGossipTargets) Event.prune(0);",
     wrong: "",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/queues_test.ts"],
   },
   {
     effect: "a node that came during a cut misses the events of the other side",
     file: "lib/serf/old_events/old_event_filter.ts",
     right: "sentMs !== undefined && sentMs > cutoff.atMs",
     wrong: "false",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/old_events/old_event_filter_test.ts"],
   },
   {
     effect: "an event from before the first join keeps its Lamport time",
     file: "lib/serf/old_events/own_events.ts",
     right: "if (!isSynced && (awaitsState || !swim.hasGossipTargets)) {",
     wrong: "if (false) {",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/old_events/own_events_test.ts"],
   },
   {
     effect: "the queries of a packet are handled backwards",
@@ -340,7 +340,7 @@ const SWIM: readonly Mutation[] = [
     file: "lib/swim/unreachability/unreachability_detector.ts",
     right: "if (index > 0) {",
     wrong: "if (index < 0) {",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/swim/unreachability/unreachability_detector_test.ts"],
   },
   {
     effect: "a live member that was accused is shown as failed",
@@ -456,14 +456,14 @@ const WIRE: readonly Mutation[] = [
   },
 ];
 
-/** What only whole simulated clusters show, some of them after hours. */
+/** Bugs whose effect shows in whole clusters, some of them after hours. */
 const SCENARIOS: readonly Mutation[] = [
   {
     effect: "a leave from a busy cluster ends with a timeout",
     file: "lib/serf/member/leave.ts",
     right: "(isEnough) => this.#acked(isEnough)",
     wrong: "() => {}",
-    tests: ["test/sim/leave_test.ts"],
+    tests: ["test/serf/member/leave_test.ts"],
   },
   {
     effect: "all members try to reach a failed one at each interval",
@@ -509,14 +509,14 @@ const SCENARIOS: readonly Mutation[] = [
   },
 ];
 
-/** Lists that programs follow, in half an hour of faults. */
+/** Bugs in the lists that programs follow. */
 const VIEWS: readonly Mutation[] = [
   {
     effect: "a load balancer loses most of its servers within seconds",
     file: "lib/views/traffic.ts",
     right: "(rules?.viewShrinkPercent ?? 100) / 100",
     wrong: "(rules?.viewShrinkPercent ?? 100) / 1",
-    tests: ["lab/sim/scenarios/views_test.ts"],
+    tests: ["test/views/checks_test.ts"],
   },
   {
     effect: "an agent that is cut off believes that all others have failed",

@@ -56,14 +56,14 @@ export const HTTP_MUTATIONS: readonly Mutation[] = [
     file: "lib/parts/http/routes/consul_catalog.ts",
     right: "      this.#removalIndex = index;\n",
     wrong: "",
-    tests: ["test/parts/http/routes"],
+    tests: ["test/parts/http/routes/consul_catalog_test.ts"],
   },
   {
     effect: "with ?passing, Consul's clients get members that get no traffic",
     file: "lib/parts/http/routes/consul_answers.ts",
     right: "const isHealthy = passing !== undefined &&",
     wrong: 'const isHealthy = passing === "true" &&',
-    tests: ["test/parts/http/routes"],
+    tests: ["test/parts/http/routes/consul_test.ts"],
   },
   {
     effect: "a program can answer a query after its deadline",

@@ -57,7 +57,7 @@ export const PLUGINS_MUTATIONS: readonly Mutation[] = [
     file: "lib/parts/plugins/kinds/nginx.ts",
     right: 'const isDown = state !== "ready" || isStandby',
     wrong: "const isDown = isStandby",
-    tests: ["test/parts/plugins/kinds/nginx_test.ts"],
+    tests: ["test/parts/plugins/kinds/nginx_servers_test.ts"],
   },
   {
     effect: "HAProxy cuts the requests of a server that leaves",

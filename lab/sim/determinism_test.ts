@@ -1,4 +1,8 @@
-/** A run depends only on its seed, down to the last byte sent. */
+/**
+ * A run depends only on its seed, down to the last byte sent.
+ *
+ * @slow it runs each simulation twice
+ */
 
 import assert from "node:assert/strict";
 import { Checkers } from "../../lib/sim/check/checkers.ts";

@@ -2,6 +2,8 @@
  * Proves that every checker can fail: the intended rule must catch a mutation
  * of the engines within a few seeds. The wrapper alone, without a
  * mutation, must break no rule under any of the settings.
+ *
+ * @slow it sweeps over seeds for each mutation
  */
 
 import assert from "node:assert/strict";

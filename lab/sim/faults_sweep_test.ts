@@ -5,6 +5,8 @@
  * after the faults within the time that the configuration allows. Method: each
  * seed is one run with 3 to 9 nodes. Every class of faults must have happened
  * in the sweep, otherwise it would prove nothing.
+ *
+ * @slow each seed takes about a second
  */
 
 import assert from "node:assert/strict";

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { FakeRpcPort, NOBODY, serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
-import { lacksAbility } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 import { SERF } from "../tools/serf.ts";
 
@@ -53,7 +52,7 @@ Deno.test("text, and a command that fails, keep their notes in one output", asyn
 
 Deno.test({
   name: "the program tells one pipe from two",
-  ignore: lacksAbility("a POSIX shell", Deno.build.os !== "windows"),
+  ignore: Deno.build.os === "windows",
   async fn() {
     await using port = new FakeRpcPort(new FakeTarget());
     const env = { SERF_RPC_ADDR: port.rpcAddress };

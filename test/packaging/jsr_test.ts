@@ -24,7 +24,7 @@ const PROGRAM = `
 Deno.test("JSR accepts the package, with types that need no inference", async () => {
   const { code, stderr } = await run([
     ...[Deno.execPath(), "publish", "--dry-run"],
-    // `deno task test` checks the types.
+    // `deno task types` checks the types.
     ...["--allow-dirty", "--no-check"],
   ], { env: { NO_COLOR: "1" } });
   assert.equal(code, 0, stderr);

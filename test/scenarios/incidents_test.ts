@@ -1,3 +1,9 @@
+/**
+ * `serf why` names the cause of simulated incidents.
+ *
+ * @slow each incident is a simulated cluster that is asked many times
+ */
+
 import assert from "node:assert/strict";
 import { INCIDENT_NAMES, type IncidentName } from "../tools/sim/incidents.ts";
 import { investigate } from "../tools/sim/investigation.ts";

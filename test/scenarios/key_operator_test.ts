@@ -5,6 +5,8 @@
  * one at another node, gives all 60 nodes the new key and takes the old one away, without
  * calling a node failed. One node in a second test refuses the new key, so nobody may lose
  * the old one.
+ *
+ * @slow it simulates a key rotation among 60 nodes
  */
 
 import assert from "node:assert/strict";

@@ -143,3 +143,27 @@ Deno.test("Queues.repeatLeave() makes a leave fresh that is still being gossiped
   queues.repeatLeave(message(10, 1));
   assert.equal(queues.backlog.own, 1);
 });
+
+Deno.test("Queues drops a query at its deadline, even if no member has received it", () => {
+  const parts = new Parts();
+  const { queues } = parts;
+  const depthAt = (nowMs: number) => {
+    parts.nowMs = nowMs;
+    queues.expire({ hasGossipTargets: false });
+    return queues.depth("Query");
+  };
+  queues.putQuery(message(10, 1), "own", {
+    ltime: 1n,
+    timeoutNs: 5_000_000_000n,
+  });
+  assert.deepEqual([depthAt(4_999), depthAt(5_001)], [1, 0]);
+});
+
+Deno.test("Queues drops an event that has no member to go to", () => {
+  const { queues } = new Parts();
+  queues.put("Event", message(10, 1), "own");
+  queues.expire({ hasGossipTargets: true });
+  assert.equal(queues.depth("Event"), 1);
+  queues.expire({ hasGossipTargets: false });
+  assert.equal(queues.depth("Event"), 0);
+});

@@ -7,6 +7,8 @@
  * user events a second are sent. Then half of a cluster leaves at the same
  * instant. If members did not acknowledge it, a leave in such a storm would end
  * with a timeout.
+ *
+ * @slow it simulates 120 nodes in a storm of events
  */
 
 import assert from "node:assert/strict";

@@ -19,7 +19,7 @@ interface Program {
   /** What the tests use it for; shown after its name. */
   readonly use: string;
   /**
-   * Whether a full run may install it. Not what is part of every Debian anyway,
+   * Whether a full run installs it outside of CI, too. Not what is part of every Debian anyway,
    * nor what may change how a machine starts.
    */
   readonly isInstalled: boolean;
@@ -302,6 +302,9 @@ const NAMES = Object.keys(PROGRAMS) as ProgramName[];
  */
 export const SKIPPED_FILE = "SERF_TESTS_SKIPPED";
 
+/** A variable that is not empty while a file of the short tier runs; see `test/tiers.ts`. */
+export const SHORT_TIER = "SERF_TESTS_SHORT";
+
 /** Where Debian has programs that are not on the PATH of every user. */
 const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];
 
@@ -338,9 +341,13 @@ export function has(program: ProgramName): boolean {
   return pathsOf(oracle ?? program, foldersOnPath()).some(isFile);
 }
 
-/** The programs that a full run installs where it can, as far as not there. */
-export function missingPrograms(): ProgramName[] {
-  return NAMES.filter((name) => PROGRAMS[name].isInstalled && !has(name));
+/** `usual` are the programs that a full run installs on any machine; `all` adds the others. */
+export type ProgramSet = "usual" | "all";
+
+export function missingPrograms(set: ProgramSet = "usual"): ProgramName[] {
+  return NAMES.filter((name) =>
+    (set === "all" || PROGRAMS[name].isInstalled) && !has(name)
+  );
 }
 
 /** Whether this system is Debian or derived from it. */
@@ -397,6 +404,7 @@ function isFile(path: string): boolean {
  * for the list at the end.
  */
 export function lacks(...programs: readonly ProgramName[]): boolean {
+  for (const program of programs) requireLongTier(program);
   const missing = programs.find((program) => !has(program));
   if (missing !== undefined) noteSkipped(missing);
   return missing !== undefined;
@@ -409,8 +417,17 @@ export function lacks(...programs: readonly ProgramName[]): boolean {
  * @param what such as "the right to mount"
  */
 export function lacksAbility(what: string, isThere: boolean): boolean {
+  requireLongTier(what);
   if (!isThere) noteSkipped(what);
   return !isThere;
+}
+
+/** Keeps the short tier free of needs that `test/tiers.ts` cannot see, because a tool declares them. */
+function requireLongTier(what: string): void {
+  if (!Deno.env.get(SHORT_TIER)) return;
+  throw new Error(
+    `A test of the short tier needs ${what}. Declare that in its file; see test/tools/README.md`,
+  );
 }
 
 /**
@@ -429,15 +446,15 @@ export function lacksOwnMounts(): boolean {
  * has only that one.
  */
 export function lacksMoreLoopbacks(): boolean {
-  let isThere = true;
   try {
     // Any address would do but 127.0.0.2, which people tend to add by hand.
     Deno.listen({ hostname: "127.0.0.254", port: 0 }).close();
+    return false;
   } catch (error) {
     if (!(error instanceof Deno.errors.AddrNotAvailable)) throw error;
-    isThere = false;
+    noteSkipped("loopback addresses other than 127.0.0.1");
+    return true;
   }
-  return lacksAbility("loopback addresses other than 127.0.0.1", isThere);
 }
 
 /**
@@ -451,11 +468,11 @@ export function noteSkipped(what: string): void {
 /**
  * The list at the end of a run, empty when nothing was skipped.
  *
- * @param notes what the tests have noted, a line each
+ * @param notes what the tests have noted, once for each test
  */
-export function listOfSkipped(notes: string): string[] {
+export function listOfSkipped(notes: readonly string[]): string[] {
   const counts = new Map<string, number>();
-  for (const what of notes.split("\n").filter((line) => line !== "")) {
+  for (const what of notes) {
     counts.set(what, (counts.get(what) ?? 0) + 1);
   }
   if (counts.size === 0) return [];

@@ -4,6 +4,8 @@
  * Goal: with their limits, the engines, the RPC port and the responder stay
  * within the bounds. Without them, the same attacks exceed the bounds in each
  * of three ways. `main.ts` runs other seeds for longer.
+ *
+ * @slow it runs every fuzzer for work
  */
 
 import assert from "node:assert/strict";

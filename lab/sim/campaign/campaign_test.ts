@@ -1,4 +1,8 @@
-/** The parts of a campaign: its runs, its journal, and the search for the smallest plan. */
+/**
+ * The parts of a campaign: its runs, its journal, and the search for the smallest plan.
+ *
+ * @slow the search for the smallest plan takes many runs
+ */
 
 import assert from "node:assert/strict";
 import type { Plan } from "../../../lib/sim/actions.ts";

@@ -1,6 +1,8 @@
 /**
  * The parts of Lifeguard have the effects that the paper describes, on a small
  * scale.
+ *
+ * @slow it simulates many slow members, with and without Lifeguard
  */
 
 import assert from "node:assert/strict";

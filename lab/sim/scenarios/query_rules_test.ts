@@ -1,4 +1,8 @@
-/** The rules of `query_rules.ts` for a few seeds: with and without snapshots, and at each loss. */
+/**
+ * The rules of `query_rules.ts` for a few seeds: with and without snapshots, and at each loss.
+ *
+ * @slow it sweeps over seeds
+ */
 
 import assert from "node:assert/strict";
 import { queryRules } from "./query_rules.ts";

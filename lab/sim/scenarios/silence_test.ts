@@ -1,4 +1,8 @@
-/** A silent machine is soon out of traffic everywhere, and no healthy member is. */
+/**
+ * A silent machine is soon out of traffic everywhere, and no healthy member is.
+ *
+ * @slow it takes medians over many seeds
+ */
 
 import assert from "node:assert/strict";
 import { isUpstream, mixedEngines } from "../upstream_engine.ts";

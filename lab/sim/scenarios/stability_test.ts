@@ -1,4 +1,8 @@
-/** Lists that programs follow stay calm while members have trouble; `stability.ts` has the runs. */
+/**
+ * Lists that programs follow stay calm while members have trouble; `stability.ts` has the runs.
+ *
+ * @slow each kind of trouble is a simulation of a large cluster
+ */
 
 import assert from "node:assert/strict";
 import { measureStability, type Trouble } from "./stability.ts";

@@ -5,6 +5,8 @@
  * left or the hold has passed; every hold ends in time; and no list shrinks over a
  * restart of its agent. Method: runs of half an hour with random faults, a cut that
  * may outlast the hold, and a power failure.
+ *
+ * @slow each run simulates half an hour
  */
 
 import assert from "node:assert/strict";

@@ -1,4 +1,8 @@
-/** Queries that select by status, or by more names than fit into a message, in virtual time. */
+/**
+ * Queries that select by status, or by more names than fit into a message, in virtual time.
+ *
+ * @slow it simulates 1,000 members
+ */
 
 import assert from "node:assert/strict";
 import type { QueryParams } from "../../../lib/serf/engine.ts";

@@ -1,4 +1,8 @@
-/** Queries for results between whole engines, in virtual time. */
+/**
+ * Queries for results between whole engines, in virtual time.
+ *
+ * @slow it simulates 1,000 members
+ */
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";

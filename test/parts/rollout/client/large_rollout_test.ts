@@ -2,6 +2,8 @@
  * The repeated checks of a rollout must not stop a good release in a large cluster, where
  * something unrelated always happens. It runs in virtual time, with the real coordinator, state
  * machines and verification of checks.
+ *
+ * @slow it simulates rollouts to large fleets
  */
 
 import assert from "node:assert/strict";

@@ -1,0 +1,212 @@
+/**
+ * Runs the jobs of a plan, each in a process of `deno test`.
+ *
+ * Files that share a process run one after another. `deno test --parallel` would run them as
+ * threads, where they disturb each other. They would share the environment, the working directory
+ * and the umask. And while one thread starts a program, the new process has copies of all
+ * descriptors for some milliseconds, so the ports and locks that another thread gives up at that
+ * moment stay taken.
+ *
+ * Every test runs with Deno's checks for leaks: it fails if it leaves a file, a socket, a process,
+ * a timer or an operation behind. Each test runs once, because a second try would hide races.
+ */
+
+import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Job, Plan } from "./plan.ts";
+import { progressLine, type Result, resultOf } from "./results.ts";
+import { SHORT_TIER, SKIPPED_FILE } from "./tools/programs.ts";
+import { ROOT } from "./tools/run.ts";
+
+/** Each needs up to a few hundred MB of memory. */
+const PROCESSORS_MAX = 8;
+/** How many files of the long tier that mostly wait run at the same time. */
+const WAITING_AT_ONCE = 6;
+const LEAK_CHECKS = [
+  "--sanitize-ops",
+  "--sanitize-resources",
+  "--preload=./test/after_each.ts",
+];
+const EXAMPLES = "examples";
+
+export interface JobOptions {
+  /** For `deno test`, as the user gave them. */
+  readonly flags: readonly string[];
+  /** Variables for all tests. */
+  readonly env: Readonly<Record<string, string>>;
+  /** Ends the running tests and their agents. No further job begins. */
+  readonly signal: AbortSignal;
+}
+
+export class JobRunner implements Disposable {
+  /** By the name of the job. */
+  readonly results = new Map<string, Result>();
+  readonly #plan: Plan;
+  readonly #options: JobOptions;
+  /** On macOS, the default directory is too long for the paths of Unix sockets below it. */
+  readonly #scratch = Deno.makeTempDirSync({
+    prefix: "serf_tests_",
+    ...(Deno.build.os === "darwin" && { dir: "/tmp" }),
+  });
+  readonly #notes = `${this.#scratch}/skipped`;
+  /** For the temporary files of the short tier, so that not even a failed test leaves any. */
+  readonly #temporary = `${this.#scratch}/tmp`;
+
+  constructor(plan: Plan, options: JobOptions) {
+    this.#plan = plan;
+    this.#options = options;
+    Deno.writeTextFileSync(this.#notes, "");
+    Deno.mkdirSync(this.#temporary);
+    // Some tests start a program as another user.
+    Deno.chmodSync(this.#scratch, 0o711);
+    Deno.chmodSync(this.#temporary, 0o1777);
+  }
+
+  /** What skipped tests have noted as missing, once for each test. */
+  get missing(): string[] {
+    return Deno.readTextFileSync(this.#notes).split("\n").filter(Boolean);
+  }
+
+  /** Whether the run has a single file. Deno's own output is then shown as it comes. */
+  get isSingleFile(): boolean {
+    const { jobs, examples } = this.#plan;
+    return jobs.flatMap(({ files }) => files).length + examples.length === 1;
+  }
+
+  async run(): Promise<void> {
+    const { jobs, examples } = this.#plan;
+    const waiting = jobs.filter(({ tier }) => tier === "long");
+    const computing = jobs.filter(({ tier }) => tier !== "long");
+    const processors = Math.min(navigator.hardwareConcurrency, PROCESSORS_MAX);
+    // The short tier waits at times too, and alone would leave processors idle.
+    const computingAtOnce = waiting.length === 0 ? 2 * processors : processors;
+    await Promise.all([
+      this.#runAll(computing, computingAtOnce),
+      this.#runAll(waiting, WAITING_AT_ONCE),
+      examples.length > 0 && this.#runExamples(examples),
+    ]);
+  }
+
+  async #runAll(jobs: readonly Job[], atOnce: number): Promise<void> {
+    const left = jobs.values();
+    const runNext = async () => {
+      for (const job of left) await this.#runJob(job);
+    };
+    await Promise.all(Array.from({ length: atOnce }, runNext));
+  }
+
+  async #runJob({ name, tier, files }: Job): Promise<void> {
+    const path = files.length === 1 ? files : [this.#writeEntry(name, files)];
+    const args = [...new Set(["--no-check", ...this.#options.flags]), ...path];
+    const env = tier === "short"
+      ? { [SHORT_TIER]: "1", TMPDIR: this.#temporary }
+      : { [SHORT_TIER]: "" };
+    await this.#runTests(name, args, env);
+  }
+
+  /** Writes a file that imports others, and returns its path. */
+  #writeEntry(name: string, files: readonly string[]): string {
+    const path = `${this.#scratch}/${name.replace(/\W/g, "_")}.ts`;
+    const imports = files.map((file) =>
+      `import "${pathToFileURL(resolve(ROOT, file))}";\n`
+    );
+    Deno.writeTextFileSync(path, imports.join(""));
+    return path;
+  }
+
+  async #runExamples(files: readonly string[]): Promise<void> {
+    const config = `${this.#scratch}/examples.json`;
+    Deno.writeTextFileSync(config, JSON.stringify(exampleConfig()));
+    await this.#runTests(EXAMPLES, [
+      ...[`--config=${config}`, "--no-lock", "--doc"],
+      ...this.#options.flags,
+      ...files,
+    ], {});
+  }
+
+  async #runTests(
+    name: string,
+    args: readonly string[],
+    env: Readonly<Record<string, string>>,
+  ): Promise<void> {
+    const { signal } = this.#options;
+    if (signal.aborted) return;
+    const startMs = performance.now();
+    const { isSingleFile } = this;
+    const child = new Deno.Command(Deno.execPath(), {
+      args: [
+        ...["test", "-A", "--permit-no-files", ...LEAK_CHECKS],
+        // With this flag, the result of each test is one whole line.
+        ...(isSingleFile ? [] : ["--parallel"]),
+        ...args,
+      ],
+      cwd: ROOT,
+      env: { ...this.#options.env, ...env, [SKIPPED_FILE]: this.#notes },
+      stdin: "null",
+      stdout: "piped",
+      stderr: "piped",
+      signal,
+    }).spawn();
+    const [stdout, stderr, { success }] = await Promise.all([
+      readText(child.stdout, isSingleFile),
+      readText(child.stderr, isSingleFile),
+      child.status,
+    ]);
+    if (signal.aborted) return;
+    const seconds = (performance.now() - startMs) / 1_000;
+    const result = resultOf({ success, stdout, stderr }, seconds);
+    this.results.set(name, result);
+    if (isSingleFile) return;
+    const { jobs, examples } = this.#plan;
+    const total = jobs.length + Math.min(examples.length, 1);
+    write(
+      `${progressLine(name, result, { done: this.results.size, total })}\n`,
+    );
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.#scratch, { recursive: true });
+  }
+}
+
+/** Deno adds an import of the whole documented file to each example, which would count as unused. */
+function exampleConfig(): object {
+  const { unstable, nodeModulesDir, compilerOptions, imports, name, exports } =
+    JSON.parse(Deno.readTextFileSync(`${ROOT}/deno.json`));
+  const entries = Object.entries<string>(exports).map(([entry, file]) => [
+    name + entry.slice(1),
+    pathToFileURL(resolve(ROOT, file)).href,
+  ]);
+  return {
+    unstable,
+    nodeModulesDir,
+    compilerOptions: { ...compilerOptions, noUnusedLocals: false },
+    imports: { ...imports, ...Object.fromEntries(entries) },
+  };
+}
+
+async function readText(
+  stream: ReadableStream<Uint8Array<ArrayBuffer>>,
+  isShown: boolean,
+): Promise<string> {
+  let text = "";
+  for await (const piece of stream.pipeThrough(new TextDecoderStream())) {
+    if (isShown) write(piece);
+    text += piece;
+  }
+  return text;
+}
+
+/** Writes to standard output. */
+export function write(text: string): void {
+  const bytes = new TextEncoder().encode(text);
+  for (let at = 0; at < bytes.length;) {
+    try {
+      at += Deno.stdout.writeSync(bytes.subarray(at));
+    } catch (error) {
+      // Another program has made the pipe non-blocking, and now it is full.
+      if (!(error instanceof Deno.errors.WouldBlock)) throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    }
+  }
+}

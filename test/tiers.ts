@@ -1,0 +1,75 @@
+/**
+ * Assigns each file of tests to a tier.
+ *
+ * The short tier needs only Deno, and is what `deno task test` runs. A file belongs to it unless
+ *
+ * - its directory is in `LONG_FOLDERS`,
+ * - it declares that it needs a program, a privilege or the network (`tools/README.md`), itself or
+ *   in a helper that it imports, or
+ * - its opening comment has the tag `@slow` with a reason, because it computes for many seconds.
+ */
+
+import { dirname, relative, resolve } from "node:path";
+import { ROOT } from "./tools/run.ts";
+
+/** `slow` is the part of the long tier that keeps a processor busy. The rest mostly waits. */
+export type Tier = "short" | "slow" | "long";
+
+/** End-to-end tests, and the short forms of the programs in `lab/`. */
+const LONG_FOLDERS = [
+  "lab/bench",
+  "lab/faults",
+  "lab/fuzz",
+  "lab/operation",
+  "lab/screenshots",
+  "test/build",
+  "test/demo",
+  "test/e2e",
+  "test/faults",
+  "test/hostile",
+  "test/packaging",
+  "test/released",
+];
+
+/** More loopback addresses are no such need: every user of Linux has them. */
+const NEED = /\blacks(?!MoreLoopbacks)\w*\(|\bneeds: \[/;
+const SLOW = /^ \* @slow \S/m;
+const RELATIVE_IMPORT = /\bfrom "(\.[^"]*)"/g;
+
+/** @param file relative to the root of the project, or absolute */
+export function tierOf(file: string): Tier {
+  const path = resolve(ROOT, file);
+  if (SLOW.test(textOf(path))) return "slow";
+  const isInLongFolder = LONG_FOLDERS.some((folder) => isWithin(path, folder));
+  return isInLongFolder || declaresNeed(path) ? "long" : "short";
+}
+
+function declaresNeed(file: string): boolean {
+  const paths = new Set([file]);
+  for (const path of paths) {
+    const text = textOf(path);
+    if (NEED.test(text)) return true;
+    for (const [, specifier = ""] of text.matchAll(RELATIVE_IMPORT)) {
+      const imported = resolve(dirname(path), specifier);
+      // The shared tools declare needs only on behalf of their callers.
+      const isHelper = isWithin(imported, "test") &&
+        !isWithin(imported, "test/tools");
+      if (isHelper) paths.add(imported);
+    }
+  }
+  return false;
+}
+
+/** Whether `path` is `place` or lies in it. Both may be relative to the root of the project. */
+export function isWithin(path: string, place: string): boolean {
+  return !relative(resolve(ROOT, place), resolve(ROOT, path)).startsWith("..");
+}
+
+/** Empty for a file that cannot be read, which Deno then reports. */
+export function textOf(path: string): string {
+  try {
+    return Deno.readTextFileSync(resolve(ROOT, path));
+  } catch {
+    return "";
+  }
+}
