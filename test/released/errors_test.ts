@@ -11,6 +11,10 @@ const CORRECTED: ReadonlySet<string> = new Set([
   // 0.2.3 threw a SyntaxError, unlike the releases before it and its own documentation.
   "12b2982 HttpClient.queryResults, a malformed tag",
   "12b2982 HttpClient.queryResults, a star as a tag",
+  // Since 0.1.2, each argument of the wrong type is a TypeError.
+  "4d971d7 SerfNode.start, a number as the name",
+  // 0.2.0 had no `where`, and refused the field itself.
+  "276e419 RpcClient.members, a malformed condition",
 ]);
 
 const SOURCES = {
@@ -26,9 +30,12 @@ const TESTED_ELSEWHERE = [
 
 /** Whether `instanceof`, `status` and `code` tell of `now` all that they told of `old`. */
 function isRecognised(now: Thrown | undefined, old: Thrown): boolean {
-  const isPublic = (name: string) => name in library || name in globalThis;
+  // A renamed class is still exported under its old name.
+  const publicClasses = old.classes.flatMap((name) =>
+    (Reflect.get(library, name) ?? Reflect.get(globalThis, name))?.name ?? []
+  );
   return now !== undefined &&
-    old.classes.filter(isPublic).every((name) => now.classes.includes(name)) &&
+    publicClasses.every((name) => now.classes.includes(name)) &&
     (old.status ?? now.status) === now.status &&
     (old.code ?? now.code) === now.code;
 }
