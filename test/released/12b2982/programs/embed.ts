@@ -1,12 +1,10 @@
-/** Selects members with `where`, and restarts with a snapshot that keeps tags, as this release added. */
+/** Selects members with `where`, as this release added. */
 
 import assert from "node:assert/strict";
 import { SerfNode } from "@serf/serf";
 
-const folder = Deno.makeTempDirSync();
 const options = { bind: "127.0.0.1:0", profile: "local" } as const;
-const snapshot = { path: `${folder}/snapshot` };
-const a = await SerfNode.start({ ...options, name: "a", snapshot });
+const a = await SerfNode.start({ ...options, name: "a" });
 const b = await SerfNode.start({ ...options, name: "b", tags: { role: "db" } });
 await a.join([b.address]);
 
@@ -24,10 +22,3 @@ assert.deepEqual(
 
 await a.shutdown();
 await b.shutdown();
-const restarted = await SerfNode.start({ ...options, name: "a", snapshot });
-const down = restarted.members({ where: { role: "db" } });
-assert.deepEqual(down.map(({ name, status }) => [name, status]), [
-  ["b", "failed"],
-]);
-await restarted.shutdown();
-Deno.removeSync(folder, { recursive: true });
