@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { tempFolder } from "../tools/folder.ts";
+import { lacksAbility } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 import { SERF } from "../tools/serf.ts";
 
@@ -9,7 +10,7 @@ import { SERF } from "../tools/serf.ts";
 const USER = "nobody";
 
 Deno.test("-check -user has the rights of the user, and of the group", {
-  ignore: Deno.build.os === "windows" || Deno.uid() !== 0,
+  ignore: lacksAbility("the right to become another user", Deno.uid() === 0),
 }, async () => {
   const check = (...args: readonly string[]) =>
     run([...SERF, "agent", "-check", "-rpc-addr=127.0.0.1:0", ...args]);

@@ -175,7 +175,8 @@ Deno.test("all clients trust what the machine trusts", async () => {
     const address = `127.0.0.1:${server.addr.port}`;
     const { stdout, stderr } = await run(
       [Deno.execPath(), "eval", "--no-check", CLIENTS, address],
-      { env: { SSL_CERT_FILE: FOLDER + file } },
+      // With the value "system", Deno itself would read the file too.
+      { env: { SSL_CERT_FILE: FOLDER + file, DENO_TLS_CA_STORE: "mozilla" } },
     );
     const lines = stdout.trim().split("\n");
     assert.equal(lines.length, 4, stderr);
