@@ -197,7 +197,8 @@ Deno.test("serf rollout -drain keeps an operator's drain, a server, and a failed
   await using fleet = await Fleet.start("n1", "n2");
   const [n1, n2] = fleet.agents as [TestAgent, TestAgent];
   const { path } = fleet.folder;
-  const script = `cd ${path}; test ! -e sick || { echo seen > log; exit 2; }`;
+  // Each member has its own file, or the deploy of n2 would already fail the check of n1.
+  const script = `cd ${path}; test ! -e n1 || { echo seen > log; exit 2; }`;
   const check = new Map<string, string | string[]>([["name", "web"], [
     "exec",
     ["sh", "-c", script],
@@ -219,7 +220,7 @@ Deno.test("serf rollout -drain keeps an operator's drain, a server, and a failed
   const flags = ["-drain", "-drain-wait=0s", "-force"];
 
   // The handler succeeds, and the release is broken until the test repairs it.
-  const work = fleet.rollout(0, "deploy", "touch sick", ...flags);
+  const work = fleet.rollout(0, "deploy", "touch $SERF_SELF_NAME", ...flags);
   await until("the check has run", () => fleet.log.includes("seen"));
   assert.equal(drainOf(n1), "rollout deploy");
   await fleet.rollout(1, "-abort", "deploy");
@@ -234,7 +235,7 @@ Deno.test("serf rollout -drain keeps an operator's drain, a server, and a failed
   ]);
 
   // Going back needs no drain to end that of the failed deploy.
-  assert.equal((await fleet.rollout(0, "deploy", "rm -f sick")).code, 0);
+  assert.equal((await fleet.rollout(0, "deploy", "rm -f n1")).code, 0);
   assert.deepEqual([n1, n2].map(drainOf), [undefined, "disk"]);
 });
 
