@@ -13,7 +13,6 @@
  * (serial numbers).
  */
 
-import { putNewest } from "../../kit/bounded_map.ts";
 import type { Random } from "../../kit/random.ts";
 import {
   type DnsQuery,
@@ -82,15 +81,19 @@ interface Sections {
   rings?: readonly RecordRing[];
 }
 
-/**
- * An answer with at least this many records is cached, because collecting them
- * takes a while.
- */
-const LONG_ANSWER = 32;
-/** The maximum number of cached answers for each zone. Beyond this, the oldest is dropped. */
-const LONG_ANSWERS_MAX = 16;
-/** The cached answers of each zone, by type and name. */
-const longAnswers = new WeakMap<DnsZone, Map<string, Sections>>();
+/** The answers with records that a zone has given. A zone never changes, so they stay valid. */
+interface AnswerCache {
+  /** By type and name. */
+  readonly answers: Map<string, Sections>;
+  /** Their records, plus `ANSWER_WEIGHT` for each answer. */
+  weight: number;
+}
+
+/** The memory of a cached answer apart from its records, in units of one record. */
+const ANSWER_WEIGHT = 8;
+/** A cache that would get heavier is emptied. It holds an answer with the largest cluster. */
+const CACHE_WEIGHT_MAX = 131_072;
+const caches = new WeakMap<DnsZone, AnswerCache>();
 /**
  * An answer with up to this many records is shuffled and encoded anew for each
  * client.
@@ -226,7 +229,7 @@ function sectionsFor(query: DnsQuery, zone: DnsZone): Sections {
   // AXFR arrives here only over UDP. `transferZone` handles it over TCP.
   if (!isIn || type === TYPE.AXFR) return { error: ERROR.REFUSED };
   const key = `${type} ${name}`;
-  const known = longAnswers.get(zone)?.get(key);
+  const known = caches.get(zone)?.answers.get(key);
   if (known !== undefined) return known;
   const found = zone.find(name);
   if (found === "outside") return { error: ERROR.REFUSED };
@@ -255,12 +258,20 @@ function sectionsFor(query: DnsQuery, zone: DnsZone): Sections {
       ? addressesOfTargets(answers, zone)
       : [],
   };
-  if (answers.length >= LONG_ANSWER) {
-    const others = longAnswers.get(zone) ?? new Map<string, Sections>();
-    longAnswers.set(zone, others);
-    putNewest(others, key, sections, LONG_ANSWERS_MAX);
-  }
+  cacheAnswer(zone, key, sections);
   return sections;
+}
+
+function cacheAnswer(zone: DnsZone, key: string, sections: Sections): void {
+  const { answers = [], additionals = [] } = sections;
+  const weight = ANSWER_WEIGHT + answers.length + additionals.length;
+  let cache = caches.get(zone);
+  if (cache === undefined || cache.weight + weight > CACHE_WEIGHT_MAX) {
+    cache = { answers: new Map(), weight: 0 };
+    caches.set(zone, cache);
+  }
+  cache.answers.set(key, sections);
+  cache.weight += weight;
 }
 
 /**

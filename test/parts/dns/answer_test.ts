@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { parseIp } from "../../../lib/kit/address.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
-import { ask, short, zoneOf } from "../../tools/dns/answers.ts";
+import { ask, manyMembers, short, zoneOf } from "../../tools/dns/answers.ts";
 import { line } from "../../tools/dns/dns_packet.ts";
 import { RULES } from "../../tools/views/cluster.ts";
 
@@ -242,4 +242,18 @@ Deno.test("a lost server that is kept only for a named port keeps its address", 
   assert.equal(short(zone, "web.role.serf", "A"), "A 10.0.0.1");
   assert.match(short(zone, "_api._tcp.serf", "SRV"), /81 n2\.node\.serf/);
   assert.equal(short(zone, "n2.node.serf", "A"), "A 10.0.0.2");
+});
+
+Deno.test("the answers of a zone are collected once, for many small roles too", () => {
+  const zone = zoneOf(manyMembers(200));
+  const find = zone.find.bind(zone);
+  let lookups = 0;
+  zone.find = (name) => (lookups++, find(name));
+  const askAll = () =>
+    Array.from(
+      { length: 200 },
+      (_, i) => short(zone, `web${i}.node.serf`, "A"),
+    );
+  assert.deepEqual(askAll(), askAll());
+  assert.equal(lookups, 200);
 });
