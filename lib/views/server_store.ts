@@ -15,6 +15,7 @@
  */
 
 import { parseIp } from "../kit/address.ts";
+import { Budget, type BudgetRate } from "../kit/budget.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 import { monotonicMs, wallMs } from "../net/clock.ts";
 import { replaceFile } from "../net/disk/atomic_file.ts";
@@ -38,6 +39,11 @@ import {
  * causes one write.
  */
 const SAVE_AFTER_MS = 2_000;
+/**
+ * Each write replaces the whole file and syncs it, which wears out flash storage if members change
+ * all the time. The burst lets a cluster form, or a few servers change, without a delay.
+ */
+const WRITE_RATE: BudgetRate = { perSecond: 1 / 30, burst: 4 };
 /** The wait before the next attempt if the file could not be written. */
 const RETRY_AFTER_MS = 30_000;
 
@@ -64,7 +70,8 @@ export interface ServerStoreOptions {
 
 export class ServerStore {
   readonly #options: ServerStoreOptions;
-  readonly #wakeUp = new WakeUp(() => this.#save());
+  readonly #wakeUp = new WakeUp(() => this.#saveWithinBudget());
+  readonly #writes = new Budget(WRITE_RATE);
   #isWaiting = false;
   #isClosed = false;
   #saving = Promise.resolve();
@@ -113,6 +120,13 @@ export class ServerStore {
     await this.#saving;
   }
 
+  #saveWithinBudget(): void {
+    const nowMs = monotonicMs();
+    const lacking = 1 - this.#writes.available(nowMs);
+    if (lacking <= 0) this.#save();
+    else this.#wakeUp.set(nowMs + 1_000 * lacking / WRITE_RATE.perSecond);
+  }
+
   #save(): void {
     this.#isWaiting = false;
     const members = this.#options.members();
@@ -124,6 +138,7 @@ export class ServerStore {
     const { path, warn } = this.#options;
     const text = JSON.stringify(members);
     if (text === this.#saved) return;
+    this.#writes.take(1, monotonicMs());
     const file = { members, saved: Math.round(wallMs()), ...FORMAT_FIELDS };
     try {
       await replaceFile(path, utf8Bytes(`${JSON.stringify(file)}\n`), {

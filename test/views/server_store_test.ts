@@ -7,6 +7,7 @@ import { FORGOTTEN_MAX } from "../../lib/views/member_states.ts";
 import { member } from "../tools/fake_agent.ts";
 import { RULES } from "../tools/views/cluster.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { pause, until } from "../tools/until.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -146,4 +147,25 @@ Deno.test("a file that cannot be read is set aside, and one that cannot be writt
     warnings.join(),
     /^Cannot save the server lists .* no such file/,
   );
+});
+
+Deno.test("changes that keep coming are not written each time, but at the end", async () => {
+  using folder = tempFolder({ servers: "" });
+  const members: ViewMember[] = [];
+  const { memory } = memoryAt(folder.at("servers"), members);
+  const isSaved = (name: string) =>
+    folder.read("servers").includes(`"${name}"`);
+  const add = (name: string) => {
+    members.push(server(name, { role: "web" }));
+    memory.saveSoon(0);
+  };
+  for (const name of ["a", "b", "c", "d"]) {
+    add(name);
+    await until(`${name} is saved`, () => isSaved(name));
+  }
+  add("e");
+  await pause(200);
+  assert.ok(!isSaved("e"));
+  await memory.close();
+  assert.ok(isSaved("e"));
 });
