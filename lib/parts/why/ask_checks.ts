@@ -10,11 +10,14 @@ import { groupsOf } from "../../kit/name_groups.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { reportError } from "../../platform/mod.ts";
+import type { Member } from "../../serf/member/member.ts";
 import { decodeFailed, type FailedCheck } from "../../views/failed_check.ts";
 import { isCheckTag } from "../../views/member.ts";
 
 /** How long a response is reused for further requests. */
 const CACHE_MS = 5_000;
+/** The same for clients that poll, such as the dashboard, as long as the member is unchanged. */
+const POLLED_CACHE_MS = 60_000;
 /**
  * The maximum number of members that one request can ask about. Further members are missing
  * from the result.
@@ -31,8 +34,10 @@ export type FailedByMember = ReadonlyMap<string, readonly FailedCheck[]>;
 
 interface CachedAnswer {
   readonly answer: Promise<FailedByMember>;
-  /** When the response expires; `Infinity` until it has arrived. */
-  expiresMs: number;
+  /** The members as they were when they were asked. */
+  readonly members: ReadonlySet<Member | undefined>;
+  /** When the query ended; `Infinity` until then. */
+  answeredMs: number;
 }
 
 export class FailedChecks {
@@ -49,17 +54,29 @@ export class FailedChecks {
   /**
    * The failing checks of these members. Members that are not alive are left
    * out.
+   *
+   * @param options.isPolled accepts an older response, unless the member has changed since
    */
-  async of(names: readonly string[]): Promise<FailedByMember> {
+  async of(
+    names: readonly string[],
+    { isPolled = false } = {},
+  ): Promise<FailedByMember> {
     const nowMs = monotonicMs();
-    for (const [name, { expiresMs }] of this.#cache) {
-      if (nowMs >= expiresMs) this.#cache.delete(name);
+    for (const [name, { answeredMs }] of this.#cache) {
+      if (nowMs - answeredMs >= POLLED_CACHE_MS) this.#cache.delete(name);
     }
     const { engine } = this.driver;
     const members = [...new Set(names)].flatMap((name) => {
       const member = engine.member(name);
       return member?.status === "alive" ? [member] : [];
     }).slice(0, MEMBERS_MAX);
+    for (const member of members) {
+      const asked = this.#cache.get(member.name);
+      const isValid = asked === undefined ||
+        nowMs - asked.answeredMs < CACHE_MS ||
+        isPolled && asked.members.has(member);
+      if (!isValid) this.#cache.delete(member.name);
+    }
     const unasked = members.filter(({ name, tags }) =>
       !this.#cache.has(name) && [...tags.keys()].some(isCheckTag)
     );
@@ -82,10 +99,11 @@ export class FailedChecks {
       // output is then missing until the cache expires.
       .catch((): FailedByMember => new Map());
     this.#queues[queueIndex] = answer;
-    const asked: CachedAnswer = { answer, expiresMs: Infinity };
-    answer.then(() => asked.expiresMs = monotonicMs() + CACHE_MS).catch(
-      reportError,
+    const members = new Set(
+      names.map((name) => this.driver.engine.member(name)),
     );
+    const asked: CachedAnswer = { answer, members, answeredMs: Infinity };
+    answer.then(() => asked.answeredMs = monotonicMs()).catch(reportError);
     for (const name of names) this.#cache.set(name, asked);
   }
 

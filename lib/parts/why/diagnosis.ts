@@ -162,16 +162,19 @@ export async function rolesOf(
 /**
  * The members whose tags report critical checks only because these checks are
  * damped. Tags do not show that, so the members are asked.
+ *
+ * @param options see `FailedChecks.of`
  */
 export async function dampedMembers(
   agent: ExaminedAgent,
   others: FailedChecks,
+  options?: { readonly isPolled: boolean },
 ): Promise<string[]> {
   const critical = agent.node.engine.members().filter((member) =>
     viewMember(member, 0).service.checks.values()
       .some(({ state }) => state === "critical")
   ).map(({ name }) => name);
-  return [...await others.of(critical)].filter(([, checks]) =>
+  return [...await others.of(critical, options)].filter(([, checks]) =>
     checks.some(({ held_until }) => held_until !== undefined) &&
     checks.every(({ state }) => state === "passing" || state === "warning")
   ).map(([name]) => name);

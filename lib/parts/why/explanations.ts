@@ -25,7 +25,10 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
         why: ({ node, all }) => whyOf(agent, node, { all, others, surveys }),
         roles: () => rolesOf(agent),
         examinedRoles: async () =>
-          await rolesOf(agent, await dampedMembers(agent, others)),
+          await rolesOf(
+            agent,
+            await dampedMembers(agent, others, { isPolled: true }),
+          ),
         memberChecks: ({ node }) => allChecks.of(node),
         failedChecks: ({ nodes }) => others.of(nodes),
         async doctor({ all }, caller) {

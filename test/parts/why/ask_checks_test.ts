@@ -8,14 +8,14 @@ import type { NodeDriver, QueryListener } from "../../../lib/net/driver.ts";
 /** A cluster of members with these tags, and the queries that it has not answered. */
 function cluster(tags: Readonly<Record<string, readonly string[]>>) {
   const queries: { nodes: readonly string[]; listener: QueryListener }[] = [];
+  const members = new Map(
+    Object.entries(tags).map(([name, [status, tag = "role"]]) => [
+      name,
+      { name, status, tags: new Map([[tag, "critical:web"]]) },
+    ]),
+  );
   const driver = {
-    engine: {
-      member(name: string) {
-        const [status = "", tag = "role"] = tags[name] ?? [];
-        const member = { name, status, tags: new Map([[tag, "critical:web"]]) };
-        return name in tags ? member : undefined;
-      },
-    },
+    engine: { member: (name: string) => members.get(name) },
     query(
       { filterNodes: nodes }: { filterNodes: readonly string[] },
       listener: QueryListener,
@@ -27,6 +27,9 @@ function cluster(tags: Readonly<Record<string, readonly string[]>>) {
   return {
     queries,
     checks: new FailedChecks(driver as unknown as NodeDriver),
+    /** Replaces a member with an equal one, as a change of its tags and back does. */
+    change: (name: string) =>
+      members.set(name, structuredClone(members.get(name)!)),
     /** Waits until no promise has anything to do. */
     settle: () => new Promise((resolve) => setTimeout(resolve)),
   };
@@ -82,4 +85,33 @@ Deno.test("a few queries at a time ask for everybody who wants to know", async (
 Deno.test("a query that cannot be sent costs only the texts", async () => {
   const { checks } = cluster({ refused: ["alive", "check"] });
   assert.deepEqual(await checks.of(["refused"]), new Map());
+});
+
+Deno.test("a dashboard that polls asks once a minute, or 5 s after the member has changed", async () => {
+  const { checks, queries, settle, change } = cluster({
+    a: ["alive", "check"],
+  });
+  let nowMs = 0;
+  const realNow = performance.now;
+  performance.now = () => nowMs;
+  /** Polls every 2 s, and returns the seconds at which a query was sent. */
+  const poll = async (untilMs: number, isPolled: boolean) => {
+    const seconds: number[] = [];
+    for (; nowMs < untilMs; nowMs += 2_000) {
+      const found = checks.of(["a"], { isPolled });
+      await settle();
+      if (queries.length > 0) seconds.push(nowMs / 1_000);
+      queries.splice(0).forEach(answer);
+      assert.equal((await found).size, 1);
+    }
+    return seconds;
+  };
+  try {
+    assert.deepEqual(await poll(122_000, true), [0, 60, 120]);
+    change("a");
+    assert.deepEqual(await poll(140_000, true), [126]);
+    assert.deepEqual(await poll(150_000, false), [140, 146]);
+  } finally {
+    performance.now = realNow;
+  }
 });
