@@ -12,6 +12,11 @@ export function utf8Bytes(text: string): Uint8Array {
   return textEncoder.encode(text);
 }
 
+/** The length of text in UTF-8. It allocates nothing for printable ASCII and line breaks. */
+export function utf8Length(text: string): number {
+  return /^[ -~\n]*$/.test(text) ? text.length : utf8Bytes(text).length;
+}
+
 /** Decodes UTF-8; invalid bytes become U+FFFD, and a byte order mark is kept, as in Go. */
 export function utf8Text(bytes: Uint8Array): string {
   return textDecoder.decode(bytes);

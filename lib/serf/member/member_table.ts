@@ -273,9 +273,8 @@ export class MemberTable {
       return;
     }
     this.#restored = new Map();
-    for (const restored of this.#snapshotMembers.members()) {
-      const { name } = restored.member;
-      if (!this.#entries.has(name)) this.#restored.set(name, restored);
+    for (const restored of this.#snapshotMembers.membersExcept(this.#entries)) {
+      this.#restored.set(restored.member.name, restored);
     }
     this.#reapRestored();
     this.#noteListChange();

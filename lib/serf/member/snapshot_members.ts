@@ -26,8 +26,10 @@ export interface SnapshotMembers {
    * precedence.
    */
   awaySince(): Iterable<[string, number]>;
-  /** All members of the snapshot, as they are listed if the member table does not have them. */
-  members(): Iterable<RestoredMember>;
+  /** The members of the snapshot that the member table does not have, as they are listed. */
+  membersExcept(
+    known: { has(name: string): boolean },
+  ): Iterable<RestoredMember>;
   /** Removes a member that is not expected back, because it was reaped or forced to leave. */
   remove(name: string): void;
   /** Notes that a peer lists a member as left, which is newer than what the snapshot says. */

@@ -33,7 +33,7 @@
  */
 
 import { formatEndpoint } from "../../kit/address.ts";
-import { utf8Bytes } from "../../kit/bytes.ts";
+import { utf8Length } from "../../kit/bytes.ts";
 import type { Timer } from "../../kit/deadlines.ts";
 import { putNewest } from "../../kit/bounded_map.ts";
 import { quoteText } from "../../kit/quote.ts";
@@ -250,11 +250,14 @@ export class Snapshot implements SnapshotMembers {
     }
   }
 
-  *members(): Generator<RestoredMember> {
+  *membersExcept(
+    known: { has(name: string): boolean },
+  ): Generator<RestoredMember> {
     const { nowMs, dependencies } = this.#core;
     const wallMs = dependencies.wallMs?.();
     const tables = [this.#alive, this.#failed, this.#left];
     for (const name of tables.flatMap((table) => [...table.keys()])) {
+      if (known.has(name)) continue;
       const details = this.#details.get(name);
       const address = parseAddress(
         this.#alive.get(name) ?? this.#failed.get(name) ?? details?.address ??
@@ -285,7 +288,7 @@ export class Snapshot implements SnapshotMembers {
   /** Compacts the file: replaces it with a shorter, equivalent file. */
   rewrite(): void {
     const text = this.#contents();
-    this.#bytes = this.#compactedBytes = utf8Bytes(text).length;
+    this.#bytes = this.#compactedBytes = utf8Length(text);
     this.#core.emit({ kind: "persist", write: "replace", text, sync: true });
   }
 
@@ -361,12 +364,12 @@ export class Snapshot implements SnapshotMembers {
     const details = this.#details.get(name);
     const second = details && detailsLine(details);
     if (second === undefined) return line;
-    const fits = utf8Bytes(second).length <= LINE_BYTES_MAX;
+    const fits = utf8Length(second) <= LINE_BYTES_MAX;
     return fits ? `${line}\n${second}` : line;
   }
 
   #isWritable(name: string, line: string): boolean {
-    const { length } = utf8Bytes(line);
+    const length = utf8Length(line);
     if (!UNWRITABLE.test(name) && length <= LINE_BYTES_MAX) return true;
     if (!this.#hasWarned) {
       this.#hasWarned = true;
@@ -388,7 +391,7 @@ export class Snapshot implements SnapshotMembers {
   #append(line: string, sync = false): void {
     const text = `${line}\n`;
     this.#core.emit({ kind: "persist", write: "append", text, sync });
-    this.#bytes += utf8Bytes(text).length;
+    this.#bytes += utf8Length(text);
     if (this.#bytes > this.#bytesMax) this.rewrite();
   }
 
