@@ -14,8 +14,12 @@
  * are tried in each round.
  *
  * The members in the snapshot are first tried in random order until one answers; members that had
- * failed come last. Members that are still missing are retried until the reconnect timeout. A
- * discovered address is tried once each time it is found, because any host on the network can
+ * failed come last. Each answer is a full state, so the next member is tried only if the previous one
+ * fails, or has not answered within the probe timeout. A few members that the state lacks are then
+ * tried at once, because a cluster that restarts as a whole would otherwise form islands. Members
+ * that are still missing are retried until the reconnect timeout.
+ *
+ * A discovered address is tried once each time it is found, because any host on the network can
  * announce addresses. At most one failed member is tried in each reconnect interval.
  *
  * An address is not an identity. A seed that is removed from the list is never joined again, even
@@ -45,6 +49,8 @@ import { successorProblem, tellsClustersApart } from "./successor.ts";
  * running. A join to an unresponsive address takes 10 s.
  */
 const CONCURRENT_MAX = { seed: 16, snapshot: 4, mdns: 16 } as const;
+/** How many members of the snapshot are tried at once if a peer's state lacks them. */
+const MISSING_TRIES = 3;
 /** Discovered addresses are ignored while this many candidates wait. Discovery finds them again. */
 const DISCOVERED_MAX = 1_024;
 /** Maximum number of seeds whose last member is remembered. The oldest entry is evicted first. */
@@ -109,6 +115,8 @@ interface Candidate {
  */
 interface Attempt {
   readonly candidate: Candidate;
+  /** Whether a member of the snapshot has answered the handshake. */
+  hasAnswered?: true;
 }
 
 /** The member that we last saw at a seed. */
@@ -140,6 +148,8 @@ export class AutoJoiner {
   /** How many members of the snapshot have not had their first attempt; 0 once one has answered. */
   #unanswered = 0;
   #forgetSnapshotMs = Infinity;
+  /** While it is set, we wait for the answer of the snapshot member that was tried last. */
+  readonly #headStart: Timer;
 
   constructor(
     core: SerfCore,
@@ -149,6 +159,7 @@ export class AutoJoiner {
     this.#core = core;
     this.#joins = joins;
     this.#snapshot = snapshot;
+    this.#headStart = core.deadlines.add(Infinity, () => this.advance());
   }
 
   /** Tries the members in the snapshot, if there are any. */
@@ -273,8 +284,11 @@ export class AutoJoiner {
   advance(): void {
     const core = this.#core;
     while (core.state === "alive") {
+      const awaitsState = this.#headStart.isSet ||
+        [...this.#running].some(({ hasAnswered }) => hasAnswered);
       const index = this.#waiting.findIndex(({ from }) =>
-        this.#running.size < CONCURRENT_MAX[from]
+        this.#running.size < CONCURRENT_MAX[from] &&
+        !(from === "snapshot" && awaitsState)
       );
       const candidate = this.#waiting[index];
       if (candidate === undefined) return;
@@ -289,19 +303,27 @@ export class AutoJoiner {
       const ignoreOld = from !== "snapshot" && this.#options.ignoreOld;
       const attempt = { candidate };
       this.#running.add(attempt);
+      if (from === "snapshot") {
+        const { probeTimeoutMs } = core.config.swim.profile;
+        this.#headStart.set(core.nowMs + probeTimeoutMs);
+      }
       const onEnd: JoinListener = (outcome) =>
         this.#onAttemptEnded(attempt, outcome);
-      this.#joins.seek(this.#guarded(candidate), ignoreOld, onEnd);
+      this.#joins.seek(this.#guarded(attempt), ignoreOld, onEnd);
     }
   }
 
   /** The target of a candidate, with the checks that its source needs. */
-  #guarded(candidate: Candidate): JoinTarget {
+  #guarded(attempt: Attempt): JoinTarget {
+    const { candidate } = attempt;
     switch (candidate.from) {
       case "seed":
         return this.#guardedSeed(candidate);
       case "snapshot":
-        return this.#withNameCheck(candidate.target);
+        return this.#withNameCheck({
+          ...candidate.target,
+          refusePeer: () => void (attempt.hasAnswered = true),
+        });
       case "mdns":
         return candidate.target;
     }
@@ -384,6 +406,7 @@ export class AutoJoiner {
   #onAttemptEnded(attempt: Attempt, { contacted, errors }: JoinOutcome): void {
     if (!this.#running.delete(attempt)) return;
     const { candidate } = attempt;
+    if (candidate.from === "snapshot") this.#headStart.clear();
     if (!this.#isListed(candidate)) return this.advance();
     if (this.#core.state !== "alive") {
       this.#waiting.push(candidate);
@@ -407,18 +430,23 @@ export class AutoJoiner {
   #rejoined(): void {
     const core = this.#core;
     const isOther = ({ from }: Candidate) => from !== "snapshot";
-    this.#waiting = this.#waiting.filter(isOther);
+    const known = new Set(core.memberTable.addresses());
+    const missing = this.#waiting
+      .filter((each) => !isOther(each) && !known.has(each.target.address))
+      .slice(0, MISSING_TRIES);
+    this.#waiting = [...this.#waiting.filter(isOther), ...missing];
     for (const attempt of this.#running) {
       if (!isOther(attempt.candidate)) this.#running.delete(attempt);
     }
     this.#unanswered = 0;
-    const known = new Set(core.memberTable.addresses());
     for (const candidate of this.#candidates.values()) {
       if (isOther(candidate)) continue;
       candidate.isUntried = false;
       candidate.quickUntilMs = -Infinity;
       if (known.has(candidate.target.address)) this.#drop(candidate);
-      else this.#checkAfter(core.config.reconnectIntervalMs, candidate);
+      else if (!missing.includes(candidate)) {
+        this.#checkAfter(core.config.reconnectIntervalMs, candidate);
+      }
     }
     this.advance();
   }

@@ -42,6 +42,15 @@ export class AutoJoinerBench {
     this.parts.nowMs = untilMs;
   }
 
+  /** Lets all timers fire, while no try ends. */
+  waitInSilence(): void {
+    const { deadlines } = this.parts.core;
+    for (let atMs; (atMs = deadlines.nextMs()) !== undefined;) {
+      this.parts.nowMs = atMs;
+      deadlines.takeDue(atMs)?.(atMs);
+    }
+  }
+
   /** Lets each try fail, also those that follow from it. */
   failAll(): void {
     while (this.#ended < this.#joins.length) this.end(++this.#ended, 0);

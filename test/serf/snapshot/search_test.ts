@@ -16,11 +16,59 @@ function members(count: number, kind: "alive" | "failed" = "alive"): string {
   return Array.from({ length: count }, (_, i) => line(i)).join("");
 }
 
-Deno.test("AutoJoiner tries the members of a snapshot four at a time, each once, in random order", () => {
+/** A cluster whose members have snapshots, and know each other. */
+function formed(count: number) {
+  const cluster = new Cluster();
+  const nodes = Array.from(
+    { length: count },
+    (_, i) => cluster.start(`n${i}`, EMPTY, { logLevel: "WARN" }),
+  );
+  for (const node of nodes.slice(1)) cluster.join(node, nodes[0] as Node);
+  cluster.runUntil(() => knowEachOther(nodes), 60_000, "all know each other");
+  cluster.run(5_000);
+  return { cluster, nodes };
+}
+
+function knowEachOther(nodes: readonly Node[]): boolean {
+  return nodes.every(({ engine }) => engine.swim.liveCount === nodes.length);
+}
+
+Deno.test("SerfEngine: a restart downloads two states, for the handshake and the join", () => {
+  const { cluster, nodes } = formed(10);
+  cluster.crash(nodes[3] as Node);
+  cluster.run(10_000);
+  const again = cluster.revive(nodes[3] as Node);
+  cluster.run(5_000);
+  assert.equal(again.engine.swim.liveCount, 10);
+  const exchanges = again.log.filter((line) =>
+    line.includes("Initiating push/pull")
+  );
+  assert.equal(exchanges.length, 2);
+});
+
+Deno.test("SerfEngine: members that restart at the same instant do not form islands", () => {
+  for (let count = 4; count <= 16; count += 2) {
+    const { cluster, nodes } = formed(count);
+    for (const node of nodes) cluster.crash(node);
+    const again = nodes.map((node) => cluster.revive(node));
+    cluster.runUntil(
+      () => knowEachOther(again),
+      3_000,
+      `${count} members meet`,
+    );
+  }
+});
+
+Deno.test("AutoJoiner tries up to four silent members of a snapshot, half a second apart", () => {
   const bench = new AutoJoinerBench(members(30));
-  assert.equal(bench.tried.length, 4);
+  bench.waitInSilence();
+  assert.deepEqual(bench.tries.map(([atMs]) => atMs), [0, 500, 1_000, 1_500]);
+});
+
+Deno.test("AutoJoiner tries the next member of a snapshot when one refuses, each once, in random order", () => {
+  const bench = new AutoJoinerBench(members(30));
   for (let i = 1; i <= 30; i++) {
-    assert.equal(bench.tried.length, Math.min(30, i + 3));
+    assert.equal(bench.tried.length, i);
     bench.end(i, 0);
   }
   assert.equal(new Set(bench.tried).size, 30);
@@ -148,6 +196,7 @@ Deno.test("SerfEngine: two halves that start apart with their snapshots meet", (
 Deno.test("AutoJoiner ends when we leave or shut down", () => {
   for (const state of ["leaving", "left", "shutdown"] as const) {
     const bench = new AutoJoinerBench(members(30));
+    bench.waitInSilence();
     bench.parts.core.become(state);
     bench.parts.takeLog();
     for (let i = 1; i <= 4; i++) bench.end(i, i % 2);
@@ -158,6 +207,12 @@ Deno.test("AutoJoiner ends when we leave or shut down", () => {
 
 Deno.test("AutoJoiner, after a restart, stops at the first success", () => {
   const bench = new AutoJoinerBench(members(30));
+  bench.waitInSilence();
+  for (let i = 0; i < 30; i++) {
+    const addr = Uint8Array.of(10, 0, 1, i);
+    bench.parts.roster.joined({ ...nodeOf(`n${i}`), addr });
+  }
+  bench.parts.takeLog();
   bench.end(2, 1);
   for (const other of [1, 3, 4]) bench.end(other, other % 2);
   bench.end(99, 1);
@@ -169,12 +224,20 @@ Deno.test("AutoJoiner, after a restart, stops at the first success", () => {
   assert.match(said[0] as string, /INFO.*Re-joined/);
 });
 
+Deno.test("AutoJoiner, after a restart, tries three members that the first state lacks", () => {
+  const bench = new AutoJoinerBench(members(30));
+  bench.end(1, 1);
+  bench.failAll();
+  assert.equal(new Set(bench.tried).size, 1 + 3);
+});
+
 Deno.test("AutoJoiner skips invalid addresses, and logs only a few of them", () => {
   const bad = ["", "x", "1.1.1.1", "host:7946", "1.1.1.1:0", "1.1.1.1:x"];
   const lines = bad.map((address, i) => `alive: n${i} ${address}\n`);
   const bench = new AutoJoinerBench(
     lines.join("") + "alive: v6 [FD00:0::1]:07946\nalive: v4 [10.0.1.1]:7946\n",
   );
+  bench.waitInSilence();
   assert.deepEqual(bench.tried.toSorted(), [
     "10.0.1.1:7946",
     "[fd00::1]:7946",
