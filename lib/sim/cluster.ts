@@ -148,6 +148,7 @@ export class Cluster {
     const host = index + 1;
     const addr = Uint8Array.of(10, host >>> 16, host >>> 8, host);
     const node = new SimNode(index, name, addr, PORT);
+    node.readMs = this.#options.packetReadMs ?? node.readMs;
     this.nodes.push(node);
     this.network.addNode();
     this.#byAddress.set(node.address, node);

@@ -49,6 +49,13 @@ export interface ClusterOptions {
   readonly makeEngine?: EngineFactory;
   /** Latency between two nodes, ms; see `PathMs`. */
   readonly pathMs?: PathMs;
+  /**
+   * How long a node needs to read a packet, ms. With 0, only the receive buffers of paused and slow
+   * nodes overflow.
+   *
+   * @default {0.25}
+   */
+  readonly packetReadMs?: number;
   /** The application's immediate answer to a query; `undefined` for no answer. */
   readonly answer?: (
     node: SimNode,

@@ -177,19 +177,22 @@ export class SimDriver {
 
   // --- Inputs ---------------------------------------------------------------
 
-  /** Delivers an input to a node: now, late if it is slow, or after its pause. */
+  /** Delivers an input to a node: now, late if it is busy or slow, or after its pause. */
   #offer(input: NodeInput, node: SimNode): void {
     if (node.engine === undefined) return;
-    const atMs = node.handlingMs(this.nowMs);
-    if (atMs === undefined) this.#takeOrKeep(input, node);
-    else if (node.addLate(input)) {
+    const { nowMs } = this;
+    const atMs = node.handlingMs(nowMs);
+    if (atMs !== undefined && !node.addLate(input)) return;
+    node.reserve(input, atMs ?? nowMs);
+    if (atMs === undefined) return this.#takeOrKeep(input, node);
+    if (node.slowMs > 0 || node.stalledUntilMs > nowMs) {
       this.#cluster.network.counts.slow++;
-      const { life } = node;
-      this.#cluster.clock.at(atMs, () => {
-        node.removeLate(input);
-        if (node.life === life) this.#takeOrKeep(input, node);
-      });
     }
+    const { life } = node;
+    this.#cluster.clock.at(atMs, () => {
+      node.removeLate(input);
+      if (node.life === life) this.#takeOrKeep(input, node);
+    });
   }
 
   #takeOrKeep(input: NodeInput, node: SimNode): void {
@@ -310,6 +313,7 @@ export class SimDriver {
     const from = node.address;
     const packet: NodeInput = {
       kind: "packet",
+      bytes: bytes.length,
       deliver(engine, clockMs) {
         // The target may have moved since.
         if (to !== target.address) return false;

@@ -9,8 +9,10 @@
  *                       v |
  *                      paused
  *
+ * A node needs time to read a packet. Packets that arrive meanwhile wait in its receive buffer.
+ *
  * A paused node is a suspended process on a healthy machine: the kernel still accepts
- * connections and keeps a limited number of packets. A slow node handles each message late and
+ * connections and fills the receive buffer. A slow node handles each message late and
  * in order, while its timers are on time. A stalled node neither receives nor sends messages
  * until an instant, and then handles all of them at once.
  *
@@ -29,11 +31,14 @@ import { readSnapshot } from "../serf/snapshot/file.ts";
 import type { StreamId } from "../swim/output.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import type { StrangerKind } from "./actions.ts";
+import { ReceiveBuffer } from "./receive_buffer.ts";
 import type { SimEngine } from "./sim_engine.ts";
 
 /** An input for an engine, which may have to wait while the node is slow or paused. */
 export interface NodeInput {
   readonly kind: "packet" | "stream";
+  /** The length of a packet. */
+  readonly bytes?: number;
   /** @returns false if the engine has no use for it any more */
   deliver(engine: SimEngine, clockMs: number): boolean;
 }
@@ -88,8 +93,11 @@ export class StreamEnd {
   }
 }
 
-/** Packets that the kernel keeps for a paused or slow process. */
-const INBOX_PACKETS_MAX = 256;
+/**
+ * The time that an agent needs to read a reply to a query and pass it to a client, ms. The job
+ * `query` of `deno task bench:crowd` measures it.
+ */
+const PACKET_READ_MS = 0.25;
 
 /** A node of a simulated cluster. Read it freely, but change it through the `Cluster`. */
 export class SimNode {
@@ -124,6 +132,8 @@ export class SimNode {
   savedKeys: readonly Uint8Array[] | undefined;
   /** How far its own clock is ahead of the virtual time, whole ms. */
   aheadMs = 0;
+  /** How long it is busy after reading a packet, ms. */
+  readMs: number = PACKET_READ_MS;
   /** How late it handles each message, ms. */
   slowMs = 0;
   /** Messages in both directions wait until this instant, virtual ms. */
@@ -155,11 +165,11 @@ export class SimNode {
   readonly connections: Set<StreamEnd> = new Set();
   /** Inputs that arrived during a pause, in order. */
   #inbox: NodeInput[] = [];
-  #inboxPackets = 0;
-  /** How many messages wait because the node is slow or stalled, and how many are packets. */
+  readonly #buffer = new ReceiveBuffer();
+  /** How many messages wait because the node is busy, slow or stalled. */
   #late = 0;
-  #latePackets = 0;
-  #latestMs = 0;
+  /** From when it can handle the next message, virtual ms. */
+  #freeMs = 0;
 
   constructor(
     readonly index: number,
@@ -203,32 +213,40 @@ export class SimNode {
     this.disk = write === "append" ? this.disk + text : text;
   }
 
+  /** How many packets its receive buffer has dropped, in all its lives. */
+  get droppedPackets(): number {
+    return this.#buffer.dropped;
+  }
+
   /** When it will handle a message that arrives now, virtual ms; `undefined` if at once. */
   handlingMs(nowMs: number): number | undefined {
-    const isPunctual = this.slowMs === 0 && this.stalledUntilMs <= nowMs &&
-      this.#late === 0;
-    if (isPunctual) return undefined;
-    this.#latestMs = Math.max(
+    const atMs = Math.max(
       nowMs + this.slowMs,
       this.stalledUntilMs,
-      this.#latestMs,
+      this.#freeMs,
     );
-    return this.#latestMs;
+    return atMs === nowMs && this.#late === 0 ? undefined : atMs;
+  }
+
+  /**
+   * Reserves the time to handle an input, so that later inputs wait for it.
+   *
+   * @internal
+   */
+  reserve(input: NodeInput, atMs: number): void {
+    this.#freeMs = input.kind === "packet" ? atMs + this.readMs : atMs;
   }
 
   /**
    * Counts a waiting message.
    *
    * @internal
-   * @returns false if the kernel's buffer is full, so that the packet is lost
+   * @returns false if the receive buffer is full, so that the packet is lost
    */
   addLate(input: NodeInput): boolean {
-    if (input.kind === "packet") {
-      if (this.#latePackets >= INBOX_PACKETS_MAX) return false;
-      this.#latePackets++;
-    }
-    this.#late++;
-    return true;
+    const fits = this.#addToBuffer(input);
+    if (fits) this.#late++;
+    return fits;
   }
 
   /**
@@ -238,21 +256,16 @@ export class SimNode {
    */
   removeLate(input: NodeInput): void {
     this.#late--;
-    if (input.kind === "packet") this.#latePackets--;
+    this.#removeFromBuffer(input);
   }
 
   /**
-   * Keeps an input until the pause ends. Packets are lost if the kernel's
-   * buffer is full.
+   * Keeps an input until the pause ends. Packets are lost if the receive buffer is full.
    *
    * @internal
    */
   keep(input: NodeInput): void {
-    if (input.kind === "packet") {
-      if (this.#inboxPackets >= INBOX_PACKETS_MAX) return;
-      this.#inboxPackets++;
-    }
-    this.#inbox.push(input);
+    if (this.#addToBuffer(input)) this.#inbox.push(input);
   }
 
   /**
@@ -263,7 +276,15 @@ export class SimNode {
   takeInbox(): NodeInput[] {
     const inbox = this.#inbox;
     this.#inbox = [];
-    this.#inboxPackets = 0;
+    for (const input of inbox) this.#removeFromBuffer(input);
     return inbox;
+  }
+
+  #addToBuffer({ kind, bytes = 0 }: NodeInput): boolean {
+    return kind !== "packet" || this.#buffer.add(bytes);
+  }
+
+  #removeFromBuffer({ kind, bytes = 0 }: NodeInput): void {
+    if (kind === "packet") this.#buffer.remove(bytes);
   }
 }

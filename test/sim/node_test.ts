@@ -37,6 +37,27 @@ Deno.test("the kernel of a paused node keeps a limited number of packets", () =>
   assert.equal(engineB.inputs.length, 1 + 256);
 });
 
+Deno.test("a node reads one packet after the other, and its full buffer drops the rest", () => {
+  for (
+    const [bytes, fitting] of [[100, 256], [500, 166], [1_400, 92]] as const
+  ) {
+    const { cluster, a, b, engineB } = pair();
+    b.readMs = 0.25;
+    for (let i = 0; i < 300; i++) ask(cluster, a, packet(b, "x".repeat(bytes)));
+    cluster.runUntil(100);
+    // The first packet is read at once.
+    const timesMs = engineB.inputs.slice(1).map((line) =>
+      Number(line.split("@")[1])
+    );
+    assert.deepEqual(
+      timesMs,
+      Array.from({ length: 1 + fitting }, (_, i) => 1 + i / 4),
+    );
+    assert.equal(b.droppedPackets, 299 - fitting);
+    assert.equal(cluster.faults.slow, 0);
+  }
+});
+
 Deno.test("a slow node handles each message late and in order, but its timers on time", () => {
   const { cluster, a, b, engineB } = pair();
   cluster.call(b, () => {
@@ -55,7 +76,8 @@ Deno.test("a slow node handles each message late and in order, but its timers on
     `packet ${a.address} two @51`,
     `packet ${a.address} three @51`,
   ]);
-  assert.equal(cluster.faults.slow, 3);
+  // The other two arrived when it was no longer slow, and only waited for the first.
+  assert.equal(cluster.faults.slow, 1);
   ask(cluster, a, packet(b, "four"));
   cluster.runUntil(300);
   assert.equal(engineB.inputs.at(-1), `packet ${a.address} four @201`);

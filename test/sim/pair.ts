@@ -26,6 +26,7 @@ export function pair(options: Partial<ClusterOptions> = {}): Fixture {
   const cluster = new Cluster({
     seed: 1,
     link: STEADY,
+    packetReadMs: 0,
     makeEngine: (config) => new FakeEngine(config),
     ...options,
   });

@@ -160,6 +160,7 @@ export class Cluster {
   readonly #simulation = new Simulation({
     seed: 1,
     link: { latencyMs: 1, jitterMs: 0, tailChance: 0 },
+    packetReadMs: 0,
     answer: (place, query) => {
       const text = this.#nodes.get(place)?.answer?.(query);
       return text === undefined ? undefined : new TextEncoder().encode(text);
