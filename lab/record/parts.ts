@@ -107,6 +107,11 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
       }))),
     ],
   },
+  replies: {
+    commands: ["deno task sim --scenario replies --seed 1"],
+    quick: ["deno task sim --scenario replies --seed 1 --nodes 20"],
+    minutes: 6,
+  },
   silence: {
     commands: ["deno task sim --scenario silence --loss 20"],
     quick: ["deno task sim --scenario silence --nodes 5 --loss 20"],

@@ -10,6 +10,7 @@
  *     deno task sim --nodes 200              a cluster forms, loses nodes, is cut and heals
  *     deno task sim --nodes 100 --loss 20 --minutes 10
  *     deno task sim --scenario queries          queries without and with relays on a bad network
+ *     deno task sim --scenario replies          whether a query to many members loses replies
  *     deno task sim --scenario day              50 hours of reaping and reconnecting
  *     deno task sim --scenario partition        a two-hour partition heals by itself
  *     deno task sim --scenario lifeguard        slow members with and without Lifeguard
@@ -53,6 +54,7 @@ import { ROWS } from "./scenarios/extensions/table.ts";
 import { SweepTotals } from "./scenarios/sweep.ts";
 import { runExtensions } from "./extensions.ts";
 import { runFar } from "./far.ts";
+import { runReplies } from "./replies.ts";
 import { runSilence } from "./silence.ts";
 import { runStability } from "./stability.ts";
 import { runTimes } from "./times.ts";
@@ -97,8 +99,8 @@ const HELP = `Usage: deno task sim [options]
                     1000 nodes), crowd (1000 nodes), times (5 to 100 nodes),
                     crashes (30 nodes), silence (15 to 500 nodes), storm (15 and
                     100 nodes), why (5 to 12 nodes), views (3 to 9 nodes),
-                    stability (1000 nodes), far or extensions; some take
-                    --seed, --seeds, --nodes and --loss
+                    stability (1000 nodes), replies (300 to 3000 nodes), far or
+                    extensions; some take --seed, --seeds, --nodes and --loss
   --only WORD       in --scenario extensions, only those with this word in their name
   --slow A,B        how many members are slow at once in --scenario lifeguard; only
                     without and with all of its parts
@@ -145,6 +147,7 @@ interface NodeRange {
 
 const SCENARIOS = [
   "queries",
+  "replies",
   "day",
   "partition",
   "lifeguard",
@@ -405,6 +408,11 @@ function runNamedScenario(args: SimArgs, scenario: ScenarioName): boolean {
         return report;
       });
     }
+    case "replies":
+      return runReplies(
+        seed,
+        args.nodes ? [args.nodes.to] : [300, 1_000, 3_000],
+      );
     case "day":
       return runScenario(seed, DAY_NODES, ({ nodes: _, ...options }) => {
         const report = dayScenario(options);

@@ -63,7 +63,10 @@ export function startNode(
       ...(wildcard !== undefined && {
         interfaceChoices: () =>
           interfaceChoices(name, interfaceAddresses(name) ?? [], wildcard),
-        onRebound: (host: string) => exchange?.rebind(host),
+        onRebound: (host: string) => {
+          descriptors?.setPort(node.bound.port);
+          exchange?.rebind(host);
+        },
       }),
       ...(snapshot && { snapshot }),
       metrics,

@@ -1,9 +1,9 @@
 /**
  * Queries the kernel about this process's file descriptors: how many are open, and how many packets
- * the gossip socket has dropped.
+ * the gossip socket has dropped. It also enlarges that socket's receive buffer.
  *
- * Deno has no function for either, and refuses to read /proc without all permissions. So we call
- * the C library, which an agent can load only at its start, before it drops its permissions.
+ * Deno has no working function for these, and refuses to read /proc without all permissions. So we
+ * call the C library, which an agent can load only at its start, before it drops its permissions.
  *
  * Linux only. Source: poll(2), getrlimit(2), socket(7); linux `include/uapi/linux/sock_diag.h`.
  */
@@ -17,6 +17,10 @@ const SYMBOLS = {
     parameters: ["i32", "i32", "i32", "buffer", "buffer"],
     result: "i32",
   },
+  setsockopt: {
+    parameters: ["i32", "i32", "i32", "buffer", "u32"],
+    result: "i32",
+  },
   poll: { parameters: ["buffer", "usize", "i32"], result: "i32" },
 } as const;
 
@@ -24,6 +28,7 @@ const RLIMIT_NOFILE = 7;
 const POLLNVAL = 0x20;
 const SOL_SOCKET = 1;
 const SO_TYPE = 3;
+const SO_RCVBUF = 8;
 const SO_MEMINFO = 55;
 const SOCK_DGRAM = 2;
 /** How many numbers SO_MEMINFO returns, and the indexes of the two that we use. */
@@ -40,6 +45,13 @@ const BATCH_SIZE = 512;
  * number, but a burst of clients that have since disconnected can leave a large gap.
  */
 const GAP_MAX = 16_384;
+
+/**
+ * The size of the gossip socket's receive buffer, bytes. It holds the replies of members that do
+ * not spread them, and bridges short pauses of this process. memberlist gets 4 MiB, but in a flood
+ * a queue of that length would delay our acks beyond the probe timeout.
+ */
+const RECEIVE_BUFFER_BYTES = 1_024 * 1_024;
 
 /** The kernel's receive buffer of the gossip socket. */
 export interface ReceiveBuffer {
@@ -71,11 +83,21 @@ export class OwnDescriptors {
     this.#libc = libc;
   }
 
-  /** Sets the gossip port once it is bound, and again for each later agent of this process. */
+  /** Sets the gossip port, and enlarges its buffer. Call this for each newly bound socket. */
   setPort(port: number): void {
     this.#port = port;
     this.#udp = undefined;
     this.#dropped = 0;
+    this.#enlargeBuffer();
+  }
+
+  /** The kernel limits the requested size to `net.core.rmem_max`, and then doubles it. */
+  #enlargeBuffer(): void {
+    const { bytes = Infinity } = this.receiveBuffer() ?? {};
+    if (this.#udp === undefined || bytes >= RECEIVE_BUFFER_BYTES) return;
+    const size = Uint32Array.of(RECEIVE_BUFFER_BYTES / 2);
+    const { setsockopt } = this.#libc.symbols;
+    setsockopt(this.#udp, SOL_SOCKET, SO_RCVBUF, size, size.byteLength);
   }
 
   /** How many descriptors are open, and how many may be. */

@@ -20,6 +20,7 @@ import { monotonicMs } from "../net/clock.ts";
 import {
   FatalRequestError,
   type QueryStart,
+  type RequestContext,
   type RpcHandlers,
 } from "../control/port/rpc_handlers.ts";
 import { encodedMembers } from "../control/port/member_list_cache.ts";
@@ -128,6 +129,13 @@ export function requestHandlersOf(
       throw failed("failed to start user query", error);
     }
   };
+  /** Loads the compiler first, if the engine needs it to count the members that will reply. */
+  const openPlainQuery = (params: QueryParams, caller: RequestContext) => {
+    const open = () => caller.openQuery(queryStart(params));
+    return needsCompiler({ tags: params.filterTags ?? new Map() })
+      ? agent.node.prepareFilters(params).then(open)
+      : open();
+  };
   const resultsStart = async (args: QueryArgs): Promise<QueryStart> => {
     const params = { ...paramsOf(args), wantsResults: true };
     await agent.node.prepareFilters(params);
@@ -169,7 +177,7 @@ export function requestHandlersOf(
       agent.userEvent(name, payload, coalesce),
 
     query(args, caller) {
-      if (!args.isReliable) return caller.openQuery(queryStart(paramsOf(args)));
+      if (!args.isReliable) return openPlainQuery(paramsOf(args), caller);
       return resultsStart(args).then((start) =>
         caller.openQuery((listener) =>
           start({

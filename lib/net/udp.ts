@@ -4,8 +4,8 @@
  * Sending does not wait. When too many sends are pending, further packets are
  * dropped, which the protocol treats like any other loss.
  *
- * Arriving packets wait in a buffer of the system's usual size. memberlist asks for 2 MiB, but
- * in a flood a longer queue only makes the answers to pings later.
+ * Arriving packets wait in a buffer of the system's default size. An agent on Linux enlarges it
+ * (`lib/agent/own_descriptors.ts`).
  */
 
 import { systemMessage } from "../platform/mod.ts";

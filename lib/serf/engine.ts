@@ -270,7 +270,9 @@ export class SerfEngine implements Engine<Output> {
    */
   leave(nowMs: number): OperationId {
     return this.#at(nowMs, () => {
-      const { departures, snapshot } = this.#node;
+      const { departures, queries, snapshot } = this.#node;
+      // An originator does not wait for the reply of a member that has left.
+      queries.flushReplies();
       if (this.#core.state === "alive" || departures.isReturning) {
         // User events that are held must be recorded before, or a rejoining node gets them again.
         this.#core.userEvents.deliverAll();
@@ -320,7 +322,8 @@ export class SerfEngine implements Engine<Output> {
     if (this.#core.state !== "alive") return;
     this.#at(nowMs, () => {
       const { config, swim } = this.#core;
-      const { departures, autoJoiner, intents } = this.#node;
+      const { departures, autoJoiner, intents, queries } = this.#node;
+      queries.flushReplies();
       // Raise our incarnation first: members that have declared us dead would ignore our leave.
       swim.updateMeta(config.broadcastTimeoutMs);
       swim.setAddress(copyBytes(address));

@@ -123,6 +123,7 @@ export class Node {
     const core = this.core;
     if (core.state === "shutdown") return;
     if (core.state !== "left") core.log("WARN", "Shutdown without a Leave");
+    this.queries.flushReplies();
     core.become("shutdown");
     this.core.swim.shutdown();
     this.settle();

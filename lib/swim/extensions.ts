@@ -50,8 +50,9 @@ import type { Streams } from "./transport/streams.ts";
 
 /**
  * The names by which the simulator disables extensions (`EngineSeeds.without`). Crash detection and
- * unreachability detection have settings instead. `eventLinks` belongs to the Serf layer. `all`
- * stands for every extension in this file, and leaves the protocol with `PLAIN_SWIM`.
+ * unreachability detection have settings instead. `eventLinks` and `replySpreading` belong to the
+ * Serf layer. `all` stands for every extension in this file, and leaves the protocol with
+ * `PLAIN_SWIM`.
  */
 export type Extension =
   | "all"
@@ -66,6 +67,7 @@ export type Extension =
   | "reportedDeaths"
   | "prompts"
   | "eventLinks"
+  | "replySpreading"
   | PushPullReason;
 
 /** Everything that the protocol and the extensions need from the layer above (Serf). */

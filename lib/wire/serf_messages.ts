@@ -155,6 +155,9 @@ const QUERY = message("query", {
   name: ["Name", str],
   /** Empty for none. */
   payload: ["Payload", bytesOrNil],
+}, {
+  /** Our own: how many members will reply, if the filters do not show it; see `reply_spreader.ts`. */
+  repliers: ["Repliers", u32],
 });
 export type QueryMessage = Of<typeof QUERY>;
 

@@ -52,7 +52,8 @@ Deno.test(
     descriptors?.setPort(to.port);
     const droppedNow = () => descriptors?.receiveBuffer()?.dropped ?? -1;
     assert.equal(droppedNow(), 0);
-    assert.ok((descriptors?.receiveBuffer()?.bytes ?? 0) > 1_000);
+    // This is Linux's default size. Its default limit allows twice as much.
+    assert.ok((descriptors?.receiveBuffer()?.bytes ?? 0) > 212_992);
     for (let i = 0; droppedNow() === 0; i++) {
       assert.ok(i < PACKETS_MAX);
       await sender.send(new Uint8Array(1), to);

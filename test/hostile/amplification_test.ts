@@ -93,6 +93,8 @@ class Target {
     this.engine = new SerfEngine(config, {
       // A node that has not joined yet would ask for a confirmation of each query.
       formedRows: new Map(),
+      // No timers run here. Replies are charged to their budgets before they wait.
+      without: new Set(["replySpreading"]),
       random: new Random(1),
       nextNonce: () => new Uint8Array(12),
       compileExpression,

@@ -249,6 +249,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/query/result_collector.ts QUERY_BYTES_MAX",
     "serf/query/output_fetcher.ts HELD_BYTES_MAX",
   ],
+  "Replies that": ["serf/query/reply_spreader.ts WAITING_MAX"],
   "Query leases": ["serf/query/lease.ts PENDING_MAX"],
   "Results that a member keeps": [
     "serf/query/result_store.ts QUERIES_MAX",

@@ -122,13 +122,13 @@ export class MeasuredAgent implements AsyncDisposable {
    *
    * @throws {Error} if it fails
    */
-  async run(...args: readonly string[]): Promise<void> {
+  async run(command: string, ...args: readonly string[]): Promise<void> {
     const { success } = await new Deno.Command(this.program, {
-      args: [...args, `-rpc-addr=${RPC}`],
+      args: [command, `-rpc-addr=${RPC}`, ...args],
       stdout: "null",
       stderr: "inherit",
     }).output();
-    if (!success) throw new Error(`${args.join(" ")} has failed`);
+    if (!success) throw new Error(`${command} ${args.join(" ")} has failed`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -4,7 +4,7 @@ import { TYPE } from "../../../lib/wire/dns/record.ts";
 import { pause, until } from "../../../test/tools/until.ts";
 import { HANDLED, type MeasuredAgent } from "./agent.ts";
 import { askDns, get, HttpClient } from "./clients.ts";
-import type { MemberCommand } from "./members.ts";
+import { ANSWERED, type MemberCommand } from "./members.ts";
 import { endOfProbes } from "./probes.ts";
 
 /** An agent among invented members. */
@@ -22,10 +22,10 @@ export interface Job {
   /** How long the agent is still busy after the job, ms. */
   readonly settleMs: number;
   /**
-   * How many changes it makes. If this is set, its CPU time is that of one change, without
-   * what the agent needs in the job `idle`.
+   * How many changes it makes, or packets it causes. If this is set, its CPU time is that of one,
+   * without what an idle agent needs, and pauses are not measured.
    */
-  readonly changes?: number;
+  readonly units?: (members: number) => number;
   run(crowd: Crowd): Promise<unknown>;
 }
 
@@ -95,7 +95,7 @@ const polled = (
 const ETAG = /^ETag: W\/"(.*)"/im;
 const CONSUL_INDEX = /^X-Consul-Index: (\d+)/im;
 
-const command = (...args: readonly string[]): Job => ({
+const command = (...args: readonly [string, ...string[]]): Job => ({
   title: `serf ${args.join(" ")}`,
   settleMs: SHORTLY_MS,
   run: ({ agent }) => agent.run(...args),
@@ -107,7 +107,26 @@ const failing = (title: string, failures: MemberCommand): Job => ({
   async run({ agent, members, order }) {
     await order(failures);
     await endOfProbes(agent, members);
+    const { failed, left } = Object.fromEntries(
+      (await agent.rpc.stats()).get("serf") ?? [],
+    );
+    if (failed === "0" || left !== "0") {
+      throw new Error(`${title}: ${failed} have failed, and ${left} have left`);
+    }
   },
+});
+
+const queried = (title: string, responseBytes: number): Job => ({
+  title: `one reply to a query, ${title}`,
+  settleMs: SHORTLY_MS,
+  units: (members) => 2 * members,
+  run: ({ agent, members }) =>
+    agent.run(
+      "query",
+      `-timeout=${1_000 + 2 * members}ms`,
+      ANSWERED,
+      String(responseBytes),
+    ),
 });
 
 export const JOBS: Readonly<Record<string, Job>> = {
@@ -141,9 +160,11 @@ export const JOBS: Readonly<Record<string, Job>> = {
   tag: {
     title: "one change of tags",
     settleMs: 2 * SHORTLY_MS,
-    changes: SINGLE_CHANGES,
+    units: () => SINGLE_CHANGES,
     run: ({ order }) => order({ do: "change", ...ONE_A_SECOND }),
   },
+  query: queried("short", 10),
+  longquery: queried("900 bytes", 900),
   members: command("members"),
   filter: command("members", "-name=member-7.*"),
   json: command("members", "-format=json"),
@@ -183,7 +204,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
   },
   failure: {
     ...failing("one failure", { do: "failSingly", ...ONE_A_SECOND }),
-    changes: SINGLE_CHANGES,
+    units: () => SINGLE_CHANGES,
   },
   departures: failing("a tenth of the members fails", {
     do: "fail",

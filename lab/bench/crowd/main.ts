@@ -32,6 +32,9 @@ const PORT = 7_946;
 /** A pinger that was late by more reports pauses that did not happen, ms. */
 const LATENESS_MAX_MS = 10;
 
+/** How long the load of an idle agent is measured, ms. It covers several polls of the readers. */
+const IDLE_SAMPLE_MS = 12_000;
+
 const FLAGS = {
   "first": textFlag("The program to measure.", "dist/serf"),
   "second": textFlag("The one to compare it with; empty for none.", "serf"),
@@ -63,10 +66,15 @@ function checkFlags(options: FlagValues<typeof FLAGS>): void {
 /** The jobs to run for the flag `-jobs`, with the jobs that they depend on. */
 function jobsOf(flag: string): string[] {
   if (flag === "") return Object.keys(JOBS);
-  const ids = flag.split(",");
-  const needsIdle = ids.some((id) => JOBS[id]?.changes !== undefined);
   // Without the first job, the agent is alone.
-  return [...new Set(["exchange", ...(needsIdle ? ["idle"] : []), ...ids])];
+  return [...new Set(["exchange", ...flag.split(",")])];
+}
+
+/** The part of a core that an agent needs while nothing happens. */
+async function loadOf(agent: MeasuredAgent): Promise<number> {
+  const cpuBefore = agent.cpuSeconds;
+  await pause(IDLE_SAMPLE_MS);
+  return 1_000 * (agent.cpuSeconds - cpuBefore) / IDLE_SAMPLE_MS;
 }
 
 /** Lets a new agent do the jobs. */
@@ -102,34 +110,35 @@ async function measure(
     : undefined;
   // The agent finishes its start first.
   await pause(2_000);
-  /** The part of a core that the agent needs without changes. */
-  let idleLoad = 0;
+  let idleLoad: number | undefined;
   for (const id of jobsOf(options.jobs)) {
     const job = JOBS[id];
     if (job === undefined) throw new Error(`There is no job ${id}`);
     if (job.isOurs && !isOurs) continue;
+    const units = job.units?.(members);
+    // A hundred pings a second cost the agent more than a single change.
+    await pinger.ask(units === undefined ? "" : "rest");
+    if (units !== undefined) idleLoad ??= await loadOf(agent);
     agent.forgetPeak();
     const cpuBefore = agent.cpuSeconds;
     const startMs = performance.now();
-    await pinger.ask("");
     await job.run({ agent, members, order });
     await pause(job.settleMs);
     const { longestMs, ownLatenessMs }: Pause = JSON.parse(
       await pinger.ask(""),
     );
-    if (ownLatenessMs > LATENESS_MAX_MS) {
+    if (units === undefined && ownLatenessMs > LATENESS_MAX_MS) {
       console.error(
         `${job.title}: the machine was busy, for ${ownLatenessMs.toFixed()} ms`,
       );
     }
     const cpuMs = 1_000 * (agent.cpuSeconds - cpuBefore);
     const elapsedMs = performance.now() - startMs;
-    if (id === "idle") idleLoad = cpuMs / elapsedMs;
     add(job.title, {
-      pauseMs: longestMs,
-      cpuMs: job.changes === undefined
+      pauseMs: units === undefined ? longestMs : NaN,
+      cpuMs: units === undefined
         ? cpuMs
-        : Math.max(0, cpuMs - idleLoad * elapsedMs) / job.changes,
+        : Math.max(0, cpuMs - (idleLoad ?? 0) * elapsedMs) / units,
       peakMb: agent.peakMb,
     });
   }

@@ -3,12 +3,18 @@
  *
  *     deno run -A lab/bench/crowd/members.ts MEMBERS ROLES PORT AGENT
  *
- * Each member has its own loopback address. One socket responds to all pings, and one listener to
- * all push/pulls. Each line on standard input is a `MemberCommand`, and is acknowledged with an
- * output line once its messages are sent.
+ * Each member has its own loopback address. One socket responds to all pings and queries, and one
+ * listener to all push/pulls. Each line on standard input is a `MemberCommand`, and is
+ * acknowledged with an output line once its messages are sent.
  */
 
-import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
+import { parseIp } from "../../../lib/kit/address.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
+import { Random } from "../../../lib/kit/random.ts";
+import {
+  replyPackets,
+  windowMs,
+} from "../../../lib/serf/query/reply_spreader.ts";
 import type { CodecConfig } from "../../../lib/wire/codec_config.ts";
 import {
   COMPOUND_PARTS_MAX,
@@ -23,9 +29,14 @@ import {
 } from "../../../lib/wire/messages.ts";
 import { PacketCodec } from "../../../lib/wire/packet.ts";
 import {
+  decodeSerfMessage,
   encodePushPull,
   encodeSerfMessage,
   encodeTags,
+  type QueryMessage,
+  type QueryResponse,
+  ResponseFlag,
+  type SerfMessage,
 } from "../../../lib/wire/serf_messages.ts";
 import {
   encodeStreamMessage,
@@ -72,23 +83,45 @@ const PACKET_BYTES = 1_400;
 /** Time between packets, ms. Gossip brings each member about fifteen a second. */
 const PACKET_INTERVAL_MS = 5;
 
-export class FakeMembers {
+/** All members reply to a query of this name. Its payload is the length of their responses. */
+export const ANSWERED = "print";
+/** Replies that are due within this time are sent together, ms. */
+const REPLY_STEP_MS = 10;
+
+export class FakeMembers implements Disposable {
+  /** Gets the agent's acks and responses to queries. */
+  onReply: (reply: QueryResponse) => void = () => {};
   readonly #states: NodeState[];
   readonly #codec = new PacketCodec(CONFIG);
   readonly #socket: Deno.DatagramConn;
+  readonly #listener: Deno.Listener;
+  readonly #random = new Random(1);
+  /** The ids of the queries that they have replied to. */
+  readonly #answered = new Set<number>();
   readonly #agent: Deno.NetAddr;
   readonly #roles: number;
   #changes = 0;
   #ltime = 1n;
 
-  /** @param roles the members take turns in so many roles, of which the first is `web` */
-  constructor(count: number, roles: number, port: number, agent: Deno.NetAddr) {
+  /**
+   * @param roles the members take turns in so many roles, of which the first is `web`
+   * @param at with a `hostname`, they share that address, and need no network of their own
+   */
+  constructor(
+    count: number,
+    roles: number,
+    at: { readonly hostname?: string; readonly port: number },
+    agent: Deno.NetAddr,
+  ) {
+    const { hostname = "0.0.0.0", port } = at;
+    const shared = at.hostname === undefined ? undefined : parseIp(hostname);
     this.#roles = roles;
     this.#agent = agent;
     this.#states = Array.from({ length: count }, (_, i) => ({
       node: {
         name: `member-${i}.example.internal`,
-        addr: Uint8Array.of(127, 1 + (i >> 16), (i >> 8) & 255, i & 255),
+        addr: shared ??
+          Uint8Array.of(127, 1 + (i >> 16), (i >> 8) & 255, i & 255),
         port,
         meta: metaOf(i, roles, 0),
         vsn: VERSIONS,
@@ -96,13 +129,21 @@ export class FakeMembers {
       incarnation: 1,
       state: "alive",
     }));
-    this.#socket = Deno.listenDatagram({
-      transport: "udp",
-      hostname: "0.0.0.0",
-      port,
-    });
-    this.#answerPings();
-    this.#answerStreams(Deno.listen({ hostname: "0.0.0.0", port }));
+    this.#socket = Deno.listenDatagram({ transport: "udp", hostname, port });
+    this.#listener = Deno.listen({ hostname, port });
+    this.#answerPackets();
+    this.#answerStreams();
+  }
+
+  [Symbol.dispose](): void {
+    this.#socket.close();
+    this.#listener.close();
+  }
+
+  /** Sends a message of the Serf layer to the agent. */
+  async send(message: SerfMessage): Promise<void> {
+    const body = encodeSerfMessage(message);
+    await this.#gossip([encodeMessage({ kind: "user", body })]);
   }
 
   async obey(order: MemberCommand): Promise<void> {
@@ -179,8 +220,9 @@ export class FakeMembers {
   #kill(i: number): Uint8Array {
     const { node, incarnation } = this.#states[i] as NodeState;
     this.#states[i] = { node, incarnation, state: "dead" };
-    const { name } = node;
-    return encodeMessage({ kind: "dead", incarnation, node: name, from: name });
+    // With the member itself as the sender, the message would be a leave.
+    const from = this.#states.at(i - 1)?.node.name ?? "";
+    return encodeMessage({ kind: "dead", incarnation, node: node.name, from });
   }
 
   async #return(): Promise<void> {
@@ -204,14 +246,13 @@ export class FakeMembers {
   }
 
   async #sendEvent(name: string): Promise<void> {
-    const body = encodeSerfMessage({
+    await this.send({
       kind: "userEvent",
       ltime: ++this.#ltime,
       name,
       payload: EMPTY_BYTES,
       coalesce: false,
     });
-    await this.#gossip([encodeMessage({ kind: "user", body })]);
   }
 
   async #gossip(messages: readonly Uint8Array[]): Promise<void> {
@@ -238,10 +279,11 @@ export class FakeMembers {
 
   // --- What they answer ----------------------------------------------------------
 
-  async #answerPings(): Promise<void> {
+  async #answerPackets(): Promise<void> {
     for await (const [packet, from] of this.#socket) {
       for (const part of this.#codec.open(packet).parts) {
         const message = decodeMessage(part);
+        if (message.kind === "user") this.#onMessage(message.body);
         if (message.kind !== "ping") continue;
         const { seqNo } = message;
         const ack = encodeMessage({ kind: "ack", seqNo, payload: EMPTY_BYTES });
@@ -250,8 +292,51 @@ export class FakeMembers {
     }
   }
 
-  async #answerStreams(listener: Deno.Listener): Promise<void> {
-    for await (const conn of listener) {
+  #onMessage(body: Uint8Array): void {
+    const message = decodeSerfMessage(body);
+    if (message.kind === "queryResponse") this.onReply(message);
+    if (message.kind !== "query" || message.name !== ANSWERED) return;
+    if (this.#answered.has(message.id)) return;
+    this.#answered.add(message.id);
+    this.#reply(message);
+  }
+
+  /** Each member sends an ack and a response, at a random time in the window of real agents. */
+  async #reply(query: QueryMessage): Promise<void> {
+    const { ltime, id } = query;
+    const bytes = Number(new TextDecoder().decode(query.payload));
+    const packetOf = (from: string, flags: number, payload: Uint8Array) => {
+      const reply = { ltime, id, from, flags, payload };
+      const body = encodeSerfMessage({ kind: "queryResponse", ...reply });
+      const message = encodeMessage({ kind: "user", body });
+      return this.#codec.seal(message, { crc: false });
+    };
+    const spreadMs = windowMs(replyPackets(query, this.#states.length), bytes);
+    const replies = this.#states.map(({ node: { name } }) => ({
+      afterMs: this.#random.fraction() * spreadMs,
+      packets: [
+        packetOf(name, ResponseFlag.ack, EMPTY_BYTES),
+        packetOf(name, 0, this.#text(bytes)),
+      ],
+    })).sort((a, b) => a.afterMs - b.afterMs);
+    // A step that begins late does not catch up, since real members are not held up together.
+    for (const step of Map.groupBy(replies, stepOf).values()) {
+      const ended = pause(REPLY_STEP_MS);
+      for (const packet of step.flatMap(({ packets }) => packets)) {
+        await this.#socket.send(packet, { ...this.#agent, transport: "udp" });
+      }
+      await ended;
+    }
+  }
+
+  /** Random hexadecimal digits, which compress about as well as the output of a command. */
+  #text(length: number): Uint8Array {
+    const digits = this.#random.fill(new Uint8Array(length)).toHex();
+    return utf8Bytes(digits.slice(0, length));
+  }
+
+  async #answerStreams(): Promise<void> {
+    for await (const conn of this.#listener) {
       this.#answerStream(conn).catch(() => {}).finally(() => conn.close());
     }
   }
@@ -272,6 +357,10 @@ export class FakeMembers {
       return;
     }
   }
+}
+
+function stepOf({ afterMs }: { readonly afterMs: number }): number {
+  return Math.floor(afterMs / REPLY_STEP_MS);
 }
 
 /** Does something so many times a second, for a while. */
@@ -314,7 +403,7 @@ if (import.meta.main) {
   const members = new FakeMembers(
     Number(count),
     Number(roles),
-    Number(port),
+    { port: Number(port) },
     {
       transport: "tcp",
       hostname,

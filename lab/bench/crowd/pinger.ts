@@ -4,7 +4,8 @@
  *     deno run -A lab/bench/crowd/pinger.ts AGENT
  *
  * For each line on standard input, it prints as JSON the agent's longest silence since the previous
- * line, and this process's own longest delay.
+ * line, and this process's own longest delay. After the line "rest", it sends no pings until the
+ * next line.
  */
 
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
@@ -33,6 +34,7 @@ const waiting = new Map<number, number>();
 let longestMs = 0;
 let latenessMs = 0;
 let seqNo = 0;
+let isResting = false;
 
 /** Earlier pings that have no answer were lost, as those to an agent that starts. */
 function endPause(until: number): void {
@@ -58,6 +60,8 @@ function ping(): void {
   const nowMs = performance.now();
   latenessMs = Math.max(latenessMs, nowMs - dueMs);
   dueMs = nowMs + EVERY_MS;
+  setTimeout(ping, EVERY_MS);
+  if (isResting) return;
   waiting.set(++seqNo, nowMs);
   socket.send(
     encodeMessage({
@@ -72,13 +76,13 @@ function ping(): void {
   ).catch(() => {
     // The agent does not listen yet.
   });
-  setTimeout(ping, EVERY_MS);
 }
 
 listen();
 ping();
 console.log("ready");
-for await (const _ of Deno.stdin.readable) {
+for await (const line of Deno.stdin.readable) {
+  isResting = new TextDecoder().decode(line).trim() === "rest";
   // The last ones may have no answer yet.
   endPause(seqNo);
   const report: Pause = { longestMs, ownLatenessMs: latenessMs };

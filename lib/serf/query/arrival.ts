@@ -30,6 +30,7 @@ import { millisecondsOf } from "../../kit/duration.ts";
 import type { CompileExpression } from "../../kit/expression.ts";
 import { QueryFlag, type QueryMessage } from "../../wire/serf_messages.ts";
 import type { ReplySender } from "./reply_sender.ts";
+import { repliersOf, replyPackets } from "./reply_spreader.ts";
 import { hasRingForwarding } from "../../wire/serf_tags.ts";
 import type { LeaseResult, QueryLeases } from "./lease.ts";
 import type { SerfCore } from "../core.ts";
@@ -66,6 +67,8 @@ interface WaitingQuery {
   readonly event: QueryEvent;
   readonly filters: readonly Uint8Array[];
   readonly flags: number;
+  /** How many members reply, if that is known. */
+  readonly repliers: number | undefined;
   readonly source: QuerySource;
   /** Whether it may have waited in our socket for longer than its timeout. */
   readonly mayHaveExpired: boolean;
@@ -150,11 +153,11 @@ export class ArrivedQueries {
     if (!isNew) return false;
     const { metrics, nowMs, swim } = this.#parts.core;
     metrics.queries.add(query.name);
-    const { filters, flags, timeoutNs } = query;
+    const { filters, flags, repliers, timeoutNs } = query;
     const mayHaveExpired = swim.inputWaitedMs >=
       Math.max(millisecondsOf(timeoutNs), QUERY_LIFETIME_MS_MIN);
     const event = eventOf(query, nowMs);
-    const arrived = { event, filters, flags, source, mayHaveExpired };
+    const arrived = { event, filters, flags, repliers, source, mayHaveExpired };
     this.#evaluate(arrived);
     return (flags & QueryFlag.noBroadcast) === 0 && !this.#mayBeOld(arrived);
   }
@@ -214,7 +217,7 @@ export class ArrivedQueries {
   #deliverWhenLeased(given: WaitingQuery): void {
     const { core, leases, results } = this.#parts;
     // The filters are views into a packet, and the query is kept longer than that.
-    const query = { ...given, filters: [] };
+    const query = { ...given, filters: [], repliers: repliersOf(given) };
     const { event, flags, source } = query;
     const alwaysNeedsLease = source !== undefined &&
       (flags & QueryFlag.requiresLease) !== 0;
@@ -260,7 +263,12 @@ export class ArrivedQueries {
 
   #deliver(query: WaitingQuery): void {
     const { core, replySender, internal } = this.#parts;
-    const { event, flags, source } = query;
+    const { event, flags, repliers = Infinity, source } = query;
+    if (!event.wantsResult) {
+      const members = Math.min(repliers, core.memberTable.upCount);
+      const packets = replyPackets({ ...event, flags }, members);
+      replySender.spreader.expect(event, packets);
+    }
     // The ack goes first, so that the originator knows that we have the query.
     if ((flags & QueryFlag.ack) !== 0) replySender.ack(event);
     const isOwn = source === undefined;

@@ -101,7 +101,7 @@ export class Queries {
   ) {
     this.#core = core;
     this.#isSearching = isSearching;
-    this.#running = new RunningQueries(core);
+    this.#running = new RunningQueries(core, () => this.#arrived.compiler);
     this.#replySender = new ReplySender(
       core,
       (own) => this.handleResponse(own),
@@ -355,6 +355,11 @@ export class Queries {
   giveUp(operation: OperationId): void {
     const ltime = this.#ltimes.get(operation);
     if (ltime !== undefined) this.#running.giveUp(ltime);
+  }
+
+  /** Sends the replies that are waiting to be spread. Call this before a leave or a shutdown. */
+  flushReplies(): void {
+    this.#replySender.spreader.flush();
   }
 
   /** Ends everything that is running with an error, because we shut down. */

@@ -3,7 +3,8 @@
  *
  * Both go to the originator as one datagram. With a relay factor, that many other members also get
  * a copy and pass it on; the originator counts each sender once. Responses to our own queries are
- * handed over directly, so that a node always receives its own responses.
+ * handed over directly, so that a node always receives its own responses. If many members reply,
+ * the packets wait in `reply_spreader.ts` first.
  *
  * The number sent per second is limited (`swim/limits.ts`). Beyond the limit, an ack or a copy is
  * dropped, and a response fails with an error. Queries between members cost work that no user has
@@ -25,6 +26,7 @@ import {
 } from "../../wire/serf_messages.ts";
 import { refusalOf, type SerfCore, StateError } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
+import { ReplySpreader } from "./reply_spreader.ts";
 
 /** The prefix of every response error, even if the query has nothing to do with keys. */
 const RESPOND_ERROR = "failed to respond to key query: ";
@@ -36,6 +38,7 @@ type Recipient = Pick<
 >;
 
 export class ReplySender {
+  readonly spreader: ReplySpreader;
   readonly #core: SerfCore;
   readonly #handleOwn: (response: QueryResponse) => void;
   readonly #answered = new WeakSet<QueryEvent>();
@@ -44,6 +47,7 @@ export class ReplySender {
   constructor(core: SerfCore, handleOwn: (response: QueryResponse) => void) {
     this.#core = core;
     this.#handleOwn = handleOwn;
+    this.spreader = new ReplySpreader(core);
   }
 
   /**
@@ -198,7 +202,7 @@ export class ReplySender {
     const mayReply = cost === "free" ||
       core.swim.mayReply("queryReplies", { name, address });
     if (!mayReply) return `too many go to ${address}`;
-    core.swim.sendUserMessage(address, encodeSerfMessage(message));
+    this.#transmit(query, address, encodeSerfMessage(message));
     return undefined;
   }
 
@@ -233,9 +237,14 @@ export class ReplySender {
     ) copies++;
     if (copies === 0) return undefined;
     for (const relay of core.memberTable.pickRelays(copies)) {
-      core.swim.sendUserMessage(relay, frame);
+      this.#transmit(query, relay, frame);
     }
     return undefined;
+  }
+
+  #transmit(query: Recipient, address: string, body: Uint8Array): void {
+    const send = () => this.#core.swim.sendUserMessage(address, body);
+    this.spreader.schedule(query, body.length, send);
   }
 }
 

@@ -39,6 +39,9 @@
  * A query may have any number of names. If they do not fit into one message, each member gets its
  * own copy (`direct_query.ts`).
  *
+ * In a large cluster, a query states how many members will reply, unless its node filter shows
+ * that. The members need the number to spread their replies (`reply_spreader.ts`).
+ *
  * Source: serf `query.go` (QueryResponse, DefaultQueryTimeout), `serf.go` (Query,
  * handleQueryResponse).
  */
@@ -46,6 +49,7 @@
 import type { Timer } from "../../kit/deadlines.ts";
 import { copyBytes, EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { nanosecondsOf } from "../../kit/duration.ts";
+import type { CompileExpression } from "../../kit/expression.ts";
 import { retransmitLimit } from "../../swim/protocol/broadcast_queue.ts";
 import { NAME_LENGTH_MAX } from "../../swim/config.ts";
 import {
@@ -61,7 +65,8 @@ import { type SerfCore, StateError } from "../core.ts";
 import type { QueryReply } from "../output.ts";
 import { userMessage } from "../queues.ts";
 import { clockQueryOf, copyFor, DirectQuery } from "./direct_query.ts";
-import { recipientsOf } from "./recipients.ts";
+import { matchingCount, recipientsOf } from "./recipients.ts";
+import { replyPackets, windowMs } from "./reply_spreader.ts";
 
 /** The parameters of a query. */
 export interface QueryParams {
@@ -188,9 +193,15 @@ export class RunningQueries {
   readonly #core: SerfCore;
   /** By Lamport time, oldest first. */
   readonly #queries = new Map<bigint, RunningQuery>();
+  readonly #compiler: () => CompileExpression | undefined;
 
-  constructor(core: SerfCore) {
+  /** @param compiler returns the compiler for expressions, once it is loaded */
+  constructor(
+    core: SerfCore,
+    compiler: () => CompileExpression | undefined = () => undefined,
+  ) {
     this.#core = core;
+    this.#compiler = compiler;
   }
 
   /**
@@ -202,8 +213,12 @@ export class RunningQueries {
     const { params, overtimeMs = 0 } = request;
     const timeoutMs = this.timeoutMs(params.timeoutMs, request.timeoutMsMin);
     const recipients = recipientsOf(core.memberTable, params);
-    const message = this.#message(params, recipients, timeoutMs);
-    const direct = this.#directQuery(message, recipients ?? []);
+    const bare = this.#message(params, recipients, timeoutMs);
+    const needsCopies = this.#needsCopies(bare, recipients ?? []);
+    const message = this.#withRepliers(bare, params, recipients, needsCopies);
+    const direct = needsCopies
+      ? new DirectQuery(core, message, recipients ?? [])
+      : undefined;
     const gossiped = direct === undefined ? message : clockQueryOf(message);
     this.#makeRoom();
     const { ltime, id } = message;
@@ -232,25 +247,46 @@ export class RunningQueries {
   }
 
   /**
-   * Prepares the copies of a query, unless it can be gossiped as one message.
+   * Whether a query is too long to be gossiped as one message.
    *
    * @throws {RangeError} if it is too long even with a single name
    */
-  #directQuery(
-    message: QueryMessage,
-    names: readonly string[],
-  ): DirectQuery | undefined {
+  #needsCopies(message: QueryMessage, names: readonly string[]): boolean {
     const core = this.#core;
     const limit = core.config.queryBytesMax;
     const { length } = encodeSerfMessage(message);
     const fits = length <= limit &&
       (names.length <= 1 || length < core.queues.messageBytesMax);
-    if (fits) return undefined;
+    if (fits) return false;
     const copy = names.length > 1 && copyFor(message, longestOf(names));
     if (!copy || encodeSerfMessage(copy).length > limit) {
       throw new RangeError(`query exceeds limit of ${limit} bytes`);
     }
-    return new DirectQuery(core, message, names);
+    return true;
+  }
+
+  /**
+   * Adds the number of replying members to a query, if they need it. The number does not count
+   * towards the size limit, and is left out if the query would no longer fit a packet.
+   */
+  #withRepliers(
+    message: QueryMessage,
+    { filterTags = new Map(), wantsResults }: QueryParams,
+    recipients: readonly string[] | undefined,
+    needsCopies: boolean,
+  ): QueryMessage {
+    const { config, memberTable, queues } = this.#core;
+    const packetsMax = replyPackets(message, memberTable.upCount);
+    const isNeeded = !wantsResults && (needsCopies || filterTags.size > 0) &&
+      windowMs(packetsMax, config.queryResponseBytesMax) > 0;
+    if (!isNeeded) return message;
+    const repliers =
+      matchingCount(memberTable, filterTags, recipients, this.#compiler()) ??
+        recipients?.length;
+    if (repliers === undefined) return message;
+    const counted = { ...message, repliers };
+    const fits = encodeSerfMessage(counted).length < queues.messageBytesMax;
+    return needsCopies || fits ? counted : message;
   }
 
   /** Handles an ack or a response, which may not match any query that this node originated. */

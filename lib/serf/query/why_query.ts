@@ -106,7 +106,7 @@ export function whyHandler(
   core: SerfCore,
   replySender: ReplySender,
 ): InternalHandler {
-  return (query) => {
+  const answer: InternalHandler = (query) => {
     const { swim, dependencies: { wallMs } } = core;
     const { facts, local } = swim;
     if (facts === undefined) return;
@@ -133,4 +133,6 @@ export function whyHandler(
       replySender.respondInternally(query, response, "why");
     }
   };
+  // The ages of the facts count from the arrival of the response.
+  return (query) => replySender.spreader.postpone(query, () => answer(query));
 }

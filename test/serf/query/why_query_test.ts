@@ -25,6 +25,7 @@ function answersTo(
 ): Uint8Array[] {
   const sent: Uint8Array[] = [];
   const answers = {
+    spreader: { postpone: (_: QueryEvent, respond: () => void) => respond() },
     fits: (_: QueryEvent, bytes: Uint8Array) => bytes.length < 1_000,
     respondInternally: (_: QueryEvent, bytes: Uint8Array) => sent.push(bytes),
   } as unknown as ReplySender;
