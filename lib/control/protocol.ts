@@ -45,10 +45,16 @@ export const RESPONSE_LIMITS: ScanLimits = {
 };
 
 /**
- * The maximum number of records that may wait in one event stream, monitor or
- * query. Further records are dropped, but never the end of a query.
+ * The maximum number of records that may wait in one event stream or monitor.
+ * Further records are dropped.
  */
 export const WAITING_RECORDS_MAX = 512;
+/**
+ * The maximum number of acks and responses that may wait on one connection. A
+ * large cluster replies faster than a script reads. Further replies are
+ * dropped, but never the end of a query.
+ */
+export const WAITING_REPLIES_MAX = 131_072;
 
 /**
  * The maximum number of queries on one connection that are running or still

@@ -7,7 +7,12 @@
 import type { Scope } from "../access/permissions.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import { type EventFilter, isEventWanted } from "./event_filter.ts";
-import { RpcErrorText, STREAMS_MAX, WAITING_RECORDS_MAX } from "./protocol.ts";
+import {
+  RpcErrorText,
+  STREAMS_MAX,
+  WAITING_RECORDS_MAX,
+  WAITING_REPLIES_MAX,
+} from "./protocol.ts";
 import {
   encodeEvent,
   encodeLine,
@@ -74,9 +79,15 @@ function isOfQuery({ content }: { readonly content: unknown }): boolean {
   return content === REPLIES || content === RESULTS;
 }
 
+/** Counts the waiting records of one or more streams. */
+interface Quota {
+  readonly max: number;
+  used: number;
+}
+
 /**
- * The records that wait for one subscriber, which may be slow. Beyond
- * `WAITING_RECORDS_MAX`, new records are dropped.
+ * The records that wait for one subscriber, which may be slow. Beyond its
+ * quota, new records are dropped.
  *
  * The log reports dropping only once, until the queue is half empty again. A
  * line for each dropped record would go to monitors too, be dropped there, and
@@ -94,11 +105,13 @@ export class RecordStream<Item> {
    *
    * @param seq the sequence number of the request that opened it
    * @param onDrop is called when the stream begins to drop records
+   * @param quota may be shared with other streams
    */
   constructor(
     readonly seq: bigint,
     readonly content: Content<Item>,
     readonly onDrop: () => void,
+    readonly quota: Quota = { max: WAITING_RECORDS_MAX, used: 0 },
   ) {}
 
   /** Whether the last record has been taken. */
@@ -112,8 +125,8 @@ export class RecordStream<Item> {
    * @returns whether it was added
    */
   offer(item: Item): boolean {
-    const hasRoom = this.#items.length - this.#uncounted < WAITING_RECORDS_MAX;
-    if (hasRoom || this.content.isLossless) {
+    if (this.quota.used < this.quota.max || this.content.isLossless) {
+      this.quota.used++;
       this.#items.push(item);
       return true;
     }
@@ -133,6 +146,7 @@ export class RecordStream<Item> {
 
   /** Adds the last record, which is never dropped. */
   end(last: Item): void {
+    this.quota.used++;
     this.#items.push(last);
     this.#hasEnd = true;
   }
@@ -142,14 +156,17 @@ export class RecordStream<Item> {
     const [first] = this.#items;
     if (first === undefined) return undefined;
     const records: Uint8Array[] = [];
-    for (let bytes = 0; bytes < WRITE_BYTES && this.#items.length > 0;) {
-      const item = this.#items.shift() as Item;
+    let bytes = 0;
+    for (const item of this.#items) {
+      if (bytes >= WRITE_BYTES) break;
       const record = this.content.encode(this.seq, item);
       records.push(record);
       bytes += record.length;
       if (this.#uncounted > 0) this.#uncounted--;
+      else this.quota.used--;
     }
-    if (this.#items.length <= WAITING_RECORDS_MAX / 2) this.#isDropping = false;
+    this.#items.splice(0, records.length);
+    if (this.quota.used <= this.quota.max / 2) this.#isDropping = false;
     return { word: this.content.wordOf(first), records };
   }
 }
@@ -170,6 +187,7 @@ export class RecordStreams {
    */
   readonly #pending = new Map<bigint, QueryEvent>();
   #lastId = 0n;
+  readonly #repliesQuota: Quota = { max: WAITING_REPLIES_MAX, used: 0 };
   /** The permissions that each query needed when it was sent. */
   readonly #scopes = new WeakMap<QueryStream, readonly Scope[]>();
   /** All streams in round-robin order; the first writes next. */
@@ -237,14 +255,20 @@ export class RecordStreams {
     scopes: readonly Scope[] = [],
     { hasResults = false } = {},
   ): QueryStream {
-    const stream = this.#open(seq, hasResults ? RESULTS : REPLIES);
+    const stream = hasResults
+      ? this.#open(seq, RESULTS)
+      : this.#open(seq, REPLIES, this.#repliesQuota);
     this.#scopes.set(stream, scopes);
     return stream;
   }
 
-  #open<Item>(seq: bigint, content: Content<Item>): RecordStream<Item> {
+  #open<Item>(
+    seq: bigint,
+    content: Content<Item>,
+    quota?: Quota,
+  ): RecordStream<Item> {
     const text = this.#dropText(content.name);
-    const stream = new RecordStream(seq, content, () => this.warn(text));
+    const stream = new RecordStream(seq, content, () => this.warn(text), quota);
     this.#rotation.push(stream);
     return stream;
   }

@@ -9,6 +9,7 @@ import {
   QUERIES_MAX,
   STREAMS_MAX,
   WAITING_RECORDS_MAX,
+  WAITING_REPLIES_MAX,
 } from "../../lib/control/protocol.ts";
 import {
   PENDING_QUERIES_MAX,
@@ -366,18 +367,29 @@ Deno.test("ServerSession writes the replies to a query after its answer", () => 
   assert.deepEqual(replies(session), [], "it is over");
 });
 
-Deno.test("ServerSession drops replies for a slow reader, but never the end", () => {
+Deno.test("ServerSession keeps the replies of 10,000 members for a slow reader", () => {
   const { session, stream } = querying(5);
-  for (let i = 0; i < WAITING_RECORDS_MAX + 3; i++) {
-    stream.offer({ kind: "ack", from: `n${i}` });
+  for (let i = 0; i < 20_000; i++) stream.offer({ kind: "ack", from: `n${i}` });
+  const shown = replies(session).filter((each) => !each.endsWith(" ok"));
+  assert.equal(shown.length, 20_000);
+});
+
+Deno.test("ServerSession limits the waiting replies of all queries together, but never drops an end", () => {
+  const { session, stream } = querying(5);
+  session.handleBytes(request("query", 6, encodeQuery({ name: "load" })));
+  const second = session.openQuery();
+  session.answer({ error: "" });
+  const ack = { kind: "ack", from: "a" } as const;
+  for (let i = 0; i < WAITING_REPLIES_MAX / 2; i++) {
+    assert.ok(stream.offer(ack) && second.offer(ack));
   }
-  stream.end({ kind: "done" });
+  assert.ok(!second.offer(ack) && !second.offer(ack));
+  second.end({ kind: "done" });
   assert.deepEqual(logOf(session.drain()), [
     `[WARN] agent.ipc: Dropping query replies to ipc.client: ${PEER}`,
   ]);
-  const shown = replies(session).filter((each) => !each.endsWith(" ok"));
-  assert.equal(shown.length, WAITING_RECORDS_MAX + 1);
-  assert.equal(shown.at(-1), "done ");
+  assert.ok(replies(session).includes("done "));
+  assert.ok(stream.offer(ack), "there is room again");
 });
 
 Deno.test("ServerSession limits the queries of one connection", () => {

@@ -228,7 +228,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "Running queries of one client": [
     "control/protocol.ts QUERIES_MAX",
-    "control/protocol.ts WAITING_RECORDS_MAX",
+    "control/protocol.ts WAITING_REPLIES_MAX",
   ],
   "A request on the RPC port ": ["control/protocol.ts bytesMax"],
   "A regular expression": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
