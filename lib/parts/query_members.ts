@@ -7,14 +7,20 @@
  *                 └────── no response ◀──────┘
  *
  * The filter of a query has space for only a few names, so the names are split into groups. One
- * query to all members may then be cheaper. HashiCorp's agents and earlier releases do not know
- * these queries, and only send an ack.
+ * query to all members may then be cheaper. A member sees only the size of its own group, and
+ * replies at once, so many groups are sent over the time that their replies need. HashiCorp's
+ * agents and earlier releases do not know these queries, and only send an ack.
  */
 
 import { withInternal } from "../kit/internal_options.ts";
 import { groupsOf, NAMES_BYTES } from "../kit/name_groups.ts";
+import { pause } from "../net/clock.ts";
 import type { QueryReply } from "../serf/output.ts";
+import { windowMs } from "../serf/query/reply_spreader.ts";
 import type { QueryDefinition } from "./query_definitions.ts";
+
+/** The assumed length of a reply. Most are shorter. */
+const REPLY_BYTES = 256;
 
 /** The options of `RpcClient.query` that `queryMembers` uses. */
 export interface QuerySendOptions {
@@ -93,14 +99,24 @@ export async function queryMembers<Payload, Answer>(
     }
   };
 
+  const queryGroups = (groups: readonly (readonly string[])[]) => {
+    const packetsEach = (definition.acks ? 2 : 1) *
+      (1 + (definition.relays ?? 0));
+    let packets = 0;
+    return Promise.all(groups.map(async (names) => {
+      const waitMs = windowMs(packets, REPLY_BYTES);
+      packets += names.length * packetsEach;
+      if (waitMs > 0) await pause(waitMs);
+      await queryGroup(names, false);
+    }));
+  };
+
   let silent = targets;
   for (let round = 0; round < rounds; round++) {
     const groups = groupsOf(silent, nameBytesMax);
     const isForAll = broadcast === "always" ||
       broadcast === "ifMany" && groups.length > 1;
-    await (isForAll
-      ? queryGroup(silent, true)
-      : Promise.all(groups.map((names) => queryGroup(names, false))));
+    await (isForAll ? queryGroup(silent, true) : queryGroups(groups));
     silent = targets.filter((name) => !answers.has(name));
     if (silent.length === 0) break;
   }

@@ -70,3 +70,14 @@ Deno.test("queryMembers() tells members that do not know the question by their a
   assert.deepEqual([...acks], of);
   assert.deepEqual([...answers], [["member-0", "yes"]]);
 });
+
+Deno.test("queryMembers() sends many groups over the time that their replies need", async () => {
+  const cluster = new Cluster(() => 1);
+  const targets = Array.from({ length: 500 }, (_, i) => `member-${i}`);
+  const startMs = performance.now();
+  const asking = queryMembers(cluster, QUESTION, "?", { targets });
+  const atOnce = cluster.queries.flatMap(({ nodes }) => nodes ?? []).length;
+  assert.ok(atOnce > 0 && 2 * atOnce <= 256, `${atOnce} members at once`);
+  assert.equal((await asking).answers.size, 500);
+  assert.ok(performance.now() - startMs > 300);
+});
