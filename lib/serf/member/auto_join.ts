@@ -51,6 +51,8 @@ import { successorProblem, tellsClustersApart } from "./successor.ts";
 const CONCURRENT_MAX = { seed: 16, snapshot: 4, mdns: 16 } as const;
 /** How many members of the snapshot are tried at once if a peer's state lacks them. */
 const MISSING_TRIES = 3;
+/** How long the next member of the snapshot waits for a join that has passed the handshake, ms. */
+const JOIN_HEAD_START_MS = 2_000;
 /** Discovered addresses are ignored while this many candidates wait. Discovery finds them again. */
 const DISCOVERED_MAX = 1_024;
 /** Maximum number of seeds whose last member is remembered. The oldest entry is evicted first. */
@@ -115,8 +117,6 @@ interface Candidate {
  */
 interface Attempt {
   readonly candidate: Candidate;
-  /** Whether a member of the snapshot has answered the handshake. */
-  hasAnswered?: true;
 }
 
 /** The member that we last saw at a seed. */
@@ -284,11 +284,9 @@ export class AutoJoiner {
   advance(): void {
     const core = this.#core;
     while (core.state === "alive") {
-      const awaitsState = this.#headStart.isSet ||
-        [...this.#running].some(({ hasAnswered }) => hasAnswered);
       const index = this.#waiting.findIndex(({ from }) =>
         this.#running.size < CONCURRENT_MAX[from] &&
-        !(from === "snapshot" && awaitsState)
+        !(from === "snapshot" && this.#headStart.isSet)
       );
       const candidate = this.#waiting[index];
       if (candidate === undefined) return;
@@ -309,20 +307,23 @@ export class AutoJoiner {
       }
       const onEnd: JoinListener = (outcome) =>
         this.#onAttemptEnded(attempt, outcome);
-      this.#joins.seek(this.#guarded(attempt), ignoreOld, onEnd);
+      this.#joins.seek(this.#guarded(candidate), ignoreOld, onEnd);
     }
   }
 
   /** The target of a candidate, with the checks that its source needs. */
-  #guarded(attempt: Attempt): JoinTarget {
-    const { candidate } = attempt;
+  #guarded(candidate: Candidate): JoinTarget {
     switch (candidate.from) {
       case "seed":
         return this.#guardedSeed(candidate);
       case "snapshot":
         return this.#withNameCheck({
           ...candidate.target,
-          refusePeer: () => void (attempt.hasAnswered = true),
+          refusePeer: () => {
+            // The handshake has succeeded, so the join probably will.
+            this.#headStart.set(this.#core.nowMs + JOIN_HEAD_START_MS);
+            return undefined;
+          },
         });
       case "mdns":
         return candidate.target;

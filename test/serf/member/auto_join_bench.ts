@@ -11,6 +11,8 @@ export class AutoJoinerBench {
   readonly tries: [atMs: number, address: string][] = [];
   readonly givenUp: string[] = [];
   readonly finder: AutoJoiner;
+  /** Lets the last try pass its handshake. */
+  passHandshake = () => {};
   readonly #joins: (JoinListener | undefined)[] = [];
   #ended = 0;
 
@@ -19,7 +21,8 @@ export class AutoJoinerBench {
     const restored = readText(snapshot);
     this.parts = new Parts({ snapshot: { restored }, ...options });
     this.finder = new AutoJoiner(this.parts.core, {
-      seek: ({ address }, _ignoreOld, onEnd) => {
+      seek: ({ address, refusePeer }, _ignoreOld, onEnd) => {
+        this.passHandshake = () => void refusePeer?.([]);
         this.tries.push([this.parts.core.nowMs, address]);
         this.#joins.push(onEnd);
       },

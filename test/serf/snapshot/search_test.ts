@@ -65,6 +65,13 @@ Deno.test("AutoJoiner tries up to four silent members of a snapshot, half a seco
   assert.deepEqual(bench.tries.map(([atMs]) => atMs), [0, 500, 1_000, 1_500]);
 });
 
+Deno.test("AutoJoiner waits two seconds for a member that falls silent after the handshake", () => {
+  const bench = new AutoJoinerBench(members(30));
+  bench.passHandshake();
+  bench.waitInSilence();
+  assert.deepEqual(bench.tries.map(([atMs]) => atMs), [0, 2_000, 2_500, 3_000]);
+});
+
 Deno.test("AutoJoiner tries the next member of a snapshot when one refuses, each once, in random order", () => {
   const bench = new AutoJoinerBench(members(30));
   for (let i = 1; i <= 30; i++) {
