@@ -91,6 +91,11 @@ const REPLY_STEP_MS = 10;
 export class FakeMembers implements Disposable {
   /** Gets the agent's acks and responses to queries. */
   onReply: (reply: QueryResponse) => void = () => {};
+  /**
+   * Whether replies wait for an agent that is behind with reading. A test needs this, because a
+   * busy machine must slow down both sides alike.
+   */
+  waitsForAgent = false;
   readonly #states: NodeState[];
   readonly #codec = new PacketCodec(CONFIG);
   readonly #socket: Deno.DatagramConn;
@@ -100,6 +105,7 @@ export class FakeMembers implements Disposable {
   readonly #answered = new Set<number>();
   readonly #agent: Deno.NetAddr;
   readonly #roles: number;
+  #onAck = () => {};
   #changes = 0;
   #ltime = 1n;
 
@@ -284,6 +290,7 @@ export class FakeMembers implements Disposable {
       for (const part of this.#codec.open(packet).parts) {
         const message = decodeMessage(part);
         if (message.kind === "user") this.#onMessage(message.body);
+        if (message.kind === "ack") this.#onAck();
         if (message.kind !== "ping") continue;
         const { seqNo } = message;
         const ack = encodeMessage({ kind: "ack", seqNo, payload: EMPTY_BYTES });
@@ -325,8 +332,18 @@ export class FakeMembers implements Disposable {
       for (const packet of step.flatMap(({ packets }) => packets)) {
         await this.#socket.send(packet, { ...this.#agent, transport: "udp" });
       }
+      if (this.waitsForAgent) await this.#agentHasRead();
       await ended;
     }
+  }
+
+  /** The agent reads its packets in order, so its ack of a ping shows that it has read the rest. */
+  async #agentHasRead(): Promise<void> {
+    const acked = new Promise<void>((resolve) => this.#onAck = resolve);
+    const source = { sourceAddr: EMPTY_BYTES, sourcePort: 0, sourceNode: "" };
+    const ping = encodeMessage({ kind: "ping", seqNo: 1, node: "", ...source });
+    await this.#gossip([ping]);
+    await acked;
   }
 
   /** Random hexadecimal digits, which compress about as well as the output of a command. */

@@ -1,16 +1,20 @@
-/** A real agent among 2,000 imitated members: as the originator of a query, and as a member. */
+/**
+ * A real agent among 2,000 imitated members: as the originator of a query, and as a member.
+ *
+ * Whether an originator reads fast enough depends on the machine. The simulator tests that
+ * (`lab/sim/scenarios/replies_test.ts`), and `bench:crowd` measures it.
+ */
 
 import assert from "node:assert/strict";
 import { parseIp } from "../../../lib/kit/address.ts";
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
 import { QueryFlag } from "../../../lib/wire/serf_messages.ts";
 import { testCluster } from "../../../test/tools/e2e/harness.ts";
+import { SerfProcess } from "../../../test/tools/process.ts";
 import { ANSWERED, FakeMembers } from "./members.ts";
 
 /** Their replies are more than the agent's enlarged buffer holds. */
 const MEMBERS = 2_000;
-/** An agent that gets no processor for half a second still loses replies. */
-const ATTEMPTS = 5;
 const QUERIES = 15;
 
 testCluster(
@@ -34,14 +38,16 @@ testCluster(
     );
 
     await step("serf query prints all acks and responses", async () => {
-      let counts = [0, 0];
-      for (let i = 0; i < ATTEMPTS && Math.min(...counts) < MEMBERS; i++) {
-        const args = ["-timeout=10s", ANSWERED, "900"];
-        const printed = await agent.succeed("ours", "query", args);
-        counts = [/^Ack from 'member/gm, /^Response from 'member/gm]
-          .map((line) => printed.match(line)?.length ?? 0);
-      }
-      assert.deepEqual(counts, [MEMBERS, MEMBERS]);
+      members.waitsForAgent = true;
+      const args = [...agent.rpcFlags, "-timeout=10m", ANSWERED, "900"];
+      await using query = new SerfProcess(["query", ...args]);
+      const counts = () =>
+        [/^Ack from 'member/gm, /^Response from 'member/gm]
+          .map((line) => query.stdout.match(line)?.length ?? 0);
+      await cluster.eventually("all replies are printed", () => {
+        assert.deepEqual(counts(), [MEMBERS, MEMBERS]);
+        return true;
+      });
     });
 
     const delaysMs: number[] = [];
