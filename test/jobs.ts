@@ -15,6 +15,7 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Job, Plan } from "./plan.ts";
 import { progressLine, type Result, resultOf } from "./results.ts";
+import { needsBrowser } from "./tiers.ts";
 import { SHORT_TIER, SKIPPED_FILE } from "./tools/programs.ts";
 import { ROOT } from "./tools/run.ts";
 
@@ -82,9 +83,20 @@ export class JobRunner implements Disposable {
     const computingAtOnce = waiting.length === 0 ? 2 * processors : processors;
     await Promise.all([
       this.#runAll(computing, computingAtOnce),
-      this.#runAll(waiting, WAITING_AT_ONCE),
+      this.#runWaiting(waiting),
       examples.length > 0 && this.#runExamples(examples),
     ]);
+  }
+
+  /**
+   * Runs the tests with a browser last. Other tests add network devices, and Chromium aborts its
+   * requests whenever an address of the machine changes, even requests to loopback.
+   */
+  async #runWaiting(jobs: readonly Job[]): Promise<void> {
+    const browsing = jobs.filter(({ files }) => files.some(needsBrowser));
+    const others = jobs.filter((job) => !browsing.includes(job));
+    await this.#runAll(others, WAITING_AT_ONCE);
+    await this.#runAll(browsing, WAITING_AT_ONCE);
   }
 
   async #runAll(jobs: readonly Job[], atOnce: number): Promise<void> {

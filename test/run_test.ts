@@ -13,7 +13,7 @@ import {
 import { type Plan, planOf } from "./plan.ts";
 import { lastLine, type Result, resultOf, slowestOf, sum } from "./results.ts";
 import { forbiddenSkips } from "./skips.ts";
-import { tierOf } from "./tiers.ts";
+import { needsBrowser, tierOf } from "./tiers.ts";
 import { TIMES, timesAfter } from "./times.ts";
 import { filesIn } from "./tools/files_in.ts";
 import { tempFolder } from "./tools/folder.ts";
@@ -288,5 +288,15 @@ Deno.test("packagesOf() names each package of Debian once", () => {
     "serf",
     "nftables",
     "util-linux",
+  ]);
+});
+
+Deno.test("needsBrowser() finds the tests that use Chromium", () => {
+  assert.deepEqual(filesOf(planOf([], "all")).filter(needsBrowser), [
+    "lab/faults/troubles_test.ts",
+    "lab/screenshots/screenshots_test.ts",
+    "test/e2e/dashboard_actions_test.ts",
+    "test/e2e/dashboard_test.ts",
+    "test/parts/http/ui/outage_test.ts",
   ]);
 });

@@ -44,6 +44,12 @@ export function tierOf(file: string): Tier {
   return isInLongFolder || declaresNeed(path) ? "long" : "short";
 }
 
+export function needsBrowser(file: string): boolean {
+  return /\blacks\([^)]*"chromium"|\bneeds: \[[^\]]*"chromium"/.test(
+    textOf(file),
+  );
+}
+
 function declaresNeed(file: string): boolean {
   const paths = new Set([file]);
   for (const path of paths) {
