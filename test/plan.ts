@@ -42,7 +42,6 @@ export interface Plan {
 
 /**
  * Finds the files at or below the given paths; without paths, all of them.
- * A path that does not exist is Deno's to refuse.
  */
 export function planOf(paths: readonly string[], scope: Scope): Plan {
   const given = paths.length === 0 ? ["test", "lab", ...DOCUMENTED] : paths;

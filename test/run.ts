@@ -11,6 +11,7 @@
  * Only `--write-times` changes a file under version control.
  */
 
+import { existsSync } from "node:fs";
 import { installMissing } from "./installing.ts";
 import { JobRunner, write } from "./jobs.ts";
 import { type Plan, planOf, type Scope } from "./plan.ts";
@@ -38,7 +39,7 @@ const USAGE = `Usage: deno task test [FLAG ...]           the short tier
   --write-times   updates test/times.json, which decides the order of the jobs
 
 Other flags go to deno test, such as --filter=NAME or --trace-leaks. Their
-values must follow an equals sign.`;
+values must follow an equals sign. The tests of lib/DIR are in test/DIR.`;
 
 const OWN_FLAGS = [
   "--all",
@@ -65,6 +66,22 @@ interface Call {
 
 /** A step before the tests has failed. */
 class PreparationError extends Error {}
+
+/** Why the arguments make no sense; `undefined` if they do. */
+function problemOf(args: readonly string[], call: Call): string | undefined {
+  const { paths, flags, scope, writesTimes } = call;
+  if (args.includes("--filter")) return "write --filter=NAME";
+  const wrong = paths.find((path) => !existsSync(path));
+  if (wrong !== undefined) return `there is no file or directory "${wrong}"`;
+  if (args.includes("--quick") && args.includes("--long")) {
+    return "--quick and --long exclude each other";
+  }
+  const isComplete = scope === "all" && paths.length === 0 &&
+    flags.every((flag) => flag === "--no-check");
+  return writesTimes && !isComplete
+    ? "--write-times needs a run of all tests"
+    : undefined;
+}
 
 function callOf(args: readonly string[]): Call {
   const has = (flag: string) => args.includes(flag);
@@ -191,7 +208,7 @@ async function runTests(call: Call, signal: AbortSignal): Promise<boolean> {
   if (scope === "short" && plan.omitted.length > 0) write(omissionText(plan));
   const isEmpty = counts.passed + counts.failed + counts.skipped === 0;
   if (signal.aborted) console.error("error: the run was interrupted");
-  else if (isEmpty) console.error("error: no test was run");
+  else if (isEmpty) console.error(`error: no test was run\n\n${USAGE}`);
   write(`${lastLine(counts)}\n`);
   const hasPassed = counts.failed === 0 && !isEmpty && !signal.aborted;
   if (hasPassed && call.writesTimes) {
@@ -206,10 +223,9 @@ async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   const call = callOf(args);
-  const isComplete = call.scope === "all" && call.paths.length === 0 &&
-    call.flags.every((flag) => flag === "--no-check");
-  if (call.writesTimes && !isComplete) {
-    console.error("error: --write-times needs a run of all tests");
+  const problem = problemOf(args, call);
+  if (problem !== undefined) {
+    console.error(`error: ${problem}\n\n${USAGE}`);
     return 1;
   }
   addFoldersOfRoot();

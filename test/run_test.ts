@@ -300,3 +300,15 @@ Deno.test("needsBrowser() finds the tests that use Chromium", () => {
     "test/parts/http/ui/outage_test.ts",
   ]);
 });
+
+Deno.test("arguments that would run other tests than intended are refused", async () => {
+  const refusals = {
+    "test/kit --filter ring": "write --filter=NAME",
+    "test/swimm": 'there is no file or directory "test/swimm"',
+    "--quick --long": "--quick and --long exclude each other",
+  };
+  for (const [args, reason] of Object.entries(refusals)) {
+    const { code, stderr } = await runTests(...args.split(" "));
+    assert.deepEqual([code, stderr.split("\n")[0]], [1, `error: ${reason}`]);
+  }
+});
