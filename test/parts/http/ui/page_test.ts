@@ -8,7 +8,7 @@ import { servePort } from "../../../tools/http_port.ts";
 const ROOT = new URL("../../../../", import.meta.url);
 
 Deno.test("the types of the dashboard's scripts are right", async () => {
-  const { compilerOptions, imports, nodeModulesDir } = JSON.parse(
+  const { compilerOptions, imports, nodeModulesDir, unstable } = JSON.parse(
     await Deno.readTextFile(new URL("deno.json", ROOT)),
   );
   const folder = await Deno.makeTempDir();
@@ -20,6 +20,7 @@ Deno.test("the types of the dashboard's scripts are right", async () => {
       config,
       JSON.stringify({
         nodeModulesDir,
+        unstable,
         imports,
         compilerOptions: {
           ...compilerOptions,
