@@ -505,7 +505,7 @@ const SCENARIOS: readonly Mutation[] = [
     file: "lib/wire/packet.ts",
     right: "if (this.#config.speaksBoth) this.#otherKey = PLAINTEXT;",
     wrong: "",
-    tests: ["test/scenarios/encryption_on_test.ts"],
+    tests: ["test/wire/packet_test.ts"],
   },
 ];
 
@@ -523,7 +523,7 @@ const VIEWS: readonly Mutation[] = [
     file: "lib/views/engine.ts",
     right: "return alive >= ISOLATION_MEMBERS_MIN",
     wrong: "return -alive >= ISOLATION_MEMBERS_MIN",
-    tests: ["lab/traffic/traffic_test.ts"],
+    tests: ["test/views/stable_list_test.ts"],
   },
   {
     effect: "a stranger at the address of a lost server gets its traffic",

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { concatBytes, EMPTY_BYTES, equalBytes } from "../../lib/kit/bytes.ts";
+import { PLAINTEXT } from "../../lib/wire/codec_config.ts";
 import { encodeCompound } from "../../lib/wire/compound.ts";
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";
@@ -165,6 +166,16 @@ Deno.test("PacketCodec.open() accepts plaintext only without keys or with verify
   assert.deepEqual(lenient.open(packet).parts, [packet]);
   const strict = new PacketCodec(codecConfig({ keys: [KEY] }));
   assert.throws(() => strict.open(packet), WireError);
+});
+
+Deno.test("PacketCodec.otherKey tells that a sender has no key, so that it gets plaintext", () => {
+  const config = codecConfig({ keys: [KEY], verifyIncoming: false });
+  const codec = new PacketCodec({ ...config, speaksBoth: true });
+  const message = Uint8Array.of(8, 1, 2);
+  codec.open(message);
+  assert.equal(codec.otherKey, PLAINTEXT);
+  codec.open(codec.seal(message, { crc: false }));
+  assert.equal(codec.otherKey, undefined);
 });
 
 Deno.test("PacketCodec.open() reverses seal()", () => {

@@ -86,12 +86,15 @@ Deno.test("an agent that has not met the cluster leaves the file alone", async (
   const other = new Target();
   await Deno.writeTextFile(other.file, "a b ");
   await using late = await PluginBench.start(other.entry(), [], COLD);
+  const unwritten = new Target();
+  await using _first = await PluginBench.start(unwritten.entry(), [], COLD);
   // The first one goes through several cycles meanwhile.
   for (const members of [[A], [A, B], [B]]) {
     plugin.set(members);
     await plugin.inStep();
   }
   assert.equal(other.written, "a b ");
+  assert.throws(() => unwritten.served, Deno.errors.NotFound);
   late.set([A]);
   await late.inStep();
   assert.equal(other.served, "a ");
