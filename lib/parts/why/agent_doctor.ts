@@ -464,7 +464,7 @@ function bufferOf({ receiveBuffer }: DoctorInput): Check {
       dropped > 0,
       "warn",
       `The system dropped ${dropped} packets, because ${size} were full`,
-      "Give the agent more CPU time; then raise net.core.rmem_default and restart it.",
+      "Give the agent more CPU time; then raise net.core.rmem_default to 4194304, and restart it.",
     ],
   );
 }
