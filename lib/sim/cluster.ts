@@ -268,6 +268,7 @@ export class Cluster {
       compileExpression,
       random: new Random(deriveSeed(seed, node.index, node.life)),
       nextNonce: () => nonces.fill(new Uint8Array(12)),
+      wallMs: () => node.wallMs(this.nowMs),
       internNode: (descriptor, port) => this.#pool.intern(descriptor, port),
       shareRow: (record) => this.#pool.share(record),
       ...this.#formed,

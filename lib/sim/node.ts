@@ -98,6 +98,8 @@ export class StreamEnd {
  * `query` of `deno task bench:crowd` measures it.
  */
 const PACKET_READ_MS = 0.25;
+/** The wall clock at the virtual time 0: the first of January 2026. */
+const EPOCH_MS = 1_767_225_600_000;
 
 /** A node of a simulated cluster. Read it freely, but change it through the `Cluster`. */
 export class SimNode {
@@ -132,6 +134,8 @@ export class SimNode {
   savedKeys: readonly Uint8Array[] | undefined;
   /** How far its own clock is ahead of the virtual time, whole ms. */
   aheadMs = 0;
+  /** How far its wall clock is wrong, ms. */
+  wallErrorMs = 0;
   /** How long it is busy after reading a packet, ms. */
   readMs: number = PACKET_READ_MS;
   /** How late it handles each message, ms. */
@@ -189,6 +193,11 @@ export class SimNode {
   /** The time on its own clock at a virtual instant, ms. */
   clockMs(nowMs: number): number {
     return nowMs + this.aheadMs;
+  }
+
+  /** The time on its wall clock at a virtual instant, ms since 1970. */
+  wallMs(nowMs: number): number {
+    return EPOCH_MS + this.clockMs(nowMs) + this.wallErrorMs;
   }
 
   get isUp(): boolean {
