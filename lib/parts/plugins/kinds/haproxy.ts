@@ -357,7 +357,7 @@ class Haproxy implements LivePlugin {
         ? server
         : { ...server, name: `${name}:${i}`, id: replacementId(id, i) };
       const isFree = (inFile.get(next.name) ?? fixedArgs) === fixedArgs &&
-        (this.#runningArgs.has(next.name)
+        (this.#runningArgs.has(next.name) || this.#runningIds.has(next.name)
           ? !this.#needsReplacement(next)
           : !this.#runningNames.has(next.id ?? 0));
       if (isFree && (isKnown || inFile.has(next.name))) return next;
@@ -530,12 +530,13 @@ class Haproxy implements LivePlugin {
     for (const name of this.#runningArgs.keys()) {
       if (!running.has(name)) this.#runningArgs.delete(name);
     }
+    // A server that is not wanted now is judged when its member returns.
+    const wanted = new Map(this.#wanted.map((each) => [each.name, each]));
     const unknown = [...running].filter(([name]) =>
-      !this.#runningArgs.has(name)
+      wanted.has(name) && !this.#runningArgs.has(name)
     );
     const backendId = unknown[0]?.[1].backendId;
     if (backendId === undefined) return;
-    const wanted = new Map(this.#wanted.map((each) => [each.name, each]));
     const statistics = await fetchStatistics(this.#options.socket, backendId);
     for (const [name, actual] of unknown) {
       const server = wanted.get(name);

@@ -57,6 +57,23 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
+  "a member that returns after a restart of the agent keeps its server's name",
+  async (haproxy) => {
+    const web = memberAt(haproxy.serve("ok"));
+    const both = [web("a"), web("b")];
+    {
+      await using before = await PluginBench.start(entryFor(haproxy), both);
+      await before.inStep();
+    }
+    await using plugin = await PluginBench.start(entryFor(haproxy), [web("a")]);
+    await plugin.inStep();
+    plugin.set(both);
+    await plugin.inStep();
+    assert.equal(await haproxy.states(), "a:UP b:UP");
+  },
+);
+
+testWithHaproxy(
   "nothing is lost by a reload, a restart or an old file",
   async (haproxy) => {
     const web = memberAt(haproxy.serve("ok"));
