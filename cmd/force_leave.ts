@@ -138,8 +138,8 @@ async function hintAtMember(
   if (found === undefined) {
     // An unlisted member may still count as a query target, or remain in server lists, until it is
     // forced to leave.
-    const { rememberedMembers } = await import("../lib/client_side/members.ts");
-    const unlisted = await rememberedMembers(client).catch(() => undefined);
+    const { unlistedMembers } = await import("../lib/client_side/members.ts");
+    const unlisted = await unlistedMembers(client).catch(() => undefined);
     if (unlisted?.includes(name)) return;
     const meant = nearest(name, members.map((member) => member.name));
     terminal.err(

@@ -53,6 +53,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "bench:plugins": ["1"],
   "sim": ["--seeds 0", "--scenario extensions --only nonsense"],
   "sim:queries": ["--seeds 1", "0"],
+  "sim:restarts": ["--seeds ten"],
   "sim:traffic": ["--runs ten"],
   "campaign": ["--runs 0"],
   "fuzz": ["1 ten", "1 1 nonsense"],

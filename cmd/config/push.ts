@@ -45,7 +45,7 @@ import { copiesText, SENDING } from "../large_payload.ts";
 import { type ResultJson, rolloutResults } from "../results_json.ts";
 import { countsText, runRollout } from "../rollout_output.ts";
 import type { PushCall } from "./push_flags.ts";
-import { awayText, nodesJson, nodesText, pushResults } from "./status.ts";
+import { absentText, nodesJson, nodesText, pushResults } from "./status.ts";
 
 /**
  * The longest time that members need to notice a stopped push and roll back.
@@ -190,7 +190,7 @@ async function pushToAll(
   // `away`, also a JSON field, lists the temporarily absent members.
   const { nodes, away, successor } = status;
   return {
-    text: nodesText(nodes) + awayText(away) +
+    text: nodesText(nodes) + absentText(away) +
       (successor
         ? `Somebody else has pushed ${successor.slice(0, 12)} since\n`
         : ""),

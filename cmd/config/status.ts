@@ -47,7 +47,7 @@ export async function showStatus(
   const code = call.print({
     text: configs.length === 0
       ? "No config has been pushed\n"
-      : configs.map(statusText).join("\n") + awayText(away),
+      : configs.map(statusText).join("\n") + absentText(away),
     json: {
       configs: configs.map(({ name, newest, nodes }) => ({
         name,
@@ -98,7 +98,7 @@ export function nodesText(nodes: readonly NodeStatus[]): string {
   ).join("");
 }
 
-export function awayText(away: readonly string[]): string {
+export function absentText(away: readonly string[]): string {
   return away.length === 0
     ? ""
     : `Temporarily absent, and will receive it when they return: ${

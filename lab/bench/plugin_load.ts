@@ -61,6 +61,8 @@ export async function measure(
     engine: {
       isPruned: () => false,
       members: () => [...members],
+      departureOf: () => undefined,
+      member: (name) => members[indexes.get(name) ?? -1],
       metMember: (name) => members[indexes.get(name) ?? -1],
       statusMs: () => 0,
     },

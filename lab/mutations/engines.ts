@@ -534,6 +534,31 @@ const VIEWS: readonly Mutation[] = [
   },
 ];
 
+/** Bugs that only a restarted agent has. */
+const RESTARTS: readonly Mutation[] = [
+  {
+    effect: "the timeout of a failed member begins again with each restart",
+    file: "lib/serf/snapshot/snapshot.ts",
+    right: "this.#left.get(name) ?? details?.failedMs",
+    wrong: "this.#left.get(name)",
+    tests: ["lab/restarts/twin_test.ts"],
+  },
+  {
+    effect: "after a restart, the dashboard lacks the members that are down",
+    file: "lib/views/view_driver.ts",
+    right: "if (restored === undefined) return [name, undefined];",
+    wrong: "if (!met) return [name, undefined];",
+    tests: ["lab/restarts/twin_test.ts"],
+  },
+  {
+    effect: "an agent that was off for a day brings back retired members",
+    file: "lib/serf/snapshot/snapshot.ts",
+    right: "return wallMs() - this.#ranMs > config.reconnectTimeoutMs;",
+    wrong: "return false;",
+    tests: ["lab/restarts/twin_test.ts"],
+  },
+];
+
 export const ENGINE_MUTATIONS: readonly Mutation[] = [
   ...MEMBERS,
   ...EVENTS,
@@ -543,4 +568,5 @@ export const ENGINE_MUTATIONS: readonly Mutation[] = [
   ...WIRE,
   ...SCENARIOS,
   ...VIEWS,
+  ...RESTARTS,
 ];

@@ -7,8 +7,11 @@
 import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import type { Selector } from "../../lib/kit/selection.ts";
-import { PORT_PROBE_TIMEOUT_MS } from "../../lib/views/tcp_probe.ts";
-import type { PortProbe, PortReplies } from "../../lib/views/port_probes.ts";
+import {
+  PORT_PROBE_TIMEOUT_MS,
+  type PortProbe,
+  type PortReplies,
+} from "../../lib/views/port_probes.ts";
 import type { ViewEngine } from "../../lib/views/engine.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
 import type { Published } from "../../lib/views/published.ts";
@@ -128,13 +131,20 @@ export class Balancer {
   }
 
   async startOrStop(nowMs: number): Promise<void> {
-    const { ViewEngine, ServerStore, expectedMembers } = this.#views;
+    const { ViewEngine, ServerStore, viewRules } = this.#views;
     const memberStates = this.#agent?.engine.memberStates;
-    const expect = expectedMembers(
-      { alive: this.#aliveBefore, hasSeeds: true },
-      RULES,
+    const others = Array.from(
+      { length: Math.max(0, this.#aliveBefore - 1) },
+      (_, i) => [`member${i}`, ""] as const,
     );
-    const rules = { ...RULES, expect };
+    const rules = viewRules({
+      ...RULES,
+      expect: 0,
+      nodeName: BALANCER.name,
+      discover: "",
+      startJoin: [],
+      retryJoin: ["seed"],
+    }, { members: new Map(others), failed: new Map() });
     // The file has the time of its writing by the real clock.
     const epochMs = Date.now() + (memberStates ? -nowMs : -this.#stoppedMs);
     const wallMs = (ms: number) => epochMs + ms;

@@ -12,9 +12,9 @@ import {
 import type { Member } from "../serf/member/member.ts";
 import {
   ALONE_SECTION,
-  MISSING_SECTION,
+  FORGOTTEN_SECTION,
   NO_PEERS_YET,
-  REMEMBERED_SECTION,
+  UNKNOWN_TAGS_SECTION,
 } from "../parts/absent_members.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
 
@@ -105,19 +105,19 @@ export async function requireCluster(
   throw new Error(`${NO_PEERS_YET}. Nothing was changed`);
 }
 
-/** Returns the names of the members that only the agent's snapshot knows; see `missingSection`. */
+/** Returns the restored members that any tag filter may match; see `target_members.ts`. */
+export async function membersWithUnknownTags(
+  client: Pick<RpcClient, "stats">,
+): Promise<readonly string[]> {
+  return [...(await client.stats()).get(UNKNOWN_TAGS_SECTION)?.keys() ?? []];
+}
+
+/** Returns the members that the agent's snapshot or views know, although it may not list them. */
 export async function unlistedMembers(
   client: Pick<RpcClient, "stats">,
 ): Promise<readonly string[]> {
-  return [...(await client.stats()).get(MISSING_SECTION)?.keys() ?? []];
-}
-
-/** Returns the names that the agent does not list, but that its snapshot or its views know. */
-export async function rememberedMembers(
-  client: Pick<RpcClient, "stats">,
-): Promise<readonly string[]> {
   const stats = await client.stats();
-  return [MISSING_SECTION, REMEMBERED_SECTION].flatMap((
+  return [UNKNOWN_TAGS_SECTION, FORGOTTEN_SECTION].flatMap((
     section,
   ) => [...stats.get(section)?.keys() ?? []]);
 }

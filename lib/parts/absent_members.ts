@@ -1,20 +1,15 @@
-/**
- * The `serf info` sections for members that the agent expects, but that are not in its member list.
- */
+/** The `serf info` sections for members that the member list does not show, or not completely. */
 
 import type { SerfView } from "../serf/engine.ts";
-import { unmetMembers } from "../serf/query/target_members.ts";
+import { membersWithUnknownTags } from "../serf/query/target_members.ts";
 
-/** The maximum number of names that the section of `serf info` lists. */
-const MISSING_MAX = 256;
+/** The maximum number of names in `UNKNOWN_TAGS_SECTION`. */
+const NAMES_MAX = 256;
 
-/** The `serf info` section for members that are in the snapshot, but not in the member list. */
-export const MISSING_SECTION = "missing";
-/**
- * The section that lists the status of servers that are still recorded in this agent's server
- * lists, but are not in its member list.
- */
-export const REMEMBERED_SECTION = "remembered";
+/** The section for the restored members that count for every tag filter. */
+export const UNKNOWN_TAGS_SECTION = "missing";
+/** The section with the status of each forgotten member that the server lists still record. */
+export const FORGOTTEN_SECTION = "remembered";
 /**
  * The section that is present while the agent has seeds, but has not reached another member yet.
  */
@@ -22,15 +17,11 @@ export const ALONE_SECTION = "alone";
 export const NO_PEERS_YET =
   "This node has seeds, but has not met another member yet";
 
-/**
- * Builds `MISSING_SECTION`: the members that the agent knew before it restarted, and does not list
- * yet, because it is still trying to rejoin.
- */
-export function missingSection(
+export function unknownTagsSection(
   engine: Pick<SerfView, "awaySince" | "member">,
   nowMs: number,
 ): ReadonlyMap<string, string> {
-  const names = unmetMembers(engine, nowMs).slice(0, MISSING_MAX);
+  const names = membersWithUnknownTags(engine, nowMs).slice(0, NAMES_MAX);
   // `serf info` prints this value. It means: no contact since this agent started.
   return new Map(names.map((name) => [name, "not met since the start"]));
 }

@@ -621,7 +621,7 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.memberTable.member(name);
   }
 
-  /** Like `member`, but without the members known only from the snapshot, which cause no events. */
+  /** Like `member`, but without restored members, which are known only from the snapshot. */
   metMember(name: string): Member | undefined {
     const { memberTable } = this.#core;
     return memberTable.has(name) ? memberTable.member(name) : undefined;
@@ -644,7 +644,9 @@ export class SerfEngine implements Engine<Output> {
    * status that is older than our join, the time when we learned of it.
    */
   statusMs(name: string): number | undefined {
-    return this.#core.memberTable.entry(name)?.statusMs;
+    const { memberTable } = this.#core;
+    return memberTable.entry(name)?.statusMs ??
+      memberTable.restored?.listed.get(name)?.goneMs;
   }
 
   /** Whether a member was removed by an operator rather than reaped after a timeout. */
@@ -652,11 +654,16 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.memberTable.isPruned(name);
   }
 
-  /** Whether recent gossip reported an unknown member as left or pruned. */
+  /**
+   * Whether recent gossip reported a member that we have not met as left or pruned. A member that
+   * the cluster has forgotten while we were down counts as pruned.
+   */
   departureOf(name: string): "left" | "pruned" | undefined {
     const { memberTable } = this.#core;
     const intent = memberTable.intents.get(name);
-    if (memberTable.isPruned(name) || intent?.isPrune) return "pruned";
+    const isPruned = memberTable.isPruned(name) || intent?.isPrune ||
+      memberTable.restored?.wasForgotten(name);
+    if (isPruned) return "pruned";
     return intent === undefined || intent.type === "join" ? undefined : "left";
   }
 

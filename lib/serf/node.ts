@@ -115,6 +115,7 @@ export class Node {
       swim.sampleQueue();
     });
     this.settle();
+    memberTable.restored?.start();
     this.autoJoiner.start();
     this.settle();
   }
@@ -253,7 +254,7 @@ export class Node {
     const mustRefute = yield* this.#pushPulls.merge(body, exchange);
     this.snapshot?.ignoreBefore(this.core.oldEventFilter.cutoffTime);
     const { memberTable } = this.core;
-    if (memberTable.aliveCount > 1) memberTable.listSnapshotMembers();
+    if (memberTable.aliveCount > 1) memberTable.restored?.rejoin();
     if (mustRefute) this.intents.announceJoin();
   }
 }

@@ -101,7 +101,7 @@ export class AgentViews implements ViewSource {
    * The status of each server that the views still track, but that is not in the node's member
    * table.
    */
-  get remembered(): ReadonlyMap<string, string> {
+  get forgotten(): ReadonlyMap<string, string> {
     return new Map(
       this.#driver?.forgotten.values().map((
         { name, status },
@@ -163,31 +163,10 @@ export function viewRules(
   snapshot: KnownMembers | undefined,
 ): ViewSettings {
   const { startJoin, retryJoin, discover, nodeName } = settings;
-  const seeds = startJoin.length + retryJoin.length + (discover ? 1 : 0) +
-    (snapshot?.failed.size ?? 0);
-  const alive = new Set([nodeName, ...snapshot?.members.keys() ?? []]).size;
-  const known = { alive, hasSeeds: seeds > 0 };
-  return {
-    ...settings,
-    expect: settings.expect || expectedMembers(known, settings),
-  };
-}
-
-/**
- * How many members an agent waits for after a start, unless `expect` is set.
- *
- * An agent that knows no other members need not wait. An agent with a seed
- * waits for one other member. An agent with a snapshot waits until its lists
- * would shrink by at most `viewShrinkPercent` across the restart.
- *
- * @param known.alive the members that were alive before the start, this one
- *   included
- */
-export function expectedMembers(
-  known: { readonly alive: number; readonly hasSeeds: boolean },
-  { viewShrinkPercent }: Pick<ViewSettings, "viewShrinkPercent">,
-): number {
-  const { alive, hasSeeds } = known;
-  const least = hasSeeds || alive > 1 ? 2 : 1;
-  return Math.max(least, Math.ceil((1 - viewShrinkPercent / 100) * alive));
+  const knowsOthers = startJoin.length + retryJoin.length > 0 ||
+    discover !== "" ||
+    [...snapshot?.members.keys() ?? [], ...snapshot?.failed.keys() ?? []]
+      .some((name) => name !== nodeName);
+  // An agent that knows of no other member need not wait for one.
+  return { ...settings, expect: settings.expect || (knowsOthers ? 2 : 1) };
 }

@@ -13,7 +13,9 @@
  *                                          └─────────────── a message arrives ──────────────┘
  *
  * While the agent is cold, the lists are empty and marked as held. While it is isolated (`alone` in
- * the API), it ignores failures. In both phases it neither probes ports nor evicts members.
+ * the API), it ignores failures. In both phases it evicts no members, and it probes ports only while
+ * it has contact with the cluster. The cold phase ends after the first probes, so that the first
+ * lists have no servers that died while the agent was down.
  *
  * After each call, the driver must read what the lists publish, and read `nextDeadlineMs` and
  * `nextProbeMs` again.
@@ -23,6 +25,7 @@ import type { Timed } from "../kit/engine.ts";
 import type { Selector } from "../kit/selection.ts";
 import { MemberStates } from "./member_states.ts";
 import {
+  PORT_PROBE_TIMEOUT_MS,
   type PortProbe,
   PortProbeScheduler,
   type PortReplies,
@@ -55,6 +58,8 @@ export interface ViewEngineOptions {
   wallMs(nowMs: number): number;
   /** Whether a member that the node has just forgotten was removed by an operator. */
   isPruned?(name: string): boolean;
+  /** What the cluster says about a restored member that the node does not list. */
+  departureOf?(name: string): "left" | "pruned" | undefined;
   /** From 0 to 1. It differs between agents, so that they do not probe at the same moment. */
   readonly phase?: number;
 }
@@ -82,14 +87,16 @@ export class ViewEngine implements Timed {
   #expectReachedMs: number | undefined;
   #openMs = Infinity;
   readonly #isPruned: (name: string) => boolean;
+  readonly #departureOf: ViewEngineOptions["departureOf"];
   /**
-   * Until this time, all members of the previous run are remembered, whether or
-   * not a list needs them.
+   * Until this time, no restored member is evicted, whether or not a list needs
+   * it.
    */
   #restoredUntilMs: number | undefined;
 
   constructor(
-    { rules, startedMs, wallMs, isPruned, phase = 0 }: ViewEngineOptions,
+    { rules, startedMs, wallMs, isPruned, departureOf, phase = 0 }:
+      ViewEngineOptions,
   ) {
     this.memberStates = new MemberStates(rules, wallMs);
     this.#probes = new PortProbeScheduler(
@@ -98,6 +105,7 @@ export class ViewEngine implements Timed {
     );
     this.#startedMs = startedMs;
     this.#isPruned = isPruned ?? (() => false);
+    this.#departureOf = departureOf;
     this.#cold = {
       by: "cold",
       sinceMs: wallMs(startedMs),
@@ -152,11 +160,10 @@ export class ViewEngine implements Timed {
         memberStates.setEntry({ ...known, ignoredFailure: member });
         continue;
       }
-      // A failed member cannot leave by itself, so an operator has forced it out.
+      // A member that we saw fail cannot leave by itself, so an operator has forced it out.
       const before = known?.ignoredFailure ?? known?.view;
-      if (member.status === "left" && before?.status === "failed") {
-        forcedOut.push(name);
-      }
+      const hadFailed = before?.status === "failed" && !before.isRestored;
+      if (member.status === "left" && hadFailed) forcedOut.push(name);
       if (known && roleOfMember(known.view) !== roleOfMember(member)) {
         retagged.push([
           known.view,
@@ -181,6 +188,18 @@ export class ViewEngine implements Timed {
     // wait for more.
     if (isFirst && this.#expectReachedMs !== undefined) this.#openLists(nowMs);
     return flapping;
+  }
+
+  /** Applies what the cluster says about the servers of the previous run. */
+  #followDepartures(): void {
+    const { memberStates } = this;
+    for (const member of [...memberStates.forgotten.values()]) {
+      const departure = member.isRestored && this.#departureOf?.(member.name);
+      if (departure === "pruned") evict(memberStates, [member]);
+      else if (departure === "left" && member.status === "failed") {
+        memberStates.forget({ ...member, status: "left" });
+      }
+    }
   }
 
   // --- Isolation ------------------------------------------------------------------
@@ -241,19 +260,24 @@ export class ViewEngine implements Timed {
     return this.#cold === undefined && !this.isIsolated;
   }
 
+  get #isProbing(): boolean {
+    return (this.#cold === undefined || this.#openMs < Infinity) &&
+      !this.isIsolated;
+  }
+
   /** When `takeProbes` next returns a probe; `Infinity` if none is scheduled. */
   get nextProbeMs(): number {
-    return this.#isFollowing ? this.#probes.nextMs : Infinity;
+    return this.#isProbing ? this.#probes.nextMs : Infinity;
   }
 
   /** Whether any port is still waiting for the result of its first probe. */
   get isAnyUnprobed(): boolean {
-    return this.#isFollowing && this.#probes.isAnyUnprobed;
+    return this.#isProbing && this.#probes.isAnyUnprobed;
   }
 
   /** The probes to start now. Pass each to `handleProbeResults` when it has ended. */
   takeProbes(nowMs: number): readonly PortProbe[] {
-    return this.#isFollowing ? this.#probes.take(nowMs) : [];
+    return this.#isProbing ? this.#probes.take(nowMs) : [];
   }
 
   handleProbeResults(
@@ -263,7 +287,7 @@ export class ViewEngine implements Timed {
     for (const [probe, replies] of ended) {
       const state = this.#probes.end(
         probe,
-        this.#isFollowing ? replies : { service: "unknown" },
+        this.#isProbing ? replies : { service: "unknown" },
         nowMs,
       );
       const member = this.memberStates.member(probe.name);
@@ -400,7 +424,9 @@ export class ViewEngine implements Timed {
   }
 
   handleTimeout(nowMs: number): void {
-    if (this.#cold !== undefined && nowMs >= this.#openMs) {
+    this.#followDepartures();
+    if (nowMs >= this.#coldUntilMs) {
+      this.#update(nowMs);
       this.#openLists(nowMs);
     }
     if (nowMs >= (this.#restoredUntilMs ?? Infinity)) {
@@ -419,6 +445,12 @@ export class ViewEngine implements Timed {
     this.#update(nowMs);
   }
 
+  /** When the lists open; `Infinity` if they are open, or no time is set. */
+  get #coldUntilMs(): number {
+    if (this.#cold === undefined) return Infinity;
+    return this.#openMs + (this.isAnyUnprobed ? PORT_PROBE_TIMEOUT_MS : 0);
+  }
+
   #openLists(nowMs: number): void {
     this.#cold = undefined;
     for (const list of this.#lists) list.open(nowMs);
@@ -426,7 +458,7 @@ export class ViewEngine implements Timed {
 
   nextDeadlineMs(): number | undefined {
     let nextMs = Math.min(
-      this.#cold === undefined ? Infinity : this.#openMs,
+      this.#coldUntilMs,
       this.#restoredUntilMs ?? Infinity,
       this.memberStates.isolatedSinceMs === undefined
         ? this.memberStates.nextExpiryMs

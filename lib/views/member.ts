@@ -32,6 +32,8 @@ export interface ViewMember extends Member {
    * agent is down and it was never seen healthy.
    */
   readonly outage?: Outage | undefined;
+  /** Set if it is known only from before this agent's restart. */
+  readonly isRestored?: true;
   /** Set if it is alive, but its machine does not answer. */
   readonly isUnreachable?: true;
   /** Set if a view retains it, and therefore shows it as if it were healthy. */

@@ -69,7 +69,7 @@ export class MemberStates {
 
   /**
    * Members that are not in the node's member table, but that a server list may need: they were
-   * reaped, or were known before the agent restarted.
+   * reaped, or only the file of `server_store.ts` has them.
    */
   get forgotten(): ReadonlyMap<string, ViewMember> {
     return this.#forgotten;
@@ -101,11 +101,15 @@ export class MemberStates {
       .concat([...this.#forgotten.values()]);
   }
 
-  /** Counts the known members with one of these statuses. Ignored failures count as `failed`. */
+  /**
+   * Counts the known members with one of these statuses, except restored members. Ignored failures
+   * count as `failed`.
+   */
   count(...statuses: ViewMember["status"][]): number {
     return this.#entries.values().reduce(
       (sum, { view, ignoredFailure = view }) =>
-        sum + Number(statuses.includes(ignoredFailure.status)),
+        sum +
+        Number(!view.isRestored && statuses.includes(ignoredFailure.status)),
       0,
     );
   }

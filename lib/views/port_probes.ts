@@ -29,6 +29,8 @@ import {
 import { NAMED_PORTS } from "./published.ts";
 import { type ServicePort, servicePortAt } from "./traffic.ts";
 
+/** Long enough for a distant member, and for a second SYN, which Linux sends after 1 s. */
+export const PORT_PROBE_TIMEOUT_MS = 1_200;
 /** The maximum number of concurrent probes. Further probes are queued. */
 export const PORT_PROBES_MAX = 32;
 /** The number of consecutive failed probes after which a port is `broken`. */

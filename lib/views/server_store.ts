@@ -139,9 +139,8 @@ export class ServerStore {
     const text = JSON.stringify(members);
     if (text === this.#saved) return;
     this.#writes.take(1, monotonicMs());
-    const file = { members, saved: Math.round(wallMs()), ...FORMAT_FIELDS };
     try {
-      await replaceFile(path, utf8Bytes(`${JSON.stringify(file)}\n`), {
+      await replaceFile(path, utf8Bytes(encodeServers(members, wallMs())), {
         mode: 0o600,
       });
       this.#saved = text;
@@ -159,11 +158,20 @@ export class ServerStore {
   }
 }
 
+/** The text of the file. */
+export function encodeServers(
+  members: readonly StoredMember[],
+  savedMs: number,
+): string {
+  const file = { members, saved: Math.round(savedMs), ...FORMAT_FIELDS };
+  return `${JSON.stringify(file)}\n`;
+}
+
 /**
  * Chooses the members to store: all members that are or were healthy. If there are too many, each
  * role gets an equal share, the most recently healthy first.
  */
-function storedOf(
+export function storedOf(
   members: readonly ViewMember[],
   wallMs: (nowMs: number) => number,
 ): StoredMember[] {
@@ -196,10 +204,10 @@ function brokenPortsOf(
 }
 
 /** Parses the file; `undefined` if it is damaged. */
-function decodeServers(
+export function decodeServers(
   text: string,
   startedMs: number,
-  { wallMs, rules }: ServerStoreOptions,
+  { wallMs, rules }: Pick<ServerStoreOptions, "wallMs" | "rules">,
 ): ViewMember[] | undefined {
   let file: unknown;
   try {
@@ -234,7 +242,11 @@ function decodeServers(
         status: failed === true || stopped === undefined ? "failed" : "left",
         tags: new Map(tags),
       };
-      return { ...viewMemberOf(listed, wallMs(atMs)), outage };
+      return {
+        ...viewMemberOf(listed, wallMs(atMs)),
+        outage,
+        isRestored: true,
+      };
     },
   );
 }

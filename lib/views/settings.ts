@@ -24,7 +24,7 @@ export const VIEW_SETTINGS = {
     key: "expect",
     takes: "a whole number, such as 5",
     effect:
-      "Number of members, including this one, that must be alive after a start before views (the member lists behind plug-ins and DNS) list any. An alarm is raised if fewer are alive for a minute. With 0, there is no alarm, and the number is derived from the snapshot; without a snapshot it is 2 if seeds are configured, otherwise 1",
+      "Number of members, including this one, that must be alive after a start before views (the member lists behind plug-ins and DNS) list any. An alarm is raised if fewer are alive for a minute. With 0, there is no alarm, and the number is 2 if the agent has seeds or knows members from its snapshot, otherwise 1",
     appliedBy: "reload",
   },
   viewWaitMinMs: time(

@@ -5,10 +5,13 @@ import { pause } from "../net/clock.ts";
 import { closeQuietly } from "../net/conn.ts";
 import { isShortage, isSystemError } from "../net/system_error.ts";
 import { connectTcp } from "../platform/mod.ts";
-import type { PortProbe, PortReplies, PortReply } from "./port_probes.ts";
+import {
+  PORT_PROBE_TIMEOUT_MS,
+  type PortProbe,
+  type PortReplies,
+  type PortReply,
+} from "./port_probes.ts";
 
-/** Long enough for a distant member, and for a second SYN, which Linux sends after 1 s. */
-export const PORT_PROBE_TIMEOUT_MS = 1_200;
 /** The gossip port is probed only if the service has not replied by then. */
 const HEAD_START_MS = 200;
 /** The reason for aborting a probe. Without one, each abort creates an error with a stack trace. */

@@ -23,8 +23,12 @@ import { newRunId, seededRandom } from "../net/entropy.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import type { SerfView } from "../serf/engine.ts";
 import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
-import { PORT_PROBE_TIMEOUT_MS } from "./tcp_probe.ts";
-import type { PortProbe, PortReplies } from "./port_probes.ts";
+import { UNKNOWN_TAGS } from "../serf/member/member.ts";
+import {
+  PORT_PROBE_TIMEOUT_MS,
+  type PortProbe,
+  type PortReplies,
+} from "./port_probes.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
 import { type ViewMember, viewMember } from "./member.ts";
 import { VIEW_METRICS } from "./metrics.ts";
@@ -107,7 +111,7 @@ export interface ViewDriverOptions {
   readonly metrics: Metrics;
   readonly engine: Pick<
     SerfView,
-    "isPruned" | "metMember" | "members" | "statusMs"
+    "departureOf" | "isPruned" | "member" | "metMember" | "members" | "statusMs"
   >;
   /** Whether the machine of a live member is unreachable. */
   isUnreachable?(name: string): boolean;
@@ -175,7 +179,7 @@ export class ViewDriver implements ViewSource {
    * Whether the engine has the members of the previous run, which it needs
    * before any others.
    */
-  #isRestored = false;
+  #hasReadFile = false;
   readonly #closed = new AbortController();
   /** The probes that have ended since the last refresh. */
   #finishedProbes: (readonly [PortProbe, PortReplies])[] = [];
@@ -188,6 +192,7 @@ export class ViewDriver implements ViewSource {
       wallMs: this.#wallMs,
       phase: seededRandom().below(1_000) / 1_000,
       isPruned: (name) => options.engine.isPruned(name),
+      departureOf: (name) => options.engine.departureOf(name),
     });
     const { serversPath: path, log } = options;
     this.#store = path === undefined ? undefined : new ServerStore({
@@ -311,7 +316,7 @@ export class ViewDriver implements ViewSource {
     if (this.#store && monotonicMs() < startedMs + rules.viewHoldMs) {
       this.#engine.restore(await this.#store.read(startedMs));
     }
-    this.#isRestored = true;
+    this.#hasReadFile = true;
     let count = 0;
     for (const name of [...this.#changed.keys()]) {
       this.#changed.set(name, this.#changeOf(name));
@@ -388,18 +393,26 @@ export class ViewDriver implements ViewSource {
 
   #changeAll(): void {
     const { engine } = this.#options;
-    for (const { name } of engine.members()) {
-      // Skip members that are known only from before a restart: the views persist their own.
-      if (engine.metMember(name)) this.#changed.set(name, undefined);
-    }
+    for (const { name } of engine.members()) this.#changed.set(name, undefined);
   }
 
   #changeOf(name: string): MemberChange {
     const { engine } = this.#options;
-    const member = engine.metMember(name);
     const statusMs = this.#wallMs(engine.statusMs(name) ?? 0);
-    const isUnreachable = this.#options.isUnreachable?.(name);
-    return [name, member && viewMember(member, statusMs, isUnreachable)];
+    const met = engine.metMember(name);
+    if (met !== undefined) {
+      const isUnreachable = this.#options.isUnreachable?.(name);
+      return [name, viewMember(met, statusMs, isUnreachable)];
+    }
+    const restored = engine.member(name);
+    if (restored === undefined) return [name, undefined];
+    // A release that wrote no tags into the snapshot has them in the file of its servers.
+    const { tags } = restored.tags === UNKNOWN_TAGS &&
+        this.#engine.memberStates.member(name) || restored;
+    return [name, {
+      ...viewMember({ ...restored, tags }, statusMs),
+      isRestored: true,
+    }];
   }
 
   /**
@@ -407,7 +420,7 @@ export class ViewDriver implements ViewSource {
    * result.
    */
   #refresh(): void {
-    if (!this.#isRestored) return;
+    if (!this.#hasReadFile) return;
     this.#followClock();
     const nowMs = monotonicMs();
     this.#engine.handleSilence(

@@ -34,7 +34,10 @@ Deno.test("SerfNode rejoins from its snapshot after a crash, and after a leave o
   await first.join(peer.address);
   // A shutdown without a leave is all that others see of a crash.
   await first.shutdown();
-  assert.match(Deno.readTextFileSync(path), /^alive: us .*\nalive: peer /);
+  assert.match(
+    Deno.readTextFileSync(path),
+    /^alive: us .*\n# details: .*\nalive: peer /,
+  );
 
   const again = await start();
   await until("the peer", () => namesOf(again) === "peer,us");

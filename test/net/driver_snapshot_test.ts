@@ -60,7 +60,10 @@ Deno.test("NodeDriver keeps gossiping while the disk stalls", async () => {
   assert.equal(text, "");
   stall.resolve();
   await b.driver.shutdown();
-  assert.match(text, /^alive: b .*\nalive: a .*\n(.*\n)*leave\nclock: \d+\n$/);
+  assert.match(
+    text,
+    /^alive: b .*\n# details: .*\nalive: a .*\n(.*\n)*leave\nclock: \d+\n$/,
+  );
 });
 
 Deno.test("NodeDriver completes its snapshot when it loses its name", async () => {

@@ -90,7 +90,7 @@ function brokenRules(
     const untilMs = cluster.nowMs + byMs;
     const { engine } = cluster;
     for (let next; (next = engine.nextDeadlineMs() ?? Infinity) <= untilMs;) {
-      cluster.advance(next - cluster.nowMs);
+      cluster.advance(Math.max(0, next - cluster.nowMs));
       look();
     }
     cluster.advance(untilMs - cluster.nowMs);

@@ -248,12 +248,25 @@ Deno.test("cold: the members must still be there when the first list is publishe
   const list = cluster.open();
   cluster.set("alive", "b c d");
   cluster.advance(200);
+  cluster.replies = () => ({ gossip: "none" });
   cluster.set("failed", "c d");
   cluster.advance(10_000);
   assert.equal(shown(list), "| cold");
   cluster.set("alive", "c");
   cluster.advance(250);
   assert.equal(shown(list), "a b c d:failed");
+});
+
+Deno.test("cold: probes that do not end delay the first list by their timeout at most", () => {
+  const cluster = new FakeCluster({ expect: 2 });
+  cluster.set("alive", "a");
+  const list = cluster.open();
+  cluster.set("alive", "b c");
+  cluster.set("failed", "c");
+  cluster.advance(1_449);
+  assert.equal(shown(list), "| cold");
+  cluster.advance(1);
+  assert.equal(shown(list), "a b c:failed");
 });
 
 Deno.test("a cold view that has met some is published after `hold`, or when it is released", () => {

@@ -332,7 +332,7 @@ Deno.test("the times of statuses follow the clock of the machine", async () => {
   }
 });
 
-Deno.test("viewRules() waits for the members that a snapshot knows", () => {
+Deno.test("viewRules() waits for one other member if it knows of any", () => {
   const expected = (members: string, failed = "", given = 0) => {
     const named = (names: string) =>
       new Map(names.split(" ").filter(Boolean).map((name) => [name, ""]));
@@ -345,7 +345,7 @@ Deno.test("viewRules() waits for the members that a snapshot knows", () => {
   assert.equal(expected(""), 1);
   assert.equal(expected("a"), 1);
   assert.equal(expected("a b"), 2);
-  assert.equal(expected("a b c d e f g"), 4);
+  assert.equal(expected("a b c d e f g"), 2);
   assert.equal(expected("a", "b"), 2);
   assert.equal(expected("a b c d e f g", "", 3), 3);
 });

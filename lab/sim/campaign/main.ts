@@ -7,7 +7,8 @@
  *     deno task campaign --report           what the journal says so far
  *     deno task campaign --replay 4711      one run line by line, with the smallest plan
  *
- * Exits with 1 if a run in the journal broke a rule. `runs.ts` has the circumstances.
+ * Exits with 1 if a run in the journal broke a rule. `runs.ts` has the circumstances. Each run
+ * also plays one seed of the twin test (`lab/restarts/twin.ts`).
  */
 
 import { dirname } from "node:path";

@@ -1,5 +1,7 @@
 /** Executes the runs of a campaign, one after another, in a thread of its own. */
 
+import type { Violation } from "../../../lib/sim/check/violation.ts";
+import { differenceText, playTwins } from "../../restarts/twin.ts";
 import type { Entry } from "./journal.ts";
 import { optionsOf, play } from "./runs.ts";
 import { partOf, type PlanPart, shrink } from "./shrink.ts";
@@ -40,6 +42,18 @@ export function finish(run: number): Entry {
   };
 }
 
+/** Plays the twin test with the number of a run as its seed. */
+async function twinViolations(run: number): Promise<Violation[]> {
+  const { differences } = await playTwins(run);
+  const replay = `deno task sim:restarts --seed ${run} --seeds 1`;
+  return differences.filter(({ excuse }) => excuse === undefined)
+    .map((each) => ({
+      atMs: 0,
+      rule: "twin",
+      text: `${differenceText(each)}; ${replay}`,
+    }));
+}
+
 /** What this thread can do; other files import `finish` without one. */
 const thread = globalThis as unknown as {
   readonly WorkerGlobalScope?: unknown;
@@ -48,5 +62,9 @@ const thread = globalThis as unknown as {
 };
 
 if (thread.WorkerGlobalScope !== undefined) {
-  thread.onmessage = ({ data: run }) => thread.postMessage(finish(run));
+  thread.onmessage = async ({ data: run }) => {
+    const entry = finish(run);
+    const violations = [...entry.violations, ...await twinViolations(run)];
+    thread.postMessage({ ...entry, violations });
+  };
 }

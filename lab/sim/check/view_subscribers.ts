@@ -4,7 +4,7 @@
  * Each node has a view of all members and one of every third. `ViewChecker` has the rules. An
  * additional rule covers subscribers that stay while their agent restarts with its snapshot: the
  * first list afterwards has all but `viewShrinkPercent` of the members that the last one had,
- * counting those that left.
+ * counting those that left. It rests on the servers that the views store beside the snapshot.
  *
  * A real agent has one timer for its views. Here they run when the node handles an
  * input, which is a few times in a second, with the time of each deadline. So the
@@ -16,7 +16,12 @@ import { viewMember } from "../../../lib/views/member.ts";
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
 import type { Held, Published } from "../../../lib/views/published.ts";
 import { metMembers } from "../../../lib/sim/sim_engine.ts";
-import { expectedMembers } from "../../../lib/views/agent_views.ts";
+import { viewRules } from "../../../lib/views/agent_views.ts";
+import {
+  decodeServers,
+  encodeServers,
+  storedOf,
+} from "../../../lib/views/server_store.ts";
 import type { ViewSettings } from "../../../lib/views/settings.ts";
 import type { Selector } from "../../../lib/kit/selection.ts";
 import type { StableList } from "../../../lib/views/stable_list.ts";
@@ -100,6 +105,8 @@ export class ViewSubscribers implements ClusterObserver {
   readonly #agents = new Map<SimNode, ViewAgent>();
   /** By node: how many live members its subscribers saw last, before a restart. */
   readonly #lastSeen = new Map<SimNode, number>();
+  /** By node: the text of `SNAPSHOT.servers`. */
+  readonly #serverFiles = new Map<SimNode, string>();
 
   constructor(cluster: Cluster, options: ViewSubscribersOptions) {
     this.#cluster = cluster;
@@ -149,17 +156,19 @@ export class ViewSubscribers implements ClusterObserver {
   #start(node: SimNode): void {
     const { rules: given, planted, report } = this.#options;
     const restored = this.#cluster.configOf(node).snapshot?.restored;
-    const known = {
-      alive: new Set([node.name, ...restored?.members.keys() ?? []]).size,
-      hasSeeds: node.index > 0 || (restored?.failed.size ?? 0) > 0,
-    };
-    if (known.alive === 1) this.#lastSeen.delete(node);
-    else {
-      // Subscribers had not been told yet of those that failed just before it stopped.
-      const seen = this.#lastSeen.get(node) ?? 0;
-      this.#lastSeen.set(node, Math.min(seen, known.alive));
+    // A node that has lost its disk has lost its servers, too.
+    if (node.disk === "") {
+      this.#lastSeen.delete(node);
+      this.#serverFiles.delete(node);
     }
-    const expect = expectedMembers(known, given);
+    const { expect } = viewRules({
+      ...given,
+      expect: 0,
+      nodeName: node.name,
+      discover: "",
+      startJoin: node.index > 0 ? ["seed"] : [],
+      retryJoin: [],
+    }, restored);
     const startedMs = node.clockMs(this.#cluster.nowMs);
     const rules: ViewSettings = { ...given, expect, ...planted };
     const engine = new ViewEngine({
@@ -167,6 +176,9 @@ export class ViewSubscribers implements ClusterObserver {
       startedMs,
       wallMs: (nowMs) => nowMs,
     });
+    const file = this.#serverFiles.get(node) ?? "";
+    const wallMs = (nowMs: number) => nowMs;
+    engine.restore(decodeServers(file, startedMs, { rules, wallMs }) ?? []);
     const views = SELECTORS.map((selector) => {
       const list = engine.open(selector, `${node.life}`, startedMs);
       const checker = new ViewChecker({
@@ -190,8 +202,13 @@ export class ViewSubscribers implements ClusterObserver {
   }
 
   #stop(node: SimNode): void {
-    const published = this.#agents.get(node)?.views[0]?.published;
+    const agent = this.#agents.get(node);
+    if (agent === undefined) return;
     this.#agents.delete(node);
+    const servers = storedOf(agent.engine.memberStates.all(), (ms) => ms);
+    const nowMs = node.clockMs(this.#cluster.nowMs);
+    this.#serverFiles.set(node, encodeServers(servers, nowMs));
+    const published = agent.views[0]?.published;
     if (published === undefined || published.held?.by === "cold") return;
     if (published.held === undefined) {
       this.#lastSeen.set(node, countOf(published, ["alive"]));

@@ -3,7 +3,7 @@
  *
  * A starting agent learns only of live members. If the servers restart together with it, or are cut
  * off, its view is empty while the file of the last run still lists them. An agent with a snapshot
- * remembers such servers in its views (`server_store.ts`); this guard covers all other cases.
+ * restores such servers in its views (`server_store.ts`); this guard covers all other cases.
  * Once the guard has ended, it never blocks again.
  *
  *     waiting ──the view has a member, nothing would be lost, or an operator releases it──▶ over
@@ -35,7 +35,11 @@ export class EmptyListGuard {
   /** Whether the cycle must be skipped, because it would remove the old servers. Never rejects. */
   async mustWait(members: readonly ViewMember[]): Promise<boolean> {
     if (this.#isOver) return false;
-    const wouldLose = members.length === 0 && await this.#wouldLoseLines();
+    // A restored member says nothing about the cluster, unless the list retains it as a server.
+    const isEmpty = members.every(({ isRestored, outage }) =>
+      isRestored && outage === undefined
+    );
+    const wouldLose = isEmpty && await this.#wouldLoseLines();
     if (!wouldLose || this.#isOver) {
       this.release();
       return false;

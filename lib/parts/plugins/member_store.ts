@@ -1,13 +1,18 @@
 /**
- * Remembers the members of a pool or a monitor across a restart of the agent.
+ * Stores the members of a pool or a monitor for the next start of the agent.
  *
- * A restarted agent learns only of live members. Without this store, its pool would lack servers
- * that the other proxies still have, and its monitor would drop the hosts that are down.
+ * Without this store, a restarted agent without a snapshot would have a pool that lacks servers of
+ * the other proxies, and a monitor that drops the hosts that are down.
  *
- * A member that is not in the node's member table counts as failed, unless it had left or the
- * cluster says that it has. It is remembered for `reconnect_timeout` after a failure, as other
- * agents list it, and for `views.hold` after a leave. A monitor remembers only members that it has
- * seen fail.
+ * A stored member that this process has not met counts as failed, unless it had left or the cluster
+ * says that it has. It stays for `reconnect_timeout` after a failure, as other agents list it, and
+ * for `views.hold` after a leave. A monitor stores only members that are down.
+ *
+ * The file takes precedence over the restored members of the snapshot:
+ *
+ * - A pool ignores them, because only its file knows which servers were released or replaced.
+ * - A monitor takes the others. They may have restarted together with its agent, so it reports
+ *   them as failed only after `RETURN_MS`.
  *
  *     {"members": [{"name": "c1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "cache"]],
  *                   "status": "left", "since": 1767225600000}], "format": 1, ...}
@@ -32,6 +37,9 @@ import {
   withForgotten,
 } from "../../views/published.ts";
 import { poolOf } from "./pool.ts";
+
+/** How long a monitor waits for a member that was alive before its agent restarted. */
+const RETURN_MS = 60_000;
 
 /** What the agent knows about members that a view does not show. */
 export interface ClusterFacts extends Pick<SerfView, "member" | "departureOf"> {
@@ -91,18 +99,25 @@ export class MemberStore {
     }
   }
 
-  /** Returns the current and the remembered members, sorted by name, and stores them. */
+  /** Returns the current and the stored members, sorted by name, and stores them. */
   update(published: Published): readonly ViewMember[] {
-    const { current } = published;
     const { poolPort, selector } = this.#options;
-    const names = new Set(current.map(({ name }) => name));
-    // Without a file, as after an upgrade, the view may remember servers of the previous run.
+    // Without a file, as after an upgrade, the view may have servers of the previous run.
     const before = this.#members ??
       (poolPort === undefined
         ? []
         : withForgotten(published).map((each) => each.real ?? each));
+    const stored = new Set(before.map(({ name }) => name));
+    const restored = new Set<string>();
+    const current = published.current.flatMap((member) => {
+      if (!member.isRestored) return member;
+      restored.add(member.name);
+      const isIgnored = poolPort !== undefined || stored.has(member.name);
+      return isIgnored ? [] : this.#forMonitor(member);
+    });
+    const names = new Set(current.map(({ name }) => name));
     const absent = before.filter(({ name }) => !names.has(name))
-      .flatMap((each) => this.#present(each) ?? [])
+      .flatMap((each) => this.#present(each, restored.has(each.name)) ?? [])
       .filter((each) =>
         selector.hasNameAndTags(each) && selector.hasStatus(each.status)
       );
@@ -137,8 +152,24 @@ export class MemberStore {
     if (path !== undefined) await Deno.remove(path).catch(() => {});
   }
 
-  /** The current state of a member that the view does not show; `undefined` to forget it. */
-  #present(before: ViewMember): ViewMember | undefined {
+  /**
+   * A restored member stays alive for a monitor while it may still return. Leaving it out would
+   * delete its host, with the host's downtimes.
+   */
+  #forMonitor(member: ViewMember): readonly ViewMember[] {
+    const { selector, wallMs } = this.#options;
+    const mayReturn = member.status === "failed" &&
+      wallMs() < member.sinceMs + RETURN_MS;
+    if (!mayReturn) return [member];
+    return selector.hasStatus("alive") ? [{ ...member, status: "alive" }] : [];
+  }
+
+  /**
+   * The current state of a stored member; `undefined` to forget it.
+   *
+   * @param isRestored whether the node lists it. Its time is then not up, whatever the clock says
+   */
+  #present(before: ViewMember, isRestored: boolean): ViewMember | undefined {
     const { cluster, wallMs, poolPort } = this.#options;
     const changedTo = (status: string) =>
       status === before.status ? before.sinceMs : wallMs();
@@ -151,7 +182,7 @@ export class MemberStore {
     if (hasLeft && poolPort === undefined) return undefined;
     const status = hasLeft ? "left" : "failed";
     const sinceMs = changedTo(status);
-    const isReaped = !hasLeft &&
+    const isReaped = !hasLeft && !isRestored &&
       wallMs() >= sinceMs + cluster.timeouts().reconnectTimeoutMs;
     return isReaped ? undefined : { ...before, status, sinceMs };
   }

@@ -351,7 +351,7 @@ export class RunningPlugin {
     const isWoken = this.#isWoken;
     this.#isWoken = false;
     this.#schedule.begin();
-    // Remembered members expire without a change of the view.
+    // Stored members expire without a change of the view.
     const { members } = this.#listing = this.#readView();
     const heldBefore = this.#emptyListGuard.held;
     if (await this.#emptyListGuard.mustWait(members)) {

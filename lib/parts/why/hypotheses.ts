@@ -427,9 +427,11 @@ export function explain(
   const isFlawless = testResult === undefined ||
     testResult.stream === "answered" && isSteady(testResult);
   const cause = answers ? "healthy" : "unknown";
-  const isRemembered = !answers && given.traffic !== undefined &&
+  const isKnownOnlyToViews = !answers && given.traffic !== undefined &&
     evidence.own.state === "none";
-  if (isRemembered) return [{ ...usual, cause: "remembered", isCertain: true }];
+  if (isKnownOnlyToViews) {
+    return [{ ...usual, cause: "remembered", isCertain: true }];
+  }
   return [{ ...usual, cause, isCertain: answers && isFlawless, blamed: [] }];
 }
 

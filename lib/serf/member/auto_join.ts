@@ -17,7 +17,8 @@
  * failed come last. Each answer is a full state, so the next member is tried only if the previous one
  * fails, or has not answered within the probe timeout. A few members that the state lacks are then
  * tried at once, because a cluster that restarts as a whole would otherwise form islands. Members
- * that are still missing are retried until the reconnect timeout.
+ * that do not answer are retried until the reconnect timeout. If none answers, the members that had
+ * left are tried too, for as long as the node is alone: after a planned shutdown they are the others.
  *
  * A discovered address is tried once each time it is found, because any host on the network can
  * announce addresses. At most one failed member is tried in each reconnect interval.
@@ -38,7 +39,7 @@ import type { Random } from "../../kit/random.ts";
 import type { JoinListener, JoinTarget } from "../../swim/engine.ts";
 import type { JoinOutcome } from "../../swim/output.ts";
 import type { SerfCore } from "../core.ts";
-import { parseAddress } from "./snapshot_members.ts";
+import { parseAddress } from "./restored_members.ts";
 import { joinErrorText, type Joins } from "./join.ts";
 import { nameMismatch } from "./name_mismatch.ts";
 import type { KnownEntry } from "./member_table.ts";
@@ -48,7 +49,7 @@ import { successorProblem, tellsClustersApart } from "./successor.ts";
  * Concurrency limits by candidate source: a candidate is tried only while fewer joins than this are
  * running. A join to an unresponsive address takes 10 s.
  */
-const CONCURRENT_MAX = { seed: 16, snapshot: 4, mdns: 16 } as const;
+const CONCURRENT_MAX = { seed: 16, snapshot: 4, left: 4, mdns: 16 } as const;
 /** How many members of the snapshot are tried at once if a peer's state lacks them. */
 const MISSING_TRIES = 3;
 /** How long the next member of the snapshot waits for a join that has passed the handshake, ms. */
@@ -261,7 +262,7 @@ export class AutoJoiner {
   }
 
   #due(candidate: Candidate): void {
-    if (candidate.from === "snapshot") {
+    if (candidate.from === "snapshot" || candidate.from === "left") {
       if (this.#core.nowMs >= this.#forgetSnapshotMs) {
         this.#snapshot?.forget(candidate.target.name ?? "");
         return this.#drop(candidate);
@@ -298,7 +299,8 @@ export class AutoJoiner {
         continue;
       }
       this.#logTry(candidate);
-      const ignoreOld = from !== "snapshot" && this.#options.ignoreOld;
+      const ignoreOld = (from === "seed" || from === "mdns") &&
+        this.#options.ignoreOld;
       const attempt = { candidate };
       this.#running.add(attempt);
       if (from === "snapshot") {
@@ -325,6 +327,11 @@ export class AutoJoiner {
             return undefined;
           },
         });
+      case "left":
+        return this.#withSuccessorCheck(
+          candidate.target,
+          candidate.target.name,
+        );
       case "mdns":
         return candidate.target;
     }
@@ -350,10 +357,16 @@ export class AutoJoiner {
     }
     // A pruned member was forced to leave, although we have never seen it as left.
     if (core.memberTable.isPruned(last.name)) last.hasFailed = false;
-    if (last.hasFailed || tellsClustersApart(core)) {
-      return this.#withNameCheck(target);
-    }
-    const former = { name: last.name, address };
+    return last.hasFailed
+      ? this.#withNameCheck(target)
+      : this.#withSuccessorCheck(target, last.name);
+  }
+
+  /** Adds the checks for an address whose member has left. */
+  #withSuccessorCheck(target: JoinTarget, name = ""): JoinTarget {
+    const core = this.#core;
+    if (tellsClustersApart(core)) return this.#withNameCheck(target);
+    const former = { name, address: target.address };
     const isSeed = (address: string) =>
       this.#candidates.has(keyOf({ from: "seed", target: { address } }));
     return this.#withNameCheck({
@@ -395,6 +408,7 @@ export class AutoJoiner {
   #isFound(candidate: Candidate): boolean {
     const { from, target: { name = "" } } = candidate;
     const { memberTable } = this.#core;
+    if (from === "left") return memberTable.hasOthersAlive();
     const status = this.#memberAt(candidate)?.status;
     // A known member is no longer a candidate: if it has failed, `reconnect` tries it.
     if (from !== "seed") return status !== undefined || memberTable.has(name);
@@ -454,7 +468,17 @@ export class AutoJoiner {
 
   /** Ends the first round, because no member of the snapshot has answered. */
   #noneAnswered(): void {
-    this.#core.memberTable.listSnapshotMembers();
+    const { config, memberTable } = this.#core;
+    memberTable.restored?.listAlone();
+    const { left, details } = config.snapshot?.restored ?? {};
+    const addresses = [...left?.keys() ?? []].flatMap((name) => {
+      const address = details?.get(name)?.address;
+      return address === undefined ? [] : [[name, address] as const];
+    });
+    for (const target of this.#othersOf(new Map(addresses))) {
+      // The seeds get the first chance.
+      this.#checkAfter(QUICK_WAIT_MS, this.#add("left", target));
+    }
     this.#logNoAnswer();
   }
 
@@ -560,7 +584,7 @@ export class AutoJoiner {
     if (from === "mdns") {
       core.log("INFO", "joined: 1 nodes", "agent");
       core.log("INFO", "Joined 1 hosts", "agent.mdns");
-    } else if (from === "snapshot") {
+    } else if (from !== "seed") {
       core.log(
         "INFO",
         `Re-joined to previously known node: ${name}: ${address}`,

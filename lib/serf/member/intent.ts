@@ -38,6 +38,10 @@ export class RecentIntents {
     return this.#byName.get(name);
   }
 
+  names(): Iterable<string> {
+    return this.#byName.keys();
+  }
+
   /**
    * Remembers an intent if it is newer than the known intent for that name, whatever its type.
    *

@@ -128,3 +128,9 @@ export function isSameTags(
   return a?.size === b.size &&
     [...b].every(([key, value]) => a.get(key) === value);
 }
+
+/**
+ * The tags of a member that a snapshot has without them, as HashiCorp's agent writes it. Compare by
+ * identity: other empty tags are known to be empty.
+ */
+export const UNKNOWN_TAGS: ReadonlyMap<string, string> = new Map();

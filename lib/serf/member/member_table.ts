@@ -29,7 +29,7 @@ import type { LeaveIntent } from "../../wire/serf_messages.ts";
 import type { Coordinates } from "../coordinates.ts";
 import type { SerfBase } from "../base.ts";
 import type { MemberEventType } from "../event.ts";
-import type { RestoredMember, SnapshotMembers } from "./snapshot_members.ts";
+import { RestoredMembers, type SnapshotMembers } from "./restored_members.ts";
 import { RecentIntents } from "./intent.ts";
 import {
   type Member,
@@ -87,9 +87,7 @@ export class MemberTable {
   readonly #intents = new RecentIntents();
   readonly #pruned = new PrunedNames();
   /** Absent without a snapshot. */
-  #snapshotMembers: SnapshotMembers | undefined;
-  /** The members known only from the snapshot; absent before `listSnapshotMembers`. */
-  #restored: Map<string, RestoredMember> | undefined;
+  #restored: RestoredMembers | undefined;
   readonly #entries: Map<string, KnownEntry>;
   /**
    * The failed and the left members, each with the time when it failed or left, in the order of
@@ -133,6 +131,11 @@ export class MemberTable {
     return this.#intents;
   }
 
+  /** The members known only from the snapshot; absent without a snapshot. */
+  get restored(): RestoredMembers | undefined {
+    return this.#restored;
+  }
+
   /** Counts every change of a member, also those without an event. */
   get changes(): number {
     return this.#changes;
@@ -140,7 +143,7 @@ export class MemberTable {
 
   // --- Views ----------------------------------------------------------------
 
-  /** The number of members of any status, excluding members known only from the snapshot. */
+  /** The number of members of any status, excluding restored members. */
   get size(): number {
     return this.#entries.size;
   }
@@ -168,14 +171,14 @@ export class MemberTable {
     return this.#gone.left.size;
   }
 
-  /** Whether we know a member other than from the snapshot. */
+  /** Whether this process has met a member. A restored member does not count. */
   has(name: string): boolean {
     return this.#entries.has(name);
   }
 
   member(name: string): Member | undefined {
     const entry = this.#entries.get(name);
-    if (entry === undefined) return this.#restored?.get(name)?.member;
+    if (entry === undefined) return this.#restored?.listed.get(name)?.member;
     return memberOf(entry.node, entry.status);
   }
 
@@ -190,7 +193,9 @@ export class MemberTable {
     if (known !== undefined) return known;
     const list = [...this.#entries.values()]
       .map((entry) => memberOf(entry.node, entry.status))
-      .concat([...this.#restored?.values() ?? []].map(({ member }) => member))
+      .concat(
+        [...this.#restored?.listed.values() ?? []].map(({ member }) => member),
+      )
       .sort((a, b) => a.name < b.name ? -1 : 1);
     this.#list = new WeakRef(list);
     return list;
@@ -209,7 +214,9 @@ export class MemberTable {
     }
     // If a peer pruned a restored member while we were down, time 0 makes it repeat the prune
     // intent.
-    for (const name of this.#restored?.keys() ?? []) ltimes.set(name, 0n);
+    for (const [name, { isOverdue }] of this.#restored?.listed ?? []) {
+      if (!isOverdue) ltimes.set(name, 0n);
+    }
     return ltimes;
   }
 
@@ -236,7 +243,7 @@ export class MemberTable {
     const entry = this.#entries.get(name);
     const goneMs = entry
       ? this.#goneMs(entry)
-      : this.#restored?.get(name)?.goneMs;
+      : this.#restored?.listed.get(name)?.goneMs;
     return goneMs === undefined ? undefined : nowMs - goneMs;
   }
 
@@ -245,8 +252,8 @@ export class MemberTable {
   }
 
   /**
-   * The members that have failed or left, and may come back: a leave is often the first half of a
-   * restart. Only a forced leave says that a member is gone permanently.
+   * The *absent* members, which have failed or left, and may come back: a leave is often the first
+   * half of a restart. Only a forced leave says that a member is gone permanently.
    *
    * @returns their names, and since when each is gone, ms
    */
@@ -254,30 +261,19 @@ export class MemberTable {
     for (const [{ node: { name } }, goneMs] of this.#gone[status]) {
       if (!this.#forcedOut.has(name)) yield [name, goneMs];
     }
-    if (status === "failed") return;
-    // Members known only from the snapshot count as left, which keeps the wait short: they may have
-    // been retired meanwhile.
-    for (const [name, goneMs] of this.#snapshotMembers?.awaySince() ?? []) {
-      if (!this.#entries.has(name)) yield [name, goneMs];
-    }
+    yield* this.#restored?.absentSince(status) ?? [];
   }
 
-  /** Tells the member table which members the snapshot remembers from before our start. */
-  setSnapshotMembers(snapshotMembers: SnapshotMembers): void {
-    this.#snapshotMembers = snapshotMembers;
-  }
-
-  /** Begins to list the members known only from the snapshot; see `snapshot_members.ts`. */
-  listSnapshotMembers(): void {
-    if (this.#snapshotMembers === undefined || this.#restored !== undefined) {
-      return;
-    }
-    this.#restored = new Map();
-    for (const restored of this.#snapshotMembers.membersExcept(this.#entries)) {
-      this.#restored.set(restored.member.name, restored);
-    }
-    this.#reapRestored();
-    this.#noteListChange();
+  /** Gives the member table the members from before our start. */
+  restoreFrom(snapshot: SnapshotMembers): void {
+    this.#restored = new RestoredMembers(this.#core, snapshot, {
+      has: (name) => this.has(name),
+      intents: this.#intents,
+      onChange: (name) => {
+        this.touch(name);
+        this.#noteListChange();
+      },
+    });
   }
 
   /** Whether a member was removed by a forced leave with `prune`. */
@@ -351,7 +347,7 @@ export class MemberTable {
   joined(node: NodeDescriptor): void {
     const core = this.#core;
     this.#pruned.delete(node.name);
-    this.#restored?.delete(node.name);
+    this.#restored?.met(node.name);
     const known = this.#change(node.name);
     const entry = known ?? new MemberEntry(node);
     if (known === undefined) {
@@ -453,7 +449,7 @@ export class MemberTable {
     // A member that is gone sends nothing, so this must be a forced leave.
     if (wasGone && decision === "new") {
       if (this.#entries.has(intent.node)) this.#forcedOut.add(intent.node);
-      this.#removeRestored(intent.node);
+      this.#restored?.remove(intent.node);
     }
     return decision;
   }
@@ -515,8 +511,7 @@ export class MemberTable {
       return this.#takeLeave({ ltime, node, prune: false });
     }
     this.#core.clock.witness(ltime);
-    this.#snapshotMembers?.leftElsewhere(node);
-    if (this.member(node)?.status === "failed") this.#removeRestored(node);
+    this.#restored?.leftElsewhere(node);
     this.#intents.upsert(node, "left", ltime, this.#core.nowMs);
     this.#handleClockWrap();
     return "known";
@@ -569,7 +564,7 @@ export class MemberTable {
     const { config, nowMs } = this.#core;
     this.#reapOf("failed", config.reconnectTimeoutMs);
     this.#reapOf("left", config.tombstoneTimeoutMs);
-    this.#reapRestored();
+    this.#restored?.reap();
     this.#intents.expire(config.recentIntentTimeoutMs, nowMs);
     this.#pruned.expire(config.tombstoneTimeoutMs, nowMs);
     this.#resetStuckLeaves();
@@ -601,21 +596,6 @@ export class MemberTable {
       core.log("INFO", `EventMemberReap: ${entry.node.name}`);
       this.#erase(entry);
     }
-  }
-
-  #reapRestored(): void {
-    const { config, nowMs } = this.#core;
-    for (const [name, { member, goneMs }] of this.#restored ?? []) {
-      const timeoutMs = member.status === "left"
-        ? config.tombstoneTimeoutMs
-        : config.reconnectTimeoutMs;
-      if (nowMs - goneMs > timeoutMs) this.#removeRestored(name);
-    }
-  }
-
-  #removeRestored(name: string): void {
-    this.#snapshotMembers?.remove(name);
-    if (this.#restored?.delete(name)) this.#noteListChange();
   }
 
   #erase(entry: KnownEntry): void {

@@ -177,13 +177,13 @@ export class ResultCollector {
    *
    * @returns whether a live member is among them; otherwise the query is already complete
    */
-  begin({ asked, unmet }: TargetMembers): boolean {
+  begin({ asked, withUnknownTags }: TargetMembers): boolean {
     const { memberTable } = this.#core;
     this.#askedMax = asked.length + memberTable.size + SPARE_REPLIES;
     // All members are reported before the first result, so that a client never mistakes the first
     // results for all of them.
     const absences = asked.map((name) => {
-      const why = unmet.has(name)
+      const why = withUnknownTags.has(name)
         ? "the asking agent has not met it since its start"
         : "there is no such member";
       const absence = memberTable.member(name)

@@ -8,8 +8,9 @@
  * | has left within the last hour, as for a reboot             | only reported as absent |
  * | has left earlier, or was forced to leave                   | not a target            |
  *
- * A restarted node lists the members of its snapshot once it has tried to rejoin
- * (`member/snapshot_members.ts`). Until then they are *unmet*, and any tag filter is assumed to match them.
+ * Any tag filter may match a restored member whose tags are unknown, so for an hour it counts for
+ * all of them. This also covers the members of a snapshot that are not listed yet
+ * (`member/restored_members.ts`).
  */
 
 import type { CompileExpression } from "../../kit/expression.ts";
@@ -17,32 +18,47 @@ import { filterMembers, needsCompiler } from "../../kit/selection.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import { RECENTLY_LEFT_MS } from "../limits.ts";
 import type { MemberTable } from "../member/member_table.ts";
+import { UNKNOWN_TAGS } from "../member/member.ts";
 import type { QueryParams } from "./running_query.ts";
 
 /** A member table, or an engine. */
 interface Members extends Pick<MemberTable, "member"> {
-  awaySince(status: "left"): Iterable<[string, number]>;
+  awaySince(status: "failed" | "left"): Iterable<[string, number]>;
+}
+
+function recentlyAbsent(
+  members: Members,
+  status: "failed" | "left",
+  nowMs: number,
+): string[] {
+  return [...members.awaySince(status)]
+    .filter(([, goneMs]) => goneMs >= nowMs - RECENTLY_LEFT_MS)
+    .map(([name]) => name);
 }
 
 /** The members that are expected back, although they are not listed as failed. */
 export function recentlyLeft(members: Members, nowMs: number): string[] {
-  return [...members.awaySince("left")]
-    .filter(([, leftMs]) => leftMs >= nowMs - RECENTLY_LEFT_MS)
-    .map(([name]) => name);
+  return recentlyAbsent(members, "left", nowMs);
 }
 
-/** The members in `recentlyLeft` that are known only from the snapshot and not listed yet. */
-export function unmetMembers(members: Members, nowMs: number): string[] {
-  return recentlyLeft(members, nowMs)
-    .filter((name) => members.member(name) === undefined);
+/** The restored members that count for every tag filter. */
+export function membersWithUnknownTags(
+  members: Members,
+  nowMs: number,
+): string[] {
+  return (["left", "failed"] as const)
+    .flatMap((status) => recentlyAbsent(members, status, nowMs))
+    .filter((name) =>
+      (members.member(name)?.tags ?? UNKNOWN_TAGS) === UNKNOWN_TAGS
+    );
 }
 
 /** The target members of a query for results. */
 export interface TargetMembers {
   /** The members that each get a result. A node filter may name members that do not exist. */
   readonly asked: readonly string[];
-  /** See `unmetMembers`. */
-  readonly unmet: ReadonlySet<string>;
+  /** See `membersWithUnknownTags`. */
+  readonly withUnknownTags: ReadonlySet<string>;
   /** The members that would be targets if they had not just left. */
   readonly left: readonly string[];
 }
@@ -59,7 +75,9 @@ export function namesMembers(params: QueryParams): boolean {
  * @throws {StateError} if an expression needs the compiler, and there is none
  */
 export function targetMembers(
-  { config, nowMs, memberTable }: SerfCore,
+  { config, nowMs, memberTable }: Pick<SerfCore, "config" | "nowMs"> & {
+    readonly memberTable: Members & Pick<MemberTable, "members">;
+  },
   params: QueryParams,
   compile: CompileExpression | undefined,
 ): TargetMembers {
@@ -71,22 +89,27 @@ export function targetMembers(
   const isListed = (name: string) => named.size === 0 || named.has(name);
   const isNamed = namesMembers(params);
   const absent = new Set(recentlyLeft(memberTable, nowMs));
-  const unmet = new Set(unmetMembers(memberTable, nowMs));
+  const withUnknownTags = new Set(membersWithUnknownTags(memberTable, nowMs));
   const candidates = memberTable.members().filter(({ name, status }) =>
-    isListed(name) && (isNamed || status !== "left" || absent.has(name))
+    isListed(name) && !withUnknownTags.has(name) &&
+    (isNamed || status !== "left" || absent.has(name))
   );
   const matching = filterMembers(candidates, { tags }, compile, {
     isWhole: false,
   }).map(({ name }) => name);
   if (isNamed) {
-    const unknown = [...named].filter((name) => !memberTable.member(name));
-    return { asked: [...matching, ...unknown], unmet, left: [] };
+    const others = [...named].filter((name) =>
+      withUnknownTags.has(name) || !memberTable.member(name)
+    );
+    return { asked: [...matching, ...others], withUnknownTags, left: [] };
   }
-  const hasLeft = (name: string) =>
-    unmet.has(name)
+  const hasLeft = (name: string) => {
+    const member = memberTable.member(name);
+    return member === undefined
       ? config.snapshot?.restored.left?.has(name) === true
-      : memberTable.member(name)?.status === "left";
-  const targets = [...matching, ...[...unmet].filter(isListed)];
+      : member.status === "left";
+  };
+  const targets = [...matching, ...[...withUnknownTags].filter(isListed)];
   const asked = targets.filter((name) => !hasLeft(name));
-  return { asked, unmet, left: targets.filter(hasLeft) };
+  return { asked, withUnknownTags, left: targets.filter(hasLeft) };
 }

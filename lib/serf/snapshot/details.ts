@@ -7,9 +7,12 @@
  *     # left: web2 1767225600000
  *     # details: {"tags":{"role":"web"},"address":"10.0.0.6:7946"}
  *
- * HashiCorp's agent and our earlier releases treat it as a comment. If they record a member again,
- * no details follow, so outdated details are never used.
+ * HashiCorp's agent and our releases before 0.2.3 treat it as a comment. If they record a member
+ * again, no details follow, so outdated details are never used. The tags of a member without
+ * details are unknown, and details that we add to it later have no `tags`.
  */
+
+import { UNKNOWN_TAGS } from "../member/member.ts";
 
 export const DETAILS_PREFIX = "# details: ";
 
@@ -19,16 +22,17 @@ export interface MemberDetails {
   readonly tags: ReadonlyMap<string, string>;
   /** `ip:port` of a member that has left. The other lines have an address themselves. */
   readonly address?: string;
-  /** When a failed member failed, ms since 1970. */
+  /** When it failed, or when we first started without finding it, ms since 1970. */
   readonly failedMs?: number;
 }
 
 /** Formats the line; `undefined` if there is nothing to record. */
 export function detailsLine(details: MemberDetails): string | undefined {
   const { tags, address, failedMs } = details;
-  if (tags.size === 0 && (address ?? failedMs) === undefined) return undefined;
+  const hasTags = tags !== UNKNOWN_TAGS;
+  if (!hasTags && (address ?? failedMs) === undefined) return undefined;
   return DETAILS_PREFIX + JSON.stringify({
-    tags: Object.fromEntries(tags),
+    tags: hasTags ? Object.fromEntries(tags) : undefined,
     address,
     failed_ms: failedMs,
   });
@@ -42,12 +46,13 @@ export function parseDetails(line: string): MemberDetails | undefined {
   } catch {
     return undefined;
   }
-  const { tags, address, failed_ms: failedMs } = json ?? {};
-  if (typeof tags !== "object" || tags === null) return undefined;
-  const pairs = Object.entries(tags);
+  if (typeof json !== "object" || json === null) return undefined;
+  const { tags, address, failed_ms: failedMs } = json;
+  const hasTags = typeof tags === "object" && tags !== null;
+  const pairs = hasTags ? Object.entries(tags) : [];
   if (pairs.some(([, value]) => typeof value !== "string")) return undefined;
   return {
-    tags: new Map(pairs),
+    tags: hasTags ? new Map(pairs) : UNKNOWN_TAGS,
     ...(typeof address === "string" && { address }),
     ...(typeof failedMs === "number" && { failedMs }),
   };

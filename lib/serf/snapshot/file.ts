@@ -14,6 +14,7 @@
  *                            to HashiCorp's Serf it is a comment
  *     # left: NAME TIME      it left then, ms since 1970, and may come back; also our extension
  *     # details: JSON        the tags of the member in the line before; see `details.ts`
+ *     # ran: TIME            we were in the cluster then; a leave does not clear it
  *     # ...                  comments, and `coordinate: ...`: ignored
  *
  * After a crash, the last line may be incomplete, and there are runs of NUL bytes if the file
@@ -43,6 +44,8 @@ const COMMENT_PREFIX = "#";
 export const FAILED_PREFIX = "# failed: ";
 /** The record for a member that has left. */
 export const LEFT_PREFIX = "# left: ";
+/** The record of a time at which we were in the cluster. */
+export const RAN_PREFIX = "# ran: ";
 
 /** How the lines of the clocks begin, and what the log calls each clock. */
 export const CLOCK_LINES = {
@@ -86,6 +89,7 @@ const RECORDS: readonly string[] = [
   NOT_ALIVE_PREFIX,
   FAILED_PREFIX,
   LEFT_PREFIX,
+  RAN_PREFIX,
   COORDINATE_PREFIX,
   ...CLOCK_NAMES.map((name) => CLOCK_LINES[name].prefix),
 ];
@@ -109,6 +113,8 @@ export interface RestoredSnapshot {
   readonly left?: ReadonlyMap<string, number>;
   /** The tags of these members, as far as the file has them; absent if it has none. */
   readonly details?: ReadonlyMap<string, MemberDetails>;
+  /** When the node was last in its cluster, ms since 1970; up to `reconnect_timeout` / 24 early. */
+  readonly ranMs?: number;
   /** Newest times seen by the three clocks, 0 if none; unsigned 64 bits. */
   readonly clock: bigint;
   readonly eventClock: bigint;
@@ -239,6 +245,7 @@ class Reader {
   #lastMember: { readonly name: string; readonly line: number } | undefined;
   #clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
   #queryClockAtLeave: bigint | undefined;
+  #ranMs: number | undefined;
   readonly #complaints: SnapshotComplaint[] = [];
   #omitted = 0;
   /** The number of the line that was read last; the first one is 1. */
@@ -292,6 +299,7 @@ class Reader {
       failed: this.#failed,
       ...(this.#left.size > 0 && { left: this.#left }),
       ...(this.#details.size > 0 && { details: this.#details }),
+      ...(this.#ranMs !== undefined && { ranMs: this.#ranMs }),
       ...this.#clocks,
       ...(this.#queryClockAtLeave !== undefined &&
         { queryClockAtLeave: this.#queryClockAtLeave }),
@@ -329,6 +337,9 @@ class Reader {
       if (name === undefined) return;
       putNewest(this.#left, name, Number(time), LEFT_MEMBERS_MAX);
       this.#lastMember = { name, line: this.#lineNumber };
+    } else if (line.startsWith(RAN_PREFIX)) {
+      const time = line.slice(RAN_PREFIX.length).trim();
+      if (/^\d{1,15}$/.test(time)) this.#ranMs = Number(time);
     } else if (line.startsWith(DETAILS_PREFIX)) {
       this.#readDetails(line);
     } else if (!line.startsWith(COMMENT_PREFIX)) {

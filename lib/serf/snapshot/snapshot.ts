@@ -22,6 +22,8 @@
  *   all others have been restarted since, and no longer list it.
  * - Each member has its tags in the file, so that a restarted node can select members that it has
  *   not met again. A change of tags records the member again.
+ * - The file says about once an hour that the node is in its cluster, so that a restarted node can
+ *   tell how old the other lines are (`member/restored_members.ts`).
  * - A rewritten file means the same as before, even after a leave: it holds the earlier members
  *   and clocks, the leave, and then the clock.
  * - A restored clock that is too far ahead to be valid is ignored: it was written during an attack,
@@ -41,12 +43,12 @@ import type { SnapshotConfig } from "../config.ts";
 import type { SerfCore } from "../core.ts";
 import type { MemberEventType, SerfEvent } from "../event.ts";
 import { type LamportClock, nextLTime } from "../lamport.ts";
-import type { Member } from "../member/member.ts";
+import { type Member, UNKNOWN_TAGS } from "../member/member.ts";
 import {
   parseAddress,
   type RestoredMember,
   type SnapshotMembers,
-} from "../member/snapshot_members.ts";
+} from "../member/restored_members.ts";
 import { detailsLine, type MemberDetails } from "./details.ts";
 import {
   ALIVE_PREFIX,
@@ -60,10 +62,13 @@ import {
   LEFT_PREFIX,
   LINE_BYTES_MAX,
   NOT_ALIVE_PREFIX,
+  RAN_PREFIX,
 } from "./file.ts";
 
 /** Longest time between a change of the member clock and its line, ms. */
 const CLOCK_INTERVAL_MS = 500;
+/** How often a running node records the time within `reconnect_timeout`. */
+const RAN_LINES_PER_TIMEOUT = 24;
 const COMPACT_BYTES_MIN = 128 * 1_024;
 /** Smallest size per member at which a file is compacted, bytes. */
 const COMPACT_BYTES_PER_MEMBER = 256;
@@ -125,6 +130,8 @@ export class Snapshot implements SnapshotMembers {
   /** The leave time of each member that may come back, ms since 1970. */
   readonly #left: Map<string, number>;
   readonly #details: Map<string, MemberDetails>;
+  /** The time in the last line `# ran`, ms since 1970. */
+  #ranMs: number | undefined;
   /** When we first saw an event, which is our own join. */
   #startMs: number | undefined;
   readonly #clock: RecordedClock;
@@ -157,7 +164,8 @@ export class Snapshot implements SnapshotMembers {
     this.#failed = new Map(restored.failed);
     this.#left = new Map(restored.left);
     this.#details = new Map(restored.details);
-    core.memberTable.setSnapshotMembers(this);
+    this.#ranMs = restored.ranMs;
+    core.memberTable.restoreFrom(this);
     this.#bytes = restored.bytes;
     for (const { level, text } of restored.complaints) core.log(level, text);
     const clockOf = (name: ClockName) =>
@@ -235,55 +243,104 @@ export class Snapshot implements SnapshotMembers {
     if (isGone && !this.#hasLeft) this.#recordGone(name);
   }
 
-  *awaySince(): Generator<[string, number]> {
-    const { config, nowMs, dependencies } = this.#core;
-    const wallMs = dependencies.wallMs?.() ?? Infinity;
-    for (const [name, leftMs] of this.#left) {
-      const ageMs = Math.max(0, wallMs - leftMs);
-      if (ageMs <= config.tombstoneTimeoutMs) yield [name, nowMs - ageMs];
+  // --- Restored members -----------------------------------------------------
+
+  get isOld(): boolean {
+    const { config, dependencies: { wallMs } } = this.#core;
+    if (wallMs === undefined || this.#ranMs === undefined) return false;
+    return wallMs() - this.#ranMs > config.reconnectTimeoutMs;
+  }
+
+  recordRunning(): void {
+    const { config, dependencies: { wallMs } } = this.#core;
+    if (wallMs === undefined || this.#hasLeft) return;
+    // The clock may also have been set back.
+    const ageMs = Math.abs(wallMs() - (this.#ranMs ?? -Infinity));
+    if (ageMs < config.reconnectTimeoutMs / RAN_LINES_PER_TIMEOUT) return;
+    this.#ranMs = Math.round(wallMs());
+    this.#append(`${RAN_PREFIX}${this.#ranMs}`);
+  }
+
+  names(): string[] {
+    return [
+      ...this.#alive.keys(),
+      ...this.#failed.keys(),
+      ...this.#left.keys(),
+    ];
+  }
+
+  member(name: string): RestoredMember | undefined {
+    const details = this.#details.get(name);
+    const isLeft = this.#left.has(name);
+    const address = parseAddress(
+      (isLeft ? details?.address : this.#addressOf(name)) ?? "",
+    );
+    if (address === undefined) return undefined;
+    const status = isLeft ? "left" : "failed";
+    const tags = details?.tags ?? UNKNOWN_TAGS;
+    return {
+      member: { ...UNKNOWN_VERSIONS, ...address, name, tags, status },
+      goneMs: this.#engineMs(this.#left.get(name) ?? details?.failedMs),
+    };
+  }
+
+  *leftSince(): Generator<[string, number]> {
+    const { config, nowMs } = this.#core;
+    for (const [name, leftWallMs] of this.#left) {
+      const leftMs = this.#engineMs(leftWallMs);
+      if (nowMs - leftMs <= config.tombstoneTimeoutMs) yield [name, leftMs];
     }
-    // If we have not met the others again, all we know is that they were missing at our start.
-    const startMs = this.#startMs ?? nowMs;
-    if (nowMs - startMs > config.tombstoneTimeoutMs) return;
+  }
+
+  *expectedSince(): Generator<[string, number]> {
+    const startMs = this.#engineMs(undefined);
     for (const members of [this.#failed, this.#alive]) {
       for (const name of members.keys()) yield [name, startMs];
     }
   }
 
-  *membersExcept(
-    known: { has(name: string): boolean },
-  ): Generator<RestoredMember> {
-    const { nowMs, dependencies } = this.#core;
-    const wallMs = dependencies.wallMs?.();
-    const tables = [this.#alive, this.#failed, this.#left];
-    for (const name of tables.flatMap((table) => [...table.keys()])) {
-      if (known.has(name)) continue;
-      const details = this.#details.get(name);
-      const address = parseAddress(
-        this.#alive.get(name) ?? this.#failed.get(name) ?? details?.address ??
-          "",
-      );
-      if (address === undefined) continue;
-      const goneWallMs = this.#left.get(name) ?? details?.failedMs;
-      const goneMs = goneWallMs === undefined || wallMs === undefined
-        ? this.#startMs ?? nowMs
-        : nowMs - Math.max(0, wallMs - goneWallMs);
-      const status = this.#left.has(name) ? "left" : "failed";
-      const tags = details?.tags ?? new Map();
-      const member = { ...UNKNOWN_VERSIONS, ...address, name, tags };
-      yield { member: { ...member, status }, goneMs };
+  recordAbsent({ member, goneMs }: RestoredMember): void {
+    const { name, tags } = member;
+    const { nowMs, dependencies: { wallMs } } = this.#core;
+    const hasTime = this.#details.get(name)?.failedMs !== undefined;
+    if (wallMs === undefined || hasTime || this.#hasLeft) return;
+    const failedMs = Math.round(wallMs() - (nowMs - goneMs));
+    const address = this.#alive.get(name);
+    if (address === undefined) {
+      this.#left.delete(name);
+      return this.#recordFailed(member, failedMs);
     }
-  }
-
-  remove(name: string): void {
-    this.leftElsewhere(name);
-    this.forget(name);
+    // The line stays `alive`, so that HashiCorp's agent still rejoins through this member.
+    const line = `${ALIVE_PREFIX}${name} ${address}`;
+    this.#appendMember(name, line, { tags, failedMs });
   }
 
   leftElsewhere(name: string): void {
-    const isExpected = this.#alive.has(name) || this.#failed.has(name);
-    if (isExpected && !this.#hasLeft) this.#recordGone(name);
+    // A member that had failed was most likely forced to leave, and is not expected back.
+    if (this.#failed.has(name)) return this.forget(name);
+    const stored = this.#alive.has(name) ? this.member(name) : undefined;
+    if (stored === undefined || this.#hasLeft) return;
+    this.#record("member-leave", stored.member);
   }
+
+  remove(name: string): void {
+    if (this.#alive.has(name) && !this.#hasLeft) this.#recordGone(name);
+    this.forget(name);
+  }
+
+  #addressOf(name: string): string | undefined {
+    return this.#alive.get(name) ?? this.#failed.get(name);
+  }
+
+  /** Converts a time of the file to the engine's clock. Without one, it is the time of our start. */
+  #engineMs(storedMs: number | undefined): number {
+    const { nowMs, dependencies: { wallMs } } = this.#core;
+    return storedMs === undefined || wallMs === undefined
+      ? this.#startMs ?? nowMs
+      : nowMs - Math.max(0, wallMs() - storedMs);
+  }
+
+  // --- Writing --------------------------------------------------------------
 
   /** Compacts the file: replaces it with a shorter, equivalent file. */
   rewrite(): void {
@@ -323,13 +380,15 @@ export class Snapshot implements SnapshotMembers {
     this.#appendMember(name, line, { tags });
   }
 
-  #recordFailed({ name, ip, port, tags }: Member): void {
+  #recordFailed(
+    { name, ip, port, tags }: Member,
+    failedMs = this.#core.dependencies.wallMs?.(),
+  ): void {
     const address = formatEndpoint(ip, port);
     const line = `${FAILED_PREFIX}${name} ${address}`;
     if (!this.#isWritable(name, line)) return;
     putNewest(this.#failed, name, address, FAILED_MEMBERS_MAX);
-    const { wallMs } = this.#core.dependencies;
-    const time = wallMs && { failedMs: Math.round(wallMs()) };
+    const time = failedMs !== undefined && { failedMs: Math.round(failedMs) };
     this.#appendMember(name, line, { tags, ...time });
   }
 
@@ -416,6 +475,7 @@ export class Snapshot implements SnapshotMembers {
         lines.push(this.#withDetails(name, `${prefix}${name} ${value}`));
       }
     }
+    if (this.#ranMs !== undefined) lines.push(`${RAN_PREFIX}${this.#ranMs}`);
     const clockLine = this.#clock.line;
     lines.push(clockLine, this.#eventClock.line, this.#queryClock.line);
     // A leave resets the clocks.

@@ -9,6 +9,8 @@ import { PING_QUERY } from "../../../lib/serf/query/member_queries.ts";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 import { readText } from "../../tools/serf/snapshots.ts";
 
+const ALIVE_A = 'alive: a 10.0.0.1:7946\n# details: {"tags":{}}\n';
+
 const EMPTY = { snapshot: { restored: readText("") } };
 
 function rejoinLines(node: Node): string[] {
@@ -158,7 +160,7 @@ Deno.test("SerfEngine records internal queries", () => {
   const node = cluster.start("a", EMPTY);
   ask(cluster, node, PING_QUERY);
   assert.deepEqual(node.events, ["member-join: a(alive)"]);
-  assert.equal(node.disk, "alive: a 10.0.0.1:7946\nquery-clock: 1\n");
+  assert.equal(node.disk, `${ALIVE_A}query-clock: 1\n`);
 });
 
 /** Long enough for anything that a test does meanwhile. */
@@ -236,9 +238,9 @@ Deno.test("SerfEngine writes the member clock when it is shut down", () => {
     engine.forceLeave("nobody", { prune: false }, nowMs);
     engine.shutdown(nowMs);
   });
-  assert.equal(node.disk, "alive: a 10.0.0.1:7946\nclock: 1\n");
+  assert.equal(node.disk, `${ALIVE_A}clock: 1\n`);
   cluster.call(node, (engine) => engine.rewriteSnapshot());
-  assert.match(node.disk, /^alive: a 10\.0\.0\.1:7946\nclock: 1\nevent-clock/);
+  assert.ok(node.disk.startsWith(`${ALIVE_A}clock: 1\nevent-clock`), node.disk);
 });
 
 Deno.test("SerfEngine finds a member that comes back later without a snapshot", () => {

@@ -4,7 +4,7 @@ import { formatIp, parseIp, splitHostPort } from "../../../lib/kit/address.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import type { MemberEventType } from "../../../lib/serf/event.ts";
 import type { Output } from "../../../lib/serf/output.ts";
-import type { Member } from "../../../lib/serf/member/member.ts";
+import { type Member, UNKNOWN_TAGS } from "../../../lib/serf/member/member.ts";
 import { Snapshot } from "../../../lib/serf/snapshot/snapshot.ts";
 import {
   readSnapshot,
@@ -141,7 +141,8 @@ function memberAt(name: string, address: string): Member {
     addr,
     ip: formatIp(addr),
     port,
-    tags: new Map(),
+    // So the file has no details, and can be compared with those of HashiCorp's agent.
+    tags: UNKNOWN_TAGS,
     status: "alive",
     protocolMin: 1,
     protocolMax: 5,

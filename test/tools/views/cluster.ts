@@ -54,6 +54,8 @@ export function memberTableOf(
 ): ViewDriverOptions["engine"] {
   return {
     members: () => [...members()],
+    member: (name) => members().find((member) => member.name === name),
+    departureOf: () => undefined,
     metMember: (name) => members().find((member) => member.name === name),
     statusMs: () => statusMs,
     isPruned: () => false,

@@ -21,6 +21,7 @@
 
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
 import { acceptsTraffic } from "../../../lib/views/member.ts";
+import { PORT_PROBE_TIMEOUT_MS } from "../../../lib/views/port_probes.ts";
 import type { Published } from "../../../lib/views/published.ts";
 import type { ViewSettings } from "../../../lib/views/settings.ts";
 import type { ReportViolation } from "../../../lib/sim/check/violation.ts";
@@ -309,7 +310,8 @@ export class ViewChecker {
 
   #checkCold({ held }: Published, nowMs: number): void {
     const { rules, startedMs, report } = this.#options;
-    if (held === undefined || nowMs <= startedMs + rules.viewHoldMs) return;
+    const limitMs = startedMs + rules.viewHoldMs + PORT_PROBE_TIMEOUT_MS;
+    if (held === undefined || nowMs <= limitMs) return;
     if (nowMs <= this.#unmetMs + rules.viewWaitMaxMs) return;
     report("released", `still cold after ${nowMs - startedMs} ms`);
   }

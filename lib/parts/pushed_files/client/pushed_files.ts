@@ -22,7 +22,7 @@ import { FILES_TAG, type PushedStatus } from "../pushed_status.ts";
 import { CONFIG_STATUS_QUERY } from "../../query_definitions.ts";
 import type { RolloutPlan } from "../../rollout/messages.ts";
 import { queryMembers } from "../../query_members.ts";
-import { unlistedMembers } from "../../../client_side/members.ts";
+import { membersWithUnknownTags } from "../../../client_side/members.ts";
 import { pollUntilClear } from "../../../client_side/polling.ts";
 
 /** How long a member of an earlier release may take to refuse a version, ms. */
@@ -211,7 +211,7 @@ export async function awaitUse(
   const versions = await client.call(configVersions, { name }).catch(() => []);
   const ourVersion = versions.find((each) => each.sha256 === sha256);
   const pushedMs = ourVersion?.pushedMs ?? 0;
-  const unlisted = await unlistedMembers(client);
+  const restored = await membersWithUnknownTags(client);
   // Live and absent members come from one list, or a returning member could be in neither.
   const all = await client.members();
   const members = all.filter(isAlive);
@@ -249,7 +249,7 @@ export async function awaitUse(
     ),
     away: [
       ...absentFileReceivers(all),
-      ...unlisted.filter((name) => !all.some((each) => each.name === name)),
+      ...restored.filter((name) => !all.some((each) => each.name === name)),
     ],
     successor: successorOf()?.sha256,
   };

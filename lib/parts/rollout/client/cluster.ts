@@ -12,7 +12,10 @@ import {
   type MemberResponses,
   queryMembers,
 } from "../../query_members.ts";
-import { listMembers, unlistedMembers } from "../../../client_side/members.ts";
+import {
+  listMembers,
+  membersWithUnknownTags,
+} from "../../../client_side/members.ts";
 
 /**
  * The timeout for answers that agents give at once, ms. It doubles, up to the maximum, while some
@@ -94,9 +97,9 @@ export class ClientCluster {
     return unknown.filter((name) => !this.#longGone.has(name));
   }
 
-  /** See `unlistedMembers`. */
-  unlisted(): Promise<readonly string[]> {
-    return unlistedMembers(this.client);
+  /** See `membersWithUnknownTags`. */
+  withUnknownTags(): Promise<readonly string[]> {
+    return membersWithUnknownTags(this.client);
   }
 
   /** Sends a request, and waits a few seconds for the answers of the members in `options.of`. */

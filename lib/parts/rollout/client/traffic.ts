@@ -105,12 +105,12 @@ export class RolloutTraffic {
   async missed(): Promise<ReadonlyMap<string, string>> {
     if (this.#isConfig) return new Map();
     const { members } = this.rollout;
-    const unlisted = (await this.cluster.unlisted()).filter((name) =>
+    const mayMatch = (await this.cluster.withUnknownTags()).filter((name) =>
       !members.has(name)
     );
     return new Map([
+      ...mayMatch.map((name) => [name, "unknown"] as const),
       ...missedMembers(await this.#refreshSnapshot(), members),
-      ...unlisted.map((name) => [name, "unknown"] as const),
     ]);
   }
 

@@ -139,7 +139,7 @@ export class FakeCluster {
   /** Members that have left long ago. */
   readonly retired = new Set<string>();
   /** Members that only the snapshot of the asked agent knows. */
-  readonly unlisted: string[] = [];
+  readonly withUnknownTags: string[] = [];
   readonly broken = new Set<string>();
   /** For members with health checks, how long the release works after its deploy, ms. */
   readonly worksMs = new Map<string, number>();
@@ -197,7 +197,7 @@ export class FakeCluster {
             .map(({ name }) => name),
         )),
       members: (tags) => alive(Promise.resolve(this.#list(tags))),
-      unlisted: () => Promise.resolve(this.unlisted),
+      withUnknownTags: () => Promise.resolve(this.withUnknownTags),
       recentlyLeft: (names) =>
         alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
       ask: (request, options) => alive(this.#ask(request, options)),

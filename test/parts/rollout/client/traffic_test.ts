@@ -256,7 +256,7 @@ Deno.test("a rollout names members and possible balancers that are away", async 
 
 Deno.test("a rollout names members that its restarted agent has not met again", async () => {
   const cluster = clusterOf(WEB, WEB);
-  cluster.unlisted.push("n9");
+  cluster.withUnknownTags.push("n9");
   const { error, steering } = await roll(cluster, DRAINING);
   assert.equal(error, "");
   assert.deepEqual([...steering.missed], [["n9", "unknown"]]);

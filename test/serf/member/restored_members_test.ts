@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
+import { UNKNOWN_TAGS } from "../../../lib/serf/member/member.ts";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 import { readText } from "../../tools/serf/snapshots.ts";
 
@@ -78,13 +79,27 @@ for (const prune of [false, true]) {
   }
 }
 
-Deno.test("a snapshot of an earlier release gives members without tags", () => {
+Deno.test("a snapshot of an earlier release gives members with unknown tags", () => {
   const { cluster, us } = afterFailure();
   const disk = utf8Bytes(us.disk.replaceAll(/^# details: .*\n/gm, ""));
   const again = cluster.revive(us, { disk });
   cluster.run(5_000);
   const { status, tags } = again.engine.member("dead") ?? {};
-  assert.deepEqual([status, tags], ["failed", new Map()]);
+  assert.equal(status, "failed");
+  assert.equal(tags, UNKNOWN_TAGS);
+  const { details } = readText(again.disk);
+  assert.equal(details?.get("dead")?.tags, UNKNOWN_TAGS, "at the next start");
+  assert.notEqual(details?.get("peer")?.tags, UNKNOWN_TAGS);
+});
+
+Deno.test("the snapshot says once an hour that the node is in its cluster, also after a leave", () => {
+  const { cluster, us } = afterFailure();
+  const again = cluster.revive(us);
+  cluster.run(150 * MINUTE_MS);
+  assert.equal(again.disk.match(/^# ran: \d+$/gm)?.length, 3);
+  const { ranMs } = readText(again.disk);
+  assert.ok(ranMs !== undefined);
+  assert.equal(readText(`${again.disk}leave\n# ran: soon\n`).ranMs, ranMs);
 });
 
 Deno.test("readSnapshot() uses only the details directly after a member's last line", () => {

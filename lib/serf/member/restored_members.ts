@@ -1,0 +1,232 @@
+/**
+ * The *restored* members: those that a node knew before its restart, and has not met since.
+ *
+ * A state exchange brings only live members, so a restarted node would forget the members that are
+ * down. Once it has tried to rejoin, the member table therefore lists the rest of its snapshot as
+ * failed or left. They can be selected, forced to leave and reaped like other members. But the
+ * snapshot may be old, so they are never gossiped as left, cause no events, and do not count as
+ * contact with the cluster.
+ *
+ * A node that is alone cannot tell who is down, and its clock may be wrong. So the first peer's
+ * state decides what is stored or removed:
+ *
+ * | By the snapshot, the member   | If the peer lists it, it     | If not, it                 |
+ * | ----------------------------- | ---------------------------- | -------------------------- |
+ * | was alive                     | has failed or left, from now | has failed, from now       |
+ * | failed or left recently       | stays, or has failed since   | stays                      |
+ * | is from a run too long ago    | is treated as above          | is removed                 |
+ * | failed too long ago           | stays, as *overdue*          | is removed                 |
+ *
+ * "Too long" is `reconnect_timeout`.
+ */
+
+import { formatIp, parseIp, splitHostPort } from "../../kit/address.ts";
+import type { SerfBase } from "../base.ts";
+import type { RecentIntents } from "./intent.ts";
+import type { Member } from "./member.ts";
+
+export interface RestoredMember {
+  /** Its status is `failed` or `left`. */
+  readonly member: Member;
+  /** When it failed or left; the time of our start if the snapshot has no time, ms. */
+  readonly goneMs: number;
+  /**
+   * Set if it is kept only because a peer lists it. We do not list it to peers in turn, or nodes
+   * that restart daily would keep it for each other forever.
+   */
+  readonly isOverdue?: true;
+}
+
+/** The snapshot operations that restored members need. */
+export interface SnapshotMembers {
+  /** Whether we were last in the cluster more than `reconnect_timeout` ago, by the wall clock. */
+  readonly isOld: boolean;
+  /** The names of its members. */
+  names(): readonly string[];
+  /** `undefined` if the snapshot does not have the member, or no address for it. */
+  member(name: string): RestoredMember | undefined;
+  /** The members that have left within `tombstone_timeout`, and when, ms. */
+  leftSince(): Iterable<[string, number]>;
+  /** The other members, each with the time of our start, ms. */
+  expectedSince(): Iterable<[string, number]>;
+  /** Records a member as failed since that time, unless the snapshot has a time of its failure. */
+  recordAbsent(restored: RestoredMember): void;
+  /** Notes that a peer lists a member as left, which is newer than what the snapshot says. */
+  leftElsewhere(name: string): void;
+  /** Removes a member that is not expected back, because it was reaped or forced to leave. */
+  remove(name: string): void;
+  /** Notes that we are in the cluster now. */
+  recordRunning(): void;
+}
+
+/** What restored members need from the member table. */
+interface Table {
+  /** Whether this process has met a member. */
+  has(name: string): boolean;
+  readonly intents: Pick<RecentIntents, "get" | "names">;
+  onChange(name: string): void;
+}
+
+export class RestoredMembers {
+  readonly #core: SerfBase;
+  readonly #snapshot: SnapshotMembers;
+  readonly #table: Table;
+  readonly #listed = new Map<string, RestoredMember>();
+  #phase: "starting" | "alone" | "rejoined" = "starting";
+  /** If the snapshot was old, the members that the first peer listed although they are down. */
+  #listedByPeer: ReadonlySet<string> | undefined;
+
+  constructor(core: SerfBase, snapshot: SnapshotMembers, table: Table) {
+    this.#core = core;
+    this.#snapshot = snapshot;
+    this.#table = table;
+  }
+
+  /** The members that are listed, by name. */
+  get listed(): ReadonlyMap<string, RestoredMember> {
+    return this.#listed;
+  }
+
+  /**
+   * If the snapshot is old, lists its members before the first state exchange. After a long power
+   * cut, the nodes then keep the members that stay off for each other.
+   */
+  start(): void {
+    if (this.#snapshot.isOld) this.listAlone();
+  }
+
+  /** Lists the members, because no peer has answered. The snapshot stays as it is. */
+  listAlone(): void {
+    if (this.#phase !== "starting") return;
+    this.#phase = "alone";
+    for (const stored of this.#stored()) {
+      if (!this.#isExpired(stored)) this.#set(stored);
+    }
+  }
+
+  /** Call this after each state that a peer has sent. The first decides, by the table above. */
+  rejoin(): void {
+    if (this.#phase === "rejoined") return;
+    this.#phase = "rejoined";
+    const snapshot = this.#snapshot;
+    const { intents } = this.#table;
+    const { nowMs } = this.#core;
+    const { isOld } = snapshot;
+    if (isOld) this.#listedByPeer = new Set(intents.names());
+    snapshot.recordRunning();
+    for (const stored of this.#stored()) {
+      const { member } = stored;
+      const intent = intents.get(member.name);
+      const isExpired = this.#isExpired(stored);
+      // A peer lists its own restored members with the time 0, whatever their status.
+      const hasFailedSince = member.status === "left" &&
+        intent?.type === "join" && intent.ltime > 0n;
+      const isForgotten = intent === undefined
+        ? isOld || isExpired
+        : isExpired && member.status === "left";
+      if (hasFailedSince) {
+        this.#keep({ member: { ...member, status: "failed" }, goneMs: nowMs });
+      } else if (isForgotten) {
+        this.remove(member.name);
+      } else if (isExpired) {
+        this.#set({ member, goneMs: nowMs, isOverdue: true });
+      } else {
+        this.#keep(stored);
+      }
+    }
+  }
+
+  /**
+   * Whether the cluster has forgotten a member while we were down. Other stored files have members
+   * too, so it need not be in the snapshot.
+   */
+  wasForgotten(name: string): boolean {
+    return this.#listedByPeer?.has(name) === false && !this.#table.has(name);
+  }
+
+  /** Like `MemberTable.awaySince`. */
+  *absentSince(status: "failed" | "left"): Generator<[string, number]> {
+    if (status === "failed") {
+      for (const [name, { member, goneMs }] of this.#listed) {
+        if (member.status === "failed") yield [name, goneMs];
+      }
+      return;
+    }
+    // Until they are listed, the others count as left, because most of them are about to be met.
+    const others = this.#phase === "starting"
+      ? this.#snapshot.expectedSince()
+      : [];
+    for (const absent of [...this.#snapshot.leftSince(), ...others]) {
+      if (!this.#table.has(absent[0])) yield absent;
+    }
+  }
+
+  /** Notes that this process has met a member. */
+  met(name: string): void {
+    this.#listed.delete(name);
+  }
+
+  /** Notes that a peer lists a member as left. */
+  leftElsewhere(name: string): void {
+    this.#snapshot.leftElsewhere(name);
+    if (this.#listed.get(name)?.member.status !== "failed") return;
+    const stored = this.#snapshot.member(name);
+    if (stored === undefined) this.remove(name);
+    else this.#set(stored);
+  }
+
+  remove(name: string): void {
+    this.#snapshot.remove(name);
+    if (this.#listed.delete(name)) this.#table.onChange(name);
+  }
+
+  /** Removes the members whose timeout has passed. Call it regularly. */
+  reap(): void {
+    for (const [name, restored] of this.#listed) {
+      if (this.#isExpired(restored)) this.remove(name);
+    }
+    if (this.#phase === "rejoined") this.#snapshot.recordRunning();
+  }
+
+  /** The members of the snapshot that this process has not met. */
+  #stored(): RestoredMember[] {
+    return this.#snapshot.names().filter((name) => !this.#table.has(name))
+      .flatMap((name) => this.#snapshot.member(name) ?? []);
+  }
+
+  #keep(restored: RestoredMember): void {
+    if (restored.member.status === "failed") {
+      this.#snapshot.recordAbsent(restored);
+    }
+    this.#set(restored);
+  }
+
+  #set(restored: RestoredMember): void {
+    const { name } = restored.member;
+    this.#listed.set(name, restored);
+    this.#table.onChange(name);
+  }
+
+  #isExpired({ member, goneMs }: RestoredMember): boolean {
+    const { config, nowMs } = this.#core;
+    const timeoutMs = member.status === "left"
+      ? config.tombstoneTimeoutMs
+      : config.reconnectTimeoutMs;
+    return nowMs - goneMs > timeoutMs;
+  }
+}
+
+/** Parses an address of a snapshot; `undefined` if the text is not `ip:port`. */
+export function parseAddress(
+  text: string,
+): Pick<Member, "addr" | "ip" | "port"> | undefined {
+  try {
+    const { host, port } = splitHostPort(text);
+    const addr = parseIp(host);
+    if (port === 0 || addr === undefined) return undefined;
+    return { addr, ip: formatIp(addr), port };
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
