@@ -222,6 +222,27 @@ Deno.test("a site that is switched off each night reaps a retired member", async
   assert.deepEqual(statuses, ["failed", undefined, undefined, undefined]);
 });
 
+Deno.test("a peer's own restored member does not renew a timeout", async () => {
+  await using site = await Site.formed();
+  await site.crash("twin");
+  await site.crash("w1");
+  await site.run(20_000);
+  await site.crash(...OTHERS, "subject");
+  await site.run(0.5 * DAY_MS);
+  await site.start("twin", "w2");
+  await site.run(0.6 * DAY_MS);
+  assert.equal(
+    site.node("twin").engine?.members().find(({ name }) => name === "w1")
+      ?.status,
+    "failed",
+  );
+  await site.crash("w2");
+  await site.start("subject");
+  await site.run(MINUTE_MS);
+  assertKnows(site, "twin", { members: "alive" });
+  assertKnows(site, "w1", { members: undefined });
+});
+
 Deno.test("members of a snapshot without tags count for a query, and keep their traffic", async () => {
   await using site = await Site.formed();
   await site.crash("c1");

@@ -214,8 +214,8 @@ export class MemberTable {
     }
     // If a peer pruned a restored member while we were down, time 0 makes it repeat the prune
     // intent.
-    for (const [name, { isOverdue }] of this.#restored?.listed ?? []) {
-      if (!isOverdue) ltimes.set(name, 0n);
+    for (const name of this.#restored?.listed.keys() ?? []) {
+      ltimes.set(name, 0n);
     }
     return ltimes;
   }

@@ -10,14 +10,14 @@
  * A node that is alone cannot tell who is down, and its clock may be wrong. So the first peer's
  * state decides what is stored or removed:
  *
- * | By the snapshot, the member   | If the peer lists it, it     | If not, it                 |
- * | ----------------------------- | ---------------------------- | -------------------------- |
- * | was alive                     | has failed or left, from now | has failed, from now       |
- * | failed or left recently       | stays, or has failed since   | stays                      |
- * | is from a run too long ago    | is treated as above          | is removed                 |
- * | failed too long ago           | stays, as *overdue*          | is removed                 |
+ * | By the snapshot, the member                | It                                                |
+ * | ------------------------------------------ | ------------------------------------------------- |
+ * | was alive                                  | has failed now, or left if the peer says so       |
+ * | failed or left, and its timeout still runs | stays so, unless the peer knows of a later change |
+ * | is past its timeout                        | is removed, unless the peer has seen it fail      |
  *
- * "Too long" is `reconnect_timeout`.
+ * If we were down for longer than `reconnect_timeout`, all members that the peer does not list are
+ * removed.
  */
 
 import { formatIp, parseIp, splitHostPort } from "../../kit/address.ts";
@@ -30,11 +30,6 @@ export interface RestoredMember {
   readonly member: Member;
   /** When it failed or left; the time of our start if the snapshot has no time, ms. */
   readonly goneMs: number;
-  /**
-   * Set if it is kept only because a peer lists it. We do not list it to peers in turn, or nodes
-   * that restart daily would keep it for each other forever.
-   */
-  readonly isOverdue?: true;
 }
 
 /** The snapshot operations that restored members need. */
@@ -117,19 +112,14 @@ export class RestoredMembers {
     for (const stored of this.#stored()) {
       const { member } = stored;
       const intent = intents.get(member.name);
+      // A peer lists its own restored members with the time 0. That is only an old record too, and
+      // nodes that restart daily would renew it for each other forever.
+      const hasFailedThere = intent?.type === "join" && intent.ltime > 0n;
       const isExpired = this.#isExpired(stored);
-      // A peer lists its own restored members with the time 0, whatever their status.
-      const hasFailedSince = member.status === "left" &&
-        intent?.type === "join" && intent.ltime > 0n;
-      const isForgotten = intent === undefined
-        ? isOld || isExpired
-        : isExpired && member.status === "left";
-      if (hasFailedSince) {
+      if (hasFailedThere && (isExpired || member.status === "left")) {
         this.#keep({ member: { ...member, status: "failed" }, goneMs: nowMs });
-      } else if (isForgotten) {
+      } else if (isExpired || isOld && intent === undefined) {
         this.remove(member.name);
-      } else if (isExpired) {
-        this.#set({ member, goneMs: nowMs, isOverdue: true });
       } else {
         this.#keep(stored);
       }
