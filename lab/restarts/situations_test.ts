@@ -65,6 +65,43 @@ Deno.test("the alert for a member that has just failed survives a restart", asyn
   assertKnows(site, "w1", FAILED);
 });
 
+Deno.test("an upgrade from 0.2.2 sends no recovery for a member that is down", async () => {
+  await using site = await Site.formed();
+  await site.leave("subject");
+  await site.crash("w1");
+  await site.run(20_000);
+  const [subject, { address }] = [site.node("subject"), site.node("w1")];
+  const details = '# details: {"tags":{"role":"web"}}';
+  subject.disk += `not-alive: w1\n# failed: w1 ${address}\n${details}\n`;
+  await site.start("subject");
+  await site.run(3_000);
+  assertKnows(site, "w1", { monitor: "failed" });
+});
+
+Deno.test("a monitor that starts long before the others gives them a minute from then", async () => {
+  await using site = await Site.formed();
+  await site.crash(...MEMBERS);
+  await site.start("subject");
+  await site.run(3 * MINUTE_MS);
+  await site.start("seed");
+  await site.run(40_000);
+  assertKnows(site, "w1", { monitor: "alive" });
+  await site.run(30_000);
+  assertKnows(site, "w1", { monitor: "failed" });
+});
+
+Deno.test("a forced leave takes a restored server out of the lists", async () => {
+  await using site = await Site.formed();
+  await site.leave("subject");
+  for (const name of WEB) site.cluster.crash(site.node(name));
+  await site.run(20_000);
+  await site.start("subject");
+  await site.run(5_000);
+  site.forceLeave("w1");
+  await site.run(5_000);
+  assert.deepEqual(served(site), ["w2", "w3"]);
+});
+
 Deno.test("an old snapshot that says left changes no peer, and is corrected", async () => {
   await using site = await Site.formed();
   await site.leave("w1");

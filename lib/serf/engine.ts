@@ -51,32 +51,34 @@ export type { QueryParams } from "./query/running_query.ts";
 export type { EngineSeeds, JoinTarget, SwimView } from "../swim/engine.ts";
 
 /** The methods of an engine that need neither the current time nor a `drain` afterwards. */
-export type SerfView = Pick<
-  SerfEngine,
-  | "awaySince"
-  | "checkTags"
-  | "coordinate"
-  | "departureOf"
-  | "facts"
-  | "goneForMs"
-  | "isPruned"
-  | "hasMetNobody"
-  | "hasOthers"
-  | "localMember"
-  | "member"
-  | "metMember"
-  | "memberList"
-  | "members"
-  | "nextQueryTime"
-  | "obstacles"
-  | "setEncryptionRules"
-  | "state"
-  | "stats"
-  | "statusMs"
-  | "swim"
-  | "tags"
-  | "testimony"
->;
+export type SerfView =
+  & Pick<
+    SerfEngine,
+    | "awaySince"
+    | "checkTags"
+    | "coordinate"
+    | "departureOf"
+    | "facts"
+    | "goneForMs"
+    | "isPruned"
+    | "hasMetNobody"
+    | "hasOthers"
+    | "localMember"
+    | "member"
+    | "metMember"
+    | "memberList"
+    | "members"
+    | "nextQueryTime"
+    | "obstacles"
+    | "setEncryptionRules"
+    | "state"
+    | "stats"
+    | "statusMs"
+    | "swim"
+    | "tags"
+    | "testimony"
+  >
+  & Partial<Pick<SerfEngine, "wasAlive">>;
 
 /**
  * One node of a cluster. It owns no socket, timer or clock; a driver provides them.
@@ -625,6 +627,15 @@ export class SerfEngine implements Engine<Output> {
   metMember(name: string): Member | undefined {
     const { memberTable } = this.#core;
     return memberTable.has(name) ? memberTable.member(name) : undefined;
+  }
+
+  /**
+   * Whether a member is restored, and was alive when we last saw it.
+   *
+   * @internal
+   */
+  wasAlive(name: string): boolean {
+    return this.#core.memberTable.restored?.listed.get(name)?.wasAlive ?? false;
   }
 
   /**

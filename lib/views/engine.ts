@@ -153,7 +153,9 @@ export class ViewEngine implements Timed {
           )
           : known;
         memberStates.forget(view);
-        if (this.#isPruned(name)) forcedOut.push(name);
+        // A restored member that is forced to leave is removed at once.
+        const isForced = view.isRestored && this.#departureOf?.(name);
+        if (isForced || this.#isPruned(name)) forcedOut.push(name);
         continue;
       }
       if (known && this.#shouldIgnoreFailure(known.view, member)) {

@@ -34,6 +34,8 @@ export interface ViewMember extends Member {
   readonly outage?: Outage | undefined;
   /** Set if it is known only from before this agent's restart. */
   readonly isRestored?: true;
+  /** Set if it is restored, and this agent has not seen it fail or leave. */
+  readonly wasAlive?: true;
   /** Set if it is alive, but its machine does not answer. */
   readonly isUnreachable?: true;
   /** Set if a view retains it, and therefore shows it as if it were healthy. */
@@ -145,6 +147,8 @@ export interface Health {
    * names fit into the tag.
    */
   readonly checks: readonly string[];
+  /** Set if it is critical only because these checks have had no result since its agent started. */
+  readonly isPending?: true;
 }
 
 /**
@@ -161,6 +165,8 @@ export const DRAIN_TAG = "drain";
 export const CHECK_TAG = "check";
 /** Stands for the checks whose names do not fit into the tag. */
 export const MORE_CHECKS = "more";
+/** Follows the names of checks that have no result yet. */
+export const NO_RESULT = "no-result";
 /** Matches names of checks that are joined with "+". */
 const CHECK_NAMES = /^[\w.-]{1,32}(?:\+[\w.-]{1,32})*$/;
 /** The maximum number of characters in the list of names in a tag. */
@@ -290,7 +296,11 @@ function readHealth(value: string): Health | undefined {
   if (names.length > CHECK_NAMES_MAX || !CHECK_NAMES.test(names)) {
     return undefined;
   }
-  return { state: state as Health["state"], checks: names.split("+") };
+  const checks = names.split("+");
+  return state === "critical" && checks.length > 1 &&
+      checks.at(-1) === NO_RESULT
+    ? { state, checks: checks.slice(0, -1), isPending: true }
+    : { state: state as Health["state"], checks };
 }
 
 /**
@@ -314,6 +324,14 @@ export function ownHealthOf({ service }: ViewMember, name = ""): Health {
   const whole = service.checks.get("") ?? HEALTHY;
   const own = service.checks.get(name);
   return own === undefined || whole.state === "critical" ? whole : own;
+}
+
+/** Whether a member's agent is up, and all its critical checks only lack their first results. */
+export function awaitsFirstResults(member: ViewMember): boolean {
+  const critical = [...member.service.checks.values()]
+    .filter(({ state }) => state === "critical");
+  return !isAgentDown(member) && critical.length > 0 &&
+    critical.every(({ isPending }) => isPending);
 }
 
 /**

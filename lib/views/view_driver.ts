@@ -111,7 +111,13 @@ export interface ViewDriverOptions {
   readonly metrics: Metrics;
   readonly engine: Pick<
     SerfView,
-    "departureOf" | "isPruned" | "member" | "metMember" | "members" | "statusMs"
+    | "departureOf"
+    | "isPruned"
+    | "member"
+    | "metMember"
+    | "members"
+    | "statusMs"
+    | "wasAlive"
   >;
   /** Whether the machine of a live member is unreachable. */
   isUnreachable?(name: string): boolean;
@@ -412,6 +418,7 @@ export class ViewDriver implements ViewSource {
     return [name, {
       ...viewMember({ ...restored, tags }, statusMs),
       isRestored: true,
+      ...(engine.wasAlive?.(name) && { wasAlive: true }),
     }];
   }
 

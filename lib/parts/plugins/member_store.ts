@@ -11,8 +11,8 @@
  * The file takes precedence over the restored members of the snapshot:
  *
  * - A pool ignores them, because only its file knows which servers were released or replaced.
- * - A monitor takes the others. They may have restarted together with its agent, so it reports
- *   them as failed only after `RETURN_MS`.
+ * - A monitor takes the others. Those that were alive may have restarted together with its agent,
+ *   so it reports them as failed only after `RETURN_MS`.
  *
  *     {"members": [{"name": "c1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "cache"]],
  *                   "status": "left", "since": 1767225600000}], "format": 1, ...}
@@ -158,7 +158,7 @@ export class MemberStore {
    */
   #forMonitor(member: ViewMember): readonly ViewMember[] {
     const { selector, wallMs } = this.#options;
-    const mayReturn = member.status === "failed" &&
+    const mayReturn = member.wasAlive &&
       wallMs() < member.sinceMs + RETURN_MS;
     if (!mayReturn) return [member];
     return selector.hasStatus("alive") ? [{ ...member, status: "alive" }] : [];

@@ -28,8 +28,10 @@ import type { Member } from "./member.ts";
 export interface RestoredMember {
   /** Its status is `failed` or `left`. */
   readonly member: Member;
-  /** When it failed or left; the time of our start if the snapshot has no time, ms. */
+  /** When it failed or left; when we listed it, if the snapshot has no time, ms. */
   readonly goneMs: number;
+  /** Whether we last saw it alive, so that it may only be restarting too. */
+  readonly wasAlive: boolean;
 }
 
 /** The snapshot operations that restored members need. */
@@ -117,7 +119,11 @@ export class RestoredMembers {
       const hasFailedThere = intent?.type === "join" && intent.ltime > 0n;
       const isExpired = this.#isExpired(stored);
       if (hasFailedThere && (isExpired || member.status === "left")) {
-        this.#keep({ member: { ...member, status: "failed" }, goneMs: nowMs });
+        this.#keep({
+          ...stored,
+          member: { ...member, status: "failed" },
+          goneMs: nowMs,
+        });
       } else if (isExpired || isOld && intent === undefined) {
         this.remove(member.name);
       } else {

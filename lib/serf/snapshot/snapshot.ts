@@ -281,6 +281,7 @@ export class Snapshot implements SnapshotMembers {
     return {
       member: { ...UNKNOWN_VERSIONS, ...address, name, tags, status },
       goneMs: this.#engineMs(this.#left.get(name) ?? details?.failedMs),
+      wasAlive: this.#alive.has(name),
     };
   }
 
@@ -293,7 +294,7 @@ export class Snapshot implements SnapshotMembers {
   }
 
   *expectedSince(): Generator<[string, number]> {
-    const startMs = this.#engineMs(undefined);
+    const startMs = this.#startMs ?? this.#core.nowMs;
     for (const members of [this.#failed, this.#alive]) {
       for (const name of members.keys()) yield [name, startMs];
     }
@@ -332,11 +333,11 @@ export class Snapshot implements SnapshotMembers {
     return this.#alive.get(name) ?? this.#failed.get(name);
   }
 
-  /** Converts a time of the file to the engine's clock. Without one, it is the time of our start. */
+  /** Converts a time of the file to the engine's clock. Without one, it is the present. */
   #engineMs(storedMs: number | undefined): number {
     const { nowMs, dependencies: { wallMs } } = this.#core;
     return storedMs === undefined || wallMs === undefined
-      ? this.#startMs ?? nowMs
+      ? nowMs
       : nowMs - Math.max(0, wallMs() - storedMs);
   }
 
