@@ -445,6 +445,7 @@ export const SITUATIONS: readonly Situation[] = [
     servers: 2,
     atS: 100,
     right: "w1",
+    wrong: "w2",
     story(world, w) {
       world.leave(10, w(2));
       world.set(10, w(2), { duty: "retired" });
@@ -457,7 +458,6 @@ export const SITUATIONS: readonly Situation[] = [
     servers: 4,
     atS: 100,
     right: "w2 w3 w4",
-    wrong: "w1",
     story(world, w) {
       world.leave(10, w(2, 3, 4), 300);
       world.set(15, w(1), SICK);

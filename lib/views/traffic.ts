@@ -22,8 +22,8 @@
  *    were never healthy. If there are none, it goes to the last-known-good servers, whose outages
  *    began within `views.shrink_window` of the most recent outage.
  *
- * An unhealthy server that gets traffic is "retained". A member that has left has no tier if a live
- * server with a responsive port was healthy more recently.
+ * An unhealthy server that gets traffic is "retained". A member that has left has a tier only
+ * while no server is healthy, and only if it is a last-known-good server.
  *
  * An isolated agent ignores failures altogether (`engine.ts`).
  *
@@ -139,12 +139,7 @@ export function trafficOf(
     (ms, { outage }) => Math.max(ms, outage?.atMs ?? -Infinity),
     -Infinity,
   );
-  const liveMs = allowed.reduce(
-    (ms, { isAgentDown, answers, outage }) =>
-      !isAgentDown && answers ? Math.max(ms, outage?.atMs ?? ms) : ms,
-    -Infinity,
-  );
-  for (const each of allowed) each.tier = tierOf(each, lastMs, liveMs);
+  for (const each of allowed) each.tier = tierOf(each, lastMs);
   const { chosen, need } = choose(allowed, lastMs);
   for (const each of chosen) each.isActive = true;
   return all.map((each): TrafficDecision => {
@@ -167,17 +162,14 @@ export function trafficOf(
  * Assigns a server's priority tier, with the policy's time limit for tiers B and C.
  *
  * @param lastMs when the most recent outage began; `undefined` while any server is healthy
- * @param liveMs when the most recent outage of a live server with a responsive port began
  */
 function tierOf(
   { obstacle, isCritical, hasLeft, outage, answers }: Candidate,
   lastMs: number | undefined,
-  liveMs: number,
 ): PriorityTier | undefined {
   if (obstacle === undefined) return "A";
   if (obstacle === "flapping") return "B";
   if (outage === undefined || !answers) return undefined;
-  if (hasLeft && outage.atMs < liveMs) return undefined;
   const { viewHoldMs, viewShrinkWindowMs } = outage.rules;
   const isInTime = lastMs === undefined
     ? !hasLeft && !outage.isExpired
