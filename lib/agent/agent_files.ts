@@ -15,6 +15,8 @@ import { META_BYTES_MAX } from "../swim/config.ts";
 import { encodeTags } from "../wire/serf_messages.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import type { AgentContext } from "../parts/context.ts";
+import type { TagChoice } from "../parts/part.ts";
+import type { AgentProcess } from "./agent_process.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineProblems, fixedTags } from "./config/engine_config.ts";
 import { checkDrainTagFits, OwnDrain } from "./tags/own_drain.ts";
@@ -32,8 +34,10 @@ export interface AgentFiles {
   readonly locks: FileLocks;
   /** The user's tags, with an operator's drain from the last run. */
   readonly tags: ReadonlyMap<string, string>;
-  /** The tags that a rollout adds at the start. */
-  readonly rolloutTags: ReadonlyMap<string, string>;
+  /** The tags that a rollout and the parts add at the start. */
+  readonly addedTags: ReadonlyMap<string, string>;
+  /** Chooses the tags of the parts, until they publish others. */
+  readonly partTags: TagChoice;
   readonly drain: OwnDrain;
   readonly keyRecord: RotationRecord | undefined;
   readonly metrics: Metrics;
@@ -55,6 +59,7 @@ export async function openFiles(
   metrics: Metrics,
   cleanup: AsyncDisposableStack,
   parts: OpenParts,
+  { restartNotes }: Pick<AgentProcess, "restartNotes">,
 ): Promise<AgentFiles> {
   const { bind, keyringFile } = settings;
   const warn = (text: string) => log.log("WARN", `agent: ${text}`);
@@ -94,9 +99,13 @@ export async function openFiles(
       settings.protocolVersion,
     ).length <= META_BYTES_MAX;
   const tags = await drain.restore(configured, tagsFile, fits);
+  const partTags = await parts.initialTags(settings, restartNotes);
+  // The parts get their room before the reason of a drain, as in `OwnTags`.
+  const required = [...tags, ...drain.rolloutTags(tags, () => false)];
+  const ofParts = partTags((more) => fits(new Map([...required, ...more])));
   const rolloutTags = drain.rolloutTags(
     tags,
-    (more) => fits(new Map([...tags, ...more])),
+    (more) => fits(new Map([...tags, ...ofParts, ...more])),
   );
   refuseEngineProblems({ ...settings, tags });
   await parts.open("journal", context, settings, cleanup);
@@ -104,7 +113,8 @@ export async function openFiles(
     sockets,
     locks,
     drain,
-    rolloutTags,
+    addedTags: new Map([...rolloutTags, ...ofParts]),
+    partTags,
     exchange,
     keyring,
     keyRecord,

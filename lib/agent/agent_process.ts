@@ -7,6 +7,7 @@ import {
   type RpcReloadReport,
   type RpcSeedsReport,
 } from "../control/protocol.ts";
+import type { RestartNotes } from "../parts/part.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
@@ -17,6 +18,8 @@ export interface AgentProcess {
   readonly configPaths: readonly string[];
   /** The warnings about the settings in effect, as of the last start or reload. */
   readonly warnings: readonly string[];
+  /** Absent unless this start is a planned restart. */
+  readonly restartNotes?: RestartNotes | undefined;
   /** The metrics of the last minute. Names that the caller has no permission to see are masked. */
   recentMetrics(rights?: Permissions): RpcMetricsReport;
   /** The state of each seed; `undefined` until the agent begins to join. */

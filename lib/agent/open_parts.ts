@@ -21,8 +21,10 @@ import type { PartName, PartRpcHandlers } from "../parts/list.ts";
 import type {
   Answerer,
   OpenPart,
+  RestartNotes,
   StartUpRow,
   StartupStage,
+  TagChoice,
 } from "../parts/part.ts";
 import { reportError } from "../platform/mod.ts";
 import type { PlainSettings } from "./config/agent_settings.ts";
@@ -155,6 +157,27 @@ export class OpenParts {
   whyNotes(subject: string): readonly unknown[] {
     return [...this.#slots.values()].flatMap(({ part }) =>
       part?.whyNotes?.(subject) ?? []
+    );
+  }
+
+  /** See `LoadedPart.initialTags`. */
+  async initialTags(
+    settings: PlainSettings,
+    notes: RestartNotes | undefined,
+  ): Promise<TagChoice> {
+    const name = PART_NAMES.find((name) =>
+      declarationOf(name).publishesTags && isOn(name, settings)
+    );
+    const part = name && await loadPart(name);
+    return part?.initialTags?.(settings, notes) ?? (() => new Map());
+  }
+
+  /** See `OpenPart.restartNote`. */
+  get restartNotes(): RestartNotes {
+    return Object.fromEntries(
+      this.#slots.values().map((
+        { name, part },
+      ) => [name, part?.restartNote?.()]),
     );
   }
 

@@ -34,6 +34,7 @@ import { InitProcess } from "./init_process.ts";
 import { Joining } from "./joining.ts";
 import { AgentLog } from "../log/log.ts";
 import { OwnDescriptors } from "./own_descriptors.ts";
+import { PlannedRestart } from "./planned_restart.ts";
 import { Reloader } from "./reload.ts";
 import { logPorts, logWarnings, RunningProcess } from "./running_process.ts";
 import type { ServiceNotifier } from "./service_notify.ts";
@@ -142,6 +143,7 @@ async function run(
   // A SIGHUP from now on may announce a change that this start has not read. It is kept until the
   // agent is up, and then causes a reload.
   using signals = new ProcessSignals(["hangup"]);
+  const restart = new PlannedRestart(options.env("RUNTIME_DIRECTORY"));
   const merged = await sources.merge();
   console.open(merged.logJson);
   for (const warning of warningsOf(sources.layers)) console.warn(warning);
@@ -188,6 +190,7 @@ async function run(
     descriptors,
     memory,
     warnings,
+    restartNotes: restart.notesOf(settings.nodeName),
   });
   const agent = await Agent.start(settings, log, metrics, process, parts);
   cleanup.defer(() => agent.shutdown());
@@ -250,7 +253,7 @@ async function run(
   process.allowReloads(reloader);
   await parts.start();
   // Signals must be handled before the text below tells people and scripts that the agent is up.
-  signals.add(["interrupt", "terminated"]);
+  signals.add(["interrupt", "terminated", "restart"]);
   console.announceLog();
   log.open();
   // The systemd watchdog heartbeat stops if the agent's timers are overdue for too long.
@@ -265,6 +268,13 @@ async function run(
       signal === "interrupt"
         ? !reloader.current.skipLeaveOnInterrupt
         : reloader.current.leaveOnTerminate,
+    keepsIdentity: () => restart.keepsIdentity(agent, settings),
+    handOver: () =>
+      restart.handOver(
+        agent,
+        { started: settings, current: reloader.current },
+        end.signal,
+      ),
     reload: async () => {
       try {
         await process.reload();

@@ -37,11 +37,13 @@ interface RunningProcessOptions {
   readonly memory: MemoryFreer | undefined;
   /** The warnings about the settings at the start. */
   readonly warnings: readonly string[];
+  readonly restartNotes: AgentProcess["restartNotes"];
 }
 
 export class RunningProcess implements AgentProcess {
   readonly descriptors: OwnDescriptors | undefined;
   readonly configPaths: readonly string[];
+  readonly restartNotes: AgentProcess["restartNotes"];
 
   readonly #options: RunningProcessOptions;
   #warnings: readonly string[];
@@ -56,6 +58,7 @@ export class RunningProcess implements AgentProcess {
     this.#options = options;
     this.descriptors = options.descriptors;
     this.configPaths = options.sources.given.paths;
+    this.restartNotes = options.restartNotes;
     this.#warnings = options.warnings;
   }
 

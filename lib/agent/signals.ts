@@ -11,6 +11,10 @@
  *      │ │ └──gave up (no member to join)──▶ exit 1
  *      └─SIGHUP──▶ reload
  *
+ * On Linux, SIGSTKFLT begins a planned restart (`planned_restart.ts`), which ends with exit 0.
+ * Meanwhile the other signals work as usual. The kernel never sends this signal, and all more usual
+ * ones have a meaning already, or are ignored by our earlier releases.
+ *
  * Settings can make SIGTERM leave the cluster too, or SIGINT end the agent
  * without a leave. Both wait briefly for a running reload, which may change those
  * settings. A SIGHUP during a reload leads to one more reload.
@@ -31,8 +35,8 @@ const SIGNALS_WAITING_MAX = 4;
 /** A second SIGINT within this time may come from the same Ctrl-C, ms. */
 const REPEAT_WINDOW_MS = 500;
 
-/** The signals that the agent handles, as Go names them. */
-export type AgentSignal = "interrupt" | "terminated" | "hangup";
+/** The signals that the agent handles, as Go names the first three. */
+export type AgentSignal = "interrupt" | "terminated" | "hangup" | "restart";
 
 type SignalTable = readonly (readonly [Deno.Signal, AgentSignal])[];
 
@@ -74,6 +78,7 @@ export function ignoredSignalsOf(
 }
 
 export function signalTableOf(os: typeof Deno.build.os): SignalTable {
+  if (os === "linux") return [...UNIX_SIGNALS, ["SIGSTKFLT", "restart"]];
   return os === "windows" ? WINDOWS_SIGNALS : UNIX_SIGNALS;
 }
 
@@ -180,6 +185,10 @@ export interface EndOptions {
   leavesOn(signal: "interrupt" | "terminated"): boolean;
   /** Reads the settings again. */
   reload(): Promise<void>;
+  /** Whether a restart may skip the leave, because the next start will be the same member. */
+  keepsIdentity(): Promise<boolean>;
+  /** Prepares the exit for such a restart. */
+  handOver(): Promise<void>;
   /** Resolves when the agent has given up joining. */
   readonly gaveUp?: Promise<void>;
   /** The time limit for a graceful leave and its handlers, ms; 3 s by default. */
@@ -218,6 +227,12 @@ export async function awaitEnd(
       continue;
     }
     await reloads.settle(RELOAD_GRACE_MS);
+    if (signal === "restart") {
+      if (!await options.keepsIdentity()) break;
+      options.say("Restarting without leaving the cluster...");
+      ends.push(options.handOver().then(() => 0));
+      continue;
+    }
     if (options.leavesOn(signal)) break;
     // The node stops before anything else is closed. The sender of the signal may be announcing
     // this member's leave, and a running node would refute that.

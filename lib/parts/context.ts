@@ -76,6 +76,8 @@ export interface AgentContext extends PartAgent, RpcTarget {
   /** The locks on the files that the agent writes. */
   readonly locks: FileLocks;
   readonly process: AgentProcess;
+  /** The settings of its start. */
+  readonly started: AgentSettings;
   /** A handler for each client request, whether the agent or a part implements it. */
   readonly rpcHandlers: RpcHandlers & PartRpcHandlers;
   /** The latest lines of the log at this level. */

@@ -137,6 +137,8 @@ export interface Part<Settings = never, Parsed = never> {
   readonly writtenFiles?: (settings: Parsed) => readonly WrittenFile[];
   /** Whether the part discovers members when enabled, so that the agent needs no valid seed. */
   readonly findsMembers?: boolean;
+  /** Whether it has `LoadedPart.initialTags`. At most one part may. */
+  readonly publishesTags?: boolean;
   /** The queries from other members that the part handles. */
   readonly queries?: readonly AgentQueryName[];
   /** The client requests that the part handles. */
@@ -203,6 +205,11 @@ export interface LoadedPart<Settings, Context = PartAgent, Service = unknown> {
   /** Finds problems that do not prevent startup. Each is a sentence without its period. */
   warnings?(settings: Settings): Promise<readonly string[]>;
   /**
+   * The tags that the member has from its first alive message, until the part publishes others.
+   * It is called before `open`, if `mainSetting` is set.
+   */
+  initialTags?(settings: Settings, notes: RestartNotes | undefined): TagChoice;
+  /**
    * Opens the part. This is a property because the compiler checks the parameters of methods
    * less strictly.
    *
@@ -238,6 +245,8 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
    * @param subject the member in question; empty for this agent itself
    */
   whyNotes?(subject: string): readonly unknown[];
+  /** What the part needs after a planned restart, as a value for JSON; see `RestartNotes`. */
+  restartNote?(): unknown;
   /** A function for each of its `requests`. */
   readonly answers?: RpcHandlersFor<Requests>;
   /** Returns a responder for the pending `queries`. It may read files first. Never throws. */
@@ -249,6 +258,9 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
    */
   prove?(payload: Uint8Array, ltime: bigint): Uint8Array;
 }
+
+/** What the parts of the previous process have handed over in a planned restart, by their names. */
+export type RestartNotes = Readonly<Record<string, unknown>>;
 
 /**
  * Applies the settings that a reload has read. It neither waits nor throws.
@@ -323,7 +335,7 @@ export const VERIFICATION_ABORTED = "aborted before its checks had passed";
 
 /** The member's health checks, as a rollout uses them. */
 export interface ServiceHealth {
-  /** The names of the checks whose last result was critical. */
+  /** The names of the checks whose last result was critical, or that count so without a result. */
   failing(): readonly string[];
   /**
    * Runs the checks repeatedly until they pass, or the services have had enough time to start.

@@ -2,7 +2,7 @@
  * Flap damping: counts a member's failures, and decides how long a flapping member is excluded.
  *
  * A failure here is an unannounced outage: the member's agent has failed, or one of its checks is
- * critical. A graceful leave or a drain is not a failure.
+ * critical. A graceful leave, a drain, or a check without a result is not a failure.
  *
  * A member that fails too often is flapping. Views exclude it until it has been healthy for a
  * while:
@@ -21,7 +21,12 @@
  * consequence.
  */
 
-import { acceptsLessTraffic, isLeaving, type ViewMember } from "./member.ts";
+import {
+  acceptsLessTraffic,
+  awaitsFirstResults,
+  isLeaving,
+  type ViewMember,
+} from "./member.ts";
 import type { ViewSettings } from "./settings.ts";
 
 /** A member with the history of its failures. */
@@ -76,7 +81,9 @@ function failureOf(
 ): Failure | undefined {
   const isFailureSince = (before: ViewMember) =>
     !view.service.isDraining && acceptsLessTraffic(before, view);
-  if (isFailureSince(known.view)) return { before: known.view };
+  if (isFailureSince(known.view) && !awaitsFirstResults(view)) {
+    return { before: known.view };
+  }
   return known.failure && isFailureSince(known.failure.before)
     ? known.failure
     : undefined;

@@ -99,8 +99,16 @@ export interface RoleSummary extends ServersSummary {
   readonly role: string;
 }
 
-/** `side-critical` has a critical check of a side service. The APIs report it as `warning`. */
-type State = ServerRemark["state"] | "side-critical";
+/**
+ * `side-critical` has a critical check of a side service, and `pending` has checks without a result.
+ * The APIs report them as `warning` and `critical`.
+ */
+type State = ServerRemark["state"] | keyof typeof REPORTED_AS;
+
+const REPORTED_AS = {
+  "side-critical": "warning",
+  "pending": "critical",
+} as const;
 
 /** The states, the worst first, each with its level and its singular and plural wording. */
 const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
@@ -124,6 +132,11 @@ const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
       "warn",
       "has a side service that fails its check",
       "have a side service that fails its check",
+    ],
+    "pending": [
+      "note",
+      "has no result yet from its check",
+      "have no result yet from their check",
     ],
     "no-port": [
       "note",
@@ -332,8 +345,10 @@ function serversOf(
 
 function healthIn(member: ViewMember, service: string | undefined) {
   const whole = ownHealthOf(member, service);
+  if (whole.isPending) return { ...whole, state: "pending" };
   if (service !== undefined) return whole;
-  const all = [whole, ...member.service.checks.values()];
+  const all = [whole, ...member.service.checks.values()]
+    .filter(({ isPending }) => !isPending);
   const worst = all.find(({ state }) => state === "critical") ??
     all.find(({ state }) => state === "warning") ?? whole;
   const isSide = worst.state === "critical" && worst !== whole &&
@@ -355,7 +370,7 @@ function stateOf(
   if (member.isUnreachable) return "unreachable";
   if (isDraining) return "deploy-failed";
   if (member.service.weight === 0) return "weight-0";
-  if (health === "critical") return "critical";
+  if (health === "critical" || health === "pending") return health;
   if (obstacle === "flapping" && state !== "active") return "flapping";
   if (obstacle === "port") return "no-port";
   if (isDown) return "down";
@@ -399,7 +414,9 @@ function summarize(all: readonly Server[]): ServersSummary {
       { name, state, gets_traffic },
     ) => ({
       name,
-      state: state === "side-critical" ? "warning" : state,
+      state: state === "side-critical" || state === "pending"
+        ? REPORTED_AS[state]
+        : state,
       gets_traffic,
     })),
   };

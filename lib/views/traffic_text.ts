@@ -10,7 +10,12 @@ import { DRAIN_REASON_BYTES_MAX, failedRolloutIn } from "../kit/drain_tags.ts";
 import { cutText, shortText } from "../kit/short_text.ts";
 import { oneLine } from "../kit/visible.ts";
 import { quoteText } from "../kit/quote.ts";
-import { isAgentDown, isLeaving, portStateOf } from "./member.ts";
+import {
+  awaitsFirstResults,
+  isAgentDown,
+  isLeaving,
+  portStateOf,
+} from "./member.ts";
 import { timeText } from "./member_json.ts";
 import type { Held, Published, TrafficStatus } from "./published.ts";
 import type { TrafficDecision } from "./traffic.ts";
@@ -41,6 +46,8 @@ export interface FailingCheck {
   /** The service that it checks; empty for the whole member. */
   readonly service?: string;
   readonly isCritical: boolean;
+  /** Set if it counts as critical only because it has no result yet. */
+  readonly isPending?: true;
   /** The output of the check; empty if the member has not answered. */
   readonly output: string;
   /**
@@ -97,6 +104,8 @@ const FAILED_DEPLOY_ADVICE =
   "`serf rollout -status` shows why. Deploy a release that works, which ends the drain. Or repair the service, and then run `serf drain -undo NODE`.";
 const DAMPED_ADVICE =
   "Nothing to repair now. Find out why the check kept failing; `serf timeline` shows when it did.";
+const PENDING_ADVICE =
+  "Its agent has just started. Wait for the first result; for a `ttl` check, the application has to report it.";
 const MAYBE_HELD =
   "agents that have seen it healthy may still retain it in their server lists";
 
@@ -118,6 +127,7 @@ export function explainTraffic({ check, traffic }: {
     isCertain,
     ...(cause !== "drained" && check?.heldUntil !== undefined &&
       { advice: DAMPED_ADVICE }),
+    ...(cause !== "drained" && check?.isPending && { advice: PENDING_ADVICE }),
   });
   if (traffic?.obstacle === "drain") {
     const { drainsSince, drainReason } = traffic;
@@ -148,7 +158,7 @@ export function explainTraffic({ check, traffic }: {
     if (flapping !== undefined) {
       return verdict("checkFails", `${detail}; it ${flapping}`);
     }
-    return traffic?.isUnseen
+    return traffic?.isUnseen && !check.isPending
       ? verdict("checkFails", `${detail}; ${MAYBE_HELD}`, false)
       : verdict("checkFails", detail);
   }
@@ -247,6 +257,8 @@ function stateText({ member, need, obstacle, port }: TrafficDecision): string {
     ? "agent left"
     : isAgentDown(real)
     ? "agent down"
+    : awaitsFirstResults(real)
+    ? "no check result yet"
     : "check critical";
   if (need === "lastServer") return `${state}, among the last to go down`;
   if (portStateOf(real, port) !== "answers") return state;
@@ -347,8 +359,9 @@ function flappingText(
 
 /** Describes a failing check, as a clause about its member. */
 export function checkText(
-  { name, isCritical, output, since, heldUntil }: FailingCheck,
+  { name, isCritical, isPending, output, since, heldUntil }: FailingCheck,
 ): string {
+  if (isPending) return `its check ${name} has no result yet`;
   if (heldUntil !== undefined) {
     const [as, retained] = isCritical
       ? ["failed", "failing"]

@@ -50,10 +50,13 @@ async function end(
     say: (message) =>
       said.push(
         message.replace("Caught signal: ", "")
-          .replace("Gracefully shutting down agent...", "leaving"),
+          .replace("Gracefully shutting down agent...", "leaving")
+          .replace("Restarting without leaving the cluster...", "stays"),
       ),
     leavesOn: (signal) => signal === "interrupt",
     reload: doing(() => said.push("reloads")),
+    keepsIdentity: () => Promise.resolve(true),
+    handOver: done,
     gracefulLimitMs: LIMIT_MS,
     ...options,
   });
@@ -76,6 +79,19 @@ Deno.test("awaitEnd() leaves the cluster, reloads or stops, as a signal says", a
     assert.equal(await ended, "1 interrupt leaving");
   }
   assert.ok(performance.now() - startMs < 60_000, "they have waited in vain");
+});
+
+Deno.test("awaitEnd() restarts without a leave, unless the member changes or is stopped meanwhile", async () => {
+  assert.equal(await end("restart"), "0 restart stays");
+  const keepsIdentity = () => Promise.resolve(false);
+  assert.equal(
+    await end("restart", {}, { keepsIdentity }),
+    "0 restart leaving",
+  );
+  assert.equal(
+    await end("restart interrupt", {}, { handOver: never }),
+    "0 restart stays interrupt leaving",
+  );
 });
 
 Deno.test("awaitEnd() leaves on the signals that the settings name, also after a reload", async () => {

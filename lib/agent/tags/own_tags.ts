@@ -93,13 +93,14 @@ export class OwnTags {
    * on top of the settings.
    */
   readonly #changed: Map<string, string | undefined>;
-  #ofParts: TagChoice = () => new Map();
+  #ofParts: TagChoice;
   /** Fulfilled when the last requested change has been made. */
   #lastChange: Promise<unknown> = Promise.resolve();
 
   /**
    * @param settings their tags include the drain that `drain` has restored
    * @param fixed tags of the agent itself, which never change
+   * @param ofParts the tags of parts that the node has started with
    */
   constructor(
     driver: NodeDriver,
@@ -108,7 +109,9 @@ export class OwnTags {
     log: Pick<AgentLog, "log">,
     drain: OwnDrain = new OwnDrain(),
     locks?: FileClaims,
+    ofParts: TagChoice = () => new Map(),
   ) {
+    this.#ofParts = ofParts;
     this.#locks = locks;
     this.#drain = drain;
     this.#changed = new Map(drain.restored);

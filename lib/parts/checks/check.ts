@@ -8,8 +8,8 @@
  * creation. The state "starting" only tells users that a failure is expected: it is published as
  * critical.
  *
- * The first result counts at once, so a member that starts while its service is down is excluded
- * before it gets traffic. Later, only several consecutive results change the state.
+ * Until its first result, a check has its `InitialLevel`. That result counts at once. Later, only
+ * several consecutive results change the state.
  *
  * The state is derived from two alarms (`alarm.ts`): "at least a warning" and "critical". A
  * critical result counts for both. The level that is published to the cluster can be worse than the
@@ -31,6 +31,13 @@ export interface CheckResult {
   /** Printable output of limited length, for the user. */
   readonly output: string;
 }
+
+/**
+ * What a check counts as until its first result. After a reload or a planned restart, this is its
+ * level from before, or passing if it is new, because a new check must not take a running member
+ * out of traffic. After any other start it is `unknown`, which is published as critical.
+ */
+export type InitialLevel = HealthLevel | "unknown";
 
 /** If a timer is later than this, the process itself was suspended or stalled, ms. */
 const LATE_MS = 1_000;
@@ -54,8 +61,7 @@ export class HealthCheck {
   readonly #createdMs: number;
   readonly #warning = new Alarm();
   readonly #critical = new Alarm();
-  /** The level that is published until the first result: the replaced check's, or else passing. */
-  readonly #initialLevel: HealthLevel;
+  readonly #initialLevel: InitialLevel;
   #dueMs: number;
   /** When the current run began; absent if none is in progress. */
   #runStartMs: number | undefined;
@@ -64,17 +70,16 @@ export class HealthCheck {
   /** Whether a TTL check has already been given a second period, see `expire`. */
   #hasExtraTime = false;
 
-  /** @param replaced the check of the same name that this one replaces in a reload */
   constructor(
     readonly spec: CheckSpec,
     random: Random,
     createdMs: number,
-    replaced?: HealthCheck,
+    initialLevel: InitialLevel = "passing",
   ) {
     this.#random = random;
     this.#createdMs = createdMs;
     this.#sinceMs = this.#lastMs = createdMs;
-    this.#initialLevel = replaced?.publishedLevel(createdMs) ?? "passing";
+    this.#initialLevel = initialLevel;
     const { target, startMs } = spec;
     this.#dueMs = target.kind === "ttl"
       ? createdMs + Math.max(target.ttlMs, startMs)
@@ -93,6 +98,11 @@ export class HealthCheck {
   /** The latest result; `undefined` before the first one. */
   get last(): CheckResult | undefined {
     return this.#last;
+  }
+
+  /** The level of the latest result, or else the initial level. */
+  get lastLevel(): InitialLevel {
+    return this.#last?.level ?? this.#initialLevel;
   }
 
   /** When the latest result arrived. Before the first result, when the check was created. */
@@ -157,7 +167,7 @@ export class HealthCheck {
   }
 
   /** The level that the cluster should see, including the hold of a flapping check. */
-  publishedLevel(nowMs: number): HealthLevel {
+  publishedLevel(nowMs: number): InitialLevel {
     if (this.#last === undefined) return this.#initialLevel;
     if (nowMs < this.#critical.publishedUntilMs) return "critical";
     return nowMs < this.#warning.publishedUntilMs ? "warning" : "passing";
@@ -165,8 +175,9 @@ export class HealthCheck {
 
   /** Until when the published level is worse than the state; `undefined` if it is not. */
   heldUntilMs(nowMs: number): number | undefined {
+    const level = this.publishedLevel(nowMs);
     const isHeld = this.#last !== undefined && !this.#critical.isOn &&
-      LEVELS.indexOf(this.publishedLevel(nowMs)) > (this.#warning.isOn ? 1 : 0);
+      (level === "critical" || level === "warning" && !this.#warning.isOn);
     return isHeld ? this.publishedUntilMs(nowMs) : undefined;
   }
 

@@ -3,13 +3,13 @@
  * checks, writes log lines and publishes tags. One timer serves all checks.
  */
 
-import type { HealthCheck } from "./check.ts";
-import { CheckEngine, type FailingChecks } from "./engine.ts";
+import type { HealthCheck, InitialLevel } from "./check.ts";
+import { CheckEngine } from "./engine.ts";
 import type { CheckSpec } from "./entry.ts";
 import { CHECK_METRICS } from "./metrics.ts";
 import { type CheckReport, type CheckState, LEVELS } from "./report.ts";
 import type { reportCheck } from "./requests.ts";
-import { tagsOf } from "./tags.ts";
+import { type FailingChecks, tagsOf } from "./tags.ts";
 import { unreachable } from "../../kit/assert.ts";
 import { formatDuration } from "../../kit/duration.ts";
 import type { InstrumentsOf } from "../../kit/metrics.ts";
@@ -51,14 +51,25 @@ export class CheckDriver implements ServiceHealth {
     this.#metrics = agent.metrics.of(CHECK_METRICS);
   }
 
-  /** Replaces the checks, and aborts the runs of checks that were removed or changed. */
-  replace(specs: readonly CheckSpec[]): void {
-    this.#engine.replace(specs, monotonicMs());
+  /**
+   * Replaces the checks, and aborts the runs of checks that were removed or changed.
+   *
+   * @param levels see `CheckEngine.replace`
+   */
+  replace(
+    specs: readonly CheckSpec[],
+    levels?: ReadonlyMap<string, InitialLevel>,
+  ): void {
+    this.#engine.replace(specs, monotonicMs(), levels);
     const kept = this.#engine.checks.map(({ spec }) => spec);
     for (const [spec, { stop }] of this.#runs) {
       if (!kept.includes(spec)) stop.abort();
     }
     this.#perform();
+  }
+
+  levels(): ReadonlyMap<string, InitialLevel> {
+    return this.#engine.levels(monotonicMs());
   }
 
   reports(): readonly CheckReport[] {
@@ -97,9 +108,12 @@ export class CheckDriver implements ServiceHealth {
     return await Promise.all(names.map((name) => this.run(name)));
   }
 
-  /** The names of the checks whose latest result is critical, even if their state is not yet. */
+  /** Counts a check whose latest result is critical, even if its state is not yet. */
   failing(): readonly string[] {
-    return this.#engine.checks.filter(({ last }) => last?.level === "critical")
+    return this.#engine.checks
+      .filter(({ lastLevel }) =>
+        lastLevel === "critical" || lastLevel === "unknown"
+      )
       .map(({ spec }) => spec.name);
   }
 

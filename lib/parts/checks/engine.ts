@@ -10,25 +10,19 @@
  *              publish ──────▶ the driver puts the failing checks into the member's tags
  *
  * Publishing changes the member's tags, which is a broadcast to the whole cluster. So a flapping
- * check is damped (`alarm.ts`), and all checks share one rate limit for publishing. The log has a
- * rate limit for each check.
+ * check is damped (`alarm.ts`), and all checks share one rate limit for publishing. First
+ * results are exempt, because a starting member waits for them. The log has a rate limit for each
+ * check.
  */
 
 import { formatDuration } from "../../kit/duration.ts";
 import type { Engine } from "../../kit/engine.ts";
 import type { Random } from "../../kit/random.ts";
-import { type CheckResult, HealthCheck } from "./check.ts";
+import { type CheckResult, HealthCheck, type InitialLevel } from "./check.ts";
 import type { CheckSpec } from "./entry.ts";
-import { type CheckState, LEVELS } from "./report.ts";
+import type { CheckState } from "./report.ts";
+import { type FailingChecks, failuresOf } from "./tags.ts";
 import { ThrottledState } from "./throttled_state.ts";
-
-/** The worst level of one service, or of the whole member, and the checks that have this level. */
-export interface FailingChecks {
-  readonly service: string | undefined;
-  readonly level: "warning" | "critical";
-  /** The names of the checks, in the order of the configuration. There is at least one. */
-  readonly checks: readonly string[];
-}
 
 export type CheckOutput =
   | { readonly kind: "run"; readonly spec: CheckSpec }
@@ -57,15 +51,32 @@ export class CheckEngine implements Engine<CheckOutput> {
     return this.#checks;
   }
 
-  /** Replaces the checks. A check whose configuration is unchanged keeps its state. */
-  replace(specs: readonly CheckSpec[], nowMs: number): void {
+  /** The level that the cluster sees of each check, by name. */
+  levels(nowMs: number): ReadonlyMap<string, InitialLevel> {
+    return new Map(
+      this.#checks.map((
+        check,
+      ) => [check.spec.name, check.publishedLevel(nowMs)]),
+    );
+  }
+
+  /**
+   * Replaces the checks. A check whose configuration is unchanged keeps its state.
+   *
+   * @param levels the initial levels of the other checks, by name
+   */
+  replace(
+    specs: readonly CheckSpec[],
+    nowMs: number,
+    levels = this.levels(nowMs),
+  ): void {
     this.#checks = specs.map((spec) => {
       const before = this.#checks.find((each) => each.spec.name === spec.name);
       const isSame = before !== undefined &&
         JSON.stringify(before.spec) === JSON.stringify(spec);
       return isSame
         ? before
-        : new HealthCheck(spec, this.#random, nowMs, before);
+        : new HealthCheck(spec, this.#random, nowMs, levels.get(spec.name));
     });
     this.handleTimeout(nowMs);
   }
@@ -158,12 +169,13 @@ export class CheckEngine implements Engine<CheckOutput> {
   }
 
   #observe(check: HealthCheck, result: CheckResult, nowMs: number): void {
+    const isFirst = check.last === undefined;
     check.observe(result, nowMs);
-    this.#publish(nowMs);
+    this.#publish(nowMs, { isExempt: isFirst });
   }
 
   /** Emits the changes of states and of the published failures, as far as the rate limits allow. */
-  #publish(nowMs: number): void {
+  #publish(nowMs: number, { isExempt = false } = {}): void {
     this.#publishedMs = nowMs;
     for (const check of this.#checks) {
       const before = check.loggedState.reported;
@@ -171,21 +183,10 @@ export class CheckEngine implements Engine<CheckOutput> {
         this.#outputs.push({ kind: "stateChanged", check, before });
       }
     }
-    const failures = this.#failures(nowMs);
-    if (this.#cluster.observe(JSON.stringify(failures), nowMs)) {
+    const specs = this.#checks.map(({ spec }) => spec);
+    const failures = failuresOf(specs, this.levels(nowMs));
+    if (this.#cluster.observe(JSON.stringify(failures), nowMs, { isExempt })) {
       this.#outputs.push({ kind: "publish", failures });
     }
-  }
-
-  #failures(nowMs: number): FailingChecks[] {
-    const byService = Map.groupBy(this.#checks, ({ spec }) => spec.service);
-    return [...byService].flatMap(([service, checks]) => {
-      const levels = checks.map((check) => check.publishedLevel(nowMs));
-      const level = LEVELS.findLast((each) => levels.includes(each));
-      if (level === undefined || level === "passing") return [];
-      const names = checks.filter((_, i) => levels[i] === level)
-        .map(({ spec }) => spec.name);
-      return [{ service, level, checks: names }];
-    });
   }
 }

@@ -11,28 +11,55 @@
  */
 
 import type { RpcHandlersFor } from "../../control/port/rpc_handlers.ts";
-import type { LoadedPart, PartAgent, ServiceHealth } from "../part.ts";
+import type {
+  LoadedPart,
+  PartAgent,
+  RestartNotes,
+  ServiceHealth,
+} from "../part.ts";
 import { waitAtMost } from "../../net/clock.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { encodePage, pageStartOf } from "../../views/failed_check.ts";
 import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
+import { initialLevels } from "./initial_levels.ts";
 import type { ChecksSettings } from "./settings.ts";
 import type * as requests from "./requests.ts";
+import { failuresOf, tagsOf } from "./tags.ts";
 import { checkWarnings, type SettingsForWarnings } from "./warnings.ts";
 
 /** How long the start of an agent waits for the first results of its checks. */
 const FIRST_RESULTS_MS_MAX = 2_000;
 
-export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
+interface CheckedAgent extends PartAgent {
+  /** The settings of its start. A reload may have opened this part since. */
+  readonly started: ChecksSettings;
+  readonly process: { readonly restartNotes?: RestartNotes | undefined };
+}
+
+export const part: LoadedPart<
+  SettingsForWarnings,
+  CheckedAgent,
+  ServiceHealth
+> = {
   failure: "Invalid check: ",
   validators: { checks: checksOf },
   warnings: checkWarnings,
 
+  initialTags(settings, notes) {
+    const specs = checksOf(settings);
+    const failures = failuresOf(specs, initialLevels(specs, notes));
+    return (fits) => tagsOf(failures, fits);
+  },
+
   async open(agent, settings) {
     const driver = new CheckDriver(agent);
-    driver.replace(checksOf(settings));
-    // A member that joins before its first result would count as having been healthy.
+    const { started, process: { restartNotes } } = agent;
+    driver.replace(
+      checksOf(settings),
+      initialLevels(checksOf(started), restartNotes),
+    );
+    // A member that joins with its first results needs no update afterwards.
     await waitAtMost(FIRST_RESULTS_MS_MAX, driver.runAll());
     return {
       answers: {
@@ -42,6 +69,7 @@ export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
           name === "" ? await driver.runAll() : [await driver.run(name)],
       } satisfies RpcHandlersFor<typeof requests>,
       service: driver,
+      restartNote: () => Object.fromEntries(driver.levels()),
       answerer: () => (query) => {
         const start = pageStartOf(query.payload);
         agent.answer(

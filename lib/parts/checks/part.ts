@@ -13,5 +13,6 @@ export const checks = {
   requests,
   endpoints: () => import("./endpoints.ts"),
   isValidatedFirst: true,
+  publishesTags: true,
   load: () => import("./member_checks.ts"),
 } as const satisfies Part;

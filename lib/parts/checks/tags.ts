@@ -3,14 +3,48 @@
  * the service that the member announces with the `port.admin` tag. `healthOf` in
  * `lib/views/member.ts` decodes them.
  *
+ * Checks without a result give `check=critical:web+no-result`, which older agents take for critical.
+ *
  * The tags have only the names of checks, not their output, because each change of a tag is
  * broadcast to the whole cluster.
  */
 
-import { CHECK_NAMES_MAX, CHECK_TAG, MORE_CHECKS } from "../../views/member.ts";
-import type { FailingChecks } from "./engine.ts";
+import {
+  CHECK_NAMES_MAX,
+  CHECK_TAG,
+  MORE_CHECKS,
+  NO_RESULT,
+} from "../../views/member.ts";
+import type { InitialLevel } from "./check.ts";
+import type { CheckSpec } from "./entry.ts";
 
 type Tags = ReadonlyMap<string, string>;
+
+/** The worst level of one service, or of the whole member, and the checks that have this level. */
+export interface FailingChecks {
+  readonly service: string | undefined;
+  readonly level: Exclude<InitialLevel, "passing">;
+  /** The names of the checks, in the order of the configuration. There is at least one. */
+  readonly checks: readonly string[];
+}
+
+const WORST_FIRST = ["critical", "unknown", "warning"] as const;
+
+/** @param levels the level of each check, by name; passing if absent */
+export function failuresOf(
+  specs: readonly CheckSpec[],
+  levels: ReadonlyMap<string, InitialLevel>,
+): FailingChecks[] {
+  const byService = Map.groupBy(specs, ({ service }) => service);
+  return [...byService].flatMap(([service, some]) =>
+    WORST_FIRST.map((level) => ({
+      service,
+      level,
+      checks: some.map(({ name }) => name)
+        .filter((name) => levels.get(name) === level),
+    })).find(({ checks }) => checks.length > 0) ?? []
+  );
+}
 
 /**
  * Returns the tags for these failures. If they are too large, the lists of names are shortened. If
@@ -39,19 +73,24 @@ export function tagsOf(
 
 /** Ranks a tag by importance, 0 being the most important. The highest rank is dropped first. */
 function rankOf({ level, service }: FailingChecks): number {
-  return (level === "critical" ? 0 : 2) + (service === undefined ? 0 : 1);
+  return (level === "warning" ? 2 : 0) + (service === undefined ? 0 : 1);
 }
 
 /**
  * Formats the value of a tag, such as `critical:web+db`.
  *
- * @param charsMax the limit for the names; the first name is kept even if it is longer
+ * @param charsMax the limit for the names; the first name is kept even if it is longer. With 0, the
+ *   value is as short as possible
  */
 function valueOf({ level, checks }: FailingChecks, charsMax: number): string {
+  const mark = level === "unknown" && charsMax > 0 ? [NO_RESULT] : [];
   let count = checks.length;
   const names = () =>
-    [...checks.slice(0, count), ...count < checks.length ? [MORE_CHECKS] : []]
-      .join("+");
+    [
+      ...checks.slice(0, count),
+      ...count < checks.length ? [MORE_CHECKS] : [],
+      ...mark,
+    ].join("+");
   while (count > 1 && names().length > charsMax) count--;
-  return `${level}:${names()}`;
+  return `${level === "unknown" ? "critical" : level}:${names()}`;
 }

@@ -32,12 +32,13 @@ export class ThrottledState<State extends string> {
   /**
    * Compares the current state with the reported one.
    *
+   * @param options.isExempt whether the limit does not apply
    * @returns whether the caller must report the state now
    */
-  observe(state: State, nowMs: number): boolean {
+  observe(state: State, nowMs: number, { isExempt = false } = {}): boolean {
     this.#dueMs = Infinity;
     if (state === this.#reported) return false;
-    if (this.#budget.take(1, nowMs)) {
+    if (isExempt || this.#budget.take(1, nowMs)) {
       this.#reported = state;
       return true;
     }

@@ -45,6 +45,13 @@ export async function verifyChecks(
       const text = `its check ${name} fails${line && `: ${line}`}`;
       return { check, text, isOver };
     }
+    const { lastLevel } = check;
+    if (
+      result === undefined &&
+      (lastLevel === "unknown" || lastLevel === "critical")
+    ) {
+      return { check, text: `its check ${name} has no result yet`, isOver };
+    }
     // If the drain ended before the check had `rise` successes, the server would briefly appear
     // unhealthy.
     if (awaitsReports && !isReported && check.state === "critical" && !isOver) {

@@ -198,9 +198,10 @@ export class RunningPlugin {
     }
     if (this.#error !== null) return this.#error.text;
     for (const member of isDraining ? [] : wrong) {
-      const { state, checks } = healthOf(member);
+      const { state, checks, isPending } = healthOf(member);
       const name = quoteText(member.name);
       if (member.flapping !== undefined) return `${name} ${member.flapping}`;
+      if (isPending) return `${name} has no result yet: ${checks.join(", ")}`;
       if (state === "critical") return `${name} fails: ${checks.join(", ")}`;
     }
     return "not in step yet";

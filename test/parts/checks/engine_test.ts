@@ -280,3 +280,33 @@ Deno.test("the log has the last state of a check that changes all the time", () 
     "10 jobs passing",
   ]);
 });
+
+Deno.test("after a start, checks are critical until their first results, which are published at once", () => {
+  const time = new Timeline({}, 1_500);
+  const ttls = ["a", "b", "c", "d"].map((name) => ttlOf(name, "1m"));
+  time.start([specOf({ name: "web" }), ...ttls]);
+  time.until(2);
+  for (const { name } of ttls) time.report(name, "passing");
+  assert.deepEqual(time.told, [
+    "0 check=critical:web+a+b+c+d+no-result",
+    "1.5 check=critical:a+b+c+d+no-result",
+    "2 check=critical:b+c+d+no-result",
+    "2 check=critical:c+d+no-result",
+    "2 check=critical:d+no-result",
+    "2 all well",
+  ]);
+});
+
+Deno.test("a check that has failed hides those without a result", () => {
+  const time = new Timeline({ web: failing([0, 60]) });
+  time.start([specOf({ name: "web" }), ttlOf("jobs", "1m")]);
+  time.until(2);
+  assert.equal(time.told.at(-1), "0 check=critical:web");
+});
+
+Deno.test("a reload keeps a check without a result critical, and a new check passing", () => {
+  const time = new Timeline({});
+  time.start([ttlOf("jobs", "1m")]);
+  time.replace(ttlOf("jobs", "2m"), ttlOf("added", "1m"));
+  assert.deepEqual(time.told, ["0 check=critical:jobs+no-result"]);
+});

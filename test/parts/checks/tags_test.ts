@@ -1,8 +1,7 @@
 /** What other members read in the tags of a member whose checks fail. */
 
 import assert from "node:assert/strict";
-import type { FailingChecks } from "../../../lib/parts/checks/engine.ts";
-import { tagsOf } from "../../../lib/parts/checks/tags.ts";
+import { type FailingChecks, tagsOf } from "../../../lib/parts/checks/tags.ts";
 import { healthOf, viewMember } from "../../../lib/views/member.ts";
 import { memberNamed } from "../../tools/views/cluster.ts";
 
@@ -47,4 +46,18 @@ Deno.test("tagsOf() leaves out what has no room, the least important first", () 
   assert.deepEqual(within(30), { check: "critical:web+db+queue" });
   assert.deepEqual(within(23), { check: "critical:web+more" });
   assert.deepEqual(within(9), {});
+});
+
+Deno.test("a member without results stays critical if the tags have no room for the mark", () => {
+  const unknown = [{
+    service: undefined,
+    level: "unknown",
+    checks: ["web"],
+  }] as const;
+  const within = (chars: number) =>
+    tagsOf(unknown, (tags) => (tags.get("check") ?? "").length <= chars).get(
+      "check",
+    );
+  assert.equal(within(22), "critical:web+no-result");
+  assert.equal(within(21), "critical:web");
 });

@@ -1,6 +1,9 @@
 /** Checks in virtual time, with services that behave as a test says. */
 
-import type { CheckResult } from "../../../lib/parts/checks/check.ts";
+import type {
+  CheckResult,
+  InitialLevel,
+} from "../../../lib/parts/checks/check.ts";
 import type { HealthLevel } from "../../../lib/parts/checks/report.ts";
 import { CheckEngine } from "../../../lib/parts/checks/engine.ts";
 import {
@@ -62,6 +65,17 @@ export class Timeline {
 
   replace(...specs: readonly CheckSpec[]): void {
     this.engine.replace(specs, this.#nowMs);
+    this.#drain();
+  }
+
+  /** Starts as an agent does; see `initialChecks`. */
+  start(
+    specs: readonly CheckSpec[],
+    levels = new Map<string, InitialLevel>(
+      specs.map(({ name }) => [name, "unknown"]),
+    ),
+  ): void {
+    this.engine.replace(specs, this.#nowMs, levels);
     this.#drain();
   }
 

@@ -287,12 +287,18 @@ function checkChangeOf(tag, before, after, words) {
   const [, level, list] =
     /^(warning|critical):(.+)$/s.exec(after ?? before ?? "") ?? [];
   if (isCheck === undefined || list === undefined) return undefined;
-  const names = list.split("+");
+  const names = list.replace(/\+no-result$/, "").split("+");
   const checks =
     `${words.its} check${names.length > 1 ? "s" : ""} ${names.join(", ")}` +
     (service === undefined ? "" : ` of the service ${service}`);
   if (after === undefined) {
     return { kind: "ok", text: `${words.passes} ${checks}` };
+  }
+  if (after.endsWith("+no-result")) {
+    return {
+      kind: "updated",
+      text: `${words.has} no result yet from ${checks}`,
+    };
   }
   return level === "critical"
     ? { kind: "critical", text: `${words.fails} ${checks}` }

@@ -26,7 +26,11 @@
 export const STATES = [
   defineState("failed", "broken", "its agent does not answer"),
   defineState("unreachable", "broken", "its agent has just stopped answering"),
-  defineState("critical", "broken", "a health check fails"),
+  defineState(
+    "critical",
+    "broken",
+    "a health check fails, or has no result yet",
+  ),
   defineState("deploy-failed", "broken", "a failed deploy left it drained"),
   defineState(
     "damped",

@@ -240,8 +240,11 @@ export class RolloutTraffic {
       pending = failing.map(({ name }) => name);
       if (failing.length === 0) return undefined;
       return new Map(failing.map((member) => {
-        const checks = healthOf(member).checks.join(", ");
-        return [member.name, `its check ${checks} fails since its deploy`];
+        const { checks, isPending } = healthOf(member);
+        const problem = isPending
+          ? "has no result yet"
+          : "fails since its deploy";
+        return [member.name, `its check ${checks.join(", ")} ${problem}`];
       }));
     }, this.cluster) ?? new Map();
   }

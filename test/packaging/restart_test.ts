@@ -1,0 +1,86 @@
+/**
+ * Restarts, upgrades and reboots a member under a real systemd, and watches from another machine.
+ * With the `wan` profile a member may be away for 30 s, so that a busy machine does not fail the test.
+ */
+
+import assert from "node:assert/strict";
+import { DebianCluster } from "../tools/debian_cluster.ts";
+import { lacksBootedMachine } from "../tools/debian_machine.ts";
+import { SERF_FILE } from "../tools/serf.ts";
+import { until } from "../tools/until.ts";
+
+const SETTINGS = { profile: "wan", retry_join: ["10.0.0.1"] };
+
+Deno.test(
+  "under systemd, a restart or an upgrade is no leave, but a reboot is",
+  {
+    ignore: SERF_FILE.length > 1 || lacksBootedMachine(),
+  },
+  async (t) => {
+    await using cluster = await DebianCluster.boot(["lb", "web"]);
+    const [lb, web] = [cluster.at("lb"), cluster.at("web")];
+    const checks = [{ name: "jobs", ttl: "1h" }];
+    await web.addPackages();
+    await Promise.all(
+      [[lb, {}] as const, [web, { checks }] as const].map(
+        async ([machine, own]) => {
+          await machine.addUnpacked();
+          await machine.call(`
+      mkdir -p /etc/serf
+      echo '${JSON.stringify({ ...SETTINGS, ...own })}' > /etc/serf/own.json
+      dpkg -i /root/serf_*.deb`);
+        },
+      ),
+    );
+    const shows = (pattern: RegExp) =>
+      until(
+        `lb lists web as ${pattern}`,
+        async () => pattern.test(await lb.call("serf members -name=web")),
+      );
+    const changes = async (): Promise<readonly string[]> =>
+      (await lb.call("journalctl -u serf -o cat")).match(
+        /EventMember\w+(?=: web)/g,
+      ) ?? [];
+
+    await shows(/alive.*no-result/);
+    await web.call("serf check pass jobs");
+    await shows(/alive\s*$/);
+
+    const RESTARTS = {
+      "systemctl restart": "systemctl restart serf",
+      "an upgrade": "dpkg -i /opt/next.deb",
+    };
+    for (const [i, [name, command]] of Object.entries(RESTARTS).entries()) {
+      await t.step(name, async () => {
+        const pid = () => web.call("systemctl show -p MainPID serf");
+        const [before, oldPid] = [await changes(), await pid()];
+        await web.call(command);
+        assert.notEqual(await pid(), oldPid);
+        // This change arrives after any that the restart has caused.
+        await until(
+          "web has rejoined",
+          async () => /lb .*alive/.test(await web.call("serf members")),
+        );
+        await web.call(`serf tags -set step=${i}`);
+        await shows(new RegExp(`alive +step=${i}\\s*$`));
+        await web.call("serf tags -delete step");
+        await shows(/alive\s*$/);
+        await until(
+          "lb has logged both",
+          async () => (await changes()).length >= before.length + 2,
+        );
+        assert.deepEqual((await changes()).slice(before.length), [
+          "EventMemberUpdate",
+          "EventMemberUpdate",
+        ]);
+      });
+    }
+
+    await t.step("a reboot leaves, and forgets the result", async () => {
+      await web.run("systemctl reboot");
+      await shows(/alive.*no-result/);
+      assert.ok((await changes()).includes("EventMemberLeave"));
+      assert.ok(!(await changes()).includes("EventMemberFailed"));
+    });
+  },
+);

@@ -1,0 +1,60 @@
+/** A member whose checks have no result yet gets no traffic, but it has not failed. */
+
+import assert from "node:assert/strict";
+import { roleSummaries } from "../../lib/views/summary.ts";
+import { explainTraffic } from "../../lib/views/traffic_text.ts";
+import { formed, shown } from "../tools/views/cluster.ts";
+
+const PENDING = { check: "critical:web+no-result" };
+
+Deno.test("restarts that wait for a first result do not make a member flap", () => {
+  const after = (tags: Readonly<Record<string, string>>) => {
+    const cluster = formed("a b c");
+    const list = cluster.open();
+    for (let restarts = 0; restarts < 4; restarts++) {
+      cluster.set("alive", "c", tags);
+      assert.equal(shown(list), "a b c!");
+      cluster.advance(2_000);
+      cluster.set("alive", "c", {});
+      cluster.advance(2_000);
+    }
+    return shown(list);
+  };
+  assert.equal(after(PENDING), "a b c");
+  assert.equal(after({ check: "critical:web" }), "a b c!");
+});
+
+Deno.test("a role notes a member without a result, and does not warn", () => {
+  const cluster = formed("lb");
+  cluster.set("alive", "a b", { role: "web" });
+  cluster.set("alive", "c", { role: "web", ...PENDING });
+  const [web] = roleSummaries(cluster.open().published, new Set());
+  assert.deepEqual([web?.level, web?.text, web?.details], [
+    "note",
+    "2 of 3 get traffic",
+    ["c has no result yet from its check web"],
+  ]);
+});
+
+Deno.test("serf why does not say that a check without a result has failed", () => {
+  const explanation = explainTraffic({
+    check: {
+      name: "web",
+      isCritical: true,
+      isPending: true,
+      output: "",
+      since: "",
+    },
+    traffic: {
+      getsTraffic: false,
+      obstacle: "check",
+      isUnseen: true,
+      lists: [],
+    },
+  });
+  assert.equal(
+    explanation?.detail,
+    "gets no traffic: its check web has no result yet",
+  );
+  assert.match(explanation?.advice ?? "", /^Its agent has just started/);
+});
