@@ -6,7 +6,10 @@
 
 import { oneOf, openObject, schemaErrorIn, text } from "../../kit/schema.ts";
 import { notesIn } from "../../serf/query/why_query.ts";
-import type { TrafficExplanation } from "../../views/traffic_text.ts";
+import type {
+  FailingCheck,
+  TrafficExplanation,
+} from "../../views/traffic_text.ts";
 import type { PluginFinding } from "../plugins/findings.ts";
 import { listed } from "./check.ts";
 
@@ -82,7 +85,7 @@ export function isInPool(findings: readonly AgentFinding[]): boolean {
  */
 export function verdictInPool(
   verdict: TrafficExplanation | undefined,
-  check: { readonly name: string } | undefined,
+  check: Pick<FailingCheck, "name" | "isPending"> | undefined,
 ): TrafficExplanation | undefined {
   if (verdict === undefined || verdict.cause === "checkWarns") return verdict;
   if (verdict.cause === "flaps") return undefined;
@@ -91,7 +94,9 @@ export function verdictInPool(
     isCertain: true,
     detail: verdict.cause === "drained"
       ? verdict.detail
-      : `its check ${check?.name} fails`,
+      : `its check ${check?.name} ${
+        check?.isPending ? "has no result yet" : "fails"
+      }`,
     advice:
       "A cache pool ignores drains and checks, so that no keys move. To remove the server, stop it and run `serf force-leave -prune NODE`.",
   };

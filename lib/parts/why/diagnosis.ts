@@ -139,7 +139,27 @@ export async function whyOf(
     agent: self,
   }));
   const balancers = [...here, ...reported.all];
-  return reportOf({ ...known, testResults, checks, traffic, balancers });
+  const isLeaving = engine.member(node)?.status === "leaving";
+  return reportOf({
+    ...known,
+    testResults,
+    checks,
+    traffic,
+    balancers,
+    isLeaving,
+    restoredText: restoredText(agent, node),
+  });
+}
+
+/** The status of a restored member, such as `failed since 14:02 UTC`; `undefined` for any other. */
+function restoredText(
+  { node: { engine } }: ExaminedAgent,
+  name: string,
+): string | undefined {
+  const member = engine.member(name);
+  if (member === undefined || engine.metMember(name)) return undefined;
+  const goneForMs = engine.goneForMs(name, monotonicMs()) ?? 0;
+  return `${member.status} since ${momentText(wallMs() - goneForMs)}`;
 }
 
 /**
@@ -172,7 +192,7 @@ export async function dampedMembers(
 ): Promise<string[]> {
   const critical = agent.node.engine.members().filter((member) =>
     viewMember(member, 0).service.checks.values()
-      .some(({ state }) => state === "critical")
+      .some(({ state, isPending }) => state === "critical" && !isPending)
   ).map(({ name }) => name);
   return [...await others.of(critical, options)].filter(([, checks]) =>
     checks.some(({ held_until }) => held_until !== undefined) &&
@@ -259,7 +279,7 @@ async function failingChecks(
   const { checks } = viewMember(member, 0).service;
   if (checks.size === 0) return [];
   const failed = (await others.of([name])).get(name) ?? [];
-  return [...checks].flatMap(([service, { state, checks }]) =>
+  return [...checks].flatMap(([service, { state, checks, isPending }]) =>
     checks.map((name) => {
       const found = failed.find((each) =>
         each.name === name && (each.service ?? "") === service
@@ -269,6 +289,7 @@ async function failingChecks(
         name,
         service,
         isCritical: state === "critical",
+        ...(isPending && { isPending }),
         output: found?.output ?? "",
         since: found === undefined ? "" : momentText(Date.parse(found.since)),
         ...(end !== undefined && { heldUntil: endText(Date.parse(end)) }),
@@ -277,8 +298,11 @@ async function failingChecks(
   ).sort((a, b) => rankOf(a) - rankOf(b));
 }
 
-function rankOf({ isCritical, service, heldUntil }: FailingCheck): number {
-  return (isCritical ? 0 : 4) + (heldUntil === undefined ? 0 : 2) +
+function rankOf(
+  { isCritical, isPending, service, heldUntil }: FailingCheck,
+): number {
+  return (isCritical ? 0 : 4) +
+    (heldUntil === undefined && !isPending ? 0 : 2) +
     (service === "" ? 0 : 1);
 }
 

@@ -47,6 +47,10 @@ export interface DiagnosisInput {
   /** The subject's health checks that fail now, critical ones first. */
   readonly checks?: readonly FailingCheck[];
   readonly traffic?: ListedTraffic | undefined;
+  /** Whether the originator lists the subject as leaving. */
+  readonly isLeaving?: boolean;
+  /** The status with which the originator lists the subject, if that is a restored member. */
+  readonly restoredText?: string | undefined;
   /** What load balancers report about the subject. */
   readonly balancers?: readonly AgentFinding[];
 }
@@ -99,6 +103,7 @@ export class Evidence {
   readonly testResult: ConnectivityResult | undefined;
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
+  readonly isLeaving: boolean;
   readonly traffic: ListedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
   /** The connectivity tests of the subject and of its reference members. */
@@ -118,6 +123,7 @@ export class Evidence {
     this.testResult = testResults.get(subject);
     this.answerMs = given.answerMs ?? 0;
     this.check = given.checks?.[0];
+    this.isLeaving = given.isLeaving ?? false;
     this.traffic = given.traffic;
     this.balancers = given.balancers ?? [];
     this.subject = subject;

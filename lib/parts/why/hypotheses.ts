@@ -310,6 +310,11 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
       return { isCertain: true, blamed: [], detail: findingsText(behind) };
     },
   },
+  leaving: {
+    beats: ["slow", ...BACKGROUND],
+    holds: ({ answers, isLeaving }) =>
+      answers && isLeaving ? { isCertain: true } : undefined,
+  },
   drained: trafficHypothesis("drained"),
   held: trafficHypothesis("held"),
   checkFails: trafficHypothesis("checkFails"),
@@ -323,7 +328,9 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
       const down = balancers.filter(({ level }) => level === "fail");
       if (!answers || down.length === 0) return undefined;
       const detail = findingsText(down);
-      if (!check?.isCritical || check.heldUntil !== undefined) {
+      if (
+        !check?.isCritical || check.isPending || check.heldUntil !== undefined
+      ) {
         return { isCertain: true, detail };
       }
       // The member's own check agrees, so the network is not the cause.
@@ -430,7 +437,8 @@ export function explain(
   const isKnownOnlyToViews = !answers && given.traffic !== undefined &&
     evidence.own.state === "none";
   if (isKnownOnlyToViews) {
-    return [{ ...usual, cause: "remembered", isCertain: true }];
+    const detail = given.restoredText ?? "";
+    return [{ ...usual, cause: "remembered", isCertain: true, detail }];
   }
   return [{ ...usual, cause, isCertain: answers && isFlawless, blamed: [] }];
 }

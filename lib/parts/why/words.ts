@@ -83,6 +83,7 @@ export type Cause =
   | "balancerDown"
   // A plug-in has not applied the current server list.
   | "notInStep"
+  | "leaving"
   | "noPort"
   | "unselected"
   | "unreachable"
@@ -128,8 +129,10 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice: "`serf force-leave -prune NODE` removes it from the members.",
   },
   remembered: {
-    says: (who) =>
-      `${who} is not in contact with this agent, but is still recorded in this agent's server lists`,
+    says: (who, { detail }) =>
+      detail === ""
+        ? `${who} is not in contact with this agent, but is still recorded in this agent's server lists`
+        : `${who} is listed as ${detail}, and this agent has not met it since its own restart`,
     advice:
       "`serf why -all NODE` asks the others what happened. If it is permanently gone, `serf force-leave NODE` on this agent removes it.",
   },
@@ -274,6 +277,11 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who, { detail }) => `${who} is healthy again, but it ${detail}`,
     advice:
       "Find out what fails again and again; `serf timeline` shows when. To restore its traffic now, run `serf plugin release NAME` with the name of the plug-in.",
+  },
+  leaving: {
+    says: (who) => `${who} answers, but this agent lists it as leaving`,
+    advice:
+      "Unless its agent is stopping, it has missed a `serf force-leave` about itself. It then counts as alive again in about a minute.",
   },
   drained: {
     says: (who, { detail }) => `${who} gets no traffic: ${detail}`,
