@@ -9,6 +9,7 @@ import {
 import { TestAgent } from "../../agent/test_agent.ts";
 import { rawCheck } from "../checks/timeline.ts";
 import { serf } from "../../tools/command.ts";
+import { tempFolder } from "../../tools/folder.ts";
 import { until } from "../../tools/until.ts";
 import { member } from "../../tools/fake_agent.ts";
 
@@ -48,6 +49,23 @@ Deno.test("doctor -all names a member that has logged a full disk, without the l
     assert.doesNotMatch(stdout, /secret/);
     return stdout.includes('b has logged "no space left on device"');
   });
+});
+
+Deno.test("serf why gives a restored member the status that serf members shows", async () => {
+  using folder = tempFolder();
+  const settings = { snapshotPath: folder.at("snapshot") };
+  {
+    await using b = await TestAgent.start("b");
+    await using a = await TestAgent.start("a", settings);
+    await a.agent.join([b.gossipAddress], false);
+  }
+  await using a = await TestAgent.start("a", settings);
+  await until("b is listed", async () => {
+    const { stdout } = await serf(["members", "-name=b"], { agent: a });
+    return stdout.includes("failed");
+  });
+  const { stdout } = await serf(["why", "b"], { agent: a });
+  assert.match(stdout, /b is listed as failed since/);
 });
 
 Deno.test("senderAt() gives a sender one name, whatever port it uses", () => {

@@ -277,3 +277,14 @@ Deno.test("a lost member is gone if a live member has its address", () => {
     true,
   ]);
 });
+
+Deno.test("a member that answers is not healthy while it is listed as leaving", () => {
+  assert.equal(judge({ x: GOOD, b: GOOD }), "healthy: nobody");
+  const { cause, verdict } = ask({ x: GOOD, b: GOOD }, {}, { isLeaving: true });
+  assert.equal(cause, "leaving");
+  assert.match(verdict, /^x answers, but this agent lists it as leaving/);
+  assert.equal(
+    judge({ x: REFUSED, b: GOOD }, {}, { isLeaving: true }),
+    "crashed: x",
+  );
+});
