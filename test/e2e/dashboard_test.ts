@@ -51,6 +51,9 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     ],
     join,
   });
+  for (const { name } of checks) {
+    await n2.succeed("ours", "check", ["pass", name]);
+  }
   let n3 = await cluster.start({ ...options, name: "n3", join });
   await using browser = await openBrowser();
   const context = await browser.newContext();
@@ -132,7 +135,6 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     });
   });
   await step("a row opens all checks of its member", async () => {
-    await n2.succeed("ours", "check", ["pass", "job3"]);
     await n2.succeed("ours", "check", ["warn", "job19", MARKUP]);
     await row("n2").locator(".status").getByText("warning").waitFor();
     const lines = page.locator(".member-checks li");
@@ -143,7 +145,8 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await row("n2").locator(".address").click();
       return texts.length === 20 &&
           texts[0]?.startsWith("job19 warning") && texts[0].endsWith(MARKUP) &&
-          texts[19]?.startsWith("job3 passing") || texts.join();
+          texts.slice(1).every((text) => /^job\d+ passing/.test(text)) ||
+        texts.join();
     });
     await n2.succeed("ours", "check", ["pass", "job19"]);
   });
