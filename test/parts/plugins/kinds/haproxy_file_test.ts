@@ -222,7 +222,7 @@ testWithHaproxy(
     await plugin.inStep();
     await until(
       "its own name",
-      async () => /^a-\w{6}:MAINT a:1:UP a:MAINT$/.test(await haproxy.states()),
+      async () => /^a-\w{6}:MAINT a:UP$/.test(await haproxy.states()),
     );
     assert.equal(await haproxy.get(), "a");
   },
