@@ -41,6 +41,11 @@ const PROGRAMS = {
     use: "networks of several machines",
     isInstalled: true,
   },
+  setfacl: {
+    debian: "acl",
+    use: "files with an ACL",
+    isInstalled: true,
+  },
   socat: {
     debian: "socat",
     use: "links with a delay",

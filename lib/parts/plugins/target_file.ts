@@ -11,6 +11,7 @@ import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { directoryOf, fileNameOf, pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
+import { captureCommand } from "./command.ts";
 import { PluginError } from "./plugin.ts";
 
 /** The largest file, bytes. It is enough for a hundred thousand members with a line each. */
@@ -20,6 +21,7 @@ const FILE_BYTES_MAX = 16 * 1_024 * 1_024;
  * agent's own files, while these files are meant for other programs.
  */
 const MODE = 0o644;
+const PRIVATE_MODE = 0o600;
 const DIRECTORY_MODE = 0o755;
 const IS_WINDOWS = Deno.build.os === "windows";
 
@@ -115,15 +117,12 @@ export async function writeTarget(
     const real = await targetOf(path);
     // Some programs want a directory for our file alone.
     if (old === undefined) await makeDirectory(directoryOf(real));
-    const model = like === undefined ? old : await statIfThere(like);
-    const oldMode = model?.mode ?? undefined;
-    const permissions = oldMode === undefined ? mode ?? MODE : oldMode & 0o777;
     await replaceFile(real, bytes, {
-      mode: permissions,
+      // Others may open the candidate only once it has its group and its ACL.
+      mode: PRIVATE_MODE,
       temporary: candidateOf(real),
       async check(candidate) {
-        if (model !== undefined) await copyOwner(model, candidate);
-        if (!IS_WINDOWS) await Deno.chmod(candidate, permissions);
+        await copyAccess(like ?? path, candidate, mode ?? MODE);
         await check?.(candidate);
         if (keepsOld && old !== undefined) await keepForeignFile(real, bytes);
       },
@@ -145,7 +144,8 @@ async function keepForeignFile(path: string, next: Uint8Array): Promise<void> {
     return;
   }
   const kept = siblingPath(path, "old");
-  if (await statIfThere(kept) === undefined) await Deno.copyFile(path, kept);
+  if (await statIfThere(kept) !== undefined) return;
+  await writeTarget(kept, before, { like: path });
 }
 
 /** The first line, unless it is generic, such as a bracket. */
@@ -206,14 +206,17 @@ export function siblingPath(
 /**
  * Runs a check on a temporary file next to the candidate, and removes that file afterwards. It may
  * hold, for example, a configuration that includes the candidate.
+ *
+ * @param original the file from which the text is taken, and whose permissions it gets
  */
 export async function checkWithTempFile(
   candidate: string,
   text: string,
   check: (path: string) => Promise<unknown>,
+  original: string = candidate,
 ): Promise<void> {
   const path = `${candidate}.check`;
-  await writeTarget(path, text, {});
+  await writeTarget(path, text, { like: original });
   try {
     await check(path);
   } finally {
@@ -240,16 +243,47 @@ async function statIfThere(path: string): Promise<Deno.FileInfo | undefined> {
   }
 }
 
-async function copyOwner(from: Deno.FileInfo, to: string): Promise<void> {
-  const { uid, gid } = await Deno.stat(to);
-  if (from.uid === uid && from.gid === gid) return;
-  try {
-    await Deno.chown(to, from.uid, from.gid);
-  } catch {
-    // Only root may change the owner. Other users may still set a group that they belong to, which
-    // may be the other program's. If that fails too, the content matters more than the owner.
-    await Deno.chown(to, null, from.gid).catch(() => {});
+/**
+ * Gives a file the owner, permissions and ACL of another one, as far as that is allowed.
+ *
+ * @param mode the permissions if the other file does not exist
+ */
+async function copyAccess(
+  from: string,
+  to: string,
+  mode: number,
+): Promise<void> {
+  if (IS_WINDOWS) return;
+  const model = await statIfThere(from);
+  if (model === undefined) return await Deno.chmod(to, mode);
+  const permissions = (model.mode ?? mode) & 0o777;
+  const onlyForGroup = permissions & 0o070 & ~(permissions << 3);
+  if (!await copyOwner(model, to)) {
+    return await Deno.chmod(to, permissions & ~onlyForGroup);
   }
+  // With an ACL, the group's bits are its mask. Without the ACL, they would apply to the group.
+  if (onlyForGroup !== 0 && Deno.build.os === "linux") {
+    await captureCommand([
+      "cp",
+      "--attributes-only",
+      "--preserve=mode",
+      "--",
+      from,
+      to,
+    ]).catch(() => {});
+  }
+  await Deno.chmod(to, permissions);
+}
+
+/** @returns whether the file has at least the group */
+async function copyOwner(from: Deno.FileInfo, to: string): Promise<boolean> {
+  const { uid, gid } = await Deno.stat(to);
+  if (from.uid === uid && from.gid === gid) return true;
+  // Only root may change the owner. Other users may still set a group that they belong to, which
+  // may be the other program's. If that fails too, the content matters more than the owner.
+  return await Deno.chown(to, from.uid, from.gid)
+    .catch(() => Deno.chown(to, null, from.gid))
+    .then(() => true, () => false);
 }
 
 function tooLarge(path: string): PluginError {

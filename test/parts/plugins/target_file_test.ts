@@ -145,3 +145,23 @@ Deno.test("a replaced file keeps its group if it cannot keep its owner", {
   const { uid, gid, mode } = await Deno.stat(file);
   assert.deepEqual([uid, gid, (mode ?? 0) & 0o777], [0, group, 0o660]);
 });
+
+Deno.test(
+  "a replaced file keeps its ACL, and so does the copy of the old one",
+  {
+    ignore: lacks("setfacl"),
+  },
+  async () => {
+    using folder = tempFolder({ file: "by hand\n" });
+    const file = folder.at("file");
+    Deno.chmodSync(file, 0o600);
+    await run(["setfacl", "-m", "u:nobody:r", file]);
+    const aclOf = async (path: string) =>
+      (await run(["getfacl", "-cp", path])).stdout;
+    const before = await aclOf(file);
+    assert.match(before, /^group::---$/m);
+    await writeTarget(file, "generated\n", { keepsOld: true });
+    assert.equal(await aclOf(file), before);
+    assert.equal(await aclOf(folder.at(".file.serf.old")), before);
+  },
+);
