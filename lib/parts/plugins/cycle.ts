@@ -165,6 +165,12 @@ export class Cycle {
       if (error instanceof AccessError) outcome.lacksAccess = true;
       await this.#rollBack(outcome);
     }
+    try {
+      await plugin.afterCycle?.(members);
+    } catch (error) {
+      outcome.error ??= error;
+      outcome.isDone = false;
+    }
     return outcome;
   }
 

@@ -6,7 +6,10 @@
  *
  * A stored member that this process has not met counts as failed, unless it had left or the cluster
  * says that it has. It stays for `reconnect_timeout` after a failure, as other agents list it, and
- * for `views.hold` after a leave. A monitor stores only members that are down.
+ * for `views.hold` after a leave. A monitor stores only members that are absent.
+ *
+ * So a reboot keeps the downtimes of a monitored host. One that left while drained stays until it is
+ * reaped, because maintenance often takes longer.
  *
  * The file takes precedence over the restored members of the snapshot:
  *
@@ -123,11 +126,13 @@ export class MemberStore {
       );
     const all = [...current, ...absent].sort(byName);
     const staying = poolPort === undefined
-      ? all
+      ? all.filter((each) =>
+        each.service.isDraining || !this.#hasLeftLongAgo(each)
+      )
       : this.#stayingInPool(all, poolPort);
     this.#members = poolPort === undefined
-      ? all.filter(({ name, status }) =>
-        status === "failed" || !names.has(name)
+      ? staying.filter(({ name, status }) =>
+        status !== "alive" || !names.has(name)
       )
       : staying;
     this.#save();
@@ -179,10 +184,12 @@ export class MemberStore {
     const departure = cluster.departureOf(before.name);
     if (departure === "pruned") return undefined;
     const hasLeft = departure === "left" || isLeaving(before);
-    if (hasLeft && poolPort === undefined) return undefined;
+    const isMonitor = poolPort === undefined;
+    // It was forced to leave.
+    if (isMonitor && hasLeft && !isLeaving(before)) return undefined;
     const status = hasLeft ? "left" : "failed";
     const sinceMs = changedTo(status);
-    const isReaped = !hasLeft && !isRestored &&
+    const isReaped = (isMonitor || !hasLeft) && !isRestored &&
       wallMs() >= sinceMs + cluster.timeouts().reconnectTimeoutMs;
     return isReaped ? undefined : { ...before, status, sinceMs };
   }
@@ -191,11 +198,9 @@ export class MemberStore {
    * Drops members that left long ago, and permanently drops members whose slot a live member took.
    */
   #stayingInPool(all: readonly ViewMember[], port: string): ViewMember[] {
-    const { cluster, wallMs } = this.#options;
-    const leftAfterMs = wallMs() - cluster.timeouts().viewHoldMs;
-    const isOut = ({ name, status, sinceMs }: ViewMember) =>
-      status !== "alive" && this.#removed.has(name) ||
-      status === "left" && sinceMs <= leftAfterMs;
+    const isOut = (member: ViewMember) =>
+      member.status !== "alive" && this.#removed.has(member.name) ||
+      this.#hasLeftLongAgo(member);
     const { displaced } = poolOf(all.filter((each) => !isOut(each)), port);
     const isReplaced = (member: ViewMember) =>
       member.status !== "alive" && displaced.get(member)?.status === "alive";
@@ -205,6 +210,12 @@ export class MemberStore {
     );
     this.#removed = removed;
     return all.filter(({ name }) => !removed.has(name));
+  }
+
+  #hasLeftLongAgo({ status, sinceMs }: ViewMember): boolean {
+    const { cluster, wallMs } = this.#options;
+    return status === "left" &&
+      sinceMs <= wallMs() - cluster.timeouts().viewHoldMs;
   }
 
   #save(): void {

@@ -227,6 +227,8 @@ interface BasePlugin {
    * and the plug-in is not in sync.
    */
   readonly doubt?: string | undefined;
+  /** The pid file of a process that the plug-in runs for its file. No other file may use it. */
+  readonly ownPidFile?: string;
   /** The time between two cycles while nothing changes, ms. The default is a minute. */
   readonly pollMs?: number;
   /** The shortest time between two calls of `apply`, ms, for programs whose reload is costly. */
@@ -248,6 +250,13 @@ interface BasePlugin {
    * @throws {PluginError} if the program is unreachable, so that `apply` would be useless
    */
   verify?(members: readonly ViewMember[]): Promise<VerifyResult>;
+  /**
+   * Does the urgent work that must not depend on the file. It is called at the end of each cycle,
+   * even of one that has failed.
+   *
+   * @throws {PluginError} if it fails; an earlier error of the cycle takes precedence
+   */
+  afterCycle?(members: readonly ViewMember[]): Promise<void>;
   /** Ends the plug-in's processes and connections. The other program keeps its last list. */
   close?(): Promise<void>;
 }

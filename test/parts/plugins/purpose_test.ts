@@ -186,6 +186,16 @@ Deno.test("an agent that is cut off reports no failures to monitors and director
   }
 });
 
+Deno.test("a monitor keeps a member that left for views.hold, and longer if it is drained", async () => {
+  const { cluster, shown } = await agentWith("monitor", "a b c");
+  cluster.set("alive", "b", { ...CACHE, drain: "yes" });
+  shown();
+  cluster.set("left", "a b");
+  assert.equal(shown(), "a:left b:left c");
+  cluster.advance(RULES.viewHoldMs);
+  assert.equal(shown(), "b:left c");
+});
+
 Deno.test("a restarted monitor still has the members that are down", async () => {
   using folder = tempFolder();
   const path = folder.at("members");

@@ -1,12 +1,15 @@
 /**
  * The `nagios` plug-in: defines the members as hosts of Nagios, with services chosen by their tags.
  *
- * A failed member stays in the file, so that it raises an alarm; a member that has left is removed.
- * By default, we submit the state of each host as a passive check result, and Nagios does not check
- * the hosts itself.
+ * A failed member stays in the file, so that it raises an alarm. A member that is drained or has
+ * left is quiet: it notifies nobody. By default, we submit the state of each host as a passive check
+ * result, and Nagios does not check the hosts itself.
  *
  *     changed hosts ──▶ `nagios -v` ──▶ file ──▶ RESTART_PROGRAM ──▶ in its cache? done
  *     changed status ──▶ PROCESS_HOST_CHECK_RESULT ──▶ in its status file? done
+ *
+ * Nagios decides about a notification only when a result arrives, so the results are repeated. They
+ * are sent even while the file cannot be changed.
  *
  * Nagios exits if it is restarted with an invalid configuration, so we verify the configuration
  * before each restart.
@@ -16,15 +19,18 @@
  */
 
 import { monotonicMs, wallMs } from "../../../net/clock.ts";
-import { isSameFile } from "../../../net/disk/path_info.ts";
-import { directoryOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
+import { directoryOf } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
-import { isCheckTag, type ViewMember } from "../../../views/member.ts";
+import {
+  isCheckTag,
+  isLeaving,
+  type ViewMember,
+} from "../../../views/member.ts";
 import { shortText } from "../../../kit/short_text.ts";
 import { GROUP, groupWithAccess, joinAdvice } from "../access_advice.ts";
 import { captureCommand, QUOTED_OUTPUT_MAX } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
-import { programFinding, settingFinding } from "../inspect.ts";
+import { programFinding } from "../inspect.ts";
 import {
   commandOption,
   flagOption,
@@ -34,6 +40,7 @@ import {
   textOption,
 } from "../../../kit/options.ts";
 import {
+  type InspectionFinding,
   type OwnFilePlugin,
   PluginError,
   type PluginKind,
@@ -41,6 +48,14 @@ import {
 } from "../plugin.ts";
 import { checksum, safeNames } from "../servers.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
+import {
+  fileLine,
+  hostsIn,
+  hostsOfOthers,
+  isInConfigDirectory,
+  readConfig,
+  readMainFile,
+} from "./nagios_config.ts";
 
 const HEADING = "# Written by the Serf agent; changes are lost";
 /** How long Nagios may take to load its configuration, and how often we poll meanwhile, ms. */
@@ -51,6 +66,10 @@ const FULL_PIPE = { msMax: 10_000, everyMs: 50 };
 const COMMAND_DELAY_MS = 2_000;
 /** Nagios counts as frozen if its status file is this much later than two intervals, ms. */
 const STATUS_LATE_MS = 10_000;
+
+/** How often a result is repeated, ms. Nagios logs each one, so the usual case is rarer. */
+const REPEAT_MS = { down: 60_000, up: 300_000 };
+const QUIET = "  notifications_enabled 0";
 
 const OPTIONS = {
   file: pathOption("The file to write", "/etc/nagios4/serf.cfg"),
@@ -80,15 +99,26 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   options: OPTIONS,
   purpose: "monitor",
   instructions: ({ config, file }) =>
-    `Add to ${config}, when the agent has written the file:\n` +
-    `  cfg_file=${file}\n` +
+    `Add to ${config}, when the agent has written the file,\n` +
+    "unless a cfg_dir includes it already:\n" +
+    `  ${fileLine(file)}\n` +
     "The agent restarts Nagios then, and after each change.",
-  inspect: async ({ nagios, file, config }) => [
-    await programFinding([...nagios, "--version"], "nagios4"),
-    await settingFinding(`cfg_file=${file}`, [config]),
+  inspect: async (options) => [
+    await programFinding([...options.nagios, "--version"], "nagios4"),
+    await fileFinding(options),
   ],
   open: (options) => new Nagios(options),
 };
+
+/** Checks for `serf plugin install` that Nagios reads the file. */
+async function fileFinding(
+  { config, file }: Options,
+): Promise<InspectionFinding> {
+  const lines = await readConfig(config, file).catch((): string[] => []);
+  return lines.includes(fileLine(file)) || isInConfigDirectory(lines, file)
+    ? { isGood: true, text: `${config} includes ${file}` }
+    : { isGood: false, text: `${config} does not include ${file} yet` };
+}
 
 class Nagios implements OwnFilePlugin {
   readonly mode = "ownFile";
@@ -107,11 +137,12 @@ class Nagios implements OwnFilePlugin {
    * loaded.
    */
   #version = "";
-  /**
-   * The names of hosts that are not members. They are read only after a collision, to keep names
-   * stable.
-   */
+  /** The names of hand-written hosts. They are read only while a member has one of these names. */
   #taken: ReadonlySet<string> = new Set();
+  /** The hosts whose notifications are off, according to the last status file. */
+  #silent: ReadonlySet<string> = new Set();
+  /** When we last sent a result for each host, on the monotonic clock. */
+  #sentMs: ReadonlyMap<string, number> = new Map();
   /**
    * Whether Nagios has each host as down, according to our commands or to its newer status file.
    */
@@ -133,6 +164,15 @@ class Nagios implements OwnFilePlugin {
     this.file = options.file;
     checkTemplate("host", options.host);
     this.#services = options.services.map(readServiceRule);
+  }
+
+  get warnings(): readonly string[] {
+    return this.#hosts.filter(({ member }) => this.#taken.has(member.name))
+      .map(({ name, member }) =>
+        `Nagios has a hand-written host ${member.name}, so the member is the host ${name}. ` +
+        'Delete that "define host" without restarting Nagios: the member then takes its ' +
+        "name, services and downtimes"
+      );
   }
 
   render(members: readonly ViewMember[]): string {
@@ -176,7 +216,14 @@ class Nagios implements OwnFilePlugin {
    */
   async #checkWith(file: string, config: readonly string[]): Promise<void> {
     const directory = directoryOf(file);
-    const lines = config.filter((line) => line !== this.#ownLine)
+    const others = config.filter((line) => line !== fileLine(this.file));
+    if (config.length - others.length > 1) {
+      throw new PluginError(
+        `Nagios reads ${this.file} twice, so it cannot restart. ` +
+          `Delete from ${this.#options.config}: ${fileLine(this.file)}`,
+      );
+    }
+    const lines = others
       // The check needs writable directories here, and only Nagios' user may write the real ones.
       .map((line) =>
         line.replace(
@@ -184,13 +231,14 @@ class Nagios implements OwnFilePlugin {
           (_, key) => `${key}=${directory}`,
         )
       );
-    const text = [...lines, `cfg_file=${file}`, ""].join("\n");
-    await checkWithTempFile(file, text, async (path) => {
+    const text = [...lines, fileLine(file), ""].join("\n");
+    const check = async (path: string) => {
       const command = [...this.#options.nagios, "-v", path];
       const { code, output } = await captureCommand(command);
       if (code === 0) return;
       throw new PluginError(await accessProblem(config) ?? reasonIn(output));
-    });
+    };
+    await checkWithTempFile(file, text, check, this.#options.config);
   }
 
   async verify(): Promise<VerifyResult> {
@@ -198,7 +246,7 @@ class Nagios implements OwnFilePlugin {
       return { is: "different", text: `Nagios has not loaded ${this.file}` };
     }
     const doubt = await this.#readStates();
-    const [wrong] = this.#unreportedHosts;
+    const [wrong] = this.#hosts.filter((each) => this.#isUnreported(each));
     if (wrong !== undefined) {
       const { name, isDown } = wrong;
       const text = `Nagios does not have ${name} as ${isDown ? "down" : "up"}`;
@@ -215,10 +263,10 @@ class Nagios implements OwnFilePlugin {
       const config = await this.#readConfig();
       const problem = await accessProblem(config, ["object_cache_file"]);
       if (problem !== undefined) throw new PluginError(problem);
-      if (!config.includes(this.#ownLine)) {
+      if (!config.includes(fileLine(this.file))) {
         throw new PluginError(
           `Nagios does not read ${this.file}. Add to ${this.#options.config}: ` +
-            this.#ownLine,
+            fileLine(this.file),
         );
       }
       // Somebody may have changed the main configuration since our file was checked.
@@ -230,25 +278,82 @@ class Nagios implements OwnFilePlugin {
         );
       }
     }
-    await sendCommands(
-      commands,
-      this.#unreportedHosts.map(({ name, isDown }) =>
+    await this.#sendResults(this.#hosts);
+  }
+
+  async afterCycle(members: readonly ViewMember[]): Promise<void> {
+    // The file may lag behind the members. Nagios has its hosts, and the others may be hand-written.
+    const written = hostsIn(await readTarget(this.file) ?? "");
+    const hosts = hostsOf(members, this.#taken).filter(({ name }) =>
+      written.has(name)
+    );
+    const stillQuiet = hosts.filter(({ name, isDown, isQuiet }) =>
+      isDown && !isQuiet && written.get(name)?.includes(QUIET)
+    );
+    if (members.some(({ name }) => this.#taken.has(name))) {
+      this.#taken = await hostsOfOthers(await this.#readConfig(), this.file);
+    }
+    await this.#noteRestart();
+    await this.#sendResults(hosts, stillQuiet);
+  }
+
+  /**
+   * Sends the results that are new or due again.
+   *
+   * @param stillQuiet hosts whose notifications must be turned on first
+   */
+  async #sendResults(
+    hosts: readonly Host[],
+    stillQuiet: readonly Host[] = [],
+  ): Promise<void> {
+    const nowMs = monotonicMs();
+    const due = new Set(
+      hosts.filter((host) =>
+        this.#isUnreported(host) || this.#hasResult(host) &&
+          nowMs - (this.#sentMs.get(host.name) ?? -Infinity) >=
+            REPEAT_MS[host.isDown ? "down" : "up"]
+      ),
+    );
+    if (due.size === 0) return;
+    await sendCommands(await this.#setting("command_file"), [
+      ...stillQuiet.filter((each) => due.has(each))
+        .map(({ name }) => `ENABLE_HOST_NOTIFICATIONS;${name}`),
+      ...due.values().map(({ name, isDown }) =>
         `PROCESS_HOST_CHECK_RESULT;${name};${isDown ? 1 : 0};` +
         `Serf: ${isDown ? "failed" : "alive"}`
       ),
-    );
+    ]);
+    if (hosts.some((each) => this.#isUnreported(each))) {
+      this.#reportedMs = monotonicMs();
+    }
     this.#knownStates = new Map(
-      this.#hosts.map(({ name, isDown }) => [name, isDown]),
+      hosts.filter((each) => this.#hasResult(each)).map((
+        { name, isDown },
+      ) => [name, isDown]),
     );
-    this.#reportedMs = monotonicMs();
+    this.#sentMs = new Map(
+      hosts.map((
+        host,
+      ) => [
+        host.name,
+        due.has(host) ? nowMs : this.#sentMs.get(host.name) ?? -Infinity,
+      ]),
+    );
   }
 
-  /** The hosts whose state Nagios does not know yet. */
-  get #unreportedHosts(): Host[] {
-    if (!this.#options.report) return [];
-    return this.#hosts.filter(({ name, isDown }) =>
-      this.#knownStates.get(name) !== isDown
-    );
+  /**
+   * Whether we report the host's state. One that has left keeps its last state. A quiet one is not
+   * reported as down while Nagios would notify: a value that somebody has set in Nagios overrides the
+   * file.
+   */
+  #hasResult({ name, member, isDown, isQuiet }: Host): boolean {
+    return this.#options.report && !isLeaving(member) &&
+      (!isDown || !isQuiet || this.#silent.has(name));
+  }
+
+  #isUnreported(host: Host): boolean {
+    return this.#hasResult(host) &&
+      this.#knownStates.get(host.name) !== host.isDown;
   }
 
   /**
@@ -266,7 +371,15 @@ class Nagios implements OwnFilePlugin {
       if (!(ageMs + COMMAND_DELAY_MS < monotonicMs() - this.#reportedMs)) {
         return { is: "unknown" };
       }
-      this.#knownStates = statesIn(text);
+      const hosts = statusesIn(text);
+      this.#knownStates = new Map(
+        hosts.filter(({ isChecked }) => isChecked).map((
+          { name, isDown },
+        ) => [name, isDown]),
+      );
+      this.#silent = new Set(
+        hosts.filter(({ notifies }) => !notifies).map(({ name }) => name),
+      );
       return undefined;
     } catch (error) {
       return { is: "unknown", text: (error as Error).message };
@@ -283,7 +396,7 @@ class Nagios implements OwnFilePlugin {
     if (this.#lastStatus?.modifiedMs !== modifiedMs) {
       this.#lastStatus = { modifiedMs, seenMs: monotonicMs() };
     }
-    const config = (await this.#readConfig()).join("\n");
+    const config = (await readMainFile(this.#options.config)).join("\n");
     const [, seconds = "60"] =
       /^\s*status_update_interval\s*=\s*(\d+)/m.exec(config) ?? [];
     const limitMs = 2_000 * Number(seconds) + STATUS_LATE_MS;
@@ -292,53 +405,35 @@ class Nagios implements OwnFilePlugin {
     }
   }
 
-  /** Whether Nagios has loaded the last rendering. This also detects restarts of Nagios. */
+  /** Whether Nagios has loaded the last rendering. */
   async #isLoaded(): Promise<boolean> {
-    const path = await this.#setting("object_cache_file");
-    // There is no cache if Nagios is not running, or is just starting.
-    const { mtime } = await Deno.stat(path).catch(() => ({ mtime: undefined }));
-    if (mtime === undefined) return false;
-    if (mtime?.getTime() !== this.#startedMs) {
-      // After a start, Nagios has the states that it saved some time ago.
-      this.#startedMs = mtime?.getTime();
-      this.#knownStates = new Map();
-      this.#reportedMs = monotonicMs();
-    }
-    const cache = await readTarget(path);
+    await this.#noteRestart();
+    if (this.#startedMs === undefined) return false;
+    const cache = await readTarget(await this.#setting("object_cache_file"));
     return cache?.includes(`\t${this.#version}\n`) === true;
   }
 
-  /** The line of the main configuration that names our file. */
-  get #ownLine(): string {
-    return `cfg_file=${this.file}`;
+  /** After a start, Nagios has the states that it saved some time ago. */
+  async #noteRestart(): Promise<void> {
+    const path = await this.#setting("object_cache_file");
+    // There is no cache if Nagios is not running, or is just starting.
+    const { mtime } = await Deno.stat(path).catch(() => ({ mtime: undefined }));
+    if (mtime?.getTime() === this.#startedMs) return;
+    this.#startedMs = mtime?.getTime();
+    this.#knownStates = new Map();
+    this.#silent = new Set();
+    this.#reportedMs = monotonicMs();
   }
 
-  /**
-   * The lines of the main configuration, with absolute paths, and our file's line as `#ownLine`.
-   */
-  async #readConfig(): Promise<string[]> {
-    const { config } = this.#options;
-    const text = await readTarget(config);
-    if (text === undefined) throw new PluginError(`There is no ${config}`);
-    const directory = directoryOf(config);
-    const lines = text.split("\n").map((line) =>
-      line.replace(
-        /^\s*(cfg_file|cfg_dir|resource_file)\s*=\s*(.*?)\s*$/,
-        (_, key, path) =>
-          `${key}=${isAbsolute(path) ? path : pathIn(directory, path)}`,
-      )
-    );
-    return await Promise.all(lines.map(async (line) => {
-      const path = /^cfg_file=(.*)$/.exec(line)?.[1];
-      const isOurs = path !== undefined && await isSameFile(path, this.file);
-      return isOurs ? this.#ownLine : line;
-    }));
+  #readConfig(): Promise<string[]> {
+    return readConfig(this.#options.config, this.file);
   }
 
   /** Reads a setting of the main configuration whose value is an absolute path. */
   async #setting(key: string): Promise<string> {
     const pattern = new RegExp(`^\\s*${key}\\s*=\\s*(/.*?)\\s*$`, "m");
-    const value = pattern.exec((await this.#readConfig()).join("\n"))?.[1];
+    const lines = await readMainFile(this.#options.config);
+    const value = pattern.exec(lines.join("\n"))?.[1];
     if (value !== undefined) return value;
     throw new PluginError(
       `${this.#options.config} has no line ${key}=PATH with an absolute path`,
@@ -346,15 +441,26 @@ class Nagios implements OwnFilePlugin {
   }
 }
 
-/** Reads from a status file whether each host is down. Hosts without a result are left out. */
-function statesIn(text: string): Map<string, boolean> {
+/** A host in Nagios' status file. */
+interface HostStatus {
+  readonly name: string;
+  readonly isChecked: boolean;
+  readonly isDown: boolean;
+  readonly notifies: boolean;
+}
+
+function statusesIn(text: string): HostStatus[] {
   const hosts = text.matchAll(/^hoststatus \{\n(.*?)^\t\}$/gms);
-  return new Map(hosts.flatMap(([, fields = ""]) => {
+  return [...hosts].map(([, fields = ""]) => {
     const valueOf = (key: string) =>
       new RegExp(`^\t${key}=(.*)$`, "m").exec(fields)?.[1];
-    if (valueOf("has_been_checked") !== "1") return [];
-    return [[valueOf("host_name") ?? "", valueOf("current_state") !== "0"]];
-  }));
+    return {
+      name: valueOf("host_name") ?? "",
+      isChecked: valueOf("has_been_checked") === "1",
+      isDown: valueOf("current_state") !== "0",
+      notifies: valueOf("notifications_enabled") !== "0",
+    };
+  });
 }
 
 /**
@@ -406,6 +512,8 @@ interface Host {
   readonly name: string;
   readonly member: ViewMember;
   readonly isDown: boolean;
+  /** A member that is drained or has left is expected to go down, so it must not notify anyone. */
+  readonly isQuiet: boolean;
 }
 
 const TEMPLATE = /^\w[\w.:@/-]*$/;
@@ -437,23 +545,19 @@ function readServiceRule(text: string): ServiceRule {
   return tag === undefined ? { template } : { template, tag: [tag, value] };
 }
 
-/**
- * The members that Nagios must monitor: all members that have not left.
- *
- * @param taken names that no member may have
- */
+/** @param taken names that no member may have */
 function hostsOf(
   members: readonly ViewMember[],
   taken: ReadonlySet<string>,
 ): Host[] {
-  const names = safeNames(
-    members.filter(({ status }) => status === "alive" || status === "failed"),
-    { fits: (name) => HOST_NAME.test(name) && !taken.has(name) },
-  );
+  const names = safeNames(members, {
+    fits: (name) => HOST_NAME.test(name) && !taken.has(name),
+  });
   return [...names].map(([member, name]) => ({
     name,
     member,
     isDown: member.status === "failed",
+    isQuiet: member.service.isDraining || isLeaving(member),
   }));
 }
 
@@ -468,21 +572,24 @@ function hostsOf(
  *     }
  */
 function objectsOf(
-  { name, member: { tags, service } }: Host,
+  { name, member: { tags, service }, isQuiet }: Host,
   { host, report }: Options,
   services: readonly ServiceRule[],
 ): string[] {
-  // A draining member is expected to go down, so it must not notify anyone.
-  const quiet = service.isDraining ? ["  notifications_enabled 0"] : [];
+  const quiet = isQuiet ? [QUIET] : [];
+  // Nagios takes a few outages among its last 21 results for flapping, and then notifies nobody.
+  const passive = [
+    "  active_checks_enabled 0",
+    "  passive_checks_enabled 1",
+    "  flap_detection_enabled 0",
+  ];
   return [
     "define host {",
     `  use ${host}`,
     `  host_name ${name}`,
     `  address ${service.address}`,
     ...variablesOf(tags),
-    ...(report
-      ? ["  active_checks_enabled 0", "  passive_checks_enabled 1"]
-      : []),
+    ...(report ? passive : []),
     ...quiet,
     "}",
     ...services.filter(({ tag }) =>
@@ -505,51 +612,6 @@ function variablesOf(tags: ReadonlyMap<string, string>): string[] {
     variables.set(tag.toUpperCase().replace(/[^A-Z\d]/g, "_"), value);
   }
   return [...variables].map(([name, value]) => `  _TAG_${name} ${value}`);
-}
-
-// --- Hosts of others ----------------------------------------------------------
-
-/**
- * Finds the hosts that Nagios monitors besides the members. Nagios refuses a configuration with two
- * hosts of one name, so one colliding member would block the whole file.
- *
- * @param config lines of the main configuration, with absolute paths
- * @param own the file with the members, which does not count
- */
-async function hostsOfOthers(
-  config: readonly string[],
-  own: string,
-): Promise<Set<string>> {
-  const names = new Set<string>();
-  for (const line of config) {
-    const [, key, path = ""] = /^cfg_(file|dir)=(.*)$/.exec(line) ?? [];
-    if (key === undefined) continue;
-    for (const file of key === "file" ? [path] : await filesIn(path)) {
-      if (await isSameFile(file, own)) continue;
-      const text = await Deno.readTextFile(file).catch(() => "");
-      const hosts = text.matchAll(/^\s*define\s+host\s*\{([^}]*)\}/gm);
-      for (const [, fields = ""] of hosts) {
-        const name = /^\s*host_name\s+(.*?)\s*(?:;.*)?$/m.exec(fields)?.[1];
-        if (name !== undefined) names.add(name);
-      }
-    }
-  }
-  return names;
-}
-
-/** Lists the configuration files in a directory, recursively, as Nagios does. */
-async function filesIn(directory: string): Promise<string[]> {
-  const files: string[] = [];
-  try {
-    for await (const { name, isDirectory } of Deno.readDir(directory)) {
-      const path = pathIn(directory, name);
-      if (isDirectory) files.push(...await filesIn(path));
-      else if (/^[^.].*\.cfg$/.test(name)) files.push(path);
-    }
-  } catch {
-    // Nagios itself will say what is wrong.
-  }
-  return files;
 }
 
 // --- Commands -----------------------------------------------------------------
