@@ -37,6 +37,9 @@ const READING = { msMax: 2_000, everyMs: 50 };
 /** The DNS question that asks a server for its version. Source: RFC 4892. */
 const VERSION = { name: "version.bind", type: TYPE.TXT, class: CLASS_CHAOS };
 
+const NO_ANSWER_ADVICE =
+  'If it runs elsewhere, set "server". With "no-ident" it cannot be recognized';
+
 const OPTIONS = {
   file: pathOption(
     "The file to write, in a directory that only dnsmasq reads",
@@ -98,7 +101,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         const isOldVersion = needsSighup(version);
         if (!isOldVersion && await follows()) return;
         try {
-          await signalByPidFile(pidFile, "SIGHUP");
+          await signalByPidFile(pidFile, "SIGHUP", "dnsmasq");
         } catch (cause) {
           const reason = isOldVersion
             ? `dnsmasq ${version} forgets names only when it gets SIGHUP`
@@ -113,7 +116,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         const version = await versionOf(server);
         if (version === undefined) {
           const text = `No dnsmasq answers at ${server.address}. ` +
-            'If it runs elsewhere, set "server"';
+            NO_ANSWER_ADVICE;
           return { is: "unknown", text };
         }
         const text = needsSighup(version) && mayBeStale
@@ -151,7 +154,7 @@ async function versionFinding(server: NameServer): Promise<InspectionFinding> {
     return {
       isGood: false,
       text: `No dnsmasq answers at ${server.address}`,
-      advice: 'If it runs elsewhere, set "server"',
+      advice: NO_ANSWER_ADVICE,
     };
   }
   const advice = ". Before 2.88 it forgets names only at SIGHUP, which the " +

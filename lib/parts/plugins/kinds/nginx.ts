@@ -13,7 +13,8 @@
  * (`nginx_workers.ts`).
  */
 
-import { formatEndpoint } from "../../../kit/address.ts";
+import { formatEndpoint, parseIp } from "../../../kit/address.ts";
+import { lookupHost } from "../../../net/resolve.ts";
 import { fileNameOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
@@ -25,6 +26,7 @@ import {
   tryCommand,
 } from "../command.ts";
 import { hasEnded, readPid } from "../pid_file.ts";
+import { processFacts } from "../processes.ts";
 import { pollUntil } from "../poll_until.ts";
 import { isSameFile } from "../../../net/disk/path_info.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
@@ -69,6 +71,8 @@ const CONFIG = [
 ];
 
 const NOT_RUNNING = "nginx does not run";
+/** The title of a master, which may be cut or be that of a fork; or the path of the program. */
+const MASTER_TITLE = /^\S+: m|^\S*(nginx|openresty)[^\s/]*( |$)/;
 
 const OPTIONS = {
   file: pathOption(
@@ -149,8 +153,14 @@ class Nginx implements OwnFilePlugin {
   #doubt: string | undefined;
   /** The first place in the configuration that could not be parsed. */
   #unclearAt: string | undefined;
-  /** The addresses of hand-written servers in the upstreams that include our file. */
-  #listed: ReadonlySet<string> = new Set();
+  /** The process in the pid file, once it has been shown to be nginx. */
+  #master: number | undefined;
+  /** Whether the process in the pid file is another program. */
+  #isStranger = false;
+  /** The hand-written servers in the upstreams that include our file, by `IP:PORT`. */
+  #listed: ReadonlyMap<string, ListedServer> = new Map();
+  /** The `IP:PORT` of each server of the last `render`. */
+  #endpoints: readonly string[] = [];
   /** Whether the upstream can have backups: not with `hash`, `ip_hash` and `random`. */
   #hasBackups = true;
 
@@ -169,7 +179,18 @@ class Nginx implements OwnFilePlugin {
   }
 
   get warnings(): readonly string[] {
-    return this.#warnings;
+    return [
+      ...this.#warnings,
+      ...this.#endpoints.flatMap((endpoint) => {
+        const listed = this.#listed.get(endpoint);
+        if (listed === undefined) return [];
+        return `The upstream lists ${endpoint} a second time. Delete the line ` +
+          `"server ${listed.address}", or it gets requests after it has left` +
+          (listed.movesKeys
+            ? ". The upstream uses a hash, so that moves keys or clients"
+            : "");
+      }),
+    ];
   }
 
   get doubt(): string | undefined {
@@ -179,14 +200,10 @@ class Nginx implements OwnFilePlugin {
   render(members: readonly ViewMember[]): string {
     const { port } = this.#options;
     const { servers, remarks } = proxyServers(members, { port });
-    this.#warnings = [
-      ...remarks.map((line) => line.slice(2)),
-      ...servers.map(({ address, port }) => formatEndpoint(address, port))
-        .filter((endpoint) => this.#listed.has(endpoint)).map((endpoint) =>
-          `The upstream lists ${endpoint} a second time. Delete the line ` +
-          `"server ${endpoint}", or it gets requests after it has left`
-        ),
-    ];
+    this.#warnings = remarks.map((line) => line.slice(2));
+    this.#endpoints = servers.map(({ address, port }) =>
+      formatEndpoint(address, port)
+    );
     const isEmpty = servers.every(({ member }) => member.service.isBackup);
     const weightOf = scaledWeights(WEIGHT_MAX, servers);
     return [
@@ -236,7 +253,12 @@ class Nginx implements OwnFilePlugin {
 
   async apply(): Promise<void> {
     this.#pidFile = await this.#readConfig();
+    this.#master = undefined;
     await this.#reloads.beforeReload(await this.#pid());
+    // `nginx -s reload` would signal whatever process has the id now.
+    if (this.#isStranger && this.#options.reload === undefined) {
+      throw new PluginError(this.#notRunningText());
+    }
     try {
       await runCommand(reloadCommand(this.#options));
     } catch (cause) {
@@ -264,7 +286,12 @@ class Nginx implements OwnFilePlugin {
     if (pid === undefined) {
       return { is: "different", text: this.#notRunningText() };
     }
+    const { generation } = this.#reloads;
     const hasRead = await this.#reloads.hasRead(pid);
+    // Somebody may have deleted the hand-written lines, and reloaded nginx.
+    if (this.#listed.size > 0 && generation !== this.#reloads.generation) {
+      await this.#readConfig().catch(() => {});
+    }
     if (hasRead === undefined) return { is: "unknown" };
     return hasRead
       ? { is: "same" }
@@ -283,7 +310,13 @@ class Nginx implements OwnFilePlugin {
   async #pid(): Promise<number | undefined> {
     const path = this.#pidFile ?? PID_FILE;
     const pid = await readPid(path).catch(() => undefined);
-    return pid === undefined || hasEnded(pid) ? undefined : pid;
+    this.#isStranger = false;
+    if (pid === undefined || hasEnded(pid)) return this.#master = undefined;
+    if (pid === this.#master) return pid;
+    const title = (await processFacts(pid))?.words.join(" ");
+    const isNginx = title === undefined ? pid !== 1 : MASTER_TITLE.test(title);
+    this.#isStranger = !isNginx;
+    return this.#master = isNginx ? pid : undefined;
   }
 
   /**
@@ -324,7 +357,7 @@ class Nginx implements OwnFilePlugin {
       );
     }
     this.#unclearAt = config.files.find((each) => each.unclearAt)?.unclearAt;
-    this.#listed = serversBeside(config, own);
+    this.#listed = await serversBeside(config, own);
     return await pidFileOf(this.#options, config);
   }
 }
@@ -349,16 +382,50 @@ async function ownFilesIn(
   return own;
 }
 
-/** The addresses of the other servers in all upstreams that include our file. */
-function serversBeside(
+/** A hand-written server in an upstream that includes our file. */
+interface ListedServer {
+  /** As it is written. */
+  readonly address: string;
+  /** Whether our line for it has another place in the upstream's hash. */
+  readonly movesKeys: boolean;
+}
+
+/** Finds the other servers in all upstreams that include our file, by what nginx resolves them to. */
+async function serversBeside(
   config: NginxConfig,
   own: readonly NginxConfigFile[],
-): ReadonlySet<string> {
-  const servers = config.upstreams()
+): Promise<ReadonlyMap<string, ListedServer>> {
+  const found = config.upstreams()
     .filter((upstream) => upstream.some(({ file }) => own.includes(file)))
-    .flat()
-    .filter(({ file, words }) => words[0] === "server" && !own.includes(file));
-  return new Set(servers.map(({ words }) => normalEndpoint(words[1] ?? "")));
+    .flatMap((upstream) => {
+      const hash = upstream.find(({ words: [name] }) =>
+        name === "hash" || name === "ip_hash"
+      )?.words;
+      return upstream.filter(({ file, words }) =>
+        words[0] === "server" && !own.includes(file)
+      )
+        .map(async ({ words: [, address = ""] }) =>
+          (await endpointsOf(address)).map((endpoint) => {
+            // Only a consistent hash places a server by its text. The others use its position.
+            const keepsPlace = hash?.at(-1) === "consistent" &&
+              endpoint === address;
+            return [endpoint, {
+              address,
+              movesKeys: hash !== undefined && !keepsPlace,
+            }] as const;
+          })
+        );
+    });
+  return new Map((await Promise.all(found)).flat());
+}
+
+/** Resolves the address of a `server` directive. The default port is 80. */
+async function endpointsOf(address: string): Promise<string[]> {
+  const [, inBrackets, plain, port = "80"] =
+    /^(?:\[(.*)\]|([^:]*))(?::(\d+))?$/.exec(address) ?? [];
+  const host = inBrackets ?? plain ?? "";
+  const ips = parseIp(host) ? [host] : await lookupHost(host).catch(() => []);
+  return ips.map((ip) => normalEndpoint(formatEndpoint(ip, Number(port))));
 }
 
 /** Finds the pid file from the `pid` directive, or else from nginx's build options. */

@@ -14,17 +14,9 @@
  */
 
 import { wallMs } from "../../../net/clock.ts";
-import { captureCommand } from "../command.ts";
+import { contentsOf, startOf } from "../processes.ts";
 import { readTarget } from "../target_file.ts";
 
-/**
- * The unit of `starttime`, ms. It is fixed for user programs, whatever the kernel's own tick is.
- */
-const TICK_MS = 10;
-/** The largest error in the difference of two such times, in ticks. */
-const PRECISION = 2;
-/** The index of `starttime` among the fields that follow the name of the process. */
-const START_FIELD = 19;
 /** Matches the title of a worker, unless it goes on with "is shutting down". */
 const ACTIVE_WORKER = /^\S+ worker process(?! i)/;
 /**
@@ -64,6 +56,11 @@ export class ReloadTracker {
 
   constructor(file: string) {
     this.#file = file;
+  }
+
+  /** Differs after each reload that `hasRead` has seen. */
+  get generation(): string {
+    return [...this.#seen].join();
   }
 
   /**
@@ -116,20 +113,18 @@ async function processesOf(master: number | undefined): Promise<Processes> {
   const list = `/proc/${master}/task/${master}/children`;
   const ownTitle = `/proc/${master}/cmdline`;
   const first = await contentsOf("/proc/uptime", list, ownTitle);
-  const bootMs = nowMs - parseFloat(first.get("/proc/uptime") ?? "") * 1_000;
   const pids = first.get(list)?.match(/\d+/g) ?? [];
   const files = await contentsOf(
     ...pids.flatMap((pid) => [`/proc/${pid}/stat`, `/proc/${pid}/cmdline`]),
   );
   const children = pids.flatMap((pid) => {
-    const stat = files.get(`/proc/${pid}/stat`) ?? "";
-    // The name is in brackets and may contain anything.
-    const ticks = stat.slice(stat.lastIndexOf(")") + 2).split(" ")[START_FIELD];
-    if (ticks === undefined) return [];
+    const stat = files.get(`/proc/${pid}/stat`);
+    const start = startOf(stat, first.get("/proc/uptime"), nowMs);
+    if (start === undefined) return [];
     return {
-      id: `${pid} ${ticks}`,
+      id: `${pid} ${start.ticks}`,
       title: titleIn(files.get(`/proc/${pid}/cmdline`)),
-      startedMs: bootMs + (Number(ticks) - PRECISION) * TICK_MS,
+      startedMs: start.wallMs,
     };
   });
   const hasTitles = titleIn(first.get(ownTitle)).length >= TITLE_LENGTH_MIN;
@@ -139,28 +134,4 @@ async function processesOf(master: number | undefined): Promise<Processes> {
 /** nginx pads its titles with zero bytes. */
 function titleIn(commandLine = ""): string {
   return commandLine.replace(/\0.*/s, "");
-}
-
-/**
- * Reads files in `/proc` through `head`, because Deno's permissions deny them to our executable.
- * Files that do not exist are absent from the result.
- */
-async function contentsOf(
-  ...paths: readonly string[]
-): Promise<ReadonlyMap<string, string>> {
-  if (paths.length === 0) return new Map();
-  // The exit status does not count, because a worker may end meanwhile.
-  const { output } = await captureCommand([
-    "head",
-    "-v",
-    "-c",
-    "65536",
-    ...paths,
-  ]);
-  const [, ...parts] = output.split(/^==> (\/proc\/\S+) <==(?:\n|$)/m);
-  const contents = new Map<string, string>();
-  for (let i = 0; i < parts.length; i += 2) {
-    contents.set(parts[i] ?? "", (parts[i + 1] ?? "").trim());
-  }
-  return contents;
 }

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { lacks, pathOf } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
+import { run } from "../../../tools/run.ts";
 import { until } from "../../../tools/until.ts";
 import { NginxBench } from "./nginx_bench.ts";
 
@@ -239,4 +240,40 @@ test("a configuration that is too long to read is named as the problem", async (
   );
   assert.match(await plugin.failure(), /prints more than 16777216 bytes$/);
   await until("a", async () => await nginx.get() === "a");
+});
+
+test("an upstream with host names is handed over by its messages", async (nginx) => {
+  const config = `${nginx.folder}/nginx.conf`;
+  const text = Deno.readTextFileSync(config);
+  const [a = "", b = ""] = ["a", "b"].map((name) => nginx.serve(name));
+  const include = "include web.servers;";
+  Deno.writeTextFileSync(
+    config,
+    text.replace(include, `ip_hash; server localhost:${a}; ${include}`),
+  );
+  const web = (name: string, port: string, tags = {}) =>
+    viewMember(name, { port, ...tags }, { ip: "127.0.0.1" });
+  await using plugin = await PluginBench.start(entryFor(nginx), [
+    web("a", a, { drain: "yes" }),
+    web("b", b),
+  ]);
+  await plugin.verified();
+  assert.match(
+    `${plugin.status.warnings}`,
+    /Delete the line "server localhost:\d+", .* moves keys or clients$/,
+  );
+  Deno.writeTextFileSync(config, text);
+  await run([pathOf("nginx"), ...nginx.command.slice(1), "-s", "reload"]);
+  await until("the warning ends", () => plugin.status.warnings?.length === 0);
+  await until("b answers", async () => await nginx.get() === "b");
+});
+
+test("another process with the id in the pid file gets no signal", async (nginx) => {
+  await nginx.stop();
+  const stranger = new Deno.Command("cat", { stdin: "piped" }).spawn();
+  Deno.writeTextFileSync(`${nginx.folder}/nginx.pid`, `${stranger.pid}\n`);
+  await using plugin = await PluginBench.start(entryFor(nginx), []);
+  assert.equal(await plugin.failure(), "nginx does not run");
+  await stranger.stdin.close();
+  assert.equal((await stranger.status).signal, null);
 });
