@@ -22,7 +22,7 @@ export interface Block {
    * The index in `others` before which the block is placed; `undefined` if there is no block yet.
    */
   readonly at: number | undefined;
-  /** The indentation of the block. A new block takes that of the next line, or four spaces. */
+  /** The indentation of the block. A new block takes that of the next setting, or four spaces. */
   readonly indentation?: string;
 }
 
@@ -59,7 +59,8 @@ export function writeBlock(
   lines: readonly string[],
 ): string {
   // In YAML, all keys of a mapping need the same indentation.
-  const indent = indentation ?? (indentationOf(others[at] ?? "") || "    ");
+  const next = others.slice(at).find((line) => /^\s*[^\s#]/.test(line));
+  const indent = indentation ?? (indentationOf(next ?? "") || "    ");
   const block = [`# BEGIN serf ${name}`, ...lines, `# END serf ${name}`];
   return others.toSpliced(at, 0, ...block.map((line) => indent + line))
     .join("\n");

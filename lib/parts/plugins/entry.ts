@@ -89,10 +89,11 @@ export async function checkEntries(
 /**
  * Checks that an entry can run alongside the others.
  *
- * @throws {SyntaxError} if another entry has the same name, or would write the same lines
+ * @throws {SyntaxError} if another entry has the same name, would write the same lines, or would
+ *   end the process of this one
  */
 async function checkNoConflict(
-  { name, plugin: { file, part } }: CheckedEntry,
+  { name, plugin: { file, part, ownPidFile } }: CheckedEntry,
   others: readonly CheckedEntry[],
 ): Promise<void> {
   if (others.some((other) => other.name === name)) {
@@ -102,10 +103,17 @@ async function checkNoConflict(
   }
   if (file === undefined) return;
   for (const { name: rival, plugin: other } of others) {
-    const isApart = part !== undefined && other.part !== undefined &&
-      other.part !== part;
-    if (isApart || other.file === undefined) continue;
-    if (!await isSameFile(other.file, file)) continue;
+    if (other.file === undefined) continue;
+    if (!await isSameFile(other.file, file)) {
+      if (ownPidFile === undefined || ownPidFile !== other.ownPidFile) continue;
+      throw new SyntaxError(
+        `${rival} runs a process for another file with ${ownPidFile}, too; ` +
+          'give one its own "pid_file" and "stats_port"',
+      );
+    }
+    if (part !== undefined && other.part !== undefined && other.part !== part) {
+      continue;
+    }
     const what = [part, file].filter(Boolean).join(" of ");
     throw new SyntaxError(`${rival} writes ${what}, too`);
   }

@@ -111,9 +111,11 @@ export interface ProxyServersOptions extends Pick<NameRules, "nameOf"> {
   readonly listed?: readonly ViewMember[];
   /** Whether a server that we do not manage has this name. A member then gets another name. */
   isTaken?(name: string): boolean;
+  /** The names that the proxy allows. The default is `PROXY_NAME`. */
+  readonly allowed?: RegExp;
 }
 
-const PROXY_NAME = /^[\w.-]{1,128}$/;
+export const PROXY_NAME = /^[\w.-]{1,128}$/;
 
 /**
  * Returns the servers of `listedMembers`, with names of letters, digits, ".", "_" and "-". The
@@ -124,14 +126,15 @@ const PROXY_NAME = /^[\w.-]{1,128}$/;
  */
 export function proxyServers(
   members: readonly ViewMember[],
-  { port, nameOf, listed, isTaken = () => false }: ProxyServersOptions,
+  { port, nameOf, listed, isTaken = () => false, allowed = PROXY_NAME }:
+    ProxyServersOptions,
 ): { readonly servers: Server[]; readonly remarks: string[] } {
   const byMember = new Map(
     serversOf(members, port).map((each) => [each.member, each]),
   );
   const names = safeNames(listed ?? listedMembers(members, port), {
     ...(nameOf && { nameOf }),
-    fits: (name) => PROXY_NAME.test(name) && !isTaken(name),
+    fits: (name) => allowed.test(name) && !isTaken(name),
   });
   const servers: Server[] = [];
   const remarks: string[] = [];
@@ -215,7 +218,7 @@ export function safeNames(
 }
 
 /** Builds a safe, unused name with a checksum, and adds it to `used`. */
-function replacementOf(name: string, used: Set<string>): string {
+export function replacementOf(name: string, used = new Set<string>()): string {
   const letters = name.toLowerCase().replace(/[^a-z0-9]+/g, "-")
     .slice(0, 40).replace(/^-|-$/g, "");
   for (let sum = checksum(name);; sum = checksum(sum)) {

@@ -37,3 +37,8 @@ Deno.test("readBlock() separates a block from the rest", () => {
     indentation: " ",
   });
 });
+
+Deno.test("a new block is indented like the next setting, not like a comment or an empty line", () => {
+  const block = readBlock("pool:\n\n# note\n  listen: x\n", "pool");
+  assert.match(writeBlock(block, 1, ["servers:"]), /^ {2}servers:$/m);
+});

@@ -24,9 +24,21 @@ import {
 } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type VerifyResult } from "../plugin.ts";
 import { slotOf } from "../pool.ts";
-import { PORT, proxyServers } from "../servers.ts";
-import { type Block, readBlock, writeBlock } from "../block.ts";
+import {
+  PORT,
+  PROXY_NAME,
+  proxyServers,
+  replacementOf,
+  type Server,
+} from "../servers.ts";
+import { readBlock, writeBlock } from "../block.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
+import {
+  listedServers,
+  SERVER_NAME,
+  takeOverText,
+  weightOf,
+} from "./twemproxy_take_over.ts";
 import { systemdFindings } from "./twemproxy_inspect.ts";
 import { TwemproxyStatistics } from "./twemproxy_statistics.ts";
 import { PROCESS_WAIT, TwemproxySupervisor } from "./twemproxy_supervisor.ts";
@@ -79,12 +91,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   rootCommands: ({ restart }) => restart === undefined ? [] : [restart],
   inspect: async ({ pool = "", file, nutcracker, restart }) => {
     const text = await readTarget(file).catch(() => undefined) ?? "";
+    const listed = listedServers(sectionOf(readBlock(text, pool).others, pool));
     return [
       await programFinding([...nutcracker, "-V"], "nutcracker"),
       await settingFinding(`${pool}:`, [file]),
-      ...(hasOtherServers(readBlock(text, pool))
-        ? [{ isGood: false, text: OTHER_SERVERS }]
-        : []),
+      ...(listed ? [{ isGood: false, text: takeOverText(listed, []) }] : []),
       ...(restart === undefined ? await systemdFindings() : []),
     ];
   },
@@ -117,6 +128,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       mode: "sharedFile",
       file,
       part: `pool ${pool}`,
+      ...(restart === undefined && { ownPidFile: options.pid_file }),
       likelyErrors: isPort
         ? []
         : ['"stats_port" must be a port from 1 to 65534'],
@@ -132,8 +144,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         if (at === undefined) {
           throw new PluginError(`${file} has no line "${pool}:"`);
         }
-        if (hasOtherServers(block)) {
-          throw new PluginError(`${file}: ${OTHER_SERVERS}`);
+        const listed = listedServers(sectionOf(block.others, pool));
+        if (listed !== undefined) {
+          const { servers } = poolServers(members, port);
+          throw new PluginError(`${file}: ${takeOverText(listed, servers)}`);
         }
         lines = poolLines(members, port);
         const written = writeBlock(block, at, lines);
@@ -177,9 +191,6 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-const OTHER_SERVERS =
-  'The pool has "servers" already. Delete them: the members are written there';
-
 // --- The pool in nutcracker.yml -----------------------------------------------
 
 /** twemproxy refuses a pool without servers. */
@@ -201,16 +212,36 @@ export function poolLines(
   members: readonly ViewMember[],
   port: string,
 ): string[] {
-  const options = { port, nameOf: slotOf, listed: members };
-  const { servers, remarks } = proxyServers(members, options);
+  const { servers, remarks } = poolServers(members, port);
   const lines = servers.toSorted((a, b) => a.name < b.name ? -1 : 1).map((
-    { name, address, port, member: { service } },
-  ) => `  - ${address}:${port}:${Math.max(1, service.weight)} ${name}`);
+    server,
+  ) =>
+    `  - ${server.address}:${server.port}:${weightOf(server)} ${server.name}`
+  );
   return [
     "servers:",
     ...(lines.length > 0 ? lines : [PLACEHOLDER_SERVER]),
     ...remarks,
   ];
+}
+
+function poolServers(
+  members: readonly ViewMember[],
+  port: string,
+): { readonly servers: Server[]; readonly remarks: string[] } {
+  return proxyServers(members, {
+    port,
+    nameOf: serverNameOf,
+    listed: members,
+    allowed: SERVER_NAME,
+  });
+}
+
+/** Only a `slot` tag may use all of `SERVER_NAME`: renaming other members would move their keys. */
+function serverNameOf(member: ViewMember): string {
+  const slot = slotOf(member);
+  const allowed = member.service.slot === undefined ? PROXY_NAME : SERVER_NAME;
+  return allowed.test(slot) ? slot : replacementOf(slot);
 }
 
 /** The index of the line after the one that opens the pool. */
@@ -223,11 +254,6 @@ function beginOfPool(
     /^\ufeff?([\w.-]+):\s*(#.*)?$/.exec(line)?.[1] === pool
   );
   return at === -1 ? undefined : at + 1;
-}
-
-/** Whether a pool has servers outside of our block. twemproxy allows one list. */
-function hasOtherServers({ others, name: pool }: Block): boolean {
-  return /^\s+servers:/m.test(sectionOf(others, pool));
 }
 
 /** The part of a configuration that is about one pool. */

@@ -16,6 +16,7 @@ import { runCommand } from "../command.ts";
 import { readPid } from "../pid_file.ts";
 import { PluginError } from "../plugin.ts";
 import { pollUntil } from "../poll_until.ts";
+import { processFacts } from "../processes.ts";
 import { readTarget, runExclusive, writeTarget } from "../target_file.ts";
 import { fetchStatistics } from "./twemproxy_statistics.ts";
 
@@ -59,6 +60,8 @@ export class TwemproxySupervisor {
   readonly #instances: readonly [Instance, Instance];
   /** The old process, which serves its last clients until the timer ends it. */
   #replaced: Process | undefined;
+  /** The ids of the processes that were shown to be ours, and have answered since. */
+  #identified: ReadonlySet<number> = new Set();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
@@ -82,7 +85,12 @@ export class TwemproxySupervisor {
   /** @throws {PluginError} if the newest process is frozen */
   async requireAnswer(): Promise<void> {
     const [newest] = await this.#running();
-    if (newest !== undefined) await fetchStatistics(newest.statsPort);
+    if (
+      newest !== undefined &&
+      await fetchStatistics(newest.statsPort) === undefined
+    ) {
+      this.#identified = new Set();
+    }
   }
 
   /** Starts a process with the configuration in a file, unless one already runs with it. */
@@ -90,7 +98,7 @@ export class TwemproxySupervisor {
     // This is exclusive because plug-ins for other pools of the file share the process.
     await runExclusive(this.#instances[0].pidFile, async () => {
       const text = await readTarget(file) ?? "";
-      if (!await this.hasRead(text)) await this.#replace(text);
+      if (!await this.hasRead(text)) await this.#replace(file, text);
     });
   }
 
@@ -106,8 +114,9 @@ export class TwemproxySupervisor {
    * @throws {PluginError} with the reason from its log if it does not start. An old process on Unix
    * sockets then keeps running
    */
-  async #replace(configuration: string): Promise<void> {
+  async #replace(file: string, configuration: string): Promise<void> {
     this.endReplaced();
+    this.#identified = new Set();
     const [old, ...older] = await this.#running();
     for (const each of older) endProcess(each);
     /** Where the pools listen: paths of Unix sockets, or `IP:PORT`. */
@@ -128,7 +137,7 @@ export class TwemproxySupervisor {
       .find(({ pidFile }) => pidFile !== old?.pidFile) as Instance;
     // This keeps the order of the two processes right, even if the clock has been set back.
     if (old !== undefined) await Deno.utime(old.pidFile, 0, 0).catch(() => {});
-    await this.#start(instance, withNextPaths(configuration));
+    await this.#start(instance, withNextPaths(configuration), file);
     for (const listener of listeners) {
       const first = isPath(listener) ? listener + NEXT : listener;
       await untilListening(first, instance);
@@ -141,11 +150,16 @@ export class TwemproxySupervisor {
     this.#timer = setTimeout(() => this.endReplaced(), DRAIN_MS);
   }
 
-  async #start(instance: Instance, configuration: string): Promise<void> {
+  /** @param original the file whose permissions the copy gets, since it may have a password */
+  async #start(
+    instance: Instance,
+    configuration: string,
+    original: string,
+  ): Promise<void> {
     const { pidFile, statsPort } = instance;
     const file = `${pidFile}.yml`;
     const log = `${pidFile}.log`;
-    await writeTarget(file, configuration, {});
+    await writeTarget(file, configuration, { like: original });
     await writeTarget(log, "", {});
     const files = ["-c", file, "-o", log, "-p", pidFile];
     const options = ["-d", "-v", VERBOSITY, "-s", `${statsPort}`];
@@ -160,11 +174,15 @@ export class TwemproxySupervisor {
         const pid = await readPid(instance.pidFile);
         const { mtime } = await Deno.stat(instance.pidFile);
         if (!isAlive(pid)) continue;
+        if (!this.#identified.has(pid) && !await isInstance(pid, instance)) {
+          continue;
+        }
         found.push({ ...instance, pid, notedMs: mtime?.getTime() ?? 0 });
       } catch {
         // Nothing runs there, or it has just ended.
       }
     }
+    this.#identified = new Set(found.map(({ pid }) => pid));
     return found.sort((a, b) => b.notedMs - a.notedMs);
   }
 }
@@ -223,6 +241,17 @@ async function isListening(listener: string): Promise<boolean> {
   } catch {
     return false;
   }
+}
+
+/** Whether a process is the twemproxy that was started for this instance. */
+async function isInstance(
+  pid: number,
+  { pidFile, statsPort }: Instance,
+): Promise<boolean> {
+  const facts = await processFacts(pid);
+  if (facts !== undefined) return facts.words.includes(`${pidFile}.yml`);
+  // A frozen process accepts the connection too.
+  return await fetchStatistics(statsPort).then(Boolean, () => true);
 }
 
 /**

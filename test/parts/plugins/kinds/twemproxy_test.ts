@@ -322,3 +322,108 @@ Deno.test("twemproxy: a frozen process is not in step", {
   }
   await plugin.verified();
 });
+
+Deno.test(
+  "twemproxy: a pool with data is handed over by its messages, and keeps every key",
+  {
+    ignore: lacks("nutcracker", "memcached"),
+  },
+  async () => {
+    await using stage = new DemoSandbox();
+    await using caches = new Caches(stage, "memcached");
+    const ports: number[] = [];
+    while (ports.length < 3) ports.push((await caches.start()).port);
+    const pool = await Deno.readTextFile(caches.file);
+    await Deno.writeTextFile(
+      caches.file,
+      `${pool.trimEnd()}
+  servers:
+   - 127.0.0.1:${ports[0]}:1
+   - localhost:${ports[1]}:3 # the large one
+   - "127.0.0.1:${ports[2]}:1 eu-3"
+`,
+    );
+    const old = stage.start("nutcracker", [
+      "-c",
+      caches.file,
+      "-a",
+      "127.0.0.1",
+      "-s",
+      `${stage.takePort()}`,
+    ]);
+    await until(
+      "the keys",
+      () => caches.store(KEYS).then(() => true, () => false),
+    );
+    const memberAt = (port: number, tags = {}) =>
+      viewMember(`cache${port}`, { port: `${port}`, ...tags }, {
+        ip: "127.0.0.1",
+      });
+    await using plugin = await PluginBench.start(
+      entryFor(caches),
+      ports.map((port) => memberAt(port)),
+    );
+
+    const steps = await plugin.failure();
+    assert.match(steps, /Deleting that list now moves keys/);
+    plugin.set(
+      [...steps.matchAll(/at \S+:(\d+), slot=([^\s;]+)(?: and weight=(\d+))?/g)]
+        .map(([, port, slot, weight = "1"]) =>
+          memberAt(Number(port), { slot, weight })
+        ),
+    );
+    await until(
+      "the next step",
+      () =>
+        /no key moves\. Delete that list/.test(plugin.status.error?.text ?? ""),
+    );
+    await stage.stop(old);
+    await Deno.writeTextFile(caches.file, pool);
+    await plugin.inStep();
+    assert.equal(await caches.find(KEYS), KEYS.length);
+  },
+);
+
+Deno.test(
+  "twemproxy: another process with the id in the pid file is neither counted nor ended",
+  {
+    ignore: lacks("nutcracker", "memcached"),
+  },
+  async () => {
+    await using stage = new DemoSandbox();
+    await using caches = new Caches(stage, "memcached");
+    const stranger = await caches.start();
+    const members = [cacheAt(stranger.port, "a")];
+    {
+      await using before = await PluginBench.start(entryFor(caches), members);
+      await before.verified();
+    }
+    Deno.kill(Number(Deno.readTextFileSync(caches.pidFile)), "SIGKILL");
+    Deno.writeTextFileSync(caches.pidFile, `${stranger.process.pid}`);
+    await using plugin = await PluginBench.start(entryFor(caches), members);
+    for (const name of ["a", "b"]) {
+      plugin.set([cacheAt(stranger.port, name)]);
+      await plugin.verified();
+      await caches.store(["key"]);
+    }
+    // This ends the replaced process.
+    await plugin.host.close();
+    assert.equal(await caches.find(["key"]), 1);
+  },
+);
+
+Deno.test("twemproxy: the copies of a private file are private", {
+  ignore: lacks("nutcracker"),
+}, async () => {
+  await using stage = new DemoSandbox();
+  await using caches = new Caches(stage, "memcached");
+  Deno.chmodSync(caches.file, 0o600);
+  // As an earlier release has left it.
+  const copy = `${caches.pidFile}.yml`;
+  Deno.writeTextFileSync(copy, "", { mode: 0o644 });
+  await using plugin = await PluginBench.start(entryFor(caches), [
+    cacheAt(1, "a"),
+  ]);
+  await plugin.verified();
+  assert.equal((Deno.statSync(copy).mode ?? 0) & 0o777, 0o600);
+});
