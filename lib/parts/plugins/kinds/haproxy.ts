@@ -84,6 +84,7 @@ import {
 import { ConfigContextReader, NO_CONFIG_CONTEXT } from "./haproxy_context.ts";
 import {
   backupOrderWarnings,
+  duplicateWarnings,
   fileWarnings,
   staticWeightWarnings,
 } from "./haproxy_warnings.ts";
@@ -175,6 +176,10 @@ class Haproxy implements LivePlugin {
   #warnings: readonly string[] = [];
   /** The warnings about the running HAProxy, from the last `verify`. */
   #runtimeWarnings: readonly string[] = [];
+  /** The members of the last `render`. */
+  #servers: readonly Server[] = [];
+  /** The servers of the running HAProxy at the last `verify`. */
+  #running: ReadonlyMap<string, RunningServer> = new Map();
   /** The servers that our block and the running HAProxy should have. */
   #wanted: readonly HaproxyServer[] = [];
   /** Maps each server that should get traffic to the name of its member. */
@@ -230,7 +235,14 @@ class Haproxy implements LivePlugin {
   }
 
   get warnings(): readonly string[] {
-    return [...this.#warnings, ...this.#runtimeWarnings];
+    const backend = this.#backend;
+    return [
+      ...(backend
+        ? duplicateWarnings(this.file, backend, this.#servers, this.#running)
+        : []),
+      ...this.#warnings,
+      ...this.#runtimeWarnings,
+    ];
   }
 
   get doubt(): string | undefined {
@@ -263,6 +275,7 @@ class Haproxy implements LivePlugin {
       // HAProxy refuses a file in which two servers of a backend have one name.
       isTaken: (name) => isListedByHand(backend, name),
     });
+    this.#servers = servers;
     const weightOf = scaledWeights(WEIGHT_MAX, servers);
     // Each of our server lines has its own weight, which overrides that of `default-server`.
     const omitted = new Map([...this.#refusedArgs, ["weight", 1]]);
@@ -436,6 +449,7 @@ class Haproxy implements LivePlugin {
 
   async verify(): Promise<VerifyResult> {
     const { found, running } = await this.#compare();
+    this.#running = running;
     await this.#retireServers(running);
     const backend = this.#backend;
     this.#runtimeWarnings = [

@@ -58,6 +58,8 @@ export interface Backend {
    * takes no new servers at runtime.
    */
   readonly balancing: "ring" | "static" | "other";
+  /** Whether a hash of the request or of the client chooses the server. */
+  readonly usesHash: boolean;
   readonly usesAllBackups: boolean;
   readonly hasExternalCheck: boolean;
   /** The index of the line after which a new block is inserted. */
@@ -72,6 +74,9 @@ export interface Backend {
 const BLOCK_MARK = "serf-block";
 /** The keywords that decide how a server must be added. */
 const FOR_SERVERS = ["default-server", "cookie", "dynamic-cookie-key"];
+
+const BALANCE = /^balance( |$)/;
+const HASH_METHOD = /^balance (source|uri|url_param|hdr|rdp-cookie|hash)/;
 
 /**
  * Reads the section of a backend, and what it inherits from `defaults`.
@@ -122,7 +127,7 @@ export function readBackend(
         address,
         id: Number(valueOf(args, "id") ?? 0),
         isBackup: hasFlag(args, "backup"),
-        isBeforeBlock: index < (mark?.index ?? insertAfter),
+        isBeforeBlock: index <= (mark?.index ?? insertAfter),
       };
     }),
     templates: of("server-template", own.body)
@@ -132,6 +137,7 @@ export function readBackend(
     cookies: cookiesOf(applying),
     redispatches: redispatches(all),
     balancing: balancingOf(all),
+    usesHash: HASH_METHOD.test(lastLine(all, BALANCE)),
     usesAllBackups: lastLine(all, /^(no |default )?option allbackups$/) ===
       "option allbackups",
     // Each kind of check, such as `httpchk` or `redis-check`, replaces the earlier one.
@@ -204,9 +210,15 @@ function cookiesOf(statements: readonly Statement[]): Backend["cookies"] {
   return cookie.words.includes("dynamic") && hasKey ? "dynamic" : "named";
 }
 
-/** A new block follows the last `default-server`, and the `.endif` if that line is conditional. */
+/**
+ * A new block follows the last `default-server`, and the `.endif` if that line is conditional. It
+ * also follows the hand-written servers, because HAProxy numbers them by their position.
+ */
 function insertionPoint({ heading, body, endIndex }: Section): number {
-  const last = of("default-server", body).at(-1) ?? heading;
+  const last =
+    body.findLast(({ words: [keyword = ""] }) =>
+      /^(default-server|server|server-template)$/.test(keyword)
+    ) ?? heading;
   const end = last.conditionals
     .find((each) => !heading.conditionals.includes(each))?.endIndex;
   return end !== undefined && end < endIndex ? end : last.index;
@@ -223,12 +235,10 @@ function redispatches(statements: readonly Statement[]): boolean {
 }
 
 function balancingOf(statements: readonly Statement[]): Backend["balancing"] {
-  const method = lastLine(statements, /^balance( |$)/);
+  const method = lastLine(statements, BALANCE);
   if (method.startsWith("balance random")) return "ring";
   if (method === "balance static-rr") return "static";
-  if (!/^balance (source|uri|url_param|hdr|rdp-cookie|hash)/.test(method)) {
-    return "other";
-  }
+  if (!HASH_METHOD.test(method)) return "other";
   const hashType = lastLine(statements, /^hash-type /);
   return hashType.startsWith("hash-type consistent") ? "ring" : "static";
 }

@@ -7,6 +7,7 @@ import { backendNameOf, isBackendUsed, readBackend } from "./haproxy_config.ts";
 import { readSections } from "./haproxy_grammar.ts";
 import { queryHaproxy, versionIn, versionProblem } from "./haproxy_process.ts";
 import { LEVEL_ADVICE, SLOTS_ADVICE } from "./haproxy_refusals.ts";
+import { MOVES_KEYS } from "./haproxy_warnings.ts";
 import { ConfigContextReader } from "./haproxy_context.ts";
 
 /**
@@ -43,8 +44,13 @@ export async function fileFindings(
   const [only = ""] = backends;
   const isGiven = backend !== undefined;
   const name = isGiven ? backend : backends.length === 1 ? only : "";
-  const { servers = [], redispatches = true, balancing, hasExternalCheck } =
-    readBackend(file, readBlock(text, name), configContext) ?? {};
+  const {
+    servers = [],
+    redispatches = true,
+    balancing,
+    usesHash,
+    hasExternalCheck,
+  } = readBackend(file, readBlock(text, name), configContext) ?? {};
   const obstacle = hasExternalCheck
     ? '"option external-check"'
     : balancing === "static" && "a static balancing method";
@@ -81,7 +87,8 @@ export async function fileFindings(
       }`,
       advice:
         "Delete these lines as soon as the plug-in is in step, and reload HAProxy. " +
-        "Otherwise members get requests twice, and also after they have left",
+        "Otherwise members get requests twice, and also after they have left" +
+        (usesHash ? `. ${MOVES_KEYS}, twice` : ""),
     }]),
   ];
 }

@@ -2,10 +2,41 @@
 
 import { formatEndpoint } from "../../../kit/address.ts";
 import { normalEndpoint, type Server } from "../servers.ts";
-import { hasFlag } from "./haproxy_arguments.ts";
+import { hasFlag, valueOf } from "./haproxy_arguments.ts";
 import type { Backend } from "./haproxy_config.ts";
 import { wordsOf } from "./haproxy_grammar.ts";
 import type { HaproxyServer, RunningServer } from "./haproxy_process.ts";
+
+/** What handing a hand-written server to the plug-in does to a backend with a hash. */
+export const MOVES_KEYS =
+  "The backend uses a hash, and members have other places in it, so keys or clients move";
+
+/**
+ * Warns of hand-written servers that are members.
+ *
+ * @param running HAProxy's servers, which have the addresses that it has resolved
+ */
+export function duplicateWarnings(
+  file: string,
+  backend: Backend,
+  servers: readonly Server[],
+  running: ReadonlyMap<string, RunningServer>,
+): string[] {
+  const names = new Map(servers.flatMap(({ address, port, name }) =>
+    // A server without a port has the port 0, and uses that of the frontend.
+    [port, 0].map((each) => [formatEndpoint(address, each), name])
+  ));
+  return backend.servers.flatMap((listed) => {
+    const resolved = running.get(listed.name);
+    const member = names.get(normalEndpoint(listed.address)) ??
+      (resolved && names.get(formatEndpoint(resolved.ip, resolved.port)));
+    return member === undefined ? [] : [
+      `${file} lists ${member} a second time. Delete the line ` +
+      `"server ${listed.name}" and reload HAProxy, or it gets requests after it has left` +
+      (backend.usesHash ? `. ${MOVES_KEYS}` : ""),
+    ];
+  });
+}
 
 /** Finds errors in the backend. */
 export function fileWarnings(
@@ -17,16 +48,26 @@ export function fileWarnings(
   backend: Backend,
   servers: readonly Server[],
 ): string[] {
-  const names = new Map(
-    servers.map((each) => [formatEndpoint(each.address, each.port), each.name]),
+  const warnings: string[] = [];
+  const weight = Number(valueOf(backend.defaults, "weight") ?? 1);
+  const light = servers.find(({ member }) => !member.tags.has("weight"));
+  if (weight > 1 && light !== undefined && backend.servers.length > 0) {
+    warnings.push(
+      `"default-server weight ${weight}" applies only to hand-written servers, so ${light.name} has ` +
+        `the weight 1. For an equal share, give each member the tag weight=${weight}`,
+    );
+  }
+  const renumbered = backend.servers.find(({ id, isBeforeBlock }) =>
+    id === 0 && !isBeforeBlock
   );
-  const warnings = backend.servers.flatMap((listed) => {
-    const member = names.get(normalEndpoint(listed.address));
-    return member === undefined ? [] : [
-      `${file} lists ${member} a second time. Delete the line ` +
-      `"server ${listed.name}" and reload HAProxy, or it gets requests after it has left`,
-    ];
-  });
+  if (
+    renumbered !== undefined && backend.usesHash && backend.balancing === "ring"
+  ) {
+    warnings.push(
+      `${file} has "server ${renumbered.name}" below the generated block, so its keys move at a ` +
+        "reload whenever the number of members has changed. Move the block below it, which moves them once",
+    );
+  }
   if (backend.hasLateDefaults) {
     warnings.push(
       `${file} has "default-server" below the generated block, where it has no effect on the ` +

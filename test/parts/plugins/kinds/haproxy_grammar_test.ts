@@ -89,6 +89,7 @@ listen stats from first
     cookies: "named",
     redispatches: false,
     balancing: "other",
+    usesHash: false,
     usesAllBackups: false,
     hasExternalCheck: false,
     insertAfter: 15,

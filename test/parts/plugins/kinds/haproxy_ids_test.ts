@@ -157,3 +157,45 @@ testWithHaproxy(
   },
   [...CONSISTENT, `default-server ${SHUTDOWN}`],
 );
+
+testWithHaproxy(
+  "a backend with hand-written servers is handed over by its messages",
+  async (haproxy) => {
+    const ports = new Map(
+      ["a", "b", "c"].map((name) => [name, haproxy.serve(name)]),
+    );
+    const lineOf = (name: string) =>
+      `server old-${name} ipv4@localhost:${ports.get(name)}\n`;
+    Deno.writeTextFileSync(
+      haproxy.file,
+      [...ports.keys()].map(lineOf).join(""),
+      { append: true },
+    );
+    await haproxy.reload();
+    const member = memberAt(ports.get("a") ?? "");
+    await using plugin = await PluginBench.start(entryFor(haproxy), [
+      member("a"),
+    ]);
+    await plugin.inStep();
+    const [duplicate = "", weight = ""] = plugin.status.warnings ?? [];
+    assert.match(
+      duplicate,
+      /Delete the line "server old-a" .* keys or clients move$/,
+    );
+    assert.match(weight, /give each member the tag weight=100$/);
+
+    plugin.set([member("a", { weight: "100" })]);
+    await plugin.inStep();
+    const keys = await keysIn(haproxy);
+    await haproxy.reload();
+    assert.deepEqual(await keysIn(haproxy), keys);
+
+    haproxy.edit(lineOf("a"), "");
+    await haproxy.reload();
+    plugin.set([member("a", { weight: "100", drain: "yes" })]);
+    await plugin.inStep();
+    assert.deepEqual(plugin.status.warnings, []);
+    assert.deepEqual(new Set(await keysIn(haproxy)), new Set(["b", "c"]));
+  },
+  [...CONSISTENT, "default-server weight 100"],
+);
