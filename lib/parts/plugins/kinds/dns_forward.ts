@@ -7,7 +7,8 @@
  * they work. `serf plugin status` shows the result.
  */
 
-import { parseIp, splitHostPort } from "../../../kit/address.ts";
+import { type HostPort, parseIp, splitHostPort } from "../../../kit/address.ts";
+import type { ViewMember } from "../../../views/member.ts";
 import { type OptionsOf, textOption } from "../../../kit/options.ts";
 import type { PluginKind } from "../plugin.ts";
 
@@ -50,17 +51,20 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 
   open(options) {
-    const { domain } = readServer(options);
+    const server = readServer(options);
     return {
       mode: "noFile",
       render: () => "",
-      verify: async () =>
-        await findServer(domain) ? { is: "same" } : {
+      async verify(members) {
+        const problem = await findServer(server.domain)
+          ? await droppedAnswerText(server, members)
+          : `does not know ${server.domain}`;
+        return problem === undefined ? { is: "same" } : {
           is: "different",
-          text:
-            `This machine's resolver does not know ${domain}: add the lines that ` +
+          text: `This machine's resolver ${problem}: add the lines that ` +
             "`serf plugin show dns-forward` prints. If unbound has them, restart it",
-        },
+        };
+      },
     };
   },
 };
@@ -92,17 +96,34 @@ function readServer(
 }
 
 /**
- * Whether a name server resolves `ns.DOMAIN`, a name that every agent serves.
+ * Asks for a member's name. Protection against DNS rebinding drops private addresses, but may let
+ * the loopback address of `ns.DOMAIN` pass.
  *
- * @param server the server to ask; the default is this machine's resolver
+ * @returns `undefined` unless only the agent resolves it
  */
-async function findServer(
-  domain: string,
-  server?: { readonly host: string; readonly port: number },
-): Promise<boolean> {
+async function droppedAnswerText(
+  server: Server,
+  members: readonly ViewMember[],
+): Promise<string | undefined> {
+  const member = members.find(({ name, status }) =>
+    status === "alive" && /^[a-z\d-]{1,63}$/i.test(name)
+  );
+  if (member === undefined) return undefined;
+  const name = `${member.name}.node.${server.domain}`;
+  const isDropped = !await resolves(name) && await resolves(name, server);
+  return isDropped ? `drops the address of ${name}` : undefined;
+}
+
+/** Whether a name server resolves `ns.DOMAIN`, a name that every agent serves. */
+function findServer(domain: string, server?: HostPort): Promise<boolean> {
+  return resolves(`ns.${domain}`, server);
+}
+
+/** @param server the server to ask; the default is this machine's resolver */
+async function resolves(name: string, server?: HostPort): Promise<boolean> {
   const nameServer = server && { ipAddr: server.host, port: server.port };
   const ask = async (type: "A" | "AAAA") => {
-    const found = await Deno.resolveDns(`ns.${domain}.`, type, {
+    const found = await Deno.resolveDns(`${name}.`, type, {
       ...(nameServer && { nameServer }),
       signal: AbortSignal.timeout(ANSWER_MS),
     });
@@ -122,6 +143,7 @@ function instructionsFor({ host, port, domain }: Server): string {
 dnsmasq (recommended): /etc/dnsmasq.d/serf.conf
 
 server=/${domain}/${host}#${port}
+rebind-domain-ok=/${domain}/
 
 unbound: /etc/unbound/unbound.conf.d/serf.conf. After a long outage of the agent, it \
 waits up to two minutes before it asks again, unless you restart it
@@ -129,6 +151,7 @@ waits up to two minutes before it asks again, unless you restart it
 server:
   infra-keep-probing: yes
   domain-insecure: "${domain}"
+  private-domain: "${domain}"
 ${isLocal ? "  do-not-query-localhost: no\n" : ""}\
 stub-zone:
   name: "${domain}"

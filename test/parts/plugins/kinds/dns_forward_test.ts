@@ -31,7 +31,7 @@ Deno.test("dnsmasq forwards with the lines for it", {
     ...["--keep-in-foreground", "--log-facility=-", "--no-resolv"],
     ...["--no-hosts", "--bind-interfaces", "--pid-file", "--user="],
     ...[`--listen-address=${at.host}`, `--port=${at.port}`],
-    `--conf-file=${config}`,
+    ...[`--conf-file=${config}`, "--stop-dns-rebind"],
   ]);
   await answers(at, ["web.role.serf"], ["127.0.0.2"], program);
   await answers(
