@@ -51,9 +51,12 @@ export function refuseForeignPages(
   }
   const from = origin.replace(/^https?:\/\//, "").toLowerCase();
   if (from === host?.toLowerCase()) return;
+  // A reverse proxy may have changed `Host`. Pages cannot set this header.
+  if (headers.get("sec-fetch-site") === "same-origin") return;
   throw new HttpProblem(
     403,
-    `A web page of ${origin} may not use this agent, only pages of ${host}`,
+    `A web page of ${origin} may not use this agent, only pages of ${host}. ` +
+      'A reverse proxy must pass Host unchanged; in nginx, add "proxy_set_header Host $http_host;"',
   );
 }
 

@@ -41,6 +41,21 @@ Deno.test("only known hosts are answered, so that no page can pose as ours", asy
   }
 });
 
+Deno.test("a page of ours may act through a proxy that changes Host", async () => {
+  await using port = await servePort(new FakeTarget());
+  const status = (site: string) =>
+    ask(
+      port,
+      "GET /v1/agent HTTP/1.1",
+      "Host: 127.0.0.1:7380",
+      "Origin: https://serf.example.com",
+      `Sec-Fetch-Site: ${site}`,
+    );
+  assert.equal(await status("same-origin"), "200");
+  assert.equal(await status("same-site"), "403");
+  assert.equal(await status("cross-site"), "403");
+});
+
 Deno.test("a request that names no host is not from a browser", async () => {
   await using port = await servePort(new FakeTarget());
   assert.equal(await ask(port, "GET /v1/agent HTTP/1.0"), "200");
