@@ -21,7 +21,10 @@ await demonstrate((stage) => {
     },
     start: watches("n1,n2,n3"),
     join: watches("n1,n2,n3,n4"),
-    leave: watches("n1,n3,n4"),
+    leave: {
+      text: "Nagios keeps n2 for a while, without alarms",
+      isSeen: () => nagios.isQuiet("n2"),
+    },
     kill: {
       text: "alarm for n3, and for no other",
       isSeen() {

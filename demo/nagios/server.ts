@@ -71,10 +71,22 @@ illegal_macro_output_chars=\`~$&|'"<>
 
   /** The hosts that it watches, sorted. */
   hosts(): string[] {
+    return [...this.#definitions().keys()].sort();
+  }
+
+  /** Whether it has loaded the host with its notifications off. */
+  isQuiet(host: string): boolean {
+    return /^\tnotifications_enabled\t0$/m.test(
+      this.#definitions().get(host) ?? "",
+    );
+  }
+
+  /** The directives of each host that it has loaded, by name. */
+  #definitions(): Map<string, string> {
     const cache = Deno.readTextFileSync(
       `${this.#stage.folder}/nagios/objects.cache`,
     );
-    return [...cache.matchAll(/^define host {\n\thost_name\t(.*)$/gm)]
-      .map(([, name]) => name as string).sort();
+    const hosts = cache.matchAll(/^define host {\n\thost_name\t(.*)$([^}]*)/gm);
+    return new Map(hosts.map(([, name = "", rest = ""]) => [name, rest]));
   }
 }
