@@ -344,12 +344,8 @@ Deno.test(
 `,
     );
     const old = stage.start("nutcracker", [
-      "-c",
-      caches.file,
-      "-a",
-      "127.0.0.1",
-      "-s",
-      `${stage.takePort()}`,
+      ...["-c", caches.file, "-o", `${stage.folder}/old.log`],
+      ...["-a", "127.0.0.1", "-s", `${stage.takePort()}`],
     ]);
     await until(
       "the keys",
