@@ -4,6 +4,7 @@
  */
 
 import { disableDebugger } from "./lib/platform/debugger_guard.ts";
+import { exitOnEndingSignals } from "./lib/platform/ending_signals.ts";
 import { takeOverFromLauncher } from "./lib/platform/launcher.ts";
 
 disableDebugger();
@@ -11,6 +12,7 @@ disableDebugger();
 // launcher blocks the signal until this point.
 if (Deno.args[0] === "agent" && Deno.build.os !== "windows") {
   Deno.addSignalListener("SIGHUP", () => {});
+  if (Deno.pid === 1) exitOnEndingSignals();
 }
 // Nothing is awaited at the top level, for the bundler's sake (`build/bundle.ts`).
 start().catch(reportError);

@@ -29,6 +29,16 @@ serf_environment=$(export -p)
 ending_signals='HUP INT TERM'
 [ "${1:-}" != agent ] || ending_signals='INT TERM'
 
+# Lets signals end the script. The kernel does not do that for process 1 of a container.
+reset_traps() {
+  # shellcheck disable=SC2086 -- split into words
+  trap - EXIT $ending_signals
+  [ $$ = 1 ] || return 0
+  trap 'exit 130' INT
+  trap 'exit 143' TERM
+}
+reset_traps
+
 name='@NAME@'
 file_count=@COUNT@
 byte_count=@BYTES@
@@ -39,13 +49,17 @@ fail() {
   exit 1
 }
 
+refuse() {
+  fail "$1; SERF_CACHE_DIR names another directory"
+}
+
 @OWN@
 
 # Sets state to absent, torn or whole. Fails if the directories cannot be trusted, which
 # is also checked before anything is written there.
 check() {
   for path in "$base" "$directory"; do
-    [ ! -h "$path" ] || fail "will not use $path: it is a symbolic link"
+    [ ! -h "$path" ] || refuse "will not use $path: it is a symbolic link"
   done
   # Before the listing, or a directory that another start completes meanwhile would seem torn.
   state=absent
@@ -60,9 +74,9 @@ check() {
     [ ! -e "$name" ] || set -- "$name" "$name"/*
     id -u
     ls -ldn . "$@" 2> /dev/null || :
-  ) || fail "cannot look into $directory"
+  ) || refuse "cannot look into $directory"
   check_listing "$listing"
-  [ -z "$trouble" ] || fail "will not use $directory: $trouble"
+  [ -z "$trouble" ] || refuse "will not use $directory: $trouble"
   [ "$files $bytes" != "$file_count $byte_count" ] || state=whole
 }
 
@@ -75,7 +89,7 @@ clean_up() {
 
 end_by() {
   clean_up
-  trap - "$1"
+  reset_traps
   kill -s "$1" $$
 }
 
@@ -133,8 +147,7 @@ unpack() {
     done
   fi
   clean_up
-  # shellcheck disable=SC2086 -- split into words
-  trap - EXIT $ending_signals
+  reset_traps
   umask "$mask"
 }
 

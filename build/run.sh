@@ -151,15 +151,17 @@ fi
 # connect. From the moment that it listens for any signal, SIGHUP ends it even if it was
 # ignored. The program prevents both before it does anything else. Where env can block
 # signals, an agent that starts slowly is safe until then, too. It needs the C library to
-# unblock them. (env would take a path with an equals sign for a variable.)
-block=''
+# unblock them. Process 1 would lose SIGINT and SIGTERM meanwhile, so these wait as well.
+# (env would take a path with an equals sign for a variable.)
+block='' signals=USR1,HUP
+[ $$ != 1 ] || signals=$signals,INT,TERM
 case ${1:-}:$runtime in
   *=*) ;;
   agent:*)
     if env --block-signal=USR1 > /dev/null 2>&1; then
       block='env --block-signal=USR1'
       for libc in @LIBC@; do
-        [ ! -e "$libc" ] || block='env --block-signal=USR1,HUP'
+        [ ! -e "$libc" ] || block="env --block-signal=$signals"
       done
     fi
     ;;

@@ -23,6 +23,7 @@
  */
 
 import { monotonicMs, pause, setPeerTimeout } from "../net/clock.ts";
+import { claimEndingSignals } from "../platform/ending_signals.ts";
 import { reportError } from "../platform/mod.ts";
 import type { Agent } from "./agent.ts";
 
@@ -113,6 +114,9 @@ export class ProcessSignals implements Disposable {
   }
 
   add(wanted: readonly AgentSignal[]): void {
+    if (wanted.includes("terminated")) {
+      this.#listeners.use(claimEndingSignals());
+    }
     for (const [name, signal] of signalTableOf(Deno.build.os)) {
       if (!wanted.includes(signal)) continue;
       this.#listeners.use(onSignals([name], () => this.#onSignal(signal)));

@@ -28,7 +28,8 @@ export const LAUNCHER_VARIABLES = {
   directory: "SERF_DIRECTORY_FD",
 } as const;
 
-const SIGHUP = 1;
+/** SIGHUP, SIGINT, SIGTERM and SIGUSR1. */
+const BLOCKED_SIGNALS = [1, 2, 15, SIGUSR1];
 
 let kind = Deno.build.standalone ? "compiled" : "source";
 
@@ -39,8 +40,8 @@ export function executableKind(): string {
 
 /**
  * Restores the command line, the signal mask, the working directory and the environment. Call it
- * once, when SIGUSR1 and SIGHUP have their handlers, and before the program reads its environment or a file.
- * Without a launcher it does nothing.
+ * once, when the blocked signals have their handlers, and before the program reads its environment
+ * or a file. Without a launcher it does nothing.
  *
  * @throws {Error} if it cannot return to the working directory
  */
@@ -75,7 +76,7 @@ function unblockSignals(): void {
   // Without the C library, only SIGUSR1 is blocked.
   if (Deno.build.os === "windows" || debuggerGuardError !== undefined) return;
   const libc = openLibc({ sigrelse: { parameters: ["i32"], result: "i32" } });
-  for (const signal of [SIGHUP, SIGUSR1]) libc.symbols.sigrelse(signal);
+  for (const signal of BLOCKED_SIGNALS) libc.symbols.sigrelse(signal);
   libc.close();
 }
 

@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { lacks, lacksAbility } from "../tools/programs.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { SerfProcess } from "../tools/process.ts";
-import { SERF } from "../tools/serf.ts";
+import { SERF, SERF_FILE } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { runCli } from "../tools/e2e/programs.ts";
@@ -48,14 +48,16 @@ function processes(): Process[] {
   });
 }
 
+const ignore = Deno.build.os !== "linux" || lacks("unshare") ||
+  lacksAbility(
+    "the right to make process namespaces",
+    canMakeProcessNamespaces(),
+  );
+
 Deno.test({
   name:
     "an agent as process 1 reaps orphans and lets other processes end gracefully",
-  ignore: Deno.build.os !== "linux" || lacks("unshare") ||
-    lacksAbility(
-      "the right to make process namespaces",
-      canMakeProcessNamespaces(),
-    ),
+  ignore,
   async fn(t) {
     using folder = tempFolder();
     const { path } = folder;
@@ -99,6 +101,40 @@ Deno.test({
       assert.equal((await init.ended()).code, 0);
       assert.equal(folder.read("bye"), "bye\n");
     });
+  },
+});
+
+Deno.test({
+  name: "SIGTERM ends an agent that is still starting as process 1",
+  ignore: ignore ||
+    lacksAbility("an executable in a single file", SERF_FILE.length === 1),
+  async fn() {
+    using cache = tempFolder();
+    // It never answers, so the agent keeps starting.
+    using seed = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    const moments: Record<string, (pid: number, output: string) => boolean> = {
+      "while it unpacks": () => [...Deno.readDirSync(cache.path)].length > 0,
+      "when the runtime begins": (pid) =>
+        Deno.readLinkSync(`/proc/${pid}/exe`).startsWith(cache.path),
+      "while it joins": (_, output) => output.includes("Joining cluster"),
+    };
+    for (const [moment, hasCome] of Object.entries(moments)) {
+      await using init = new SerfProcess([
+        ...["agent", `-bind=${freeAddress().text}`],
+        `-rpc-addr=${freeAddress().text}`,
+        `-join=127.0.0.1:${seed.addr.port}`,
+      ], {
+        program: ["unshare", ...UNSHARE, ...SERF_FILE],
+        env: { SERF_CACHE_DIR: cache.path },
+      });
+      const find = () =>
+        processes().find(({ parent }) => parent === init.pid)?.pid;
+      await until("process 1", () => find() !== undefined);
+      const pid = find() as number;
+      await until(moment, () => hasCome(pid, init.stdout));
+      Deno.kill(pid, "SIGTERM");
+      assert.equal((await init.ended()).code, 143, moment);
+    }
   },
 });
 
