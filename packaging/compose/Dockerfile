@@ -9,10 +9,10 @@ ENTRYPOINT ["with-serf"]
 FROM base AS lb
 RUN apt-get update && apt-get install -y --no-install-recommends haproxy
 COPY --chmod=644 haproxy.cfg /etc/haproxy/haproxy.cfg
-USER serf
+USER 7946
 
 # Put your application in place of nginx.
 FROM base AS web
 RUN apt-get update && apt-get install -y --no-install-recommends nginx-light
 COPY --chmod=644 nginx.conf /etc/nginx/nginx.conf
-USER serf
+USER 7946

@@ -20,15 +20,17 @@ COPY . .
 RUN deno task compile -self-extracting -output=/out/serf
 
 FROM debian
+# The image runs as any user, so each may keep its data here.
 RUN useradd --uid 7946 --user-group --home-dir /var/lib/serf --shell /usr/sbin/nologin serf \
-    && install -d -o serf -g serf -m 750 /var/lib/serf /var/cache/serf
+    && install -d -o serf -g serf -m 1777 /var/lib/serf
 COPY --from=build /out/serf /usr/local/bin/serf
 COPY packaging/config/service.json /etc/serf/serf.json
-USER serf
-WORKDIR /var/lib/serf
-# The program is unpacked here instead of in each new container.
+# The program is unpacked here instead of in each new container. All users trust root's copy.
 ENV SERF_CACHE_DIR=/var/cache/serf
-RUN serf agent -check -config-dir=/etc/serf && serf version
+RUN serf agent -check -config-dir=/etc/serf && serf version && chmod -R a+rX /var/cache/serf
+# Kubernetes needs a number for runAsNonRoot.
+USER 7946
+WORKDIR /var/lib/serf
 # Gossip, and the RPC port, in case you open it to other containers.
 EXPOSE 7946/tcp 7946/udp 7373/tcp
 # Makes the agent leave, because leave_on_terminate is set. This takes at most three

@@ -28,7 +28,7 @@ const ignore = lacksAbility("root on Linux", NEEDS_ROOT === undefined) ||
   lacks("unshare") || lacksOwnMounts();
 
 let shop: Workshop;
-/** Unpacked and filled by an ordinary user, as the Dockerfile does it. */
+/** Unpacked and filled by the user who runs it. */
 let image: string;
 let copyName: string;
 

@@ -24,10 +24,6 @@ const IMAGE_ENV = {
   HOME: "/var/lib/serf",
   SERF_CACHE_DIR: "/var/cache/serf",
 };
-const AS_USER = [
-  ...["setpriv", `--reuid=${USER}`, `--regid=${USER}`, "--clear-groups"],
-  ...["--bounding-set=-all", "--pdeathsig=KILL"],
-];
 
 /** Arguments: the image, the host name, "ro" or "rw", the tmpfs mounts, and the command. */
 const ENTER_IMAGE = `
@@ -60,6 +56,8 @@ export interface ContainerSpec {
   /** As in Compose: `PATH` or `PATH:OPTIONS`. */
   readonly tmpfs?: readonly string[];
   readonly isWritable?: boolean;
+  /** The default is the image's user. */
+  readonly user?: number;
 }
 
 /** The network of a container, or of a pod. */
@@ -75,7 +73,11 @@ export class Container extends Process {
   constructor(image: string, readonly host: Host, spec: ContainerSpec) {
     const variables = Object.entries({ ...IMAGE_ENV, ...spec.env })
       .map(([name, value]) => `${name}=${value}`);
-    const asUser = [...AS_USER, "env", "-i", ...variables];
+    const { user = USER } = spec;
+    const asUser = [
+      ...["setpriv", `--reuid=${user}`, `--regid=${user}`, "--clear-groups"],
+      ...["--bounding-set=-all", "--pdeathsig=KILL", "env", "-i", ...variables],
+    ];
     const tmpfs = (spec.tmpfs ?? [])
       .map((each) => each.includes(":") ? each : `${each}:rw`);
     super([
@@ -116,11 +118,15 @@ export class Engine implements AsyncDisposable {
   /** Makes the image. Debian's packages are those of this machine. */
   async build(): Promise<void> {
     const image = this.#image.path;
-    const ofUser = ["/var/cache/serf", "/var/lib/serf"];
-    for (const path of ["/tmp", "/run/haproxy", ...ofUser]) {
+    const dockerfile = read("packaging/docker/Dockerfile");
+    for (
+      const path of ["/tmp", "/run/haproxy", "/var/cache", "/var/lib/serf"]
+    ) {
       Deno.mkdirSync(image + path, { recursive: true });
     }
-    for (const path of ofUser) Deno.chownSync(image + path, USER, USER);
+    const [, mode = ""] = /-m (\d+) \/var\/lib\/serf/.exec(dockerfile) ?? [];
+    mustRun(["chmod", mode, `${image}/var/lib/serf`]);
+    Deno.chownSync(`${image}/var/lib/serf`, USER, USER);
     this.addFile("/hosts", "");
     this.addFile("/etc/host.conf", "multi on\n");
     this.addFile("/etc/resolv.conf", "nameserver 127.0.0.1\n");
@@ -134,11 +140,11 @@ export class Engine implements AsyncDisposable {
     Deno.copyFileSync(SERF_FILE[0], `${image}/usr/local/bin/serf`);
     mustRun(["chmod", "-R", "a+rX", image]);
 
-    const [, unpack = ""] =
-      /^RUN (serf .*)$/m.exec(read("packaging/docker/Dockerfile")) ?? [];
+    const [, unpack = ""] = /^RUN (serf .*)$/m.exec(dockerfile) ?? [];
     const builder = this.start(this.addHost("build"), {
       command: ["sh", "-c", unpack],
       isWritable: true,
+      user: 0,
     });
     assert.equal((await builder.ended()).code, 0, this.explain());
   }

@@ -93,6 +93,29 @@ Deno.test({
 });
 
 Deno.test({
+  name: "the image runs as its own user, as root and as a random user",
+  ignore: lacksContainers(),
+  fn: async () => {
+    for (const user of [7946, 0, 1_000_680_000]) {
+      await using engine = new Engine();
+      await engine.build();
+      const agent = engine.start(engine.addHost("one"), {
+        command: ["serf", "agent", "-config-dir=/etc/serf"],
+        isWritable: true,
+        user,
+      });
+      await untilTrue(
+        `the agent of user ${user} answers`,
+        async () => (await memberAt(agent, "one")).includes("alive"),
+        { explain: engine.explain },
+      );
+      const saved = await agent.exec("test", "-O", "/var/lib/serf/snapshot");
+      assert.deepEqual([saved.code, await agent.stop()], [0, 0]);
+    }
+  },
+});
+
+Deno.test({
   name: "requests follow the containers of the examples",
   ignore: lacksContainers(),
   fn: async (test) => {

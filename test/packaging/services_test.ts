@@ -196,7 +196,7 @@ Deno.test("the Dockerfile copies existing files and runs as an ordinary user", (
     .map((line) => /^([A-Z]+) +(.*)$/.exec(line)?.slice(1) ?? [line, ""]);
   const last = (name: string) =>
     steps.findLast(([step]) => step === name)?.[1] ?? "";
-  assert.equal(last("USER"), "serf");
+  assert.equal(last("USER"), "7946");
   assert.equal(last("STOPSIGNAL"), "SIGTERM");
   assert.equal(last("EXPOSE"), "7946/tcp 7946/udp 7373/tcp");
   assert.deepEqual(JSON.parse(last("CMD")), ["agent", "-config-dir=/etc/serf"]);
