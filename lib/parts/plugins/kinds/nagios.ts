@@ -46,6 +46,7 @@ import { checksum } from "../servers.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
 import {
   fileLine,
+  hasCommand,
   hostsIn,
   hostsOfOthers,
   isInConfigDirectory,
@@ -145,6 +146,8 @@ class Nagios implements OwnFilePlugin {
   #taken: ReadonlySet<string> = new Set();
   /** The hosts whose notifications are off, according to the last status file. */
   #silent: ReadonlySet<string> = new Set();
+  /** The failed hosts that an outdated file has as quiet, and whose notifications we turned on. */
+  #enabled: ReadonlySet<string> = new Set();
   /** When we last sent a result for each host, on the monotonic clock. */
   #sentMs: ReadonlyMap<string, number> = new Map();
   /**
@@ -291,25 +294,30 @@ class Nagios implements OwnFilePlugin {
     const hosts = hostsOf(members, this.#taken).filter(({ name }) =>
       written.has(name)
     );
-    const stillQuiet = hosts.filter(({ name, isDown, isQuiet }) =>
-      isDown && !isQuiet && written.get(name)?.includes(QUIET)
-    );
     if (members.some(({ name }) => this.#taken.has(name))) {
       this.#taken = await hostsOfOthers(await this.#readConfig(), this.file);
     }
     await this.#noteRestart();
-    await this.#sendResults(hosts, stillQuiet);
+    await this.#enableNotifications(
+      hosts.filter(({ name, isDown, isQuiet }) =>
+        isDown && !isQuiet && written.get(name)?.includes(QUIET)
+      ),
+    );
+    await this.#sendResults(hosts);
   }
 
-  /**
-   * Sends the results that are new or due again.
-   *
-   * @param stillQuiet hosts whose notifications must be turned on first
-   */
-  async #sendResults(
-    hosts: readonly Host[],
-    stillQuiet: readonly Host[] = [],
-  ): Promise<void> {
+  /** Does so once per failure, so that an operator can turn them off again. */
+  async #enableNotifications(hosts: readonly Host[]): Promise<void> {
+    const commands = hosts.filter(({ name }) => !this.#enabled.has(name))
+      .map(({ name }) => `ENABLE_HOST_NOTIFICATIONS;${name}`);
+    if (commands.length > 0) {
+      await sendCommands(await this.#setting("command_file"), commands);
+    }
+    this.#enabled = new Set(hosts.map(({ name }) => name));
+  }
+
+  /** Sends the results that are new or due again. */
+  async #sendResults(hosts: readonly Host[]): Promise<void> {
     const nowMs = monotonicMs();
     const due = new Set(
       hosts.filter((host) =>
@@ -319,14 +327,11 @@ class Nagios implements OwnFilePlugin {
       ),
     );
     if (due.size === 0) return;
-    await sendCommands(await this.#setting("command_file"), [
-      ...stillQuiet.filter((each) => due.has(each))
-        .map(({ name }) => `ENABLE_HOST_NOTIFICATIONS;${name}`),
-      ...due.values().map(({ name, isDown }) =>
-        `PROCESS_HOST_CHECK_RESULT;${name};${isDown ? 1 : 0};` +
-        `Serf: ${isDown ? "failed" : "alive"}`
-      ),
-    ]);
+    const results = [...due].map(({ name, isDown }) =>
+      `PROCESS_HOST_CHECK_RESULT;${name};${isDown ? 1 : 0};` +
+      `Serf: ${isDown ? "failed" : "alive"}`
+    );
+    await sendCommands(await this.#setting("command_file"), results);
     if (hosts.some((each) => this.#isUnreported(each))) {
       this.#reportedMs = monotonicMs();
     }
@@ -413,8 +418,8 @@ class Nagios implements OwnFilePlugin {
   async #isLoaded(): Promise<boolean> {
     await this.#noteRestart();
     if (this.#startedMs === undefined) return false;
-    const cache = await readTarget(await this.#setting("object_cache_file"));
-    return cache?.includes(`\t${this.#version}\n`) === true;
+    const cache = await this.#setting("object_cache_file");
+    return await hasCommand(cache, this.#version);
   }
 
   /** After a start, Nagios has the states that it saved some time ago. */

@@ -2,6 +2,7 @@
 
 import { isSameFile } from "../../../net/disk/path_info.ts";
 import { directoryOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
+import { fileErrorText } from "../../../net/system_error.ts";
 import { PluginError } from "../plugin.ts";
 import { readTarget } from "../target_file.ts";
 
@@ -116,4 +117,30 @@ async function filesIn(directory: string): Promise<string[]> {
 
 function isObjectFile(path: string): boolean {
   return path.endsWith(".cfg");
+}
+
+/**
+ * Whether Nagios' object cache defines a command. The cache may be very large, so it is read only up
+ * to the hosts, which follow the commands.
+ *
+ * @throws {PluginError} if it exists and cannot be read
+ */
+export async function hasCommand(
+  cache: string,
+  name: string,
+): Promise<boolean> {
+  const wanted = `\t${name}\n`;
+  try {
+    const { readable } = await Deno.open(cache);
+    let text = "";
+    for await (const chunk of readable.pipeThrough(new TextDecoderStream())) {
+      text = text.slice(-wanted.length) + chunk;
+      if (text.includes(wanted)) return true;
+      if (text.includes("\ndefine host {")) break;
+    }
+    return false;
+  } catch (cause) {
+    if (cause instanceof Deno.errors.NotFound) return false;
+    throw new PluginError(fileErrorText("open", cache, cause), { cause });
+  }
 }

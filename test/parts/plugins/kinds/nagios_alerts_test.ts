@@ -67,6 +67,14 @@ class Site {
     });
   }
 
+  edit(old: string, text: string): void {
+    const path = `${this.#stage.folder}/conf.d/site.cfg`;
+    Deno.writeTextFileSync(
+      path,
+      Deno.readTextFileSync(path).replace(old, text),
+    );
+  }
+
   async start(): Promise<void> {
     this.nagios.start();
     await until("Nagios", () => this.status.includes("hoststatus"));
@@ -86,6 +94,11 @@ class Site {
     } catch {
       return "";
     }
+  }
+
+  statusOf(name: string, key: string): string | undefined {
+    const field = `hoststatus {\n\thost_name=${name}\n[^]*?\t${key}=(.*)`;
+    return new RegExp(field).exec(this.status)?.[1];
   }
 
   command(text: string): void {
@@ -185,6 +198,32 @@ async function notifiesWhileTheFileIsRefused(): Promise<void> {
   plugin.set([host("b", "failed"), host("c", "failed"), drained]);
   await until("c is notified", () => site.notified.length > 1);
   assert.deepEqual(site.notified, ["b", "c"]);
+
+  // An operator turns them off, which the repeated results respect.
+  site.command("DISABLE_HOST_NOTIFICATIONS;c");
+  const checkedAt = site.statusOf("c", "last_check");
+  await until(
+    "the result is repeated",
+    () => Number(site.statusOf("c", "last_check")) > Number(checkedAt) + 30,
+    { withinMs: 180_000 },
+  );
+  assert.equal(site.statusOf("c", "notifications_enabled"), "0");
+}
+
+async function notifiesWhenThePeriodBegins(): Promise<void> {
+  await using stage = new DemoSandbox();
+  const site = new Site(stage);
+  site.edit("notification_period 24x7", "notification_period none");
+  await site.start();
+  await using plugin = await site.install([host("a", "failed")]);
+  await plugin.verified();
+  assert.deepEqual(site.notified, []);
+  // The test cannot wait for the morning.
+  site.command("CHANGE_HOST_NOTIFICATION_TIMEPERIOD;a;24x7");
+  await until("the notification", () => site.notified.length > 0, {
+    withinMs: 180_000,
+  });
+  assert.deepEqual(site.notified, ["a"]);
 }
 
 async function notifiesEachCrash(): Promise<void> {
@@ -220,9 +259,32 @@ Deno.test(
       takesOverAHost(),
       notifiesWhileTheFileIsRefused(),
       notifiesEachCrash(),
+      notifiesWhenThePeriodBegins(),
     ]);
   },
 );
+
+Deno.test("nagios may have an object cache of any size", NEEDS, async () => {
+  await using stage = new DemoSandbox();
+  const site = new Site(stage);
+  const notes = `notes ${"x".repeat(20_000)}`;
+  const hosts = Array.from(
+    { length: 1_000 },
+    (_, n) =>
+      define(
+        "host",
+        "use server",
+        `host_name h${n}`,
+        "active_checks_enabled 0",
+      ),
+  );
+  site.edit("register 0", `register 0\n${notes}`);
+  stage.write("conf.d/hosts.cfg", hosts.join(""));
+  await site.start();
+  await using plugin = await site.install([host("a", "failed")]);
+  await plugin.inStep();
+  await until("the notification", () => site.notified.length > 0);
+});
 
 Deno.test(
   "nagios is not restarted while it would read the file twice",
