@@ -102,12 +102,12 @@ const BLOCKING_PATHS = {
   "/catalog/services": ["List the roles as services", SERVICES_QUERY],
   "/catalog/node/{name}": ["Describe a member", NODE_QUERY],
   "/catalog/nodes": ["List the members as nodes", MEMBERS_QUERY],
-  "/catalog/service/{name}": ["List the members with a role", SERVICE_QUERY],
-  "/health/service/{name}": [
+  "/catalog/service/{+name}": ["List the members with a role", SERVICE_QUERY],
+  "/health/service/{+name}": [
     "List the members with a role and their health",
     HEALTH_QUERY,
   ],
-  "/health/checks/{name}": ["List the checks of a role", MEMBERS_QUERY],
+  "/health/checks/{+name}": ["List the checks of a role", MEMBERS_QUERY],
   "/health/node/{name}": ["List the checks of a member", MEMBERS_QUERY],
   "/health/state/{state}": [
     "List the checks in a state: passing, warning, critical or any",

@@ -57,9 +57,9 @@ type Members = readonly ViewMember[];
 /** The paths that return lists, each with the function that turns a member into its records. */
 const LISTS = {
   "/catalog/nodes": nodeOf,
-  "/catalog/service/{name}": catalogServiceOf,
-  "/health/service/{name}": healthOf,
-  "/health/checks/{name}": serviceChecksOf,
+  "/catalog/service/{+name}": catalogServiceOf,
+  "/health/service/{+name}": healthOf,
+  "/health/checks/{+name}": serviceChecksOf,
   "/health/node/{name}": checksOf,
   "/health/state/{state}": checksOf,
 } satisfies Partial<Record<ConsulPath, Convert>>;
@@ -153,9 +153,10 @@ export class ConsulAnswers {
         const body = () => JSON.stringify(nodeWithServicesOf(member, index));
         return { index, body };
       }
-      case "/catalog/service/{name}":
-      case "/health/service/{name}":
-      case "/health/checks/{name}":
+      case "/catalog/service/{+name}":
+      case "/health/service/{+name}":
+      case "/health/checks/{+name}":
+        if (name === "") throw new HttpProblem(404, "The role is missing");
         return this.#list(path, catalog.service(name), call);
       case "/health/node/{name}":
         return this.#list(path, catalog.node(name), call);

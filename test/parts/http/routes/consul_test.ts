@@ -247,3 +247,12 @@ Deno.test("parameters that Consul ignores do not change the answer", async () =>
     assert.deepEqual(await test.ask(`${path}?${query}`), plain, query);
   }
 });
+
+Deno.test("a role may have a slash, as Consul's clients send it", async () => {
+  await using test = await open([viewMember("n1", { role: "api/v1" }), DB]);
+  for (const role of ["api/v1", "api%2Fv1"]) {
+    const { body } = await test.ask(`health/service/${role}`);
+    assert.deepEqual(nodesOf(body), ["n1"]);
+  }
+  assert.equal((await test.ask("health/service/")).status, 404);
+});
