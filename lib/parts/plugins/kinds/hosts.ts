@@ -68,6 +68,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       );
     }
     let text = "";
+    let warnings: readonly string[] = [];
     return {
       mode: "sharedFile",
       file,
@@ -76,8 +77,13 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         check: rootCheckOf(undefined, file),
         hasOnlyServers: isKnownToRoot(file),
       },
-      render: (members, current = "") =>
-        text = renderHosts(members, { current, block, names }),
+      get warnings() {
+        return warnings;
+      },
+      render(members, current = "") {
+        warnings = staleLineWarnings(members, { current, block, names });
+        return text = renderHosts(members, { current, block, names });
+      },
       verify: async () =>
         await isSameFile(file, SYSTEM_FILE)
           ? await lookUp(readBlock(text, block).lines)
@@ -129,7 +135,8 @@ export function renderHosts(
         "on that the agent has written",
     );
   }
-  const lines = hostsLines(members, names, namesIn(found.others));
+  const foreign = new Set(addressesByName(found.others).keys());
+  const lines = hostsLines(members, names, foreign);
   if (found.at !== undefined) return writeBlock(found, found.at, lines);
   // A new block is appended to the file.
   const others = /(^|\n)$/.test(current) ? found.others : [...found.others, ""];
@@ -137,11 +144,41 @@ export function renderHosts(
   return writeBlock(last, others.length - 1, lines);
 }
 
-/** The names in the lines of a hosts file, in lower case. */
-function namesIn(lines: readonly string[]): Set<string> {
-  return new Set(
-    lines.flatMap((line) =>
-      line.replace(/#.*/, "").toLowerCase().trim().split(/\s+/).slice(1)
-    ),
-  );
+/** Warns if a hand-written line gives a member's name another address. */
+function staleLineWarnings(
+  members: readonly ViewMember[],
+  { current, block, names }: HostsFile,
+): string[] {
+  const listed = addressesByName(readBlock(current, block).others);
+  const stale = hostsLines(members, { ...names, shared_name: "" })
+    .flatMap((line) => {
+      const [address = "", ...own] = line.split(" ");
+      // Distributions give a machine's own name a loopback address.
+      const isRight = (each: string) =>
+        each === address || /^(127\.|::1$)/.test(each);
+      return own.filter((name) =>
+        listed.get(name.toLowerCase())?.some(isRight) === false
+      );
+    });
+  if (stale.length === 0) return [];
+  const more = stale.length > 1 ? ` and ${stale.length - 1} more` : "";
+  return [
+    `Hand-written lines give ${stale[0]}${more} another address than the ` +
+    "member has. Delete the name there if it means the member",
+  ];
+}
+
+/** The addresses in the lines of a hosts file, by names in lower case. */
+function addressesByName(lines: readonly string[]): Map<string, string[]> {
+  const found = new Map<string, string[]>();
+  for (const line of lines) {
+    const [address = "", ...names] = line.replace(/#.*/, "").toLowerCase()
+      .trim().split(/\s+/);
+    for (const name of names) {
+      const addresses = found.get(name) ?? [];
+      addresses.push(address);
+      found.set(name, addresses);
+    }
+  }
+  return found;
 }

@@ -5,7 +5,13 @@ import { KIND } from "../../../../lib/parts/plugins/kinds/dns_forward.ts";
 import { answers, DnsCluster } from "../../dns/cluster.ts";
 import { run } from "../../../tools/run.ts";
 import { until } from "../../../tools/until.ts";
-import { lacks, lacksMoreLoopbacks } from "../../../tools/programs.ts";
+import { tempFolder } from "../../../tools/folder.ts";
+import { lacksNamespaces } from "../../../tools/network/namespace.ts";
+import {
+  lacks,
+  lacksMoreLoopbacks,
+  lacksOwnMounts,
+} from "../../../tools/programs.ts";
 
 /** The lines for a program: the paragraphs below its name. */
 function linesFor(program: string, address: string): string {
@@ -68,6 +74,39 @@ include: "${lines}"
   const program = cluster.run("unbound", ["-d", "-c", config]);
   await answers(at, ["web.role.serf"], ["127.0.0.2"], program);
 });
+
+Deno.test(
+  "the status notices that rebind protection drops the members' addresses",
+  {
+    ignore: lacks("dnsmasq", "unshare") || lacksNamespaces() ||
+      lacksOwnMounts(),
+  },
+  async () => {
+    using folder = tempFolder();
+    folder.write("resolv.conf", "nameserver 127.0.0.1\n");
+    // The first dnsmasq has the records of an agent.
+    const script = `ip link set lo up
+    mount --bind ${folder.at("resolv.conf")} /etc/resolv.conf
+    start='dnsmasq -C /dev/null --no-resolv --no-hosts --pid-file --user='
+    $start --port=7353 --host-record=ns.serf,127.0.0.1 --host-record=a.node.serf,10.0.0.1
+    $start --server=/serf/127.0.0.1#7353 --stop-dns-rebind --rebind-localhost-ok $0
+    "$@"`;
+    const program = new URL("../one_plugin.ts", import.meta.url).pathname;
+    const statusWith = async (option: string) => {
+      const { stdout, stderr } = await run([
+        ...["unshare", "--net", "--mount", "--pid", "--kill-child"],
+        ...["sh", "-ec", script, option, Deno.execPath(), "run", "-A", program],
+        ...['{"use": "dns-forward"}', "a=10.0.0.1"],
+      ]);
+      return stdout + stderr;
+    };
+    assert.match(await statusWith(""), /drops the address of a\.node\.serf/);
+    assert.match(
+      await statusWith("--rebind-domain-ok=/serf/"),
+      /"verified":true/,
+    );
+  },
+);
 
 Deno.test("inspect() finds the agent", async () => {
   await using cluster = await DnsCluster.start();

@@ -196,6 +196,15 @@ testWithHaproxy(
     await plugin.inStep();
     assert.deepEqual(plugin.status.warnings, []);
     assert.deepEqual(new Set(await keysIn(haproxy)), new Set(["b", "c"]));
+
+    const late = `server late 127.0.0.1:${haproxy.serve("late")}\n`;
+    Deno.writeTextFileSync(haproxy.file, late, { append: true });
+    plugin.set([member("a", { weight: "100" })]);
+    await plugin.inStep();
+    assert.match(
+      `${plugin.status.warnings}`,
+      /"server late" below the generated/,
+    );
   },
   [...CONSISTENT, "default-server weight 100"],
 );

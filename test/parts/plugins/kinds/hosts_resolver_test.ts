@@ -11,11 +11,12 @@ Deno.test("hosts: the system's resolver finds the members", {
 }, async () => {
   await using stage = new DemoSandbox();
   const file = stage.write("hosts", OWN);
-  const program = new URL("../system_hosts.ts", import.meta.url).pathname;
-  const mounted = 'mount --bind "$1" /etc/hosts && exec "$0" run -A "$2"';
+  const program = new URL("../one_plugin.ts", import.meta.url).pathname;
+  const mounted = 'mount --bind "$0" /etc/hosts && exec "$@"';
   const { stdout, stderr } = await run([
-    ...["unshare", "-m", "sh", "-c", mounted],
-    ...[Deno.execPath(), file, program],
+    ...["unshare", "-m", "sh", "-c", mounted, file],
+    ...[Deno.execPath(), "run", "-A", program, '{"use": "hosts"}'],
+    ...["web1=10.0.0.1", "web2=fd00::2"],
   ]);
   assert.match(stdout, /"verified":true/, stderr);
   assert.match(Deno.readTextFileSync(file), /\n10\.0\.0\.1 web1\n/);

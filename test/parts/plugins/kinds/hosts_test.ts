@@ -106,3 +106,18 @@ Deno.test("hosts gives no member the name of something else", () => {
   assert.match(lines[1] ?? "", /^10.0.0.3 mirror-example-org-\w{6}$/);
   assert.match(lines[2] ?? "", /^10.0.0.4 wpad-\w{6}$/);
 });
+
+Deno.test("hosts warns of a hand-written line with an old address", async () => {
+  await using stage = new DemoSandbox();
+  const file = stage.write("hosts", `${OWN}10.0.0.1 web1\n10.9.9.9 Web3\n`);
+  await using plugin = await PluginBench.start({ use: "hosts", file }, [
+    viewMember("web1", {}, at(1)),
+    viewMember("desk", {}, at(2)),
+    viewMember("web3", {}, at(3)),
+  ]);
+  await plugin.inStep();
+  assert.match(
+    `${plugin.status.warnings}`,
+    /^Hand-written lines give web3 another/,
+  );
+});

@@ -1,7 +1,7 @@
 /** The plug-in for nginx against a real one. */
 
 import assert from "node:assert/strict";
-import { lacks, pathOf } from "../../../tools/programs.ts";
+import { lacks, lacksOwnMounts, pathOf } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 import { run } from "../../../tools/run.ts";
@@ -276,4 +276,20 @@ test("another process with the id in the pid file gets no signal", async (nginx)
   assert.equal(await plugin.failure(), "nginx does not run");
   await stranger.stdin.close();
   assert.equal((await stranger.status).signal, null);
+});
+
+Deno.test("nginx: it may be process 1 of a container", {
+  ignore: lacks("nginx", "unshare") || lacksOwnMounts(),
+}, async () => {
+  await using nginx = await NginxBench.start();
+  await nginx.stop();
+  const program = new URL("../one_plugin.ts", import.meta.url).pathname;
+  const script = `(until [ -s ${nginx.folder}/nginx.pid ]; do sleep 0.1; done
+    "$@"; kill 1) & exec ${nginx.command.join(" ")} -g 'daemon off;'`;
+  const { stdout, stderr } = await run([
+    ...["unshare", "--pid", "--kill-child", "--mount-proc"],
+    ...["sh", "-c", script, "sh", Deno.execPath(), "run", "-A", program],
+    ...[JSON.stringify(entryFor(nginx)), "a=127.0.0.1"],
+  ]);
+  assert.match(stdout, /"verified":true/, stderr);
 });
