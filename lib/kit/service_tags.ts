@@ -48,7 +48,7 @@ export function serviceTagWarnings(
     const takes = isPort && !(readNumber(value) > 0)
       ? "a number from 1 to 65535"
       : tag === "weight" && !(readNumber(value) >= 0)
-      ? "a whole number, such as 3"
+      ? "a whole number up to 65535, such as 3"
       : tag === "addr" && !isAddress(value.trim())
       ? "an address without a port, such as 10.0.0.9"
       : ["drain", "backup"].includes(tag) && !isYes(value) &&

@@ -34,7 +34,10 @@ import {
 import { readBlock, writeBlock } from "../block.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
 import {
+  type ListedServer,
   listedServers,
+  type Resolved,
+  resolveHosts,
   SERVER_NAME,
   takeOverText,
   weightOf,
@@ -76,7 +79,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   options: OPTIONS,
   purpose: "pool",
   instructions: ({ pool, file }) =>
-    `${file} needs the pool, without its servers:\n\n` +
+    `If the pool has servers already, keep them, and follow 'serf plugin status'.\n` +
+    `For a new pool, ${file} needs it without servers:\n\n` +
     `    ${pool}:\n` +
     `      listen: /run/serf/${pool}.sock 0666\n` +
     `      hash: fnv1a_64\n` +
@@ -113,6 +117,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let isNew = false;
     /** The lines of our block in the last `render`. */
     let lines: readonly string[] = [];
+    /** The hand-written servers in the last `render`, and their addresses after the last cycle. */
+    let listed: readonly ListedServer[] | undefined;
+    let resolved: Resolved = new Map();
     const checkFile = (path: string) =>
       runCommand([...options.nutcracker, "-t", "-c", path]);
     const verify = async (): Promise<VerifyResult> => {
@@ -144,10 +151,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         if (at === undefined) {
           throw new PluginError(`${file} has no line "${pool}:"`);
         }
-        const listed = listedServers(sectionOf(block.others, pool));
+        listed = listedServers(sectionOf(block.others, pool));
         if (listed !== undefined) {
           const { servers } = poolServers(members, port);
-          throw new PluginError(`${file}: ${takeOverText(listed, servers)}`);
+          const text = takeOverText(listed, servers, resolved);
+          throw new PluginError(`${file}: ${text}`);
         }
         lines = poolLines(members, port);
         const written = writeBlock(block, at, lines);
@@ -185,6 +193,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         throw new PluginError(text);
       },
       verify,
+      async afterCycle() {
+        resolved = await resolveHosts(listed ?? []);
+      },
       // Only a replaced process is ended. The newest one outlives the agent.
       close: () => Promise.resolve(own.endReplaced()),
     };

@@ -131,7 +131,9 @@ export class TwemproxySupervisor {
     }
     for (const listener of listeners) {
       if (isPath(listener) || !await isListening(listener)) continue;
-      throw new PluginError(`Another program listens at ${listener}`);
+      throw new PluginError(
+        `Another program listens at ${listener}. If it is a twemproxy, stop it`,
+      );
     }
     const instance = this.#instances
       .find(({ pidFile }) => pidFile !== old?.pidFile) as Instance;

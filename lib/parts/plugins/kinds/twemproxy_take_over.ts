@@ -8,14 +8,17 @@
  */
 
 import { formatIp, parseIp } from "../../../kit/address.ts";
+import { lookupHost } from "../../../net/resolve.ts";
 import type { Server } from "../servers.ts";
 
 /** The names that need no quotes in YAML, and that include those which twemproxy makes up. */
 export const SERVER_NAME = /^[\w.:-]{0,127}[\w.-]$/;
 /** More steps appear when these have been taken. */
 const STEPS_MAX = 20;
+/** The largest value of a `weight` tag. */
+const WEIGHT_MAX = 65_535;
 
-interface ListedServer {
+export interface ListedServer {
   /** An IP address, a host name, or the path of a socket. */
   readonly host: string;
   /** Absent for a socket. */
@@ -43,26 +46,45 @@ export function listedServers(section: string): ListedServer[] | undefined {
   });
 }
 
+/** The addresses of host names. */
+export type Resolved = ReadonlyMap<string, readonly string[]>;
+
+export async function resolveHosts(
+  listed: readonly ListedServer[],
+): Promise<Resolved> {
+  const names = listed.filter(({ host, port }) => port && !parseIp(host));
+  return new Map(
+    await Promise.all(
+      names.map(async ({ host }) =>
+        [host, await lookupHost(host).catch(() => [])] as const
+      ),
+    ),
+  );
+}
+
 /** @param servers those that the plug-in would write instead */
 export function takeOverText(
   listed: readonly ListedServer[],
   servers: readonly Server[],
+  resolved: Resolved = new Map(),
 ): string {
   const intro = 'The pool has "servers" already.';
-  const isPossible = listed.every(({ name, port }) =>
-    port !== undefined && SERVER_NAME.test(name)
+  const isPossible = listed.every(({ name, port, weight }) =>
+    port !== undefined && SERVER_NAME.test(name) && weight <= WEIGHT_MAX
   );
   if (!isPossible) {
-    return `${intro} Deleting that list moves keys, because members cannot have these addresses or names`;
+    return `${intro} Deleting that list may move keys, because members cannot have these addresses, names or weights`;
   }
-  const missing = listed.filter((each) =>
-    !servers.some((server) => isSame(each, server))
-  );
+  const missing = listed.filter((each) => {
+    const there = serversAt(each.host, servers, resolved);
+    return !there.some((server) => isSame(each, server));
+  });
   if (missing.length > 0) {
     const steps = missing.slice(0, STEPS_MAX).map((each) =>
       stepFor(each, servers)
     );
-    return `${intro} Deleting that list now moves keys. To keep them, first put these tags into the ` +
+    return `${intro} Deleting that list now moves keys. A member has the same tags in all its pools, ` +
+      "so changing them moves keys in any other pool. To keep this pool's keys, first put these tags into the " +
       `settings of the members: ${steps.join("; ")}${
         missing.length > STEPS_MAX ? "; and more" : ""
       }`;
@@ -77,15 +99,24 @@ export function takeOverText(
     }`;
 }
 
-/** A host name cannot be compared with a member's address, so the user's tag decides. */
-function isSame(
-  { host, port, weight, name }: ListedServer,
-  server: Server,
-): boolean {
+/**
+ * Returns the servers that a host may stand for. A name that leads to none of them may be another
+ * address of any, so the user's tag decides.
+ */
+function serversAt(
+  host: string,
+  servers: readonly Server[],
+  resolved: Resolved,
+): readonly Server[] {
   const ip = parseIp(host);
+  const ips = ip === undefined ? resolved.get(host) ?? [] : [formatIp(ip)];
+  const found = servers.filter(({ address }) => ips.includes(address));
+  return ip === undefined && found.length === 0 ? servers : found;
+}
+
+function isSame({ port, weight, name }: ListedServer, server: Server): boolean {
   return server.name === name && server.port === Number(port) &&
-    weightOf(server) === weight &&
-    (ip === undefined || formatIp(ip) === server.address);
+    weightOf(server) === weight;
 }
 
 function stepFor(

@@ -34,6 +34,7 @@ Deno.test("takeOverText() promises that no key moves only if that is so", () => 
         ips.map((ip, i) => viewMember(`c${i}`, { port: "6379" }, { ip })),
         "",
       ),
+      new Map([["second", ["10.0.0.2"]]]),
     );
   assert.match(text("10.0.0.1:6379:1 c0", "10.0.0.1"), /no key moves/);
   assert.match(
@@ -47,7 +48,13 @@ Deno.test("takeOverText() promises that no key moves only if that is so", () => 
   );
   assert.match(
     text("/run/redis.sock:1", "10.0.0.1"),
-    /Deleting that list moves keys, because/,
+    /may move keys, because/,
+  );
+  assert.match(text("10.0.0.1:6379:100000 c0", "10.0.0.1"), /or weights$/);
+  assert.match(text("unknown:6379:1 c0", "10.0.0.1"), /no key moves/);
+  assert.match(
+    text("second:6379:1 c0", "10.0.0.1", "10.0.0.2"),
+    /moves keys in any other pool.* at second:6379, slot=c0$/,
   );
 });
 

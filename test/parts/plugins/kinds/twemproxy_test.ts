@@ -170,7 +170,10 @@ Deno.test("twemproxy: it says why it does not start", {
   await using plugin = await PluginBench.start(entry, []);
   const reasons = () => plugin.log.join("\n");
   await plugin.failure();
-  assert.match(reasons(), /Another program listens at 127\.0\.0\.1:\d+$/);
+  assert.match(
+    reasons(),
+    /Another program listens at 127\.0\.0\.1:\d+\. If it/,
+  );
   taken.close();
   await until(
     "another reason",
