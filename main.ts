@@ -4,8 +4,10 @@
  */
 
 import { disableDebugger } from "./lib/platform/debugger_guard.ts";
-import { exitOnEndingSignals } from "./lib/platform/ending_signals.ts";
-import { takeOverFromLauncher } from "./lib/platform/launcher.ts";
+import {
+  exitOnEndingSignals,
+  takeOverFromLauncher,
+} from "./lib/platform/launcher.ts";
 
 disableDebugger();
 // Ignore SIGHUP for now: the agent has not read its settings yet, so it has nothing to reload. A

@@ -44,7 +44,11 @@ function joinedFiles(): CodeSplittingGroup[] {
     "lib/parts/why/agent_doctor",
   );
   return [
-    { name: "program", test: modules("cmd/mod") },
+    // The entry point shares the launcher with the agent, and must not load the agent for it.
+    {
+      name: "program",
+      test: modules("cmd/mod", "lib/platform/launcher"),
+    },
     {
       name: "client",
       test: modules(

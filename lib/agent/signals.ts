@@ -23,7 +23,7 @@
  */
 
 import { monotonicMs, pause, setPeerTimeout } from "../net/clock.ts";
-import { claimEndingSignals } from "../platform/ending_signals.ts";
+import { claimEndingSignals } from "../platform/launcher.ts";
 import { reportError } from "../platform/mod.ts";
 import type { Agent } from "./agent.ts";
 

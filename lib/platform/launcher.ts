@@ -2,6 +2,8 @@
  * Takes over from a launcher: a script that starts the program in a complete Deno, as the
  * self-extracting file and the npm package do (`build/run.sh`). Afterwards the process looks as
  * if the program had been started directly. An executable of `deno compile` has no launcher.
+ *
+ * A container runtime starts the program as process 1, whose signals need help, too.
  */
 
 import { showCommandLine } from "./command_line.ts";
@@ -104,4 +106,29 @@ export function restoreEnvironment(): void {
     if (kept === undefined) Deno.env.delete(name);
     else Deno.env.set(name, kept);
   }
+}
+
+// --- Process 1 ----------------------------------------------------------------
+
+/** The exit codes that shells report for these signals. */
+const EXIT_CODES = [["SIGINT", 130], ["SIGTERM", 143]] as const;
+
+let areClaimed = false;
+
+/**
+ * Gives SIGINT and SIGTERM their default effect while they are not claimed. The kernel discards them
+ * for process 1 unless it has a handler, so `docker stop` would wait, and then kill it.
+ */
+export function exitOnEndingSignals(): void {
+  for (const [signal, code] of EXIT_CODES) {
+    Deno.addSignalListener(signal, () => {
+      if (!areClaimed) Deno.exit(code);
+    });
+  }
+}
+
+/** Leaves both signals to the caller's own listeners, until disposed of. */
+export function claimEndingSignals(): Disposable {
+  areClaimed = true;
+  return { [Symbol.dispose]: () => areClaimed = false };
 }
