@@ -76,6 +76,12 @@ const STATUS_LATE_MS = 10_000;
 /** How often a result is repeated, ms. Nagios logs each one, so the usual case is rarer. */
 const REPEAT_MS = { down: 60_000, up: 300_000 };
 
+/** Nagios 4 applies the setting for services to the results of hosts, too. */
+const NO_PASSIVE_CHECKS =
+  "Nagios discards passive checks, so it does not learn of failures. Set " +
+  "accept_passive_host_checks=1 and accept_passive_service_checks=1, or turn both on in its " +
+  'web interface. With "report": false, Nagios checks the hosts itself';
+
 const OPTIONS = {
   file: pathOption("The file to write", "/etc/nagios4/serf.cfg"),
   config: pathOption(
@@ -146,6 +152,8 @@ class Nagios implements OwnFilePlugin {
   #taken: ReadonlySet<string> = new Set();
   /** The hosts whose notifications are off, according to the last status file. */
   #silent: ReadonlySet<string> = new Set();
+  /** Whether passive checks are on, according to the last status file. */
+  #acceptsResults = true;
   /** The failed hosts that an outdated file has as quiet, and whose notifications we turned on. */
   #enabled: ReadonlySet<string> = new Set();
   /** When we last sent a result for each host, on the monotonic clock. */
@@ -178,7 +186,7 @@ class Nagios implements OwnFilePlugin {
       .map(({ name, member }) =>
         `Nagios has a hand-written host ${member.name}, so the member is the host ${name}. ` +
         'Delete that "define host" without restarting Nagios: the member then takes its ' +
-        "name, services and downtimes"
+        "name, services and downtimes, but not its attributes, such as hostgroups and parents"
       );
   }
 
@@ -208,6 +216,7 @@ class Nagios implements OwnFilePlugin {
       .filter((name) => taken.has(name)).join(", ");
     if (twice !== "") {
       this.#taken = taken;
+      this.#hosts = hostsOf(this.#hosts.map(({ member }) => member), taken);
       throw new PluginError(
         `Nagios has other hosts with the names of members: ${twice}. ` +
           "The members get other names",
@@ -222,7 +231,9 @@ class Nagios implements OwnFilePlugin {
    * @throws {PluginError} if Nagios would exit after a restart with this file
    */
   async #checkWith(file: string, config: readonly string[]): Promise<void> {
-    const directory = directoryOf(file);
+    // The check needs writable directories, and only Nagios' user may write the real ones. Started
+    // by root, it runs as that user, who may not write ours.
+    const directory = Deno.uid() === 0 ? "/tmp" : directoryOf(file);
     const others = config.filter((line) => line !== fileLine(this.file));
     if (config.length - others.length > 1) {
       throw new PluginError(
@@ -230,20 +241,19 @@ class Nagios implements OwnFilePlugin {
           `Delete from ${this.#options.config}: ${fileLine(this.file)}`,
       );
     }
-    const lines = others
-      // The check needs writable directories here, and only Nagios' user may write the real ones.
-      .map((line) =>
-        line.replace(
-          /^\s*(check_result_path|temp_path)\s*=.*/,
-          (_, key) => `${key}=${directory}`,
-        )
-      );
+    const lines = others.map((line) =>
+      line.replace(
+        /^\s*(check_result_path|temp_path)\s*=.*/,
+        (_, key) => `${key}=${directory}`,
+      )
+    );
     const text = [...lines, fileLine(file), ""].join("\n");
     const check = async (path: string) => {
       const command = [...this.#options.nagios, "-v", path];
       const { code, output } = await captureCommand(command);
       if (code === 0) return;
-      throw new PluginError(await accessProblem(config) ?? reasonIn(output));
+      const reason = reasonIn(output, this.#options.host);
+      throw new PluginError(await accessProblem(config) ?? reason);
     };
     await checkWithTempFile(file, text, check, this.#options.config);
   }
@@ -253,6 +263,7 @@ class Nagios implements OwnFilePlugin {
       return { is: "different", text: `Nagios has not loaded ${this.file}` };
     }
     const doubt = await this.#readStates();
+    if (!this.#acceptsResults) throw new PluginError(NO_PASSIVE_CHECKS);
     const [wrong] = this.#hosts.filter((each) => this.#isUnreported(each));
     if (wrong !== undefined) {
       const { name, isDown } = wrong;
@@ -376,6 +387,8 @@ class Nagios implements OwnFilePlugin {
       const text = await readTarget(await this.#setting("status_file")) ?? "";
       const createdMs = Number(/^\tcreated=(\d+)$/m.exec(text)?.[1]) * 1_000;
       const ageMs = wallMs() - createdMs;
+      this.#acceptsResults = !/^\tpassive_(host|service)_checks_enabled=0$/m
+        .test(text);
       // The file may not reflect our last commands yet. A later cycle will read it again.
       if (!(ageMs + COMMAND_DELAY_MS < monotonicMs() - this.#reportedMs)) {
         return { is: "unknown" };
@@ -501,7 +514,11 @@ async function accessProblem(
 }
 
 /** Extracts the errors from the output of `nagios -v`, which is mostly advice. */
-function reasonIn(output: string): string {
+function reasonIn(output: string, hostTemplate: string): string {
+  if (output.includes(`Template '${hostTemplate}' specified in host`)) {
+    return "Nagios refuses the configuration: it has no host template " +
+      `${hostTemplate}. Name one of yours in the plug-in's option "host"`;
+  }
   const errors = output.split("\n").map((line) => line.trim())
     .filter((line) => /^(Error|Unable)/.test(line));
   const reason = shortText(errors.join("; ") || output, QUOTED_OUTPUT_MAX);

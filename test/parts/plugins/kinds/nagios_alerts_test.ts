@@ -147,7 +147,7 @@ async function takesOverAHost(): Promise<void> {
   await plugin.inStep();
   assert.match(
     `${plugin.status.warnings}`,
-    /hand-written host web1, .* Delete that "define host"/,
+    /hand-written host web1, so the member is the host web1-\w+\. Delete that "define host"/,
   );
   Deno.removeSync(handWritten);
   await until(
@@ -303,3 +303,25 @@ Deno.test(
     );
   },
 );
+
+for (const kind of ["host", "service"]) {
+  Deno.test(
+    `nagios without passive ${kind} checks is reported, and notifies once it has them`,
+    NEEDS,
+    async () => {
+      await using stage = new DemoSandbox();
+      const site = new Site(stage);
+      site.add(`accept_passive_${kind}_checks=0`);
+      await site.start();
+      await using plugin = await site.install([host("a", "failed")]);
+      assert.match(await plugin.failure(), /^Nagios discards passive checks/);
+      assert.deepEqual(site.notified, []);
+      site.command("START_ACCEPTING_PASSIVE_HOST_CHECKS");
+      site.command("START_ACCEPTING_PASSIVE_SVC_CHECKS");
+      await until("the notification", () => site.notified.length > 0, {
+        withinMs: 180_000,
+      });
+      await plugin.inStep();
+    },
+  );
+}

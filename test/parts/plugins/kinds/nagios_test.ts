@@ -248,7 +248,7 @@ Deno.test("nagios writes its file before Nagios is told to read it", {
   );
   assert.match(
     await wrong.failure(),
-    /^Nagios refuses the configuration: Error: Template 'nobody'/,
+    /^Nagios refuses the configuration: it has no host template nobody. .* "host"$/,
   );
   assert.throws(
     () => Deno.statSync(`${stage.folder}/wrong.cfg`),
