@@ -11,6 +11,7 @@ import {
   decodeResult,
   RESULT_OUTPUT_BYTES_MAX,
   type ResultState,
+  UNANSWERED,
   type WholeResult,
 } from "../wire/query_results.ts";
 
@@ -200,13 +201,16 @@ export function haveAllSucceeded(results: readonly MemberResult[]): boolean {
 /**
  * Converts a reply to a query for results into the replies of an ordinary
  * query: an ack if the member received the query, and also a response if it
- * succeeded and its output was not too long.
+ * succeeded and its output was not too long. Callers conclude from a bare ack
+ * that the member does not know the query, so a lost answer yields nothing.
  */
 export function ordinaryReplies(reply: QueryReply): QueryReply[] {
   if (reply.kind === "ack") return [];
   const { from } = reply;
-  const { state, output, isTruncated } = decodeResult(reply.payload);
-  if (state === "no-answer") return [];
+  const { state, error, output, isTruncated } = decodeResult(reply.payload);
+  const isLost = state === "no-answer" || state === "incomplete" ||
+    state === "unknown" && !Object.values<string>(UNANSWERED).includes(error);
+  if (isLost) return [];
   const ack = { kind: "ack", from } as const;
   const isTooLong = isTruncated && output.length >= RESULT_OUTPUT_BYTES_MAX;
   return state === "ok" && !isTooLong

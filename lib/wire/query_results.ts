@@ -51,6 +51,12 @@ export const CHUNKS_AT_ONCE_MAX = 16;
 /** Set in the `id` of lease messages, so that no agent mistakes them for ordinary responses. */
 export const LEASE_ID_BIT = 0x8000_0000;
 
+/** The errors of `unknown` for a member that can be reached, but does not answer this query. */
+export const UNANSWERED = {
+  byForeignAgent: "it has the query, but its agent reports only answers",
+  byApplication: "it has the query, but has not answered",
+} as const;
+
 export const RESULT_STATES: readonly ResultState[] = [
   "ok",
   "failed",

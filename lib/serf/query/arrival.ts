@@ -48,6 +48,8 @@ import { evaluateFilters } from "./filter.ts";
 const QUERIES_PER_LTIME_MAX = 1_024;
 const QUERIES_MAX = 16_384;
 const WAITING_MAX = 64;
+/** How many members relay a result if its lease needed a relay. It is sent only once that way. */
+const RESULT_RELAYS = 2;
 
 export interface ArrivalParts {
   readonly core: SerfCore;
@@ -235,10 +237,16 @@ export class ArrivedQueries {
       }
       // The originator's last retransmission request may have overtaken its lease grant.
       if (results.hasResult(event)) return;
-      const { deadlineMs } = decision;
+      const { deadlineMs, isRelayed } = decision;
+      const relayFactor = isRelayed
+        ? Math.max(event.relayFactor, RESULT_RELAYS)
+        : event.relayFactor;
+      const leased = event.wantsResult
+        ? { ...event, deadlineMs, relayFactor }
+        : { ...event, deadlineMs };
       // The originator treats our lease request as an ack.
       const rest = alwaysNeedsLease ? flags & ~QueryFlag.ack : flags;
-      this.#deliver({ ...query, event: { ...event, deadlineMs }, flags: rest });
+      this.#deliver({ ...query, event: leased, flags: rest });
     };
     leases.request(event, {
       untilMs: Math.max(event.deadlineMs, core.nowMs + QUERY_LIFETIME_MS_MIN),

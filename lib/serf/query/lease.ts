@@ -45,10 +45,14 @@ const DIRECT_TRIES = 2;
 
 /**
  * The result of a lease request. `deadlineMs` is the originator's deadline, or slightly earlier, on
- * the local clock.
+ * the local clock. `isRelayed` says that the direct requests got no response.
  */
 export type LeaseResult =
-  | { readonly kind: "granted"; readonly deadlineMs: number }
+  | {
+    readonly kind: "granted";
+    readonly deadlineMs: number;
+    readonly isRelayed?: boolean;
+  }
   | { readonly kind: "beforeJoin" | "over" | "unanswered" };
 
 export interface LeaseRequestOptions {
@@ -147,7 +151,7 @@ export class QueryLeases {
     const message = this.#core.read(() => decodeLeaseMessage(payload));
     const pending = message && this.#pending.get(message.nonce);
     if (message === undefined || pending?.query.ltime !== ltime) return;
-    const { sentMs, lease } = message;
+    const { sentMs, lease, isRelayed } = message;
     if (lease === undefined) return this.#end(pending, { kind: "over" });
     // The originator has read its clock at some instant between our request and now.
     const earliestMs = sentMs - lease.ageMs;
@@ -164,7 +168,7 @@ export class QueryLeases {
     );
     const isInTime = nowMs < Math.min(sentMs + lease.durationMs, deadlineMs);
     if (earliestMs >= this.#startedMs && isInTime) {
-      this.#end(pending, { kind: "granted", deadlineMs });
+      this.#end(pending, { kind: "granted", deadlineMs, isRelayed });
     }
   }
 

@@ -49,6 +49,7 @@ import {
   RESULT_STDERR_BYTES_MAX,
   type ResultHead,
   type ResultReport,
+  UNANSWERED,
   type WholeResult,
 } from "../../wire/query_results.ts";
 import {
@@ -129,6 +130,8 @@ interface Awaited {
    * When the member's lease expires, ms. Until then it may start a handler without another request.
    */
   leasedUntilMs: number;
+  /** Whether it has reported its progress. */
+  hasReported?: true;
   /** When it got its first lease, ms. */
   firstLeaseMs?: number;
   /**
@@ -346,6 +349,7 @@ export class ResultCollector {
         member.phase = { kind: isRunning ? "running" : "received" };
       }
       member.tries = 0;
+      member.hasReported = true;
       // A 0.2.1 agent sends nothing further. Later versions respond to the final retransmission
       // request with a result header.
       const isLast = this.#finalCollectionAgeMs !== undefined &&
@@ -529,12 +533,15 @@ export class ResultCollector {
       case "silent":
         return bareResult("no-answer", "it has not confirmed the query");
       case "received":
-        return bareResult("unknown", "it has the query, but has not answered");
-      case "foreign":
+        // A lease request may have come through a relay, while nothing else gets through.
         return bareResult(
           "unknown",
-          "it has the query, but its agent reports only answers",
+          firstLeaseMs === undefined || member.hasReported
+            ? UNANSWERED.byApplication
+            : "it has the query, but its reports do not arrive",
         );
+      case "foreign":
+        return bareResult("unknown", UNANSWERED.byForeignAgent);
       case "running": {
         // Members also report queued handlers as running.
         if (firstLeaseMs !== undefined) {

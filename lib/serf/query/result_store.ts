@@ -32,6 +32,7 @@ import {
   type ResultHead,
   type ResultReport,
   type RetransmissionRequest,
+  UNANSWERED,
 } from "../../wire/query_results.ts";
 import {
   decodeSerfMessage,
@@ -275,7 +276,7 @@ export class ResultStore {
     if (result !== undefined) return;
     const error = `still running after ${formatDuration(ageMs)}`;
     if (progress === "received") {
-      entry.result = lostResult("it has the query, but has not answered");
+      entry.result = lostResult(UNANSWERED.byApplication);
     } else if (progress === "running") {
       this.#store(entry, { state: "timeout", error });
     } else this.#store(entry, progress.cutShort(error));

@@ -9,6 +9,7 @@ import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import {
   haveAllSucceeded,
   type MemberResult,
+  ordinaryReplies,
 } from "../../../lib/control/member_results.ts";
 import { BYTES_MAX } from "../../../lib/serf/query/result_store.ts";
 import { QUERY_BYTES_MAX } from "../../../lib/serf/query/result_collector.ts";
@@ -162,6 +163,39 @@ Deno.test("a member that is cut off during a long job reports its result when it
     assert.equal(results[1]?.output, outputOf("n1", 4_096));
     assert.deepEqual(cluster.runs.sort(), ["n0", "n1", "n2"]);
   }
+});
+
+Deno.test("a result takes the relay that its lease needed", () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    const cluster = new ResultCluster(3, { seed });
+    const { sim } = cluster;
+    sim.block(sim.node(0), sim.node(1));
+    sim.block(sim.node(1), sim.node(0));
+    const { results } = cluster.ask();
+    assert.deepEqual(states(results), ["n0 ok", "n1 ok", "n2 ok"], `${seed}`);
+  }
+});
+
+Deno.test("a member whose reports are lost does not seem to ignore the query", () => {
+  const repliesOfN1 = (isCut: boolean) => {
+    const cluster = new ResultCluster(2, { seed: 1 });
+    const { sim } = cluster;
+    const kinds: string[] = [];
+    cluster.handlerOf = (name) => {
+      if (name === "n1" && isCut) sim.block(sim.node(1), sim.node(0));
+      return undefined;
+    };
+    sim.observers.push({
+      onReply(_node, _operation, reply) {
+        if (reply.from !== "n1") return;
+        kinds.push(...ordinaryReplies(reply).map(({ kind }) => kind));
+      },
+    });
+    cluster.ask();
+    return kinds;
+  };
+  assert.deepEqual(repliesOfN1(false), ["ack"]);
+  assert.deepEqual(repliesOfN1(true), []);
 });
 
 Deno.test("a member that fails during its handler gets a minute within the timeout, and one that leaves does not", () => {
