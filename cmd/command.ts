@@ -365,6 +365,11 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
     return this.countDown({ what, limitMs }, work);
   }
 
+  /** Opens a further connection, which the caller must close. */
+  reconnect(): Promise<RpcClient> {
+    return connect(this.values, false);
+  }
+
   /**
    * Connects to the agent, drops unneeded permissions, calls `work`, and closes
    * the connection. Errors are printed and result in the exit code 1.

@@ -8,10 +8,14 @@
  * The model and the layout are pure; `live.ts` connects the parts.
  */
 
+import {
+  RpcRefusedError,
+  UnsupportedCommandError,
+} from "../lib/api/rpc_caller.ts";
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
 import { pause } from "../lib/net/clock.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type ClientOptions, type Command } from "./command.ts";
 import { integerFlag } from "./flags.ts";
 import { showLive } from "./top/live.ts";
 import { ClusterPoller, supportsRoles } from "./top/poller.ts";
@@ -54,11 +58,17 @@ export const command: Command = agentCommand({
       client: RpcClient,
       hasRoles: boolean,
     ): Promise<number> => {
-      const poller = new ClusterPoller(client, hasRoles);
+      let poller = new ClusterPoller(client, hasRoles);
       if (isLive) {
         await showLive(terminal, keyboard, {
           rowsMax: call.given.includes("rows") ? rows : Infinity,
-          poll: () => poller.poll().catch(explainDisconnect),
+          poll: () => poller.poll(),
+          async recover(error) {
+            rethrowRefusal(error);
+            client.close();
+            client = await call.reconnect().catch(rethrowRefusal) ?? client;
+            poller = new ClusterPoller(client, hasRoles);
+          },
           explain: async (name) =>
             hasRoles
               ? whyText(await client.why(name), {
@@ -66,7 +76,7 @@ export const command: Command = agentCommand({
                 allCommand: "`serf why -all`",
               })
               : WHY_UNSUPPORTED,
-        });
+        }).finally(() => client.close());
         return 0;
       }
       await poller.poll();
@@ -77,22 +87,29 @@ export const command: Command = agentCommand({
         json: frame as unknown as JsonValue,
       });
     };
+    // A new connection opens the socket file, or reads the authority, again.
+    const usesFiles = call.values["rpc-addr"].startsWith("unix:") ||
+      call.values["rpc-ca"] !== "";
+    const options: ClientOptions = isLive && usesFiles
+      ? { needs: ["read", "write"] }
+      : {};
     let hasRoles = true;
     const code = await call.withClient(ERROR_PREFIX, async (client) => {
       hasRoles = await supportsRoles(client);
       return hasRoles ? await show(client, true) : 0;
-    });
+    }, options);
     // An agent closes the connection after a request that it does not support.
     return hasRoles ? code : await call.withClient(
       ERROR_PREFIX,
       (client) => show(client, false),
+      options,
     );
   },
 });
 
-function explainDisconnect(error: Error): never {
-  if (error.message !== "client closed") throw error;
-  throw new Error("the agent has stopped, or closed the connection", {
-    cause: error,
-  });
+/** An agent that answers with an error will do so again. Any other error means that it is away. */
+function rethrowRefusal(error: unknown): undefined {
+  const isRefusal = error instanceof RpcRefusedError ||
+    error instanceof UnsupportedCommandError;
+  if (isRefusal) throw error;
 }

@@ -26,6 +26,8 @@ export interface LiveOptions {
   /** The maximum number of members to show at a time. */
   readonly rowsMax: number;
   poll(): Promise<Poll>;
+  /** Is called after a later poll has failed. The screen stays, unless this throws. */
+  recover(error: unknown): Promise<void>;
   /** Returns the text of `serf why`. */
   explain(name: string): Promise<string>;
 }
@@ -33,7 +35,7 @@ export interface LiveOptions {
 /**
  * Shows the cluster until the user quits. The terminal is restored before it returns or throws.
  *
- * @throws {Error} if a poll fails
+ * @throws {Error} if the first poll fails, or `recover` does
  */
 export async function showLive(
   terminal: Terminal,
@@ -121,7 +123,9 @@ class LiveScreen implements KeyboardListener {
   }
 
   async #poll(): Promise<void> {
-    const cluster = clusterOf(await this.options.poll());
+    const poll = await this.options.poll().catch(this.options.recover);
+    if (poll === undefined) return;
+    const cluster = clusterOf(poll);
     this.#answeredMs = monotonicMs();
     this.#model = withCluster(this.#model, cluster);
   }

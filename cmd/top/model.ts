@@ -58,13 +58,17 @@ export function initialModel(cluster: ClusterOverview): Model {
   };
 }
 
-/** The rows in which each word of the filter occurs, in any case. */
+/** The rows in which each word of the filter occurs, in any case. `a!=b` excludes the tag `a=b`. */
 export function listedRows({ cluster, filter }: Model): readonly MemberRow[] {
   const words = filter.toLowerCase().match(/\S+/g);
   if (words === null) return cluster.rows;
   return cluster.rows.filter(({ name, address, state, tags }) => {
     const text = [name, address, state, ...tags].join("\n").toLowerCase();
-    return words.every((word) => text.includes(word));
+    return words.every((word) =>
+      word.includes("!=")
+        ? !tags.some((tag) => tag.toLowerCase() === word.replace("!=", "="))
+        : text.includes(word)
+    );
   });
 }
 

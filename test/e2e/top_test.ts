@@ -22,7 +22,7 @@ class Session implements AsyncDisposable {
       (_, i) => member(`web${i + 1}`, { tags: { zone: i < 2 ? "eu" : "us" } }),
     ),
   });
-  readonly server = new RpcServer({
+  server = new RpcServer({
     target: this.target,
     at: { host: "127.0.0.1", port: 0 },
   });
@@ -156,10 +156,6 @@ test("serf top restores the terminal however it ends", async (session) => {
     [() => Deno.kill(session.pid, "SIGINT"), /^code 0$/m],
     [() => Deno.kill(session.pid, "SIGTERM"), /^code 143$/m],
     [() => Deno.kill(session.pid, "SIGHUP"), /^code 129$/m],
-    [
-      () => session.server.shutdown(),
-      /^Error asking agent: .*stopped.*\ncode 1$/m,
-    ],
   ];
   for (const [end, shown] of endings) {
     await session.start();
@@ -167,6 +163,19 @@ test("serf top restores the terminal however it ends", async (session) => {
     await session.shows(shown);
     session.assertRestored();
   }
+});
+
+test("serf top waits for an agent that restarts", async (session) => {
+  await session.start();
+  const at = { host: "127.0.0.1", port: session.server.port };
+  await session.server.shutdown();
+  await session.shows(/The agent has not answered for \d+ s/);
+  const target = new FakeTarget({ memberList: [member("new1")] });
+  session.server = new RpcServer({ target, at });
+  await session.shows(/^> new1 /m);
+  session.press("q");
+  await session.shows(/^code 0$/m);
+  session.assertRestored();
 });
 
 test("serf top can be suspended, and takes keys only in the foreground", async (session) => {

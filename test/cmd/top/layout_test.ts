@@ -235,6 +235,8 @@ Deno.test("the filter matches names, addresses, states and tags, and Esc clears 
     ["drained", ["web3"]],
     ["role=web", ["web4", "web2"]],
     ["role=web alive", ["web2"]],
+    ["role!=web drained", ["web3"]],
+    ["role!=web 0.0.2", []],
     ["web5x\x7f", ["web5"]],
     ["x\x15web5", ["web5"]],
     ["qjk", []],
