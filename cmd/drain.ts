@@ -4,10 +4,16 @@ import { checkDrainReason } from "../lib/kit/drain_tags.ts";
 import {
   drain,
   DRAIN_MS_MAX,
+  DrainError,
   outcomeText,
 } from "../lib/parts/drain_request.ts";
+import { BALANCERS_MS } from "../lib/parts/rollout/balancers.ts";
+import { drainAndWait } from "../lib/parts/rollout/client/drain_wait.ts";
+import { OTHER_SERVER_MS } from "../lib/parts/rollout/last_server.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
+
+const WAIT_MS_MAX = OTHER_SERVER_MS + DRAIN_MS_MAX + BALANCERS_MS;
 
 export const command: Command = agentCommand({
   help: `drain [options] [node]
@@ -18,7 +24,7 @@ export const command: Command = agentCommand({
     node is the agent itself. Any other node must allow this with
     "allow_drain": true in its configuration.
     $ serf drain -reason="new disk" web3
-    $ serf drain -undo web3`,
+    $ serf drain -wait -undo web3`,
   flags: {
     "reason": textFlag(`reason=TEXT
       Why, in at most 100 bytes. 'serf members' and 'serf why'
@@ -26,6 +32,11 @@ export const command: Command = agentCommand({
     "undo": booleanFlag(`
       End the drain, so that the member gets traffic again.
       This also ends the drain after a failed rollout.`),
+    "wait": booleanFlag(`
+      Wait until all load balancers have applied the change,
+      and refuse to drain the last available server.`),
+    "force": booleanFlag(`
+      With -wait, drain the last available server, too.`),
   },
   takesArguments: true,
 
@@ -34,7 +45,10 @@ export const command: Command = agentCommand({
     if (others.length > 0) {
       return call.failUsage("Too many command line arguments.");
     }
-    const { reason, undo } = call.values;
+    const { reason, undo, wait, force } = call.values;
+    if (force && (!wait || undo)) {
+      return call.failUsage("-force is for a drain with -wait.");
+    }
     if (undo && reason !== "") {
       return call.failUsage("-reason is for a drain, not for -undo.");
     }
@@ -44,7 +58,13 @@ export const command: Command = agentCommand({
       return call.fail(`Error: ${(error as Error).message}`);
     }
     return await call.withClient("Error draining", async (client) => {
-      const outcome = await drain(client, { node, isDraining: !undo, reason });
+      const order = { node, isDraining: !undo, reason };
+      const work = wait
+        ? drainAndWait(client, order, force)
+        : drain(client, order);
+      const outcome = await work.catch((error) => {
+        throw withRemedy(error, undo);
+      });
       for (const warning of outcome.warnings) {
         call.terminal.err(`Warning: ${warning}.\n`);
       }
@@ -56,6 +76,22 @@ export const command: Command = agentCommand({
           ...(outcome.warnings.length > 0 && { warnings: outcome.warnings }),
         },
       });
-    }, { wait: { what: "Telling the cluster", limitMs: DRAIN_MS_MAX } });
+    }, {
+      wait: wait
+        ? { what: "Waiting for the load balancers", limitMs: WAIT_MS_MAX }
+        : { what: "Telling the cluster", limitMs: DRAIN_MS_MAX },
+    });
   },
 });
+
+/** Adds to a member's refusal what the operator can do instead. */
+function withRemedy(error: unknown, undo: boolean): unknown {
+  if (!(error instanceof DrainError && error.kind === "notAllowed")) {
+    return error;
+  }
+  return new DrainError(
+    error.kind,
+    `${error.message}. Run 'serf drain${undo ? " -undo" : ""}' there, or add ` +
+      `"allow_drain": true to its configuration, and reload or restart it`,
+  );
+}

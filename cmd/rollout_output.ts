@@ -85,8 +85,15 @@ export async function runRollout(
     await coordinator.end();
     return { coordinator, error: "Interrupted" };
   } catch (cause) {
-    if (!(cause instanceof RolloutError)) throw cause;
-    return { coordinator, error: cause.message };
+    if (cause instanceof RolloutError) {
+      return { coordinator, error: cause.message };
+    }
+    const { message } = cause as Error;
+    if (!message.includes("query exceeds limit")) throw cause;
+    throw new Error(
+      `${message}. Send a version, not a file, and select many members by a tag or a pattern`,
+      { cause },
+    );
   } finally {
     if (coordinator.hasSent) call.errorFields = { sent: true };
   }
@@ -120,11 +127,13 @@ class LiveScreen implements RolloutScreen {
 
   waveBegun(nodes: readonly string[]): void {
     this.#wave = nodes;
-    const names = nodes.length > NAMES_MAX
-      ? `${nodes.length} members`
-      : nodes.map(oneLine).join(", ");
-    this.#print(`Wave ${++this.#waves}: ${names}`);
+    this.#print(`Wave ${++this.#waves}: ${waveText(nodes)}`);
     this.#showStatus();
+  }
+
+  revertBegun(nodes: readonly string[]): void {
+    this.#wave = [];
+    this.#print(`Reverting: ${waveText(nodes)}`);
   }
 
   changed(node: string, report: MemberReport): void {
@@ -170,6 +179,12 @@ class LiveScreen implements RolloutScreen {
     this.#hasStatus = left.size > 0;
     if (this.#hasStatus) this.terminal.out(`  ... ${countsText(left)}`);
   }
+}
+
+function waveText(nodes: readonly string[]): string {
+  return nodes.length > NAMES_MAX
+    ? `${nodes.length} members`
+    : nodes.map(oneLine).join(", ");
 }
 
 /**
@@ -222,7 +237,7 @@ export function membersText(members: Members): string {
  */
 export function adviceText(
   rollout: Rollout,
-  { late, needsForce, wasAborted }: RolloutCoordinator,
+  { late, needsForce, isUnverified, wasAborted }: RolloutCoordinator,
 ): string {
   if (wasAborted) return "";
   const name = oneLine(rollout.plan.name);
@@ -237,6 +252,10 @@ export function adviceText(
       command("-resume")
     } continues when another server gets traffic,\n` +
       `${command("-resume -force")} continues without one\n`;
+  }
+  if (isUnverified) {
+    return `${command("-resume")} repeats the checks,\n` +
+      `${command("-resume -force")} accepts the release as it is\n`;
   }
   const { length } = namesIn(rollout.members, "waiting", "draining", "running");
   return (length > 0 && stopReason(rollout) === undefined

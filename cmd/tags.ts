@@ -47,14 +47,11 @@ export const command: Command = agentCommand({
         ? await ownMember(client)
         : undefined;
       const missing = deleted.filter((key) => self && !self.tags?.has(key));
-      const role = self && isDraining
-        ? await drain?.roleIfLastServer(client, self.name)
+      const lastServer = self && isDraining
+        ? await drain?.lastServerWarningByTags(client, self.name)
         : undefined;
       await client.changeTags({ set, delete: deleted });
-      const warnings: string[] = [];
-      if (drain && self && role !== undefined) {
-        warnings.push(drain.lastServerWarning(self.name, role));
-      }
+      const warnings = lastServer === undefined ? [] : [lastServer];
       for (const key of missing) {
         const more = key.includes(",")
           ? "; for several tags, repeat -delete"

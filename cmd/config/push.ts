@@ -2,7 +2,7 @@
  * Pushes a file to all members and waits until they have applied it.
  *
  *     staged:  store ──▶ wave ──▶ wave ──all accept──▶ push ──▶ wait for the others
- *                          └──one rejects──▶ all roll back, nothing is pushed
+ *                          └──one rejects──▶ roll back in waves; nothing is pushed
  *     plain:                                           push ──▶ wait for all
  *
  * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`. The waves consist of the
@@ -25,11 +25,13 @@ import {
   isUpToDate,
   planWaves,
   readVersion,
+  ROLLBACK_MS,
   stagingMembers,
 } from "../../lib/parts/pushed_files/client/pushed_files.ts";
 import { ClientCluster } from "../../lib/parts/rollout/client/cluster.ts";
 import {
   type MemberReport,
+  namesIn,
   RolloutError,
 } from "../../lib/parts/rollout/client/state.ts";
 import { RpcErrorText } from "../../lib/control/protocol.ts";
@@ -46,11 +48,6 @@ import { type ResultJson, rolloutResults } from "../results_json.ts";
 import { countsText, runRollout } from "../rollout_output.ts";
 import type { PushCall } from "./push_flags.ts";
 import { absentText, nodesJson, nodesText, pushResults } from "./status.ts";
-
-/**
- * The longest time that members need to notice a stopped push and roll back.
- */
-const ROLLBACK_TIMEOUT_MS = 20_000;
 
 /** The outcome of a push. */
 export interface PushOutcome {
@@ -269,26 +266,23 @@ async function pushInWaves(
     );
   }
   const members = rollout?.members ?? new Map<string, MemberReport>();
-  const late = hasSent
-    ? await call.countDown(
-      {
-        what: "Waiting for the members to roll back",
-        limitMs: ROLLBACK_TIMEOUT_MS,
-      },
-      () =>
-        awaitRollback(client, name, [...members.keys()], ROLLBACK_TIMEOUT_MS),
-    )
-    : [];
-  const result = late.length === 0
+  const tried = namesIn(members, "running", "ok", "failed", "unknown");
+  const problems = await call.countDown(
+    { what: "Waiting for the members to roll back", limitMs: ROLLBACK_MS },
+    () => awaitRollback(client, name, tried),
+  );
+  const result = problems.size === 0
     ? "Nothing was pushed: all members have the previous version"
-    : `Nothing was pushed, but the config is still staged on ${
-      shortList(late)
+    : `Nothing was pushed, but the file may still be on ${
+      shortList([...problems.keys()])
     }`;
+  const reasons = [...problems]
+    .map(([node, problem]) => `  ${oneLine(`${node}: ${problem}`)}\n`).join("");
   const counts = members.size === 0 ? "" : `: ${countsText(members)}`;
   const nodes = [...members]
     .map(([node, { state, text = "" }]) => ({ node, state, text }));
   return call.conclude({
-    text: `${error}${counts}\n${result}\n`,
+    text: `${error}${counts}\n${result}\n${reasons}`,
     json: {
       name,
       error: `${error}. ${result}`,

@@ -31,6 +31,8 @@ export function queryScopes(
   if (name !== ROLLOUT) return [`query:${name}`];
   const { action, rollout } = rolloutCommandIn(payload);
   if (rollout === undefined) return ["rollout"];
+  // `serf drain` asks the load balancers as a rollout does.
+  if (action === "check" && rollout === DRAIN) return [`query:${DRAIN}`];
   // The "look" action only reads the status of a rollout.
   const isPush = rollout.startsWith("config:") && action !== "look";
   return [

@@ -9,12 +9,11 @@ import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
 import { oneLine } from "../kit/visible.ts";
 import {
   type ListedMember,
-  roleOfMember,
   type ViewMember,
   viewMemberOf,
 } from "../views/member.ts";
 import { queryMembers, type QuerySender } from "./query_members.ts";
-import { DRAIN, DRAIN_REASON_QUERY } from "./query_definitions.ts";
+import { DRAIN, DRAIN_REASON_QUERY, ROLLOUT } from "./query_definitions.ts";
 import {
   DRAIN_DONE,
   DRAIN_NOT_ALLOWED,
@@ -22,11 +21,12 @@ import {
   type DrainReport,
   drainReportOf,
 } from "./rollout/drain.ts";
-import { neededServer } from "./rollout/servers.ts";
+import { Balancers } from "./rollout/balancers.ts";
+import { groupThatNeeds } from "./rollout/last_server.ts";
 
 /** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;
-/** Timeout for its report, in each of two rounds, ms. Earlier releases send no report. */
+/** Timeout for a report, which agents give at once, ms. Earlier releases send none. */
 const REPORT_MS_MAX = 2_000;
 
 /** The requests to an agent that a drain needs. An `RpcClient` has them. */
@@ -66,7 +66,7 @@ export interface DrainOutcome {
 }
 
 /**
- * Drains a member, or ends its drain. Draining the last server of a role only causes a warning.
+ * Drains a member, or ends its drain. Draining the last available server only causes a warning.
  *
  * @throws {DrainError} if another member refuses or does not answer
  */
@@ -74,11 +74,31 @@ export async function drain(
   client: DrainClient,
   order: DrainRequest,
 ): Promise<DrainOutcome> {
+  const members = await listMembers(client);
+  const outcome = await setDrain(client, order);
+  const { node } = outcome;
+  // The load balancers are asked afterwards, so that they do not delay the drain.
+  const group = order.isDraining
+    ? await groupThatLoses(client, node, members, true)
+    : undefined;
+  if (group === undefined) return outcome;
+  const warnings = [lastServerWarning(node, group), ...outcome.warnings];
+  return { ...outcome, warnings };
+}
+
+/**
+ * Like `drain`, but does not look at other servers.
+ *
+ * @throws {DrainError} if another member refuses or does not answer
+ */
+export async function setDrain(
+  client: DrainClient,
+  order: DrainRequest,
+): Promise<DrainOutcome> {
   const { isDraining, reason } = order;
   const stats = await client.stats();
   const own = stats.get("agent")?.get("name") ?? "";
   const node = order.node ?? own;
-  const role = isDraining ? await roleIfLastServer(client, node) : undefined;
   const critical = isDraining ? [] : await criticalChecks(client, node);
   const report = node === own
     ? await drainOwn(client, order, stats.get("tags")?.has(DRAIN_REASON_TAG))
@@ -93,7 +113,6 @@ export async function drain(
         `0.2.1 forgets it at a restart unless it has a tags file${lost}`,
     );
   }
-  if (role !== undefined) warnings.unshift(lastServerWarning(node, role));
   const isUnhealthy = critical.length > 0;
   if (isUnhealthy) warnings.push(criticalWarning(node, critical));
   const isHeldByRollout = !isDraining && report?.rollout !== undefined;
@@ -103,18 +122,32 @@ export async function drain(
 /**
  * Returns the warnings that `drain` would give, as far as they are known before anything has
  * changed.
+ *
+ * @param asksBalancers whether to query all members for the servers that they have marked down
  */
 export async function warningsBefore(
   client: DrainClient,
   node: string,
   isDraining: boolean,
+  asksBalancers: boolean,
 ): Promise<string[]> {
   if (isDraining) {
-    const role = await roleIfLastServer(client, node);
-    return role === undefined ? [] : [lastServerWarning(node, role, "before")];
+    const members = await listMembers(client);
+    const group = await groupThatLoses(client, node, members, asksBalancers);
+    return group === undefined
+      ? []
+      : [lastServerWarning(node, group, "before")];
   }
   const critical = await criticalChecks(client, node);
   return critical.length === 0 ? [] : [criticalWarning(node, critical)];
+}
+
+/** Whether another member says that it would refuse a drain. Agents up to 0.2.3 do not say so. */
+export async function refusesDrains(
+  client: DrainClient,
+  node: string,
+): Promise<boolean> {
+  return (await askForReport(client, node, "", 1))?.isAllowed === false;
 }
 
 /** Describes the outcome of a drain, or of its end, in one line without a period. */
@@ -158,36 +191,61 @@ function criticalWarning(node: string, checks: readonly string[]): string {
   return oneLine(`${node} has a critical health check: ${checks.join(", ")}`);
 }
 
-/** Returns a member's role if the member is the last server of that role that gets traffic. */
-export async function roleIfLastServer(
+/** Returns the warning that is due once a member is drained, judging by tags alone. */
+export async function lastServerWarningByTags(
   client: DrainClient,
   node: string,
 ): Promise<string | undefined> {
   const members = await listMembers(client);
+  const group = await groupThatLoses(client, node, members, false);
+  return group && lastServerWarning(node, group);
+}
+
+/**
+ * Names the role or list that a drain leaves without an available server; see `groupThatNeeds`.
+ *
+ * @param members as they were before the drain
+ */
+async function groupThatLoses(
+  client: DrainClient,
+  node: string,
+  members: readonly ViewMember[],
+  asksBalancers: boolean,
+): Promise<string | undefined> {
   const member = members.find(({ name }) => name === node);
-  const role = member === undefined ? "" : roleOfMember(member);
-  if (role === "") return undefined;
-  const peers = members.filter((each) => roleOfMember(each) === role);
-  // While no server is healthy, the live servers with critical checks get the traffic.
-  const live = peers.filter(({ status, service }) =>
-    status === "alive" && !service.isDraining && service.weight !== 0
-  );
-  const isLast = live.length === 1 && live[0] === member ||
-    neededServer(peers, new Set([node])) === node;
-  return isLast ? role : undefined;
+  if (member === undefined || member.service.isDraining) return undefined;
+  const byTags = await groupThatNeeds(node, members);
+  if (byTags !== undefined || !asksBalancers) return byTags;
+  const alive = members.filter(({ status }) => status === "alive")
+    .map(({ name }) => name);
+  const balancers = new Balancers({
+    alive: () => Promise.resolve(alive),
+    ask: (request, options) =>
+      queryMembers(client, ROLLOUT, { ...request, name: DRAIN.name }, {
+        ...options,
+        timeoutMs: REPORT_MS_MAX,
+      }),
+  }, () => false);
+  try {
+    await balancers.refreshDown(alive);
+    return await groupThatNeeds(node, members, balancers);
+  } catch {
+    // A token that may drain its own agent need not allow queries.
+    return undefined;
+  }
 }
 
 /** @param when whether the operator reads the warning before or after the drain */
-export function lastServerWarning(
+function lastServerWarning(
   node: string,
-  role: string,
+  group: string,
   when: "before" | "after" = "after",
 ): string {
   return oneLine(
     when === "before"
-      ? `${node} is the last server of role ${role} that gets traffic. ` +
+      ? `${node} is the last server${group} that gets traffic. ` +
         "Without it, requests will fail or go to unhealthy servers"
-      : `${node} was the last server of role ${role} that got traffic. ` +
+      : `${node} was the last server${group} that got traffic. ` +
         "Lists now use servers that are not healthy, or are empty",
   );
 }
@@ -265,14 +323,22 @@ async function drainOther(
     const kind = answer === DRAIN_NOT_ALLOWED ? "notAllowed" : "failed";
     throw new DrainError(kind, oneLine(`${node}: ${answer}`));
   }
+  return await askForReport(client, node, reason, 2);
+}
+
+/** Sends the reason for a drain, unless it is empty, and asks for the member's report. */
+async function askForReport(
+  client: DrainClient,
+  node: string,
+  reason: string,
+  rounds: number,
+): Promise<DrainReport | undefined> {
+  const options = { targets: [node], rounds, timeoutMs: REPORT_MS_MAX };
   try {
-    const briefly = { targets, rounds: 2, timeoutMs: REPORT_MS_MAX };
-    return (await queryMembers(client, DRAIN_REASON_QUERY, reason, briefly))
-      .answers
-      .get(node);
+    return (await queryMembers(client, DRAIN_REASON_QUERY, reason, options))
+      .answers.get(node);
   } catch {
-    // The drain has succeeded. An agent of an earlier release may refuse this query because of the
-    // token's scopes.
+    // The agent may refuse this query because of the token's scopes.
     return undefined;
   }
 }

@@ -67,6 +67,7 @@ spec:
                   "retry_join": ["web-seeds"],
                   "leave_on_terminate": true,
                   "tags": { "role": "web", "port": "8080" },
+                  "allow_drain": true,
                   "checks": [{
                     "name": "web",
                     "http": "http://127.0.0.1:8080/",

@@ -121,7 +121,8 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   assert.deepEqual(await drain(a, "un\nwilling"), [
     1,
     "Error draining: un\\nwilling: its agent does not allow it; see " +
-    "allow_drain\n",
+    "allow_drain. Run 'serf drain' there, or add \"allow_drain\": true to its " +
+    "configuration, and reload or restart it\n",
   ]);
   assert.equal(drainTag(unwilling, "un\nwilling"), undefined);
   await unwilling.logged(

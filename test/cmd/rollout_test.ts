@@ -328,7 +328,10 @@ Deno.test("serf rollout begins only if all members can take part", async () => {
     [["-status"], /^No member remembers a rollout\n/],
     [["deploy", "-retry"], /^-retry is for -resume/],
     [[], /^The name of a query must be specified/],
-    [["deploy", "x".repeat(1_000)], /exceeds limit of 1024 bytes/],
+    [
+      ["deploy", "x".repeat(1_000)],
+      /exceeds limit of 1024 bytes\. Send a version/,
+    ],
   ];
   for (const [args, complaint] of cases) {
     const { code, stdout } = await fleet.rollout(0, ...args);
@@ -396,6 +399,30 @@ Deno.test("a drained canary whose release fails late stops the rollout, and reme
     /\nn1 +failed +was healthy at first, but its check web fails/,
   );
   assert.deepEqual(fleet.log, ["late"]);
+});
+
+Deno.test("a rollout onto a broken site succeeds only with a fix that works", async () => {
+  await using fleet = await Fleet.start("n1", "n2");
+  const { path } = fleet.folder;
+  for (const { agent } of fleet.agents) fleet.folder.write(agent.name, "");
+  for (const agent of fleet.agents) {
+    const script = `grep -q good ${path}/${agent.agent.name} || exit 2`;
+    await agent.reload({
+      eventHandlers: [`query:deploy=cat > ${path}/$SERF_SELF_NAME`],
+      checks: [new Map([["name", "web"], ["exec", script]])],
+    });
+    await serf(["check", "run", "web"], { agent });
+  }
+  const bad = await fleet.rollout(0, "deploy", "bad", "-batch=2");
+  assert.equal(bad.code, 1);
+  assert.match(
+    bad.stdout,
+    /\nNo deployed member passes all its checks: 2 unknown\n.*repeats the checks/,
+  );
+  assert.match((await fleet.rollout(1, "-status")).stdout, /: 2 unknown /);
+  const good = await fleet.rollout(0, "deploy", "good", "-batch=2");
+  assert.equal(good.code, 0, good.stdout);
+  assert.doesNotMatch(good.stderr, /may be down/);
 });
 
 Deno.test("serf rollout reports after SIGTERM, and makes way for the next rollout", async () => {

@@ -195,20 +195,27 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await page.setViewportSize({ width: 1280, height: 720 });
   });
   await step("a member that refuses says what to do instead", async () => {
-    for (
-      const [agent, ...texts] of [
-        [db, "Run this on db: serf drain", '"allow_drain": true'],
-        [old, "HashiCorp's", "Run this on old: serf tags -set drain=yes"],
-      ] as const
-    ) {
-      await select(agent.name);
-      await button("Drain…").click();
-      await press("Drain");
-      for (const text of texts) await dialog.getByText(text).waitFor();
-      assert.equal(await tagOf(agent), undefined);
-      await audited("drainer", `drain ${agent.name}`, `"${agent.name} `);
-      await press("Close");
+    await select("db");
+    await button("Drain…").click();
+    // It has said so before anything was confirmed.
+    for (const text of ["Run this on db: serf drain", '"allow_drain": true']) {
+      await dialog.getByText(text).waitFor();
     }
+    assert.doesNotMatch(cache.output, /change="drain db"/);
+    await press("Close");
+
+    await select("old");
+    await button("Drain…").click();
+    await press("Drain");
+    await dialog.getByText("HashiCorp's").waitFor();
+    await dialog.getByText("Run this on old: serf tags -set drain=yes")
+      .waitFor();
+    await audited("drainer", "drain old", '"old ');
+    await press("Close");
+    assert.deepEqual([await tagOf(db), await tagOf(old)], [
+      undefined,
+      undefined,
+    ]);
   });
   await step("the agent drains itself, but its pool keeps it", async () => {
     await select("cache");
@@ -238,7 +245,8 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await lacksRight("Forget…", "force-leave");
     await useToken("cleaner");
     await button("Forget…").click();
-    await dialog.getByText(`${WEB} still gets traffic`).waitFor();
+    // No list has it, so there is nothing to warn of.
+    assert.doesNotMatch(await dialog.innerText(), /still gets traffic/);
     web = await cluster.restart(web);
     await cluster.eventually(
       "its return",
@@ -263,6 +271,30 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     }
     await audited("cleaner", `force-leave -prune ${WEB}`, "ok");
   });
+  await step(
+    "it warns that a forgotten cache server loses its keys",
+    async () => {
+      const tags = { role: "cache", port: "11211" };
+      const server = await cluster.start({
+        ...options,
+        name: "c2",
+        tags,
+        join,
+      });
+      await cluster.eventually(
+        "the pool has it",
+        async () =>
+          /cache pool keeps it/.test(
+            (await cache.command("ours", "why", ["c2"])).stdout,
+          ),
+      );
+      await server.process.kill();
+      await visit("c2");
+      await useToken("cleaner");
+      await button("Forget…").click();
+      await dialog.getByText("Forgetting it moves its keys").waitFor();
+    },
+  );
   await step("without tokens, other machines may not act", async () => {
     await page.setExtraHTTPHeaders({ "x-forwarded-for": "192.0.2.1" });
     await visit("db", open);

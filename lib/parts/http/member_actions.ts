@@ -18,8 +18,10 @@ import {
   type DrainOutcome,
   type DrainRequest,
   outcomeText,
+  refusesDrains,
   warningsBefore,
 } from "../drain_request.ts";
+import { KEPT_IN_POOL } from "../plugins/findings.ts";
 import type { WhyReport } from "../why/report.ts";
 import { why } from "../why/requests.ts";
 import type { AnyCall, HttpPortAgent } from "./endpoint.ts";
@@ -31,6 +33,11 @@ export type MemberAction = "drain" | "undo" | "forget";
 export interface AvailableAction {
   readonly action: MemberAction;
   readonly warnings: readonly string[];
+  /** Set if the member says that it would refuse the action. */
+  readonly refusal?: {
+    readonly text: string;
+    readonly remedies: readonly Remedy[];
+  };
 }
 
 export interface ActionOutcome {
@@ -54,28 +61,44 @@ const POLL_INTERVAL_MS = 50;
 /**
  * Returns the actions that fit the state of a member.
  *
+ * @param asksAll whether to query the member and the load balancers, which may take seconds
  * @throws {HttpProblem} 404 if the agent does not know the member
  */
 export async function availableActions(
   agent: HttpPortAgent,
   call: Requester,
   name: string,
+  asksAll: boolean,
 ): Promise<readonly AvailableAction[]> {
   const member = requireMember(agent, name);
   if (isGone(member)) {
-    const { work } = await call.ask(why, { node: name, all: false });
-    const warning =
-      `${name} still gets traffic. Forgetting it removes it from ` +
-      "the server lists that retain it, even if it is their last server";
-    return [{ action: "forget", warnings: work?.gets_work ? [warning] : [] }];
+    const report = await call.ask(why, { node: name, all: asksAll });
+    return [{ action: "forget", warnings: forgetWarnings(report) }];
   }
   if (member.status !== "alive") return [];
-  const isDrained = hasDrainTag(member.tags);
+  const isDraining = !hasDrainTag(member.tags);
   const client = drainClient(agent, call);
+  const [warnings, isRefused] = await Promise.all([
+    warningsBefore(client, name, isDraining, asksAll),
+    asksAll && name !== agent.name && refusesDrains(client, name),
+  ]);
   return [{
-    action: isDrained ? "undo" : "drain",
-    warnings: await warningsBefore(client, name, !isDrained),
+    action: isDraining ? "drain" : "undo",
+    warnings,
+    ...(isRefused && { refusal: refusalOf(name, isDraining) }),
   }];
+}
+
+function forgetWarnings({ node, work, balancers = [] }: WhyReport): string[] {
+  if (!work?.gets_work || work.lists.length + balancers.length === 0) return [];
+  return balancers.some(({ text }) => text === KEPT_IN_POOL)
+    ? [
+      `a cache pool keeps ${node}. Forgetting it moves its keys to other servers`,
+    ]
+    : [
+      `${node} still gets traffic. Forgetting it removes it from ` +
+      "the server lists that retain it, even if it is their last server",
+    ];
 }
 
 /**
@@ -131,7 +154,7 @@ export async function changeDrain(
   const hadEffect = hasEffect();
   const client = drainClient(agent, call);
   const state = isDraining ? "drained" : "no longer drained";
-  const expected = await warningsBefore(client, node, isDraining);
+  const expected = await warningsBefore(client, node, isDraining, false);
   let outcome: DrainOutcome;
   try {
     outcome = await drain(client, order);
@@ -198,21 +221,12 @@ function problemOf(
 ): HttpProblem {
   const problem = (detail: string, ...remedies: Remedy[]) =>
     new HttpProblem(502, detail, { more: { remedies }, cause: error });
-  const command = {
-    text: `Run this on ${node}`,
-    code: isDraining ? "serf drain" : "serf drain -undo",
-  };
+  const command = localRemedy(node, isDraining);
   switch (error.kind) {
-    case "notAllowed":
-      return problem(
-        `${node} does not allow other members to change its drain`,
-        command,
-        {
-          text: `Or add this to the configuration of ${node}, run ` +
-            `"serf reload" there, and try again`,
-          code: '"allow_drain": true',
-        },
-      );
+    case "notAllowed": {
+      const { text, remedies } = refusalOf(node, isDraining);
+      return problem(text, ...remedies);
+    }
     case "unsupported":
       return problem(
         `${node} got the request, but did not answer it. HashiCorp's agents ` +
@@ -230,6 +244,27 @@ function problemOf(
     case "failed":
       return problem(error.message);
   }
+}
+
+function refusalOf(
+  node: string,
+  isDraining: boolean,
+): NonNullable<AvailableAction["refusal"]> {
+  return {
+    text: `${node} does not allow other members to change its drain`,
+    remedies: [localRemedy(node, isDraining), {
+      text:
+        `Or add this to the configuration of ${node}, reload or restart its agent, and try again`,
+      code: '"allow_drain": true',
+    }],
+  };
+}
+
+function localRemedy(node: string, isDraining: boolean): Remedy {
+  return {
+    text: `Run this on ${node}`,
+    code: isDraining ? "serf drain" : "serf drain -undo",
+  };
 }
 
 function findMember(agent: HttpPortAgent, name: string): Member | undefined {

@@ -16,7 +16,7 @@ import type { RpcPlugin } from "../../control/protocol.ts";
 import type { ViewMember } from "../../views/member.ts";
 import type { TrafficStatus, ViewSource } from "../../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
-import { type PluginFinding, worstFinding } from "./findings.ts";
+import { KEPT_IN_POOL, type PluginFinding, worstFinding } from "./findings.ts";
 import type { ClusterFacts } from "./member_store.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { PushedFiles } from "./plugin.ts";
@@ -119,8 +119,7 @@ export class AgentPlugins {
           return { plugin, level: "warn", text };
         }
         if (isInPool) {
-          const text = "the cache pool keeps it, with its share of the keys";
-          return { plugin, level: "ok", text, isPool: true };
+          return { plugin, level: "ok", text: KEPT_IN_POOL, isPool: true };
         }
         const verifyResult = running.servers?.members.get(node);
         if (verifyResult === undefined) return [];

@@ -9,7 +9,8 @@
  *
  * The candidate is the new content in a temporary file. The old content stays in a backup
  * (`backup.ts`) until the other program has accepted the new file. If the backup cannot be
- * restored, the error says so, and each later cycle tries again.
+ * restored, the error says so, and each later cycle tries again. With a staged push, the backup
+ * stays until the version is pushed, and is restored if that is withdrawn.
  *
  * In the `live` mode, the running program gets the members first, and its file is written in the
  * background (`live_file.ts`). If the check refuses that file, the cycle goes on, and reports
@@ -38,6 +39,7 @@ import {
   type LivePlugin,
   type Plugin,
   PluginError,
+  type PushedFilePlugin,
   type VerifyResult,
 } from "./plugin.ts";
 import { backoffMs } from "./schedule.ts";
@@ -218,10 +220,11 @@ export class Cycle {
       if (isRefusal(error)) this.#refused ??= versions;
       throw error;
     }
-    this.#good = { text, members };
     this.#refused = undefined;
-    await this.#backup?.discard();
     outcome.isDone = true;
+    if (plugin.mode === "pushedFile" && plugin.isStaged()) return;
+    this.#good = { text, members };
+    await this.#backup?.discard();
   }
 
   /**
@@ -309,7 +312,7 @@ export class Cycle {
     let before: FileContent | undefined;
     let text: FileContent | undefined;
     if (plugin.mode === "pushedFile") {
-      text = await plugin.content();
+      text = await this.#pushedContent(plugin);
       before = await readTargetBytes(file);
     } else {
       before = await readTarget(file);
@@ -332,6 +335,18 @@ export class Cycle {
     } catch (error) {
       await backup?.discard();
       if (error instanceof PluginError) this.#recordFailure(text, error);
+      throw error;
+    }
+  }
+
+  /** Without a version, a backup shows that the file has one that was withdrawn. */
+  async #pushedContent(plugin: PushedFilePlugin): Promise<FileContent> {
+    try {
+      return await plugin.content();
+    } catch (error) {
+      if (await this.#backup?.read()) {
+        this.#refused ??= { text: await readTargetBytes(plugin.file) };
+      }
       throw error;
     }
   }
@@ -426,7 +441,7 @@ export class Cycle {
     else if (!await this.#backup?.moveBack()) await this.#replace(plugin, text);
     await this.#backup?.discard();
     // The refused content may have stopped the program. If it did not, `apply` does no harm.
-    const isPushed = plugin.mode === "pushedFile" && text !== undefined;
+    const isPushed = plugin.mode === "pushedFile";
     const members = good?.members ?? (isPushed ? [] : undefined);
     if (members !== undefined) await plugin.apply?.(members).catch(() => {});
   }

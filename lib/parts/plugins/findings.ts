@@ -21,6 +21,10 @@ export interface PluginFinding {
 export const NO_MEMBER_SELECTED =
   "no member that it selects was seen since the start";
 
+/** The finding about a member of a cache pool. */
+export const KEPT_IN_POOL =
+  "the cache pool keeps it, with its share of the keys";
+
 /** The maximum number of servers that one finding names. */
 const SHOWN_MAX = 3;
 /** The longest list of servers, in characters. It must fit into a query response. */
@@ -59,17 +63,18 @@ export function worstFinding(
       ? { plugin, level: "warn", text: "its pool has no server" }
       : { plugin, level: "fail", text: "its pool has no healthy server" };
   }
-  const { level, healthy } = status.traffic ?? {};
+  const { level, healthy, serving } = status.traffic ?? {};
   if (level === "fail") {
-    const text = healthy === 0
-      ? "its list has no healthy server"
-      : "its list keeps servers that are not healthy";
+    const text = healthy !== 0
+      ? "its list keeps servers that are not healthy"
+      : serving === 0
+      ? "its list has no server"
+      : "its list has no healthy server";
     return { plugin, level, text };
   }
-  if (lastingDown(down).length > 0) return { plugin, level: "warn", text };
   // One broken server among healthy ones is a problem of its role, not of the plug-in.
-  return level === "warn" && healthy === 0
-    ? { plugin, level, text: "its list has no server" }
+  return lastingDown(down).length > 0
+    ? { plugin, level: "warn", text }
     : undefined;
 }
 

@@ -83,9 +83,10 @@ export interface PushedSubscription {
   /**
    * Reports the outcome for a version to `serf config push` and `serf config status`.
    *
+   * @param sha256 `undefined` if there is no version, so that the file should be as it was
    * @param problem why the version is not in use; absent if it is in use
    */
-  report(sha256: string, problem?: string): void;
+  report(sha256: string | undefined, problem?: string): void;
   close(): void;
 }
 
@@ -93,6 +94,8 @@ export interface PushedFile {
   /** Digest of the content, 64 hexadecimal digits. */
   readonly sha256: string;
   readonly content: Uint8Array;
+  /** Whether the version is only being tried, and may be withdrawn. */
+  readonly isStaged: boolean;
 }
 
 /** The results of the other program's own health checks, if it reports them. */
@@ -201,9 +204,11 @@ export interface PushedFilePlugin extends BasePlugin, WritesFile {
    * Returns the content that the file should have. Each cycle begins with this call, even
    * before any member is known.
    *
-   * @throws {PluginError} if there is no usable version; the file then stays as it is
+   * @throws {PluginError} if there is no usable version; the file then has its last good content
    */
   content(): Promise<Uint8Array>;
+  /** Whether the last content may be withdrawn, so that the file's backup must be kept. */
+  isStaged(): boolean;
   /**
    * Called after each cycle.
    *

@@ -251,10 +251,8 @@ export class PushedFileKeeper implements PushedFiles {
     for (const gone of displaced) this.#onDisplaced(gone, name);
     log("INFO", `agent: Config ${name} is now ${sha256.slice(0, 12)}`);
     this.#save();
-    const staged = this.#staged.get(name);
     this.#staged.delete(name);
-    // If this version was already staged, the plug-ins would reload their programs needlessly.
-    if (staged?.sha256 !== sha256) this.#subscribers.wake(name);
+    this.#subscribers.wake(name);
     return "here";
   }
 
@@ -307,7 +305,8 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   /**
-   * Rolls back a staged version, so that the plug-ins return to the version that all members have.
+   * Rolls back a staged version. The plug-ins return to the version that all members have, or else to
+   * the files that they have replaced.
    *
    * @returns false if the version is no longer staged, for example because it was pushed
    */
@@ -329,12 +328,13 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   async read(name: string): Promise<PushedFile | undefined> {
+    const isStaged = this.#staged.has(name);
     const version = this.#staged.get(name) ?? this.#stored.get(name);
     if (version === undefined) return undefined;
     const { sha256 } = version;
     const { store } = this.#options;
     const content = await store.read(sha256);
-    if (content !== undefined) return { sha256, content };
+    if (content !== undefined) return { sha256, content, isStaged };
     // If the file has vanished from the disk, the next comparison fetches it again.
     if (!store.has(sha256)) this.#stored.remove(version);
     return undefined;
@@ -391,8 +391,12 @@ export class PushedFileKeeper implements PushedFiles {
       const problem = missing === undefined ? {} : { problem: missing };
       return { state: "fetching", ...version, ...problem };
     }
-    if (here === undefined) return { state: "none", ...version };
-    const use = this.#subscribers.useOf(name, here.sha256);
+    const use = this.#subscribers.useOf(name, here?.sha256);
+    if (here === undefined) {
+      const problem = use.is === "refused" && { problem: use.problem };
+      const hasPlugin = use.is === "pending";
+      return { state: "none", ...version, hasPlugin, ...problem };
+    }
     switch (use.is) {
       case "used":
         return { state: "used", ...version };

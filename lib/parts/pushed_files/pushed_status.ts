@@ -35,14 +35,20 @@ export interface PushedStatus {
   /** The digest of the version that the member has, if it has one. */
   readonly sha256?: string;
   readonly pushedMs?: number;
-  /** Why a plug-in refused the version. In the `fetching` state, why the last try failed. */
+  /**
+   * Why a plug-in refused the version. In the `fetching` state, why the last try failed. In the
+   * `none` state, why a staged version is still in a plug-in's file.
+   */
   readonly problem?: string;
   /**
    * Whether the version is staged, and not yet pushed to all members. Releases that cannot stage a
    * version leave this out.
    */
   readonly isTrial?: boolean;
-  /** In the `kept` state, whether a plug-in will use the version. Earlier releases leave it out. */
+  /**
+   * In the `kept` state, whether a plug-in will use the version. In the `none` state, whether one is
+   * still restoring its file. Earlier releases leave it out.
+   */
   readonly hasPlugin?: boolean;
   /** Whether the member has a plug-in for the config. Releases up to 0.2.2 leave it out. */
   readonly isWanted?: boolean;

@@ -18,7 +18,10 @@ interface Subscriber {
   readonly listener: () => void;
   /** Undefined until the plug-in has reported, and again after each `wake`. */
   outcome?:
-    | { readonly sha256: string; readonly problem: string | undefined }
+    | {
+      readonly sha256: string | undefined;
+      readonly problem: string | undefined;
+    }
     | undefined;
 }
 
@@ -49,8 +52,12 @@ export class Subscribers {
     return this.#of(name).length > 0;
   }
 
-  /** Combines the reports. If several plug-ins refuse, the earliest subscriber gives the reason. */
-  useOf(name: string, sha256: string): ConfigUse {
+  /**
+   * Combines the reports. If several plug-ins refuse, the earliest subscriber gives the reason.
+   *
+   * @param sha256 `undefined` for the reports about having no version
+   */
+  useOf(name: string, sha256: string | undefined): ConfigUse {
     const outcomes = this.#of(name)
       .map(({ outcome }) => outcome?.sha256 === sha256 ? outcome : undefined);
     if (outcomes.length === 0) return { is: "unwanted" };

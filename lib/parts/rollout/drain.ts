@@ -42,6 +42,7 @@ const REPORT = openObject({
   rollout: optional(text("The name of a rollout that drains it now")),
   failedRollout: optional(text("The name of a rollout that left it drained")),
   warning: optional(text("Why a restart of the agent may change the drain")),
+  isAllowed: optional(flag("False if other members may not change the drain")),
   refused: optional(text("Why the reason for the drain was not taken")),
 });
 

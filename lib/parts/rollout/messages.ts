@@ -139,6 +139,9 @@ const REQUESTS = {
   end: {
     ...SENDER,
     isCancelled: optional(flag("Whether to forget it: nothing was deployed")),
+    isPartial: optional(
+      flag("Whether it only makes some members revert a staged config"),
+    ),
     givesBack: optional(flag("Whether released members end their drains, too")),
     results: RESULTS,
     outcome: optional(OUTCOME),

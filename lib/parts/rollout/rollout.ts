@@ -130,6 +130,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   #settings: RolloutSettings;
   readonly #stateMachine: RolloutStateMachine;
   readonly #verifier = new DeployVerifier({
+    name: () => this.#agent.node.engine.localMember().name,
     checks: () => this.#agent.services.checks,
     isDrainedByOperator: () => this.#isDrainedByOperator,
   });
@@ -375,13 +376,17 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     this.#agent.answer(query, utf8Bytes(answer));
   }
 
-  /** Adds a reason to an operator's drain, and answers with the state of the drain. */
+  /**
+   * Adds a reason to an operator's drain, if `allow_drain` is set, and answers with the state of the
+   * drain.
+   */
   async #answerDrainNote(query: QueryEvent): Promise<void> {
     const { tags } = this.#agent;
     const reason = utf8Text(query.payload);
     let refused: string | undefined;
-    if (!this.#settings.allowDrain) return;
-    if (reason !== "" && drainReportOf(tags.drainReport).isByOperator) {
+    const { allowDrain: isAllowed } = this.#settings;
+    const { isByOperator } = drainReportOf(tags.drainReport);
+    if (isAllowed && isByOperator && reason !== "") {
       try {
         checkDrainReason(reason);
         await tags.change(drainChanges(true, reason));
@@ -389,7 +394,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         refused = (error as Error).message;
       }
     }
-    const report = drainReportOf(tags.drainReport);
+    const report = isAllowed
+      ? drainReportOf(tags.drainReport)
+      : { isByOperator, isAllowed };
     this.#agent.answer(
       query,
       encodeDrainReport({ ...report, ...(refused && { refused }) }),

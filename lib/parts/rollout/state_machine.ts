@@ -151,24 +151,21 @@ class RolloutRecord implements MemberRollout {
   }
 
   get answer(): RolloutAnswer {
-    const { id, state, text, ms } = this;
+    const { id, state, text, ms, verified } = this;
     return {
       id,
       state,
       ...(text !== "" && { text }),
       ...(ms > 0 && { ms }),
       ...(state === "failed" && this.printed && { hasOutput: true }),
+      ...(state === "ok" && verified !== undefined && { verified }),
     };
   }
 
-  /** The answer for the command that holds the lease. Other answers need the space for a plan. */
+  /** The answer for the command that holds the lease. */
   get leasedAnswer(): RolloutAnswer {
-    const { state, verified, isChecking } = this;
-    return {
-      ...this.answer,
-      ...(state === "ok" && verified !== undefined && { verified }),
-      ...(isChecking && { isChecking }),
-    };
+    const { isChecking } = this;
+    return { ...this.answer, ...(isChecking && { isChecking }) };
   }
 
   hasLease(nowMs: number): boolean {

@@ -2,14 +2,18 @@
  * Runs a member's health checks after a deploy, and repeats them when the command asks for that
  * after a settle time (`client/rechecks.ts`). The member records the result itself, so `-status`
  * and `-resume -retry` know about a release that failed late.
+ *
+ * A check that failed before the deploy may go on failing, except at the canary. The member then
+ * reports that it has passed only `some` checks, which shows nothing about the release.
  */
 
 import { forgetOldest } from "../../kit/bounded_map.ts";
 import { type ServiceHealth, VERIFICATION_ABORTED } from "../part.ts";
 import { type MemberRollout, RECORDS_MAX } from "./state_machine.ts";
 
-/** What the verifier needs to know about its member. Both answers can change at any time. */
+/** What the verifier needs to know about its member. The answers can change at any time. */
 interface VerifiedMember {
+  name(): string;
   /** Returns `undefined` while the member has no checks. */
   checks(): ServiceHealth | undefined;
   isDrainedByOperator(): boolean;
@@ -22,7 +26,7 @@ export interface Attempt {
   readonly failingBefore: readonly string[];
   /** How the member was verified. It is absent until the checks have passed. */
   passed?: {
-    readonly ignored: readonly string[];
+    ignored: readonly string[];
     readonly wasDrainedByOperator: boolean;
   };
 }
@@ -68,7 +72,8 @@ export class DeployVerifier {
     const checks = this.member.checks();
     if (checks === undefined) return undefined;
     const { rollout, failingBefore } = attempt;
-    const ignored = getsTrafficBack ? [] : failingBefore;
+    const isCanary = rollout.plan.canary === this.member.name();
+    const ignored = getsTrafficBack || isCanary ? [] : failingBefore;
     const failure = await checks.verify({
       ignored,
       awaitsReports: getsTrafficBack,
@@ -83,8 +88,9 @@ export class DeployVerifier {
   }
 
   /**
-   * Repeats the verification of a deploy. It is skipped if an operator has drained the member
-   * since, and cut short by another deploy, a change of the checks, or the end of the agent.
+   * Repeats the verification of a deploy, and then finds out whether the ignored checks pass now,
+   * too. It is skipped if an operator has drained the member since, and cut short by another deploy,
+   * a change of the checks, or the end of the agent.
    *
    * @returns why the member is unhealthy now; `undefined` if it is healthy or was not checked
    */
@@ -96,12 +102,22 @@ export class DeployVerifier {
       this.member.isDrainedByOperator() && !passed.wasDrainedByOperator;
     if (isExempt()) return undefined;
     this.#stopRecheck = new AbortController();
-    const failure = await this.member.checks()?.verify({
+    const checks = this.member.checks();
+    const stopSignal = this.#stopRecheck.signal;
+    const options = { awaitsReports: false, stopSignal };
+    const failure = await checks?.verify({
+      ...options,
       ignored: passed.ignored,
-      awaitsReports: false,
-      stopSignal: this.#stopRecheck.signal,
       onWait: (text) => rollout.waitForCheck(text),
     });
-    return failure === VERIFICATION_ABORTED || isExempt() ? undefined : failure;
+    if (failure === VERIFICATION_ABORTED || isExempt()) return undefined;
+    if (checks && failure === undefined && passed.ignored.length > 0) {
+      const all = { ...options, ignored: [], onWait: () => {} };
+      if (await checks.verify(all) === undefined) {
+        passed.ignored = [];
+        rollout.passedChecks("all");
+      }
+    }
+    return failure;
   }
 }

@@ -1,4 +1,4 @@
-/** The size of the waves of a rollout. `client/waves.ts` chooses their members. */
+/** The size of the waves of a rollout. `roles.ts` chooses their members. */
 
 /**
  * Returns how many members a wave has.

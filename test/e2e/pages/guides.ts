@@ -107,6 +107,17 @@ const STARTS_AT_BOOT = `
     'ExecStartPre=sleep 2' >> /etc/systemd/system/web.service
   systemctl add-wants multi-user.target web.service`;
 
+/** The result of the guide for twemproxy, on a server and on the proxy. */
+const CACHE_SERVER = `
+  sed -i 's/^-l 127.0.0.1/-l 0.0.0.0/' /etc/memcached.conf &&
+  systemctl enable memcached && systemctl restart memcached &&
+  echo '{ "tags": { "cache": "yes", "port.cache": "11211" } }' > /etc/serf/cache.json && serf reload`;
+const CACHE_POOL = `
+  printf '%s\\n' cache: '  listen: /run/serf/cache.sock 0666' '  timeout: 400' \\
+    > /etc/nutcracker/nutcracker.yml &&
+  systemctl disable --now nutcracker && chown serf /etc/nutcracker &&
+  serf plugin install twemproxy -where cache=yes -set pool=cache -set port=cache`;
+
 const START_NOTES: Readonly<Record<string, Note>> = {
   "npx ": { skipped: "test/packaging/release_test.ts builds the package" },
   "serf keygen": { copied: ["keyring.json"] },
@@ -209,19 +220,29 @@ export const GUIDES: Readonly<Record<string, Page>> = {
   "docs/guides/patching.md": {
     ...CONTINUES,
     continuesGuide: "docs/guides/haproxy.md",
-    needs: ["curl", "haproxy", "jq", "pkaction", "python3"],
+    needs: [
+      "curl",
+      "haproxy",
+      "jq",
+      "memcached",
+      "nutcracker",
+      "pkaction",
+      "python3",
+      "socat",
+    ],
     before:
-      `if [ $(hostname) != lb ]; then ${PENDING_UPDATE} && ${STARTS_AT_BOOT}
-      fi` + on(
+      `if [ $(hostname) != lb ]; then ${PENDING_UPDATE} && ${STARTS_AT_BOOT} && ${CACHE_SERVER}
+      fi` + on("lb", CACHE_POOL) + on(
         "web2",
         // The first update fails, as if the mirror were down.
-        `echo 'APT::Update::Pre-Invoke { "! mkdir /srv/failed-once"; };' > /etc/apt/apt.conf.d/fail`,
+        `echo 'APT::Update::Pre-Invoke { "! mkdir /srv/failed-once"; };' > /etc/apt/apt.conf.d/fail &&
+        echo '{ "tags": { "backup": "yes" } }' > /etc/serf/x-backup.json && serf reload`,
       ),
     notes: {
       "apt install": { skipped: "the machines have it" },
       "install -m 755 /dev/stdin /usr/local/bin/patch-role": {
-        first:
-          `until serf plugin status | grep '2 of 2 get traffic$'; do sleep 0.1; done
+        first: `${statusSays("web2 stands by")} &&
+          ${statusSays("twemproxy: in step, 2 members")} &&
           systemd-run sh -c 'while sleep 0.2; do
             curl -s -o /dev/null -w "%{http_code}\\n" http://lb/health >> /srv/statuses; done'`,
         // No request here is slow.
@@ -231,10 +252,12 @@ export const GUIDES: Readonly<Record<string, Page>> = {
     // Each server is patched, and has rebooted once. No request has failed meanwhile.
     after: `if [ $(hostname) = lb ]; then
         sort /srv/statuses | uniq -c && [ "$(sort -u /srv/statuses)" = 200 ] &&
-          serf plugin status | grep '2 of 2 get traffic$'
+          serf plugin status | grep -F 'web2 stands by' &&
+          ${eventually(askCache("set key$n 0 0 1\\r\\nx", "^STORED"))}
       else
         dpkg-query -W app | grep -w 2 && [ $(wc -l < /srv/boots) = 1 ] &&
-          ! setpriv --reuid=serf --clear-groups --regid=serf systemctl start web
+          ! setpriv --reuid=serf --clear-groups --regid=serf systemctl start web &&
+          rm -f /etc/serf/x-backup.json && serf reload
       fi`,
   },
   "docs/guides/pushed-files.md": {

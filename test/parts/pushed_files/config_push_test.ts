@@ -116,6 +116,42 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   assert.ok(await hasContent(fleet.fileOf("b"), "two\n"));
 });
 
+Deno.test("a first push that is rejected restores the files that were there", async () => {
+  await using fleet = await Fleet.start("a", "b", "c");
+  Deno.writeTextFileSync(fleet.fileOf("a"), "installed\n");
+  const { code, stdout } = await fleet.push("not c\n", "-batch=1");
+  assert.equal(code, 1);
+  assert.match(
+    stdout,
+    /\nReverting: c\nReverting: a\nReverting: b\n.*\nNothing was pushed: all members have the previous version\n$/,
+  );
+  assert.equal(fleet.loads("a"), "not c\ninstalled\n");
+  assert.ok(await hasContent(fleet.fileOf("a"), "installed\n"));
+  assert.throws(() => Deno.statSync(fleet.fileOf("b")), Deno.errors.NotFound);
+
+  // Once a version is pushed, nothing brings the old file back.
+  assert.equal((await fleet.push("one\n", "-batch=1")).code, 0);
+  assert.equal(fleet.loads("a"), "not c\ninstalled\none\n");
+  const backups = [...Deno.readDirSync(fleet.cluster.folder)]
+    .filter(({ name }) => /\.(backup|absent)$/.test(name));
+  assert.deepEqual(backups, []);
+});
+
+Deno.test("a rejected push names a member that cannot go back", async () => {
+  await using fleet = await Fleet.start("a", "b");
+  const stop = `${fleet.cluster.folder}/stop`;
+  await syncConfig(fleet.cluster.at(0), {
+    file: fleet.fileOf("a"),
+    check: ["sh", "-c", `! grep -x one $0 || test ! -e ${stop}`, "{file}"],
+  });
+  assert.equal((await fleet.push("one\n")).code, 0);
+  Deno.writeTextFileSync(stop, "");
+  assert.match(
+    (await fleet.push("not b\n", "-batch=1")).stdout,
+    /\nNothing was pushed, but the file may still be on a\n {2}a: sh: exit status 1: one\n$/,
+  );
+});
+
 Deno.test("the waves of a push consist of the members that use the file", async () => {
   await using fleet = await Fleet.start("w1", "w2");
   for (const name of ["db1", "db2"]) await fleet.cluster.add(name);
@@ -168,16 +204,8 @@ Deno.test("a config that breaks a health check stops at the canary, which goes b
     new Map([["name", name], ["exec", exec]]);
   const { agent } = fleet.cluster.at(1);
   await fleet.cluster.at(1).reload({
-    checks: [
-      check("web", `! grep -s fatal ${fleet.fileOf("b")} || exit 2`),
-      // It has failed before, so it says nothing about the file.
-      check("disk", "exit 2"),
-    ],
+    checks: [check("web", `! grep -s fatal ${fleet.fileOf("b")} || exit 2`)],
   });
-  await until(
-    "disk fails",
-    () => agent.services.checks?.failing().length === 1,
-  );
   // The reload has removed its plug-in.
   await fleet.sync(1, "b");
   assert.equal((await fleet.push("one\n")).code, 0);
@@ -193,7 +221,7 @@ Deno.test("a config that breaks a health check stops at the canary, which goes b
   // An operator who means to stop the service drains the member first.
   await until(
     "web passes",
-    () => agent.services.checks?.failing().length === 1,
+    () => agent.services.checks?.failing().length === 0,
   );
   assert.equal((await run(fleet.cluster.at(1), drain, [])).code, 0);
   assert.equal((await fleet.push("fatal\n", "-batch=1")).code, 0);

@@ -24,12 +24,14 @@ class Member {
   failing: string[] = [];
   isDrained = false;
   isClosed = false;
+  canary = "";
   #deploys = 0;
   readonly #stateMachine = new RolloutStateMachine({
     inability: () => undefined,
     isStagedPush: () => false,
   });
   readonly verifier = new DeployVerifier({
+    name: () => "web1",
     isDrainedByOperator: () => this.isDrained,
     checks: () => ({
       failing: () => this.failing,
@@ -42,10 +44,16 @@ class Member {
     }),
   });
 
+  /** Which checks it reports as passed in its last rollout. */
+  get verified(): string | undefined {
+    return this.#stateMachine.handle({ do: "look" }, 0, 0).answer.verified;
+  }
+
   /** Runs a rollout after whose handler these checks fail. */
   async deploy(...failing: string[]): Promise<MemberRollout> {
     const from = { id: `${++this.#deploys}`, by: "command" };
-    this.#stateMachine.handle({ do: "begin", ...from, plan: PLAN }, 0, 0);
+    const plan = { ...PLAN, canary: this.canary };
+    this.#stateMachine.handle({ do: "begin", ...from, plan }, 0, 0);
     const { task } = this.#stateMachine.handle({ do: "run", ...from }, 0, 0);
     assert.ok(task);
     const attempt = this.verifier.begin(task.rollout);
@@ -86,4 +94,27 @@ Deno.test("a member repeats the checks that it has passed, unless it was drained
   assert.equal(await member.verifier.recheck(drained), "web");
   member.isClosed = true;
   assert.equal(await member.verifier.recheck(drained), undefined);
+});
+
+Deno.test("a canary must pass the checks that failed before, too", async () => {
+  const member = new Member();
+  member.canary = "web1";
+  member.failing = ["web"];
+  assert.equal((await member.deploy("web")).state, "failed");
+  assert.equal((await member.deploy()).state, "ok");
+  assert.equal(member.verified, "all");
+});
+
+Deno.test("a member is fully verified when the checks that failed before have recovered", async () => {
+  const member = new Member();
+  member.failing = ["web"];
+  const rollout = await member.deploy("web");
+  assert.equal(await member.verifier.recheck(rollout), undefined);
+  assert.equal(member.verified, "some");
+  member.failing = [];
+  assert.equal(await member.verifier.recheck(rollout), undefined);
+  assert.equal(member.verified, "all");
+  // From now on, the check is about the release.
+  member.failing = ["web"];
+  assert.equal(await member.verifier.recheck(rollout), "web");
 });

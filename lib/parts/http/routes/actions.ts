@@ -33,6 +33,16 @@ const OFFERS = object({
       action: ACTION,
       missing_rights: list(text("A scope"), "The scopes that the caller lacks"),
       warnings: WARNINGS,
+      refusal: optional(object({
+        text: text("With `all`: why the member would refuse the action"),
+        remedies: list(
+          object({
+            text: text("An instruction"),
+            code: text("The command or setting that it is about"),
+          }),
+          "Other ways to reach the goal",
+        ),
+      })),
     }),
     "The actions that fit the state of the member",
   ),
@@ -74,16 +84,25 @@ export function addActions(app: App): void {
   app.add("GET", PATH, {
     about: "List the actions that fit the state of a member",
     scope: "read",
+    query: {
+      all: optional(flag("Whether to ask the member and the load balancers")),
+    },
     answer: OFFERS,
   }, async (call) => {
-    const { caller, path: { name } } = call;
-    const offers = await (await load()).availableActions(agent, call, name);
+    const { caller, path: { name }, query: { all = false } } = call;
+    const missingFor = (action: MemberAction) =>
+      scopesFor(action, name).filter((scope) => !caller.rights.allows(scope));
+    const { availableActions } = await load();
+    let offers = await availableActions(agent, call, name, false);
+    // A caller who may only read must not cause queries to all members.
+    if (all && offers.every(({ action }) => missingFor(action).length === 0)) {
+      offers = await availableActions(agent, call, name, true);
+    }
     return json({
-      actions: offers.map(({ action, warnings }) => ({
+      actions: offers.map(({ action, ...rest }) => ({
         action,
-        missing_rights: scopesFor(action, name)
-          .filter((scope) => !caller.rights.allows(scope)),
-        warnings,
+        missing_rights: missingFor(action),
+        ...rest,
       })),
       local_only: await isLocalOnly(caller),
     });

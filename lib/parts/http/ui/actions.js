@@ -15,6 +15,7 @@ import { ask, failureOf, retry, storeToken, userToken } from "./stream.js";
  * @property {Action} action
  * @property {readonly string[]} missing_rights
  * @property {readonly string[]} warnings
+ * @property {Pick<Outcome, "text" | "remedies">} [refusal]
  *
  * @typedef {object} Offers
  * @property {readonly Offer[]} actions
@@ -36,7 +37,7 @@ const CHOSEN = "serf-action-chosen";
 /** The window's event after an action, which may have changed the available actions. */
 const FINISHED = "serf-action-finished";
 
-const OFFERS_TIMEOUT_MS = 10_000;
+const OFFERS_TIMEOUT_MS = 20_000;
 /** Longer than the agent waits for a member that does not answer. */
 const ACTION_TIMEOUT_MS = 60_000;
 
@@ -65,21 +66,22 @@ const WORDS = {
  * The buttons in the panel of a member. They are fetched again when `status` changes.
  *
  * @typedef {{ name: string, status: string }} Props
- * @extends {Component<Props, { offers: Offers | undefined, error: string }>}
+ * @typedef {{ offers: Offers | undefined, error: string, isAsking: boolean }} Loaded
+ * @extends {Component<Props, Loaded>}
  */
 export class Actions extends Component {
-  /** @type {{ offers: Offers | undefined, error: string }} */
-  state = { offers: undefined, error: "" };
+  /** @type {Loaded} */
+  state = { offers: undefined, error: "", isAsking: false };
   /** Counts the requests, so that a late answer does not replace a newer one. */
   #requests = 0;
 
   componentDidMount() {
-    addEventListener(FINISHED, this.#load);
+    addEventListener(FINISHED, this.#reload);
     this.#load();
   }
 
   componentWillUnmount() {
-    removeEventListener(FINISHED, this.#load);
+    removeEventListener(FINISHED, this.#reload);
     this.#requests++;
   }
 
@@ -89,14 +91,20 @@ export class Actions extends Component {
     if (this.props.name !== name || this.props.status !== status) this.#load();
   }
 
-  /** Fetches and shows the available actions. Returns them, or `undefined` after an error. */
-  #load = async () => {
+  #reload = () => this.#load();
+
+  /**
+   * Fetches and shows the available actions. Returns them, or `undefined` after an error.
+   *
+   * @param {boolean} asksAll whether the agent asks the member and the load balancers
+   */
+  async #load(asksAll = false) {
     const request = ++this.#requests;
     try {
       const signal = AbortSignal.timeout(OFFERS_TIMEOUT_MS);
+      const path = pathOf(this.props.name) + (asksAll ? "?all=true" : "");
       /** @type {Offers} */
-      const offers = await (await ask(pathOf(this.props.name), { signal }))
-        .json();
+      const offers = await (await ask(path, { signal })).json();
       if (request === this.#requests) this.setState({ offers, error: "" });
       return offers;
     } catch (error) {
@@ -104,7 +112,7 @@ export class Actions extends Component {
       if (request === this.#requests) this.setState({ error: `${text}.` });
       return undefined;
     }
-  };
+  }
 
   /**
    * Opens the dialog with fresh warnings, because other members may have failed meanwhile.
@@ -113,8 +121,10 @@ export class Actions extends Component {
    */
   async #choose(action) {
     const { name } = this.props;
-    const offer = (await this.#load())?.actions
+    this.setState({ isAsking: true });
+    const offer = (await this.#load(true))?.actions
       .find((each) => each.action === action);
+    this.setState({ isAsking: false });
     if (offer?.missing_rights.length !== 0) return;
     const detail = { name, offer };
     dispatchEvent(new CustomEvent(CHOSEN, { detail }));
@@ -135,7 +145,7 @@ export class Actions extends Component {
   };
 
   render() {
-    const { offers, error } = this.state;
+    const { offers, error, isAsking } = this.state;
     const actions = offers?.actions ?? [];
     const missing = actions.flatMap((offer) => offer.missing_rights);
     // The buttons have no keys, so that the focus stays when one action replaces another.
@@ -150,6 +160,7 @@ export class Actions extends Component {
             >${WORDS[action].label}…</button>
           `
         )}
+        ${isAsking && html`<p role="status">Asking the cluster…</p>`}
         ${missing.length > 0 && html`
           <p id="missing-rights">${rightsText(missing, offers?.local_only)}</p>
         `}
@@ -189,7 +200,9 @@ export class ActionDialog extends Component {
       // The dialog shows one action until its outcome is known.
       if (this.state.isActing) return this.#show();
       const choice = /** @type {CustomEvent<Choice>} */ (event).detail;
-      this.setState({ choice, outcome: undefined }, this.#show);
+      const { refusal } = choice.offer;
+      const outcome = refusal && { hasFailed: true, ...refusal };
+      this.setState({ choice, outcome }, this.#show);
     });
   }
 

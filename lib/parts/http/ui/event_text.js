@@ -168,7 +168,7 @@ export class TimelineFormatter {
     if (request.do === "abort") {
       return [line("warning", `is aborted, from ${from}`)];
     }
-    if (request.do !== "end") return lines;
+    if (request.do !== "end" || request.isPartial) return lines;
     const { kind, text } = endOf(request);
     return [...lines, line(kind, text)];
   }

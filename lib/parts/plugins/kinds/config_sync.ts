@@ -64,6 +64,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     }
     /** The digest of the version in this cycle. */
     let sha256: string | undefined;
+    let isStaged = false;
+    /** The error of a cycle that only lacks a version. */
+    let absenceText = "";
     /**
      * Whether this cycle installs the version. If not, a failure may only mean that the program is
      * down.
@@ -106,12 +109,15 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         }
         const pushed = await pushedFiles.read(config);
         sha256 = pushed?.sha256;
+        isStaged = pushed?.isStaged ?? false;
         isNew = false;
         if (refused?.sha256 !== sha256) refused = undefined;
         if (refused !== undefined) throw refused.error;
         if (pushed !== undefined) return pushed.content;
-        throw new PluginError(pushedFiles.absenceText(config));
+        absenceText = pushedFiles.absenceText(config);
+        throw new PluginError(absenceText);
       },
+      isStaged: () => isStaged,
       async check(candidate) {
         isNew = true;
         await checkCandidate(check, candidate);
@@ -123,7 +129,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         if (verify !== undefined) await run(verify, true);
       },
       onCycleEnd(problem) {
-        if (sha256 !== undefined) subscription?.report(sha256, problem);
+        subscription?.report(
+          sha256,
+          problem === absenceText ? undefined : problem,
+        );
       },
       close: () => Promise.resolve(subscription?.close()),
     };

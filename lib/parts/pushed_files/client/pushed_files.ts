@@ -27,6 +27,8 @@ import { pollUntilClear } from "../../../client_side/polling.ts";
 
 /** How long a member of an earlier release may take to refuse a version, ms. */
 const LEGACY_REFUSAL_MS = 5_000;
+/** The longest time that members need to notice a stopped push and roll back, ms. */
+export const ROLLBACK_MS = 20_000;
 
 /** The status of one config at one member. */
 export interface NodeStatus extends Omit<PushedStatus, "state"> {
@@ -93,13 +95,18 @@ export async function stagingMembers(
   name: string,
 ): Promise<StagingMembers> {
   const nodes = fileReceivers(await client.members({ status: "alive" }));
-  // Ask three times, because a member whose answer is lost would get the file unstaged.
-  const stagingCapable = [...await versionsAt(client, name, nodes, 3)]
-    .filter(([, { isTrial }]) => isTrial !== undefined);
-  const withPlugin = stagingCapable.filter(([, status]) => mayUse(status));
+  const answers = await versionsAt(client, name, nodes, 3);
+  // A silent member stays in the waves. Otherwise it would get the file untested, with the last push.
+  const stagingCapable = nodes.filter((node) =>
+    !answers.has(node) || answers.get(node)?.isTrial !== undefined
+  );
+  const withPlugin = stagingCapable.filter((node) => {
+    const status = answers.get(node);
+    return status === undefined || mayUse(status);
+  });
   return {
-    stagingCapable: new Set(stagingCapable.map(([node]) => node)),
-    withPlugin: new Set(withPlugin.map(([node]) => node)),
+    stagingCapable: new Set(stagingCapable),
+    withPlugin: new Set(withPlugin),
   };
 }
 
@@ -140,19 +147,22 @@ export async function planWaves(
 }
 
 /**
- * Waits until members have rolled back a staged config, and use the previous version again.
+ * Waits until members have rolled back a staged config, at most `ROLLBACK_MS`.
  *
- * @returns the members that have not confirmed this within `limitMs`
+ * @param nodes members that have tried the config
+ * @returns the members that may still have it, each with the reason
  */
 export async function awaitRollback(
   client: RpcClient,
   name: string,
   nodes: readonly string[],
-  limitMs: number,
-): Promise<readonly string[]> {
+): Promise<ReadonlyMap<string, string>> {
+  const answers = new Map<string, PushedStatus>();
   let pending = nodes;
-  const late = await pollUntilClear(limitMs, async () => {
-    const answers = await versionsAt(client, name, pending);
+  await pollUntilClear(ROLLBACK_MS, async () => {
+    for (const [node, answer] of await versionsAt(client, name, pending)) {
+      answers.set(node, answer);
+    }
     pending = pending.filter((node) => {
       const { isTrial = true, hasPlugin = false } = answers.get(node) ?? {};
       // `hasPlugin` means that a plug-in has not yet written the previous version back.
@@ -160,7 +170,20 @@ export async function awaitRollback(
     });
     return pending.length === 0 ? undefined : pending;
   });
-  return late ?? [];
+  return new Map(nodes.flatMap((node) => {
+    const problem = rollbackProblem(answers.get(node));
+    return problem === undefined ? [] : [[node, problem]];
+  }));
+}
+
+function rollbackProblem(status: PushedStatus | undefined): string | undefined {
+  if (status === undefined) return "it does not answer";
+  const { state, isTrial, hasPlugin, isWanted, problem } = status;
+  if (isTrial || hasPlugin) return "it has not finished its rollback";
+  if (problem !== undefined) return problem;
+  return state === "none" && hasPlugin === undefined && isWanted !== false
+    ? "its agent, of 0.2.3 or earlier, does not revert a first version"
+    : undefined;
 }
 
 /** Combines the members' answers into an overview, with one entry for each member. */

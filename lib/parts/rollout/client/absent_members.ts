@@ -4,10 +4,11 @@
  * restarts.
  */
 
+import { shortList } from "../../../kit/visible.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import type { Rollout } from "./state.ts";
-import type { MemberSnapshot } from "./waves.ts";
+import type { MemberSnapshot } from "../roles.ts";
 
 /** Lists the members that are alive or expected back, and which of them match `where`. */
 export async function takeMemberSnapshot(
@@ -56,6 +57,12 @@ export function absentNonTargets(
       status !== "alive" && !matching.has(name)
     ),
   );
+}
+
+/** The warning about the members of `absentNonTargets`. */
+export function absentBalancersText(names: readonly string[]): string {
+  return `a load balancer at ${shortList(names)} would not learn of drains, ` +
+    "because its agent is down";
 }
 
 function statusesOf(members: readonly ViewMember[]): Map<string, string> {

@@ -4,6 +4,7 @@ import type { RpcClient } from "../../../api/rpc_client.ts";
 import { utf8Bytes, utf8Text } from "../../../kit/bytes.ts";
 import { groupsOf } from "../../../kit/name_groups.ts";
 import { monotonicMs, pause } from "../../../net/clock.ts";
+import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import { ROLLOUT } from "../../query_definitions.ts";
 import type { RolloutAnswer, RolloutRequest } from "../messages.ts";
 import type { ViewMember } from "../../../views/member.ts";
@@ -100,6 +101,14 @@ export class ClientCluster {
   /** See `membersWithUnknownTags`. */
   withUnknownTags(): Promise<readonly string[]> {
     return membersWithUnknownTags(this.client);
+  }
+
+  /** Waits until members no longer use the file of a staged push; see `awaitRollback`. */
+  async awaitRollback(nodes: readonly string[]): Promise<void> {
+    const { awaitRollback } = await import(
+      "../../pushed_files/client/pushed_files.ts"
+    );
+    await awaitRollback(this.client, pushedNameOf(this.name) ?? "", nodes);
   }
 
   /** Sends a request, and waits a few seconds for the answers of the members in `options.of`. */

@@ -13,7 +13,8 @@
  *     drain ──load balancers confirm──▶ run ──▶ settle, recheck ──they confirm its end──▶ ...
  *
  * Before each wave, and until its handlers start, `traffic.ts` checks that a server is
- * left. After each wave, `wave_end.ts` waits and checks that its members are still healthy.
+ * left. After each wave, `wave_end.ts` waits and checks that its members are still healthy. A
+ * staged push that stops is taken back by `revert.ts`.
  *
  * The members do the work and remember their states (`lib/parts/rollout/state_machine.ts`). The command
  * only polls them with idempotent requests. So it may be killed at any time, and lost packets do no
@@ -26,6 +27,8 @@
  */
 
 import { formatDuration } from "../../../kit/duration.ts";
+import { shortList } from "../../../kit/visible.ts";
+import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import { newRunId } from "../../../net/entropy.ts";
 import { LEASE_MS } from "../state_machine.ts";
 import type {
@@ -58,7 +61,11 @@ import {
   type Rollout,
   RolloutError,
   stopReason,
+  UNVERIFIED,
+  UnverifiedError,
+  unverifiedMembers,
 } from "./state.ts";
+import { revertInWaves } from "./revert.ts";
 import { RolloutTraffic } from "./traffic.ts";
 import { WaveEnd } from "./wave_end.ts";
 
@@ -66,6 +73,7 @@ import { WaveEnd } from "./wave_end.ts";
 export interface RolloutScreen {
   begun(rollout: Rollout): void;
   waveBegun(nodes: readonly string[]): void;
+  revertBegun(nodes: readonly string[]): void;
   changed(node: string, report: MemberReport): void;
   settling(ms: number, isLast: boolean): void;
   /** Shows a remark about a member that does not change its state. */
@@ -76,7 +84,10 @@ export interface CoordinatorOptions {
   readonly screen?: RolloutScreen | undefined;
   /** Receives each warning, as a sentence without its period. */
   readonly warn?: (text: string) => void;
-  /** Whether a wave may leave no server. It is not in the plan, so `-resume` needs it again. */
+  /**
+   * Whether a wave may leave no server, and the release need not be seen working. It is not in the
+   * plan, so `-resume` needs it again.
+   */
   readonly isForced?: boolean;
 }
 
@@ -101,8 +112,13 @@ export class RolloutCoordinator {
   /** The members that remember rollouts, including those that this rollout does not select. */
   #recorders: readonly string[] = [];
   #id = "";
-  /** Aborted by `end`, which stops the renewal of the lease. */
+  /** Aborted when `end` is called, so that no further step begins. */
   readonly #ended = new AbortController();
+  /** Aborted when the lease is released, which stops its renewal. */
+  readonly #released = new AbortController();
+  #ending: Promise<void> | undefined;
+  /** Whether `conclude` is running, or has succeeded. */
+  #isConcluded = false;
   #rollout: Rollout | undefined;
   #traffic: RolloutTraffic | undefined;
   readonly #late: string[] = [];
@@ -110,9 +126,12 @@ export class RolloutCoordinator {
   /** Why the command has not succeeded, for the members' timelines. */
   #error: string | undefined = "Interrupted";
   #needsForce = false;
+  #isUnverified = false;
   #wasAborted = false;
   #hasSent = false;
   #missed: ReadonlyMap<string, string> = new Map();
+  /** The statuses of members that had left, or no longer matched, when their turn came. */
+  readonly #skipped = new Map<string, string>();
 
   constructor(
     private readonly cluster: RolloutCluster,
@@ -134,6 +153,11 @@ export class RolloutCoordinator {
     return this.#needsForce;
   }
 
+  /** Whether the rollout has failed because no member was seen working. */
+  get isUnverified(): boolean {
+    return this.#isUnverified;
+  }
+
   /** Whether the rollout was ended with `-abort`. */
   get wasAborted(): boolean {
     return this.#wasAborted;
@@ -144,9 +168,9 @@ export class RolloutCoordinator {
     return this.#hasSent;
   }
 
-  /** The statuses of members that match the tags, but were absent. */
+  /** The statuses of members that were selected or absent, and that the rollout has passed over. */
   get missed(): ReadonlyMap<string, string> {
-    return this.#missed;
+    return new Map([...this.#skipped, ...this.#missed]);
   }
 
   /** The statuses of members that were absent during a drain, and may have load balancers. */
@@ -174,11 +198,14 @@ export class RolloutCoordinator {
       this.screen?.begun(rollout);
       await this.#runWaves(rollout, traffic);
       this.#requireRunning();
+      this.#isConcluded = true;
       await conclude?.(rollout.plan);
       this.#error = undefined;
     } catch (error) {
+      this.#isConcluded = false;
       this.#error = (error as Error).message;
       this.#needsForce = error instanceof LastServerError;
+      this.#isUnverified = error instanceof UnverifiedError;
       this.#wasAborted = error instanceof AbortedError;
       throw error;
     } finally {
@@ -190,13 +217,33 @@ export class RolloutCoordinator {
 
   /**
    * Releases the lease, so that other commands can begin or resume. Drained members whose handlers
-   * have not started get traffic again, and `run` begins no further step.
+   * have not started get traffic again, and `run` begins no further step. An unfinished staged push
+   * is reverted first.
    *
    * @param isCancelled whether the members should forget the rollout, because nothing was deployed
    */
-  async end(isCancelled = false): Promise<void> {
-    if (this.#ended.signal.aborted) return;
+  end(isCancelled = false): Promise<void> {
     this.#ended.abort();
+    return this.#ending ??= this.#revert().then(() =>
+      this.#release(isCancelled)
+    );
+  }
+
+  async #revert(): Promise<void> {
+    const [rollout, traffic] = [this.#rollout, this.#traffic];
+    if (!rollout || !traffic || !pushedNameOf(rollout.plan.name)) return;
+    // An abort has ended all leases already.
+    if (this.#isConcluded || this.#wasAborted) return;
+    await revertInWaves(this.cluster, rollout, traffic, {
+      by: this.#by,
+      onWave: (nodes) => this.screen?.revertBegun(nodes),
+    })
+      // Without a connection, the leases expire, and the members revert by themselves.
+      .catch(() => {});
+  }
+
+  async #release(isCancelled: boolean): Promise<void> {
+    this.#released.abort();
     if (this.#id === "") return;
     const groups = this.#progressEvents.drain();
     // Send the last results with `end`, so that no timeline shows them after the end.
@@ -274,6 +321,14 @@ export class RolloutCoordinator {
       this.#error = (error as Error).message;
       await this.end(!isResumed);
       throw error;
+    }
+    const unchecked = namesIn(this.#members, "waiting")
+      .filter((node) => !answers.has(node));
+    if (unchecked.length > 0) {
+      this.options.warn?.(
+        "deployed without checks, because HashiCorp's agent has none: " +
+          shortList(unchecked),
+      );
     }
     const gone = goneCount(plan, selected);
     return { id, plan, members: this.#members, gone, begunMs };
@@ -380,10 +435,40 @@ export class RolloutCoordinator {
       }
       const waiting = namesIn(members, "waiting");
       if (waiting.length === 0) break;
-      await runWave(await traffic.nextWave(waiting));
+      const isAfterCanary = rollout.plan.canary !== "" &&
+        namesIn(members, "ok").length === 1;
+      if (isAfterCanary) this.#requireVerified();
+      const wave = await traffic.nextWave(waiting);
+      if (wave.length === 0) await this.#skip(waiting);
+      else await runWave(wave);
     }
     const failed = failedCount(rollout);
     if (failed > 0) throw new RolloutError(`${failed} failed`);
+    this.#requireVerified();
+  }
+
+  /** @throws {UnverifiedError} if checks fail at all deployed members that have checks */
+  #requireVerified(): void {
+    const unverified = unverifiedMembers(this.#members);
+    if (unverified.length === 0 || this.options.isForced) return;
+    for (const node of unverified) this.#change(node, UNVERIFIED);
+    throw new UnverifiedError("No deployed member passes all its checks");
+  }
+
+  /** Takes members out of the rollout that have left, or no longer match. */
+  async #skip(nodes: readonly string[]): Promise<void> {
+    if (nodes.length === this.#members.size) {
+      throw new RolloutError("No live member matches any more");
+    }
+    const statuses = new Map(
+      (await this.cluster.members()).map(({ name, status }) => [name, status]),
+    );
+    for (const node of nodes) {
+      const status = statuses.get(node) ?? "unknown";
+      this.#members.delete(node);
+      this.#skipped.set(node, status);
+      if (status === "alive") this.screen?.remark(node, "no longer matches");
+    }
   }
 
   async #deployWave(
@@ -576,8 +661,9 @@ export class RolloutCoordinator {
   }
 
   #change(node: string, report: MemberReport): void {
-    if (this.#members.get(node)?.state === report.state) return;
+    const { state } = this.#members.get(node) ?? {};
     this.#members.set(node, report);
+    if (state === report.state) return;
     this.screen?.changed(node, report);
     this.#progressEvents.add(node, report);
   }
@@ -604,9 +690,9 @@ export class RolloutCoordinator {
     return await this.cluster.ask(request, options);
   }
 
-  /** Renews the lease until `end` is called. */
+  /** Renews the lease until it is released. */
   async #renewLease(): Promise<void> {
-    const { signal } = this.#ended;
+    const { signal } = this.#released;
     while (!signal.aborted) {
       try {
         await this.cluster.broadcast({ do: "hold", ...this.#sender });

@@ -104,7 +104,10 @@ export class Rechecks {
     }, cluster);
     const text = `its checks did not pass within ${formatDuration(timeoutMs)}`;
     for (const node of late ?? []) {
-      if (latest.has(node)) results.set(node, { state: "unknown", text });
+      const answer = latest.get(node);
+      // It may only be waiting for the checks that it ignores.
+      const isExcused = answer?.verified === "some" && !answer.waitsFor;
+      if (answer && !isExcused) results.set(node, { state: "unknown", text });
     }
     return results;
   }

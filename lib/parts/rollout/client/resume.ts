@@ -1,7 +1,6 @@
 /**
- * Checks that `-resume` has found the rollout that the user means. A pipeline retries with
- * `rollout deploy v2 || rollout -resume -retry deploy v2`. If the first command was refused, the
- * second one finds the finished rollout of v1, and must not report that as a success.
+ * Checks that `-resume` has found the rollout that the user means. If a pipeline's rollout of v2 was
+ * refused, its retry finds the finished rollout of v1, and must not report that as a success.
  */
 
 import { quoteText } from "../../../kit/quote.ts";

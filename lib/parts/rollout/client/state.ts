@@ -1,4 +1,4 @@
-/** The command's view of a rollout, and the rule for when too many members have failed. */
+/** The command's view of a rollout, and the rules for when it has not succeeded. */
 
 import { oneLine, shortList } from "../../../kit/visible.ts";
 import { ABORTED_TEXT } from "../state_machine.ts";
@@ -40,6 +40,9 @@ export class RolloutError extends Error {
 export class LastServerError extends RolloutError {
   override name = "LastServerError";
 }
+
+/** No deployed member has shown that the release works. `-force` overrides it. */
+export class UnverifiedError extends RolloutError {}
 
 /** The rollout was ended on purpose, with `-abort`. */
 export class AbortedError extends RolloutError {}
@@ -89,4 +92,22 @@ export function stopReason(rollout: Rollout): string | undefined {
     return "the canary";
   }
   return failed > maxFailed ? `${failed}` : undefined;
+}
+
+/** The report of a member in `unverifiedMembers`. */
+export const UNVERIFIED: MemberReport = {
+  state: "unknown",
+  text: "a check still fails, as it did before the deploy",
+};
+
+/**
+ * A release must be seen working somewhere. Returns the deployed members that have passed only some
+ * of their checks, unless another one has passed all.
+ */
+export function unverifiedMembers(members: Rollout["members"]): string[] {
+  const { all, some = [] } = Object.groupBy(
+    namesIn(members, "ok"),
+    (node) => members.get(node)?.verified ?? "none",
+  );
+  return all === undefined ? some : [];
 }

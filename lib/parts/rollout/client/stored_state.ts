@@ -10,7 +10,13 @@ import type {
   RolloutRequest,
 } from "../messages.ts";
 import type { RolloutCluster } from "./cluster.ts";
-import { type MemberReport, type Rollout, RolloutError } from "./state.ts";
+import {
+  type MemberReport,
+  type Rollout,
+  RolloutError,
+  UNVERIFIED,
+  unverifiedMembers,
+} from "./state.ts";
 
 /** A member that sends only acks in this many rounds is assumed to run HashiCorp's agent. */
 const ROUNDS = 3;
@@ -96,6 +102,7 @@ export async function readRollout(
     return answer.id === id ? answer : { state: "unknown", text };
   };
   const members = new Map(selected.map((node) => [node, reportOf(node)]));
+  for (const node of unverifiedMembers(members)) members.set(node, UNVERIFIED);
   return { id, plan, members, gone: goneCount(plan, selected), begunMs };
 }
 

@@ -12,18 +12,19 @@
  * The same holds for the file of a staged push. A member that a load balancer has marked down does
  * not count as a server.
  *
- * `waves.ts` has the pure rules for choosing a wave, and `coordinator.ts` runs the waves.
+ * `../roles.ts` has the pure rules for choosing a wave, and `coordinator.ts` runs the waves.
  */
 
 import { formatDuration } from "../../../kit/duration.ts";
-import { shortList } from "../../../kit/visible.ts";
 import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import type { RolloutAnswer } from "../messages.ts";
 import { batchSize } from "../waves.ts";
-import { healthOf, type ViewMember } from "../../../views/member.ts";
-import { Balancers, type NeededServer } from "./balancers.ts";
+import { healthOf, isLeaving, type ViewMember } from "../../../views/member.ts";
+import { Balancers, BALANCERS_MS } from "../balancers.ts";
+import { listText, OTHER_SERVER_MS, roleText } from "../last_server.ts";
 import { pollUntilClear } from "../../../client_side/polling.ts";
 import {
+  absentBalancersText,
   absentNonTargets,
   missedMembers,
   takeMemberSnapshot,
@@ -36,12 +37,8 @@ import {
   RolloutError,
   statusList,
 } from "./state.ts";
-import { type MemberSnapshot, Roles, type Wave } from "./waves.ts";
+import { type MemberSnapshot, Roles, type Wave } from "../roles.ts";
 
-/** The longest wait until all load balancers have seen a drain, or its end, ms. */
-const BALANCERS_MS = 60_000;
-/** How long a rollout waits for another server before it stops, ms. An agent may be restarting. */
-const OTHER_SERVER_MS = 10_000;
 /** A deployed member has failed if one of its checks stays critical for this long, ms. */
 const CRITICAL_MS = 20_000;
 
@@ -119,24 +116,28 @@ export class RolloutTraffic {
   }
 
   /**
-   * Chooses the next wave. The canary goes first, and alone.
+   * Chooses the next wave. The canary goes first, and alone. Members that have left, or no longer
+   * match, are passed over.
    *
-   * @returns at least one member
+   * @returns no member if only such members are waiting
    * @throws {LastServerError} if each waiting member is the last server of its role or list
    */
   async nextWave(waiting: readonly string[]): Promise<readonly string[]> {
     const { plan: { batch, canary, total }, members } = this.rollout;
     // The total is from the start, so that a resumed rollout keeps the size of its waves.
     const all = total ?? members.size;
-    // The release may have killed the canary, so another member must take its role.
-    const lacksCanary = canary !== "" && !members.has(canary) &&
-      namesIn(members, "ok").length === 0;
-    const size = lacksCanary ? 1 : batchSize(batch, all);
-    const candidates = waiting.includes(canary) ? [canary] : waiting;
     let nodes: readonly string[] = [];
     const obstacle = await pollUntilClear(OTHER_SERVER_MS, async () => {
       await this.#balancers.refreshDown();
-      const roles = new Roles(await this.#refreshSnapshot());
+      const snapshot = await this.#refreshSnapshot();
+      const roles = new Roles(snapshot);
+      const present = stillSelected(waiting, snapshot);
+      const candidates = present.includes(canary) ? [canary] : present;
+      // The release may have killed the canary, so another member must take its role.
+      const isFirst = canary !== "" && namesIn(members, "ok").length === 0;
+      const size = isFirst && !present.includes(canary)
+        ? 1
+        : batchSize(batch, all);
       const lists = new Map<string, string>();
       const wave = await this.#choose(roles, candidates, size, all, lists);
       const [first] = wave.deferred;
@@ -193,13 +194,13 @@ export class RolloutTraffic {
     const check = this.#balancers.check(false);
     await this.awaitBalancers(async () => {
       const alive = await this.#alive(nodes);
-      const answers = await this.#askAbout(alive.filter(isDrained));
+      const answers = await this.#askAbout(namesOf(alive.filter(isDrained)));
       const unheard = [...answers].find(([, each]) => each.isDrained === false);
       if (unheard !== undefined) {
         const [node] = unheard;
         return `this agent has not yet learned that the drain of ${node} has ended`;
       }
-      const names = alive.map(({ name }) => name);
+      const names = namesOf(alive);
       return await check(names.filter((name) => !answers.get(name)?.isDrained));
     });
   }
@@ -219,6 +220,12 @@ export class RolloutTraffic {
     throw new RolloutError(`Stopped after ${limit}, because ${text}`);
   }
 
+  /** Selects the members that say that none of their checks fails now. */
+  async healthy(nodes: readonly string[]): Promise<readonly string[]> {
+    const answers = await this.#askAbout(nodes);
+    return nodes.filter((node) => answers.get(node)?.isHealthy);
+  }
+
   /**
    * Finds deployed members whose checks stay critical, by their tags. This is for members that
    * cannot repeat their checks, because their agents have restarted or are of an earlier release.
@@ -234,10 +241,10 @@ export class RolloutTraffic {
         !isDrained(member) && healthOf(member).state === "critical"
       );
       // Ask the member itself: the tag of a flapping check stays critical after it passes again.
-      const answers = await this.#askAbout(critical);
+      const answers = await this.#askAbout(namesOf(critical));
       const failing = critical
         .filter(({ name }) => answers.get(name)?.isHealthy !== true);
-      pending = failing.map(({ name }) => name);
+      pending = namesOf(failing);
       if (failing.length === 0) return undefined;
       return new Map(failing.map((member) => {
         const { checks, isPending } = healthOf(member);
@@ -309,10 +316,7 @@ export class RolloutTraffic {
     );
     if (fresh.size === 0) return;
     for (const [name, status] of fresh) this.#unconfirmed.set(name, status);
-    this.warn(
-      `a load balancer at ${shortList([...fresh.keys()])} would not learn ` +
-        "of drains, because its agent is down",
-    );
+    this.warn(absentBalancersText([...fresh.keys()]));
   }
 
   async #refreshSnapshot(): Promise<MemberSnapshot> {
@@ -329,12 +333,12 @@ export class RolloutTraffic {
 
   /** Asks members directly for their drain and health, because their tags reach us with a delay. */
   async #askAbout(
-    members: readonly ViewMember[],
+    targets: readonly string[],
   ): Promise<ReadonlyMap<string, RolloutAnswer>> {
-    if (members.length === 0) return new Map();
+    if (targets.length === 0) return new Map();
     const { answers } = await this.cluster.ask(
       { do: "recall", id: this.rollout.id, nodes: [] },
-      { targets: members.map(({ name }) => name) },
+      { targets },
     );
     return answers;
   }
@@ -344,12 +348,14 @@ function isDrained({ service }: ViewMember): boolean {
   return service.isDraining;
 }
 
-/** Names a plug-in's list, to follow the word "server" in a message. */
-function listText({ plugin, agent }: NeededServer): string {
-  return ` of plug-in ${plugin} at ${agent}`;
+function namesOf(members: readonly ViewMember[]): string[] {
+  return members.map(({ name }) => name);
 }
 
-/** Names a role, to follow the word "server" in a message. */
-function roleText(role: string): string {
-  return role === "" ? "" : ` of role ${role}`;
+function stillSelected(
+  nodes: readonly string[],
+  { members, matching }: MemberSnapshot,
+): readonly string[] {
+  const leaving = new Set(namesOf(members.filter(isLeaving)));
+  return nodes.filter((node) => matching.has(node) && !leaving.has(node));
 }

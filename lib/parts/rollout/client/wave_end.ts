@@ -89,11 +89,17 @@ export class WaveEnd {
         options.change(node, { state: "failed", text });
       }
     }
-    const excused = successful()
-      .filter((node) => members.get(node)?.verified === "some");
+    const isExcused = (node: string) => members.get(node)?.verified === "some";
+    // Agents of 0.2.3 do not report that an ignored check has recovered.
+    const doubtful = [...new Set([...wave, ...rechecked.keys()])];
+    for (const node of await traffic.healthy(doubtful.filter(isExcused))) {
+      const report = members.get(node) as MemberReport;
+      options.change(node, { ...report, verified: "all" });
+    }
+    const excused = successful().filter(isExcused);
     if (excused.length > 0) {
       options.warn(
-        "checks that already failed before the deploy are ignored at " +
+        "checks that failed before the deploy still fail at " +
           `${shortList(excused)}, so the service may be down there`,
       );
     }

@@ -44,7 +44,7 @@ class Bench implements AsyncDisposable, PushedFiles {
   read() {
     const sha256 = String(this.#version);
     const content = this.#content;
-    return Promise.resolve(content && { sha256, content });
+    return Promise.resolve(content && { sha256, content, isStaged: false });
   }
 
   absenceText(name: string): string {
@@ -54,10 +54,12 @@ class Bench implements AsyncDisposable, PushedFiles {
   subscribe(_: string, listener: () => void): PushedSubscription {
     this.#listener = listener;
     return {
-      report: (sha256, problem) =>
+      report: (sha256, problem) => {
+        if (sha256 === undefined) return;
         this.reports.push(
           problem === undefined ? sha256 : `${sha256}: ${problem}`,
-        ),
+        );
+      },
       close() {},
     };
   }

@@ -292,8 +292,74 @@ Deno.test("a rollout warns if it has not required all checks of a member", async
   });
   await cluster.clock.run(steering.run(begin({ ...STRICT, batch: "1/1" })));
   assert.deepEqual(warnings, [
-    "checks that already failed before the deploy are ignored at n1, so the service may be down there",
+    "checks that failed before the deploy still fail at n1, so the service may be down there",
   ]);
+});
+
+Deno.test("a release that no member has shown to work fails, unless it is forced", async () => {
+  const unverified = "No deployed member passes all its checks";
+  for (const [canary, runs] of [["", [1, 1]], ["n1", [0, 1]]] as const) {
+    // Like agents of 0.2.3, these members let even a canary ignore a check.
+    const cluster = checkedCluster(2, Infinity);
+    cluster.set("n1", { tags: { check: "critical:web" } });
+    if (canary === "") cluster.set("n0", { tags: { check: "critical:web" } });
+    for (const task of [begin({ ...STRICT, canary }), RESUME, RETRY]) {
+      const { error, steering } = await finish(cluster, task);
+      assert.equal(error, unverified);
+      assert.equal(steering.rollout?.members.get("n1")?.state, "unknown");
+      assert.deepEqual(runsOf(cluster), runs);
+    }
+    const work = new RolloutCoordinator(cluster.connect(), { isForced: true })
+      .run(RESUME);
+    await cluster.clock.run(work);
+    await work;
+    assert.deepEqual(runsOf(cluster), [1, 1]);
+  }
+});
+
+Deno.test("a waiting member that has left, or no longer matches, is away", async () => {
+  const cluster = checkedCluster(4, Infinity);
+  const where = { name: "n." };
+  cluster.clock.pause(3_000).then(() => {
+    cluster.set("n1", { status: "left" });
+    where.name = "n[^2]";
+  });
+  const { error, steering } = await finish(
+    cluster,
+    begin({ ...STRICT, where }),
+  );
+  assert.equal(error, "");
+  assert.deepEqual(runsOf(cluster), [1, 0, 0, 1]);
+  assert.deepEqual([...steering.missed], [["n1", "left"], ["n2", "alive"]]);
+});
+
+Deno.test("a rollout names the members that it deploys without checks", async () => {
+  const cluster = new FakeCluster(1, 1, 2);
+  const warnings: string[] = [];
+  const steering = new RolloutCoordinator(cluster.connect(), {
+    warn: (text) => warnings.push(text),
+  });
+  await cluster.clock.run(steering.run(begin(PLAN)));
+  assert.deepEqual(warnings, [
+    "deployed without checks, because HashiCorp's agent has none: g0, g1",
+  ]);
+});
+
+Deno.test("a staged push that stops is reverted one wave at a time, broken members first", async () => {
+  const cluster = checkedCluster(6, Infinity);
+  cluster.worksMs.set("n4", 0);
+  const plan = { ...STRICT, name: "config:app", batch: "2" };
+  const { error } = await finish(cluster, begin(plan));
+  assert.equal(error, "Stopped, because 1 failed");
+  const waves = Map.groupBy(cluster.releasedMs, ([, atMs]) => atMs);
+  assert.deepEqual(
+    [...waves.values()].map((wave) => wave.map(([name]) => name).join(" ")),
+    ["n4", "n0 n1", "n2 n3", "n5"],
+  );
+  const times = [...waves.keys()];
+  for (const [i, atMs] of times.slice(1).entries()) {
+    assert.ok(atMs >= (times[i] as number) + plan.settleMs);
+  }
 });
 
 Deno.test("checks that still fail at the timeout are no success", async () => {

@@ -145,6 +145,8 @@ export class FakeCluster {
   readonly worksMs = new Map<string, number>();
   /** The members that have repeated their checks, in order. */
   readonly rechecked: string[] = [];
+  /** When each member first lost its lease by an `end`, ms. */
+  readonly releasedMs = new Map<string, number>();
   /** Members whose handlers never end. */
   readonly hung = new Set<string>();
   /** Most members at work at the same time. */
@@ -200,6 +202,7 @@ export class FakeCluster {
       withUnknownTags: () => Promise.resolve(this.withUnknownTags),
       recentlyLeft: (names) =>
         alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
+      awaitRollback: () => alive(clock.pause(500)),
       ask: (request, options) => alive(this.#ask(request, options)),
       broadcast: (request) =>
         alive(
@@ -272,6 +275,9 @@ export class FakeCluster {
   ): RolloutAnswer {
     const { nowMs } = this.clock;
     const { answer, task } = ledger.handle(request, nowMs, nowMs);
+    if (request.do === "end" && answer.refused === undefined) {
+      this.releasedMs.set(name, nowMs);
+    }
     if (task?.do === "drain") this.#drain(name, ledger, task.rollout);
     const member = this.members.get(name);
     if (task?.do === "endDrain" || task?.do === "kill") member?.stop?.();

@@ -51,6 +51,8 @@ class Fleet {
   readonly probes = { all: 0, failed: 0 };
   /** Decides whether a probe of a server fails now. */
   fails: (name: string) => boolean = () => false;
+  /** The servers whose check has failed before the rollout. */
+  readonly sick = new Set<string>();
 
   constructor(seed: number, size = SERVERS) {
     this.cluster = new FakeCluster(seed, 0, 0);
@@ -79,6 +81,7 @@ class Fleet {
   #stateMachineOf(name: string): RolloutStateMachine {
     const health = this.#healthOf(name);
     const verifier = new DeployVerifier({
+      name: () => name,
       checks: () => health,
       isDrainedByOperator: () => false,
     });
@@ -122,7 +125,7 @@ class Fleet {
       return { level: isFailed ? "critical" : "passing", output: "" };
     };
     return {
-      failing: () => [],
+      failing: () => this.sick.has(name) ? ["web"] : [],
       verify: (options) =>
         verifyChecks([check], probe, options, {
           now: () => clock.nowMs,
@@ -201,4 +204,46 @@ Deno.test("a release that fails slowly is still found among flaky checks and ter
     clock.nowMs > (fleet.deployedMs.get(name) ?? Infinity) + 20_000;
   assert.equal(await fleet.rollOut(PLAN), "Stopped, because 1 failed");
   assert.ok(fleet.deployedMs.size < 10, `${fleet.deployedMs.size}`);
+});
+
+Deno.test("five sick servers do not stop a good release", async () => {
+  for (const [seed, plan] of PLANS.entries()) {
+    // With a drain, each server must pass all its checks.
+    if (plan.drainMs !== undefined) continue;
+    for (const canary of ["", plan.canary]) {
+      const fleet = new Fleet(seed);
+      for (const name of ["n1", "n2", "n50", "n120", "n199"]) {
+        fleet.sick.add(name);
+        fleet.cluster.set(name, { tags: { check: "critical:web" } });
+      }
+      fleet.fails = (name) => fleet.sick.has(name);
+      assert.equal(
+        await fleet.rollOut({ ...plan, canary }),
+        "",
+        `seed ${seed}`,
+      );
+      assert.equal(fleet.deployedMs.size, SERVERS);
+    }
+  }
+});
+
+Deno.test("on a broken site, only a fix that works succeeds", async () => {
+  const outcomes: string[] = [];
+  for (const startMs of [15_000, Infinity]) {
+    for (const canary of ["", "n0"]) {
+      const fleet = new Fleet(1, 20);
+      const { clock, members } = fleet.cluster;
+      for (const name of members.keys()) fleet.sick.add(name);
+      fleet.fails = (name) =>
+        clock.nowMs < (fleet.deployedMs.get(name) ?? Infinity) + startMs;
+      const error = await fleet.rollOut({ ...PLAN, batch: "1/4", canary });
+      outcomes.push(`${fleet.deployedMs.size} ${error}`);
+    }
+  }
+  assert.deepEqual(outcomes, [
+    "20 ",
+    "20 ",
+    "20 No deployed member passes all its checks",
+    "1 Stopped, because the canary failed",
+  ]);
 });

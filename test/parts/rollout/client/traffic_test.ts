@@ -61,6 +61,7 @@ async function roll(
       changed: ignore,
       settling: ignore,
       remark: ignore,
+      revertBegun: ignore,
       waveBegun: (nodes) => onWave(waves.push(nodes.join(" "))),
     },
   });

@@ -7,8 +7,8 @@
  * rollout does not select them. Selected members without a role count as one role.
  */
 
-import { neededServer, serversOf } from "../servers.ts";
-import { roleOfMember, type ViewMember } from "../../../views/member.ts";
+import { neededServer, serversOf } from "./servers.ts";
+import { roleOfMember, type ViewMember } from "../../views/member.ts";
 
 /** The members of the cluster at one moment. */
 export interface MemberSnapshot {

@@ -7,10 +7,12 @@
  * have no plug-ins, and only send an ack.
  */
 
-import { groupsOf } from "../../../kit/name_groups.ts";
-import type { RolloutAnswer } from "../messages.ts";
-import type { RolloutCluster } from "./cluster.ts";
+import { groupsOf } from "../../kit/name_groups.ts";
+import type { MemberQueryOptions, MemberResponses } from "../query_members.ts";
+import type { RolloutAnswer, RolloutRequest } from "./messages.ts";
 
+/** The longest wait until all load balancers have seen a drain, or its end, ms. */
+export const BALANCERS_MS = 60_000;
 /** The space for names in the payload of one query, bytes. */
 const NAMES_BYTES = 400;
 /**
@@ -27,6 +29,16 @@ export interface NeededServer {
   readonly agent: string;
 }
 
+/** The members to ask, and the way to ask them. */
+export interface BalancerQueries {
+  /** Returns the names of the live members. */
+  alive(): Promise<readonly string[]>;
+  ask(
+    request: RolloutRequest,
+    options: Pick<MemberQueryOptions, "targets" | "rounds" | "broadcast">,
+  ): Promise<MemberResponses<RolloutAnswer>>;
+}
+
 /** What one command has learned about the agents with plug-ins. */
 export class Balancers {
   /** How many requests each member has only acknowledged. It is -Infinity once it has answered. */
@@ -39,7 +51,7 @@ export class Balancers {
 
   /** @param isAwaited whether to wait for an agent with server lists while it is absent */
   constructor(
-    private readonly cluster: RolloutCluster,
+    private readonly cluster: BalancerQueries,
     private readonly isAwaited: (agent: string) => boolean,
   ) {}
 

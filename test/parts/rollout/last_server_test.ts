@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { Balancers } from "../../../lib/parts/rollout/balancers.ts";
+import { groupThatNeeds } from "../../../lib/parts/rollout/last_server.ts";
+import { viewMember } from "../../tools/fake_agent.ts";
+
+const WEB = { role: "web", port: "80" };
+
+/** The group that needs w1, while the load balancer has these servers down. */
+async function groupOfW1(down: string[]): Promise<string | undefined> {
+  const answer = { id: "", state: "unknown", plugins: "ready", down } as const;
+  const balancers = new Balancers({
+    alive: () => Promise.resolve(["lb"]),
+    ask: () =>
+      Promise.resolve({
+        acks: new Set(["lb"]),
+        answers: new Map([["lb", answer]]),
+      }),
+  }, () => true);
+  await balancers.refreshDown(["lb"]);
+  const members = [viewMember("w1", WEB), viewMember("w2", WEB)];
+  return await groupThatNeeds("w1", members, balancers);
+}
+
+Deno.test("a server that a load balancer has down cannot take over from a drained one", async () => {
+  assert.equal(await groupOfW1([]), undefined);
+  assert.equal(await groupOfW1(["w2"]), " of role web");
+  assert.equal(await groupOfW1(["w1"]), undefined);
+});
