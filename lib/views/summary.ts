@@ -14,7 +14,8 @@
  * | ok    | has none of these                                                     |
  *
  * A role is rated by its main service, which the `port` tag names. For a member without that tag,
- * every service counts.
+ * every service counts. Nothing sends traffic to a role without any port, so only its healthy
+ * members are counted: `0 of 1 healthy`.
  *
  * A member that is drained or has left is not broken, because an operator intended that. The
  * exception is a drain that a failed deploy has left behind.
@@ -240,14 +241,22 @@ function roleSummary(
   );
   if (isRetired || servers.length === 0) return undefined;
   const summary = summarize(servers);
+  const hasPort = traffic.some(({ member: { service } }) =>
+    service.port !== undefined || service.ports.size > 0
+  );
   // Members without a role are not interchangeable, so they cannot be down as a group.
   const isCapped = role === "" && summary.level === "fail";
-  return { role, ...summary, ...(isCapped && { level: "warn" }) };
+  return {
+    role,
+    ...summary,
+    ...(!hasPort && { text: healthyText(summary) }),
+    ...(isCapped && { level: "warn" }),
+  };
 }
 
 /**
- * Summarizes the list of a load balancer. A load balancer without a healthy server is always
- * reported as a problem, even if an operator removed the servers on purpose.
+ * Summarizes the list of a load balancer. Without a healthy server its requests fail, so that is a
+ * failure even if an operator removed the servers on purpose.
  *
  * @param port the plug-in's `port` option
  */
@@ -271,8 +280,7 @@ export function listSummary(
   const roles = traffic.filter(({ port }) => port !== undefined)
     .map(({ member }) => roleOfMember(member));
   const summary = { ...summarize(servers), roles: [...new Set(roles)] };
-  if (summary.healthy > 0 || summary.level === "fail") return summary;
-  return { ...summary, level: summary.kept > 0 ? "fail" : "warn" };
+  return summary.healthy > 0 ? summary : { ...summary, level: "fail" };
 }
 
 /** A summary in one line. */
@@ -320,7 +328,15 @@ function serversOf(
   down: ReadonlySet<string>,
   service?: string,
 ): Server[] {
-  return traffic.flatMap((each): Server[] => {
+  // A load balancer turns to its backups when it has marked all other servers down.
+  const usesBackups = down.size > 0 &&
+    traffic.every(({ state, member }) =>
+      state !== "active" || down.has(member.name)
+    );
+  return traffic.flatMap((decided): Server[] => {
+    const each: TrafficDecision = usesBackups && decided.state === "standby"
+      ? { ...decided, state: "active" }
+      : decided;
     const { name } = each.member;
     const current = currentOf(each.member);
     // An isolated agent lists failed members as alive.
@@ -435,6 +451,12 @@ function countsText(
       healthy || "none"
     } of ${servers} healthy, but ${serving} still ${traffic}`
     : `${serving} of ${servers} ${traffic}`;
+}
+
+export function healthyText(
+  { servers, healthy }: Pick<ServersSummary, "servers" | "healthy">,
+): string {
+  return servers === 0 ? "no servers" : `${healthy} of ${servers} healthy`;
 }
 
 /** @param group servers in the same state */

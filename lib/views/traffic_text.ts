@@ -98,7 +98,8 @@ const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
   {
     port: "it has no port in its tags, unlike the others",
     weight: "it has the weight 0",
-    standby: "it is a backup, and others get the traffic",
+    standby:
+      "it is a backup, which a load balancer uses only while the others are down",
   };
 const FAILED_DEPLOY_ADVICE =
   "`serf rollout -status` shows why. Deploy a release that works, which ends the drain. Or repair the service, and then run `serf drain -undo NODE`.";
@@ -178,7 +179,7 @@ export function trafficText(traffic: DescribedTraffic): string {
   if (!traffic.getsTraffic && traffic.obstacle === "unreachable") {
     return "it gets no traffic: it is unreachable, because its machine stopped answering";
   }
-  if (!traffic.getsTraffic) return "others give it no traffic";
+  if (!traffic.getsTraffic) return "it gets no traffic";
   return traffic.retained === undefined
     ? "it gets traffic"
     : `it still gets traffic ${traffic.retained}`;

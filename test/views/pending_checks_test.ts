@@ -31,7 +31,7 @@ Deno.test("a role notes a member without a result, and does not warn", () => {
   const [web] = roleSummaries(cluster.open().published, new Set());
   assert.deepEqual([web?.level, web?.text, web?.details], [
     "note",
-    "2 of 3 get traffic",
+    "2 of 3 healthy",
     ["c has no result yet from its check web"],
   ]);
 });

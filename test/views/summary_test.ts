@@ -135,7 +135,7 @@ Deno.test("roleSummaries() says who gets traffic, and how bad that is", () => {
     const { roles } = after(change);
     assert.deepEqual(
       roles.toSorted(),
-      [wanted, "ok lb: 2 of 2 get traffic"].sort(),
+      [wanted, "ok lb: 2 of 2 healthy"].sort(),
     );
     assert.ok(wanted.startsWith("ok") || roles[0] === wanted, "worst first");
   }
@@ -157,19 +157,19 @@ Deno.test("a retired role is an alarm only at a balancer that still selects it",
   assert.match(now.roles[0] ?? "", /^note web: .* have left$/);
   assert.match(now.list, /^fail none of 3 healthy/);
   const later = after((c) => (c.set("left", ALL), c.advance(600_000)));
-  assert.deepEqual(later.roles, ["ok lb: 2 of 2 get traffic"]);
-  assert.match(later.list, /^(warn|fail) /);
+  assert.deepEqual(later.roles, ["ok lb: 2 of 2 healthy"]);
+  assert.match(later.list, /^fail /);
 });
 
 Deno.test("a balancer needs a server with a port", () => {
-  assert.match(after((c) => c.set("alive", ALL, DRAINED)).list, /^warn 0 of 3/);
+  assert.match(after((c) => c.set("alive", ALL, DRAINED)).list, /^fail 0 of 3/);
   assert.match(
     after((c) => c.set("alive", ALL, { role: "web" })).list,
-    /^warn 0 of 3 .* have no port/,
+    /^fail 0 of 3 .* have no port/,
   );
   assert.equal(
     after((c) => c.set("alive", ALL, { role: "Web" })).list,
-    "warn no servers",
+    "fail no servers",
   );
 });
 
@@ -179,7 +179,7 @@ Deno.test("members without a role are never down as a group", () => {
   );
   assert.equal(
     roles[0],
-    "warn (no role): 0 of 1 get traffic; x fails its check disk",
+    "warn (no role): 0 of 1 healthy; x fails its check disk",
   );
 });
 
@@ -215,5 +215,26 @@ Deno.test("a member that has flapped is broken only while it is kept out", () =>
   assert.equal(
     after(flap(ALL)).roles[0],
     "note web: 3 of 3 get traffic; w1, w2 and w3 have failed often lately",
+  );
+});
+
+Deno.test("nothing sends traffic to a dead member without a port", () => {
+  const { roles } = after((c) => {
+    c.set("alive", "db1", { role: "db" });
+    c.set("failed", "db1");
+  });
+  assert.equal(roles[0], "fail db: 0 of 1 healthy; db1 has failed");
+});
+
+Deno.test("a backup is counted when the load balancer has all others down", () => {
+  const withBackup = (down: string[]) =>
+    after((c) => c.set("alive", "w3", { ...WEB, backup: "yes" }), down).list;
+  assert.match(
+    withBackup(["w1"]),
+    /^warn 1 of 3 gets? traffic; .*w3 stands by/,
+  );
+  assert.equal(
+    withBackup(["w1", "w2"]),
+    "warn 1 of 3 gets traffic; w1 and w2 are DOWN at the balancer",
   );
 });

@@ -135,7 +135,7 @@ Deno.test("serf why tells drains, flapping and warnings apart", () => {
 
 Deno.test("trafficText() ends a sentence about the trouble of a member", () => {
   const check = { ...IDLE, obstacle: "check" } as const;
-  assert.equal(trafficText(check), "others give it no traffic");
+  assert.equal(trafficText(check), "it gets no traffic");
   assert.equal(
     trafficText({ ...check, getsTraffic: true, retained: KEPT }),
     `it still gets traffic ${KEPT}`,

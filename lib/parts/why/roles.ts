@@ -7,6 +7,7 @@ import type { RpcPlugin } from "../../control/protocol.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { Published } from "../../views/published.ts";
 import {
+  healthyText,
   isBroken,
   LEVELS,
   type RoleCache,
@@ -135,16 +136,15 @@ function withBalancers(
       each.traffic?.level === "fail" ||
       each.servers?.up === 0 && each.servers.down.length > 0
     );
-  const isEmpty = healthy === 0 &&
-    balancers.some(({ traffic }) => traffic?.serving === 0);
   const behind = balancers.filter(({ error }) => error !== null)
     .map(({ name }) => `but plug-in ${name} is not in step`);
   return {
     ...summary,
+    // Who gets traffic from that load balancer is unknown.
+    ...(behind.length > 0 && { text: healthyText(summary) }),
     level: worstLevel([
       level,
       isMissed ? "fail" : "ok",
-      isEmpty ? "warn" : "ok",
       behind.length > 0 ? "note" : "ok",
     ]),
     details: [...details, ...behind],

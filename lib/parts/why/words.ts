@@ -302,7 +302,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   notInStep: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
     advice:
-      "Start or repair the program that the plug-in configures. `serf plugin status` there shows more.",
+      "Its program may use an outdated list. `serf plugin status` there names the cause, such as a stopped program or a full disk.",
   },
   noPort: {
     says: (who) => `${who} gets no traffic: it has no port in its tags`,

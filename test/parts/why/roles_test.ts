@@ -44,7 +44,7 @@ Deno.test("a role does not look well while its balancer has an error", () => {
   const error = { text: "nginx does not run", since: "" };
   assert.deepEqual(reportWith("alive", { in_step: false, error }), [
     "fail",
-    "note web: 1 of 1 gets traffic; but plug-in nginx is not in step",
+    "note web: 1 of 1 healthy; but plug-in nginx is not in step",
   ]);
 });
 
@@ -97,7 +97,7 @@ Deno.test("a fully drained role is a problem only if a load balancer is left wit
     traffic: listSummary(published, "", new Set()),
   }]);
   assert.deepEqual([roles[0]?.level, plugins[0]?.caused_by_role], [
-    "warn",
+    "fail",
     "web",
   ]);
 });

@@ -23,18 +23,22 @@ export function memberOf(
     : service.drain
     ? "drained"
     : service.health ?? status;
-  const traffic = trafficNote(kind, getsTraffic);
+  const traffic = trafficNote(kind, getsTraffic, tags);
   const sinceMs = Date.parse(since);
   return { name, addr, port, status, kind, traffic, tags, sinceMs };
 }
 
 /**
- * Says whether a member gets traffic, if its state suggests the opposite.
+ * Says whether a member gets traffic, if its state suggests the opposite. Nothing sends traffic to a
+ * member without a port.
  *
  * @param {string} kind
  * @param {boolean} getsTraffic
+ * @param {Member["tags"]} tags
  */
-function trafficNote(kind, getsTraffic) {
+function trafficNote(kind, getsTraffic, tags) {
+  const hasPort = Object.keys(tags).some((key) => /^port($|\.)/.test(key));
+  if (getsTraffic && !hasPort) return "";
   const shouldServe = ["alive", "warning", "recovered"].includes(kind);
   if (getsTraffic === shouldServe) return "";
   return getsTraffic ? "still gets traffic" : "gets no traffic";
@@ -78,7 +82,7 @@ export function withRemarks(members, report) {
     if (!fits) continue;
     const traffic = state === "down"
       ? "the balancer's check fails"
-      : trafficNote(state, getsTraffic);
+      : trafficNote(state, getsTraffic, member.tags);
     result.set(name, { ...member, kind: state, traffic });
   }
   return result;

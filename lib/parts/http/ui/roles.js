@@ -26,7 +26,9 @@ export const Roles = pure((/** @type {Props} */ props) => {
   return html`
     <section id="roles" aria-label="Roles">
       ${roles.map((summary) => {
-        const { role, level, text, details } = summary;
+        const { role, level, text, details, members } = summary;
+        // The mark of a note means "out of service", which a plug-in's error does not cause.
+        const isDoubted = level === "note" && members.length === 0;
         return html`
           <button
             key=${`role ${role}`} type="button" class=${`card ${level}`}
@@ -36,7 +38,7 @@ export const Roles = pure((/** @type {Props} */ props) => {
               change({ role: role === chosen ? undefined : role })}
           >
             <span class="title">
-              <${Mark} kind=${LEVEL_MARKS[level]} />
+              <${Mark} kind=${LEVEL_MARKS[isDoubted ? "unknown" : level]} />
               <b><bdi>${role || "(no role)"}</bdi></b>
               <span>${text}</span>
             </span>

@@ -13,12 +13,13 @@ Deno.test("the dashboard says if a member gets traffic against its status", () =
       const { kind, traffic } = memberOf(JSON.parse(memberText(view)));
       return `${kind}: ${traffic}`;
     };
-  const critical = shown("web1", { check: "critical:http" });
+  const critical = shown("web1", { port: "80", check: "critical:http" });
   assert.equal(critical(), "critical: ");
   assert.equal(critical(true), "critical: still gets traffic");
-  const failed = shown("web1", {}, { status: "failed" });
+  const failed = shown("web1", { port: "80" }, { status: "failed" });
   assert.equal(failed(), "failed: ");
   assert.equal(failed(true), "failed: still gets traffic");
+  assert.equal(shown("db1", {}, { status: "failed" })(true), "failed: ");
   const healthy = shown("web1");
   assert.equal(healthy(), "alive: ");
   assert.equal(healthy(false), "alive: gets no traffic");
