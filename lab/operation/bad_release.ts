@@ -1,4 +1,4 @@
-/** A release, or a pushed file, with which the web service starts well and fails later. */
+/** Makes the health of the web service depend on the release, or on the pushed file. */
 
 import { pause } from "../../test/tools/until.ts";
 import type { Install } from "./history.ts";
@@ -51,4 +51,22 @@ export async function withBadRelease(
     ...SERVERS.map(watch),
   ]);
   return installs;
+}
+
+/** Makes all servers sick, each until it has the fix or the work ends. */
+export async function withBrokenSite(
+  site: Site,
+  hasFix: (server: Name) => boolean,
+  work: () => Promise<unknown>,
+): Promise<void> {
+  let isOver = false;
+  const watch = async (server: Name) => {
+    const repair = await site.sicken(server);
+    while (!isOver && !hasFix(server)) await pause(POLL_MS);
+    await repair();
+  };
+  await Promise.all([
+    work().finally(() => isOver = true),
+    ...SERVERS.map(watch),
+  ]);
 }

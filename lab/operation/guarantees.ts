@@ -47,6 +47,7 @@ export const RULES = {
   "sick server listed": 5,
   "success with broken servers": 6,
   "bad release spread": 6,
+  "good fix refused": 6,
 } as const;
 
 export type Rule = keyof typeof RULES;
@@ -67,6 +68,7 @@ export function violationsIn(history: History): Violation[] {
     ...checkRequests(history),
     ...history.commands.flatMap((command) => checkCommand(history, command)),
     ...history.commands.flatMap((command) => checkRelease(history, command)),
+    ...history.commands.flatMap((command) => checkFix(history, command)),
     ...checkDeploys(history),
     ...history.lists.flatMap((list) => checkDrains(history, list)),
     ...checkOutcomes(history),
@@ -333,6 +335,20 @@ function checkRelease(history: History, command: Command): Violation[] {
     add("bad release spread", later[0].fromMs, what);
   }
   return violations;
+}
+
+/** Promise 6 on a broken site: the exit code says whether the fix has worked. */
+function checkFix({ stalls }: History, command: Command): Violation[] {
+  const { isGoodFix, code, untilMs: atMs } = command;
+  const text = `${commandText(command)} exited with ${code}`;
+  if (isGoodFix === false && code === 0) {
+    const rule = "success with broken servers";
+    return [{ rule, atMs, text: `${text}, although no server answers` }];
+  }
+  const isExcused = stalls.some((stall) => overlap(stall, command));
+  return isGoodFix && code !== 0 && !isExcused
+    ? [{ rule: "good fix refused", atMs, text }]
+    : [];
 }
 
 /** Promises 2, 3 and 4 at the end: drains, the pushed file, and one whole cluster. */

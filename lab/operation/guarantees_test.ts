@@ -299,3 +299,13 @@ Deno.test("promise 6: a release that fails within the settle time reaches only t
   assertBreaks(badRollout(1, 8, 1, 3));
   assertBreaks(badRollout(1, 8, 1, 12), "bad release spread");
 });
+
+Deno.test("promise 6: on a broken site, only a fix that works succeeds", () => {
+  const fix = (isGoodFix: boolean, code: number) => ({
+    commands: [command("rollout", [], 10, { isGoodFix, code })],
+  });
+  assertBreaks(fix(false, 0), "success with broken servers");
+  assertBreaks(fix(false, 1));
+  assertBreaks(fix(true, 0));
+  assertBreaks(fix(true, 1), "good fix refused");
+});

@@ -55,6 +55,8 @@ export interface Command extends Span {
   readonly about: readonly Name[];
   /** The release, the content of the file, the key or the value of the tag. */
   readonly value: string;
+  /** For a deploy onto a broken site, whether it repairs the servers. */
+  readonly isGoodFix?: boolean;
   readonly code: number;
   readonly output: string;
   /** The members of `about` at which the test did not find it done when it had ended. */

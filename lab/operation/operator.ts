@@ -1,7 +1,7 @@
 /** Runs an operator's commands, and inspects the machines for their effects. */
 
 import { comesTrue, pause } from "../../test/tools/until.ts";
-import { withBadRelease } from "./bad_release.ts";
+import { withBadRelease, withBrokenSite } from "./bad_release.ts";
 import type { Command, Deploy, Install } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
@@ -12,6 +12,8 @@ import { randomKey, type Site } from "./site.ts";
 const ROLLOUT_FLAGS = ["-drain-wait=1s", "-settle=1s", "-timeout=20s"];
 const PUSH_FLAGS = ["-timeout=20s"];
 const STAGED_PUSH_FLAGS = [...PUSH_FLAGS, "-settle=1s"];
+/** A check gets 20 s to pass, which the timeout must allow. */
+const FIX_FLAGS = ["-settle=1s", "-timeout=40s"];
 /** How long an operator waits for the agent of a machine before giving up. */
 const LOGIN_MS_MAX = 60_000;
 const RESUMES_MAX = 4;
@@ -54,10 +56,7 @@ export class Operator {
     worksMs: number,
   ): Promise<void> {
     const value = this.#nextVersion();
-    const valueAt = (name: Name) =>
-      this.deploys().findLast(({ server, isFinished }) =>
-        server === name && isFinished
-      )?.release;
+    const valueAt = (name: Name) => this.#releaseAt(name);
     const installs = await withBadRelease(this.site, {
       value,
       worksMs,
@@ -88,10 +87,41 @@ export class Operator {
     this.badInstalls.push(...installs);
   }
 
+  /** Lets all servers be sick for a while, and deploys a fix that does not help, then a good one. */
+  async fixBrokenSite(
+    kind: "rollout" | "push",
+    at: Name,
+    flags: readonly string[],
+    afterMs: number,
+  ): Promise<void> {
+    const [bad, good] = [this.#nextVersion(), this.#nextVersion()];
+    const hasFix = (name: Name) =>
+      good ===
+        (kind === "rollout"
+          ? this.#releaseAt(name)
+          : this.site.machine(name).read("app.conf"));
+    await withBrokenSite(this.site, hasFix, async () => {
+      await pause(afterMs);
+      for (const value of [bad, good]) {
+        const all = [...FIX_FLAGS, ...flags];
+        const fix = { isGoodFix: value === good };
+        if (kind === "rollout") await this.#rollOut(at, all, value, fix);
+        else await this.#push(at, all, value, fix);
+      }
+    });
+  }
+
+  #releaseAt(name: Name): string | undefined {
+    return this.deploys().findLast(({ server, isFinished }) =>
+      server === name && isFinished
+    )?.release;
+  }
+
   async #rollOut(
     at: Name,
     flags: readonly string[],
     value: string,
+    fix: Pick<Command, "isGoodFix"> = {},
   ): Promise<void> {
     const args = ["rollout", "-where=role=web", ...flags];
     await this.#type(
@@ -101,6 +131,7 @@ export class Operator {
         args: [...args, "deploy", value],
         about: SERVERS,
         value,
+        ...fix,
       },
       ({ name }) =>
         this.deploys().some(({ server, release, isFinished }) =>
@@ -113,12 +144,13 @@ export class Operator {
     at: Name,
     flags: readonly string[],
     value: string,
+    fix: Pick<Command, "isGoodFix"> = {},
   ): Promise<void> {
     const file = `${FOLDER}/${value}`;
     Deno.writeTextFileSync(file, value);
     const args = ["config", "push", ...flags, "app", file];
     await this.#type(
-      { kind: "push", at, args, about: MACHINES, value },
+      { kind: "push", at, args, about: MACHINES, value, ...fix },
       (machine) => machine.read("app.conf") === value,
     );
   }
@@ -185,7 +217,10 @@ export class Operator {
    * @param isDoneAt tells, when the command has ended, whether a machine shows its effect
    */
   async #type(
-    order: Pick<Command, "kind" | "at" | "args" | "about" | "value">,
+    order: Pick<
+      Command,
+      "kind" | "at" | "args" | "about" | "value" | "isGoodFix"
+    >,
     isDoneAt: (machine: Machine) => boolean | Promise<boolean>,
   ): Promise<Command> {
     const { site } = this;

@@ -83,18 +83,29 @@ const RELEASE_KINDS = [
   "badpush",
 ] as const;
 
+/** The kinds of steps in which all servers are sick for the time of `for`, and then get fixes. */
+const FIX_KINDS = [
+  /** `serf rollout` of a fix that does not help, and then of one that does. */
+  "fixrollout",
+  /** The same with staged pushes. */
+  "fixpush",
+] as const;
+
 export type Kind =
   | FixedKind
   | typeof SCALING_KINDS[number]
-  | typeof RELEASE_KINDS[number];
+  | typeof RELEASE_KINDS[number]
+  | typeof FIX_KINDS[number];
 export const KINDS: readonly Kind[] = [
   ...FIXED_KINDS,
   ...SCALING_KINDS,
   ...RELEASE_KINDS,
+  ...FIX_KINDS,
 ];
 
 export function hasBadRelease(plan: Plan): boolean {
-  return plan.some(({ kind }) => RELEASE_KINDS.some((each) => each === kind));
+  const kinds: readonly Kind[] = [...RELEASE_KINDS, ...FIX_KINDS];
+  return plan.some(({ kind }) => kinds.includes(kind));
 }
 
 /** Whether machines come and go in a plan. */
@@ -133,16 +144,35 @@ const LASTING: readonly Kind[] = [
   "bluegreen",
   "backup",
   ...RELEASE_KINDS,
+  ...FIX_KINDS,
 ];
 const OF_SERVERS: readonly Kind[] = ["drain", "sick", "bluegreen", "backup"];
 
-/** In the plan of every third seed, machines come and go. Every sixth has a bad release. */
+/**
+ * In the plan of every third seed, machines come and go. Every sixth has a bad release, and every
+ * twelfth deploys onto a broken site.
+ */
 export function planOf(seed: number): Plan {
   const random = new Random(seed);
+  if (seed % 12 === 5) {
+    return fixPlanOf(random, seed % 24 === 5 ? "fixrollout" : "fixpush");
+  }
   if (seed % 6 === 2) {
     return releasePlanOf(random, seed % 12 === 2 ? "badrollout" : "badpush");
   }
   return seed % 3 === 0 ? scalingPlanOf(random) : fixedPlanOf(random);
+}
+
+/** The checks have noticed that the site is down, with one probe or with enough for the tag. */
+function fixPlanOf(random: Random, kind: Kind): Plan {
+  const one = <T>(...items: T[]) => items[random.below(items.length)] as T;
+  const flags = [
+    ...random.chance(0.4) ? [`-canary=${one<Name>(...SERVERS)}`] : [],
+    `-batch=${one("1", "2", "1/1")}`,
+    ...kind === "fixrollout" && random.chance(0.3) ? ["-drain"] : [],
+  ];
+  const machines = [one<Name>("mon", ...SERVERS)];
+  return [{ atS: 0, kind, machines, forS: one(7, 20), flags }];
 }
 
 /**

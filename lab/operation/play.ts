@@ -85,6 +85,16 @@ async function perform(
       return await atEach((name) =>
         operator.badPush(name, flags, (forS ?? 0) * 1_000)
       );
+    case "fixrollout":
+    case "fixpush":
+      return await atEach((name) =>
+        operator.fixBrokenSite(
+          kind === "fixpush" ? "push" : "rollout",
+          name,
+          flags,
+          (forS ?? 0) * 1_000,
+        )
+      );
     case "rotate":
       return await atEach((name) => operator.rotate(name));
     case "reload":
