@@ -12,7 +12,7 @@
  * The same holds for the file of a staged push. A member that a load balancer has marked down does
  * not count as a server.
  *
- * `../roles.ts` has the pure rules for choosing a wave, and `coordinator.ts` runs the waves.
+ * `rollout/roles.ts` has the pure rules for choosing a wave, and `coordinator.ts` runs the waves.
  */
 
 import { formatDuration } from "../../../kit/duration.ts";
