@@ -30,7 +30,7 @@ import { millisecondsOf } from "../../kit/duration.ts";
 import type { CompileExpression } from "../../kit/expression.ts";
 import { QueryFlag, type QueryMessage } from "../../wire/serf_messages.ts";
 import type { ReplySender } from "./reply_sender.ts";
-import { repliersOf, replyPackets } from "./reply_spreader.ts";
+import { repliersOf, replyPackets, windowMs } from "./reply_spreader.ts";
 import { hasRingForwarding } from "../../wire/serf_tags.ts";
 import type { LeaseResult, QueryLeases } from "./lease.ts";
 import type { SerfCore } from "../core.ts";
@@ -238,7 +238,10 @@ export class ArrivedQueries {
       // The originator's last retransmission request may have overtaken its lease grant.
       if (results.hasResult(event)) return;
       const { deadlineMs, isRelayed } = decision;
-      const relayFactor = isRelayed
+      // In a crowd, direct requests fail because the originator is busy, and copies would harm it.
+      const members = Math.min(query.repliers, core.memberTable.upCount);
+      const fitsCopies = windowMs(members * (1 + RESULT_RELAYS), 0) === 0;
+      const relayFactor = isRelayed && fitsCopies
         ? Math.max(event.relayFactor, RESULT_RELAYS)
         : event.relayFactor;
       const leased = event.wantsResult
