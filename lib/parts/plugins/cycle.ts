@@ -39,7 +39,6 @@ import {
   type LivePlugin,
   type Plugin,
   PluginError,
-  type PushedFilePlugin,
   type VerifyResult,
 } from "./plugin.ts";
 import { backoffMs } from "./schedule.ts";
@@ -202,7 +201,11 @@ export class Cycle {
     const plugin = this.#plugin;
     const versions: FileVersions = plugin.mode === "noFile"
       ? {}
-      : await runExclusive(plugin.file, () => this.#write(plugin, members));
+      : await runExclusive(plugin.file, () => this.#write(plugin, members))
+        .catch(async (error) => {
+          await this.#noteWithdrawnFile();
+          throw error;
+        });
     const { text, before } = versions;
     if (!isSame(text, before)) {
       outcome.diff = lineDiff(before, text);
@@ -312,7 +315,7 @@ export class Cycle {
     let before: FileContent | undefined;
     let text: FileContent | undefined;
     if (plugin.mode === "pushedFile") {
-      text = await this.#pushedContent(plugin);
+      text = await plugin.content();
       before = await readTargetBytes(file);
     } else {
       before = await readTarget(file);
@@ -339,16 +342,14 @@ export class Cycle {
     }
   }
 
-  /** Without a version, a backup shows that the file has one that was withdrawn. */
-  async #pushedContent(plugin: PushedFilePlugin): Promise<FileContent> {
-    try {
-      return await plugin.content();
-    } catch (error) {
-      if (await this.#backup?.read()) {
-        this.#refused ??= { text: await readTargetBytes(plugin.file) };
-      }
-      throw error;
-    }
+  /**
+   * Is called if there is no version that can be written. A backup then shows that the file has a
+   * staged version, which must not stay.
+   */
+  async #noteWithdrawnFile(): Promise<void> {
+    const plugin = this.#plugin;
+    if (plugin.mode !== "pushedFile" || !await this.#backup?.read()) return;
+    this.#refused ??= { text: await readTargetBytes(plugin.file) };
   }
 
   /** The earlier failure to write exactly this content, if there was one. */
