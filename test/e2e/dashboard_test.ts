@@ -54,7 +54,12 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
   for (const { name } of checks) {
     await n2.succeed("ours", "check", ["pass", name]);
   }
-  let n3 = await cluster.start({ ...options, name: "n3", join });
+  let n3 = await cluster.start({
+    ...options,
+    name: "n3",
+    tags: { port: `${cluster.takeAddress().port}` },
+    join,
+  });
   await using browser = await openBrowser();
   const context = await browser.newContext();
   const page = await context.newPage();

@@ -53,15 +53,17 @@ testCluster("an outage never looks fine", async (cluster, step) => {
   await step("so is a role whose checks all fail", async () => {
     web1.server.status = web2.server.status = 500;
     await fire("PluginFails", "RoleDown");
-    const summary =
-      "none of 2 healthy, but 2 still get traffic; web1 and web2 fail their check http";
+    const cause = "web1 and web2 fail their check http";
+    // HAProxy is stopped, so only the plug-in says who should get traffic.
+    const summary = `0 of 2 healthy; ${cause}`;
+    const wanted = `none of 2 healthy, but 2 still get traffic; ${cause}`;
     await cluster.eventually("all say so", async () => {
       const { doctor: { code, stdout }, top } = await site.verdicts();
       const status = await lb.succeed("ours", "plugin", ["status"]);
       return code === 2 &&
           stdout.includes(`FAIL  roles        web: ${summary}`) &&
           top.includes(`FAIL  web: ${summary}`) &&
-          status.includes(`wanted   ${summary}`) || [stdout, top, status];
+          status.includes(`wanted   ${wanted}`) || [stdout, top, status];
     });
   });
 }, { needs: ["promtool", "haproxy"] });

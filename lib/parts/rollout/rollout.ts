@@ -82,7 +82,7 @@ import {
 } from "./drain.ts";
 import { applyStagedConfig, stagedConfigIn } from "./staged_config.ts";
 import { neededServer } from "./servers.ts";
-import { DeployVerifier } from "./verifier.ts";
+import { type Attempt, DeployVerifier } from "./verifier.ts";
 import { isDraining } from "../../views/member.ts";
 import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
 import {
@@ -460,15 +460,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const { failedRollout, isByOperator } = drainReportOf(tags.drainReport);
     // A successful rollout of the same name also ends the drain that a failed one has left.
     const endsDrain = drains || failedRollout === name;
-    if (
-      failure === undefined && (endsDrain || !this.#isExempt(rollout, order))
-    ) {
-      const getsTrafficBack = endsDrain && !isByOperator;
-      failure = await this.#verifier.verify(
-        attempt,
-        getsTrafficBack,
-        stopSignal,
-      );
+    if (failure === undefined) {
+      failure = endsDrain
+        ? await this.#verifier.verify(attempt, !isByOperator, stopSignal)
+        : await this.#verifyUnlessExempt(attempt, order);
     }
     if (endsDrain) {
       if (failure === undefined) this.#stateMachine.drainEnded(monotonicMs());
@@ -478,12 +473,20 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /**
-   * Whether a deploy may stop the service: the operator has used `-force`, or has drained the
-   * member. A drained canary is still checked, because the other members depend on its result.
+   * Verifies a deploy, unless it may stop the service: the operator has used `-force`, or has drained
+   * the member. A drained canary is still checked, because the other members depend on its result.
    */
-  #isExempt({ plan }: MemberRollout, { isForced }: RunRequest): boolean {
+  async #verifyUnlessExempt(
+    attempt: Attempt,
+    { isForced, stopSignal }: RunRequest,
+  ): Promise<string | undefined> {
+    if (isForced) return undefined;
     const { name } = this.#agent.node.engine.localMember();
-    return isForced || this.#isDrainedByOperator && plan.canary !== name;
+    if (!this.#isDrainedByOperator || attempt.rollout.plan.canary === name) {
+      return await this.#verifier.verify(attempt, false, stopSignal);
+    }
+    this.#verifier.excuse(attempt);
+    return undefined;
   }
 
   /** Returns the verification for a staged config: the checks that pass now must pass again. */
@@ -492,10 +495,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     order: RunRequest,
   ): () => Promise<string | undefined> {
     const attempt = this.#verifier.begin(rollout);
-    return async () =>
-      this.#isExempt(rollout, order)
-        ? undefined
-        : await this.#verifier.verify(attempt, false, order.stopSignal);
+    return () => this.#verifyUnlessExempt(attempt, order);
   }
 
   async #recheck(rollout: MemberRollout): Promise<void> {

@@ -4,7 +4,8 @@
  * and `-resume -retry` know about a release that failed late.
  *
  * A check that failed before the deploy may go on failing, except at the canary. The member then
- * reports that it has passed only `some` checks, which shows nothing about the release.
+ * reports that it has passed only `some` checks, which shows nothing about the release. So does a
+ * member that an operator has drained, where any check may fail.
  */
 
 import { forgetOldest } from "../../kit/bounded_map.ts";
@@ -29,6 +30,8 @@ export interface Attempt {
     ignored: readonly string[];
     readonly wasDrainedByOperator: boolean;
   };
+  /** Set instead of `passed` if no check has to pass. */
+  isExcused?: true;
 }
 
 export class DeployVerifier {
@@ -87,6 +90,13 @@ export class DeployVerifier {
     return undefined;
   }
 
+  /** Lets all checks fail. `recheck` finds out whether they pass all the same. */
+  excuse(attempt: Attempt): void {
+    if (this.member.checks() === undefined) return;
+    attempt.isExcused = true;
+    attempt.rollout.passedChecks("some");
+  }
+
   /**
    * Repeats the verification of a deploy, and then finds out whether the ignored checks pass now,
    * too. It is skipped if an operator has drained the member since, and cut short by another deploy,
@@ -96,27 +106,33 @@ export class DeployVerifier {
    */
   async recheck(rollout: MemberRollout): Promise<string | undefined> {
     const attempt = this.#attempts.get(rollout.plan.name);
-    const passed = attempt?.rollout === rollout ? attempt.passed : undefined;
+    const checks = this.member.checks();
+    if (attempt?.rollout !== rollout || checks === undefined) return undefined;
+    this.#stopRecheck = new AbortController();
+    const options = {
+      awaitsReports: false,
+      stopSignal: this.#stopRecheck.signal,
+    };
+    const passesAll = async () =>
+      await checks.verify({ ...options, ignored: [], onWait: () => {} }) ===
+        undefined;
+    const { passed, isExcused } = attempt;
+    if (isExcused) rollout.passedChecks(await passesAll() ? "all" : "some");
     if (passed === undefined) return undefined;
     const isExempt = () =>
       this.member.isDrainedByOperator() && !passed.wasDrainedByOperator;
     if (isExempt()) return undefined;
-    this.#stopRecheck = new AbortController();
-    const checks = this.member.checks();
-    const stopSignal = this.#stopRecheck.signal;
-    const options = { awaitsReports: false, stopSignal };
-    const failure = await checks?.verify({
+    const failure = await checks.verify({
       ...options,
       ignored: passed.ignored,
       onWait: (text) => rollout.waitForCheck(text),
     });
     if (failure === VERIFICATION_ABORTED || isExempt()) return undefined;
-    if (checks && failure === undefined && passed.ignored.length > 0) {
-      const all = { ...options, ignored: [], onWait: () => {} };
-      if (await checks.verify(all) === undefined) {
-        passed.ignored = [];
-        rollout.passedChecks("all");
-      }
+    if (
+      failure === undefined && passed.ignored.length > 0 && await passesAll()
+    ) {
+      passed.ignored = [];
+      rollout.passedChecks("all");
     }
     return failure;
   }

@@ -150,10 +150,11 @@ export const GUIDES: Readonly<Record<string, Page>> = {
     needs: ["curl", "haproxy", "python3"],
     before: WEB_SERVICE + on("lb", "systemctl start haproxy"),
     // When a service has died, and nobody has noticed yet, only the retries save requests.
+    // web2 has just stopped being the backup of the guide for patching, so it has a second name.
     after: on(
       "lb",
       `until serf plugin status | grep '2 of 2 get traffic$'; do sleep 0.1; done
-       grep 'server web2 10.0.0.3:8080' /etc/haproxy/haproxy.cfg && systemctl reload haproxy`,
+       grep -E 'server web2(:1)? 10.0.0.3:8080' /etc/haproxy/haproxy.cfg && systemctl reload haproxy`,
     ) + on(
       "web2",
       `systemctl stop web && curl -fs --fail-early 'http://lb/health?[1-4]' &&

@@ -137,7 +137,7 @@ Deno.test("a first push that is rejected restores the files that were there", as
   assert.deepEqual(backups, []);
 });
 
-Deno.test("a rejected push names a member that cannot go back", async () => {
+Deno.test("a rejected push goes back to the last good file, and names a member that refuses the previous version", async () => {
   await using fleet = await Fleet.start("a", "b");
   const stop = `${fleet.cluster.folder}/stop`;
   await syncConfig(fleet.cluster.at(0), {
@@ -150,6 +150,7 @@ Deno.test("a rejected push names a member that cannot go back", async () => {
     (await fleet.push("not b\n", "-batch=1")).stdout,
     /\nNothing was pushed, but the file may still be on a\n {2}a: sh: exit status 1: one\n$/,
   );
+  assert.ok(await hasContent(fleet.fileOf("a"), "one\n"));
 });
 
 Deno.test("the waves of a push consist of the members that use the file", async () => {
@@ -218,13 +219,15 @@ Deno.test("a config that breaks a health check stops at the canary, which goes b
   );
   await until("b is back", () => fleet.loads("b").endsWith("fatal\ntwo\n"));
   assert.equal(fleet.loads("a"), "one\ntwo\n");
-  // An operator who means to stop the service drains the member first.
+  // A drained member may break, but then it does not show that the file works.
   await until(
     "web passes",
     () => agent.services.checks?.failing().length === 0,
   );
   assert.equal((await run(fleet.cluster.at(1), drain, [])).code, 0);
-  assert.equal((await fleet.push("fatal\n", "-batch=1")).code, 0);
+  const unseen = await fleet.push("fatal\n", "-batch=1");
+  assert.match(unseen.stdout, /\nNo deployed member passes all its checks/);
+  assert.equal((await fleet.push("three\n", "-batch=1")).code, 0);
 });
 
 Deno.test("of two pushes in waves, the second is refused; a push to all ends the first", async () => {

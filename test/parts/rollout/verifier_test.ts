@@ -59,7 +59,9 @@ class Member {
     const attempt = this.verifier.begin(task.rollout);
     this.failing = failing;
     const { signal } = new AbortController();
-    const failure = await this.verifier.verify(attempt, false, signal);
+    let failure: string | undefined;
+    if (this.isDrained && this.canary === "") this.verifier.excuse(attempt);
+    else failure = await this.verifier.verify(attempt, false, signal);
     task.rollout.ended(failure === undefined, "", 1);
     this.#stateMachine.handle({ do: "end", ...from }, 0, 0);
     return task.rollout;
@@ -88,6 +90,7 @@ Deno.test("a member repeats the checks that it has passed, unless it was drained
   assert.equal(await member.verifier.recheck(rollout), undefined);
 
   // A canary may be drained from the start.
+  member.canary = "web1";
   member.failing = [];
   const drained = await member.deploy();
   member.failing = ["web"];
@@ -117,4 +120,20 @@ Deno.test("a member is fully verified when the checks that failed before have re
   // From now on, the check is about the release.
   member.failing = ["web"];
   assert.equal(await member.verifier.recheck(rollout), "web");
+});
+
+Deno.test("a drained member shows that a release works only while its checks pass", async () => {
+  const member = new Member();
+  member.isDrained = true;
+  const rollout = await member.deploy("web");
+  for (
+    const [failing, verified] of [[["web"], "some"], [[], "all"], [
+      ["web"],
+      "some",
+    ]] as const
+  ) {
+    member.failing = [...failing];
+    assert.equal(await member.verifier.recheck(rollout), undefined);
+    assert.equal(member.verified, verified);
+  }
 });

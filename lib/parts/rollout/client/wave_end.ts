@@ -99,8 +99,10 @@ export class WaveEnd {
     const excused = successful().filter(isExcused);
     if (excused.length > 0) {
       options.warn(
-        "checks that failed before the deploy still fail at " +
-          `${shortList(excused)}, so the service may be down there`,
+        `checks fail at ${
+          shortList(excused)
+        } (unhealthy or drained before the ` +
+          "deploy), so the service may be down there",
       );
     }
     if (plan.drainMs === undefined) return;

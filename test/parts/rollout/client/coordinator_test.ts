@@ -292,7 +292,7 @@ Deno.test("a rollout warns if it has not required all checks of a member", async
   });
   await cluster.clock.run(steering.run(begin({ ...STRICT, batch: "1/1" })));
   assert.deepEqual(warnings, [
-    "checks that failed before the deploy still fail at n1, so the service may be down there",
+    "checks fail at n1 (unhealthy or drained before the deploy), so the service may be down there",
   ]);
 });
 
