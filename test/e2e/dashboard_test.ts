@@ -57,7 +57,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
   let n3 = await cluster.start({
     ...options,
     name: "n3",
-    tags: { port: `${cluster.takeAddress().port}` },
+    tags: { port: `${http.port}` },
     join,
   });
   await using browser = await openBrowser();
