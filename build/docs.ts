@@ -16,7 +16,7 @@ import {
 import { queryScopes } from "../lib/access/query_scopes.ts";
 import type { Scope } from "../lib/access/permissions.ts";
 import { COMMANDS } from "../lib/agent/request_handlers.ts";
-import { settingGroups } from "../cmd/setting_groups.ts";
+import { settingGroups } from "../cmd/agent/setting_groups.ts";
 import {
   DEFAULT_SETTINGS,
   needsRestart,

@@ -10,7 +10,7 @@
  */
 
 import { dirname, join } from "node:path";
-import { booleanFlag, textFlag } from "../cmd/flags.ts";
+import { booleanFlag, textFlag } from "../cmd/cli/flags.ts";
 import { Builder, type WantedKind } from "./executables.ts";
 import { taskFlags } from "./task_flags.ts";
 import { SmokeTestError } from "./quick_smoke.ts";

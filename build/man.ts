@@ -3,11 +3,11 @@
  * `docs/` say about environment, exit codes, files, signals and settings.
  */
 
-import { shownFlag } from "../cmd/flags.ts";
-import { settingGroups } from "../cmd/setting_groups.ts";
-import { flagGroups, flagText, partsOfHelp } from "../cmd/help_text.ts";
+import { shownFlag } from "../cmd/cli/flags.ts";
+import { settingGroups } from "../cmd/agent/setting_groups.ts";
+import { flagGroups, flagText, partsOfHelp } from "../cmd/cli/help_text.ts";
 import { COMMANDS } from "../cmd/mod.ts";
-import { synopses } from "../cmd/overview.ts";
+import { synopses } from "../cmd/cli/overview.ts";
 import { parseMarkdown, type Section, sectionOf } from "./markdown.ts";
 import { bold, codeLines, literal, page, plain, renderBlocks } from "./roff.ts";
 

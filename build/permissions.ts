@@ -3,7 +3,7 @@
  *
  * They are fixed at build time, and Deno cannot narrow them later to the paths and addresses of a
  * command line. So they cover an agent that uses every feature. Once it runs, an agent permanently
- * drops the permissions that it does not need (`cmd/permissions.ts`).
+ * drops the permissions that it does not need (`cmd/agent/permissions.ts`).
  *
  * Remote code is never allowed. The only native library is the C library, for the few calls that
  * Deno does not offer. Without `--allow-all` Deno also refuses /proc, /dev and /sys, even if flags

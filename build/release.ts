@@ -21,7 +21,7 @@
 
 import { existsSync as exists } from "node:fs";
 import { join } from "node:path";
-import { booleanFlag, textFlag } from "../cmd/flags.ts";
+import { booleanFlag, textFlag } from "../cmd/cli/flags.ts";
 import { VERSION } from "../lib/kit/version.ts";
 import { billOfMaterials, notices } from "./bill_of_materials.ts";
 import { isCompiled } from "./embedded.ts";

@@ -1,12 +1,12 @@
 /** Parses the flags of the build tasks, with the same syntax and help format as serf. */
 
-import { renderHelp } from "../cmd/help_text.ts";
+import { renderHelp } from "../cmd/cli/help_text.ts";
 import {
   FlagError,
   type FlagTable,
   type FlagValues,
   parseFlags,
-} from "../cmd/flags.ts";
+} from "../cmd/cli/flags.ts";
 
 /** @param check throws if the values make no sense */
 export function taskFlags<Table extends FlagTable>(

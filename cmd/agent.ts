@@ -28,9 +28,9 @@ import { followLocalTime } from "../lib/agent/time_zone.ts";
 import { formatDuration, parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { Metrics } from "../lib/kit/metrics.ts";
-import { ignoredPart, suspiciousValueAdvice } from "./advice.ts";
-import { checkAgent } from "./agent_check.ts";
-import { type Command, failUsage, readFlags } from "./command.ts";
+import { ignoredPart, suspiciousValueAdvice } from "./cli/advice.ts";
+import { checkAgent } from "./agent/check.ts";
+import { type Command, failUsage, readFlags } from "./cli/command.ts";
 import { debuggerGuardError } from "../lib/platform/debugger_guard.ts";
 import {
   booleanFlag,
@@ -42,11 +42,11 @@ import {
   pairFlag,
   type ParsedFlags,
   textFlag,
-} from "./flags.ts";
-import { OutputQueue, type OutputWatcher } from "./output_queue.ts";
-import { agentNeeds } from "./permissions.ts";
-import { settingGroups } from "./setting_groups.ts";
-import type { OutputStream } from "./terminal.ts";
+} from "./cli/flags.ts";
+import { OutputQueue, type OutputWatcher } from "./cli/output_queue.ts";
+import { agentNeeds } from "./agent/permissions.ts";
+import { settingGroups } from "./agent/setting_groups.ts";
+import type { OutputStream } from "./cli/terminal.ts";
 
 /** The flags that are not settings. */
 const OTHER_FLAGS = {

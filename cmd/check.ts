@@ -13,12 +13,12 @@ import type { CheckReport, HealthLevel } from "../lib/parts/checks/report.ts";
 import * as requests from "../lib/parts/checks/requests.ts";
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
-import { type CommandAction, runByName } from "./actions.ts";
-import { type AgentCall, agentCommand, type Command } from "./command.ts";
-import { addEntry, remove, writeEntry, WRITING } from "./entry_file.ts";
-import { listFlag, textFlag } from "./flags.ts";
-import { renderColumns, type Rendering } from "./format.ts";
-import { givenOptions } from "./given_options.ts";
+import { type CommandAction, runByName } from "./cli/actions.ts";
+import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
+import { addEntry, remove, writeEntry, WRITING } from "./cli/entry_file.ts";
+import { listFlag, textFlag } from "./cli/flags.ts";
+import { renderColumns, type Rendering } from "./cli/format.ts";
+import { givenOptions } from "./cli/given_options.ts";
 
 const FLAGS = {
   "http": textFlag(`http=URL

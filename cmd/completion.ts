@@ -10,11 +10,11 @@
  */
 
 import { oneLine } from "../lib/kit/visible.ts";
-import { type Command, type CommandLoaders, failUsage } from "./command.ts";
+import { type Command, type CommandLoaders, failUsage } from "./cli/command.ts";
 import { STATUSES } from "../lib/kit/selection.ts";
-import { shownFlag } from "./flags.ts";
-import { partsOfHelp } from "./help_text.ts";
-import type { Environment } from "./terminal.ts";
+import { shownFlag } from "./cli/flags.ts";
+import { partsOfHelp } from "./cli/help_text.ts";
+import type { Environment } from "./cli/terminal.ts";
 
 export interface KnownFlag {
   readonly name: string;

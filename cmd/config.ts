@@ -3,14 +3,14 @@
  * version, and rolls back.
  */
 
-import { unknownAction } from "./actions.ts";
-import { agentCommand, type Command, failUsage } from "./command.ts";
+import { unknownAction } from "./cli/actions.ts";
+import { agentCommand, type Command, failUsage } from "./cli/command.ts";
 import { PUSH_FLAGS } from "./config/push_flags.ts";
 import { showStatus, showVersions, timeText } from "./config/status.ts";
 import { readEarlier } from "../lib/parts/pushed_files/client/pushed_files.ts";
-import { refuseEmpty } from "./empty_flags.ts";
-import { booleanFlag, integerFlag } from "./flags.ts";
-import { readPayloadFile } from "./large_payload.ts";
+import { refuseEmpty } from "./cli/empty_flags.ts";
+import { booleanFlag, integerFlag } from "./cli/flags.ts";
+import { readPayloadFile } from "./cli/large_payload.ts";
 
 /**
  * Explains the error from an agent that lacks these requests. Older releases

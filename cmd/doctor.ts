@@ -2,8 +2,8 @@
 
 import { oneLine } from "../lib/kit/visible.ts";
 import type { DoctorReport, Level } from "../lib/parts/why/check.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag } from "./flags.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag } from "./cli/flags.ts";
 
 /** The longest time that the agent needs to list the keys and query other members. */
 const EXAMINATION_MS_MAX = 5_000;

@@ -10,8 +10,8 @@ import {
 import { BALANCERS_MS } from "../lib/parts/rollout/balancers.ts";
 import { drainAndWait } from "../lib/parts/rollout/client/drain_wait.ts";
 import { OTHER_SERVER_MS } from "../lib/parts/rollout/last_server.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag, textFlag } from "./flags.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag, textFlag } from "./cli/flags.ts";
 
 const WAIT_MS_MAX = OTHER_SERVER_MS + DRAIN_MS_MAX + BALANCERS_MS;
 

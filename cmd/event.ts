@@ -1,9 +1,9 @@
 /** `serf event`: sends a custom event through the cluster. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { type AgentCall, agentCommand, type Command } from "./command.ts";
-import { booleanFlag, textFlag } from "./flags.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
+import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag, textFlag } from "./cli/flags.ts";
+import { AGENT_FLAG_NAMES } from "./cli/late_flags.ts";
 
 export const ALONE_WARNING =
   "Warning: the agent knows no other live member, so only it has received the event so far.\n";
@@ -68,7 +68,7 @@ export const command: Command = agentCommand({
       return call.failUsage("Give either a payload or -file.");
     }
     const { copiesText, readPayloadFile, SENDING } = await import(
-      "./large_payload.ts"
+      "./cli/large_payload.ts"
     );
     const content = await readPayloadFile(file, call);
     if (content === undefined) return 1;

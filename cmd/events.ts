@@ -3,10 +3,10 @@
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { RpcEventPage } from "../lib/control/protocol.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag, textFlag } from "./flags.ts";
-import { formatFlag } from "./format.ts";
-import { untilInterrupted } from "./watch.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag, textFlag } from "./cli/flags.ts";
+import { formatFlag } from "./cli/format.ts";
+import { untilInterrupted } from "./cli/watch.ts";
 
 /** How long the agent waits for new records before it returns an empty page. */
 const WAIT_MS = 30_000;

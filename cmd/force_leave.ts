@@ -4,10 +4,10 @@ import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { sortedEntries } from "../lib/kit/json_writer.ts";
-import { type AgentCall, agentCommand, type Command } from "./command.ts";
-import { renderColumns } from "./format.ts";
-import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
-import type { Terminal } from "./terminal.ts";
+import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
+import { renderColumns } from "./cli/format.ts";
+import { booleanFlag, durationFlag, textFlag } from "./cli/flags.ts";
+import type { Terminal } from "./cli/terminal.ts";
 
 /** The longest time that the agent waits for a forced leave to be broadcast. */
 const LEAVE_MS_MAX = 5_000;

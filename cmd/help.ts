@@ -5,10 +5,10 @@
  * unknown name is reported like an unknown command.
  */
 
-import type { Command, CommandLoaders } from "./command.ts";
-import { CONNECTION } from "./connection.ts";
-import { renderHelp } from "./help_text.ts";
-import { OVERVIEW, synopses, unknownCommandText } from "./overview.ts";
+import type { Command, CommandLoaders } from "./cli/command.ts";
+import { CONNECTION } from "./cli/connection.ts";
+import { renderHelp } from "./cli/help_text.ts";
+import { OVERVIEW, synopses, unknownCommandText } from "./cli/overview.ts";
 
 export const helpOf = (commands: CommandLoaders): Command => ({
   help: () => ({

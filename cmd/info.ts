@@ -3,9 +3,9 @@
 import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { isTokenRefusal, type RpcStats } from "../lib/control/protocol.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag } from "./flags.ts";
-import { trimmed } from "./format.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag } from "./cli/flags.ts";
+import { trimmed } from "./cli/format.ts";
 
 const ERROR_PREFIX = "Error querying agent";
 

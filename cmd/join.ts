@@ -11,10 +11,10 @@ import { schemeOf, shownSeed } from "../lib/net/seed_scheme.ts";
 import { formatEndpoint, formatIp, parseIp } from "../lib/kit/address.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag } from "./flags.ts";
-import { liveCount, ownMember } from "./progress.ts";
-import type { Terminal } from "./terminal.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag } from "./cli/flags.ts";
+import { liveCount, ownMember } from "./cli/progress.ts";
+import type { Terminal } from "./cli/terminal.ts";
 
 /**
  * The gossip port that is assumed when a provider returns an address without a

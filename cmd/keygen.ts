@@ -1,9 +1,9 @@
 /** `serf keygen`: makes a new key, and prints it or writes it into a new keyring file. */
 
-import type { Command } from "./command.ts";
-import { textFlag } from "./flags.ts";
-import { meantFlag } from "./pasted.ts";
-import { fail, formatFlag, formatOf, print, valueOf } from "./format.ts";
+import type { Command } from "./cli/command.ts";
+import { textFlag } from "./cli/flags.ts";
+import { meantFlag } from "./cli/pasted.ts";
+import { fail, formatFlag, formatOf, print, valueOf } from "./cli/format.ts";
 
 /** The key size of AES-256. Agents also accept keys of 16 and 24 bytes. */
 const KEY_BYTES = 32;

@@ -4,11 +4,11 @@ import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { visibleEntry } from "../lib/kit/visible.ts";
 import { KeyError } from "../lib/net/key_error.ts";
 import type { RpcKeyReport } from "../lib/control/protocol.ts";
-import { type CommandAction, runAction } from "./actions.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { renderColumns } from "./format.ts";
-import { FLAGS, type KeysCall } from "./key_flags.ts";
-import { queryLimitMs } from "./progress.ts";
+import { type CommandAction, runAction } from "./cli/actions.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { renderColumns } from "./cli/format.ts";
+import { FLAGS, type KeysCall } from "./keys/flags.ts";
+import { queryLimitMs } from "./cli/progress.ts";
 
 /**
  * The messages of the single-step actions, which are those of HashiCorp's Serf.
@@ -43,16 +43,16 @@ const ACTIONS: Readonly<Record<string, CommandAction<typeof FLAGS>>> = {
   encrypt: {
     flags: ["encrypt", "dry-run"],
     run: async (call) =>
-      (await import("./key_encryption.ts")).encryptCluster(call),
+      (await import("./keys/encryption.ts")).encryptCluster(call),
   },
   rotate: {
     flags: Object.keys(FLAGS),
-    run: async (call) => (await import("./key_rotation.ts")).rotateKeys(call),
+    run: async (call) => (await import("./keys/rotation.ts")).rotateKeys(call),
   },
   status: {
     flags: ["status"],
     onlyReads: true,
-    run: async (call) => (await import("./key_status.ts")).showKeyStatus(call),
+    run: async (call) => (await import("./keys/status.ts")).showKeyStatus(call),
   },
   list: {
     flags: ["list"],

@@ -1,6 +1,6 @@
 /** `serf leave`: the agent leaves the cluster and stops. */
 
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 
 /** The agent waits up to 5 s for each of two announcements, and then 1 s. */
 const LEAVE_MS_MAX = 11_000;

@@ -5,18 +5,18 @@ import { compareText, type JsonValue } from "../lib/kit/json_writer.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { RpcMember } from "../lib/control/protocol.ts";
 import { conditionsOf, STATUSES } from "../lib/kit/selection.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { checkExpressions, wildcardAdvice } from "./expressions.ts";
-import { checkFormat, renderColumns, trimmed } from "./format.ts";
-import { booleanFlag, pairFlag, parsePairs, textFlag } from "./flags.ts";
-import type { Terminal } from "./terminal.ts";
-import { watch } from "./watch.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { checkExpressions, wildcardAdvice } from "./cli/expressions.ts";
+import { checkFormat, renderColumns, trimmed } from "./cli/format.ts";
+import { booleanFlag, pairFlag, parsePairs, textFlag } from "./cli/flags.ts";
+import type { Terminal } from "./cli/terminal.ts";
+import { watch } from "./cli/watch.ts";
 import {
   adviseOnSelection,
   readWhere,
   warnOfRepeatedTags,
   whereFlag,
-} from "./where.ts";
+} from "./cli/where.ts";
 
 export const command: Command = agentCommand({
   help: `members [options]

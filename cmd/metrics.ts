@@ -6,7 +6,7 @@ import type {
   RpcMetricsReport,
   RpcMetricTally,
 } from "../lib/control/protocol.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 
 export const command: Command = agentCommand({
   help: `metrics [options]

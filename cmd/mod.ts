@@ -12,8 +12,12 @@
 import { errorDetails } from "../lib/kit/error_details.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { cutText } from "../lib/kit/short_text.ts";
-import type { CommandLoaders } from "./command.ts";
-import { NotTextError, ProcessTerminal, type Terminal } from "./terminal.ts";
+import type { CommandLoaders } from "./cli/command.ts";
+import {
+  NotTextError,
+  ProcessTerminal,
+  type Terminal,
+} from "./cli/terminal.ts";
 import { useCoreTimers } from "../lib/platform/timers.ts";
 import { firstUncaught } from "../lib/platform/uncaught.ts";
 
@@ -76,7 +80,7 @@ export async function dispatch(
     return code;
   } catch (error) {
     if (!(error instanceof NotTextError)) throw error;
-    const { fail, formatOf } = await import("./format.ts");
+    const { fail, formatOf } = await import("./cli/format.ts");
     return fail(formatOf(args), error.message, terminal);
   } finally {
     if (code !== 0) terminal.releaseNotes();
@@ -98,7 +102,7 @@ async function run(
   const commandArgs = args.slice(at + 1);
   const command = await COMMANDS.get(words[at] ?? "")?.();
   if (command === undefined) {
-    const { unknownCommandText } = await import("./overview.ts");
+    const { unknownCommandText } = await import("./cli/overview.ts");
     terminal.err(unknownCommandText(words[at] ?? ""));
     return at < 0 && isHelpWanted ? 0 : UNKNOWN_COMMAND_EXIT_CODE;
   }
@@ -106,7 +110,7 @@ async function run(
   const hasMisplacedFlags = words.slice(0, at)
     .some((arg) => arg !== "" && arg !== "-version");
   if (isHelpWanted || hasMisplacedFlags) {
-    const { renderHelp, usageText } = await import("./help_text.ts");
+    const { renderHelp, usageText } = await import("./cli/help_text.ts");
     const help = command.help(terminal, commandArgs);
     if (isHelpWanted) {
       terminal.err(`${renderHelp(help)}\n`);

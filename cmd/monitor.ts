@@ -6,11 +6,11 @@ import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
 import { oneLine, visibleEntry } from "../lib/kit/visible.ts";
 import { waitAtMost } from "../lib/net/clock.ts";
 import { RecordText, type RecordValue } from "../lib/control/records.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { textFlag } from "./flags.ts";
-import { formatFlag } from "./format.ts";
-import { fieldInGoSyntax } from "./go_syntax.ts";
-import { untilInterrupted } from "./watch.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { textFlag } from "./cli/flags.ts";
+import { formatFlag } from "./cli/format.ts";
+import { fieldInGoSyntax } from "./monitor/go_syntax.ts";
+import { untilInterrupted } from "./cli/watch.ts";
 
 const REMOTE_ENDED_TEXT =
   "\nRemote side ended the monitor! This usually means that the\n" +

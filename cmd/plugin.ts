@@ -3,8 +3,8 @@
  * cluster. The actions are implemented in `plugin/`.
  */
 
-import { type CommandAction, runByName } from "./actions.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { type CommandAction, runByName } from "./cli/actions.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 import { FLAGS } from "./plugin/flags.ts";
 
 const kinds = () => import("./plugin/kinds.ts");
@@ -30,7 +30,7 @@ const ACTIONS: Readonly<Record<string, CommandAction<typeof FLAGS>>> = {
     words: [1, 1],
     flags: ["dir"],
     run: async (call, name) =>
-      (await import("./entry_file.ts")).remove(call, {
+      (await import("./cli/entry_file.ts")).remove(call, {
         setting: "plugins",
         word: "plug-in",
         afterRemoval: ". The other program keeps what it has.",

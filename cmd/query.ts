@@ -7,7 +7,7 @@ import { withFilters } from "../lib/api/requests.ts";
 import type { QueryFilters } from "../lib/kit/query_filters.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { QueryReply } from "../lib/control/records.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 import {
   booleanFlag,
   durationFlag,
@@ -15,13 +15,13 @@ import {
   listFlag,
   pairFlag,
   parsePairs,
-} from "./flags.ts";
-import { formatFlag } from "./format.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
-import { queryLimitMs } from "./progress.ts";
-import type { Terminal } from "./terminal.ts";
-import { untilInterrupted } from "./watch.ts";
-import { whereFlag } from "./where.ts";
+} from "./cli/flags.ts";
+import { formatFlag } from "./cli/format.ts";
+import { AGENT_FLAG_NAMES } from "./cli/late_flags.ts";
+import { queryLimitMs } from "./cli/progress.ts";
+import type { Terminal } from "./cli/terminal.ts";
+import { untilInterrupted } from "./cli/watch.ts";
+import { whereFlag } from "./cli/where.ts";
 
 const RELAY_FACTOR_MAX = 255;
 const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
@@ -81,7 +81,7 @@ export const command: Command = agentCommand({
     const { terminal, values } = call;
     if (values.results) call.errorFields = { sent: false };
     const { filtersOf, printNoMatchReason, readTargets } = await import(
-      "./query_targets.ts"
+      "./query/targets.ts"
     );
     const wanted = await readTargets(values, terminal);
     const relayFactor = values["relay-factor"];
@@ -116,7 +116,9 @@ export const command: Command = agentCommand({
         return 1;
       }
       if (values.tag.length > 0) {
-        const { notePartialMatches } = await import("./partial_matches.ts");
+        const { notePartialMatches } = await import(
+          "./query/partial_matches.ts"
+        );
         const tags = parsePairs(values.tag);
         await notePartialMatches(call, client, values.node, tags);
       }
@@ -126,7 +128,7 @@ export const command: Command = agentCommand({
       const options = withFilters({ payload, relayFactor, timeoutMs }, targets);
       if (values.results) {
         const { runResultsQuery } = await import(
-          "./query_results.ts"
+          "./query/results.ts"
         );
         const text = values.group ? "groups" : "rows";
         const layout = values.format === "json" ? "json" : text;

@@ -3,9 +3,9 @@
 import { compareText } from "../lib/kit/json_writer.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { monotonicMs } from "../lib/net/clock.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag } from "./flags.ts";
-import { untilInterrupted } from "./watch.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag } from "./cli/flags.ts";
+import { untilInterrupted } from "./cli/watch.ts";
 
 /** An internal query that members only acknowledge. */
 const PING_QUERY = "_serf_ping";

@@ -9,9 +9,9 @@ import {
   RpcErrorText,
   type RpcReloadReport,
 } from "../lib/control/protocol.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { integerFlag } from "./flags.ts";
-import type { Rendering } from "./format.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { integerFlag } from "./cli/flags.ts";
+import type { Rendering } from "./cli/format.ts";
 
 const ERROR_PREFIX = "Error reloading";
 /**

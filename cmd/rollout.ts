@@ -11,9 +11,14 @@ import { pushedNameOf } from "../lib/parts/pushed_files/file_reference.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
 import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import { batchSize } from "../lib/parts/rollout/waves.ts";
-import { type AgentCall, agentCommand, type Command } from "./command.ts";
+import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
 import type { PushOutcome } from "./config/push.ts";
-import { booleanFlag, durationFlag, integerFlag, textFlag } from "./flags.ts";
+import {
+  booleanFlag,
+  durationFlag,
+  integerFlag,
+  textFlag,
+} from "./cli/flags.ts";
 import { ClientCluster } from "../lib/parts/rollout/client/cluster.ts";
 import {
   absenceJson,
@@ -27,7 +32,7 @@ import {
   reportJson,
   runRollout,
   statusText,
-} from "./rollout_output.ts";
+} from "./rollout/output.ts";
 import {
   missedMembers,
   takeMemberSnapshot,
@@ -44,10 +49,10 @@ import {
   statusList,
 } from "../lib/parts/rollout/client/state.ts";
 import type { RolloutTask } from "../lib/parts/rollout/client/coordinator.ts";
-import { refuseEmpty } from "./empty_flags.ts";
-import { rolloutResults } from "./results_json.ts";
-import { checkPlanWhere, missedNames, readPlanWhere } from "./rollout_where.ts";
-import { whereFlag } from "./where.ts";
+import { refuseEmpty } from "./cli/empty_flags.ts";
+import { rolloutResults } from "./cli/results_json.ts";
+import { checkPlanWhere, missedNames, readPlanWhere } from "./rollout/where.ts";
+import { whereFlag } from "./cli/where.ts";
 
 const FLAGS = {
   "where": whereFlag(),

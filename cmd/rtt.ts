@@ -12,7 +12,7 @@ import {
 } from "../lib/coordinate/coordinate.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { oneLine } from "../lib/kit/visible.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 
 export const command: Command = agentCommand({
   help: `rtt [options] node1 [node2]

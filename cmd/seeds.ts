@@ -1,8 +1,8 @@
 /** `serf seeds`: shows an agent's seeds, and the members at their addresses. */
 
 import type { RpcSeed, RpcSeedsReport } from "../lib/control/protocol.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { renderColumns } from "./format.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { renderColumns } from "./cli/format.ts";
 
 /** The usual timeout of a resolver whose name server does not answer. */
 const RESOLVING_MS_MAX = 10_000;

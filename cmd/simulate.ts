@@ -11,7 +11,7 @@ import { type CurveNeeds, curveNeeds } from "../lib/sim/runs/curves.ts";
 import { measureCurves } from "../lib/sim/runs/curves.ts";
 import type { GossipModel } from "../lib/sim/runs/gossip_model.ts";
 import { type ProfileName, PROFILES } from "../lib/sim/mod.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 import {
   durationFlag,
   type Flag,
@@ -19,10 +19,10 @@ import {
   integerFlag,
   textFlag,
   ValueError,
-} from "./flags.ts";
-import { formatFlag } from "./format.ts";
+} from "./cli/flags.ts";
+import { formatFlag } from "./cli/format.ts";
 import { monotonicMs } from "../lib/net/clock.ts";
-import { simulationJson, simulationText } from "./simulate_output.ts";
+import { simulationJson, simulationText } from "./simulate/output.ts";
 
 /** The countdown appears only after this time. */
 const COUNTDOWN_DELAY_MS = 2_000;
@@ -147,7 +147,7 @@ export const command: Command = agentCommand({
     if (plot !== "") {
       const lost = `${(100 * loss).toFixed(0)}% of packets lost`;
       const title = `${nodes} nodes, profile ${profile}, ${lost}`;
-      const { simulationPlot } = await import("./simulate_plot.ts");
+      const { simulationPlot } = await import("./simulate/plot.ts");
       const { usingFile } = await import("../lib/net/system_error.ts");
       const picture = simulationPlot(title, model, report);
       try {

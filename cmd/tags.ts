@@ -3,10 +3,10 @@
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { isYes, serviceTagWarnings } from "../lib/kit/service_tags.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { listFlag, pairFlag, parsePairs } from "./flags.ts";
-import { formatFlag } from "./format.ts";
-import { ownMember } from "./progress.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { listFlag, pairFlag, parsePairs } from "./cli/flags.ts";
+import { formatFlag } from "./cli/format.ts";
+import { ownMember } from "./cli/progress.ts";
 
 /** The longest time that the agent waits for the change to be broadcast. */
 const CHANGE_MS_MAX = 5_000;

@@ -6,9 +6,9 @@ import {
   isInternalQuery,
   TimelineFormatter,
 } from "../lib/parts/http/ui/event_text.js";
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
-import { booleanFlag, textFlag } from "./flags.ts";
+import { booleanFlag, textFlag } from "./cli/flags.ts";
 
 /** Parses a line of the audit log; see `docs/reference/access.md`. */
 const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;

@@ -21,11 +21,11 @@ import { parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import { wallMs } from "../lib/net/clock.ts";
 import { lockPathOfFile } from "../lib/net/disk/file_lock.ts";
-import { runByName } from "./actions.ts";
-import { type AgentCall, agentCommand, type Command } from "./command.ts";
-import { formatFlag, renderColumns, type Rendering } from "./format.ts";
-import { type Flag, listFlag, textFlag, ValueError } from "./flags.ts";
-import { lockForCommand } from "./command_lock.ts";
+import { runByName } from "./cli/actions.ts";
+import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
+import { formatFlag, renderColumns, type Rendering } from "./cli/format.ts";
+import { type Flag, listFlag, textFlag, ValueError } from "./cli/flags.ts";
+import { lockForCommand } from "./cli/command_lock.ts";
 
 const FILE_DEFAULT = Deno.build.os === "windows"
   ? "C:\\ProgramData\\serf\\tokens"

@@ -15,8 +15,12 @@ import {
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
 import { pause } from "../lib/net/clock.ts";
-import { agentCommand, type ClientOptions, type Command } from "./command.ts";
-import { integerFlag } from "./flags.ts";
+import {
+  agentCommand,
+  type ClientOptions,
+  type Command,
+} from "./cli/command.ts";
+import { integerFlag } from "./cli/flags.ts";
 import { showLive } from "./top/live.ts";
 import { ClusterPoller, supportsRoles } from "./top/poller.ts";
 import { linesOf } from "./top/report.ts";

@@ -2,7 +2,7 @@
 
 import { splitHostPort } from "../lib/kit/address.ts";
 import { isWildcard } from "../lib/net/interfaces.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 
 export const command: Command = agentCommand({
   help: `ui [options]

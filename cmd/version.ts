@@ -5,8 +5,8 @@
 
 import { COMMIT, VERSION } from "../lib/kit/version.ts";
 import { executableKind } from "../lib/platform/launcher.ts";
-import type { Command } from "./command.ts";
-import { formatOf, print } from "./format.ts";
+import type { Command } from "./cli/command.ts";
+import { formatOf, print } from "./cli/format.ts";
 
 /** Newest and oldest Serf protocol, as in `lib/serf/config.ts`. */
 const PROTOCOL_MAX = 5;

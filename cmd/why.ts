@@ -5,8 +5,8 @@
 
 import { oneLine, shortList } from "../lib/kit/visible.ts";
 import type { WhyLine, WhyReport } from "../lib/parts/why/report.ts";
-import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag } from "./flags.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
+import { booleanFlag } from "./cli/flags.ts";
 
 const ERROR_PREFIX = "Error explaining";
 /**

@@ -13,14 +13,14 @@
  * if `deno task compile` has built it.
  */
 
-import { renderHelp } from "../cmd/help_text.ts";
+import { renderHelp } from "../cmd/cli/help_text.ts";
 import {
   booleanFlag,
   FlagError,
   type FlagValues,
   integerFlag,
   parseFlags,
-} from "../cmd/flags.ts";
+} from "../cmd/cli/flags.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { pause, runChaos } from "./chaos.ts";
 import { DemoCluster, serfCommand, type Slot } from "./cluster.ts";

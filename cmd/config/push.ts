@@ -42,10 +42,10 @@ import {
 import { PUSH_NOT_ACCEPTED } from "../../lib/parts/pushed_files/pushed_status.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { batchSize } from "../../lib/parts/rollout/waves.ts";
-import type { AgentCall } from "../command.ts";
-import { copiesText, SENDING } from "../large_payload.ts";
-import { type ResultJson, rolloutResults } from "../results_json.ts";
-import { countsText, runRollout } from "../rollout_output.ts";
+import type { AgentCall } from "../cli/command.ts";
+import { copiesText, SENDING } from "../cli/large_payload.ts";
+import { type ResultJson, rolloutResults } from "../cli/results_json.ts";
+import { countsText, runRollout } from "../rollout/output.ts";
 import type { PushCall } from "./push_flags.ts";
 import { absentText, nodesJson, nodesText, pushResults } from "./status.ts";
 

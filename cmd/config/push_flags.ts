@@ -3,8 +3,8 @@
  * `push.ts`, which is loaded on demand.
  */
 
-import type { AgentCall } from "../command.ts";
-import { booleanFlag, durationFlag, textFlag } from "../flags.ts";
+import type { AgentCall } from "../cli/command.ts";
+import { booleanFlag, durationFlag, textFlag } from "../cli/flags.ts";
 
 export const PUSH_FLAGS = {
   "canary": textFlag(`canary=NODE

@@ -18,9 +18,13 @@ import {
   versionsAt,
 } from "../../lib/parts/pushed_files/client/pushed_files.ts";
 import { configVersions } from "../../lib/control/requests.ts";
-import type { AgentCall } from "../command.ts";
-import { cellText, renderColumns } from "../format.ts";
-import { type ResultJson, resultOf, sortedResults } from "../results_json.ts";
+import type { AgentCall } from "../cli/command.ts";
+import { cellText, renderColumns } from "../cli/format.ts";
+import {
+  type ResultJson,
+  resultOf,
+  sortedResults,
+} from "../cli/results_json.ts";
 
 export async function showStatus(
   call: AgentCall,

@@ -1,7 +1,7 @@
 /** The flags of `serf plugin`, for all of its actions. */
 
-import type { AgentCall } from "../command.ts";
-import { booleanFlag, listFlag, pairFlag, textFlag } from "../flags.ts";
+import type { AgentCall } from "../cli/command.ts";
+import { booleanFlag, listFlag, pairFlag, textFlag } from "../cli/flags.ts";
 
 export const FLAGS = {
   "where": pairFlag(`where=KEY=VALUE

@@ -26,10 +26,10 @@ import type {
 } from "../../lib/parts/plugins/plugin.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import type { RpcPlugin } from "../../lib/control/protocol.ts";
-import { addEntry, writeEntry, WRITING } from "../entry_file.ts";
+import { addEntry, writeEntry, WRITING } from "../cli/entry_file.ts";
 import { groupedExpression } from "../../lib/kit/selection.ts";
-import { readWhere } from "../where.ts";
-import { givenOptions } from "../given_options.ts";
+import { readWhere } from "../cli/where.ts";
+import { givenOptions } from "../cli/given_options.ts";
 import type { PluginCall } from "./flags.ts";
 import { reportOf, statusText } from "./status.ts";
 

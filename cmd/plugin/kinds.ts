@@ -7,7 +7,7 @@ import type {
   PluginOptions,
 } from "../../lib/parts/plugins/plugin.ts";
 import { KIND_NAMES, loadKind } from "../../lib/parts/plugins/registry.ts";
-import { renderColumns } from "../format.ts";
+import { renderColumns } from "../cli/format.ts";
 import type { PluginCall } from "./flags.ts";
 
 export async function listKinds(call: PluginCall): Promise<number> {

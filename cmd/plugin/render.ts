@@ -15,9 +15,9 @@ import { encodeLossless } from "../../lib/kit/lossless_text.ts";
 import { decodeTextFile, TextSyntaxError } from "../../lib/kit/text_file.ts";
 import { readLimited } from "../../lib/net/disk/read_user_file.ts";
 import type { PluginCall } from "./flags.ts";
-import { configuredEntry } from "../entry_file.ts";
+import { configuredEntry } from "../cli/entry_file.ts";
 import { conditionsOf } from "../../lib/kit/selection.ts";
-import { adviseOnSelection } from "../where.ts";
+import { adviseOnSelection } from "../cli/where.ts";
 import { checkedEntry, entryOf } from "./install.ts";
 import { reportOf } from "./status.ts";
 

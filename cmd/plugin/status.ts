@@ -11,9 +11,9 @@ import type {
   RpcPluginsReport,
 } from "../../lib/control/protocol.ts";
 import { summaryText } from "../../lib/views/summary.ts";
-import type { Rendering } from "../format.ts";
+import type { Rendering } from "../cli/format.ts";
 import type { PluginCall } from "./flags.ts";
-import { watch } from "../watch.ts";
+import { watch } from "../cli/watch.ts";
 
 const ERROR_PREFIX = "Error asking for plug-ins";
 

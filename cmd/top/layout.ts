@@ -13,7 +13,7 @@
  *     q quit  j/k move  / filter  Enter why  p problems                 1-4 of 4
  */
 
-import type { TerminalSize } from "../terminal.ts";
+import type { TerminalSize } from "../cli/terminal.ts";
 import {
   type ClusterOverview,
   type HealthFinding,

@@ -1,9 +1,9 @@
 /** Runs the live screen: feeds polls, key presses and responses into the model, and draws it. */
 
 import { monotonicMs, pause } from "../../lib/net/clock.ts";
-import type { Keyboard, KeyboardListener } from "../keyboard.ts";
-import type { Terminal } from "../terminal.ts";
-import { untilInterrupted } from "../watch.ts";
+import type { Keyboard, KeyboardListener } from "../cli/keyboard.ts";
+import type { Terminal } from "../cli/terminal.ts";
+import { untilInterrupted } from "../cli/watch.ts";
 import { clusterOf } from "./cluster.ts";
 import { type Key, parseKeys } from "./keys.ts";
 import { type Display, pictureOf, viewportOf } from "./layout.ts";

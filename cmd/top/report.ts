@@ -3,7 +3,7 @@
 import { oneLine } from "../../lib/kit/visible.ts";
 import type { RolesReport } from "../../lib/parts/why/roles.ts";
 import { LEVELS, roleText } from "../../lib/views/summary.ts";
-import { cellText } from "../format.ts";
+import { cellText } from "../cli/format.ts";
 import { type Frame, stateOf } from "./poller.ts";
 
 /** The maximum number of lines for roles and plug-ins. */

@@ -1,7 +1,7 @@
 /** Draws on a terminal. Only changed lines are written, so it works well on a slow connection. */
 
-import type { Terminal } from "../terminal.ts";
-import { CLEAR } from "../watch.ts";
+import type { Terminal } from "../cli/terminal.ts";
+import { CLEAR } from "../cli/watch.ts";
 
 export interface Picture {
   /** The lines fit the window, and have no control characters. */

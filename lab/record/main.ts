@@ -16,7 +16,7 @@
 import { dirname, join } from "node:path";
 import { tableText } from "../../build/markdown.ts";
 import { taskFlags } from "../../build/task_flags.ts";
-import { booleanFlag, textFlag } from "../../cmd/flags.ts";
+import { booleanFlag, textFlag } from "../../cmd/cli/flags.ts";
 import { Executable } from "../../test/tools/executable.ts";
 import { machine } from "../bench/machine.ts";
 import { fill } from "./fill.ts";

@@ -1,6 +1,6 @@
 /** Prints the results of `deno task sim`. */
 
-import { timeLeftText } from "../../cmd/terminal.ts";
+import { timeLeftText } from "../../cmd/cli/terminal.ts";
 import type { Violation } from "../../lib/sim/check/violation.ts";
 import { FAULT_CLASSES, type FaultCounts } from "../../lib/sim/faults.ts";
 import { missChance, type QueryTally } from "./scenarios/query.ts";

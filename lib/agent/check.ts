@@ -5,7 +5,7 @@
  * invalid key, its other keys are still checked. A file that is not JSON might contain any setting,
  * so in that case only the errors that no file could correct are reported.
  *
- * `cmd/agent_check.ts` prints the result.
+ * `cmd/agent/check.ts` prints the result.
  *
  * Source: serf `command.go` (setupAgent, startAgent), `agent.go` (Create, loadTagsFile,
  * loadKeyringFile), `serf.go` (Create).

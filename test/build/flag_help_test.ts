@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { NO_ENVIRONMENT } from "../../build/man.ts";
-import { shownFlag } from "../../cmd/flags.ts";
+import { shownFlag } from "../../cmd/cli/flags.ts";
 import { COMMANDS } from "../../cmd/mod.ts";
 import { run } from "../tools/run.ts";
 

@@ -103,7 +103,7 @@ Deno.test("a command that started slowly survives the look for a debugger", {
   // Deno begins to listen for the signal half a second after its start.
   const prologue = `import { disableDebugger }
     from "${ROOT}/lib/platform/debugger_guard.ts";
-    import { ProcessTerminal } from "${ROOT}/cmd/terminal.ts";
+    import { ProcessTerminal } from "${ROOT}/cmd/cli/terminal.ts";
     ${pause(1_500)}
     disableDebugger();
     new ProcessTerminal().keepOnly([]);`;
@@ -113,7 +113,8 @@ Deno.test("a command that started slowly survives the look for a debugger", {
 });
 
 Deno.test("ProcessTerminal.keepOnly() gives up the other permissions for good", async () => {
-  const terminal = `import { ProcessTerminal } from "${ROOT}/cmd/terminal.ts";
+  const terminal =
+    `import { ProcessTerminal } from "${ROOT}/cmd/cli/terminal.ts";
     const terminal = new ProcessTerminal();`;
   const attempts = {
     "listens": `Deno.listen({ hostname: "127.0.0.1", port: 0 }).close()`,
@@ -140,7 +141,8 @@ Deno.test("ProcessTerminal.keepOnly() gives up the other permissions for good", 
 });
 
 Deno.test("a program that reads its own files can load them after keepOnly()", async () => {
-  const prologue = `import { ProcessTerminal } from "${ROOT}/cmd/terminal.ts";
+  const prologue =
+    `import { ProcessTerminal } from "${ROOT}/cmd/cli/terminal.ts";
     Deno.mkdirSync("code");
     Deno.writeTextFileSync("code/part.js", "export const answer = 42;");
     new ProcessTerminal().keepOnly([]);`;

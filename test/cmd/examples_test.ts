@@ -1,9 +1,9 @@
 /** The command lines to copy in each help text. */
 
 import assert from "node:assert/strict";
-import type { AgentCommand } from "../../cmd/command.ts";
-import { type HelpText, partsOfHelp } from "../../cmd/help_text.ts";
-import { type FlagTable, parseFlags } from "../../cmd/flags.ts";
+import type { AgentCommand } from "../../cmd/cli/command.ts";
+import { type HelpText, partsOfHelp } from "../../cmd/cli/help_text.ts";
+import { type FlagTable, parseFlags } from "../../cmd/cli/flags.ts";
 import { COMMANDS } from "../../cmd/mod.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 

@@ -1,11 +1,11 @@
 /** Selecting a command, and the layout of help; see `captures_test.ts` for captured calls. */
 
 import assert from "node:assert/strict";
-import type { Command } from "../../cmd/command.ts";
-import { renderHelp } from "../../cmd/help_text.ts";
-import { booleanFlag, textFlag } from "../../cmd/flags.ts";
+import type { Command } from "../../cmd/cli/command.ts";
+import { renderHelp } from "../../cmd/cli/help_text.ts";
+import { booleanFlag, textFlag } from "../../cmd/cli/flags.ts";
 import { COMMANDS } from "../../cmd/mod.ts";
-import { OVERVIEW, synopses } from "../../cmd/overview.ts";
+import { OVERVIEW, synopses } from "../../cmd/cli/overview.ts";
 import { renderVersion } from "../../cmd/version.ts";
 import { SERF_PROTOCOL_MAX, SERF_PROTOCOL_MIN } from "../../lib/serf/config.ts";
 import { serf } from "../tools/command.ts";

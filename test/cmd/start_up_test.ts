@@ -74,8 +74,8 @@ Deno.test("main.ts loads no command before it knows which one", () => {
   const commands = loaded("cmd/mod.ts")
     .filter((path) => path.startsWith("cmd/"));
   assert.deepEqual([...new Set(commands)].sort(), [
+    "cmd/cli/terminal.ts",
     "cmd/mod.ts",
-    "cmd/terminal.ts",
   ]);
 });
 

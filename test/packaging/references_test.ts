@@ -219,7 +219,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Records in a coalescing": ["serf/coalesce.ts HELD_MAX"],
   "Joins that wait": ["serf/member/join.ts WAITING_MAX"],
   "Packets handed": ["net/udp.ts SENDS_PENDING_MAX"],
-  "Output of the agent": ["../cmd/output_queue.ts WAITING_CHARACTERS_MAX"],
+  "Output of the agent": ["../cmd/cli/output_queue.ts WAITING_CHARACTERS_MAX"],
   "Clients of the RPC": ["control/limits.ts clientsMax"],
   "An entry of the": ["log/log.ts ENTRY_LENGTH_MAX"],
   "Streams of one client": [

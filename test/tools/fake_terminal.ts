@@ -1,12 +1,12 @@
 /** A terminal for tests that keeps the output. */
 
-import type { Keyboard } from "../../cmd/keyboard.ts";
+import type { Keyboard } from "../../cmd/cli/keyboard.ts";
 import {
   type Permission,
   Terminal,
   type TerminalSize,
   timeLeftText,
-} from "../../cmd/terminal.ts";
+} from "../../cmd/cli/terminal.ts";
 
 export class FakeTerminal extends Terminal {
   isTerminal = false;

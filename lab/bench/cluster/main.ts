@@ -36,15 +36,15 @@
  * Progress is on standard error, the result on standard output. An interrupt ends all agents.
  */
 
-import { renderHelp } from "../../../cmd/help_text.ts";
+import { renderHelp } from "../../../cmd/cli/help_text.ts";
 import {
   type Flag,
   FlagError,
   type FlagValues,
   parseFlags,
   textFlag,
-} from "../../../cmd/flags.ts";
-import { timeLeftText } from "../../../cmd/terminal.ts";
+} from "../../../cmd/cli/flags.ts";
+import { timeLeftText } from "../../../cmd/cli/terminal.ts";
 import { machine } from "../machine.ts";
 import { GOSSIP_PORT } from "./agent.ts";
 import { Cluster } from "./cluster.ts";

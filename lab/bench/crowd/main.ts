@@ -15,7 +15,11 @@
  */
 
 import { taskFlags } from "../../../build/task_flags.ts";
-import { booleanFlag, type FlagValues, textFlag } from "../../../cmd/flags.ts";
+import {
+  booleanFlag,
+  type FlagValues,
+  textFlag,
+} from "../../../cmd/cli/flags.ts";
 import { pause } from "../../../test/tools/until.ts";
 import { OwnNetwork } from "../cluster/network.ts";
 import { GOSSIP, hasHttp, MeasuredAgent } from "./agent.ts";

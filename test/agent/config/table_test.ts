@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { AGENT_FLAGS, command } from "../../../cmd/agent.ts";
-import { GROUP_KEYS, settingGroups } from "../../../cmd/setting_groups.ts";
-import { renderHelp } from "../../../cmd/help_text.ts";
+import {
+  GROUP_KEYS,
+  settingGroups,
+} from "../../../cmd/agent/setting_groups.ts";
+import { renderHelp } from "../../../cmd/cli/help_text.ts";
 import {
   OUTER_KEYS,
   settingOf,

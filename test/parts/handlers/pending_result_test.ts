@@ -1,7 +1,7 @@
 /** Results of queries through each door: a node, both clients, and the command. */
 
 import assert from "node:assert/strict";
-import { renderResults } from "../../../cmd/query_results.ts";
+import { renderResults } from "../../../cmd/query/results.ts";
 import { DEFAULT_SETTINGS } from "../../../lib/agent/config/table.ts";
 import { OpenParts } from "../../../lib/agent/open_parts.ts";
 import { HttpClient, type MemberResult } from "../../../lib/mod.ts";

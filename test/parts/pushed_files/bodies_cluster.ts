@@ -1,7 +1,7 @@
 /** Agents that carry files for each other, and what tests ask of them. */
 
 import assert from "node:assert/strict";
-import type { Command } from "../../../cmd/command.ts";
+import type { Command } from "../../../cmd/cli/command.ts";
 import { command as configCommand } from "../../../cmd/config.ts";
 import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
 import { equalBytes, utf8Bytes } from "../../../lib/kit/bytes.ts";

@@ -1,0 +1,99 @@
+/**
+ * `serf agent -check`: reports whether an agent could start, and with which
+ * settings.
+ *
+ * The `json` format prints a configuration file if the settings are valid, and
+ * writes messages to standard error. The `report` format prints one JSON
+ * document with all findings.
+ */
+
+import {
+  checkConfiguration,
+  type ConfigCheckReport,
+} from "../../lib/agent/check.ts";
+import {
+  effectiveFile,
+  effectiveText,
+} from "../../lib/agent/config/effective.ts";
+import type { GivenSources } from "../../lib/agent/config/settings.ts";
+import { type JsonValue, renderJson } from "../../lib/kit/json_writer.ts";
+import { summarizeSecurity } from "./security.ts";
+import type { Terminal } from "../cli/terminal.ts";
+
+/**
+ * Validates the configuration and prints the result.
+ *
+ * @returns the exit code: 0 if an agent could start, otherwise 1
+ */
+export async function checkAgent(
+  sources: GivenSources,
+  terminal: Terminal,
+  { format, user }: { readonly format: string; readonly user: string },
+): Promise<number> {
+  if (!FORMATS.includes(format)) {
+    terminal.out(`==> Invalid output format "${format}"\n`);
+    return 1;
+  }
+  if (user !== "") {
+    // Run the check once as root to load all its code, which the other user may
+    // not be able to read.
+    await checkConfiguration(sources);
+    const { becomeUser } = await import("../../lib/net/become_user.ts");
+    try {
+      await becomeUser(user);
+    } catch (error) {
+      terminal.out(
+        `==> Cannot check with -user: ${(error as Error).message}\n`,
+      );
+      return 1;
+    }
+  }
+  const report = await checkConfiguration(sources);
+  const { layers, notes, problems } = report;
+  const settings = problems.length === 0 ? report.merged : undefined;
+  const security = settings &&
+    await summarizeSecurity({ merged: settings, layers });
+  const file = settings && effectiveFile(settings) as JsonValue;
+  if (format === "report") {
+    const document = {
+      valid: file !== undefined,
+      problems,
+      notes,
+      ...(file !== undefined && { settings: file }),
+      ...(security && { security: security.document }),
+    };
+    terminal.out(`${renderJson(document)}\n`);
+  } else if (format === "text") {
+    terminal.out(messages(report));
+    if (settings) terminal.out(indented(effectiveText(settings, layers)));
+    if (security) terminal.out(`==> Security\n${indented(security.text)}`);
+  } else {
+    terminal.expectJson();
+    if (notes.length + problems.length > 0) terminal.err(messages(report));
+    if (file !== undefined) terminal.out(`${renderJson(file)}\n`);
+  }
+  return file === undefined ? 1 : 0;
+}
+
+const FORMATS: readonly string[] = ["text", "json", "report"];
+
+function indented(lines: readonly string[]): string {
+  return lines.map((line) => `    ${line}\n`).join("");
+}
+
+function messages({ notes, problems, merged }: ConfigCheckReport): string {
+  const conclusion = problems.length === 0
+    ? `The configuration is valid${warningCount(notes)}`
+    : merged === undefined
+    ? "The configuration is not valid; there may be more errors in files that cannot be read"
+    : "The configuration is not valid";
+  return [...notes, ...problems, conclusion]
+    .map((message) => `==> ${message}\n`).join("");
+}
+
+function warningCount(notes: readonly string[]): string {
+  const count = notes.filter((note) => /^(Deprecation w|W)arning: /.test(note))
+    .length;
+  if (count === 0) return "";
+  return count === 1 ? ", with 1 warning" : `, with ${count} warnings`;
+}

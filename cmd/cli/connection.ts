@@ -1,0 +1,184 @@
+/**
+ * Connects a command to its agent: defines the `-rpc-*` flags, and explains
+ * connection errors.
+ *
+ * Source: `docs/internals/protocol/cli.md` 1.5.
+ */
+
+import type { RpcClient } from "../../lib/api/rpc_client.ts";
+import { type Flag, textFlag } from "./flags.ts";
+import type { HelpText } from "./help_text.ts";
+import type { Environment, Terminal } from "./terminal.ts";
+
+const ADDRESS_DEFAULT = "127.0.0.1:7373";
+
+/**
+ * Matches local addresses, where the calling script may have just started an
+ * agent.
+ */
+const LOCAL_ADDRESS = /^((tls:\/\/)?(127\.|localhost:|\[::1\]|:)|unix:)/;
+/** The end of an error message if no agent listens at an address. */
+const NOT_LISTENING = /(connection refused|no such file or directory)$/;
+
+/** Hints for connection errors, selected by the end of the error message. */
+const HINTS: readonly (readonly [RegExp, string])[] = [
+  [
+    NOT_LISTENING,
+    "No agent accepts commands at this address. Is it running, and with which\n" +
+    "-rpc-addr? `serf agent` starts one.",
+  ],
+  [
+    /client closed$/,
+    "Something answers here, but not the RPC port of an agent. That is its\n" +
+    `-rpc-addr, ${ADDRESS_DEFAULT} by default, not its -bind. A port that speaks TLS\n` +
+    "needs tls:// before the address.",
+  ],
+  [
+    /((missing port|too many colons|missing '\]') in address|(unknown|invalid) port)$/,
+    `-rpc-addr takes HOST:PORT, such as ${ADDRESS_DEFAULT} or [::1]:7373,\n` +
+    "tls://HOST:PORT or unix:///PATH. It takes no other URL.",
+  ],
+  [
+    /CaUsedAsEndEntity/,
+    "The agent's certificate is self-signed. Trust it with -rpc-ca=FILE.",
+  ],
+  [
+    /(Authentication required|Invalid authentication token)$/,
+    "The token is the agent's rpc_auth; give it with -rpc-auth or SERF_RPC_AUTH.",
+  ],
+];
+
+/**
+ * The connection flags, and the environment variables that supply their
+ * defaults.
+ */
+const VARIABLES = {
+  "rpc-addr": "SERF_RPC_ADDR",
+  "rpc-auth": "SERF_RPC_AUTH",
+  "rpc-ca": "SERF_RPC_CA",
+};
+
+export type ConnectionValues = Readonly<Record<keyof typeof VARIABLES, string>>;
+
+/**
+ * Returns the environment variable of a flag. It is trimmed, because files with
+ * CRLF line endings leave a carriage return at its end.
+ */
+function variableFor(
+  flag: keyof ConnectionValues,
+  environment: Environment,
+): string {
+  return (environment.env(VARIABLES[flag]) ?? "").trim();
+}
+
+/** Returns the connection flags, with defaults from the environment. */
+export function agentFlags(
+  environment: Environment,
+): Readonly<Record<keyof ConnectionValues, Flag<string>>> {
+  const address = variableFor("rpc-addr", environment);
+  return {
+    "rpc-addr": textFlag(
+      `rpc-addr=${ADDRESS_DEFAULT}
+      Where the agent listens for commands.`,
+      address || ADDRESS_DEFAULT,
+    ),
+    "rpc-auth": textFlag(
+      `rpc-auth=""
+      The token that the agent requires.`,
+      variableFor("rpc-auth", environment),
+    ),
+    "rpc-ca": textFlag(
+      `rpc-ca=FILE
+      For tls://; see \`serf help connection\`.`,
+      variableFor("rpc-ca", environment),
+    ),
+  };
+}
+
+/** The text of `serf help connection`. */
+export const CONNECTION: HelpText = {
+  help: `COMMAND [options]
+    How a command finds its agent. The variables are for all commands; an option
+    wins over its variable.
+
+      -rpc-addr, SERF_RPC_ADDR    where the agent listens for commands:
+                                  HOST:PORT, such as ${ADDRESS_DEFAULT},
+                                  tls://HOST:PORT or unix:///PATH
+      -rpc-auth, SERF_RPC_AUTH    the token that the agent requires, if any
+      -rpc-ca, SERF_RPC_CA        for tls://, a file with the certificate that
+                                  signed the agent's
+    $ serf members -rpc-addr=10.0.0.1:7373 -rpc-auth=TOKEN
+    $ serf members -rpc-addr=tls://n1.example.com:7374 -rpc-ca=ca.pem`,
+};
+
+/**
+ * Connects to the agent that the flags name.
+ *
+ * @param mayBeStarting whether to wait for a local agent that refuses connections
+ */
+export async function connect(
+  { "rpc-addr": address, "rpc-auth": authKey, "rpc-ca": caFile }:
+    ConnectionValues,
+  mayBeStarting: boolean,
+): Promise<RpcClient> {
+  const { RpcClient } = await import("../../lib/api/rpc_client.ts");
+  const options = {
+    address,
+    authKey,
+    ...(caFile !== "" && { ca: await readAuthority(caFile) }),
+  };
+  const reach = () => RpcClient.connect(options);
+  if (!mayBeStarting || !LOCAL_ADDRESS.test(address)) return await reach();
+  const { retryWhileRefused } = await import("../../lib/net/retry_refused.ts");
+  const { isSystemError } = await import("../../lib/net/system_error.ts");
+  return await retryWhileRefused(reach, {
+    isRefused: (error) =>
+      isSystemError(error, "ECONNREFUSED") || isSystemError(error, "ENOENT"),
+  });
+}
+
+async function readAuthority(path: string): Promise<string> {
+  const { readPem } = await import("../../lib/net/pem.ts");
+  return await readPem(path, "certificate", { mayBePipe: true });
+}
+
+/**
+ * Returns advice if the agent's certificate was signed by an unknown authority.
+ */
+export function issuerAdvice(reason: string, caFile: string): string[] {
+  if (!reason.endsWith("UnknownIssuer")) return [];
+  return [
+    caFile === ""
+      ? "Name the file with the certificate that signed the agent's: -rpc-ca=FILE"
+      : `No certificate in ${caFile} has signed the agent's. That file comes from ` +
+        "-rpc-ca or SERF_RPC_CA",
+  ];
+}
+
+/**
+ * Prints a hint for a connection error, and names the environment variable if
+ * the address or token came from one.
+ */
+export function explainFailure(
+  reason: string,
+  values: ConnectionValues,
+  terminal: Terminal,
+): void {
+  const [, text] = HINTS.find(([end]) => end.test(reason)) ?? [];
+  // Scripts get no hint, so that they see the same output as from HashiCorp's
+  // Serf.
+  if (text !== undefined && terminal.isTerminal) terminal.err(`${text}\n`);
+  const flag = /authentication/i.test(reason) ? "rpc-auth" : "rpc-addr";
+  const value = variableFor(flag, terminal);
+  if (value === "" || value !== values[flag]) return;
+  const what = flag === "rpc-auth" ? "This token" : "This address";
+  const detail = /^["']|["']$/.test(value)
+    // `docker run --env-file` does not remove quotes.
+    ? ", with quotes in it"
+    : value === terminal.env(VARIABLES[flag])
+    ? ""
+    : ", without the white space at its ends";
+  terminal.err(
+    `${what} comes from the variable ${VARIABLES[flag]}${detail}.\n`,
+  );
+}

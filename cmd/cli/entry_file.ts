@@ -1,0 +1,289 @@
+/**
+ * Adds and removes files in an agent's configuration directory. Each file holds
+ * one entry of a list setting, such as a plug-in or a check.
+ *
+ *     validate ──▶ write plugin-NAME.json ──▶ reload ──▶ report its status
+ *                                               │ refused
+ *                                               └──▶ undo ──▶ reload
+ *
+ * A command locks the directory from its first change to its last reload. A
+ * signal can trigger a reload at any time, so a file gets its final name only
+ * when it is complete and validated.
+ *
+ * Entries get files of their own because HashiCorp's agent refuses a file with
+ * these keys.
+ */
+
+import { readConfigPaths } from "../../lib/agent/config/files.ts";
+import type {
+  MergedSettings,
+  SettingName,
+  SettingsLayer,
+} from "../../lib/agent/config/table.ts";
+import type { RpcClient } from "../../lib/api/rpc_client.ts";
+import { utf8Bytes } from "../../lib/kit/bytes.ts";
+import type { JsonRead } from "../../lib/kit/json_reader.ts";
+import { type Account, accountOf } from "../../lib/net/become_user.ts";
+import { replaceFile } from "../../lib/net/disk/atomic_file.ts";
+import { lockPathInDirectory } from "../../lib/net/disk/file_lock.ts";
+import { directoryOf, pathIn } from "../../lib/net/disk/paths.ts";
+import { usingFile } from "../../lib/net/system_error.ts";
+import { RpcErrorText } from "../../lib/control/protocol.ts";
+import type { AgentCall, ClientOptions } from "./command.ts";
+import { checkNewEntry } from "./entry_check.ts";
+import type { Flag } from "./flags.ts";
+import { reportOf } from "../plugin/status.ts";
+import { type CommandLock, lockForCommand } from "./command_lock.ts";
+
+/** The permissions that a command needs to add or remove an entry. */
+export const WRITING: ClientOptions = { needs: ["read", "write", "run"] };
+
+/**
+ * The user names under which our packages and documented services run the
+ * agent.
+ */
+const SERVICE_USERS = ["serf", "_serf"];
+/** The owner may read and write the file, and the agent's group may read it. */
+const SHARED_MODE = 0o640;
+
+type Entries = readonly ReadonlyMap<string, JsonRead>[];
+
+/** The names of the settings that are lists of objects. */
+type EntrySetting = {
+  [Name in SettingName]: MergedSettings[Name] extends Entries ? Name : never;
+}[SettingName];
+
+/** Describes a kind of entry, for `remove`. */
+interface EntryKind {
+  readonly setting: EntrySetting;
+  /** Its name in messages: `check` or `plug-in`. */
+  readonly word: string;
+  /** Is appended to the message "Removed PATH", to say what stays in place. */
+  readonly afterRemoval?: string;
+}
+
+/**
+ * Writes a new file into the agent's configuration directory and reloads the
+ * agent.
+ *
+ * @returns the path of the file, and the warnings that `reload` returns
+ * @throws {Error} if the agent refuses the file; nothing has changed then
+ */
+export async function addEntry(
+  client: RpcClient,
+  file: string,
+  text: string,
+): Promise<{ readonly path: string; readonly warnings: string }> {
+  const { configPaths, uid, gid } = await reportOf(client);
+  const directory = await firstDirectory(configPaths);
+  if (directory === undefined) {
+    throw new Error(
+      "the agent has no configuration directory; start it with " +
+        "-config-dir=/etc/serf, or give the directory with -dir",
+    );
+  }
+  const agent = uid === undefined || gid === undefined
+    ? undefined
+    : { uid, gid };
+  await using _lock = await lockDirectory(directory);
+  const path = pathIn(directory, file);
+  await createEntry(path, text, configPaths, agent);
+  const warnings = await reload(client, () => Deno.remove(path));
+  return { path, warnings };
+}
+
+/**
+ * Reloads the agent. If it refuses the configuration, calls `undo` and throws
+ * its error.
+ *
+ * @returns lines about unrelated settings that could not be applied, or an
+ *   empty string
+ */
+async function reload(
+  client: RpcClient,
+  undo: () => Promise<void>,
+): Promise<string> {
+  try {
+    await client.reload();
+    return "";
+  } catch (error) {
+    const { message } = error as Error;
+    if (message.startsWith(RpcErrorText.reloadedPartly)) return `${message}\n`;
+    await undo();
+    // A concurrent reload may have applied the change, so reload again. If that
+    // fails too, the first error is the more useful one.
+    await client.reload().catch(() => {});
+    throw error;
+  }
+}
+
+function lockDirectory(directory: string): Promise<CommandLock> {
+  return lockForCommand(lockPathInDirectory(directory, "commands"), directory);
+}
+
+/**
+ * Writes a new file without contacting the agent, and returns its path.
+ *
+ * @throws {Error} if the file would make the configuration invalid; nothing has
+ *   changed then
+ */
+export async function writeEntry(
+  directory: string,
+  file: string,
+  text: string,
+): Promise<string> {
+  await using _lock = await lockDirectory(directory);
+  const path = pathIn(directory, file);
+  await createEntry(path, text, [directory]);
+  return path;
+}
+
+/**
+ * Creates and validates the file. Only the current user and the agent can read
+ * it, since it may contain passwords.
+ *
+ * @param configPaths the agent's configuration files and directories, if known
+ * @param agent the account of the agent; the default is the first of
+ *   `SERVICE_USERS` that exists
+ */
+async function createEntry(
+  path: string,
+  text: string,
+  configPaths: readonly string[],
+  agent?: Account,
+): Promise<void> {
+  if (await Deno.lstat(path).then(() => true, () => false)) {
+    throw new Error(
+      `${path} exists already; remove it first, or choose another name`,
+    );
+  }
+  await usingFile("open", path, () =>
+    replaceFile(path, utf8Bytes(text), {
+      mode: 0o600,
+      async prepare(temporary) {
+        if (Deno.build.os === "windows") return;
+        await shareWith(agent ?? await serviceAccount(), temporary);
+      },
+      check: (temporary) => checkNewEntry(temporary, configPaths),
+    }));
+}
+
+/**
+ * Makes the file readable for the group of `reader`, unless that user can
+ * already read it.
+ */
+async function shareWith(
+  reader: Account | undefined,
+  path: string,
+): Promise<void> {
+  const { uid } = await Deno.stat(path);
+  if (reader === undefined || reader.uid === uid || reader.uid === 0) return;
+  try {
+    await Deno.chown(path, null, reader.gid);
+    await Deno.chmod(path, SHARED_MODE);
+  } catch {
+    // Only root and members of the group may change it. If the agent cannot
+    // read the file, the reload reports that.
+  }
+}
+
+async function serviceAccount(): Promise<Account | undefined> {
+  for (const name of SERVICE_USERS) {
+    const account = await accountOf(name).catch(() => undefined);
+    if (account !== undefined) return account;
+  }
+  return undefined;
+}
+
+async function firstDirectory(
+  paths: readonly string[],
+): Promise<string | undefined> {
+  for (const path of paths) {
+    const found = await Deno.stat(path).catch(() => undefined);
+    if (found?.isDirectory) return path;
+  }
+  return undefined;
+}
+
+/**
+ * Removes the file of an entry and reloads the agent. If the agent refuses the
+ * reload, the file is restored.
+ */
+export async function remove(
+  call: AgentCall<{ readonly dir: Flag<string> }>,
+  kind: EntryKind,
+  name: string,
+): Promise<number> {
+  const { word, afterRemoval = "" } = kind;
+  const { dir } = call.values;
+  const report = (path: string, more: string) =>
+    call.print({
+      text: `Removed ${path}${more}`,
+      json: { removed: name, file: path },
+    });
+  if (dir !== "") {
+    await using _lock = await lockDirectory(dir);
+    const path = await fileOf([dir], kind, name);
+    await usingFile("remove", path, () => Deno.remove(path));
+    return report(
+      path,
+      `. The agent stops the ${word} at the next reload (SIGHUP).\n`,
+    );
+  }
+  return await call.withClient("Error removing", async (client) => {
+    const { configPaths } = await reportOf(client);
+    const [first] = configPaths;
+    await using _lock = first === undefined ? undefined : await lockDirectory(
+      await firstDirectory(configPaths) ?? directoryOf(first),
+    );
+    const path = await fileOf(configPaths, kind, name);
+    const aside = `${path}.removed`;
+    await usingFile("remove", path, () => Deno.rename(path, aside));
+    const warnings = await reload(client, () => Deno.rename(aside, path));
+    await Deno.remove(aside);
+    return report(path, `${afterRemoval}\n${warnings}`);
+  }, WRITING);
+}
+
+/**
+ * Returns the path of the file that defines an entry.
+ *
+ * @throws {Error} if no file defines it, or if the file also contains other
+ *   settings
+ */
+async function fileOf(
+  paths: readonly string[],
+  { setting, word }: EntryKind,
+  name: string,
+): Promise<string> {
+  const found = await configuredEntry(paths, setting, name);
+  const { origin: path, lines } = found ?? {};
+  if (path === undefined) {
+    throw new Error(`no configuration file has a ${word} '${name}'`);
+  }
+  if ((found?.[setting]?.length ?? 0) > 1 || (lines?.size ?? 0) > 1) {
+    throw new Error(`${path} has more than this ${word}; edit it yourself`);
+  }
+  return path;
+}
+
+/**
+ * Finds an entry by name, and returns it with the layer of the file that
+ * defines it.
+ */
+export async function configuredEntry(
+  paths: readonly string[],
+  setting: EntrySetting,
+  name: string,
+): Promise<
+  | SettingsLayer & { readonly entry: ReadonlyMap<string, JsonRead> }
+  | undefined
+> {
+  for (const layer of await readConfigPaths(paths)) {
+    const entry = layer[setting]?.find((each) =>
+      (each.get("name") ?? each.get("use")) === name
+    );
+    if (entry !== undefined) return { ...layer, entry };
+  }
+  return undefined;
+}

@@ -1,0 +1,64 @@
+/**
+ * Reads a file and reports progress, for the commands that send a file to the
+ * cluster.
+ */
+
+import { FILE_BYTES_MAX } from "../../lib/parts/pushed_files/limits.ts";
+import { concatBytes } from "../../lib/kit/bytes.ts";
+import type { AgentCall } from "./command.ts";
+import type { Wait } from "./progress.ts";
+
+/**
+ * The countdown while two other members copy the payload, which the command
+ * waits for.
+ */
+export const SENDING: Wait = {
+  what: "Copying it to other members",
+  limitMs: 10_000,
+};
+
+/**
+ * Reads a file, or standard input for `-`, up to the size that can be sent.
+ *
+ * @returns `undefined` after an error, which has already been printed
+ */
+export async function readPayloadFile(
+  path: string,
+  call: AgentCall,
+): Promise<Uint8Array | undefined> {
+  try {
+    // Deno does not let most programs open /dev/stdin by its path.
+    const { readable } = path === "-" || path === "/dev/stdin"
+      ? Deno.stdin
+      : await Deno.open(path);
+    const parts: Uint8Array[] = [];
+    let size = 0;
+    // The size of a pipe is not known in advance, so count while reading.
+    for await (const part of readable) {
+      parts.push(part);
+      size += part.length;
+      if (size > FILE_BYTES_MAX) {
+        call.fail(
+          `Error: ${path} has more than ${FILE_BYTES_MAX} bytes, which is the most that can be sent`,
+        );
+        return undefined;
+      }
+    }
+    return concatBytes(parts);
+  } catch (error) {
+    const { fileErrorText } = await import("../../lib/net/system_error.ts");
+    call.fail(`Error: ${fileErrorText("open", path, error)}`);
+    return undefined;
+  }
+}
+
+/**
+ * Says how many other members have a copy, and would keep it if the agent died
+ * now.
+ */
+export function copiesText(copies: number): string {
+  if (copies === 0) return "No other member has it yet.";
+  return copies === 1
+    ? "One other member has it already."
+    : `${copies} other members have it already.`;
+}

@@ -1,0 +1,97 @@
+/**
+ * The `-where` flag, which selects members in the same way in `members`, `query`, `rollout` and
+ * `plugin`. `lib/kit/conditions.ts` has the syntax, and `lib/kit/selection.ts` the meaning.
+ * The larger modules are loaded only if the flag is given, so that commands start quickly.
+ */
+
+import {
+  conditionsFrom,
+  emptyValueProblem,
+  syntaxProblem,
+} from "../../lib/kit/conditions.ts";
+import {
+  type Condition,
+  type Selectable,
+  tagOf,
+} from "../../lib/kit/selection.ts";
+import { wildcardAdvice } from "./expressions.ts";
+import { FlagError, pairFlag, parsePairs } from "./flags.ts";
+import type { Terminal } from "./terminal.ts";
+
+export function whereFlag(): ReturnType<typeof pairFlag> {
+  return pairFlag(`where <key>=<regexp>
+    Only members whose name, status or tag <key> matches as
+    a whole, such as -where role=web; role!=web excludes
+    them. May be given several times, and all must hold.`);
+}
+
+/**
+ * Reads the values of the flag. An empty value or alternative for a tag selects the members without
+ * that tag, and gets a warning, because it is usually a variable that is not set.
+ *
+ * @param options.runsHandlers makes that an error, as it always is for `name` and `status`
+ * @throws {FlagError} for a malformed condition
+ */
+export async function readWhere(
+  texts: readonly string[],
+  terminal: Pick<Terminal, "err">,
+  { runsHandlers = false } = {},
+): Promise<Condition[]> {
+  if (texts.length === 0) return [];
+  const { compilerFor } = await import("../../lib/control/where.ts");
+  const conditions = conditionsFrom(
+    [...new Set(texts)]
+      .flatMap((
+        text,
+      ) => [...parsePairs([text], "-where takes KEY=VALUE, not")]),
+  );
+  const compile = await compilerFor(conditions);
+  for (const condition of conditions) {
+    const malformed = syntaxProblem(condition, compile);
+    if (malformed) throw new FlagError(malformed.problem, malformed.remedy);
+    const empty = emptyValueProblem(condition, compile);
+    if (empty !== undefined) {
+      const problem = `-where ${empty.problem}`;
+      if (runsHandlers || tagOf(condition.key) === undefined) {
+        throw new FlagError(problem, empty.remedy || "Nothing was done.");
+      }
+      terminal.err(`Warning: ${problem}. ${empty.remedy}\n`);
+    }
+    for (const advice of wildcardAdvice({ name: condition.expression })) {
+      terminal.err(`${advice}\n`);
+    }
+  }
+  return conditions;
+}
+
+/** Says why the conditions select no member, or more members than expected. */
+export async function adviseOnSelection(
+  conditions: readonly Condition[],
+  members: readonly Selectable[],
+  terminal: Pick<Terminal, "err">,
+): Promise<void> {
+  if (conditions.length === 0) return;
+  const { knownOf } = await import("../../lib/control/where.ts");
+  const { selectionWarnings, emptySelectionReason } = await import(
+    "../../lib/kit/selection_advice.ts"
+  );
+  const known = await knownOf(members);
+  for (const text of selectionWarnings(conditions, known)) {
+    terminal.err(`Warning: ${text}\n`);
+  }
+  for (const text of emptySelectionReason(conditions, known)) {
+    terminal.err(`${text}\n`);
+  }
+}
+
+/** Warns of a key that is given twice to `-tag`, where the last value wins, as in HashiCorp's Serf. */
+export function warnOfRepeatedTags(
+  texts: readonly string[],
+  terminal: Pick<Terminal, "err">,
+): void {
+  if (parsePairs(texts).size === new Set(texts).size) return;
+  terminal.err(
+    "Warning: of several -tag with one key, only the last one counts. " +
+      "With -where, all must match.\n",
+  );
+}

@@ -1,0 +1,79 @@
+/** Converts `-where`, `-tag` and `-node` of `serf query` to the filters that a query can carry. */
+
+import type { RpcClient } from "../../lib/api/rpc_client.ts";
+import {
+  explainEmptySelection,
+  hasEmptyAlternative,
+  resolveTargets,
+} from "../../lib/control/where.ts";
+import type {
+  QueryFilters,
+  QueryTargets,
+} from "../../lib/kit/query_filters.ts";
+import { checkExpressions } from "../cli/expressions.ts";
+import { FlagError, parsePairs } from "../cli/flags.ts";
+import type { Terminal } from "../cli/terminal.ts";
+import { readWhere, warnOfRepeatedTags } from "../cli/where.ts";
+
+interface TargetFlags {
+  readonly where: readonly string[];
+  readonly tag: readonly string[];
+  readonly node: readonly string[];
+  readonly results: boolean;
+}
+
+/**
+ * Checks the flags.
+ *
+ * @throws {FlagError} if a filter is malformed, or would reach more members than intended
+ */
+export async function readTargets(
+  { where, tag, node, results }: TargetFlags,
+  terminal: Pick<Terminal, "err">,
+): Promise<QueryTargets> {
+  const conditions = await readWhere(where, terminal, { runsHandlers: true });
+  if (results && node.includes("")) {
+    throw new FlagError("-node has no value", "No query was sent.");
+  }
+  if (!results) warnOfRepeatedTags(tag, terminal);
+  const tags = results
+    ? [...new Set(tag)].flatMap((text) => [...parsePairs([text])])
+    : [...parsePairs(tag)];
+  for (const [name, expression] of tags) {
+    await checkExpressions({ name: expression }, { isWhole: false });
+    if (results && await hasEmptyAlternative(expression)) {
+      throw new FlagError(
+        `-tag ${name}=${expression} has an empty value or alternative, and would match members without this tag`,
+        `For members without this tag: -where '${name}=^$'`,
+      );
+    }
+  }
+  return { where: conditions, tags, nodes: node.length > 0 ? node : undefined };
+}
+
+/**
+ * Resolves the targets into query filters, and fetches the agent's member list if necessary.
+ *
+ * @throws {RangeError} if a `!=` condition is mistyped and so excludes no member
+ */
+export function filtersOf(
+  targets: QueryTargets,
+  client: RpcClient,
+  terminal: Pick<Terminal, "err">,
+): Promise<QueryFilters> {
+  const warn = (text: string) => terminal.err(`Warning: ${text}\n`);
+  return resolveTargets(targets, () => client.members(), warn);
+}
+
+/** If `-where` selects no member, prints the reason. */
+export async function printNoMatchReason(
+  { where }: QueryTargets,
+  client: RpcClient,
+  terminal: Pick<Terminal, "err">,
+): Promise<void> {
+  for (
+    const text of await explainEmptySelection(where, () => client.members())
+  ) {
+    terminal.err(`${text}\n`);
+  }
+}

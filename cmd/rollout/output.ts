@@ -1,0 +1,351 @@
+/**
+ * Prints the progress of a rollout while it runs, and its report at the end.
+ */
+
+import { utf8Bytes } from "../../lib/kit/bytes.ts";
+import { formatDuration } from "../../lib/kit/duration.ts";
+import type { JsonValue } from "../../lib/kit/json_writer.ts";
+import { quoteText } from "../../lib/kit/quote.ts";
+import { oneLine, shortList } from "../../lib/kit/visible.ts";
+import { wallMs } from "../../lib/net/clock.ts";
+import {
+  decodeFileReference,
+  pushedNameOf,
+} from "../../lib/parts/pushed_files/file_reference.ts";
+import type { RolloutCluster } from "../../lib/parts/rollout/client/cluster.ts";
+import {
+  failedCount,
+  hasEnded,
+  type MemberReport,
+  namesIn,
+  type Rollout,
+  RolloutError,
+  statusList,
+  stopReason,
+} from "../../lib/parts/rollout/client/state.ts";
+import {
+  RolloutCoordinator,
+  type RolloutScreen,
+  type RolloutTask,
+} from "../../lib/parts/rollout/client/coordinator.ts";
+import type {
+  PrintedText,
+  RolloutPlan,
+} from "../../lib/parts/rollout/messages.ts";
+import type { AgentCall } from "../cli/command.ts";
+import { renderColumns } from "../cli/format.ts";
+import { indented, printedLines } from "../query/results.ts";
+import type { Terminal } from "../cli/terminal.ts";
+import { untilInterrupted } from "../cli/watch.ts";
+
+/** Moves to the start of the line and clears it. */
+const CLEAR_LINE = "\r\x1b[2K";
+/** For larger waves, only the number of members is shown. */
+const NAMES_MAX = 5;
+
+type Members = Rollout["members"];
+type Outputs = ReadonlyMap<string, PrintedText>;
+
+/**
+ * Runs a rollout until it ends, or until Ctrl-C or SIGTERM, and prints its
+ * progress. It sets `sent` in the call's `errorFields`.
+ *
+ * @param conclude is called after the last wave; see `RolloutCoordinator.run`
+ * @returns the final state, and `error` if the rollout stopped early
+ */
+export async function runRollout(
+  call: AgentCall,
+  cluster: RolloutCluster,
+  task: RolloutTask,
+  conclude: (plan: RolloutPlan) => Promise<void>,
+  isForced = false,
+): Promise<
+  { readonly coordinator: RolloutCoordinator; readonly error?: string }
+> {
+  const { terminal, values } = call;
+  const screen = values.format === "text"
+    ? new LiveScreen(terminal)
+    : undefined;
+  const warn = (text: string) => {
+    screen?.clearStatus();
+    terminal.err(`Warning: ${oneLine(text)}.\n`);
+  };
+  const coordinator = new RolloutCoordinator(cluster, {
+    screen,
+    warn,
+    isForced,
+  });
+  try {
+    const end = await untilInterrupted(
+      terminal,
+      () => coordinator.run(task, conclude),
+      { includesTermination: true },
+    );
+    if (end !== "interrupted") return { coordinator };
+    await coordinator.end();
+    return { coordinator, error: "Interrupted" };
+  } catch (cause) {
+    if (cause instanceof RolloutError) {
+      return { coordinator, error: cause.message };
+    }
+    const { message } = cause as Error;
+    if (!message.includes("query exceeds limit")) throw cause;
+    throw new Error(
+      `${message}. Send a version, not a file, and select many members by a tag or a pattern`,
+      { cause },
+    );
+  } finally {
+    if (coordinator.hasSent) call.errorFields = { sent: true };
+  }
+}
+
+/**
+ * Prints a line for each member that has finished. On a terminal, a status line
+ * counts the members of the wave that are still busy.
+ */
+class LiveScreen implements RolloutScreen {
+  #members: Members = new Map();
+  #wave: readonly string[] = [];
+  #waves = 0;
+  #hasStatus = false;
+
+  constructor(private readonly terminal: Terminal) {}
+
+  begun(rollout: Rollout): void {
+    const { id, plan, members } = rollout;
+    this.#members = members;
+    const before = countsText(members);
+    const isNew = before === `${members.size} waiting`;
+    this.#print(
+      `Rollout ${id} of ${oneLine(plan.name)} at ${members.size} members` +
+        (isNew ? "" : `: ${before}`) + originText(rollout),
+    );
+    for (const node of namesIn(members, "failed", "unknown")) {
+      this.#printResult(node);
+    }
+  }
+
+  waveBegun(nodes: readonly string[]): void {
+    this.#wave = nodes;
+    this.#print(`Wave ${++this.#waves}: ${waveText(nodes)}`);
+    this.#showStatus();
+  }
+
+  revertBegun(nodes: readonly string[]): void {
+    this.#wave = [];
+    this.#print(`Reverting: ${waveText(nodes)}`);
+  }
+
+  changed(node: string, report: MemberReport): void {
+    if (hasEnded(report)) this.#printResult(node);
+    this.#showStatus();
+  }
+
+  settling(ms: number, isLast: boolean): void {
+    const next = isLast ? "last check" : "next wave";
+    this.#print(`  ${next} in ${formatDuration(ms)}`);
+  }
+
+  remark(node: string, text: string): void {
+    this.#print(`  ${oneLine(node)} ${oneLine(text)}`);
+    this.#showStatus();
+  }
+
+  clearStatus(): void {
+    if (this.#hasStatus) this.terminal.control(CLEAR_LINE);
+    this.#hasStatus = false;
+  }
+
+  #printResult(node: string): void {
+    const { state = "", text = "", ms = 0 } = this.#members.get(node) ?? {};
+    const after = ms > 0 ? ` after ${formatDuration(ms)}` : "";
+    const why = text === "" ? "" : `: ${oneLine(text)}`;
+    this.#print(`  ${oneLine(node)} ${state}${after}${why}`);
+  }
+
+  #print(line: string): void {
+    this.clearStatus();
+    this.terminal.out(`${line}\n`);
+  }
+
+  #showStatus(): void {
+    if (!this.terminal.isTerminal) return;
+    if (this.#hasStatus) this.terminal.control(CLEAR_LINE);
+    const left = new Map(
+      [...this.#members].filter(([node, report]) =>
+        this.#wave.includes(node) && !hasEnded(report)
+      ),
+    );
+    this.#hasStatus = left.size > 0;
+    if (this.#hasStatus) this.terminal.out(`  ... ${countsText(left)}`);
+  }
+}
+
+function waveText(nodes: readonly string[]): string {
+  return nodes.length > NAMES_MAX
+    ? `${nodes.length} members`
+    : nodes.map(oneLine).join(", ");
+}
+
+/**
+ * Counts the members by state: `7 ok, 1 failed, 2 waiting`.
+ *
+ * @param gone the number of additional members that are no longer in the
+ *   cluster
+ */
+export function countsText(members: Members, gone = 0): string {
+  const groups = Map.groupBy(members.values(), ({ state }) => state);
+  const counts = [...groups].map(([state, { length }]) => `${length} ${state}`);
+  return [...counts, ...(gone > 0 ? [`${gone} gone`] : [])].join(", ");
+}
+
+/**
+ * Describes a rollout that an earlier command has begun, so that the user can
+ * tell whether it is the right one: ` (payload "v42", begun 5m0s ago)`.
+ */
+function originText({ plan: { name, payload }, begunMs }: Rollout): string {
+  if (begunMs === undefined) return "";
+  const file = pushedNameOf(name) && decodeFileReference(utf8Bytes(payload));
+  const what = file
+    ? `file ${file.sha256.slice(0, 12)}`
+    : payload === ""
+    ? "no payload"
+    : `payload ${quoteText(payload)}`;
+  const seconds = Math.max(0, Math.round((wallMs() - begunMs) / 1_000));
+  return ` (${oneLine(what)}, begun ${formatDuration(seconds * 1_000)} ago)`;
+}
+
+/** Renders the state of a rollout and its members, for `-status`. */
+export function statusText(rollout: Rollout): string {
+  const { id, plan, members, gone } = rollout;
+  const title = oneLine(`Rollout ${id} of ${plan.name}`);
+  return `${title}: ${countsText(members, gone)}${originText(rollout)}\n` +
+    membersText(members);
+}
+
+/** Renders a table of the members with their states. */
+export function membersText(members: Members): string {
+  const rows = [...members].map(([node, { state, text }]) =>
+    text ? [node, state, text] : [node, state]
+  );
+  return `${renderColumns(rows)}\n`;
+}
+
+/**
+ * Returns the commands that continue a stopped rollout, or an empty string if
+ * nothing is left to do or the rollout was aborted.
+ */
+export function adviceText(
+  rollout: Rollout,
+  { late, needsForce, isUnverified, wasAborted }: RolloutCoordinator,
+): string {
+  if (wasAborted) return "";
+  const name = oneLine(rollout.plan.name);
+  const command = (flags: string) => `'serf rollout ${flags} ${name}'`;
+  if (late.length > 0) {
+    return `Handlers are still running on ${late.map(oneLine).join(", ")}: ` +
+      `${command("-resume")} waits for them again,\n` +
+      `${command("-abort")} kills them\n`;
+  }
+  if (needsForce) {
+    return `${
+      command("-resume")
+    } continues when another server gets traffic,\n` +
+      `${command("-resume -force")} continues without one\n`;
+  }
+  if (isUnverified) {
+    return `${command("-resume")} repeats the checks,\n` +
+      `${command("-resume -force")} accepts the release as it is\n`;
+  }
+  const { length } = namesIn(rollout.members, "waiting", "draining", "running");
+  return (length > 0 && stopReason(rollout) === undefined
+    ? `${command("-resume")} continues, from any node\n`
+    : "") +
+    (failedCount(rollout) > 0
+      ? `${command("-resume -retry")} also runs it again where it has failed\n`
+      : "");
+}
+
+type Absences = Pick<RolloutCoordinator, "missed" | "unconfirmed">;
+
+/**
+ * Returns "Done" for a completed rollout, and names any members that were
+ * absent.
+ */
+export function doneText({ missed, unconfirmed }: Absences): string {
+  const names = (members: Absences["missed"]) => shortList([...members.keys()]);
+  const gaps = [
+    ...(missed.size > 0 ? [`not at ${names(missed)}`] : []),
+    ...(unconfirmed.size > 0 ? [`not confirmed by ${names(unconfirmed)}`] : []),
+  ];
+  return gaps.length === 0 ? "Done" : `Done, but ${gaps.join(", and ")}`;
+}
+
+/**
+ * Lists the members that a rollout has not reached. Returns an empty string if
+ * there are none.
+ */
+export function absenceText(
+  { plan }: Rollout,
+  { missed, unconfirmed }: Absences,
+): string {
+  const lines = [
+    ...(missed.size === 0 ? [] : [
+      `Not deployed, because they were away: ${statusList(missed)}`,
+      `'serf rollout -resume -retry ${
+        oneLine(plan.name)
+      }' deploys them when they are back`,
+    ]),
+    ...(unconfirmed.size === 0 ? [] : [
+      `Away during the drains: ${statusList(unconfirmed)}`,
+      "A load balancer there may have sent requests to members during their deploys",
+    ]),
+  ];
+  return lines.map((line) => `${line}\n`).join("");
+}
+
+export function absenceJson(
+  { missed, unconfirmed }: Absences,
+): Readonly<Record<string, JsonValue>> {
+  const listOf = (members: Absences["missed"]) =>
+    [...members].map(([name, status]) => ({ name, status }));
+  return { away: listOf(missed), unconfirmed: listOf(unconfirmed) };
+}
+
+/**
+ * Builds the JSON report of a rollout.
+ *
+ * @param error why the rollout stopped early, or `null`
+ */
+export function reportJson(
+  { id, plan: { name, payload }, members, gone, begunMs }: Rollout,
+  error: string | null = null,
+  outputs: Outputs = new Map(),
+): Readonly<Record<string, JsonValue>> {
+  const list = membersJson(members, outputs);
+  const begun = begunMs === undefined
+    ? {}
+    : { begun: new Date(begunMs).toISOString() };
+  return { id, name, payload, ...begun, error, members: list, gone };
+}
+
+/** Shows what the handlers of failed members have printed. */
+export function outputsText(outputs: Outputs): string {
+  return [...outputs].flatMap(([node, { output, stderr }]) => [
+    `Output of ${oneLine(node)}:`,
+    ...indented(printedLines(output, stderr)),
+  ]).map((line) => `${line}\n`).join("");
+}
+
+export function membersJson(
+  members: Members,
+  outputs: Outputs = new Map(),
+): JsonValue {
+  return [...members].map(([name, { state, text = "", ms = 0 }]) => ({
+    name,
+    state,
+    text,
+    seconds: ms / 1_000,
+    ...outputs.get(name),
+  }));
+}

@@ -1,0 +1,119 @@
+/** The `-where` flag of `serf rollout`, and the members that it names. */
+
+import type { RpcClient } from "../../lib/api/rpc_client.ts";
+import { compilerFor, knownOf } from "../../lib/control/where.ts";
+import { listedNames } from "../../lib/kit/query_filters.ts";
+import {
+  type Condition,
+  selectMembers,
+  TAG_PREFIX,
+} from "../../lib/kit/selection.ts";
+import { requireExclusions } from "../../lib/kit/selection_advice.ts";
+import { oneLine } from "../../lib/kit/visible.ts";
+import {
+  conditionsOfPlan,
+  listMembers,
+  planConditions,
+} from "../../lib/client_side/members.ts";
+import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
+import type { Rollout } from "../../lib/parts/rollout/client/state.ts";
+import { FlagError } from "../cli/flags.ts";
+import type { Terminal } from "../cli/terminal.ts";
+import { adviseOnSelection, readWhere } from "../cli/where.ts";
+
+type Where = RolloutPlan["where"];
+
+/**
+ * Converts the values of `-where` for a plan. `name` and `status` mean tags if members have such
+ * tags, as they did before 0.2.2.
+ *
+ * @throws {FlagError} for a malformed or empty condition
+ */
+export async function readPlanWhere(
+  given: readonly string[],
+  terminal: Pick<Terminal, "err">,
+  client: RpcClient,
+): Promise<Where> {
+  let texts = given;
+  for (const key of ["name", "status"]) {
+    const hasKey = (text: string) => text.startsWith(`${key}=`);
+    if (!texts.some(hasKey)) continue;
+    if (!(await client.members()).some(({ tags }) => tags?.has(key))) continue;
+    terminal.err(
+      `Warning: -where ${key}= means the tag '${key}' here, because members ` +
+        `have it. Write ${TAG_PREFIX}${key}=, which means that in all commands.\n`,
+    );
+    texts = texts.map((text) => hasKey(text) ? TAG_PREFIX + text : text);
+  }
+  return planConditions(
+    await readWhere(texts, terminal, { runsHandlers: true }),
+  );
+}
+
+/**
+ * Compares the conditions of a new rollout with the members, and prints any warnings.
+ *
+ * @throws {FlagError} if a list of names has a member that does not exist
+ * @throws {RangeError} if a `!=` condition is mistyped and so excludes no member
+ */
+export async function checkPlanWhere(
+  where: Where,
+  terminal: Pick<Terminal, "err">,
+  client: RpcClient,
+): Promise<void> {
+  const conditions = conditionsOfPlan(where);
+  if (conditions.length === 0) return;
+  const members = await client.members();
+  requireExclusions(conditions, await knownOf(members));
+  await adviseOnSelection(conditions, members, terminal);
+  const names = await namesOf(conditions, client);
+  const known = new Set(members.map(({ name }) => name));
+  const unknown = names.filter((name) => !known.has(name));
+  if (unknown.length === 0) return;
+  throw new FlagError(
+    `There is no member ${oneLine(unknown.join(", "))}`,
+    "Nothing was deployed.",
+  );
+}
+
+/**
+ * Finds the members that the plan lists by name, but that the rollout has not reached. A member
+ * that the other conditions exclude, such as `status=alive`, is not a target.
+ *
+ * @returns their statuses; `unknown` for a member that the agent has forgotten
+ */
+export async function missedNames(
+  { plan: { where }, members }: Rollout,
+  client: RpcClient,
+): Promise<ReadonlyMap<string, string>> {
+  const conditions = conditionsOfPlan(where);
+  const hasStatus = conditions.some(({ key }) => key === "status");
+  const absent = (await namesOf(conditions, client))
+    .filter((name) => !members.has(name));
+  const missed = new Map<string, string>();
+  if (absent.length === 0) return missed;
+  const known = await listMembers(client);
+  const matching = await listMembers(client, where);
+  for (const node of absent.sort()) {
+    const member = matching.find(({ name }) => name === node);
+    const isForgotten = !known.some(({ name }) => name === node);
+    if (member !== undefined) missed.set(node, member.status);
+    else if (isForgotten && !hasStatus) missed.set(node, "unknown");
+  }
+  return missed;
+}
+
+/**
+ * Returns the names that the conditions list, except names that another `name` condition excludes.
+ */
+async function namesOf(
+  conditions: readonly Condition[],
+  client: RpcClient,
+): Promise<string[]> {
+  const onName = conditions.filter(({ key }) => key === "name");
+  if (onName.length === 0) return [];
+  const compile = await compilerFor(onName);
+  const names = listedNames(onName, await client.members(), compile) ?? [];
+  const named = names.map((name) => ({ name, status: "" }));
+  return selectMembers(named, onName, compile).map(({ name }) => name);
+}

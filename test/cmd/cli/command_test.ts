@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { RpcServer } from "../../../lib/control/port/server.ts";
+import { FakeRpcPort, NOBODY, serf } from "../../tools/command.ts";
+import { FakeTarget } from "../../tools/fake_agent.ts";
+import { FakeTerminal } from "../../tools/fake_terminal.ts";
+import { tempFolder } from "../../tools/folder.ts";
+
+Deno.test("a command that cannot reach an agent tells people how to fix it", async () => {
+  await using agent = new FakeRpcPort(new FakeTarget(), "key");
+  using otherServer = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  (async () => {
+    for await (const connection of otherServer) connection.close();
+  })();
+  const here = agent.rpcAddress;
+  const cases: readonly (readonly [address: string, RegExp, ...string[]])[] = [
+    [NOBODY.rpcAddress, /^No agent accepts commands at this address\./],
+    ["unix:///nowhere", /^No agent accepts commands/],
+    ["127.0.0.1", /^-rpc-addr takes HOST:PORT/],
+    ["http://127.0.0.1:7373", /^-rpc-addr takes .* no other URL/s],
+    ["http://127.0.0.1", /^-rpc-addr takes HOST:PORT/],
+    ["127.0.0.1:7373:7373", /^-rpc-addr takes HOST:PORT/],
+    ["::1", /^-rpc-addr takes .* \[::1\]:7373/],
+    [
+      `127.0.0.1:${otherServer.addr.port}`,
+      /^Something answers here, but not the RPC port/,
+    ],
+    [here, /^The token is the agent's rpc_auth; give it with -rpc-auth/],
+    [here, /^The token is the agent's rpc_auth/, "-rpc-auth=wrong"],
+  ];
+  for (const [address, hint, ...flags] of cases) {
+    const args = ["members", `-rpc-addr=${address}`, ...flags];
+    const terminal = new FakeTerminal();
+    terminal.isTerminal = true;
+    const seen = await serf(args, { terminal });
+    assert.match(seen.stderr, hint);
+    // Programs read what HashiCorp's command prints, and nothing else.
+    const { code, stdout, stderr } = await serf(args);
+    assert.deepEqual([code, stdout, stderr], [1, seen.stdout, ""]);
+    assert.match(stdout, /^Error .*\n$/);
+  }
+});
+
+Deno.test(
+  "a command that gives an order waits for an agent that is just starting",
+  { ignore: Deno.build.os === "windows" },
+  async () => {
+    using folder = tempFolder();
+    const path = folder.at("s");
+    let server: RpcServer | undefined;
+    setTimeout(() => {
+      server = new RpcServer({ target: new FakeTarget(), at: { path } });
+    }, 1);
+    const agent = { rpcAddress: `unix://${path}` };
+    const { code, stdout } = await serf(["event", "deploy"], { agent });
+    assert.equal(code, 0, stdout);
+    await server?.shutdown();
+  },
+);
