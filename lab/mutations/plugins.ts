@@ -57,13 +57,13 @@ export const PLUGINS_MUTATIONS: readonly Mutation[] = [
     file: "lib/parts/plugins/kinds/nginx.ts",
     right: 'const isDown = state !== "ready" || isStandby',
     wrong: "const isDown = isStandby",
-    tests: ["test/parts/plugins/kinds/nginx_servers_test.ts"],
+    tests: ["test/parts/plugins/kinds/nginx/servers_test.ts"],
   },
   {
     effect: "HAProxy cuts the requests of a server that leaves",
-    file: "lib/parts/plugins/kinds/haproxy_process.ts",
+    file: "lib/parts/plugins/kinds/haproxy/process.ts",
     right: "if (connections > 0 && !isOver) {",
     wrong: "if (false) {",
-    tests: ["test/parts/plugins/kinds/haproxy_runtime_test.ts"],
+    tests: ["test/parts/plugins/kinds/haproxy/runtime_test.ts"],
   },
 ];

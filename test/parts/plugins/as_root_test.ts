@@ -15,8 +15,8 @@ import { lacks } from "../../tools/programs.ts";
 import { PluginBench, rawEntry } from "../../tools/plugins/harness.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
 import { until } from "../../tools/until.ts";
-import { HaproxyBench } from "./kinds/haproxy_bench.ts";
-import { NginxBench } from "./kinds/nginx_bench.ts";
+import { HaproxyBench } from "./kinds/haproxy/bench.ts";
+import { NginxBench } from "./kinds/nginx/bench.ts";
 import { lacksRootSide, NOBODY, RootSide } from "./root_side.ts";
 
 /** Does something with the rights of a user that has none. */

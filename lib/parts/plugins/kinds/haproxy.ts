@@ -7,7 +7,7 @@
  * HAProxy's runtime API can add, change and delete servers. A reload discards those changes and
  * reads the file, so we keep the file and the process equal. Then a reload by anyone sends requests
  * to the same servers, and we never need one ourselves. A server line has a different effect in the
- * file than in the runtime API: `haproxy_arguments.ts` and `haproxy_ids.ts` make up for the
+ * file than in the runtime API: `haproxy/arguments.ts` and `haproxy/ids.ts` make up for the
  * differences.
  *
  * Old versions and some configurations cannot add servers at runtime; with `slots`, the file has a
@@ -18,8 +18,8 @@
  * deleted as if the member had left, so no request is lost. Afterwards the member gets its original
  * name back in the same way, because the user's rules may refer to that name.
  *
- * `haproxy_config.ts` reads the backend, `haproxy_context.ts` the other files and the
- * variables, `haproxy_process.ts` uses the runtime API, and `haproxy_health.ts` reports the results
+ * `haproxy/config.ts` reads the backend, `haproxy/context.ts` the other files and the
+ * variables, `haproxy/process.ts` uses the runtime API, and `haproxy/health.ts` reports the results
  * of HAProxy's own health checks.
  */
 
@@ -46,8 +46,8 @@ import {
   inheritedCheckFlags,
   obstacleToAdding,
   withoutArguments,
-} from "./haproxy_arguments.ts";
-import { checkConfiguration, reasonIn, rootCheckOf } from "./haproxy_check.ts";
+} from "./haproxy/arguments.ts";
+import { checkConfiguration, reasonIn, rootCheckOf } from "./haproxy/check.ts";
 import {
   type Backend,
   downLast,
@@ -57,11 +57,11 @@ import {
   lineOf,
   readBackend,
   slotsOf,
-} from "./haproxy_config.ts";
-import { wordsOf } from "./haproxy_grammar.ts";
-import { fetchHealth } from "./haproxy_health.ts";
-import { replacementId, serverIds } from "./haproxy_ids.ts";
-import { fileFindings, processFindings } from "./haproxy_inspect.ts";
+} from "./haproxy/config.ts";
+import { wordsOf } from "./haproxy/grammar.ts";
+import { fetchHealth } from "./haproxy/health.ts";
+import { replacementId, serverIds } from "./haproxy/ids.ts";
+import { fileFindings, processFindings } from "./haproxy/inspect.ts";
 import {
   differences,
   fetchBackend,
@@ -74,20 +74,20 @@ import {
   retirementCommands,
   type RunningServer,
   type ServerDifference,
-} from "./haproxy_process.ts";
+} from "./haproxy/process.ts";
 import {
   NOT_ADDED,
   parseResponse,
   refusalText,
   shown,
-} from "./haproxy_refusals.ts";
-import { ConfigContextReader, NO_CONFIG_CONTEXT } from "./haproxy_context.ts";
+} from "./haproxy/refusals.ts";
+import { ConfigContextReader, NO_CONFIG_CONTEXT } from "./haproxy/context.ts";
 import {
   backupOrderWarnings,
   duplicateWarnings,
   fileWarnings,
   staticWeightWarnings,
-} from "./haproxy_warnings.ts";
+} from "./haproxy/warnings.ts";
 
 /** The upper limit of the `slots` option. Each slot costs HAProxy some memory. */
 const SLOTS_MAX = 10_000;

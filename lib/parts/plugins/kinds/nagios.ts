@@ -52,7 +52,7 @@ import {
   isInConfigDirectory,
   readConfig,
   readMainFile,
-} from "./nagios_config.ts";
+} from "./nagios/config.ts";
 import {
   checkTemplate,
   type Host,
@@ -61,7 +61,7 @@ import {
   QUIET,
   readServiceRule,
   type ServiceRule,
-} from "./nagios_objects.ts";
+} from "./nagios/objects.ts";
 
 const HEADING = "# Written by the Serf agent; changes are lost";
 /** How long Nagios may take to load its configuration, and how often we poll meanwhile, ms. */

@@ -9,8 +9,8 @@
  * their requests, so reloads are rate-limited.
  *
  * nginx cannot be asked which servers it uses. So we verify two things instead: `nginx -T` lists
- * our file (`nginx_config.ts`), and all active workers started after the file was last changed
- * (`nginx_workers.ts`).
+ * our file (`nginx/config.ts`), and all active workers started after the file was last changed
+ * (`nginx/workers.ts`).
  */
 
 import { formatEndpoint, parseIp } from "../../../kit/address.ts";
@@ -54,8 +54,8 @@ import {
   type Server,
 } from "../servers.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
-import { NginxConfig, type NginxConfigFile, readFile } from "./nginx_config.ts";
-import { ReloadTracker } from "./nginx_workers.ts";
+import { NginxConfig, type NginxConfigFile, readFile } from "./nginx/config.ts";
+import { ReloadTracker } from "./nginx/workers.ts";
 
 /**
  * nginx refuses an upstream without servers, or with only backups, so such an upstream gets this

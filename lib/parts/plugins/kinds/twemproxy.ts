@@ -3,11 +3,11 @@
  * Redis.
  *
  * twemproxy cannot reload, so each change needs a restart. By default the agent runs twemproxy
- * itself (`twemproxy_supervisor.ts`). Clients notice a restart, so restarts are rate-limited, and
+ * itself (`twemproxy/supervisor.ts`). Clients notice a restart, so restarts are rate-limited, and
  * the failure of a member does not cause one.
  *
  * With the `restart` option, twemproxy is managed externally. We then verify it by its statistics
- * (`twemproxy_statistics.ts`).
+ * (`twemproxy/statistics.ts`).
  */
 
 import type { ViewMember } from "../../../views/member.ts";
@@ -41,10 +41,10 @@ import {
   SERVER_NAME,
   takeOverText,
   weightOf,
-} from "./twemproxy_take_over.ts";
-import { systemdFindings } from "./twemproxy_inspect.ts";
-import { TwemproxyStatistics } from "./twemproxy_statistics.ts";
-import { PROCESS_WAIT, TwemproxySupervisor } from "./twemproxy_supervisor.ts";
+} from "./twemproxy/take_over.ts";
+import { systemdFindings } from "./twemproxy/inspect.ts";
+import { TwemproxyStatistics } from "./twemproxy/statistics.ts";
+import { PROCESS_WAIT, TwemproxySupervisor } from "./twemproxy/supervisor.ts";
 
 const OPTIONS = {
   pool: textOption("Name of the pool, as in nutcracker.yml"),

@@ -9,7 +9,7 @@ import {
   memberAt,
   serving,
   testWithHaproxy,
-} from "./haproxy_setup.ts";
+} from "./haproxy/setup.ts";
 
 /** A line of an earlier agent. */
 const OLD = "server old 127.0.0.1:9";

@@ -6,7 +6,7 @@ import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 import { run } from "../../../tools/run.ts";
 import { until } from "../../../tools/until.ts";
-import { NginxBench } from "./nginx_bench.ts";
+import { NginxBench } from "./nginx/bench.ts";
 
 /** A test beside a real nginx. */
 function test(

@@ -1,0 +1,88 @@
+/**
+ * Reports the results of HAProxy's own health checks of our servers. HAProxy uses its own network
+ * path, so it may find a server DOWN whose agent and checks are healthy: for example behind a
+ * firewall, with a wrong `port` tag, or bound to 127.0.0.1.
+ *
+ * Source: HAProxy's management.txt, 9.1 (status, check_status, last_chk).
+ */
+
+import { shortText } from "../../../../kit/short_text.ts";
+import { oneLine } from "../../../../kit/visible.ts";
+import type { ServerCheckResult, ServerHealth } from "../../plugin.ts";
+import {
+  fetchStatistics,
+  type HaproxyTableRow,
+  type RunningServer,
+} from "./process.ts";
+
+/** The longest reason, in characters. It may quote the server's response. */
+const REASON_MAX = 100;
+
+/** Readable descriptions for the results that HAProxy only calls "Layer4 timeout" and the like. */
+const REASONS: Readonly<Record<string, string>> = {
+  L4TOUT: "connection timed out",
+  L6TOUT: "TLS handshake timed out",
+  L7TOUT: "no answer in time",
+};
+
+/**
+ * Returns the health of the servers. HAProxy is asked for its statistics only if one is down.
+ *
+ * @param expected maps each server that should get traffic to the name of its member
+ * @throws {PluginError} if HAProxy cannot be reached
+ */
+export async function fetchHealth(
+  socket: string,
+  expected: ReadonlyMap<string, string>,
+  running: ReadonlyMap<string, RunningServer>,
+): Promise<ServerHealth> {
+  const members = new Map<string, ServerCheckResult>();
+  let statistics: ReadonlyMap<string, HaproxyTableRow> | undefined;
+  for (const [name, member] of expected) {
+    const server = running.get(name);
+    // A missing or disabled server is not a health problem; the plug-in corrects it.
+    if (server?.mode !== "ready") continue;
+    const { isUp } = server;
+    if (!isUp) statistics ??= await fetchStatistics(socket, server.backendId);
+    const state = isUp ? "UP" : downText(statistics?.get(name));
+    members.set(member, {
+      isUp,
+      text: `HAProxy has ${oneLine(member)} ${state}`,
+    });
+  }
+  const up = running.values().filter(({ isUp }) => isUp).toArray().length;
+  return { up, members };
+}
+
+/** The state of a server that gets no traffic, with the reason: "DOWN: connection refused". */
+export function downText(statistics: HaproxyTableRow | undefined): string {
+  const cell = (name: string) => statistics?.get(name) ?? "";
+  // A count such as "1/2" follows the status while checks pass again. A status of "UP" means that
+  // the server recovered after we saw it down.
+  const state = cell("status").replace(/ \d+\/\d+$/, "").replace(
+    /^(UP)?$/,
+    "DOWN",
+  );
+  // A star marks a check that is running.
+  const result = cell("check_status").replace("* ", "");
+  // Newer versions say "ECONNREFUSED returned by OS (Connection refused)".
+  const said = cell("last_chk").replace(
+    /^E[A-Z]+ returned by OS \((.*)\)$/,
+    "$1",
+  );
+  let reason = REASONS[result] ?? (said || cell("check_desc"));
+  if (result === "L7STS" || result === "L7OKC") {
+    reason = `status ${cell("check_code")} ${said}`.trim();
+  } else if (result.endsWith("OK")) {
+    reason = state === "DOWN"
+      ? "its check passes again, but not often enough yet"
+      : "";
+  }
+  const text = reason.replace(
+    /^[A-Z](?=[a-z])/,
+    (first) => first.toLowerCase(),
+  );
+  return text === ""
+    ? state
+    : `${state}: ${oneLine(shortText(text, REASON_MAX))}`;
+}

@@ -1,0 +1,443 @@
+/**
+ * HAProxy's runtime API: reads the servers of the running process, and computes the commands that
+ * turn them into the wanted servers. "The file" is haproxy.cfg, where `haproxy.ts` has listed the
+ * wanted servers. An "agent check" is HAProxy's `agent-check`, and has nothing to do with our
+ * agent.
+ *
+ *     in the file, not in HAProxy    add
+ *     in both, but different         set address, weight, state, checks
+ *     in HAProxy, not in the file    drain ──idle, or after 30 s──▶ maint
+ *                                          ──idle for 30 s────────▶ delete
+ *
+ * Deletion is delayed because many versions free a deleted server's memory while a request still
+ * waits to retry there. After 30 s without a connection, no request waits any more.
+ *
+ * Source: HAProxy's management.txt, 9.3; its fixes 95c4d2482, 1b8c5abee, 7dae3ceaa and
+ * ca686e320 (deletion) and 9a0e0d3a1 (cookies).
+ */
+
+import { formatEndpoint, formatIp, parseIp } from "../../../../kit/address.ts";
+import { systemErrorText } from "../../../../net/system_error.ts";
+import { querySocket } from "../../query_socket.ts";
+import { PluginError } from "../../plugin.ts";
+import { hasFlag, runtimeArguments, valueOf } from "./arguments.ts";
+import { SLOTS_ADVICE } from "./refusals.ts";
+
+/**
+ * The longest time that a departed server drains, and also the time that it must then be idle
+ * before it is deleted, ms.
+ */
+const RETIREMENT_MS = 30_000;
+
+/**
+ * The administrative flags for maintenance and drain. 0x04, "disabled in the file", is not
+ * among them: it stays set when the server is enabled.
+ */
+const OUT_OF_SERVICE = 0x01 | 0x02 | 0x08 | 0x10 | 0x20;
+
+/** The administrative state of a server, as in `set server ... state`. */
+export type Mode = "ready" | "drain" | "maint";
+
+/** A server as HAProxy should have it, in its file and in its memory. */
+export interface HaproxyServer {
+  readonly name: string;
+  /** See `haproxy/ids.ts`; `undefined` for a slot, which HAProxy numbers itself. */
+  readonly id: number | undefined;
+  readonly ip: string;
+  readonly port: number;
+  readonly weight: number;
+  readonly mode: Mode;
+  /** The arguments that cannot change at runtime, as the file has them: "backup check". */
+  readonly fixedArgs: string;
+  /** All arguments for `add server`, including those of `default-server`. */
+  readonly allArgs: readonly string[];
+  /**
+   * The sanitized name of the member that occupies this server. Only set with the `slots` option,
+   * where the file has a constant number of servers, which members take in turn.
+   */
+  readonly owner?: string;
+}
+
+export interface RunningServer {
+  readonly id: number;
+  /** The number of its backend. Unlike the backend's name, no frontend can have it too. */
+  readonly backendId: number;
+  readonly ip: string;
+  readonly port: number;
+  readonly weight: number;
+  readonly mode: Mode;
+  readonly check: CheckState;
+  readonly agentCheck: CheckState;
+  /** The number of its sessions. It is 0 unless a server is being retired; see `fetchBackend`. */
+  readonly connections: number;
+  /** Whether the server reuses idle connections. */
+  readonly reuses: boolean;
+  /** Whether it speaks TLS; `undefined` if HAProxy is too old to say. */
+  readonly usesTls?: boolean | undefined;
+  /** Whether HAProxy sends it new clients, given its health checks, mode and weight. */
+  readonly isUp: boolean;
+}
+
+type CheckState = "none" | "off" | "on";
+
+// --- What is different --------------------------------------------------------
+
+export interface ServerDifference {
+  readonly server: string;
+  /** A message for the user that follows the server's name: "has the weight 1, not 5". */
+  readonly text: string;
+  readonly commands: readonly string[];
+  /** The name of the replacement server, if the commands retire a server that has one. */
+  readonly replacement?: string | undefined;
+}
+
+export interface Comparison {
+  readonly backend: string;
+  readonly wanted: readonly HaproxyServer[];
+  readonly running: ReadonlyMap<string, RunningServer>;
+  /** Whether the balancing algorithm is static, so that weights change only by a reload. */
+  readonly hasStaticWeights?: boolean;
+  /** Whether added servers need a command to get their cookies. */
+  readonly hasDynamicCookies?: boolean;
+  /** Whether a server must not be retired, for example because the user has listed it by hand. */
+  isForeign(name: string): boolean;
+}
+
+/**
+ * Lists the differences between the wanted and the running servers, each with its commands. An
+ * unwanted server counts only while it is ready; the caller goes on with `retirementCommands`.
+ */
+export function differences(comparison: Comparison): ServerDifference[] {
+  const { backend, wanted, running, isForeign } = comparison;
+  const found: ServerDifference[] = [];
+  // Commands take effect one by one, so we enable servers before we disable others.
+  const { ready = [], others = [] } = Object.groupBy(
+    wanted,
+    ({ mode }) => mode === "ready" ? "ready" : "others",
+  );
+  for (const server of [...ready, ...others]) {
+    const actual = running.get(server.name);
+    if (actual === undefined) found.push(additionOf(server, comparison));
+    else found.push(...changesOf(server, actual, comparison));
+  }
+  const names = new Set(wanted.map(({ name }) => name));
+  for (const [name, actual] of running) {
+    if (names.has(name) || isForeign(name) || actual.mode !== "ready") continue;
+    const next = replacementOf(actual, wanted);
+    found.push({
+      server: name,
+      text: "gets requests although it has left",
+      commands: retirementCommands(`${backend}/${name}`, actual, 0),
+      replacement: next?.mode === "ready" ? next.name : undefined,
+    });
+  }
+  return found;
+}
+
+/** Finds the wanted server that takes over the address of an unwanted one, if it is in service. */
+export function replacementOf(
+  { ip, port }: RunningServer,
+  wanted: readonly HaproxyServer[],
+): HaproxyServer | undefined {
+  return wanted.find((each) =>
+    each.ip === ip && each.port === port && each.mode !== "maint"
+  );
+}
+
+/**
+ * Builds the commands that add a server. A new server starts in maintenance, without health checks
+ * and without a cookie, so each of these needs a further command.
+ */
+function additionOf(
+  { name, id, ip, port, weight, mode, allArgs }: HaproxyServer,
+  { backend, hasDynamicCookies = false }: Comparison,
+): ServerDifference {
+  const serverId = `${backend}/${name}`;
+  // The runtime API has no quoting, so separators are escaped with a backslash.
+  const args = runtimeArguments(allArgs)
+    .map((word) => word.replace(/[\\\s;]/g, "\\$&")).join(" ");
+  const address = formatEndpoint(ip, port);
+  return {
+    server: name,
+    text: "is missing",
+    commands: [
+      `add server ${serverId} ${address} id ${id} weight ${weight} ${args}`,
+      ...(hasDynamicCookies
+        ? [`enable dynamic-cookie backend ${backend}`]
+        : []),
+      ...(hasFlag(allArgs, "check") ? [`enable health ${serverId}`] : []),
+      ...(mode === "maint" ? [] : [`set server ${serverId} state ${mode}`]),
+      // This comes last, or the server would be down until its agent check has answered.
+      ...(hasFlag(allArgs, "agent-check") ? [`enable agent ${serverId}`] : []),
+    ],
+  };
+}
+
+function changesOf(
+  { name, ip, port, weight, mode }: HaproxyServer,
+  actual: RunningServer,
+  { backend, hasStaticWeights = false }: Comparison,
+): ServerDifference[] {
+  const serverId = `${backend}/${name}`;
+  const found: ServerDifference[] = [];
+  const note = (isSame: boolean, text: string, ...commands: string[]) => {
+    if (!isSame) found.push({ server: name, text, commands });
+  };
+  const hasAgent = actual.agentCheck === "on";
+  note(
+    actual.ip === ip && actual.port === port,
+    `has the address ${formatEndpoint(actual.ip, actual.port)}, ` +
+      `not ${formatEndpoint(ip, port)}`,
+    `set server ${serverId} addr ${ip} port ${port}`,
+  );
+  note(
+    // An agent check may change the weight.
+    actual.weight === weight || hasStaticWeights || hasAgent,
+    `has the weight ${actual.weight}, not ${weight}`,
+    `set server ${serverId} weight ${weight}`,
+  );
+  note(
+    actual.mode === mode,
+    `is in the state "${actual.mode}", not "${mode}"`,
+    ...(hasAgent ? [`disable agent ${serverId}`] : []),
+    `set server ${serverId} state ${mode}`,
+    ...(hasAgent ? [`enable agent ${serverId}`] : []),
+  );
+  note(actual.check !== "off", "is not checked", `enable health ${serverId}`);
+  note(
+    actual.agentCheck !== "off",
+    "is not checked",
+    `enable agent ${serverId}`,
+  );
+  return found;
+}
+
+/**
+ * Returns the commands for the next step in retiring a server: drain, maintenance, deletion.
+ *
+ * @param serverId `BACKEND/SERVER`
+ * @param elapsedMs how long the server has been draining, or idle in maintenance
+ */
+export function retirementCommands(
+  serverId: string,
+  { mode, connections, agentCheck }: RunningServer,
+  elapsedMs: number,
+): string[] {
+  const isOver = elapsedMs >= RETIREMENT_MS;
+  if (mode === "maint") {
+    return isOver && connections === 0 ? [`del server ${serverId}`] : [];
+  }
+  if (connections > 0 && !isOver) {
+    return mode === "ready" ? [`set server ${serverId} state drain`] : [];
+  }
+  return [
+    ...(agentCheck === "on" ? [`disable agent ${serverId}`] : []),
+    `set server ${serverId} state maint`,
+  ];
+}
+
+// --- What HAProxy says --------------------------------------------------------
+
+/** Why a version such as "2.6.12" cannot do what the plug-in needs; `undefined` if it can. */
+export function versionProblem(
+  version: string,
+  slots: number,
+): string | undefined {
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  const canAdd = major > 2 || major === 2 && minor >= 6;
+  return canAdd || slots > 0
+    ? undefined
+    : `HAProxy ${version} cannot add servers while it runs`;
+}
+
+/** The version in the output of "show info". */
+export function versionIn(info: string): string {
+  return /^Version: ([\d.]+)/m.exec(info)?.[1] ?? "";
+}
+
+/**
+ * Reads the process id and the servers of a backend.
+ *
+ * @param isRetiring whether a server is unwanted. Only then do we need the numbers of sessions
+ * @throws {PluginError} if HAProxy is unreachable, is too old or does not know the backend
+ */
+export async function fetchBackend(
+  { socket: path, backend, slots }: {
+    readonly socket: string;
+    readonly backend: string;
+    /** 0 if servers are added and deleted. */
+    readonly slots: number;
+  },
+  isRetiring: (name: string) => boolean,
+): Promise<{
+  /** Differs after a reload or a restart. */
+  readonly processId: string;
+  readonly running: ReadonlyMap<string, RunningServer>;
+}> {
+  const answer = await queryHaproxy(path, [
+    "show info",
+    `show servers state ${backend}`,
+    // Only added servers may fail to reuse connections, and HAProxy before 2.2 lacks the command.
+    ...(slots === 0 ? [`show servers conn ${backend}`] : []),
+  ]);
+  const limit = versionProblem(versionIn(answer), slots);
+  if (limit !== undefined) throw new PluginError(`${limit}. ${SLOTS_ADVICE}`);
+  let running: Map<string, RunningServer>;
+  try {
+    running = readRunningServers(answer);
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
+    const hint = answer.includes("Can't find backend")
+      ? `it has no backend ${backend} yet: reload it once`
+      : cause.message;
+    throw new PluginError(`HAProxy at ${path}: ${hint}`, { cause });
+  }
+  const [, retiring] = running.entries().find(([name]) => isRetiring(name)) ??
+    [];
+  if (retiring !== undefined) {
+    // "show servers conn" is no substitute: it omits connections that cannot be reused, as in mode tcp.
+    const statistics = await fetchStatistics(path, retiring.backendId);
+    for (const [name, server] of running) {
+      const connections = Number(statistics.get(name)?.get("scur") ?? 0);
+      running.set(name, { ...server, connections });
+    }
+  }
+  return { processId: /^Pid: (\d+)/m.exec(answer)?.[1] ?? "", running };
+}
+
+/**
+ * Reads the output of "show servers state" and "show servers conn".
+ *
+ * @throws {SyntaxError} with HAProxy's message if the output is something else
+ */
+export function readRunningServers(output: string): Map<string, RunningServer> {
+  const states = readTable(output, "be_id");
+  if (states === undefined) throw new SyntaxError(output.trim());
+  const pools = new Map(
+    readTable(output, "bkname/svname")?.map((row) => [
+      row.get("bkname/svname")?.split("/")[1],
+      row,
+    ]),
+  );
+  return new Map(states.map((row) => {
+    const name = row.get("srv_name") as string;
+    const address = row.get("srv_addr") as string;
+    const ip = parseIp(address);
+    return [name, {
+      id: Number(row.get("srv_id")),
+      backendId: Number(row.get("be_id")),
+      ip: ip === undefined ? address : formatIp(ip),
+      port: Number(row.get("srv_port")),
+      weight: Number(row.get("srv_uweight")),
+      mode: modeOf(Number(row.get("srv_admin_state"))),
+      check: checkStateOf(Number(row.get("srv_check_state"))),
+      agentCheck: checkStateOf(Number(row.get("srv_agent_state"))),
+      connections: 0,
+      reuses: pools.get(name)?.get("purge_delay") !== "0",
+      usesTls: row.has("srv_use_ssl")
+        ? row.get("srv_use_ssl") === "1"
+        : undefined,
+      isUp: isUp(row),
+    }];
+  }));
+}
+
+/** The operational states 1 and 2 are "warming up" and "running"; 0 and 3 get no new clients. */
+function isUp(row: HaproxyTableRow): boolean {
+  return ["1", "2"].includes(row.get("srv_op_state") ?? "") &&
+    (Number(row.get("srv_admin_state")) & OUT_OF_SERVICE) === 0 &&
+    Number(row.get("srv_uweight")) > 0;
+}
+
+/** The cells of a row by the names of their columns. */
+export type HaproxyTableRow = ReadonlyMap<string, string>;
+
+/**
+ * Parses a table in HAProxy's output; `undefined` if it is not there.
+ *
+ * @param first the name of its first column
+ */
+function readTable(
+  output: string,
+  first: string,
+  separator = " ",
+): HaproxyTableRow[] | undefined {
+  const begin = `\n${output}`.indexOf(`\n# ${first}${separator}`);
+  if (begin === -1) return undefined;
+  const [names = "", ...rows] = output.slice(begin + 2).split("\n");
+  const columns = names.split(separator);
+  const end = rows.findIndex((row) => row === "" || row.startsWith("#"));
+  return rows.slice(0, end === -1 ? rows.length : end).map((row) =>
+    new Map(cellsOf(row, separator).map((cell, i) => [columns[i] ?? "", cell]))
+  );
+}
+
+/** Splits a row. "show stat" quotes a cell that has a comma or a quote, and doubles the quote. */
+function cellsOf(row: string, separator: string): string[] {
+  if (separator !== "," || !row.includes('"')) return row.split(separator);
+  return `${row},`.matchAll(/(?:"((?:[^"]|"")*)"|([^,]*)),/gy)
+    .map(([, quoted, plain = ""]) => quoted?.replaceAll('""', '"') ?? plain)
+    .toArray();
+}
+
+/** Reads the output of "show stat" for the servers of a backend, by the server's name. */
+export async function fetchStatistics(
+  path: string,
+  backendId: number,
+): Promise<ReadonlyMap<string, HaproxyTableRow>> {
+  // Without the "#", HAProxy would first look for a proxy whose name is this number.
+  const answer = await queryHaproxy(path, [`show stat #${backendId} 4 -1`]);
+  const rows = readTable(answer, "pxname", ",") ?? [];
+  return new Map(rows.map((row) => [row.get("svname") ?? "", row]));
+}
+
+/**
+ * Whether the visible state of a server is consistent with these arguments. It compares
+ * the cookie, connection reuse, `ssl`, `backup` and `maxconn`.
+ */
+export function matchesArguments(
+  { reuses, usesTls }: RunningServer,
+  statistics: HaproxyTableRow,
+  allArgs: readonly string[],
+  needsCookie: boolean,
+): boolean {
+  const limit = valueOf(allArgs, "maxconn") ?? "";
+  const hasLimit = /^[1-9]\d*$/.test(limit);
+  return (statistics.get("cookie") !== "" || !needsCookie) &&
+    (reuses || allArgs.includes("pool-purge-delay")) &&
+    (usesTls !== false || !hasFlag(allArgs, "ssl")) &&
+    (statistics.get("bck") === "1") === hasFlag(allArgs, "backup") &&
+    (!hasLimit || statistics.get("slim") === limit);
+}
+
+/** Decodes only the flags that `set server ... state` sets. The other flags have other causes. */
+function modeOf(flags: number): Mode {
+  if ((flags & 0x01) !== 0) return "maint";
+  return (flags & 0x08) !== 0 ? "drain" : "ready";
+}
+
+/** Source: CHK_ST_CONFIGURED and CHK_ST_ENABLED in HAProxy, 1.8 to 3.4. */
+function checkStateOf(flags: number): CheckState {
+  if ((flags & 0x02) === 0) return "none";
+  return (flags & 0x04) === 0 ? "off" : "on";
+}
+
+/**
+ * Sends all commands on one line, because HAProxy closes the connection after it answers a line.
+ *
+ * @param path its Unix socket
+ * @returns their responses, one after the other
+ * @throws {PluginError} if HAProxy cannot be reached or does not answer in time
+ */
+export async function queryHaproxy(
+  path: string,
+  commands: readonly string[],
+): Promise<string> {
+  const line = `${commands.join(";")}\n`;
+  try {
+    return await querySocket({ transport: "unix", path }, line);
+  } catch (cause) {
+    const reason = systemErrorText(cause);
+    throw new PluginError(`HAProxy at ${path}: ${reason}`, { cause });
+  }
+}

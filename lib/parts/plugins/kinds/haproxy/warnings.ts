@@ -1,0 +1,131 @@
+/** The warnings of the plug-in for HAProxy: where traffic may not go where the user expects. */
+
+import { formatEndpoint } from "../../../../kit/address.ts";
+import { normalEndpoint, type Server } from "../../servers.ts";
+import { hasFlag, valueOf } from "./arguments.ts";
+import type { Backend } from "./config.ts";
+import { wordsOf } from "./grammar.ts";
+import type { HaproxyServer, RunningServer } from "./process.ts";
+
+/** What handing a hand-written server to the plug-in does to a backend with a hash. */
+export const MOVES_KEYS =
+  "The backend uses a hash, and members have other places in it, so keys or clients move";
+
+/**
+ * Warns of hand-written servers that are members.
+ *
+ * @param running HAProxy's servers, which have the addresses that it has resolved
+ */
+export function duplicateWarnings(
+  file: string,
+  backend: Backend,
+  servers: readonly Server[],
+  running: ReadonlyMap<string, RunningServer>,
+): string[] {
+  const names = new Map(servers.flatMap(({ address, port, name }) =>
+    // A server without a port has the port 0, and uses that of the frontend.
+    [port, 0].map((each) => [formatEndpoint(address, each), name])
+  ));
+  return backend.servers.flatMap((listed) => {
+    const resolved = running.get(listed.name);
+    const member = names.get(normalEndpoint(listed.address)) ??
+      (resolved && names.get(formatEndpoint(resolved.ip, resolved.port)));
+    return member === undefined ? [] : [
+      `${file} lists ${member} a second time. Delete the line ` +
+      `"server ${listed.name}" and reload HAProxy, or it gets requests after it has left` +
+      (backend.usesHash ? `. ${MOVES_KEYS}` : ""),
+    ];
+  });
+}
+
+/** Finds errors in the backend. */
+export function fileWarnings(
+  { file, backend: name, server_args: args }: {
+    readonly file: string;
+    readonly backend: string;
+    readonly server_args: string;
+  },
+  backend: Backend,
+  servers: readonly Server[],
+): string[] {
+  const warnings: string[] = [];
+  const weight = Number(valueOf(backend.defaults, "weight") ?? 1);
+  const light = servers.find(({ member }) => !member.tags.has("weight"));
+  if (weight > 1 && light !== undefined && backend.servers.length > 0) {
+    warnings.push(
+      `"default-server weight ${weight}" applies only to hand-written servers, so ${light.name} has ` +
+        `the weight 1. For an equal share, give each member the tag weight=${weight}`,
+    );
+  }
+  const renumbered = backend.servers.find(({ id, isBeforeBlock }) =>
+    id === 0 && !isBeforeBlock
+  );
+  if (
+    renumbered !== undefined && backend.usesHash && backend.balancing === "ring"
+  ) {
+    warnings.push(
+      `${file} has "server ${renumbered.name}" below the generated block, so its keys move at a ` +
+        "reload whenever the number of members has changed. Move the block below it, which moves them once",
+    );
+  }
+  if (backend.hasLateDefaults) {
+    warnings.push(
+      `${file} has "default-server" below the generated block, where it has no effect on the ` +
+        "members. Move the block below it",
+    );
+  }
+  if (backend.isBlockMisplaced) {
+    warnings.push(
+      `${file} has the generated block where HAProxy does not read it as part of backend ${name}, ` +
+        "so each reload loses the members for a moment. Move the block",
+    );
+  }
+  if (backend.cookies === "named" && !wordsOf(args).includes("cookie")) {
+    warnings.push(
+      `"cookie" in backend ${name} has no effect on the members without "dynamic" and ` +
+        'a line "dynamic-cookie-key"',
+    );
+  }
+  return warnings;
+}
+
+/**
+ * Warns if a reload would change which backup gets the traffic. HAProxy uses the first backup in
+ * its list, and always adds a server at the end.
+ *
+ * @param running in HAProxy's order
+ */
+export function backupOrderWarnings(
+  { servers, usesAllBackups }: Backend,
+  wanted: readonly HaproxyServer[],
+  running: ReadonlyMap<string, RunningServer>,
+): string[] {
+  if (usesAllBackups) return [];
+  const byHand = servers.filter(({ isBackup }) => isBackup);
+  const inFile = [
+    ...byHand.filter(({ isBeforeBlock }) => isBeforeBlock),
+    ...wanted.filter(({ allArgs }) => hasFlag(allArgs, "backup")),
+    ...byHand.filter(({ isBeforeBlock }) => !isBeforeBlock),
+  ].map(({ name }) => name).filter((name) => running.has(name));
+  const backups = new Set(inFile);
+  const now = [...running.keys()].filter((name) => backups.has(name));
+  const at = now.findIndex((name, i) => name !== inFile[i]);
+  return at === -1 ? [] : [
+    `HAProxy prefers the backup ${now[at]} to ${inFile[at]}, ` +
+    'and the opposite after a reload. Reload it, or add "option allbackups"',
+  ];
+}
+
+/** Warns of a weight that HAProxy has refused, because its balancing method is static. */
+export function staticWeightWarnings(
+  wanted: readonly HaproxyServer[],
+  running: ReadonlyMap<string, RunningServer>,
+): string[] {
+  const server = wanted.find(({ name, weight, mode }) =>
+    mode === "ready" && running.get(name)?.weight !== weight
+  );
+  return server === undefined ? [] : [
+    `${server.owner ?? server.name} gets the weight ${server.weight} only ` +
+    "at HAProxy's next reload, because the balancing method is static",
+  ];
+}

@@ -1,0 +1,137 @@
+/**
+ * Finds out from `/proc` whether nginx has read a file.
+ *
+ * A worker keeps the configuration with which it started. So when we first see a new version of the
+ * file, we note nginx's processes as old. nginx has read that version when none of them is an active
+ * worker any more. Clocks may be set back, or differ from a file server's, so they cannot decide this.
+ *
+ * Start times serve only to avoid an unnecessary reload: a process that we see for the first time
+ * is not noted as old if it seems younger than the file. That happens after a restart of the agent,
+ * and if a file watcher has reloaded nginx before we look.
+ *
+ * Source: proc(5), `/proc/pid/stat`, `/proc/pid/task/tid/children` and `/proc/uptime`; nginx's
+ * `ngx_process_cycle.c` and `ngx_setproctitle.c` for the titles.
+ */
+
+import { wallMs } from "../../../../net/clock.ts";
+import { contentsOf, startOf } from "../../processes.ts";
+import { readTarget } from "../../target_file.ts";
+
+/** Matches the title of a worker, unless it goes on with "is shutting down". */
+const ACTIVE_WORKER = /^\S+ worker process(?! i)/;
+/**
+ * nginx writes its titles over its arguments and its environment. After `env -i`, that space may be
+ * too small to tell its processes apart. The master's longer title shows how much space there is.
+ */
+const TITLE_LENGTH_MIN = "nginx: worker process i".length;
+
+/** A child of nginx's master: a worker, or a helper such as the cache loader. */
+interface Child {
+  /** The process id with the start time, because the id alone may be used again. */
+  readonly id: string;
+  readonly title: string;
+  /** The start time on the current wall clock. It may be up to 20 ms too early. */
+  readonly startedMs: number;
+}
+
+interface Processes {
+  readonly children: readonly Child[];
+  /** Whether the titles are long enough to tell active workers from other children. */
+  readonly hasTitles: boolean;
+}
+
+/** A version of the file, with the children that started before it. */
+interface Version {
+  readonly text: string | undefined;
+  readonly modifiedMs: number;
+  readonly oldChildren: ReadonlySet<string>;
+}
+
+/** Follows the versions of one file. Calls of its methods must not overlap. */
+export class ReloadTracker {
+  readonly #file: string;
+  #version: Version | undefined;
+  /** The children at the last inspection. */
+  #seen: ReadonlySet<string> = new Set();
+
+  constructor(file: string) {
+    this.#file = file;
+  }
+
+  /** Differs after each reload that `hasRead` has seen. */
+  get generation(): string {
+    return [...this.#seen].join();
+  }
+
+  /**
+   * Notes the current processes as old if the file has changed. Call it before each reload.
+   *
+   * @param master the id of nginx's master process; `undefined` if nginx does not run
+   */
+  async beforeReload(master: number | undefined): Promise<void> {
+    await this.#look(master);
+  }
+
+  /**
+   * Whether nginx has read the current file.
+   *
+   * @returns `undefined` if there is no worker, or if the system has no `/proc`
+   */
+  async hasRead(master: number): Promise<boolean | undefined> {
+    const { children, hasTitles, oldChildren } = await this.#look(master);
+    const workers = hasTitles
+      ? children.filter(({ title }) => ACTIVE_WORKER.test(title))
+      : children;
+    if (workers.length === 0) return undefined;
+    const isNew = ({ id }: Child) => !oldChildren.has(id);
+    // Old workers accept requests for a moment after a reload, so we wait for that if we can see it.
+    return hasTitles ? workers.every(isNew) : workers.some(isNew);
+  }
+
+  async #look(master: number | undefined): Promise<Processes & Version> {
+    const text = await readTarget(this.#file);
+    const modifiedMs = (await Deno.stat(this.#file)).mtime?.getTime() ?? 0;
+    const processes = await processesOf(master);
+    let version = this.#version;
+    if (version?.modifiedMs !== modifiedMs || version.text !== text) {
+      const old = processes.children
+        .filter(({ id, startedMs }) =>
+          this.#seen.has(id) || startedMs < modifiedMs
+        );
+      const oldChildren = new Set(old.map(({ id }) => id));
+      version = this.#version = { text, modifiedMs, oldChildren };
+    }
+    this.#seen = new Set(processes.children.map(({ id }) => id));
+    return { ...processes, ...version };
+  }
+}
+
+async function processesOf(master: number | undefined): Promise<Processes> {
+  if (master === undefined) return { children: [], hasTitles: false };
+  // The clock is read before `/proc`, so that no child seems younger than it is.
+  const nowMs = wallMs();
+  const list = `/proc/${master}/task/${master}/children`;
+  const ownTitle = `/proc/${master}/cmdline`;
+  const first = await contentsOf("/proc/uptime", list, ownTitle);
+  const pids = first.get(list)?.match(/\d+/g) ?? [];
+  const files = await contentsOf(
+    ...pids.flatMap((pid) => [`/proc/${pid}/stat`, `/proc/${pid}/cmdline`]),
+  );
+  const children = pids.flatMap((pid) => {
+    const stat = files.get(`/proc/${pid}/stat`);
+    const start = startOf(stat, first.get("/proc/uptime"), nowMs);
+    if (start === undefined) return [];
+    return {
+      id: `${pid} ${start.ticks}`,
+      title: titleIn(files.get(`/proc/${pid}/cmdline`)),
+      startedMs: start.wallMs,
+    };
+  });
+  const hasTitles = titleIn(first.get(ownTitle)).length >= TITLE_LENGTH_MIN;
+  return { children, hasTitles };
+}
+
+/** nginx pads its titles with zero bytes. */
+function titleIn(commandLine = ""): string {
+  return commandLine.replace(/\0.*/s, "");
+}

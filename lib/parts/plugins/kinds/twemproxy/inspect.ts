@@ -1,0 +1,36 @@
+/** Checks how systemd would treat a twemproxy that the agent runs itself. */
+
+import { unitProperty } from "../../inspect.ts";
+import type { InspectionFinding } from "../../plugin.ts";
+
+/** Returns the problems only, so nothing on a machine without systemd. */
+export async function systemdFindings(): Promise<InspectionFinding[]> {
+  const [debiansUnit, agentsUnit, killMode, keepsDirectory] = await Promise.all(
+    [
+      unitProperty("nutcracker", "UnitFileState"),
+      unitProperty("serf", "UnitFileState"),
+      unitProperty("serf", "KillMode"),
+      unitProperty("serf", "RuntimeDirectoryPreserve"),
+    ],
+  );
+  const findings: InspectionFinding[] = [];
+  if (debiansUnit === "enabled") {
+    findings.push({
+      isGood: false,
+      text:
+        "nutcracker.service is enabled, but the agent runs twemproxy itself",
+      advice: "Run 'systemctl disable --now nutcracker'",
+    });
+  }
+  if (
+    agentsUnit !== "" && (killMode !== "process" || keepsDirectory !== "yes")
+  ) {
+    findings.push({
+      isGood: false,
+      text: "twemproxy would stop at each restart of serf.service",
+      advice:
+        "Add KillMode=process and RuntimeDirectoryPreserve=yes with 'systemctl edit serf'",
+    });
+  }
+  return findings;
+}
