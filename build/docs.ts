@@ -95,8 +95,8 @@ export function withRestartKeys(page: string): string {
   return page.replace(RESTART_KEYS, text.replace(/(.{1,80})(?: |$)/g, "$1\n"));
 }
 
-/** What each right allows, and the commands that need it only sometimes. */
-const RIGHTS = [
+/** What each scope allows, and the commands that need it only sometimes. */
+const SCOPE_TEXTS = [
   ["read", "members, statistics, metrics, coordinates, diagnoses"],
   ["stream", "following events and queries"],
   ["respond", "answering queries"],
@@ -129,11 +129,11 @@ function scopesFor(command: string): readonly Scope[] {
 export function scopesTable(): string {
   const commands = [...COMMANDS.keys()].sort().flatMap((command) =>
     scopesFor(command)
-      .map((scope) => ({ command, right: scope.replace(/:.*/, "") }))
+      .map((scope) => ({ command, kind: scope.replace(/:.*/, "") }))
   );
-  const rows = RIGHTS.map(([scope, allows, others]) => {
-    const shown = commands.filter(({ right }) =>
-      right === scope.replace(/:.*/, "")
+  const rows = SCOPE_TEXTS.map(([scope, allows, others]) => {
+    const shown = commands.filter(({ kind }) =>
+      kind === scope.replace(/:.*/, "")
     ).map(({ command }) => `\`${command}\``);
     return [`\`${scope}\``, allows, [others ?? [], shown].flat().join(", ")];
   });
@@ -151,7 +151,7 @@ export function memberQueriesTable(): string {
   const { perSecond } = SWIM_LIMITS.internalReplies.overAll;
   const rows = Object.entries<MemberQuery>(MEMBER_QUERIES).map((
     [name, { needsKey, costs, changes }],
-  ) => [`\`${name}\``, ANSWERED[needsKey], rightFor(name), costs, changes]);
+  ) => [`\`${name}\``, ANSWERED[needsKey], scopeFor(name), costs, changes]);
   return tableText([
     [
       "Query",
@@ -164,8 +164,8 @@ export function memberQueriesTable(): string {
   ]);
 }
 
-/** The right that a client needs so that an agent sends such a query for it. */
-function rightFor(query: string): string {
+/** The scope that a client needs so that an agent sends such a query for it. */
+function scopeFor(query: string): string {
   // The engine sends its own queries for requests of the same name.
   const [, command] = /^_serf_(.*)$/.exec(query) ?? [];
   const scopes = command === undefined || command === "ping"

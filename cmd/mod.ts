@@ -83,7 +83,7 @@ export async function dispatch(
     const { fail, formatOf } = await import("./cli/format.ts");
     return fail(formatOf(args), error.message, terminal);
   } finally {
-    if (code !== 0) terminal.releaseNotes();
+    if (code !== 0) terminal.flushHeldStderr();
   }
 }
 
@@ -173,7 +173,7 @@ export async function runProgram(): Promise<never> {
       uncaught,
     ]);
   } catch (error) {
-    terminal.releaseNotes();
+    terminal.flushHeldStderr();
     terminal.err(`Error executing CLI: ${errorDetails(error)}\n`);
     Deno.exitCode = 1;
   }

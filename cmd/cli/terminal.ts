@@ -89,7 +89,7 @@ export abstract class Terminal implements Environment {
   }
 
   /** Prints the buffered standard error output. Call it if the command has failed. */
-  releaseNotes(): void {
+  flushHeldStderr(): void {
     this.#isJson = false;
     if (this.#heldNotes !== "") this.err(this.#heldNotes);
     this.#heldNotes = "";

@@ -80,7 +80,7 @@ export const HTTP_MUTATIONS: readonly Mutation[] = [
     tests: ["test/access/permissions_rpc_test.ts"],
   },
   {
-    effect: "a connection keeps its rights after its token has expired",
+    effect: "a connection keeps its permissions after its token has expired",
     file: "lib/access/token_registry.ts",
     right: "allows: (scope: Scope) =>\n        this.#isValid(id) &&",
     wrong: "allows: (scope: Scope) =>",

@@ -14,7 +14,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [{
   effect: "an empty variable takes the token of a file away",
   file: "lib/agent/config/layers.ts",
   right:
-    "return replacesFile || settingOf(name)?.isClosedByEmptyText === true;",
+    "return replacesFile || settingOf(name)?.emptyStringDisables === true;",
   wrong: "return true;",
   tests: ["test/agent/config"],
 }, {

@@ -352,15 +352,15 @@ export function runViews(
   const progress = new ProgressLine();
   let done = 0;
   const rows = [
-    { name: "members as they are", planted: UNGUARDED },
-    { name: "views", planted: {} },
-  ].map(({ name, planted }) => {
+    { name: "members as they are", mutation: UNGUARDED },
+    { name: "views", mutation: {} },
+  ].map(({ name, mutation }) => {
     const sums = { lists: 0, shrink: 0, alone: 0, cold: 0, expired: 0 };
     const broken = { shrink: 0, alone: 0, cold: 0 };
     let longestMs = 0;
     for (let seed = first; seed < first + seeds; seed++) {
       progress.at(`${name}, seed ${seed}`, done++ / (2 * seeds));
-      const report = viewScenario({ seed, nodes: nodesOf(seed), planted });
+      const report = viewScenario({ seed, nodes: nodesOf(seed), mutation });
       for (const key of Object.keys(sums) as (keyof typeof sums)[]) {
         sums[key] += report.counts[key];
       }
@@ -368,7 +368,7 @@ export function runViews(
         broken[key] += report.broken.get(key) ?? 0;
       }
       longestMs = Math.max(longestMs, report.counts.longestHoldMs);
-      if (planted === UNGUARDED) continue;
+      if (mutation === UNGUARDED) continue;
       for (const { atMs, rule, text } of report.violations) {
         isGood = false;
         console.log(`seed ${seed}, ${seconds(atMs)}, ${rule}: ${text}`);

@@ -10,7 +10,7 @@ import { SerfEngine } from "../../lib/serf/engine.ts";
 import type { Output } from "../../lib/serf/output.ts";
 import type { Member } from "../../lib/serf/member/member.ts";
 import type { EngineFactory, SimEngine } from "../../lib/sim/sim_engine.ts";
-import type { EngineSeeds } from "../../lib/swim/protocol/core.ts";
+import type { EngineDependencies } from "../../lib/swim/protocol/core.ts";
 import type { SwimMember } from "../../lib/swim/protocol/member.ts";
 import type { DialFailure, StreamId } from "../../lib/swim/output.ts";
 import { encodeCompound } from "../../lib/wire/compound.ts";
@@ -60,7 +60,8 @@ export interface EngineMutation {
 export function mutantEngines(
   makeMutation: () => EngineMutation,
 ): EngineFactory {
-  return (config, seeds) => new MutantEngine(config, seeds, makeMutation());
+  return (config, dependencies) =>
+    new MutantEngine(config, dependencies, makeMutation());
 }
 
 /** Row of a table in which the last word counts. */
@@ -94,8 +95,15 @@ class MutantEngine implements SimEngine {
   /** The state that others claimed for us. */
   #accusation: "suspect" | "dead" | undefined;
 
-  constructor(config: SerfConfig, seeds: EngineSeeds, mistake: EngineMutation) {
-    this.#engine = new SerfEngine(mistake.config?.(config) ?? config, seeds);
+  constructor(
+    config: SerfConfig,
+    dependencies: EngineDependencies,
+    mistake: EngineMutation,
+  ) {
+    this.#engine = new SerfEngine(
+      mistake.config?.(config) ?? config,
+      dependencies,
+    );
     this.#mutation = mistake;
     this.#self = config.swim.name;
     this.#codecConfig = {
@@ -105,7 +113,7 @@ class MutantEngine implements SimEngine {
       protocolVersion: config.swim.protocolVersion,
       verifyIncoming: true,
       verifyOutgoing: true,
-      nextNonce: () => seeds.nextNonce(),
+      nextNonce: () => dependencies.nextNonce(),
     };
     this.#codec = new PacketCodec(this.#codecConfig);
   }

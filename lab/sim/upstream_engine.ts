@@ -15,7 +15,7 @@ import type { Output } from "../../lib/serf/output.ts";
 import type { SerfConfig } from "../../lib/serf/config.ts";
 import type { EngineFactory } from "../../lib/sim/sim_engine.ts";
 import { BroadcastQueue } from "../../lib/swim/protocol/broadcast_queue.ts";
-import type { EngineSeeds } from "../../lib/swim/protocol/core.ts";
+import type { EngineDependencies } from "../../lib/swim/protocol/core.ts";
 import { SWIM_LIMITS } from "../../lib/swim/limits.ts";
 import {
   addClusterMark,
@@ -67,17 +67,18 @@ export function isUpstream({ name }: { readonly name: string }): boolean {
  * @param makeOurs those of ours, the real ones by default
  */
 export function mixedEngines(
-  makeOurs: EngineFactory = (config, seeds) => new SerfEngine(config, seeds),
+  makeOurs: EngineFactory = (config, dependencies) =>
+    new SerfEngine(config, dependencies),
 ): EngineFactory {
-  return (config, seeds) =>
+  return (config, dependencies) =>
     isUpstream(config.swim)
-      ? new UpstreamEngine(upstreamConfig(config), seeds)
-      : makeOurs(config, seeds);
+      ? new UpstreamEngine(upstreamConfig(config), dependencies)
+      : makeOurs(config, dependencies);
 }
 
 export class UpstreamEngine extends SerfEngine {
   readonly #config: SerfConfig;
-  readonly #random: EngineSeeds["random"];
+  readonly #random: EngineDependencies["random"];
   readonly #codec: PacketCodec;
   readonly #queue: BroadcastQueue;
   /** Every message that was ever queued, as text. */
@@ -88,15 +89,15 @@ export class UpstreamEngine extends SerfEngine {
   readonly #delivered = new Set<string>();
   #roundMs: number;
 
-  constructor(config: SerfConfig, seeds: EngineSeeds) {
-    super(config, seeds);
+  constructor(config: SerfConfig, dependencies: EngineDependencies) {
+    super(config, dependencies);
     const { swim } = config;
     this.#config = config;
-    this.#random = seeds.random;
+    this.#random = dependencies.random;
     this.#codec = new PacketCodec({
       ...swim,
       keyring: undefined,
-      nextNonce: () => seeds.nextNonce(),
+      nextNonce: () => dependencies.nextNonce(),
     });
     const { retransmitMult, gossipIntervalMs } = swim.profile;
     this.#queue = new BroadcastQueue({ retransmitMult, depthMax: 4_096 });

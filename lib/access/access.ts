@@ -189,11 +189,11 @@ export class AgentAccess implements AccessControl, RpcAccess {
   }
 
   #holderWithoutToken(isLocal: boolean): TokenHolder {
-    const { rights = NO_PERMISSIONS } = holderWithoutToken(this) ?? {};
-    if (isLocal) return { name: NO_TOKEN, rights };
-    const current = () => isOpenToAll(this) ? READ_ONLY : rights;
+    const { permissions = NO_PERMISSIONS } = holderWithoutToken(this) ?? {};
+    if (isLocal) return { name: NO_TOKEN, permissions };
+    const current = () => isOpenToAll(this) ? READ_ONLY : permissions;
     const allows = (scope: Scope) => current().allows(scope);
-    return { name: NO_TOKEN, rights: { allows } };
+    return { name: NO_TOKEN, permissions: { allows } };
   }
 
   #holderWhenAllowed(

@@ -23,8 +23,11 @@ const HANDLER_METRIC = /^agent\.invoke\.(.*)$/s;
 type Sections = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** A command line as this caller may see it. */
-export function shownCommand(commandLine: string, rights: Permissions): string {
-  return rights.allows("admin") ? commandLine : publicCommand(commandLine);
+export function shownCommand(
+  commandLine: string,
+  permissions: Permissions,
+): string {
+  return permissions.allows("admin") ? commandLine : publicCommand(commandLine);
 }
 
 function publicCommand(commandLine: string): string {
@@ -32,8 +35,11 @@ function publicCommand(commandLine: string): string {
   return rest === "" ? program : `${program} ...`.trimStart();
 }
 
-export function shownMetricName(name: string, rights: Permissions): string {
-  return rights.allows("admin") ? name : publicMetricName(name);
+export function shownMetricName(
+  name: string,
+  permissions: Permissions,
+): string {
+  return permissions.allows("admin") ? name : publicMetricName(name);
 }
 
 /** The metric name with any command arguments hidden, so that any client may see it. */
@@ -44,17 +50,23 @@ export function publicMetricName(name: string): string {
     : `agent.invoke.${publicCommand(commandLine)}`;
 }
 
-export function shownCommandSeed(seed: string, rights: Permissions): string {
+export function shownCommandSeed(
+  seed: string,
+  permissions: Permissions,
+): string {
   return seed.startsWith("exec:")
-    ? `exec:${shownCommand(seed.slice(5), rights)}`
+    ? `exec:${shownCommand(seed.slice(5), permissions)}`
     : seed;
 }
 
-export function shownStats(stats: Sections, rights: Permissions): Sections {
+export function shownStats(
+  stats: Sections,
+  permissions: Permissions,
+): Sections {
   const handlers = stats.get("event_handlers");
   if (handlers === undefined) return stats;
   const shown = [...handlers].map(([event, commandLine]) =>
-    [event, shownCommand(commandLine, rights)] as const
+    [event, shownCommand(commandLine, permissions)] as const
   );
   return new Map(stats).set("event_handlers", new Map(shown));
 }

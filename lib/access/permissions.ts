@@ -1,7 +1,7 @@
 /**
  * The types for access control, which the RPC port and the HTTP port share.
  *
- *     token ──identify──▶ Caller ──rights.allows(scope)──▶ the request is carried out
+ *     token ──identify──▶ Caller ──permissions.allows(scope)──▶ the request is carried out
  *                                                               │
  *                                 log, metric ◀──audit──────────┘
  */
@@ -37,7 +37,7 @@ export interface Permissions {
    * Why the token is no longer valid, for error messages; absent while it is
    * valid.
    */
-  readonly end?: "has expired" | "was revoked" | undefined;
+  readonly invalidReason?: "has expired" | "was revoked" | undefined;
 }
 
 /** The permissions of `rpc_auth`, which allow everything. */
@@ -48,7 +48,7 @@ export const NO_PERMISSIONS: Permissions = { allows: () => false };
 export interface TokenHolder {
   /** The name of the token; `-` for a client without one. */
   readonly name: string;
-  readonly rights: Permissions;
+  readonly permissions: Permissions;
 }
 
 export interface Caller extends TokenHolder {

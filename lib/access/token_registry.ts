@@ -80,7 +80,7 @@ export class TokenRegistry {
     if (found === undefined) return "wrong";
     const id = idOf(found.digest);
     if (!this.#isValid(id)) return "expired";
-    return { name: found.name, rights: this.#permissionsOf(id) };
+    return { name: found.name, permissions: this.#permissionsOf(id) };
   }
 
   #permissionsOf(id: string): Permissions {
@@ -91,7 +91,7 @@ export class TokenRegistry {
         ? "has expired"
         : "was revoked";
     return {
-      get end() {
+      get invalidReason() {
         return endOf();
       },
       allows: (scope: Scope) =>

@@ -21,7 +21,7 @@ export interface AgentProcess {
   /** Absent unless this start is a planned restart. */
   readonly restartNotes?: RestartNotes | undefined;
   /** The metrics of the last minute. Names that the caller has no permission to see are masked. */
-  recentMetrics(rights?: Permissions): RpcMetricsReport;
+  recentMetrics(permissions?: Permissions): RpcMetricsReport;
   /** The state of each seed; `undefined` until the agent begins to join. */
   reportSeeds(): Promise<RpcSeedsReport | undefined>;
   /**

@@ -224,16 +224,16 @@ export function requestHandlersOf(
     },
 
     tags: (changes) => agent.tags.change(changes),
-    stats: (_, { rights }) => shownStats(agent.stats(), rights),
-    metrics: (_, { rights }) => agent.process.recentMetrics(rights),
+    stats: (_, { permissions }) => shownStats(agent.stats(), permissions),
+    metrics: (_, { permissions }) => agent.process.recentMetrics(permissions),
 
-    async seeds(_, { rights }) {
+    async seeds(_, { permissions }) {
       const { process, aliveCount } = agent;
       const report = await process.reportSeeds() ??
         { expected: 0, alive: aliveCount, seeds: [] };
       const seeds = report.seeds.map((each) => ({
         ...each,
-        seed: shownCommandSeed(each.seed, rights),
+        seed: shownCommandSeed(each.seed, permissions),
       }));
       return { ...report, seeds };
     },

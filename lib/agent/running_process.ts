@@ -76,9 +76,9 @@ export class RunningProcess implements AgentProcess {
     return this.#warnings;
   }
 
-  recentMetrics(rights: Permissions = ALL_PERMISSIONS): RpcMetricsReport {
+  recentMetrics(permissions: Permissions = ALL_PERMISSIONS): RpcMetricsReport {
     const { telemetry } = this.#options;
-    return telemetry.report((name) => shownMetricName(name, rights));
+    return telemetry.report((name) => shownMetricName(name, permissions));
   }
 
   async reportSeeds(): Promise<RpcSeedsReport | undefined> {

@@ -49,7 +49,7 @@ export function holderWithoutToken(
 ): TokenHolder | undefined {
   const find = () =>
     isOpenToAll(knownTokens) ? ALL_PERMISSIONS : knownTokens.tokens?.anonymous;
-  return find() && { name: NO_TOKEN, rights: currentPermissions(find) };
+  return find() && { name: NO_TOKEN, permissions: currentPermissions(find) };
 }
 
 export function holderOf(
@@ -64,7 +64,7 @@ export function holderOf(
     (authKey !== "" || isOpenToAll(knownTokens));
   if (hasOwner() && isSameSecret(token, authKey)) {
     const find = () => hasOwner() ? ALL_PERMISSIONS : undefined;
-    return { name: OWNER, rights: currentPermissions(find) };
+    return { name: OWNER, permissions: currentPermissions(find) };
   }
   return knownTokens.tokens?.find(token) ?? "wrong";
 }
@@ -75,10 +75,11 @@ export function holderOf(
  * its guesses are not limited.
  */
 export function hasFullAccess(
-  { name, rights }: TokenHolder,
+  { name, permissions }: TokenHolder,
   knownTokens: KnownTokens,
 ): boolean {
-  return rights.allows("admin") && (name === OWNER || isOpenToAll(knownTokens));
+  return permissions.allows("admin") &&
+    (name === OWNER || isOpenToAll(knownTokens));
 }
 
 /**

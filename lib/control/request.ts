@@ -73,9 +73,9 @@ export function scopesOf<Args>(
 export function missingScope<Args>(
   request: Request<Args, unknown>,
   args: Args,
-  rights: Permissions,
+  permissions: Permissions,
 ): Scope | undefined {
-  return scopesOf(request, args).find((scope) => !rights.allows(scope));
+  return scopesOf(request, args).find((scope) => !permissions.allows(scope));
 }
 
 const writer = new RpcWriter();

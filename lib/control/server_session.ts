@@ -125,7 +125,7 @@ type Reading =
 
 export class ServerSession {
   readonly streams: RecordStreams;
-  #tokenHolder: TokenHolder = { name: NO_TOKEN, rights: NO_PERMISSIONS };
+  #tokenHolder: TokenHolder = { name: NO_TOKEN, permissions: NO_PERMISSIONS };
   #responseBytes = 0;
 
   readonly #framer = new MsgpackFramer(UNAUTHENTICATED_LIMITS);
@@ -238,7 +238,7 @@ export class ServerSession {
     const { request, args } = this.#reading.incoming;
     const scope = answer.body === undefined || request.closesPort
       ? undefined
-      : missingScope(request, args, this.#tokenHolder.rights);
+      : missingScope(request, args, this.#tokenHolder.permissions);
     if (scope === undefined) this.#queue(answer);
     else this.#queueRefusal(request, scope);
     this.#isOpeningQuery = false;
@@ -302,11 +302,11 @@ export class ServerSession {
 
   /** Ends the connection if it has a stream that its token no longer allows. */
   recheckPermissions(): void {
-    const { rights } = this.#tokenHolder;
+    const { permissions } = this.#tokenHolder;
     const isAllowed =
-      (!this.streams.hasEventStreams || rights.allows("stream")) &&
-      (this.streams.monitorSeq === undefined || rights.allows("admin")) &&
-      this.streams.queryScopes.every((scope) => rights.allows(scope));
+      (!this.streams.hasEventStreams || permissions.allows("stream")) &&
+      (this.streams.monitorSeq === undefined || permissions.allows("admin")) &&
+      this.streams.queryScopes.every((scope) => permissions.allows(scope));
     if (isAllowed) return;
     this.#log(
       "INFO",
@@ -451,7 +451,7 @@ export class ServerSession {
    */
   #refuseUnlessAllowed(incoming: IncomingRequest): boolean {
     const { request, args } = incoming;
-    const scope = missingScope(request, args, this.#tokenHolder.rights);
+    const scope = missingScope(request, args, this.#tokenHolder.permissions);
     if (scope === undefined) return false;
     this.#outputs.push({ kind: "refused", incoming });
     this.#queueRefusal(request, scope);
@@ -459,12 +459,14 @@ export class ServerSession {
   }
 
   #queueRefusal(request: AnyRequest, scope: Scope): void {
-    const { name, rights } = this.#tokenHolder;
+    const { name, permissions } = this.#tokenHolder;
     if (name === NO_TOKEN) {
       this.#respond(RpcErrorText.authRequired);
       return;
     }
-    const why = rights.end === undefined ? "" : ` any more: it ${rights.end}`;
+    const why = permissions.invalidReason === undefined
+      ? ""
+      : ` any more: it ${permissions.invalidReason}`;
     const error = `${RpcErrorText.notAllowed} '${scope}'${why}`;
     // For some requests, Go's client reads a body even after a refusal.
     this.#queue({ error, ...emptyResponse(request) });

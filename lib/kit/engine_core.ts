@@ -90,7 +90,7 @@ export class EngineCore<
   }
 
   /** Counts refused input and logs it within the limit. */
-  refuse(level: LogLevel, text: string): void {
+  logRejected(level: LogLevel, text: string): void {
     this.metrics.refused.add();
     this.logLimited(level, text);
   }

@@ -61,7 +61,7 @@ export type SettingDefinition<Values = PlainValues> =
      * effect: generated files contain empty strings for unset variables, and those must not remove
      * a key, a name or a snapshot.
      */
-    readonly isClosedByEmptyText?: true;
+    readonly emptyStringDisables?: true;
     /** Smallest value that a file may have. */
     readonly min?: number;
     /** Whether the value is never printed. */

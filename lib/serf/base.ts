@@ -150,7 +150,7 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
       return decode();
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.refuse("ERR", error.detail);
+      this.logRejected("ERR", error.detail);
       return undefined;
     }
   }
@@ -165,7 +165,7 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   refusesTime(clock: LamportClock, ltime: bigint, what: string): boolean {
     if (!clock.isFarAhead(ltime)) return false;
     this.metrics.timesRefused.add();
-    this.refuse(
+    this.logRejected(
       "WARN",
       `ignoring ${what} from time ${ltime}, which is too far ahead (current: ${clock.time})`,
     );

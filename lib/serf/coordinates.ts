@@ -83,7 +83,7 @@ export class Coordinates {
       core.metrics.coordinateAdjustment.record(movedNs / NS_PER_MS);
       if (rttNs === 0) core.metrics.coordinateZeroRtt.add();
     } catch (error) {
-      if (error instanceof WireError) core.refuse("ERR", error.detail);
+      if (error instanceof WireError) core.logRejected("ERR", error.detail);
       else if (error instanceof CoordinateError) {
         core.metrics.coordinateRejected.add();
         core.log("TRACE", `Rejected coordinate from ${peer}: ${error.message}`);

@@ -6,7 +6,11 @@
 import type { CompileExpression } from "../kit/expression.ts";
 import type { Moment } from "../kit/engine_core.ts";
 import type { Metrics } from "../kit/metrics.ts";
-import type { EngineSeeds, SwimEngine } from "../swim/engine.ts";
+import type {
+  EngineDependencies,
+  EngineSeeds,
+  SwimEngine,
+} from "../swim/engine.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import { SerfBase } from "./base.ts";
 import type { SerfConfig } from "./config.ts";
@@ -22,7 +26,7 @@ export { refusalOf, type SerfState, StateError } from "./base.ts";
  * The dependencies of an engine, such as its random source and wall clock. They have nothing to do
  * with the seeds of `setSeeds`, which are addresses to join.
  */
-export interface SerfSeeds extends EngineSeeds {
+export interface SerfSeeds extends EngineDependencies, EngineSeeds {
   /**
    * Compiles the regular expressions in query filters. If absent, the `compilerWanted` output
    * requests it when a query first needs it, so that a driver can load it lazily.
@@ -35,7 +39,7 @@ export interface SerfSeeds extends EngineSeeds {
    */
   readonly wallMs?: () => number;
   /**
-   * The member table entries of the members in `formed`, for a simulated node that starts inside a
+   * The member table entries of the members in `preformedMembers`, for a simulated node that starts inside a
    * cluster. No join events are delivered for them.
    *
    * @internal

@@ -48,7 +48,12 @@ export type { Obstacles, SeedOptions } from "./member/auto_join.ts";
 export type { Handling, Outcome, Progress } from "./query/result_store.ts";
 export type { KeyRequestParams } from "./query/key_manager.ts";
 export type { QueryParams } from "./query/running_query.ts";
-export type { EngineSeeds, JoinTarget, SwimView } from "../swim/engine.ts";
+export type {
+  EngineDependencies,
+  EngineSeeds,
+  JoinTarget,
+  SwimView,
+} from "../swim/engine.ts";
 
 /** The methods of an engine that need neither the current time nor a `drain` afterwards. */
 export type SerfView =

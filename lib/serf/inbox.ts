@@ -217,7 +217,7 @@ export class Inbox {
     if (address === undefined) {
       const { addr, port } = relay.dest;
       const ip = formatIp(addr);
-      core.refuse(
+      core.logRejected(
         "ERR",
         `Error forwarding message to ${ip}:${port}: no such address`,
       );
@@ -226,7 +226,7 @@ export class Inbox {
 
     // Members relay only query responses. Nested relays could send one packet through many members.
     if (relay.body[0] !== SerfMessageType.queryResponse) {
-      core.refuse(
+      core.logRejected(
         "WARN",
         `Not forwarding message to ${address}: not a query response`,
       );
@@ -234,7 +234,7 @@ export class Inbox {
     }
     const to = { name: relay.destName, address };
     if (!core.swim.mayReply("forwards", to)) {
-      core.refuse(
+      core.logRejected(
         "WARN",
         `Not forwarding message to ${address}: rate limit exceeded`,
       );
@@ -251,7 +251,7 @@ export class Inbox {
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       const level = error.code === "badType" ? "WARN" : "ERR";
-      this.#core.refuse(level, error.detail);
+      this.#core.logRejected(level, error.detail);
       return undefined;
     }
   }

@@ -145,7 +145,7 @@ export class PushPulls {
       return yield* decodePushPull(body);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.#core.refuse("ERR", error.detail);
+      this.#core.logRejected("ERR", error.detail);
       return undefined;
     }
   }

@@ -90,7 +90,7 @@ export class SeenMessages<T> {
 
   #drop(why: string): void {
     this.#options.dropped.add();
-    this.#core.refuse("WARN", why);
+    this.#core.logRejected("WARN", why);
   }
 
   /** After a wrap of the clock, the remembered times have no meaning. */

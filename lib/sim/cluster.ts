@@ -270,7 +270,7 @@ export class Cluster {
       nextNonce: () => nonces.fill(new Uint8Array(12)),
       wallMs: () => node.wallMs(this.nowMs),
       internNode: (descriptor, port) => this.#pool.intern(descriptor, port),
-      shareRow: (record) => this.#pool.share(record),
+      internMemberEntry: (record) => this.#pool.share(record),
       ...this.#formed,
     };
   }

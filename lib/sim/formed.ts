@@ -13,7 +13,9 @@ import { type KnownEntry, MemberEntry } from "../serf/member/member_table.ts";
 import { LayeredMap } from "./layered_map.ts";
 import { type Descriptor, SwimRecord } from "../swim/protocol/member.ts";
 
-export type FormedTables = Required<Pick<SerfSeeds, "formed" | "formedRows">>;
+export type FormedTables = Required<
+  Pick<SerfSeeds, "preformedMembers" | "formedRows">
+>;
 
 /**
  * @param nodes how each node describes itself
@@ -30,7 +32,7 @@ export function formedTables(nodes: readonly Descriptor[]): () => FormedTables {
     formedRows.set(node.name, Object.freeze(record));
   }
   return () => ({
-    formed: new LayeredMap(formed),
+    preformedMembers: new LayeredMap(formed),
     formedRows: new LayeredMap(formedRows),
   });
 }

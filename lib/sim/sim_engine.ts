@@ -8,7 +8,7 @@
 import type { SerfConfig } from "../serf/config.ts";
 import type { SerfEngine, SwimView } from "../serf/engine.ts";
 import type { Member } from "../serf/member/member.ts";
-import type { EngineSeeds } from "../swim/protocol/core.ts";
+import type { EngineDependencies } from "../swim/protocol/core.ts";
 
 /** An engine that the simulator can run. Times are virtual ms. */
 export interface SimEngine extends
@@ -57,7 +57,7 @@ export interface SimEngine extends
 /** Makes the engine of a node, each time the node starts. */
 export type EngineFactory = (
   config: SerfConfig,
-  dependencies: EngineSeeds,
+  dependencies: EngineDependencies,
 ) => SimEngine;
 
 /** The members of an engine, except members known only from its snapshot. */

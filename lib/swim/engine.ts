@@ -32,7 +32,7 @@ import {
 } from "./connectivity/address_connectivity.ts";
 import { Claims, decodePart } from "./protocol/claims.ts";
 import type { SwimConfig } from "./config.ts";
-import { type EngineSeeds, SwimCore } from "./protocol/core.ts";
+import { type EngineDependencies, SwimCore } from "./protocol/core.ts";
 import {
   type JoinListener,
   PushPullStreams,
@@ -54,7 +54,7 @@ import {
   ConnectivityTests,
 } from "./connectivity/member_connectivity.ts";
 
-export type { EngineSeeds } from "./protocol/core.ts";
+export type { EngineDependencies, EngineSeeds } from "./protocol/core.ts";
 export type { SwimView } from "./engine_view.ts";
 export type { JoinListener } from "./protocol/push_pull_streams.ts";
 export type { JoinTarget } from "./protocol/join.ts";
@@ -94,7 +94,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   constructor(
     config: SwimConfig,
     host: EngineHost,
-    dependencies: EngineSeeds,
+    dependencies: EngineDependencies,
     moment: Moment,
     metrics?: Metrics,
   ) {
@@ -566,7 +566,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   #refuse(error: WireError, from: string): void {
     const level = error.code === "badChecksum" ? "WARN" : "ERR";
-    this.#core.refuse(level, `${error.detail} from=${from}`);
+    this.#core.logRejected(level, `${error.detail} from=${from}`);
   }
 
   #hasOthers(): boolean {

@@ -49,7 +49,7 @@ import { UnreachabilityDetector } from "./unreachability/unreachability_detector
 import type { Streams } from "./transport/streams.ts";
 
 /**
- * The names by which the simulator disables extensions (`EngineSeeds.without`). Crash detection and
+ * The names by which the simulator disables extensions (`EngineDependencies.without`). Crash detection and
  * unreachability detection have settings instead. `eventLinks` and `replySpreading` belong to the
  * Serf layer. `all` stands for every extension in this file, and leaves the protocol with
  * `PLAIN_SWIM`.

@@ -44,7 +44,7 @@ export interface ViewMember extends Member {
    * The member's actual state, if a view presents a different one (`shown.ts`). The traffic policy
    * evaluates the actual state.
    */
-  readonly real?: ViewMember;
+  readonly actualState?: ViewMember;
   /**
    * The member's state at its last failure, if it has recovered but is waiting out flap damping.
    */

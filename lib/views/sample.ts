@@ -33,14 +33,15 @@ export function sampleOf(
 
 /** Whether a member is in an outage or in flap damping, so that a server list could retain it. */
 export function isRetainable(member: ViewMember): boolean {
-  const { outage, lastFailure } = member.real ?? member;
+  const { outage, lastFailure } = member.actualState ?? member;
   return outage !== undefined || lastFailure !== undefined;
 }
 
 function isRegularAndHealthy(member: ViewMember, needsPort: boolean): boolean {
-  const real = member.real ?? member;
-  const { weight, isBackup, port } = real.service;
-  return !isRetainable(real) && acceptsTraffic(real) && weight > 0 &&
+  const actualState = member.actualState ?? member;
+  const { weight, isBackup, port } = actualState.service;
+  return !isRetainable(actualState) && acceptsTraffic(actualState) &&
+    weight > 0 &&
     !isBackup &&
     (port !== undefined || !needsPort);
 }
@@ -54,6 +55,6 @@ function healthyNeededFor(inOutage: readonly ViewMember[]): number {
 }
 
 function outageOf(member: ViewMember): Outage | undefined {
-  const { outage, lastFailure } = member.real ?? member;
+  const { outage, lastFailure } = member.actualState ?? member;
   return outage ?? lastFailure?.outage;
 }

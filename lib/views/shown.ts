@@ -69,22 +69,30 @@ export function shownMember(
   },
 ): ViewMember {
   const { view, failure, flaps, ignoredFailure } = entry;
-  const { member: real, state, obstacle } = traffic;
+  const { member: actualState, state, obstacle } = traffic;
   if (isShownHealthy) {
     const { sinceMs } = failure?.before ?? view;
     return copyOf(
-      real,
+      actualState,
       "held",
-      () => ({ ...asHealthy(view), sinceMs, isHeld: true, real }),
+      () => ({ ...asHealthy(view), sinceMs, isHeld: true, actualState }),
     );
   }
   const isFlapping = flaps !== undefined && waitsUntilMs(entry) > nowMs &&
-    (failure !== undefined || real.lastFailure !== undefined);
+    (failure !== undefined || actualState.lastFailure !== undefined);
   const shown = isFlapping && !(obstacle === "flapping" && state === "active")
-    ? copyOf(real, "flapping", () => ({ ...flaps.failedState, real }))
+    ? copyOf(
+      actualState,
+      "flapping",
+      () => ({ ...flaps.failedState, actualState }),
+    )
     : ignoredFailure !== undefined
-    ? copyOf(real, "ignoredFailure", () => ({ ...real, isHeld: true }))
-    : real;
+    ? copyOf(
+      actualState,
+      "ignoredFailure",
+      () => ({ ...actualState, isHeld: true }),
+    )
+    : actualState;
   return withTrafficFlag(shown, traffic);
 }
 

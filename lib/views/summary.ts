@@ -340,7 +340,7 @@ function serversOf(
     const { name } = each.member;
     const current = currentOf(each.member);
     // An isolated agent lists failed members as alive.
-    const member = current ?? each.member.real ?? each.member;
+    const member = current ?? each.member.actualState ?? each.member;
     const isActive = each.state === "active";
     const isPast = current === undefined ||
       isLeaving(member) && !hasRecentOutage(member);

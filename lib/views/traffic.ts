@@ -231,29 +231,29 @@ function candidateOf(
   { service, port }: ServicePort,
   needsPort: boolean,
 ): Candidate {
-  const real = member.real ?? member;
-  const { isDraining, isBackup, weight } = real.service;
-  const isCritical = ownHealthOf(real, service).state === "critical";
+  const actualState = member.actualState ?? member;
+  const { isDraining, isBackup, weight } = actualState.service;
+  const isCritical = ownHealthOf(actualState, service).state === "critical";
   const lacksPort = needsPort && port === undefined;
-  const { lastFailure } = real;
+  const { lastFailure } = actualState;
   const isFlapping = lastFailure !== undefined &&
     !acceptsTraffic(lastFailure, service);
   return {
     member,
     port,
-    obstacle: obstacleOf(real, isCritical, lacksPort) ??
+    obstacle: obstacleOf(actualState, isCritical, lacksPort) ??
       (isFlapping ? "flapping" : undefined),
     isAllowed: !isDraining && !lacksPort && weight > 0,
     isBackup,
     isCritical,
-    isAgentDown: isAgentDown(real),
-    hasLeft: isLeaving(real),
+    isAgentDown: isAgentDown(actualState),
+    hasLeft: isLeaving(actualState),
     // A member without a port was never a server of this list.
     outage: lacksPort
       ? undefined
-      : observedOutageOf(real) ?? lastFailure?.outage,
-    answers: (real.outage ?? lastFailure?.outage) !== undefined &&
-      countsAsResponsive(portStateOf(real, port)),
+      : observedOutageOf(actualState) ?? lastFailure?.outage,
+    answers: (actualState.outage ?? lastFailure?.outage) !== undefined &&
+      countsAsResponsive(portStateOf(actualState, port)),
     tier: undefined,
     isActive: false,
   };

@@ -234,36 +234,37 @@ export function retentionReason(
 
 /** Whether a retained server would stay in its tier if another server became healthy now. */
 function keepsTierIfAnyRecovers({ member, tier }: TrafficDecision): boolean {
-  const real = member.real ?? member;
-  return tier !== undefined && !isLeaving(real) && !real.outage?.isExpired;
+  const actualState = member.actualState ?? member;
+  return tier !== undefined && !isLeaving(actualState) &&
+    !actualState.outage?.isExpired;
 }
 
 /** When the retention of a server times out; `undefined` if it has no time limit. */
 export function retainedUntilMs(
   { member, need, obstacle }: TrafficDecision,
 ): number | undefined {
-  const real = member.real ?? member;
+  const actualState = member.actualState ?? member;
   const hasEnd = need === "tooFewHealthy"
     ? obstacle !== "flapping"
-    : need === "lastServer" && isLeaving(real);
-  return hasEnd && real.outage
-    ? real.outage.atMs + real.outage.rules.viewHoldMs
+    : need === "lastServer" && isLeaving(actualState);
+  return hasEnd && actualState.outage
+    ? actualState.outage.atMs + actualState.outage.rules.viewHoldMs
     : undefined;
 }
 
 function stateText({ member, need, obstacle, port }: TrafficDecision): string {
   if (obstacle === "flapping") return "flapping";
-  const real = member.real ?? member;
-  const state = isLeaving(real)
+  const actualState = member.actualState ?? member;
+  const state = isLeaving(actualState)
     ? "agent left"
-    : isAgentDown(real)
+    : isAgentDown(actualState)
     ? "agent down"
-    : awaitsFirstResults(real)
+    : awaitsFirstResults(actualState)
     ? "no check result yet"
     : "check critical";
   if (need === "lastServer") return `${state}, among the last to go down`;
-  if (portStateOf(real, port) !== "answers") return state;
-  const hasPort = (port ?? real.service.port) !== undefined;
+  if (portStateOf(actualState, port) !== "answers") return state;
+  const hasPort = (port ?? actualState.service.port) !== undefined;
   return `${state}, ${hasPort ? "port" : "machine"} answers`;
 }
 

@@ -148,7 +148,7 @@ Deno.test("a reload closes an open agent, also for clients that are connected", 
     await using a = await TestAgent.start("a");
     const { access } = a.agent;
     const near = await access.identify(undefined, "127.0.0.1:5");
-    assert.ok("rights" in near && near.rights.allows("leave"));
+    assert.ok("permissions" in near && near.permissions.allows("leave"));
     using streaming = await a.connect();
     await streaming.stream("*", () => {});
     using idle = await a.connect();
@@ -157,7 +157,7 @@ Deno.test("a reload closes an open agent, also for clients that are connected", 
     await reload(a, tokensFile, rpcAuth);
     await streaming.closed;
     await assert.rejects(idle.userEvent("after"), refused);
-    assert.ok(!near.rights.allows("read"), "a stream over HTTP ends, too");
+    assert.ok(!near.permissions.allows("read"), "a stream over HTTP ends, too");
     using unauthenticated = await a.connect().catch(() => undefined);
     if (unauthenticated) {
       await assert.rejects(unauthenticated.members(), refused);
@@ -206,16 +206,16 @@ Deno.test("a token also ends when the clock is set, forward or back", async () =
 });
 
 Deno.test("identify() gives HTTP the same tokens, and clients without one their due", async () => {
-  const rightsOf = async (
+  const permissionsOf = async (
     access: AgentAccess,
     token: string | undefined,
     from: string,
   ) => {
     const caller = await access.identify(token, from);
     if ("refused" in caller) return caller.refused;
-    const { name, rights } = caller;
+    const { name, permissions } = caller;
     const allowed = (["read", "stream", "leave"] as const)
-      .filter((scope) => rights.allows(scope));
+      .filter((scope) => permissions.allows(scope));
     return `${name}: ${allowed.join(" ")}`;
   };
   const near = "127.0.0.1:5";
@@ -233,7 +233,7 @@ Deno.test("identify() gives HTTP the same tokens, and clients without one their 
       [undefined, "[fd00::1]:5", "-: read stream"],
       ["any", near, "wrong"],
     ] as const
-  ) assert.equal(await rightsOf(open.agent.access, token, from), expected);
+  ) assert.equal(await permissionsOf(open.agent.access, token, from), expected);
   await withTokens([
     { name: "ci", allow: ["leave"] },
     { name: "old", allow: ["leave"], expires: "2020-01-01T00:00:00Z" },
@@ -249,10 +249,13 @@ Deno.test("identify() gives HTTP the same tokens, and clients without one their 
         ["", near, "wrong"],
         ["master", far, "rpc_auth: read stream leave"],
       ] as const
-    ) assert.equal(await rightsOf(agent.access, token, from), expected);
+    ) assert.equal(await permissionsOf(agent.access, token, from), expected);
   }, "master");
   await using closed = await TestAgent.start("b", { rpcAuth: "master" });
-  assert.equal(await rightsOf(closed.agent.access, undefined, near), "-: ");
+  assert.equal(
+    await permissionsOf(closed.agent.access, undefined, near),
+    "-: ",
+  );
 });
 
 Deno.test("wrong tokens at one port delay tokens at the other", async () => {
@@ -291,7 +294,7 @@ Deno.test("wrong tokens at one port delay tokens at the other", async () => {
 });
 
 Deno.test({
-  name: "HashiCorp's client gains rights by its token, and reads refusals",
+  name: "HashiCorp's client gains permissions by its token, and reads refusals",
   ignore: lacks("serf"),
   fn: () =>
     withTokens([{ name: "ci", allow: ["event:*"] }], async (a) => {

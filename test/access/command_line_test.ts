@@ -48,8 +48,8 @@ Deno.test("serf doctor shows the arguments of seeds only to 'admin'", async () =
   await using a = await TestAgent.start("a", {
     retryJoin: ["exec:printf notify/k3y; exit 1"],
   });
-  const seenWith = async (rights: Permissions) => {
-    const caller = { ...OPERATOR, rights };
+  const seenWith = async (permissions: Permissions) => {
+    const caller = { ...OPERATOR, permissions };
     const seeds = await a.agent.rpcHandlers.seeds(undefined, caller);
     const report = await a.agent.rpcHandlers.doctor({ all: false }, caller);
     return JSON.stringify([seeds, report]).match(/exec:[^\s"']*|k3y/g);

@@ -1,4 +1,4 @@
-/** Tokens and refusals at the RPC port. `permissions_test.ts` has the rights for all requests. */
+/** Tokens and refusals at the RPC port. `permissions_test.ts` has the permissions for all requests. */
 
 import assert from "node:assert/strict";
 import {
@@ -165,7 +165,7 @@ Deno.test("a client without a token may do what 'anonymous' allows", () => {
   assert.equal(client.ask("members").isAllowed, false);
 });
 
-Deno.test("a client loses its rights when its token expires or is revoked", () => {
+Deno.test("a client loses its permissions when its token expires or is revoked", () => {
   const ci = entry("ci", { allow: ["read", "stream"], expiresMs: 2_000 });
   const ends: Readonly<Record<string, (client: Client) => void>> = {
     "has expired": ({ clock }) => clock.nowMs = 2_000,

@@ -242,7 +242,7 @@ async function askRpc(
   for (const output of outputs) {
     if (output.kind !== "request") continue;
     const answer = await dispatchRequest(output.incoming, agent.rpcHandlers, {
-      rights: session.tokenHolder.rights,
+      permissions: session.tokenHolder.permissions,
       pendingQuery: () => undefined,
       openQuery: () => {},
     });

@@ -39,7 +39,7 @@ export function recordedLog(): { log: AgentLog; lines: string[] } {
 
 /** Asks an agent as a client that may do everything, and has no connection. */
 export const OPERATOR: RequestContext = {
-  rights: ALL_PERMISSIONS,
+  permissions: ALL_PERMISSIONS,
   pendingQuery: () => undefined,
   openQuery: () => {},
 };

@@ -1,7 +1,7 @@
 /**
- * Commands and agents give up rights as soon as they can, and load some of their code
+ * Commands and agents give up permissions as soon as they can, and load some of their code
  * later. Here each command, and each feature of an agent that a flag turns on, does its
- * work in the program under test with the rights that it has left.
+ * work in the program under test with the permissions that it has left.
  */
 
 import assert from "node:assert/strict";

@@ -14,10 +14,10 @@ function warning(text: string): LogOutput {
   return { kind: "log", level: "WARN", text };
 }
 
-Deno.test("EngineCore.refuse() logs ten lines a second and counts all", () => {
+Deno.test("EngineCore.logRejected() logs ten lines a second and counts all", () => {
   const core = coreAt("INFO");
   core.moment.nowMs = 500;
-  for (let i = 0; i < 25; i++) core.refuse("WARN", `line ${i}`);
+  for (let i = 0; i < 25; i++) core.logRejected("WARN", `line ${i}`);
   assert.deepEqual(
     core.drain(),
     Array.from({ length: 10 }, (_, i) => warning(`test: line ${i}`)),
@@ -33,7 +33,7 @@ Deno.test("EngineCore.refuse() logs ten lines a second and counts all", () => {
   ]);
   assert.equal(core.deadlines.size, 0, "a quiet engine needs no timer");
 
-  core.refuse("WARN", "again");
+  core.logRejected("WARN", "again");
   core.moment.nowMs = 2_500;
   core.handleDue();
   assert.deepEqual(core.drain(), [warning("test: again")]);

@@ -18,7 +18,7 @@ import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { filesBelow, read, serf } from "./tools.ts";
 
-Deno.test("the tables of settings, rights and queries match the code", () => {
+Deno.test("the tables of settings, permissions and queries match the code", () => {
   const tables = [
     ["docs/reference/configuration.md", "Keys", settingsTable()],
     ["docs/reference/access.md", "Scopes", scopesTable()],

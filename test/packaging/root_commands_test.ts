@@ -56,7 +56,8 @@ Deno.test({
     };
     const exists = async (path: string) =>
       (await machine.run(`test -e ${path}`)).code === 0;
-    const rightsOf = (path: string) => machine.call(`stat -c '%U %a' ${path}`);
+    const permissionsOf = (path: string) =>
+      machine.call(`stat -c '%U %a' ${path}`);
 
     await t.step("nginx", async () => {
       await machine.call(`
@@ -67,7 +68,7 @@ Deno.test({
       await install("nginx -where=role=web");
       const file = "/etc/nginx/serf.servers";
       await until("the file", () => exists(file));
-      assert.equal(await rightsOf(file), "root 644\n");
+      assert.equal(await permissionsOf(file), "root 644\n");
       await machine.call(`
         echo 'upstream web { include ${file}; }' > /etc/nginx/conf.d/web.conf
         nginx -s reload`);
@@ -125,7 +126,7 @@ Deno.test({
       const isWritten = async () =>
         (await machine.run("cat /etc/pool.conf")).stdout === "web3 web4 \n";
       await until("the file", isWritten);
-      assert.equal(await rightsOf("/etc/pool.conf"), "root 644\n");
+      assert.equal(await permissionsOf("/etc/pool.conf"), "root 644\n");
     });
 
     await t.step("an upgrade", async () => {

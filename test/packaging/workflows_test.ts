@@ -68,7 +68,7 @@ function tasksOf({ steps = [] }: Workflow["jobs"][string]): string[] {
   return names;
 }
 
-Deno.test("each push runs the suite with its rights, and the smoke test on all targets", () => {
+Deno.test("each push runs the suite with its permissions, and the smoke test on all targets", () => {
   const { on, jobs: { suite = {}, smoke = {} } } = workflowOf("ci.yml");
   assert.ok("push" in on);
   assert.match(suite.container?.options ?? "", /--privileged/);

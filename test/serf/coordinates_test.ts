@@ -126,15 +126,15 @@ Deno.test("Coordinates.resets counts results that were not finite", () => {
 Deno.test("Coordinates keeps a failed member until it is erased", () => {
   const parts = new Parts({ reconnectTimeoutMs: 100 });
   for (const name of ["b", "c"]) {
-    parts.roster.joined(nodeOf(name));
+    parts.memberTable.joined(nodeOf(name));
     parts.coordinates.pingCompleted(name, answerOf(THEIRS));
   }
-  parts.roster.gone("b");
+  parts.memberTable.gone("b");
   parts.nowMs = 100;
-  parts.roster.reap();
+  parts.memberTable.reap();
   assert.deepEqual(parts.coordinates.of("b"), THEIRS);
   parts.nowMs = 101;
-  parts.roster.reap();
+  parts.memberTable.reap();
   assert.equal(parts.coordinates.of("b"), undefined);
   assert.deepEqual(parts.coordinates.of("c"), THEIRS);
 });

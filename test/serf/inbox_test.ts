@@ -43,7 +43,7 @@ class Bench extends Parts {
     const { core, queries, intents } = this;
     Object.assign(core, { swim });
     this.inbox = new Inbox(core, queries, intents);
-    for (const name of [SELF, ...others]) this.roster.joined(nodeOf(name));
+    for (const name of [SELF, ...others]) this.memberTable.joined(nodeOf(name));
     this.takeEvents();
     this.takeLog();
   }

@@ -57,8 +57,8 @@ class Stage extends Parts {
 
   constructor() {
     super();
-    this.roster.joined(nodeOf(SELF, 0));
-    this.roster.joined(nodeOf("b", 1));
+    this.memberTable.joined(nodeOf(SELF, 0));
+    this.memberTable.joined(nodeOf("b", 1));
     this.watch.restart();
   }
 
@@ -103,24 +103,24 @@ class Stage extends Parts {
   }
 }
 
-const B_FAILS = ({ roster }: Parts) => roster.gone("b");
-const B_LEAVES = ({ roster }: Parts) =>
-  roster.leaveIntent({ node: "b", ltime: 9n, prune: false });
+const B_FAILS = ({ memberTable }: Parts) => memberTable.gone("b");
+const B_LEAVES = ({ memberTable }: Parts) =>
+  memberTable.leaveIntent({ node: "b", ltime: 9n, prune: false });
 
 const ONE_ENGINE: readonly Situation<Stage>[] = [
-  ["a member joins", "member.join members.alive=3", ({ roster }) => {
-    roster.joined(nodeOf("c", 2));
+  ["a member joins", "member.join members.alive=3", ({ memberTable }) => {
+    memberTable.joined(nodeOf("c", 2));
   }],
   ["a member fails", "member.failed members.alive members.failed", B_FAILS],
   [
     "a member returns in less than a minute",
     "member.join member.flap members.alive=2 members.failed=0",
-    (s) => s.before(B_FAILS).at(59_999).roster.joined(nodeOf("b", 1)),
+    (s) => s.before(B_FAILS).at(59_999).memberTable.joined(nodeOf("b", 1)),
   ],
   [
     "a member returns after a minute",
     "member.join members.alive=2 members.failed=0",
-    (s) => s.before(B_FAILS).at(60_000).roster.joined(nodeOf("b", 1)),
+    (s) => s.before(B_FAILS).at(60_000).memberTable.joined(nodeOf("b", 1)),
   ],
   [
     "a member announces its leave",
@@ -130,13 +130,13 @@ const ONE_ENGINE: readonly Situation<Stage>[] = [
   [
     "a leaving member is gone",
     "member.left members.leaving=0 members.left",
-    (s) => s.before(B_LEAVES).roster.gone("b"),
+    (s) => s.before(B_LEAVES).memberTable.gone("b"),
   ],
   ["a failed member is reaped", "members.failed=0", (s) => {
-    s.before(B_FAILS).at(1e9).roster.reap();
+    s.before(B_FAILS).at(1e9).memberTable.reap();
   }],
-  ["a member changes its tags", "member.update", ({ roster }) => {
-    roster.updated(nodeOf("b", 1, new Map([["role", "web"]])));
+  ["a member changes its tags", "member.update", ({ memberTable }) => {
+    memberTable.updated(nodeOf("b", 1, new Map([["role", "web"]])));
   }],
   [
     "three user events arrive, one of them repeated",

@@ -15,7 +15,7 @@ const NO_BYTES = new Uint8Array(0);
 
 function start(): Parts {
   const parts = new Parts();
-  parts.roster.joined(nodeOf(SELF));
+  parts.memberTable.joined(nodeOf(SELF));
   parts.takeEvents();
   parts.takeLog();
   return parts;
@@ -97,11 +97,11 @@ Deno.test("PushPulls.merge() refuses bytes that are no state", () => {
 
 Deno.test("PushPulls.localState() contains everything that we know", () => {
   const parts = start();
-  const { roster, userEvents, pushPulls, core } = parts;
-  for (const name of ["b", "c"]) roster.joined(nodeOf(name));
-  roster.joinIntent("b", 9n);
-  roster.leaveIntent({ node: "c", ltime: 10n, prune: false });
-  roster.gone("c");
+  const { memberTable, userEvents, pushPulls, core } = parts;
+  for (const name of ["b", "c"]) memberTable.joined(nodeOf(name));
+  memberTable.joinIntent("b", 9n);
+  memberTable.leaveIntent({ node: "c", ltime: 10n, prune: false });
+  memberTable.gone("c");
   const payload = Uint8Array.of(1, 2);
   userEvents.handleGossip({ ltime: 4n, name: "e", payload, coalesce: true });
   core.queryClock.witness(20n);
@@ -126,10 +126,12 @@ Deno.test("PushPulls.localState() does not get ahead of a leave intent", () => {
   const teller = start();
   const listener = start();
   const intent = { node: "b", ltime: 9n, prune: false };
-  for (const { roster } of [teller, listener]) roster.joined(nodeOf("b"));
-  teller.roster.leaveIntent(intent);
+  for (const { memberTable } of [teller, listener]) {
+    memberTable.joined(nodeOf("b"));
+  }
+  teller.memberTable.leaveIntent(intent);
   mergeState(listener, teller.pushPulls.localState(), false);
-  assert.equal(listener.roster.member("b")?.status, "alive");
-  assert.equal(listener.roster.leaveIntent(intent), "new");
-  assert.equal(listener.roster.member("b")?.status, "leaving");
+  assert.equal(listener.memberTable.member("b")?.status, "alive");
+  assert.equal(listener.memberTable.leaveIntent(intent), "new");
+  assert.equal(listener.memberTable.member("b")?.status, "leaving");
 });

@@ -142,8 +142,8 @@ export class OpenAccess implements AccessControl, RpcAccess {
   }
 
   identify(_token: string | undefined, from: string): Promise<Caller> {
-    const rights = { allows: () => true };
-    return Promise.resolve({ from, isLocal: true, name: "-", rights });
+    const permissions = { allows: () => true };
+    return Promise.resolve({ from, isLocal: true, name: "-", permissions });
   }
 
   audit(_caller: Caller, what: string, result: string): void {
@@ -181,7 +181,8 @@ function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
       get configPaths() {
         return agent.pluginsReport().configPaths;
       },
-      recentMetrics: (rights: Permissions) => agent.recentMetrics(rights),
+      recentMetrics: (permissions: Permissions) =>
+        agent.recentMetrics(permissions),
       reportSeeds: () => agent.reportSeeds(),
       reload: () => agent.reload(),
     },
@@ -417,7 +418,7 @@ export class FakeTarget implements RpcTarget, HttpPortAgent {
     return this.statistics;
   }
 
-  recentMetrics(_rights: Permissions): RpcMetricsReport {
+  recentMetrics(_permissions: Permissions): RpcMetricsReport {
     return this.metricsReport;
   }
 

@@ -154,7 +154,7 @@ const NO_GUARDS: Partial<ViewSettings> = {
 const MUTATIONS: readonly (readonly [
   what: string,
   rule: string,
-  planted: Partial<ViewSettings>,
+  mutation: Partial<ViewSettings>,
   rules?: Partial<ViewSettings>,
 ])[] = [
   [

@@ -85,7 +85,7 @@ export interface ViewSubscribersOptions {
   /** `expect` follows from the snapshot of each node. */
   readonly rules: Omit<ViewSettings, "expect">;
   /** Other rules for the views than for the checks, to show that these can fail. */
-  readonly planted?: Partial<ViewSettings>;
+  readonly mutation?: Partial<ViewSettings>;
   readonly report: ReportViolation;
 }
 
@@ -154,7 +154,7 @@ export class ViewSubscribers implements ClusterObserver {
   }
 
   #start(node: SimNode): void {
-    const { rules: given, planted, report } = this.#options;
+    const { rules: given, mutation, report } = this.#options;
     const restored = this.#cluster.configOf(node).snapshot?.restored;
     // A node that has lost its disk has lost its servers, too.
     if (node.disk === "") {
@@ -170,7 +170,7 @@ export class ViewSubscribers implements ClusterObserver {
       retryJoin: [],
     }, restored);
     const startedMs = node.clockMs(this.#cluster.nowMs);
-    const rules: ViewSettings = { ...given, expect, ...planted };
+    const rules: ViewSettings = { ...given, expect, ...mutation };
     const engine = new ViewEngine({
       rules,
       startedMs,

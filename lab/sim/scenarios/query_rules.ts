@@ -90,7 +90,7 @@ interface Job {
 
 /** What belongs to one process of a member. */
 class Life {
-  readonly lane: QueryEvent[] = [];
+  readonly queue: QueryEvent[] = [];
   /** What to do when an operation ends, and the jobs by their operations. */
   readonly onDone = new Map<number, (result: OperationResult) => void>();
   readonly jobs = new Map<number, Job>();
@@ -375,7 +375,7 @@ class Scenario {
     }
     if (event.type !== "query" || !this.#jobs.has(event.name)) return;
     this.#later(node, 0, () => this.#report(node, event, "running"));
-    if (life.isBusy) life.lane.push(event);
+    if (life.isBusy) life.queue.push(event);
     else this.#begin(node, life, event);
   }
 
@@ -405,7 +405,7 @@ class Scenario {
 
   /** Begins the next handler that may still begin. */
   #next(node: SimNode, life: Life): void {
-    const query = life.lane.shift();
+    const query = life.queue.shift();
     life.isBusy = query !== undefined;
     if (query === undefined) return;
     if (!query.wantsResult) return this.#begin(node, life, query);

@@ -56,7 +56,7 @@ export interface ViewScenarioOptions {
   readonly seed: number;
   readonly nodes: number;
   /** See `ViewSubscribersOptions`. */
-  readonly planted?: Partial<ViewSettings>;
+  readonly mutation?: Partial<ViewSettings>;
 }
 
 export interface ViewReport {
@@ -69,7 +69,7 @@ export interface ViewReport {
 }
 
 export function viewScenario(
-  { seed, nodes, planted = {} }: ViewScenarioOptions,
+  { seed, nodes, mutation = {} }: ViewScenarioOptions,
 ): ViewReport {
   const random = new Random(deriveSeed(seed, 0x5649_4557));
   const { snapshots, keys, settings } = drawCircumstances(seed);
@@ -90,7 +90,7 @@ export function viewScenario(
   };
   const readers = new ViewSubscribers(cluster, {
     rules: VIEW_RULES,
-    planted,
+    mutation,
     report,
   });
   const faultsToMs = FORMED_MS + 10 * MINUTE_MS;

@@ -52,7 +52,7 @@ function isSetIn(layer: SettingsLayer, name: SettingName): boolean {
     // Tags together with a tags file are an error, so a layer with tags and an
     // empty `tags_file` must mean to turn the file off.
     const replacesFile = name === "tagsFile" && isSetIn(layer, "tags");
-    return replacesFile || settingOf(name)?.isClosedByEmptyText === true;
+    return replacesFile || settingOf(name)?.emptyStringDisables === true;
   }
   if (Array.isArray(value)) return value.length > 0;
   return !(value instanceof Map) || value.size > 0;

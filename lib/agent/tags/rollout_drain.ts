@@ -4,10 +4,10 @@
  *
  *     none ──drain──▶ current ──deploy──▶ current, begun ──succeed──▶ none
  *       ▲                │                      └──fail, or the agent ends──▶ failed
- *       └───giveBack─────┘
+ *       └───undrain──────┘
  *
  * `failed` ends when a later rollout succeeds, or when an operator ends the
- * drain. `giveBack` cancels a drain before its handlers have begun, and leaves
+ * drain. `undrain` cancels a drain before its handlers have begun, and leaves
  * `failed` as it was. An operator cannot end the drain of the current rollout,
  * because its handlers may be stopping the service.
  */
@@ -16,7 +16,7 @@ import { unreachable } from "../../kit/assert.ts";
 import { failedRolloutReason } from "../../kit/drain_tags.ts";
 
 /** The steps by which a rollout changes its drain. */
-export type DrainStep = "drain" | "deploy" | "giveBack" | "fail" | "succeed";
+export type DrainStep = "drain" | "deploy" | "undrain" | "fail" | "succeed";
 
 export interface RolloutDrain {
   /** The rollout that is running here, and whether its handlers have begun. */
@@ -36,7 +36,7 @@ export function afterStep(
     case "drain":
     case "deploy":
       return { ...earlier, current: { name, hasBegun: step === "deploy" } };
-    case "giveBack":
+    case "undrain":
       return earlier;
     case "fail":
       return { failed: name };

@@ -219,7 +219,7 @@ export class RpcConnection {
   /** Whether the client gets this query, and is allowed to answer it. */
   mayAnswer(query: QueryEvent): boolean {
     const { tokenHolder, streams } = this.#session;
-    return streams.wants(query) && tokenHolder.rights.allows("respond");
+    return streams.wants(query) && tokenHolder.permissions.allows("respond");
   }
 
   /** Ends the connection after its pending responses. */
@@ -387,7 +387,7 @@ export class RpcConnection {
     }
     try {
       const pending = dispatchRequest(incoming, target.rpcHandlers, {
-        rights: tokenHolder.rights,
+        permissions: tokenHolder.permissions,
         pendingQuery: (id) => streams.pendingQuery(id),
         openQuery: (start) => this.#openQuery(start),
       });

@@ -26,7 +26,7 @@ export type QueryStart = (listener: QueryListener) => () => void;
 
 /** The client that sent a request: its permissions, and access to its connection. */
 export interface RequestContext {
-  readonly rights: Permissions;
+  readonly permissions: Permissions;
   /**
    * Finds a query that this client received under this number, and can still
    * answer.

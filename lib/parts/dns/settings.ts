@@ -12,7 +12,7 @@ export const SETTINGS = {
     effect:
       "Address where this agent answers DNS queries about members, over UDP and TCP. Off by default",
     limitsAccess: true,
-    isClosedByEmptyText: true,
+    emptyStringDisables: true,
     appliedBy: "reopening",
   },
   dnsDomain: {

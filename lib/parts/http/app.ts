@@ -194,7 +194,7 @@ export class App {
           rpcHandlers[commands.get(command)?.name as keyof RpcHandlers](
             args as never,
             {
-              rights: caller.rights,
+              permissions: caller.permissions,
               pendingQuery: () => undefined,
               openQuery: () => {},
               ...more,
@@ -302,7 +302,7 @@ export class App {
     request: HttpRequest,
   ): void {
     const missing = [scopes].flat()
-      .filter((scope) => !caller.rights.allows(scope));
+      .filter((scope) => !caller.permissions.allows(scope));
     if (missing.length === 0) return;
     this.agent.access.refuse(caller, `${request.method} ${pathOf(request)}`);
     const needed = missing.join(", ");
@@ -407,11 +407,13 @@ function pathOf({ target }: HttpRequest): string {
 function closeOnScopeLoss(
   stream: ByteStream,
   access: AccessControl,
-  { rights }: Caller,
+  { permissions }: Caller,
   scopes: Scope | readonly Scope[],
 ): ByteStream {
   const unsubscribe = access.subscribe(() => {
-    if (![scopes].flat().every((scope) => rights.allows(scope))) stream.close();
+    if (![scopes].flat().every((scope) => permissions.allows(scope))) {
+      stream.close();
+    }
   });
   return {
     read: () => stream.read(),

@@ -13,7 +13,7 @@ export const SETTINGS = {
     effect:
       "Address of the HTTP port: HOST:PORT, or unix:///PATH for a socket that only its owner may use. Off by default",
     limitsAccess: true,
-    isClosedByEmptyText: true,
+    emptyStringDisables: true,
     appliedBy: "reopening",
   },
   httpAllowHosts: {

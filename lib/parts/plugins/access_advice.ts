@@ -64,7 +64,7 @@ export async function ownWriteAdvice(
     : await groupWithAccess(directory, GROUP.write);
   if (group !== undefined) return await joinAdvice([group]);
   const user = await userName();
-  const isShared = plugin.part !== undefined;
+  const isShared = plugin.blockName !== undefined;
   if (isShared && await isAloneInDirectory(file)) {
     const unit = isReadOnly
       ? `add ReadWritePaths=${directory} with 'systemctl edit serf', and `

@@ -39,7 +39,7 @@ export async function parsePlugins(
 export function writtenFiles({ plugins }: ParsedPlugins): WrittenFile[] {
   return plugins.flatMap(({ name, kind, plugin }, index): WrittenFile | [] => {
     // Several plug-ins may write blocks of one file; `checkEntries` compares those.
-    if (plugin.file === undefined || plugin.part !== undefined) return [];
+    if (plugin.file === undefined || plugin.blockName !== undefined) return [];
     return {
       path: plugin.file,
       owner: `the plug-in ${name}`,

@@ -370,11 +370,11 @@ export class Cycle {
     text: FileContent,
     before: FileContent | undefined,
   ): Promise<void> {
-    const { file, part } = plugin;
+    const { file, blockName } = plugin;
     await this.#replace(plugin, text, async (candidate) => {
       await plugin.check?.(candidate);
       // People edit shared files too. The next cycle renders the block into their version.
-      if (part !== undefined && !isSame(await readTarget(file), before)) {
+      if (blockName !== undefined && !isSame(await readTarget(file), before)) {
         throw new PluginError(`${file} was edited meanwhile; trying again`);
       }
     });
@@ -396,7 +396,7 @@ export class Cycle {
     try {
       await writeTarget(file, content, {
         mode: plugin.mode === "pushedFile" ? plugin.fileMode : undefined,
-        keepsOld: plugin.part === undefined && !this.#isOwnFile,
+        keepsOld: plugin.blockName === undefined && !this.#isOwnFile,
         check,
       });
     } catch (error) {

@@ -93,7 +93,7 @@ export async function checkEntries(
  *   end the process of this one
  */
 async function checkNoConflict(
-  { name, plugin: { file, part, ownPidFile } }: CheckedEntry,
+  { name, plugin: { file, blockName, ownPidFile } }: CheckedEntry,
   others: readonly CheckedEntry[],
 ): Promise<void> {
   if (others.some((other) => other.name === name)) {
@@ -111,10 +111,13 @@ async function checkNoConflict(
           'give one its own "pid_file" and "stats_port"',
       );
     }
-    if (part !== undefined && other.part !== undefined && other.part !== part) {
+    if (
+      blockName !== undefined && other.blockName !== undefined &&
+      other.blockName !== blockName
+    ) {
       continue;
     }
-    const what = [part, file].filter(Boolean).join(" of ");
+    const what = [blockName, file].filter(Boolean).join(" of ");
     throw new SyntaxError(`${rival} writes ${what}, too`);
   }
 }

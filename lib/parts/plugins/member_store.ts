@@ -109,7 +109,7 @@ export class MemberStore {
     const before = this.#members ??
       (poolPort === undefined
         ? []
-        : withForgotten(published).map((each) => each.real ?? each));
+        : withForgotten(published).map((each) => each.actualState ?? each));
     const stored = new Set(before.map(({ name }) => name));
     const restored = new Set<string>();
     const current = published.current.flatMap((member) => {

@@ -155,13 +155,13 @@ export type FilePlugin = Exclude<Plugin, NoFilePlugin>;
 export interface NoFilePlugin extends BasePlugin, Renders {
   readonly mode: "noFile";
   readonly file?: never;
-  readonly part?: never;
+  readonly blockName?: never;
 }
 
 /** Owns a whole file, which the other program reads. */
 export interface OwnFilePlugin extends BasePlugin, Renders, WritesFile {
   readonly mode: "ownFile";
-  readonly part?: never;
+  readonly blockName?: never;
   /** The first line of the file. An existing file that begins differently is not overwritten. */
   readonly heading?: string;
 }
@@ -170,7 +170,7 @@ export interface OwnFilePlugin extends BasePlugin, Renders, WritesFile {
 export interface SharedFilePlugin extends BasePlugin, Renders, WritesFile {
   readonly mode: "sharedFile";
   /** Names the block, such as "pool cache". No two plug-ins may own the same block. */
-  readonly part: string;
+  readonly blockName: string;
 }
 
 /**
@@ -180,7 +180,7 @@ export interface SharedFilePlugin extends BasePlugin, Renders, WritesFile {
 export interface LivePlugin extends BasePlugin, Renders, WritesFile {
   readonly mode: "live";
   /** Names the block, such as "backend web". No two plug-ins may own the same block. */
-  readonly part: string;
+  readonly blockName: string;
   /**
    * Reads what `render` needs besides the file, at the beginning of each cycle. It never rejects.
    * Previews call `render` without it.
@@ -197,7 +197,7 @@ export interface LivePlugin extends BasePlugin, Renders, WritesFile {
 /** Installs a file from `serf config push`. It does not follow the members. */
 export interface PushedFilePlugin extends BasePlugin, WritesFile {
   readonly mode: "pushedFile";
-  readonly part?: never;
+  readonly blockName?: never;
   /** The permission bits of a new file. An existing file keeps its own. */
   readonly fileMode: number;
   /**
@@ -231,7 +231,7 @@ interface BasePlugin {
    * may change how members are served. Cycles continue, but the status reports this as its error,
    * and the plug-in is not in sync.
    */
-  readonly doubt?: string | undefined;
+  readonly unparsedConfigError?: string | undefined;
   /** The pid file of a process that the plug-in runs for its file. No other file may use it. */
   readonly ownPidFile?: string;
   /** The time between two cycles while nothing changes, ms. The default is a minute. */

@@ -202,7 +202,7 @@ function directoryListing(published: Published): Listing {
 }
 
 function realMember(member: ViewMember): ViewMember {
-  return member.real ?? member;
+  return member.actualState ?? member;
 }
 
 function holdWhileIsolated({ held }: Published): Held | undefined {

@@ -159,7 +159,7 @@ export class RunningPlugin {
   get #fileProblem(): string | undefined {
     const { fileError } = this.#lastOutcome;
     return fileError === undefined
-      ? this.#plugin.doubt
+      ? this.#plugin.unparsedConfigError
       : `The next reload would lose changes, because the file cannot be updated. ${fileError.message}`;
   }
 

@@ -12,7 +12,7 @@ export const SETTINGS = {
     effect:
       "Directory for large event payloads and pushed files, up to 64 MiB in total. Without it, this member receives neither",
     limitsAccess: true,
-    isClosedByEmptyText: true,
+    emptyStringDisables: true,
     needs: ["read", "write"],
     lock: { kind: "folder", name: "bodies" },
     appliedBy: "restart",

@@ -88,6 +88,9 @@ const SENDER = {
   by: text("Identifies the command"),
 };
 
+export const RENEW_LEASE = "hold";
+export const GET_NOTES = "recall";
+
 /** The fields of each request, by the value of its `do` field. */
 const REQUESTS = {
   /** Asks for the newest rollout, with the given name if there is one. It changes nothing. */
@@ -100,7 +103,7 @@ const REQUESTS = {
     retries: optional(flag("Whether members that have failed may run again")),
   },
   /** Renews the lease. It has no answer. */
-  hold: { ...SENDER, results: RESULTS },
+  [RENEW_LEASE]: { ...SENDER, results: RESULTS },
   /** Drains the member. Its handlers wait for `run`. */
   drain: SENDER,
   /**
@@ -126,7 +129,7 @@ const REQUESTS = {
   /** Stores the states of members with HashiCorp's agent, which cannot remember them. */
   note: { ...SENDER, notes: NOTES },
   /** Asks for those notes, and for the member's own state, drain and health. */
-  recall: { id: SENDER.id, nodes: NODES },
+  [GET_NOTES]: { id: SENDER.id, nodes: NODES },
   /** Asks what the handlers have printed. Send it only to a member that reports `hasOutput`. */
   output: { id: SENDER.id },
   /**
@@ -203,9 +206,9 @@ const ANSWER = openObject({
   )),
   isChecking: optional(flag("Whether it is repeating its checks now")),
   isDrained: optional(
-    flag("To `run` and `recall`: whether it has the tag now"),
+    flag("To `run` and `GET_NOTES`: whether it has the tag now"),
   ),
-  isHealthy: optional(flag("To `recall`: whether no check is critical now")),
+  isHealthy: optional(flag("To `GET_NOTES`: whether no check is critical now")),
   plan: optional(PLAN),
   begunMs: optional(number("To `look`: when it began, since 1970")),
   notes: optional(NOTES),

@@ -50,6 +50,8 @@ import {
 import {
   decodeRequest,
   encodeAnswer,
+  GET_NOTES,
+  RENEW_LEASE,
   type RolloutAnswer,
   type RolloutPlan,
   type RolloutRequest,
@@ -224,9 +226,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       );
       return;
     }
-    // `hold` only renews the command's lease. Every member gets it every few seconds, and the
+    // `RENEW_LEASE` only renews the command's lease. Every member gets it every few seconds, and the
     // command expects no answer.
-    if (request.do === "hold") return;
+    if (request.do === RENEW_LEASE) return;
     const present = this.#serviceState(request.do);
     this.#agent.answer(query, encodeAnswer({ ...answer, ...present }));
   }
@@ -241,10 +243,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
 
   /** Returns the member's drain and health, for the requests whose answers include them. */
   #serviceState(request: RolloutRequest["do"]): Partial<RolloutAnswer> {
-    if (request !== "run" && request !== "recall") return {};
+    if (request !== "run" && request !== GET_NOTES) return {};
     const { node } = this.#agent;
     const isDrained = isDraining(node.engine.localMember().tags);
-    if (request === "recall") {
+    if (request === GET_NOTES) {
       return {
         isDrained,
         isHealthy: !this.#agent.services.checks?.failing().length,
@@ -433,7 +435,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   #undrain({ plan }: MemberRollout, reason: string): void {
     this.#agent.log("INFO", `agent: ${reason}, so its drain ends here`);
     this.#stateMachine.drainEnded(monotonicMs());
-    this.#agent.tags.stepRollout("giveBack", plan.name).catch((error) =>
+    this.#agent.tags.stepRollout("undrain", plan.name).catch((error) =>
       this.#agent.log(
         "ERR",
         `agent: Cannot end the drain: ${errorDetails(error)}`,

@@ -39,7 +39,9 @@ import { formatDuration } from "../../kit/duration.ts";
 import { forgetOldest } from "../../kit/bounded_map.ts";
 import { cutText } from "../../kit/short_text.ts";
 import {
+  GET_NOTES,
   type PrintedText,
+  RENEW_LEASE,
   type RolloutAnswer,
   type RolloutMemberState,
   rolloutNameOf,
@@ -279,7 +281,7 @@ export class RolloutStateMachine {
         const answer = this.#answerOf(request.id);
         return { answer: { ...answer, ...(printed && { printed }) } };
       }
-      case "recall": {
+      case GET_NOTES: {
         const known = [...this.#rollouts.get(request.id)?.notes ?? []];
         const notes = Object.fromEntries(
           known.filter(([node]) => request.nodes.includes(node)),
@@ -409,7 +411,7 @@ export class RolloutStateMachine {
   #handleLeased(
     request: Extract<
       RolloutRequest,
-      { do: "hold" | "drain" | "run" | "note" | "end" }
+      { do: typeof RENEW_LEASE | "drain" | "run" | "note" | "end" }
     >,
     nowMs: number,
   ): Decision {

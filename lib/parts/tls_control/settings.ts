@@ -11,7 +11,7 @@ export const SETTINGS = {
     takes: 'an address with a port, such as "0.0.0.0:7374"',
     effect: "Address of a second RPC port, encrypted with TLS. Off by default",
     limitsAccess: true,
-    isClosedByEmptyText: true,
+    emptyStringDisables: true,
     appliedBy: "reopening",
   },
 } satisfies Part["settings"];

@@ -210,7 +210,7 @@ async function observeAll(
       ),
       warnings: linesOf(agent.recentProblems("WARN")),
       // As with `serf monitor`, only the `admin` scope may read the log.
-      isSecret: !caller.rights.allows("admin"),
+      isSecret: !caller.permissions.allows("admin"),
     },
     // These warnings are from the last reload. For write errors, the plug-in's status is more
     // recent.
@@ -220,7 +220,7 @@ async function observeAll(
       )
     ),
     blockedQueues: agent.handlers.blockedQueues().map((queue) => (
-      { ...queue, script: shownCommand(queue.script, caller.rights) }
+      { ...queue, script: shownCommand(queue.script, caller.permissions) }
     )),
     losses: lossesOf(recent),
     descriptors: process.descriptors?.count(),

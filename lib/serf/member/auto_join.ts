@@ -547,7 +547,7 @@ export class AutoJoiner {
         continue;
       }
       const [quotedName, quotedAddress] = [quoteText(name), quoteText(text)];
-      core.refuse(
+      core.logRejected(
         "WARN",
         `Cannot re-join ${quotedName}, whose address in the snapshot is ${quotedAddress}`,
       );

@@ -188,11 +188,11 @@ export class ArrivedQueries {
         return this.#deliverWhenLeased(query);
       case "noMatch":
         if (decision.complaint === undefined) return;
-        core.refuse("WARN", decision.complaint);
+        core.logRejected("WARN", decision.complaint);
         return;
       case "overBudget": {
         core.metrics.filtersRefused.add();
-        core.refuse(
+        core.logRejected(
           "WARN",
           `the filters of recent queries exceed the CPU budget, not answering ${query.event.name}`,
         );
@@ -206,7 +206,7 @@ export class ArrivedQueries {
   #wait(query: WaitingQuery): void {
     const { core } = this.#parts;
     if (this.#waiting.length >= WAITING_MAX) {
-      core.refuse("WARN", "too many queries with expressions");
+      core.logRejected("WARN", "too many queries with expressions");
       return;
     }
     if (this.#waiting.length === 0) core.emit({ kind: "compilerWanted" });
@@ -291,7 +291,7 @@ export class ArrivedQueries {
     if (handler !== undefined) handler(event);
     else {
       const what = event.name.slice(INTERNAL_PREFIX.length);
-      core.refuse("WARN", `Unhandled internal query '${what}'`);
+      core.logRejected("WARN", `Unhandled internal query '${what}'`);
     }
     core.record(event);
   }

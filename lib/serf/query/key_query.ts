@@ -260,7 +260,7 @@ export class KeyQueries {
       this.#core.log("WARN", message);
       return this.#respond(query, part);
     }
-    this.#core.refuse(
+    this.#core.logRejected(
       "ERR",
       "Failed to truncate response so that it fits into message",
     );

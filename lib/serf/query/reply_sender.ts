@@ -66,7 +66,7 @@ export class ReplySender {
       return true;
     }
     const from = address ?? "nowhere";
-    core.refuse("WARN", `too many ${name} queries from ${from}`);
+    core.logRejected("WARN", `too many ${name} queries from ${from}`);
     return false;
   }
 
@@ -78,12 +78,12 @@ export class ReplySender {
     const message = this.#message(query, flags, EMPTY_BYTES);
     const problem = this.#send(query, message, "charged");
     if (problem !== undefined) {
-      core.refuse("ERR", `failed to send ack: ${problem}`);
+      core.logRejected("ERR", `failed to send ack: ${problem}`);
       return;
     }
     const error = this.#relay(query, message);
     if (error !== undefined) {
-      core.refuse("ERR", `failed to relay ack: ${error}`);
+      core.logRejected("ERR", `failed to relay ack: ${error}`);
     }
   }
 
@@ -160,7 +160,10 @@ export class ReplySender {
   ): void {
     const why = refusalOf(() => this.respond(query, payload));
     if (why === undefined) return;
-    this.#core.refuse("ERR", `Failed to respond to ${subject} query: ${why}`);
+    this.#core.logRejected(
+      "ERR",
+      `Failed to respond to ${subject} query: ${why}`,
+    );
   }
 
   /** Whether a response is short enough; its relayed copies may still be too long. */

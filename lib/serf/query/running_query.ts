@@ -298,7 +298,7 @@ export class RunningQueries {
       const text = query === undefined
         ? `reply for non-running query (LTime: ${ltime}, ID: ${id}) From: ${from}`
         : `query reply ID mismatch (Local: ${query.id}, Response: ${id})`;
-      core.refuse("WARN", text);
+      core.logRejected("WARN", text);
       return;
     }
     query.direct?.heard(from);
@@ -311,7 +311,7 @@ export class RunningQueries {
     const outcome = this.#register(query, from, isAck);
     if (outcome === "refused") {
       core.metrics.responsesDropped.add();
-      core.refuse("WARN", "Failed to deliver query response, dropping");
+      core.logRejected("WARN", "Failed to deliver query response, dropping");
     }
     if (outcome !== "new") return;
     // The payload is a view into a packet, and is kept longer than that.

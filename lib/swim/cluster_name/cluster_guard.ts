@@ -83,7 +83,10 @@ export class ClusterGuard {
     const core = this.#core;
     if (!core.isOtherCluster(mark)) return false;
     core.metrics.packetsRefused.add();
-    core.refuse("WARN", `Dropped a packet of another cluster from=${from}`);
+    core.logRejected(
+      "WARN",
+      `Dropped a packet of another cluster from=${from}`,
+    );
     return true;
   }
 

@@ -23,7 +23,7 @@ export class ClaimReport {
   /** Reports an alive message that we refuse. */
   ignored(name: string, problem: string): void {
     const shown = name.slice(0, NAME_LENGTH_MAX).toWellFormed();
-    this.#core.refuse(
+    this.#core.logRejected(
       "WARN",
       `ignoring alive message for '${shown}': ${problem}`,
     );
@@ -35,7 +35,7 @@ export class ClaimReport {
     known: number,
   ): void {
     this.#core.metrics.incarnationsRefused.add();
-    this.#core.refuse(
+    this.#core.logRejected(
       "WARN",
       `ignoring incarnation ${incarnation} of '${name}', which is too far ahead (known: ${known})`,
     );
@@ -74,7 +74,7 @@ export class ClaimReport {
     metrics.conflicts.add();
     facts?.addForgeable(FactKind.claimed, nowMs, name, otherAddress);
     const stateNumber = STATE_NUMBERS[state];
-    this.#core.refuse(
+    this.#core.logRejected(
       "ERR",
       `Conflicting address for ${name}. Mine: ${address} Theirs: ${otherAddress} Old state: ${stateNumber}`,
     );

@@ -51,9 +51,9 @@ import { ReplyLimiter } from "../transport/replies.ts";
 
 /**
  * The dependencies of an engine, mainly its randomness. Apart from them, an engine is a pure
- * function of its inputs. They are not related to the seed addresses that a node joins.
+ * function of its inputs.
  */
-export interface EngineSeeds {
+export interface EngineDependencies {
   /** Makes every random choice. */
   readonly random: Random;
   /** Returns 12 bytes for one encryption; they must never repeat under one key. */
@@ -75,13 +75,51 @@ export interface EngineSeeds {
    *
    * @internal
    */
-  readonly shareRow?: NonNullable<SharedMembers["shareRow"]>;
+  readonly internMemberEntry?: NonNullable<SharedMembers["internMemberEntry"]>;
   /**
    * See `SharedMembers`.
    *
    * @internal
    */
-  readonly formed?: NonNullable<SharedMembers["formed"]>;
+  readonly preformedMembers?: NonNullable<SharedMembers["preformedMembers"]>;
+}
+
+/** @deprecated Use `EngineDependencies`. */
+export interface EngineSeeds {
+  readonly random: Random;
+  nextNonce(): Uint8Array;
+  /** @internal */
+  readonly without?: ReadonlySet<string>;
+  /** @internal */
+  readonly internNode?: NonNullable<SharedMembers["internNode"]>;
+  /**
+   * The earlier name of `internMemberEntry`.
+   *
+   * @internal
+   */
+  readonly shareRow?: NonNullable<SharedMembers["internMemberEntry"]>;
+  /**
+   * The earlier name of `preformedMembers`.
+   *
+   * @internal
+   */
+  readonly formed?: NonNullable<SharedMembers["preformedMembers"]>;
+}
+
+/** Selects what the member table shares, under its present or its earlier name. */
+function sharedMembersOf(
+  given: EngineDependencies & EngineSeeds,
+): SharedMembers {
+  const {
+    internNode,
+    internMemberEntry = given.shareRow,
+    preformedMembers = given.formed,
+  } = given;
+  return {
+    ...(internNode && { internNode }),
+    ...(internMemberEntry && { internMemberEntry }),
+    ...(preformedMembers && { preformedMembers }),
+  };
 }
 
 /**
@@ -125,7 +163,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   constructor(
     config: SwimConfig,
     host: SwimHost,
-    dependencies: EngineSeeds,
+    dependencies: EngineDependencies,
     moment: Moment,
     metrics = new Metrics(),
   ) {
@@ -150,7 +188,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     this.members = new Membership(dependencies.random, config.name, {
       onLiveChange: (before, after) => this.hooks.onLiveChange(before, after),
       onForgotten: (member) => this.hooks.onForgotten(member),
-    }, dependencies);
+    }, sharedMembersOf(dependencies));
     this.awareness = new Awareness(
       config.profile.awarenessMaxMultiplier,
       this.metrics.healthScore,

@@ -40,7 +40,7 @@ export class Membership {
     this.#ownName = ownName;
     this.#listener = listener;
     this.#shared = shared;
-    this.#byName = shared.formed ?? new Map();
+    this.#byName = shared.preformedMembers ?? new Map();
     this.#self = this.#byName.get(ownName);
     this.#order = [...this.#byName.values()];
     this.#liveCount = this.#order.length;
@@ -89,7 +89,7 @@ export class Membership {
   /** Adds an alive member at a random position of the probe order, and returns its record. */
   add(node: Descriptor, incarnation: number): SwimRecord {
     const record = new SwimRecord(node, incarnation);
-    const member = this.#shared.shareRow?.(record) ?? record;
+    const member = this.#shared.internMemberEntry?.(record) ?? record;
     this.#put(member);
     const index = this.#random.below(this.#order.length + 1);
     const displaced = this.#order[index];
@@ -204,7 +204,7 @@ export interface SharedMembers {
   /** Returns a shared descriptor that equals this description. */
   internNode?(node: NodeDescriptor, port: number): Descriptor;
   /** Returns a shared record that equals this one. */
-  shareRow?(record: SwimRecord): SwimRecord;
+  internMemberEntry?(record: SwimRecord): SwimRecord;
   /** The members that are alive from the start, this node included. The table takes over the map. */
-  readonly formed?: Map<string, SwimRecord>;
+  readonly preformedMembers?: Map<string, SwimRecord>;
 }

@@ -253,7 +253,7 @@ export class Prober {
     const core = this.#core;
     const { node, seqNo, sourceNode } = ping;
     if (node !== "" && !core.isSelf(node)) {
-      core.refuse(
+      core.logRejected(
         "WARN",
         `Got ping for unexpected node '${node}' from=${from}`,
       );

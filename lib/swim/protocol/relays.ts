@@ -48,7 +48,7 @@ export class Relays {
   ping(request: IndirectPing, from: string): void {
     const core = this.#core;
     if (this.#count >= RELAYS_MAX) {
-      core.refuse(
+      core.logRejected(
         "WARN",
         `Too many indirect pings at once, dropping one from=${from}`,
       );

@@ -73,7 +73,7 @@ export interface ReplyingNode {
   readonly members: Pick<Membership, "get" | "all">;
   readonly metrics: Pick<SwimMetrics, "repliesRefused" | "repliesShortened">;
   readonly nowMs: number;
-  refuse(level: LogLevel, text: string): void;
+  logRejected(level: LogLevel, text: string): void;
   sendWithBroadcasts(to: string, message: Message): void;
   sendAlone(to: string, message: Message): void;
 }
@@ -197,7 +197,7 @@ export class ReplyLimiter {
 
   #refuse(text: string): void {
     this.#node.metrics.repliesRefused.add();
-    this.#node.refuse("WARN", text);
+    this.#node.logRejected("WARN", text);
   }
 
   #isMember({ name, address }: NamedAddress): boolean {

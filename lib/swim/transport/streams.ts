@@ -425,7 +425,7 @@ export class Streams {
   /** Counts and logs a stream that we cannot use. */
   refuse(level: LogLevel, text: string): void {
     this.#core.metrics.streamsRefused.add();
-    this.#core.refuse(level, text);
+    this.#core.logRejected(level, text);
   }
 
   // --- Writing and ending ---------------------------------------------------

@@ -6,10 +6,10 @@ import { lacksAbility } from "../../tools/programs.ts";
 import { run } from "../../tools/run.ts";
 import { SERF } from "../../tools/serf.ts";
 
-/** In every Unix, without any rights. */
+/** In every Unix, without any permissions. */
 const USER = "nobody";
 
-Deno.test("-check -user has the rights of the user, and of the group", {
+Deno.test("-check -user has the permissions of the user, and of the group", {
   ignore: lacksAbility("the right to become another user", Deno.uid() === 0),
 }, async () => {
   const check = (...args: readonly string[]) =>

@@ -8,7 +8,7 @@ import { PARTS } from "../../../lib/parts/list.ts";
 import { openSyslog } from "../../../lib/parts/syslog/syslog.ts";
 import { FakeTerminal } from "../../tools/fake_terminal.ts";
 
-/** A user without rights; root may write everywhere. */
+/** A user without permissions; root may write everywhere. */
 const NOBODY = 65_534;
 const SNAPSHOT = "Failed to start the Serf agent: Error creating Serf: " +
   "Failed to setup snapshot: failed to open snapshot: ";

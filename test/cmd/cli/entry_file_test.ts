@@ -12,7 +12,7 @@ import { tempFolder } from "../../tools/folder.ts";
 const AGENT = { uid: 65_534, gid: 65_533 };
 const IS_ROOT = Deno.build.os !== "windows" && Deno.uid() === 0;
 
-async function rightsOf(path: string) {
+async function permissionsOf(path: string) {
   const { mode, uid, gid } = await Deno.stat(path);
   return { mode: (mode ?? 0) & 0o777, uid, gid };
 }
@@ -29,17 +29,17 @@ Deno.test("of a new file, only its owner and the agent know the passwords", {
     reload: () => Promise.resolve(),
   } as unknown as RpcClient);
   const own = await addEntry(client({ uid, gid }), "own.json", "{}");
-  assert.deepEqual(await rightsOf(own.path), { mode: 0o600, uid, gid });
+  assert.deepEqual(await permissionsOf(own.path), { mode: 0o600, uid, gid });
   const other = await addEntry(client(AGENT), "other.json", "{}");
   assert.deepEqual(
-    await rightsOf(other.path),
+    await permissionsOf(other.path),
     IS_ROOT ? { mode: 0o640, uid, gid: AGENT.gid } : { mode: 0o600, uid, gid },
   );
   // Agents of earlier releases do not say who they are, and -dir asks none.
   const earlier = await addEntry(client({}), "earlier.json", "{}");
   const unasked = await writeEntry(folder, "unasked.json", "{}");
   for (const path of [earlier.path, unasked]) {
-    assert.equal((await rightsOf(path)).mode & 0o007, 0);
+    assert.equal((await permissionsOf(path)).mode & 0o007, 0);
   }
 });
 

@@ -8,14 +8,14 @@ import type { OnFull } from "../../../lib/parts/handlers/spec.ts";
 
 /** A handler queue of numbers. The test ends the runs. */
 class TestQueue {
-  readonly lane: HandlerQueue<number>;
+  readonly queue: HandlerQueue<number>;
   readonly begun: number[] = [];
   readonly lines: string[] = [];
   nowMs = 0;
   readonly #ends = new Map<number, () => void>();
 
   constructor(onFull: OnFull, concurrency = 1) {
-    this.lane = new HandlerQueue({
+    this.queue = new HandlerQueue({
       concurrency,
       onFull,
       label: "x",
@@ -29,7 +29,7 @@ class TestQueue {
   }
 
   push(from: number, to = from): void {
-    for (let event = from; event <= to; event++) this.lane.push(event);
+    for (let event = from; event <= to; event++) this.queue.push(event);
   }
 
   /** Ends that run, and lets the queue go on. */
@@ -131,7 +131,7 @@ Deno.test("a queue logs lost events once a second, and counts them", async () =>
 Deno.test("a closed queue drops waiting events and ignores new ones", async () => {
   const t = new TestQueue("wait");
   t.push(1, 3);
-  t.lane.close();
+  t.queue.close();
   t.push(4);
   await t.end(1);
   t.push(5);
@@ -142,7 +142,7 @@ Deno.test("HandlerQueue.finish() waits for what it has, and ignores the rest", a
   const t = new TestQueue("wait", 2);
   let isFinished = false;
   t.push(1, 3);
-  t.lane.finish().then(() => isFinished = true);
+  t.queue.finish().then(() => isFinished = true);
   t.push(4);
   await t.end(1);
   await t.end(2);
@@ -150,7 +150,7 @@ Deno.test("HandlerQueue.finish() waits for what it has, and ignores the rest", a
   await t.end(3);
   assert.equal(isFinished, true);
   assert.deepEqual(t.begun, [1, 2, 3]);
-  await new TestQueue("wait").lane.finish();
+  await new TestQueue("wait").queue.finish();
 });
 
 function numbers(from: number, to: number): number[] {
@@ -160,7 +160,7 @@ function numbers(from: number, to: number): number[] {
 Deno.test("HandlerQueue continues after a run that throws", async () => {
   const lines: string[] = [];
   const second = Promise.withResolvers<void>();
-  const lane = new HandlerQueue<number>({
+  const queue = new HandlerQueue<number>({
     concurrency: 1,
     onFull: "wait",
     label: "x",
@@ -171,8 +171,8 @@ Deno.test("HandlerQueue continues after a run that throws", async () => {
     warn: (text) => lines.push(text),
     now: () => 0,
   });
-  lane.push(1);
-  lane.push(2);
+  queue.push(1);
+  queue.push(2);
   await second.promise;
   assert.match(lines.join(), /^Cannot handle an event: Error: a bug\n/);
 });

@@ -118,7 +118,7 @@ Deno.test({
     await using a = await TestAgent.start("a", {
       eventHandlers: ["user=cat", "member-leave=cut -f1", {
         filter: "member-leave",
-        script: "echo own lane",
+        script: "echo own queue",
         concurrency: 2,
       }],
     });
@@ -133,6 +133,6 @@ Deno.test({
         .map((line) => line.slice(start.length).trim());
     };
     assert.deepEqual(output("user"), ["1", "2", "3"]);
-    assert.deepEqual(output("member-leave").sort(), ["a", "own lane"]);
+    assert.deepEqual(output("member-leave").sort(), ["a", "own queue"]);
   },
 });

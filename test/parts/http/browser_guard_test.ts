@@ -1,4 +1,4 @@
-/** Who may use the port: web pages, tokens, rights. */
+/** Who may use the port: web pages, tokens, permissions. */
 
 import assert from "node:assert/strict";
 import type {
@@ -153,9 +153,9 @@ class TokenAccess extends OpenAccess implements AccessControl {
     if (token !== undefined && token !== "good") {
       return Promise.resolve({ refused } as Refusal as unknown as Caller);
     }
-    const rights = { allows: (scope: Scope) => this.allowed.has(scope) };
+    const permissions = { allows: (scope: Scope) => this.allowed.has(scope) };
     const name = token === undefined ? "-" : "ci";
-    return Promise.resolve({ from, isLocal: false, name, rights });
+    return Promise.resolve({ from, isLocal: false, name, permissions });
   }
 
   override subscribe(listener?: () => void): () => void {

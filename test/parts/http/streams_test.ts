@@ -22,7 +22,7 @@ function callOf(admission: Admission): LongLivedCall {
   };
   const caller = {
     name: "-",
-    rights: { allows: () => true },
+    permissions: { allows: () => true },
     from: "10.0.0.1:1",
     isLocal: false,
   };

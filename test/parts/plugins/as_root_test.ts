@@ -19,7 +19,7 @@ import { HaproxyBench } from "./kinds/haproxy/bench.ts";
 import { NginxBench } from "./kinds/nginx/bench.ts";
 import { lacksRootSide, NOBODY, RootSide } from "./root_side.ts";
 
-/** Does something with the rights of a user that has none. */
+/** Does something with the permissions of a user that has none. */
 async function asNobody<T>(work: () => Promise<T>): Promise<T> {
   process.seteuid?.(NOBODY);
   try {

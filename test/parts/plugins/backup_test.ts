@@ -164,7 +164,7 @@ Deno.test("an edit of a shared file during the check is not lost", async () => {
   const cycle = new Cycle({
     mode: "sharedFile",
     file,
-    part: "block members",
+    blockName: "block members",
     render: (_, current) => `${current}members\n`,
     check: () => Deno.writeTextFile(file, edits.pop() ?? "", { append: true }),
   });

@@ -110,7 +110,7 @@ Deno.test("the same members cause no reload", async () => {
   assert.equal(plugin.status.held?.text, "held");
 });
 
-Deno.test("a replaced file keeps its rights and its place behind a link", async () => {
+Deno.test("a replaced file keeps its permissions and its place behind a link", async () => {
   const target = new Target();
   const real = `${target.folder}/real`;
   await Deno.writeTextFile(real, "", { mode: 0o640 });
@@ -236,7 +236,7 @@ Deno.test("a refused file does not keep the running program from the members", a
   const cycle = new Cycle({
     mode: "live",
     file: program.file,
-    part: "members",
+    blockName: "members",
     render: (members) => rendered = program.render(members),
     renderAgain: () => rendered,
     check: (candidate) => program.check(candidate),

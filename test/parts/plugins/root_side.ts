@@ -13,7 +13,7 @@ import { until } from "../../tools/until.ts";
 
 const SCRIPT = new URL("../../../packaging/root/serf-root", import.meta.url)
   .pathname;
-/** A user without rights, and its group. */
+/** A user without permissions, and its group. */
 export const NOBODY = 65_534;
 
 /** Whether a `RootSide` cannot run here, which is noted. */

@@ -135,7 +135,7 @@ Deno.test("a replaced file keeps its group if it cannot keep its owner", {
   );
   const script = `import { writeTarget } from "${module}";
       await writeTarget("${file}", "new", {});`;
-  // Root without its rights, but in the group of the file.
+  // Root without its permissions, but in the group of the file.
   const { code, stderr } = await run([
     ...["setpriv", "--bounding-set=-all", "--inh-caps=-all"],
     ...[`--groups=0,${group}`, Deno.execPath(), "eval", "--no-check", script],

@@ -26,7 +26,7 @@ Deno.test("clients that ask all members the same at once cause one query", async
   await using a = await TestAgent.start("a");
   const { rpcHandlers: answers, node } = a.agent;
   const caller = {
-    rights: ALL_PERMISSIONS,
+    permissions: ALL_PERMISSIONS,
     pendingQuery: () => undefined,
     openQuery: () => {},
   };

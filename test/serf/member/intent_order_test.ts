@@ -42,23 +42,23 @@ interface Outcome {
 /** Lets things happen to one member, one every 100 ms, all within the time of a leave. */
 function partsAfter(steps: readonly Step[]): Parts {
   const parts = new Parts();
-  const { roster } = parts;
-  roster.joined(nodeOf(SELF));
+  const { memberTable } = parts;
+  memberTable.joined(nodeOf(SELF));
   for (const [i, step] of steps.entries()) {
     parts.nowMs = 100 * i;
     switch (step.do) {
       case "joined":
-        roster.joined(nodeOf(NAME));
+        memberTable.joined(nodeOf(NAME));
         break;
       case "gone":
-        roster.gone(NAME);
+        memberTable.gone(NAME);
         break;
       case "joins":
-        roster.joinIntent(NAME, step.ltime);
+        memberTable.joinIntent(NAME, step.ltime);
         break;
       case "leaves": {
         const { ltime } = step;
-        roster.leaveIntent({ node: NAME, ltime, prune: false });
+        memberTable.leaveIntent({ node: NAME, ltime, prune: false });
         break;
       }
     }
@@ -67,10 +67,10 @@ function partsAfter(steps: readonly Step[]): Parts {
 }
 
 function play(steps: readonly Step[]): Outcome {
-  const { roster, core } = partsAfter(steps);
+  const { memberTable, core } = partsAfter(steps);
   return {
-    status: roster.member(NAME)?.status,
-    statusLTime: roster.entry(NAME)?.statusLTime,
+    status: memberTable.member(NAME)?.status,
+    statusLTime: memberTable.entry(NAME)?.statusLTime,
     clock: core.clock.time,
   };
 }
@@ -170,7 +170,8 @@ Deno.test("MemberTable: an exchange of state makes two members agree about one t
         { do: "gone" },
         ...otherOrder,
       ]);
-      const statusOf = ({ roster }: Parts) => roster.member(NAME)?.status;
+      const statusOf = ({ memberTable }: Parts) =>
+        memberTable.member(NAME)?.status;
       if (statusOf(one) === statusOf(other)) seen.agreed++;
       else seen.disagreed++;
       const hasLeft = [one, other].some((parts) => statusOf(parts) === "left");

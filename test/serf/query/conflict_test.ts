@@ -21,9 +21,9 @@ const SELF_VIEW = { name: SELF, address: "10.0.0.0:7946" } as SwimMember;
 /** A node that holds so many others for members, `n0` and so on. */
 function knowing(others: number): Parts {
   const parts = new Parts();
-  parts.roster.joined(nodeOf(SELF, 0));
+  parts.memberTable.joined(nodeOf(SELF, 0));
   for (let i = 0; i < others; i++) {
-    parts.roster.joined(nodeOf(`n${i}`, 10 + i));
+    parts.memberTable.joined(nodeOf(`n${i}`, 10 + i));
   }
   parts.takeLog();
   return parts;
@@ -135,7 +135,7 @@ Deno.test("NameConflicts has no verdict without enough answers", () => {
 Deno.test("NameConflicts counts only members, each once, and what it can read", () => {
   const parts = knowing(4);
   const vote = voting(parts);
-  parts.roster.gone("n2");
+  parts.memberTable.gone("n2");
   for (const name of ["x", "y", "z", SELF, "n2"]) vote(name, THEM);
   vote("n3", Uint8Array.of(6, 0x81));
   for (let i = 0; i < 3; i++) vote("n0", i === 0 ? US : THEM);
@@ -209,7 +209,7 @@ Deno.test("NameConflicts only logs a conflict if there can be no vote", () => {
 
 Deno.test("NameConflicts answers which member has a name, except for its own", () => {
   const parts = new Parts();
-  parts.roster.joined(nodeOf("b", 2));
+  parts.memberTable.joined(nodeOf("b", 2));
   const name = "_serf_conflict";
   const answersTo = (about: string, id: number) => {
     parts.answersSent.length = 0;

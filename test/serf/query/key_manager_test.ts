@@ -52,9 +52,9 @@ class Originator {
   constructor(readonly ring: Keyring | undefined = new Keyring([K1])) {
     this.parts = new Parts({}, ring && { keyring: ring });
     this.parts.liveCount = 4;
-    this.parts.roster.joined(nodeOf(SELF, 0));
+    this.parts.memberTable.joined(nodeOf(SELF, 0));
     for (const [i, name] of ["a", "b", "c"].entries()) {
-      this.parts.roster.joined(nodeOf(name, i + 1));
+      this.parts.memberTable.joined(nodeOf(name, i + 1));
     }
     this.parts.takeEvents();
   }

@@ -21,8 +21,10 @@ function asked(parts: Parts, changes: Partial<QueryMessage> = {}): QueryEvent {
 /** Parts that know themselves and so many others. */
 function knowing(others: number): Parts {
   const parts = new Parts();
-  parts.roster.joined(nodeOf(SELF, 0));
-  for (let i = 1; i <= others; i++) parts.roster.joined(nodeOf(`n${i}`, i));
+  parts.memberTable.joined(nodeOf(SELF, 0));
+  for (let i = 1; i <= others; i++) {
+    parts.memberTable.joined(nodeOf(`n${i}`, i));
+  }
   parts.takeEvents();
   return parts;
 }
@@ -95,9 +97,9 @@ Deno.test("ReplySender sends as many relayed copies as requested", () => {
 
 Deno.test("ReplySender relays only through live members that support it", () => {
   const parts = knowing(4);
-  parts.roster.gone("n1");
+  parts.memberTable.gone("n1");
   const old = { ...nodeOf("n2", 2), vsn: Uint8Array.of(1, 4, 2, 2, 4, 4) };
-  parts.roster.updated(old);
+  parts.memberTable.updated(old);
   parts.takeEvents();
   const event = asked(parts, { relayFactor: 4 });
   parts.queries.respond(event, utf8Bytes("x"));

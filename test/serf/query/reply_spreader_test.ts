@@ -27,9 +27,9 @@ const QUERIES = 50;
 function among(members: number): Parts {
   const tags = new Map([["role", "web"]]);
   const parts = new Parts({ tags });
-  parts.roster.joined(nodeOf(SELF, 0, tags));
+  parts.memberTable.joined(nodeOf(SELF, 0, tags));
   for (let i = 1; i < members; i++) {
-    parts.roster.joined(nodeOf(`n${i}`, i, tags));
+    parts.memberTable.joined(nodeOf(`n${i}`, i, tags));
   }
   parts.takeEvents();
   return parts;

@@ -16,9 +16,9 @@ import { reply } from "./queries.ts";
 /** Parts that know themselves and the others; they answer nothing by themselves. */
 function knowing(others: readonly string[], options?: SerfOptions): Parts {
   const parts = new Parts(options);
-  parts.roster.joined(nodeOf(SELF, 0));
+  parts.memberTable.joined(nodeOf(SELF, 0));
   for (const [i, name] of others.entries()) {
-    parts.roster.joined(nodeOf(name, i + 1));
+    parts.memberTable.joined(nodeOf(name, i + 1));
   }
   parts.takeEvents();
   parts.takeLog();
@@ -143,9 +143,9 @@ Deno.test("RunningQueries limits the number of replies", () => {
 
 Deno.test("RunningQueries ends once all members have sent what they owe", () => {
   const parts = knowing(["b", "c", "gone", "left"]);
-  parts.roster.gone("gone");
-  parts.roster.leaveIntent({ node: "left", ltime: 9n, prune: false });
-  parts.roster.gone("left");
+  parts.memberTable.gone("gone");
+  parts.memberTable.leaveIntent({ node: "left", ltime: 9n, prune: false });
+  parts.memberTable.gone("left");
   parts.takeEvents();
   parts.takeLog();
   const message = ask(parts, { requestAck: true });
@@ -173,7 +173,7 @@ Deno.test("RunningQueries waits for members that join meanwhile", () => {
   const parts = knowing(["b"]);
   const message = ask(parts);
   parts.nowMs = 5;
-  parts.roster.joined(nodeOf("new", 7));
+  parts.memberTable.joined(nodeOf("new", 7));
   for (const name of [SELF, "b"]) {
     parts.nowMs = 10;
     parts.queries.handleResponse(reply(message, name, ""));

@@ -126,15 +126,15 @@ Deno.test("AutoJoiner tries a few of very many missing members at a time", () =>
 Deno.test("AutoJoiner forgets members of a snapshot that are members again, under any name", () => {
   const bench = new AutoJoinerBench(members(3) + members(1, "failed"));
   bench.failAll();
-  const { roster, core } = bench.parts;
-  roster.joined(nodeOf("n0", 100));
-  roster.joined(nodeOf("failed0", 101));
-  roster.gone("failed0");
-  roster.joined({ ...nodeOf("new"), addr: Uint8Array.of(10, 0, 1, 1) });
+  const { memberTable, core } = bench.parts;
+  memberTable.joined(nodeOf("n0", 100));
+  memberTable.joined(nodeOf("failed0", 101));
+  memberTable.gone("failed0");
+  memberTable.joined({ ...nodeOf("new"), addr: Uint8Array.of(10, 0, 1, 1) });
   bench.tries.length = 0;
   bench.run(10 * MINUTE_MS);
   assert.deepEqual(new Set(bench.tried), new Set(["10.0.1.2:7946"]));
-  roster.joined(nodeOf("n2", 102));
+  memberTable.joined(nodeOf("n2", 102));
   bench.tries.length = 0;
   bench.run(20 * MINUTE_MS);
   assert.deepEqual(bench.tried, []);
@@ -217,7 +217,7 @@ Deno.test("AutoJoiner, after a restart, stops at the first success", () => {
   bench.waitInSilence();
   for (let i = 0; i < 30; i++) {
     const addr = Uint8Array.of(10, 0, 1, i);
-    bench.parts.roster.joined({ ...nodeOf(`n${i}`), addr });
+    bench.parts.memberTable.joined({ ...nodeOf(`n${i}`), addr });
   }
   bench.parts.takeLog();
   bench.end(2, 1);

@@ -69,7 +69,7 @@ export class Parts {
   readonly core: SerfCore;
   readonly recent: Pick<RecentIntents, "get">;
   readonly coordinates: Coordinates;
-  readonly roster: MemberTable;
+  readonly memberTable: MemberTable;
   readonly queues: Queues;
   readonly userEvents: UserEvents;
   readonly queries: Queries;
@@ -127,8 +127,8 @@ export class Parts {
       () => fake as SwimEngine,
     );
     this.coordinates = this.core.coordinates;
-    this.roster = this.core.memberTable;
-    this.recent = this.roster.intents;
+    this.memberTable = this.core.memberTable;
+    this.recent = this.memberTable.intents;
     this.queues = this.core.queues;
     this.userEvents = this.core.userEvents;
     this.queries = new Queries(

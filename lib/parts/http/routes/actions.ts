@@ -75,10 +75,12 @@ export function addActions(app: App): void {
     ];
 
   /** Whether the caller has no token, and would need none on the agent's own machine. */
-  const isLocalOnly = async ({ name, rights }: Caller): Promise<boolean> => {
-    if (name !== "-" || rights.allows("force-leave")) return false;
+  const isLocalOnly = async (
+    { name, permissions }: Caller,
+  ): Promise<boolean> => {
+    if (name !== "-" || permissions.allows("force-leave")) return false;
     const local = await agent.access.identify(undefined, "127.0.0.1:0");
-    return "rights" in local && local.rights.allows("force-leave");
+    return "permissions" in local && local.permissions.allows("force-leave");
   };
 
   app.add("GET", PATH, {
@@ -91,7 +93,9 @@ export function addActions(app: App): void {
   }, async (call) => {
     const { caller, path: { name }, query: { all = false } } = call;
     const missingFor = (action: MemberAction) =>
-      scopesFor(action, name).filter((scope) => !caller.rights.allows(scope));
+      scopesFor(action, name).filter((scope) =>
+        !caller.permissions.allows(scope)
+      );
     const { availableActions } = await load();
     let offers = await availableActions(agent, call, name, false);
     // A caller who may only read must not cause queries to all members.

@@ -62,9 +62,13 @@ function ownTags(stats: RpcStats): HttpResponse {
  */
 async function drainHeaders(
   { agent }: App,
-  { rights }: Caller,
+  { permissions }: Caller,
 ): Promise<Record<string, string>> {
-  const callContext = { rights, pendingQuery: () => undefined, openQuery() {} };
+  const callContext = {
+    permissions,
+    pendingQuery: () => undefined,
+    openQuery() {},
+  };
   const stats = await agent.rpcHandlers.stats(undefined, callContext);
   const warning = stats.get("drain")?.get("warning");
   if (warning === undefined) return {};

@@ -63,7 +63,7 @@ export function addEvents(app: App): void {
       filters,
       recent,
       // A client that asks for old events, like the dashboard, only displays queries.
-      mayAnswer: recent === 0 && call.caller.rights.allows("respond"),
+      mayAnswer: recent === 0 && call.caller.permissions.allows("respond"),
       lastId: call.request.headers.get("last-event-id"),
       ...(hasMembers && {
         snapshot: () => ({

@@ -49,7 +49,7 @@ export function addMetrics(app: App): void {
         ...roleReadings(await ask(requests.roles, undefined)),
         ...app.agent.metrics.read(),
       ],
-      (name) => shownMetricName(name, caller.rights),
+      (name) => shownMetricName(name, caller.permissions),
     ),
   }));
 }

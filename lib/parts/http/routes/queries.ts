@@ -189,7 +189,8 @@ export function addQueries(app: App): void {
       ok: haveAllSucceeded(list.sorted()),
       ...listJson(list),
       // Warnings name members and their tags.
-      ...(warnings.length > 0 && caller.rights.allows("read") && { warnings }),
+      ...(warnings.length > 0 && caller.permissions.allows("read") &&
+        { warnings }),
     });
   });
 
@@ -217,7 +218,7 @@ export function addQueries(app: App): void {
     const { name = "" } = call.query;
     const reader = readEvents(app.agent, {
       filters: [{ type: "query", name }],
-      mayAnswer: call.caller.rights.allows("respond"),
+      mayAnswer: call.caller.permissions.allows("respond"),
       lastId: call.request.headers.get("last-event-id"),
       isCurrent: (event) =>
         "deadlineMs" in event && event.deadlineMs > monotonicMs(),

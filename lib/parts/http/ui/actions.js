@@ -162,7 +162,10 @@ export class Actions extends Component {
         )}
         ${isAsking && html`<p role="status">Asking the cluster…</p>`}
         ${missing.length > 0 && html`
-          <p id="missing-rights">${rightsText(missing, offers?.local_only)}</p>
+          <p id="missing-rights">${missingScopesText(
+            missing,
+            offers?.local_only,
+          )}</p>
         `}
         ${missing.length > 0 && !offers?.local_only && html`
           <form onSubmit=${this.#tryToken}>
@@ -313,9 +316,9 @@ function pathOf(name) {
  * @param {readonly string[]} missing
  * @param {boolean} isLocalOnly
  */
-function rightsText(missing, isLocalOnly = false) {
-  const rights = missing.length === 1 ? "scope" : "scopes";
-  const needs = `Needs the ${rights} ${listText(missing)}.`;
+function missingScopesText(missing, isLocalOnly = false) {
+  const noun = missing.length === 1 ? "scope" : "scopes";
+  const needs = `Needs the ${noun} ${listText(missing)}.`;
   return isLocalOnly
     ? `${needs} This agent has no tokens, so only a browser on its own machine may make changes. ` +
       "Use an SSH tunnel, or give the agent tokens."

@@ -167,7 +167,7 @@ const UNKNOWN = "?";
 class Haproxy implements LivePlugin {
   readonly mode = "live";
   readonly file: string;
-  readonly part: string;
+  readonly blockName: string;
   /** Polling notices a restart or reload of HAProxy, and the results of its health checks. */
   readonly pollMs = 1_000;
   readonly rootWrite: RootWrite;
@@ -215,7 +215,7 @@ class Haproxy implements LivePlugin {
     this.#options = options;
     this.#reader = new ConfigContextReader(options);
     this.file = file;
-    this.part = `backend ${backend}`;
+    this.blockName = `backend ${backend}`;
     this.rootWrite = {
       check: rootCheckOf(options),
       hasOnlyServers: true,
@@ -245,7 +245,7 @@ class Haproxy implements LivePlugin {
     ];
   }
 
-  get doubt(): string | undefined {
+  get unparsedConfigError(): string | undefined {
     const reason = this.#backend?.doubt;
     // Slots get their arguments from the file, which HAProxy has read itself.
     if (reason === undefined || this.#options.slots > 0) return undefined;
@@ -321,7 +321,7 @@ class Haproxy implements LivePlugin {
     }));
     this.#warnings = [
       ...(members.length > 0 && servers.length === 0
-        ? [`${this.part} has no servers, so its clients get errors`]
+        ? [`${this.blockName} has no servers, so its clients get errors`]
         : []),
       ...remarks.map((line) => line.slice(2)),
       ...fileWarnings(this.#options, backend, servers),
@@ -347,7 +347,7 @@ class Haproxy implements LivePlugin {
   }
 
   #noBackend(): PluginError {
-    return new PluginError(`${this.file} has no line "${this.part}"`);
+    return new PluginError(`${this.file} has no line "${this.blockName}"`);
   }
 
   /**

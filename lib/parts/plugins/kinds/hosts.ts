@@ -72,7 +72,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     return {
       mode: "sharedFile",
       file,
-      part: `block ${block}`,
+      blockName: `block ${block}`,
       rootWrite: {
         check: rootCheckOf(undefined, file),
         hasOnlyServers: isKnownToRoot(file),

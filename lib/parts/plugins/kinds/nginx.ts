@@ -150,7 +150,7 @@ class Nginx implements OwnFilePlugin {
   readonly #reloads: ReloadTracker;
   /** The path of nginx's pid file; `undefined` until its configuration has been read. */
   #pidFile: string | undefined;
-  #doubt: string | undefined;
+  #unparsedConfigError: string | undefined;
   /** The first place in the configuration that could not be parsed. */
   #unclearAt: string | undefined;
   /** The process in the pid file, once it has been shown to be nginx. */
@@ -193,8 +193,8 @@ class Nginx implements OwnFilePlugin {
     ];
   }
 
-  get doubt(): string | undefined {
-    return this.#doubt;
+  get unparsedConfigError(): string | undefined {
+    return this.#unparsedConfigError;
   }
 
   render(members: readonly ViewMember[]): string {
@@ -279,7 +279,7 @@ class Nginx implements OwnFilePlugin {
     this.#pidFile ??= await this.#readConfig();
     const pid = await this.#pid();
     // The `pid` directive may be in the part of the configuration that we could not read.
-    if (pid === undefined && this.#doubt !== undefined) {
+    if (pid === undefined && this.#unparsedConfigError !== undefined) {
       return { is: "unknown" };
     }
     // This is a difference and not an error, because the user's reload command may start nginx.
@@ -345,7 +345,7 @@ class Nginx implements OwnFilePlugin {
         isRefusal: output.includes(`${name}:`),
       });
     }
-    this.#doubt = isCut
+    this.#unparsedConfigError = isCut
       ? `Cannot see whether nginx reads ${this.file}: ${cutOutputText(command)}`
       : undefined;
     if (isCut) return await pidFileOf(this.#options, undefined);

@@ -134,7 +134,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     return {
       mode: "sharedFile",
       file,
-      part: `pool ${pool}`,
+      blockName: `pool ${pool}`,
       ...(restart === undefined && { ownPidFile: options.pid_file }),
       likelyErrors: isPort
         ? []

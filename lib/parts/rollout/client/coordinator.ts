@@ -31,11 +31,12 @@ import { shortList } from "../../../kit/visible.ts";
 import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import { newRunId } from "../../../net/entropy.ts";
 import { LEASE_MS } from "../state_machine.ts";
-import type {
-  RolloutAnswer,
-  RolloutMemberResult,
-  RolloutMemberState,
-  RolloutPlan,
+import {
+  RENEW_LEASE,
+  type RolloutAnswer,
+  type RolloutMemberResult,
+  type RolloutMemberState,
+  type RolloutPlan,
 } from "../messages.ts";
 import { POLL_MS_MAX, pollUntilClear } from "../../../client_side/polling.ts";
 import type { RolloutCluster } from "./cluster.ts";
@@ -673,7 +674,11 @@ export class RolloutCoordinator {
     groups: readonly RolloutMemberResult[][] = this.#progressEvents.drain(),
   ): Promise<void> {
     for (const results of groups) {
-      await this.cluster.broadcast({ do: "hold", ...this.#sender, results })
+      await this.cluster.broadcast({
+        do: RENEW_LEASE,
+        ...this.#sender,
+        results,
+      })
         .catch(() => {});
     }
   }
@@ -695,7 +700,7 @@ export class RolloutCoordinator {
     const { signal } = this.#released;
     while (!signal.aborted) {
       try {
-        await this.cluster.broadcast({ do: "hold", ...this.#sender });
+        await this.cluster.broadcast({ do: RENEW_LEASE, ...this.#sender });
       } catch {
         // The connection has ended, which also ends the rollout.
         return;

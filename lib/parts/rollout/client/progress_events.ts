@@ -1,6 +1,6 @@
 /**
  * Publishes the progress of a rollout to all members, for their timelines. Only the command gets
- * the members' answers, but every member sees its requests `hold` and `end`. So the results travel
+ * the members' answers, but every member sees its requests `RENEW_LEASE` and `end`. So the results travel
  * in optional fields of these requests, which agents of earlier releases ignore.
  *
  * Every member logs these requests, and clients with only the `stream` scope can read them. So they

@@ -2,12 +2,13 @@
 
 import { groupsOf } from "../../../kit/name_groups.ts";
 import { newRunId } from "../../../net/entropy.ts";
-import type {
-  PrintedText,
-  RolloutAnswer,
-  RolloutMemberState,
-  RolloutPlan,
-  RolloutRequest,
+import {
+  GET_NOTES,
+  type PrintedText,
+  type RolloutAnswer,
+  type RolloutMemberState,
+  type RolloutPlan,
+  type RolloutRequest,
 } from "../messages.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import {
@@ -197,7 +198,7 @@ export async function recallStates(
   const known = new Map<string, RolloutMemberState>();
   for (const some of messageSizedGroups(nodes)) {
     const { answers } = await cluster.ask(
-      { do: "recall", id, nodes: some },
+      { do: GET_NOTES, id, nodes: some },
       { targets: recorders, broadcast: "always" },
     );
     for (const { notes = {} } of answers.values()) {

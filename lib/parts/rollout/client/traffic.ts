@@ -17,7 +17,7 @@
 
 import { formatDuration } from "../../../kit/duration.ts";
 import { pushedNameOf } from "../../pushed_files/file_reference.ts";
-import type { RolloutAnswer } from "../messages.ts";
+import { GET_NOTES, type RolloutAnswer } from "../messages.ts";
 import { batchSize } from "../waves.ts";
 import { healthOf, isLeaving, type ViewMember } from "../../../views/member.ts";
 import { Balancers, BALANCERS_MS } from "../balancers.ts";
@@ -337,7 +337,7 @@ export class RolloutTraffic {
   ): Promise<ReadonlyMap<string, RolloutAnswer>> {
     if (targets.length === 0) return new Map();
     const { answers } = await this.cluster.ask(
-      { do: "recall", id: this.rollout.id, nodes: [] },
+      { do: GET_NOTES, id: this.rollout.id, nodes: [] },
       { targets },
     );
     return answers;

@@ -109,7 +109,7 @@ class FakeBalancer {
 
 interface FakeMember {
   /** Absent with HashiCorp's agent. */
-  ledger?: RolloutStateMachine;
+  stateMachine?: RolloutStateMachine;
   /** How often its handler has run. */
   runs: number;
   /** Its other tags; `drain` here is the drain of an operator. */
@@ -158,7 +158,7 @@ export class FakeCluster {
   constructor(seed: number, ours: number, foreign: number) {
     this.random = new Random(seed);
     for (let i = 0; i < ours; i++) {
-      this.members.set(`n${i}`, { ledger: newStateMachine(), ...IDLE });
+      this.members.set(`n${i}`, { stateMachine: newStateMachine(), ...IDLE });
     }
     for (let i = 0; i < foreign; i++) this.members.set(`g${i}`, { ...IDLE });
   }
@@ -166,7 +166,7 @@ export class FakeCluster {
   /** @param name of a new member that is not deployed, or of a present one */
   addBalancer(name: string, lateMs: number): FakeBalancer {
     if (!this.members.has(name)) {
-      this.members.set(name, { ledger: newStateMachine(), ...IDLE });
+      this.members.set(name, { stateMachine: newStateMachine(), ...IDLE });
     }
     const balancer = new FakeBalancer(this, lateMs);
     this.balancers.set(name, balancer);
@@ -176,7 +176,9 @@ export class FakeCluster {
   /** Its agent forgets everything. */
   restart(name: string): void {
     const member = this.members.get(name) as FakeMember;
-    if (member.ledger !== undefined) member.ledger = newStateMachine();
+    if (member.stateMachine !== undefined) {
+      member.stateMachine = newStateMachine();
+    }
     this.#setDrain(name, false);
   }
 
@@ -240,13 +242,15 @@ export class FakeCluster {
     const answers = new Map<string, RolloutAnswer>();
     const asked = toAll === "always" ? [...this.members.keys()] : of;
     for (const name of asked) {
-      const { ledger, status = "alive" } = this.members.get(name) as FakeMember;
+      const { stateMachine, status = "alive" } = this.members.get(
+        name,
+      ) as FakeMember;
       if (status !== "alive" || this.random.chance(this.loss)) continue;
       acks.add(name);
-      if (ledger === undefined) continue;
+      if (stateMachine === undefined) continue;
       const answer = request.do === "check"
         ? this.#checkPlugins(name, request)
-        : this.#handle(name, ledger, request);
+        : this.#handle(name, stateMachine, request);
       if (!this.random.chance(this.loss)) answers.set(name, answer);
     }
     const isComplete = of.every((name) => answers.has(name));
@@ -270,19 +274,19 @@ export class FakeCluster {
 
   #handle(
     name: string,
-    ledger: RolloutStateMachine,
+    stateMachine: RolloutStateMachine,
     request: Parameters<RolloutStateMachine["handle"]>[0],
   ): RolloutAnswer {
     const { nowMs } = this.clock;
-    const { answer, task } = ledger.handle(request, nowMs, nowMs);
+    const { answer, task } = stateMachine.handle(request, nowMs, nowMs);
     if (request.do === "end" && answer.refused === undefined) {
       this.releasedMs.set(name, nowMs);
     }
-    if (task?.do === "drain") this.#drain(name, ledger, task.rollout);
+    if (task?.do === "drain") this.#drain(name, stateMachine, task.rollout);
     const member = this.members.get(name);
     if (task?.do === "endDrain" || task?.do === "kill") member?.stop?.();
     if (task?.do === "endDrain") this.#setDrain(name, false);
-    if (task?.do === "run") this.#deploy(name, ledger, task);
+    if (task?.do === "run") this.#deploy(name, stateMachine, task);
     if (task?.do === "recheck") this.#recheck(name, task.rollout);
     if (request.do === "run" || request.do === "recall") {
       const isDrained = member?.isDraining || member?.tags?.drain === "yes";
@@ -290,17 +294,17 @@ export class FakeCluster {
     }
     // The handlers are dead before the answer.
     return task?.do === "kill"
-      ? ledger.handle(request, nowMs, nowMs).answer
+      ? stateMachine.handle(request, nowMs, nowMs).answer
       : answer;
   }
 
   async #drain(
     name: string,
-    ledger: RolloutStateMachine,
+    stateMachine: RolloutStateMachine,
     rollout: MemberRollout,
   ) {
     this.#setDrain(name, true);
-    while (this.members.get(name)?.ledger === ledger) {
+    while (this.members.get(name)?.stateMachine === stateMachine) {
       const leftMs = rollout.drainTimeLeftMs(this.clock.nowMs);
       if (leftMs === undefined) return;
       if (leftMs === 0) {
@@ -317,7 +321,7 @@ export class FakeCluster {
     const member = this.members.get(name) as FakeMember;
     if (member.isDraining === isDraining) return;
     member.isDraining = isDraining;
-    if (!isDraining) member.ledger?.drainEnded(this.clock.nowMs);
+    if (!isDraining) member.stateMachine?.drainEnded(this.clock.nowMs);
     const { nowMs } = this.clock;
     member.heardMs = Math.max(
       member.heardMs,
@@ -345,7 +349,7 @@ export class FakeCluster {
 
   async #deploy(
     name: string,
-    ledger: RolloutStateMachine,
+    stateMachine: RolloutStateMachine,
     { rollout }: MemberTask,
   ) {
     const { plan } = rollout;
@@ -354,7 +358,7 @@ export class FakeCluster {
     member.stop = () => isStopped = true;
     if (plan.drainMs !== undefined) {
       await this.clock.pause(plan.drainMs);
-      if (member.ledger !== ledger || isStopped) return;
+      if (member.stateMachine !== stateMachine || isStopped) return;
       rollout.started();
       for (const { drained } of this.balancers.values()) {
         if (!drained.has(name)) this.inUse.push(name);
@@ -371,7 +375,9 @@ export class FakeCluster {
     this.#busy--;
     if (isStopped) return;
     const isOk = !this.broken.has(name);
-    if (isOk && member.ledger === ledger) this.#setDrain(name, false);
+    if (isOk && member.stateMachine === stateMachine) {
+      this.#setDrain(name, false);
+    }
     member.deployedMs = this.clock.nowMs;
     if (this.worksMs.has(name)) {
       rollout.passedChecks(member.tags?.check === undefined ? "all" : "some");

@@ -61,7 +61,7 @@ class Fleet {
       const name = `n${i}`;
       this.cluster.members.set(name, {
         ...IDLE,
-        ledger: this.#stateMachineOf(name),
+        stateMachine: this.#stateMachineOf(name),
       });
     }
   }
@@ -156,7 +156,7 @@ function startAutoscaler(fleet: Fleet, everyMs: number): readonly string[] {
       if (random.chance(0.5)) cluster.set(name, { status: "left" });
       else {
         // It is silent at once, and counts as alive until the failure detector notices.
-        delete cluster.members.get(name)?.ledger;
+        delete cluster.members.get(name)?.stateMachine;
         clock.pause(8_000).then(() => cluster.set(name, { status: "failed" }));
       }
     }
