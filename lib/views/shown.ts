@@ -114,18 +114,39 @@ export function looksSame(a: ViewMember, b: ViewMember): boolean {
   return a === b || VISIBLE.every((field) => a[field] === b[field]);
 }
 
-const VISIBLE = [
-  "name",
-  "ip",
-  "port",
-  "status",
-  "tags",
-  "sinceMs",
-  "delegateCur",
-  "isUnreachable",
-  "flapping",
-  "getsTraffic",
-] as const;
+/**
+ * Whether subscribers see a field, so that its change must reach them. A new field does not compile
+ * until it is listed here; `lib/README.md` names its other places.
+ */
+const IS_VISIBLE: Readonly<Record<keyof ViewMember, boolean>> = {
+  name: true,
+  ip: true,
+  port: true,
+  status: true,
+  tags: true,
+  sinceMs: true,
+  delegateCur: true,
+  isUnreachable: true,
+  flapping: true,
+  getsTraffic: true,
+  // These follow from `ip` and `tags`.
+  addr: false,
+  service: false,
+  // These are not shown.
+  protocolMin: false,
+  protocolMax: false,
+  protocolCur: false,
+  delegateMin: false,
+  delegateMax: false,
+  outage: false,
+  isRestored: false,
+  wasAlive: false,
+  isHeld: false,
+  actualState: false,
+  lastFailure: false,
+};
+const VISIBLE = (Object.keys(IS_VISIBLE) as (keyof ViewMember)[])
+  .filter((field) => IS_VISIBLE[field]);
 
 type CopyKind = "waiting" | "held" | "flapping" | "ignoredFailure" | "flagged";
 
