@@ -164,3 +164,30 @@ Deno.test("the patterns for squeezed code can match", () => {
   assert.match("x = {\n  ...{ a, b },\n};", SPREAD_LITERAL);
   assert.doesNotMatch("x = {\n  ...(a && { b }),\n};", SPREAD_LITERAL);
 });
+
+/** Words that the field does not use; the glossary in `lib/README.md` has ours. */
+const OLD_WORDS =
+  /^(chores?|habits?|roster|rights|ledger|patience|testimony|journey|wish|bookmark)$/;
+const RELEASED_NAMES = [
+  "Testimony",
+  "habits",
+  "hasChores",
+  "keyHabits",
+  "missing_rights",
+  "testimony",
+];
+
+Deno.test("only released names have words that the project has given up", () => {
+  const found = new Set<string>();
+  const files = sourceFiles("lib", "cmd", "build", "demo", "lab", "test");
+  for (const { path, code } of files) {
+    if (/^test\/(released\/\w+\/|conventions_test)/.test(path)) continue;
+    for (const name of new Set(code.match(/\w+/g))) {
+      const words = name.split(/_|(?<=[a-z])(?=[A-Z])/);
+      if (words.some((word) => OLD_WORDS.test(word.toLowerCase()))) {
+        found.add(name);
+      }
+    }
+  }
+  assert.deepEqual([...found].sort(), RELEASED_NAMES);
+});
