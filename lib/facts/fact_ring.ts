@@ -12,7 +12,11 @@
 import { Budget, type BudgetRate } from "../kit/budget.ts";
 import type { FactKind } from "./kinds.ts";
 
-/** One observation, which may have been repeated several times within a few seconds. */
+/**
+ * One observation, which may have been repeated several times within a few seconds.
+ *
+ * @internal
+ */
 export interface Fact {
   readonly kind: FactKind;
   /** When it was first and last seen, on the clock of the engine. */
@@ -38,7 +42,11 @@ const NAME_LENGTH_MAX = 512;
  */
 const FORGEABLE: BudgetRate = { perSecond: 1, burst: 32 };
 
-/** The latest facts of one node. */
+/**
+ * The latest facts of one node.
+ *
+ * @internal
+ */
 export class FactRing {
   readonly #forgeable = new Budget(FORGEABLE);
   #columns: ReturnType<typeof makeColumns> | undefined;

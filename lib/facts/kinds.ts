@@ -69,9 +69,17 @@ export const FactKind = {
   unreachable: 25,
 } as const;
 
-/** The name of a kind of fact, as it appears in output. */
+/**
+ * The name of a kind of fact, as it appears in output.
+ *
+ * @internal
+ */
 export type FactName = keyof typeof FactKind;
-/** The number of a kind of fact, as it is stored and sent. */
+/**
+ * The number of a kind of fact, as it is stored and sent.
+ *
+ * @internal
+ */
 export type FactKind = typeof FactKind[FactName];
 
 const NAMES = Object.keys(FactKind) as FactName[];

@@ -18,10 +18,18 @@ import type { Fact, FactRing } from "./fact_ring.ts";
 
 const STATES = ["none", "alive", "suspect", "dead", "left"] as const;
 
-/** The state of a member in the SWIM layer; "none" if it is unknown. */
+/**
+ * The state of a member in the SWIM layer; "none" if it is unknown.
+ *
+ * @internal
+ */
 export type SeenState = "none" | "alive" | "suspect" | "dead" | "left";
 
-/** A fact about one member, and when it was seen. */
+/**
+ * A fact about one member, and when it was seen.
+ *
+ * @internal
+ */
 export interface TimedFact {
   readonly kind: FactKind;
   /** How long ago it was first and last seen, whole ms. */
@@ -32,7 +40,11 @@ export interface TimedFact {
   readonly value: number;
 }
 
-/** How often a kind of fact was seen in the last minute. */
+/**
+ * How often a kind of fact was seen in the last minute.
+ *
+ * @internal
+ */
 export interface Tally {
   readonly kind: FactKind;
   readonly count: number;
@@ -40,7 +52,11 @@ export interface Tally {
   readonly members: number;
 }
 
-/** The observations that one node (the observer) has made about a member in the last minutes. */
+/**
+ * The observations that one node (the observer) has made about a member in the last minutes.
+ *
+ * @internal
+ */
 export interface Testimony {
   readonly state: SeenState;
   /** How many live members the observer knows, and how many in all. Both include the observer. */

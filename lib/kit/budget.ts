@@ -10,7 +10,11 @@
 
 import { putNewest } from "./bounded_map.ts";
 
-/** How fast a budget refills, and how much it holds. */
+/**
+ * How fast a budget refills, and how much it holds.
+ *
+ * @internal
+ */
 export interface BudgetRate {
   /** Tokens gained each second; 0 or more, `Infinity` for no limit. */
   readonly perSecond: number;

@@ -55,7 +55,11 @@ export type {
   SwimView,
 } from "../swim/engine.ts";
 
-/** The methods of an engine that need neither the current time nor a `drain` afterwards. */
+/**
+ * The methods of an engine that need neither the current time nor a `drain` afterwards.
+ *
+ * @internal
+ */
 export type SerfView =
   & Pick<
     SerfEngine,

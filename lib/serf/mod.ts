@@ -1,6 +1,7 @@
 /**
  * The engine and all types in its signatures. The library's entry points for drivers and for the
- * simulator re-export this module.
+ * simulator re-export this module. Names that are marked `@internal` exist for the agent and the
+ * simulator; programs have no need of them.
  */
 
 export * from "./engine.ts";

@@ -11,6 +11,8 @@ import type { Bridge } from "./network.ts";
 /**
  * The kind of a foreign cluster (`foreign_clusters.ts`): it has no cluster name, has one, or has one
  * and also a member with the same name as a member of our cluster (`namesake`).
+ *
+ * @internal
  */
 export type StrangerKind = "unnamed" | "named" | "namesake";
 

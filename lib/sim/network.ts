@@ -56,7 +56,11 @@ export const LAN_LINK: LinkProfile = {
   chunkBytesMax: 0,
 };
 
-/** A node that receives from all parts of a partitioned network. */
+/**
+ * A node that receives from all parts of a partitioned network.
+ *
+ * @internal
+ */
 export interface Bridge {
   readonly node: number;
   /** Whether all parts also receive from it. */

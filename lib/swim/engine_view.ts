@@ -6,7 +6,11 @@ import type { SwimMember } from "./protocol/member.ts";
 import type { SwimMetrics } from "./metrics.ts";
 import type { StreamId } from "./output.ts";
 
-/** The current state of a SWIM engine. Reading it changes nothing. */
+/**
+ * The current state of a SWIM engine. Reading it changes nothing.
+ *
+ * @internal
+ */
 export interface SwimView {
   /** Whether plaintext is currently accepted and sent. */
   readonly encryptionRules: Readonly<EncryptionRules>;

@@ -11,7 +11,11 @@
 
 import type { BudgetRate } from "../kit/budget.ts";
 
-/** Budgets for one destination, and for all together. */
+/**
+ * Budgets for one destination, and for all together.
+ *
+ * @internal
+ */
 export interface ReplyRates {
   readonly perDestination: BudgetRate;
   readonly overAll: BudgetRate;

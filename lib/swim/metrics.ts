@@ -230,6 +230,8 @@ export const SWIM_METRICS = new MetricSet({
 /**
  * The instruments of one node for `SWIM_METRICS`. The type is written out because tools that read
  * the library's types do not infer it.
+ *
+ * @internal
  */
 export interface SwimMetrics {
   readonly udpReceived: Counter;

@@ -21,7 +21,11 @@ export interface DialFailure {
   readonly isRefused: boolean;
 }
 
-/** The result of a connectivity test of one member. */
+/**
+ * The result of a connectivity test of one member.
+ *
+ * @internal
+ */
 export interface TrialResult {
   /**
    * Time from the start of the test to the first ack of a short ping, ms; `undefined` without one.

@@ -35,7 +35,11 @@ const CIPHERS: Readonly<
   Partial<Record<number, "aes-128-gcm" | "aes-256-gcm">>
 > = { 16: "aes-128-gcm", 32: "aes-256-gcm" };
 
-/** How to encrypt a message. */
+/**
+ * How to encrypt a message.
+ *
+ * @internal
+ */
 export interface SealOptions {
   readonly version: EncryptionVersion;
   /** 16, 24 or 32 bytes. */

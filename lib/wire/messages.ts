@@ -123,7 +123,11 @@ export type Suspect = Of<typeof SUSPECT>;
 const DEAD = message("dead", ACCUSATION);
 export type Dead = Of<typeof DEAD>;
 
-/** How a node describes itself, without its incarnation. */
+/**
+ * How a node describes itself, without its incarnation.
+ *
+ * @internal
+ */
 export interface NodeDescriptor {
   readonly name: string;
   /** Raw address, 4 or 16 bytes, as received. */
@@ -226,7 +230,11 @@ export function decodeMessage(part: Uint8Array): Message {
 /** States by their numbers on the wire. */
 const STATES = ["alive", "suspect", "dead", "left"] as const;
 
-/** A state of SWIM. */
+/**
+ * A state of SWIM.
+ *
+ * @internal
+ */
 export type NodeStateName = "alive" | "suspect" | "dead" | "left";
 
 /** One entry of a push/pull: what the sender knows about a member. */

@@ -23,7 +23,11 @@ export function checkKeySize(key: Uint8Array, isPrimary = false): void {
   }
 }
 
-/** Version 0 pads the message to whole blocks, version 1 does not. */
+/**
+ * Version 0 pads the message to whole blocks, version 1 does not.
+ *
+ * @internal
+ */
 export type EncryptionVersion = 0 | 1;
 
 export const VERSION_BYTES = 1;

@@ -66,7 +66,11 @@ const BACKOFF_MS_MAX = 5 * 60_000;
 /** How many members of a large snapshot are tried in each round, on average. */
 const SNAPSHOT_SAMPLE_SIZE = 16;
 
-/** The known reasons why a node may have failed to find its cluster. */
+/**
+ * The known reasons why a node may have failed to find its cluster.
+ *
+ * @internal
+ */
 export interface Obstacles {
   /** Address of the last other node that claimed our name. */
   readonly namesake: string | undefined;

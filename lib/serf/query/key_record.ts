@@ -42,7 +42,11 @@ export const OLD_KEYS_MAX = 16;
 const FINGERPRINT = { pattern: "^[0-9a-f]{16}$" };
 const COUNT = { minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
 
-/** The state of one key rotation. */
+/**
+ * The state of one key rotation.
+ *
+ * @internal
+ */
 export interface RotationRecord {
   /** Grows with each new record. The record with the higher revision wins. */
   readonly revision: number;

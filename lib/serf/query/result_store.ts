@@ -80,7 +80,11 @@ export interface Outcome {
   readonly isTruncated?: boolean;
 }
 
-/** The handlers that are processing a query. They report an outcome when they have ended. */
+/**
+ * The handlers that are processing a query. They report an outcome when they have ended.
+ *
+ * @internal
+ */
 export interface Handling {
   /**
    * The outcome if the query ends now. No handler may begin after this call.

@@ -16,7 +16,11 @@ import { UNKNOWN_TAGS } from "../member/member.ts";
 
 export const DETAILS_PREFIX = "# details: ";
 
-/** What a snapshot stores about a member in addition to its name and address. */
+/**
+ * What a snapshot stores about a member in addition to its name and address.
+ *
+ * @internal
+ */
 export interface MemberDetails {
   /** Its last tags. */
   readonly tags: ReadonlyMap<string, string>;

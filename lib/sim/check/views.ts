@@ -18,7 +18,11 @@ import type { SimNode } from "../node.ts";
 const BELIEFS = ["unknown", "alive", "failed", "left"] as const;
 const ALIVE = BELIEFS.indexOf("alive");
 
-/** What the last member event told one node about another. */
+/**
+ * What the last member event told one node about another.
+ *
+ * @internal
+ */
 export type Belief = "unknown" | "alive" | "failed" | "left";
 
 /** What an observer believes after an event; an update changes nothing. */
@@ -42,7 +46,11 @@ export interface FalseFailure {
 /** False failures kept in detail. Further ones are only counted. */
 const FALSE_FAILURES_KEPT = 100;
 
-/** Tracks the beliefs of all nodes of a cluster. */
+/**
+ * Tracks the beliefs of all nodes of a cluster.
+ *
+ * @internal
+ */
 export class Views implements ClusterObserver {
   readonly #cluster: Cluster;
   readonly #count: number;

@@ -27,7 +27,11 @@ import { Memo } from "../../wire/message_codec.ts";
 import type { NodeDescriptor, NodeStateName } from "../../wire/messages.ts";
 import type { Suspicion } from "./suspicion.ts";
 
-/** A member as the SWIM layer shows it to others. Its values change over time. */
+/**
+ * A member as the SWIM layer shows it to others. Its values change over time.
+ *
+ * @internal
+ */
 export interface SwimMember {
   readonly name: string;
   readonly node: NodeDescriptor;
