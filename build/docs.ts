@@ -61,11 +61,16 @@ function tableOf(settings: readonly Setting[]): string {
     `\`${setting.key}\``,
     setting.flagName === undefined ? "" : `\`-${setting.flagName}\``,
     defaultText(setting),
-    // The example that error messages give would be read as the default.
-    setting.kind === "duration" ? "a duration" : setting.takes,
+    takesText(setting),
     setting.effect,
   ]);
   return tableText([["Key", "Flag", "Default", "Takes", "Effect"], ...rows]);
+}
+
+/** What a setting takes. Only the example of a list, an object or an address shows its syntax. */
+function takesText({ kind, takes }: Setting): string {
+  if (kind === "duration") return "a duration";
+  return /[[{]|address/.test(takes) ? takes : takes.replace(/, such as .*/, "");
 }
 
 /** The default of a setting, as a file would give it; empty if there is none. */

@@ -110,7 +110,7 @@ function overviewPage(commands: readonly CommandHelp[]): string {
     asPart(sectionOf(docs, "Environment")),
     asPart(sectionOf(docs, "In scripts")),
     asPart(sectionOf(docs, "Exit codes")),
-    asPart(sectionOf(read("service.md"), "Files")),
+    asPart(sectionOf(read("install.md"), "Files")),
     {
       title: "Output in JSON",
       lines: read("json.md").flatMap(({ blocks }) => renderBlocks(blocks)),

@@ -11,15 +11,17 @@ import { zip } from "./zip.ts";
 const ROOT = join(import.meta.dirname ?? "", "..");
 /** Files and whole directories that are copied unchanged. */
 const INCLUDED = [
-  ...["CHANGELOG.md", "COMPATIBILITY.md", "CONTRIBUTING.md", "LICENSE"],
+  ...["CHANGELOG.md", "COMPATIBILITY.md", "LICENSE"],
   ...["README.md", "RELIABILITY.md", "SECURITY.md"],
   ...["docs", "packaging"],
 ];
 /**
  * These need the source, which is not in the archive, or are packed separately.
  */
-const EXCLUDED = ["docker", "npm", "debian", "rpm"]
-  .map((name) => `packaging/${name}/`);
+const EXCLUDED = [
+  "docs/internals/",
+  ...["docker", "npm", "debian", "rpm"].map((name) => `packaging/${name}/`),
+];
 /** Sections of README.md that need the source, and their replacements. */
 const SECTIONS = {
   "Install": "",

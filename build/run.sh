@@ -5,7 +5,7 @@
 # output of `export -p` at its start. It needs the functions of own.sh.
 #
 # Whatever the program needs belongs into the program or into the flags of the build, since an
-# executable of `deno compile` has no such script. docs/reference/executable.md lists what this one adds.
+# executable of `deno compile` has no such script. docs/internals/packaging.md lists what this one adds.
 
 # npm does not even install Deno where it cannot run.
 for musl in /lib/ld-musl-*; do

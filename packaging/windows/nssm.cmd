@@ -1,5 +1,5 @@
 @echo off
-rem Runs the agent as a Windows service with NSSM, as administrator. See docs\reference\service.md.
+rem Runs the agent as a Windows service with NSSM, as administrator. See packaging\README.md.
 mkdir C:\ProgramData\serf\logs
 icacls C:\ProgramData\serf /grant "LOCAL SERVICE:(OI)(CI)M"
 nssm install serf "C:\Program Files\serf\serf.exe" agent -config-dir=C:\ProgramData\serf

@@ -1,4 +1,4 @@
-<!-- Runs the agent as a Windows service with WinSW 2 or 3. See docs/reference/service.md. -->
+<!-- Runs the agent as a Windows service with WinSW 2 or 3. See packaging/README.md. -->
 <service>
   <id>serf</id>
   <name>Serf agent</name>

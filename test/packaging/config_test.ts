@@ -1,6 +1,6 @@
 /**
  * The example configurations. Their directories are replaced by one of the test, which
- * has the files that `docs/reference/service.md` says to create.
+ * has the files that `docs/reference/install.md` says to create.
  */
 
 import assert from "node:assert/strict";
@@ -48,9 +48,11 @@ Deno.test("the examples are those that their README explains", () => {
   );
 });
 
-Deno.test("the project files that docs/reference/service.md names exist", () => {
+const SERVICE_PAGES = ["docs/reference/install.md", "packaging/README.md"];
+
+Deno.test("the project files that the pages about services name exist", () => {
   const known = filesBelow("packaging");
-  const named = read("docs/reference/service.md").matchAll(
+  const named = SERVICE_PAGES.map(read).join().matchAll(
     /packaging[\\/][\w.\\/-]*\w/g,
   );
   for (const [name] of named) {
@@ -85,7 +87,9 @@ testCluster(
 
 Deno.test("no page installs settings over those of the reader", () => {
   // The packages leave this name to the agent's own settings, too.
-  const installs = filesBelow("docs").filter((path) => path.endsWith(".md"))
+  const installs = [...filesBelow("docs"), "packaging/README.md"].filter((
+    path,
+  ) => path.endsWith(".md"))
     .flatMap((path) =>
       read(path).match(/packaging\/config\/service\.json \/\S+/g) ?? []
     );

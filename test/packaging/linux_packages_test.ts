@@ -16,7 +16,7 @@ const FILES = [
   "/usr/share/fish/vendor_completions.d/serf.fish",
   ...[
     "/usr/share/doc/serf/copyright",
-    "/usr/share/doc/serf/docs/reference/service.md",
+    "/usr/share/doc/serf/docs/reference/install.md",
   ],
 ];
 

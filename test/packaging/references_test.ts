@@ -13,17 +13,24 @@ import {
 import { type Table, tablesOf } from "../../build/markdown.ts";
 import { anchorsOf, filesBelow, read } from "./tools.ts";
 
+const DOCS = filesBelow("docs").filter((path) => path.endsWith(".md"));
+const INTERNALS = DOCS.filter((path) => path.startsWith("docs/internals/"));
 /** The pages that users get with a release. */
 const SHIPPED = [
   "CHANGELOG.md",
   "COMPATIBILITY.md",
-  "CONTRIBUTING.md",
   "README.md",
   "RELIABILITY.md",
   "SECURITY.md",
-  ...filesBelow("docs").filter((path) => path.endsWith(".md")),
+  ...DOCS.filter((path) => !INTERNALS.includes(path)),
 ];
-const PAGES = [...SHIPPED, "lib/README.md", "docs/demo.svg"];
+const PAGES = [
+  ...SHIPPED,
+  ...INTERNALS,
+  "CONTRIBUTING.md",
+  "lib/README.md",
+  "docs/demo.svg",
+];
 const DIRECTORIES = [
   "build",
   "cmd",
@@ -34,7 +41,7 @@ const DIRECTORIES = [
   "packaging",
   "test",
 ];
-const FILES = new Set([...SHIPPED, ...DIRECTORIES.flatMap(filesBelow)]);
+const FILES = new Set([...PAGES, ...DIRECTORIES.flatMap(filesBelow)]);
 const FOLDERS = new Set([...FILES].flatMap((path) => {
   const parts = path.split("/").slice(0, -1);
   return parts.map((_, i) => parts.slice(0, i + 1).join("/"));
@@ -77,20 +84,34 @@ Deno.test("links between the pages work", () => {
   }
 });
 
-Deno.test("README.md and the list of pages lead to every page", () => {
-  const linked = found(LINK, ["README.md", "docs/README.md"])
+Deno.test("README.md, the list of pages and CONTRIBUTING.md lead to every page", () => {
+  const linked = found(LINK, ["README.md", "docs/README.md", "CONTRIBUTING.md"])
     .map(([page = "", path = ""]) => targetOf(page, path));
-  for (const page of SHIPPED) {
+  for (const page of [...SHIPPED, ...INTERNALS]) {
     if (page === "README.md" || page.includes("/protocol/")) continue;
+    if (read(page).includes("This page has moved")) continue;
     assert.ok(linked.includes(page), page);
   }
 });
 
+Deno.test("links to the sections of the last release's manual still arrive", () => {
+  const pages: Record<string, string[]> = JSON.parse(
+    read("test/packaging/anchors.json"),
+  );
+  const lost = Object.entries(pages).flatMap(([page, anchors]) =>
+    anchors.filter((anchor) => !anchorsOf(read(page)).includes(anchor))
+      .map((anchor) => `${page}#${anchor}`)
+  );
+  assert.deepEqual(lost, []);
+});
+
 Deno.test("the pages in the npm package link only to files in it", () => {
   const isPacked = (path: string) =>
+    !manifest.files.some((entry) => `!${path}`.startsWith(`${entry}/`)) &&
     ["README.md", ...manifest.files]
       .some((entry) => `${path}/`.startsWith(`${entry}/`));
   assert.deepEqual(SHIPPED.filter((page) => !isPacked(page)), []);
+  assert.deepEqual(INTERNALS.filter(isPacked), []);
   for (const [page = "", path = ""] of found(LINK, SHIPPED)) {
     assert.ok(isPacked(targetOf(page, path)), `${page}: ${path}`);
   }
@@ -250,7 +271,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/query/output_fetcher.ts HELD_BYTES_MAX",
   ],
   "Replies that": ["serf/query/reply_spreader.ts WAITING_MAX"],
-  "Query leases": ["serf/query/lease.ts PENDING_MAX"],
+  "Queries whose sender": ["serf/query/lease.ts PENDING_MAX"],
   "Results that a member keeps": [
     "serf/query/result_store.ts QUERIES_MAX",
     "serf/query/result_store.ts BYTES_MAX",

@@ -153,11 +153,12 @@ Deno.test({
         ...[
           "completions/_serf",
           "completions/serf.fish",
-          "docs/reference/service.md",
+          "docs/reference/install.md",
         ],
         ...packaging,
       ]
     ) assert.ok(listed.includes(`${LINUX}/${path}`), path);
+    assert.deepEqual(listed.filter((path) => path.includes("internals")), []);
     await run(["tar", "-xzf", `${LINUX}.tar.gz`], { cwd: folder.path });
     const modes = ["serf", "LICENSE", "packaging/sysv/serf"].map((path) =>
       (Deno.statSync(`${folder.path}/${LINUX}/${path}`).mode ?? 0) & 0o777

@@ -235,7 +235,7 @@ Deno.test("the probes of services ask whether the agent is ready", () => {
 
 Deno.test("each command that the pages name exists", async () => {
   const names = (await allHelp()).map(({ name }) => name);
-  const pages = ["docs/reference/commands.md", "docs/reference/service.md"].map(
+  const pages = ["docs/reference/commands.md", "docs/reference/install.md"].map(
     read,
   ).join("\n");
   for (const [, name = ""] of pages.matchAll(/`serf ([a-z-]+)/g)) {

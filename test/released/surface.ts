@@ -69,6 +69,7 @@ const FOLDERS_OF_PAGES = [
   "docs",
   "docs/reference",
   "docs/protocol",
+  "docs/internals",
   "docs/internals/protocol",
 ];
 /** Objects of these paths have names of members, tags and so on as their keys. */

@@ -3,7 +3,7 @@
  *
  * The runtime has one when the `OTEL_DENO` variable is `true`. It sends OTLP, and
  * is configured by the standard variables of OpenTelemetry. Names and units are
- * those of `docs/reference/metrics.md`; a sample is a histogram.
+ * those of `docs/internals/metrics.md`; a sample is a histogram.
  *
  * Each data point has the name of the member as the `node` attribute. It cannot be an attribute of
  * the OpenTelemetry resource, because the runtime fixes the resource before the agent knows its

@@ -68,7 +68,7 @@ Deno.test(
     const said = async (mode: number) =>
       messages(await check(args, files, mode))
         .filter((text) => text.startsWith("Warning"));
-    // The group is the service's own, as docs/reference/service.md has it.
+    // The group is the service's own, as docs/reference/install.md has it.
     assert.deepEqual(await said(0o640), []);
     assert.deepEqual(await said(0o644), [
       "Warning: Every user of this machine can read 'rpc_auth' in DIR/a.json: its mode is 0644",

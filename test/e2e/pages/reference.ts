@@ -9,7 +9,7 @@ import {
 } from "./guides.ts";
 import type { Page } from "./notes.ts";
 
-/** What `docs/reference/service.md` does. */
+/** What `docs/reference/install.md` does. */
 const INSTALLED = `
   useradd --system --home-dir /var/lib/serf --shell /usr/sbin/nologin serf
   install -d -o serf -g serf -m 711 /var/lib/serf
@@ -101,12 +101,6 @@ END`,
           machine web2 2 -tag role=web -tag port=80 -tag dc=eu -join=10.0.0.1
           machine web3 3 -tag role=web -tag port=80 -tag dc=us -join=10.0.0.1`,
       },
-    },
-  },
-  "docs/reference/executable.md": {
-    before: "cd serf; install -D /usr/local/bin/serf dist/serf",
-    notes: {
-      "deno task compile": { skipped: BUILT },
     },
   },
   "docs/reference/http.md": {
@@ -320,19 +314,11 @@ END
     needsRelease: true,
     before: "cp /mnt/* .",
     notes: {
+      "npx ": { skipped: BUILT },
       "npm ": { skipped: PACKED },
-    },
-  },
-  "docs/reference/service.md": {
-    needsRelease: true,
-    before: `cp /mnt/* .
-      tar -xzf serf_*.tar.gz
-      cd serf_*/`,
-    notes: {
       "systemctl": { skipped: SYSTEMD },
       "systemd-sysusers": { skipped: SYSTEMD },
       "serf agent -check -user": { skipped: SYSTEMD },
-      "sudo ": { skipped: "is for macOS" },
     },
   },
   "docs/reference/containers.md": {

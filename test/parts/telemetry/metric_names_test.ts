@@ -127,9 +127,9 @@ function tableOf(): string[][] {
   }).sort(([a = ""], [b = ""]) => a < b ? -1 : 1);
 }
 
-Deno.test("docs/reference/metrics.md has the table of metrics", () => {
+Deno.test("docs/internals/metrics.md has the table of metrics", () => {
   const page = Deno.readTextFileSync(
-    new URL("../../../docs/reference/metrics.md", import.meta.url),
+    new URL("../../../docs/internals/metrics.md", import.meta.url),
   );
   const rows = page.split("\n").filter((line) => line.startsWith("| `"));
   const cells = rows.map((row) =>

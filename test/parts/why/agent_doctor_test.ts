@@ -240,7 +240,7 @@ Deno.test("the first agent of a cluster is healthy, also with its own address as
 
 Deno.test("each counter of losses is a documented metric", async () => {
   const page = new URL(
-    "../../../docs/reference/metrics.md",
+    "../../../docs/internals/metrics.md",
     import.meta.url,
   );
   const text = await Deno.readTextFile(page);

@@ -5,7 +5,7 @@
  *     memberlist.probeNode      sample, ms  serf_memberlist_probe_node_seconds
  *     serf.events.deploy        counter     serf_events_total{name="deploy"}
  *
- * The names derive from those in `docs/reference/metrics.md`: they are put in snake case, and the
+ * The names derive from those in `docs/internals/metrics.md`: they are put in snake case, and the
  * unit comes last. Times are in seconds. A sample becomes a summary without quantiles, so its mean
  * is the rate of its sum divided by the rate of its count.
  *
