@@ -38,6 +38,7 @@ export async function npmArchive(): Promise<Uint8Array<ArrayBuffer>> {
   try {
     await build(join(folder, BUILT));
     const files = [...ALWAYS_PACKED, ...manifest.files]
+      .filter((path) => !path.startsWith("!"))
       .flatMap((path) => filesAt(path === BUILT ? folder : ROOT, path))
       .sort((a, b) => a.name < b.name ? -1 : 1);
     return await gzip(tar(files));
@@ -47,6 +48,7 @@ export async function npmArchive(): Promise<Uint8Array<ArrayBuffer>> {
 }
 
 function filesAt(root: string, path: string): TarFile[] {
+  if (manifest.files.includes(`!${path}`)) return [];
   if (Deno.statSync(join(root, path)).isDirectory) {
     return [...Deno.readDirSync(join(root, path))]
       .filter(({ name }) => name !== "node_modules")
