@@ -170,7 +170,12 @@ Deno.test({
         engine.removeHost(container.host);
       }
       assert.match(noProgram.stdout, /^config: none$/m);
-      await untilServedBy("web2");
+      // It may lose the vote against its old address, and exit. Docker then restarts it.
+      const isServed = untilServedBy("web2").then(() => true);
+      while (!await Promise.race([isServed, web2.exited.then(() => false)])) {
+        engine.removeHost(web2.host);
+        web2 = up("web", "web2");
+      }
     });
 
     const secret = `${SIDECAR.volumeMounts[0].mountPath}/secret.json`;
