@@ -290,6 +290,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
       );
       await server.process.kill();
       await visit("c2");
+      await lacksRight("Forget…", "force-leave");
       await useToken("cleaner");
       await button("Forget…").click();
       await dialog.getByText("Forgetting it moves its keys").waitFor();
