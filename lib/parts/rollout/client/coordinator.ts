@@ -126,9 +126,8 @@ export class RolloutCoordinator {
   readonly #progressEvents = new ProgressEvents();
   /** Why the command has not succeeded, for the members' timelines. */
   #error: string | undefined = "Interrupted";
-  #needsForce = false;
-  #isUnverified = false;
-  #wasAborted = false;
+  /** What has stopped the waves, or `conclude`. */
+  #cause: unknown;
   #hasSent = false;
   #missed: ReadonlyMap<string, string> = new Map();
   /** The statuses of members that had left, or no longer matched, when their turn came. */
@@ -151,17 +150,17 @@ export class RolloutCoordinator {
 
   /** Whether the rollout has stopped to keep a last server, so that `-force` would go on. */
   get needsForce(): boolean {
-    return this.#needsForce;
+    return this.#cause instanceof LastServerError;
   }
 
   /** Whether the rollout has failed because no member was seen working. */
   get isUnverified(): boolean {
-    return this.#isUnverified;
+    return this.#cause instanceof UnverifiedError;
   }
 
   /** Whether the rollout was ended with `-abort`. */
   get wasAborted(): boolean {
-    return this.#wasAborted;
+    return this.#cause instanceof AbortedError;
   }
 
   /** Whether this command has begun a wave. If not, it has deployed nothing. */
@@ -205,9 +204,7 @@ export class RolloutCoordinator {
     } catch (error) {
       this.#isConcluded = false;
       this.#error = (error as Error).message;
-      this.#needsForce = error instanceof LastServerError;
-      this.#isUnverified = error instanceof UnverifiedError;
-      this.#wasAborted = error instanceof AbortedError;
+      this.#cause = error;
       throw error;
     } finally {
       await this.end();
@@ -234,7 +231,7 @@ export class RolloutCoordinator {
     const [rollout, traffic] = [this.#rollout, this.#traffic];
     if (!rollout || !traffic || !pushedNameOf(rollout.plan.name)) return;
     // An abort has ended all leases already.
-    if (this.#isConcluded || this.#wasAborted) return;
+    if (this.#isConcluded || this.wasAborted) return;
     await revertInWaves(this.cluster, rollout, traffic, {
       by: this.#by,
       onWave: (nodes) => this.screen?.revertBegun(nodes),
