@@ -350,5 +350,22 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await press("Undo drain");
     await dialog.getByText("It is unknown whether the action").waitFor();
   });
+  await step("it warns before it forgets a retained server", async () => {
+    const tags = { role: "db", port: "5432" };
+    const last = await cluster.start({ ...options, name: "db2", tags, join });
+    await cluster.eventually(
+      "the list has it",
+      async () =>
+        /1 of 2 gets traffic/.test(
+          (await cache.command("ours", "plugin", ["status"])).stdout,
+        ),
+    );
+    await last.process.kill();
+    await visit("db2");
+    await lacksRight("Forget…", "force-leave");
+    await useToken("cleaner");
+    await button("Forget…").click();
+    await dialog.getByText("db2 still gets traffic. Forgetting it").waitFor();
+  });
   assert.deepEqual(troubles, []);
 }, { needs: ["chromium", "serf"], ignore: await lacksPackages(PLAYWRIGHT) });
