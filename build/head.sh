@@ -80,11 +80,12 @@ check() {
   [ "$files $bytes" != "$file_count $byte_count" ] || state=whole
 }
 
-# Removes the unfinished files of this process.
+# Removes the unfinished files of this process, and the lock, whoever has it: a signal may
+# come just after it was taken. At worst, another start then repeats the work.
 clean_up() {
   [ -z "$new" ] || rm -rf "$new"
-  [ -z "$lock" ] || rm -f "$lock"
-  new='' lock=''
+  rm -f "$lock" 2> /dev/null
+  new=''
 }
 
 end_by() {
@@ -93,30 +94,31 @@ end_by() {
   kill -s "$1" $$
 }
 
+# Whether another process has this number. Our own number is that of an earlier start: a
+# container gets the same one each time.
 is_running() {
-  kill -0 "$1" 2> /dev/null
+  [ "$1" != $$ ] && kill -0 "$1" 2> /dev/null
 }
 
 # Takes the lock, a link to our process number. The lock of a process that has ended does
 # not count. The state is whole if another process has done the work meanwhile.
 take_lock() {
   tries=0 misses=0
-  until ln -s $$ "$base/.lock-$name" 2> /dev/null; do
+  until ln -s $$ "$lock" 2> /dev/null; do
     check
     [ "$state" != whole ] || return 0
     tries=$((tries + 1))
     if [ $tries -gt 1200 ]; then
       return 0
-    elif holder=$(readlink "$base/.lock-$name") && is_running "$holder"; then
+    elif holder=$(readlink "$lock") && is_running "$holder"; then
       sleep 0.1 2> /dev/null || sleep 1
     elif misses=$((misses + 1)) && [ $misses -gt 10 ]; then
       # The link cannot be made. Unpacking will fail and show the reason.
       return 0
     else
-      rm -f "$base/.lock-$name"
+      rm -f "$lock"
     fi
   done
-  lock=$base/.lock-$name
   check
 }
 
@@ -127,7 +129,7 @@ remove_leftover() {
 }
 
 unpack() {
-  new='' lock=''
+  new='' lock=$base/.lock-$name
   mask=$(umask)
   umask 022
   trap clean_up EXIT

@@ -145,6 +145,30 @@ testUnpacking(
 );
 
 testUnpacking(
+  "a start does not take the leftovers with its own process number for a running start",
+  async (shop, cache) => {
+    // As after a container was killed: each of its starts has the same number.
+    const name = basename(await shop.unpackInto(cache));
+    Deno.removeSync(join(cache, name), { recursive: true });
+    const programs = shop.folder();
+    Deno.writeTextFileSync(
+      join(programs, "sleep"),
+      "#!/bin/sh\necho waiting; kill $PPID\n",
+      { mode: 0o755 },
+    );
+    const script = `ln -s $$ "$0/.lock-${name}"
+      mkdir "$0/.new-$$.${name}.AbCdEf"; exec "$@"`;
+    const { code, stdout } = await shop.run(["version"], {
+      env: { SERF_CACHE_DIR: cache, PATH: `${programs}:/usr/bin:/bin` },
+      before: ["sh", "-c", script, cache],
+    });
+    assert.doesNotMatch(stdout, /waiting/);
+    assert.equal(code, 0);
+    assert.deepEqual(namesIn(cache), [name]);
+  },
+);
+
+testUnpacking(
   "a start waits for another one that is unpacking, and takes over if that dies",
   async (shop, cache) => {
     const other = shop.place();
@@ -201,6 +225,22 @@ testUnpacking(
       assert.deepEqual(namesIn(cache), []);
       Deno.removeSync(permit);
     }
+  },
+);
+
+testUnpacking(
+  "a start that is stopped while it takes the lock leaves nothing behind",
+  async (shop, cache) => {
+    const programs = shop.folder();
+    Deno.writeTextFileSync(
+      join(programs, "ln"),
+      '#!/bin/sh\nPATH=/usr/bin:/bin ln "$@" && kill $PPID\n',
+      { mode: 0o755 },
+    );
+    const env = { SERF_CACHE_DIR: cache, PATH: `${programs}:/usr/bin:/bin` };
+    const { signal } = await shop.start(["version"], { env }).output();
+    assert.equal(signal, "SIGTERM");
+    assert.deepEqual(namesIn(cache), []);
   },
 );
 
