@@ -239,6 +239,33 @@ Deno.test("serf rollout -drain keeps an operator's drain, a server, and a failed
   assert.deepEqual([n1, n2].map(drainOf), [undefined, "disk"]);
 });
 
+Deno.test("serf rollout may stop the service only if all selected members are drained", async () => {
+  await using fleet = await Fleet.start("n1", "n2");
+  const [n1] = fleet.agents as [TestAgent];
+  const { path } = fleet.folder;
+  const exec = `test ! -e ${path}/stopped || exit 2`;
+  await n1.reload({
+    eventHandlers: [`query:deploy=cd ${path}; eval "$(cat)"`],
+    checks: [new Map([["name", "web"], ["exec", exec]])],
+  });
+  await serf(["drain"], { agent: n1 });
+  const only = "-where=name=n1";
+  const stop = await fleet.rollout(0, "deploy", "touch stopped", only);
+  assert.equal(stop.code, 0, stop.stdout);
+  assert.match(stop.stderr, /all selected members are drained/);
+  await fleet.rollout(0, "deploy", "rm stopped", only, "-canary=n1");
+  await until(
+    "web passes",
+    () => n1.agent.services.checks?.failing().length === 0,
+  );
+
+  // n1 goes first, and the release must not get past it.
+  const { code, stdout } = await fleet.rollout(0, "deploy", "touch stopped");
+  assert.equal(code, 1);
+  assert.match(stdout, /n1 failed after \S+: its check web fails/);
+  assert.deepEqual(fleet.log, []);
+});
+
 Deno.test("serf rollout keeps a server in the list of a plug-in, and names who is away", async () => {
   await using fleet = await Fleet.start("n1", "n2", "n3", "n4");
   const [n1, n2, , n4] = fleet.agents as [

@@ -465,7 +465,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     if (failure === undefined) {
       failure = endsDrain
         ? await this.#verifier.verify(attempt, !isByOperator, stopSignal)
-        : await this.#verifyUnlessExempt(attempt, order);
+        : await this.#verifyUnlessForced(attempt, order);
     }
     if (endsDrain) {
       if (failure === undefined) this.#stateMachine.drainEnded(monotonicMs());
@@ -474,21 +474,13 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return { ...result, ...(failure !== undefined && { failure }) };
   }
 
-  /**
-   * Verifies a deploy, unless it may stop the service: the operator has used `-force`, or has drained
-   * the member. A drained canary is still checked, because the other members depend on its result.
-   */
-  async #verifyUnlessExempt(
+  /** Verifies a deploy, unless the command allows it to stop the service. */
+  async #verifyUnlessForced(
     attempt: Attempt,
     { isForced, stopSignal }: RunRequest,
   ): Promise<string | undefined> {
     if (isForced) return undefined;
-    const { name } = this.#agent.node.engine.localMember();
-    if (!this.#isDrainedByOperator || attempt.rollout.plan.canary === name) {
-      return await this.#verifier.verify(attempt, false, stopSignal);
-    }
-    this.#verifier.excuse(attempt);
-    return undefined;
+    return await this.#verifier.verify(attempt, false, stopSignal);
   }
 
   /** Returns the verification for a staged config: the checks that pass now must pass again. */
@@ -497,7 +489,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     order: RunRequest,
   ): () => Promise<string | undefined> {
     const attempt = this.#verifier.begin(rollout);
-    return () => this.#verifyUnlessExempt(attempt, order);
+    return () => this.#verifyUnlessForced(attempt, order);
   }
 
   async #recheck(rollout: MemberRollout): Promise<void> {

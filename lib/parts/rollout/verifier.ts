@@ -4,8 +4,10 @@
  * and `-resume -retry` know about a release that failed late.
  *
  * A check that failed before the deploy may go on failing, except at the canary. The member then
- * reports that it has passed only `some` checks, which shows nothing about the release. So does a
- * member that an operator has drained, where any check may fail.
+ * reports that it has passed only `some` checks, which shows nothing about the release.
+ *
+ * An operator who drains a member after its deploy has begun takes it over: that deploy is no longer
+ * held against it.
  */
 
 import { forgetOldest } from "../../kit/bounded_map.ts";
@@ -25,13 +27,9 @@ export interface Attempt {
   readonly rollout: MemberRollout;
   /** The checks that were already failing, so that they say nothing about the release. */
   readonly failingBefore: readonly string[];
+  readonly wasDrainedByOperator: boolean;
   /** How the member was verified. It is absent until the checks have passed. */
-  passed?: {
-    ignored: readonly string[];
-    readonly wasDrainedByOperator: boolean;
-  };
-  /** Set instead of `passed` if no check has to pass. */
-  isExcused?: true;
+  passed?: { ignored: readonly string[] };
 }
 
 export class DeployVerifier {
@@ -51,10 +49,13 @@ export class DeployVerifier {
     const { name } = rollout.plan;
     const failing = this.member.checks()?.failing() ?? [];
     const previous = this.#attempts.get(name);
-    const failingBefore = previous && previous.rollout.state !== "ok"
+    const hasFailed = previous !== undefined &&
+      previous.rollout.state !== "ok" && !this.#isDrainedSince(previous);
+    const failingBefore = hasFailed
       ? failing.filter((check) => previous.failingBefore.includes(check))
       : failing;
-    const attempt = { rollout, failingBefore };
+    const wasDrainedByOperator = this.member.isDrainedByOperator();
+    const attempt = { rollout, failingBefore, wasDrainedByOperator };
     this.#attempts.delete(name);
     this.#attempts.set(name, attempt);
     forgetOldest(this.#attempts, RECORDS_MAX);
@@ -84,17 +85,9 @@ export class DeployVerifier {
       onWait: (text) => rollout.waitForCheck(text),
     });
     if (failure !== undefined) return failure;
-    const wasDrainedByOperator = this.member.isDrainedByOperator();
-    attempt.passed = { ignored, wasDrainedByOperator };
+    attempt.passed = { ignored };
     rollout.passedChecks(ignored.length === 0 ? "all" : "some");
     return undefined;
-  }
-
-  /** Lets all checks fail. `recheck` finds out whether they pass all the same. */
-  excuse(attempt: Attempt): void {
-    if (this.member.checks() === undefined) return;
-    attempt.isExcused = true;
-    attempt.rollout.passedChecks("some");
   }
 
   /**
@@ -116,18 +109,16 @@ export class DeployVerifier {
     const passesAll = async () =>
       await checks.verify({ ...options, ignored: [], onWait: () => {} }) ===
         undefined;
-    const { passed, isExcused } = attempt;
-    if (isExcused) rollout.passedChecks(await passesAll() ? "all" : "some");
-    if (passed === undefined) return undefined;
-    const isExempt = () =>
-      this.member.isDrainedByOperator() && !passed.wasDrainedByOperator;
-    if (isExempt()) return undefined;
+    const { passed } = attempt;
+    if (passed === undefined || this.#isDrainedSince(attempt)) return undefined;
     const failure = await checks.verify({
       ...options,
       ignored: passed.ignored,
       onWait: (text) => rollout.waitForCheck(text),
     });
-    if (failure === VERIFICATION_ABORTED || isExempt()) return undefined;
+    if (failure === VERIFICATION_ABORTED || this.#isDrainedSince(attempt)) {
+      return undefined;
+    }
     if (
       failure === undefined && passed.ignored.length > 0 && await passesAll()
     ) {
@@ -135,5 +126,9 @@ export class DeployVerifier {
       rollout.passedChecks("all");
     }
     return failure;
+  }
+
+  #isDrainedSince({ wasDrainedByOperator }: Attempt): boolean {
+    return this.member.isDrainedByOperator() && !wasDrainedByOperator;
   }
 }

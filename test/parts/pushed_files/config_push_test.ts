@@ -219,14 +219,15 @@ Deno.test("a config that breaks a health check stops at the canary, which goes b
   );
   await until("b is back", () => fleet.loads("b").endsWith("fatal\ntwo\n"));
   assert.equal(fleet.loads("a"), "one\ntwo\n");
-  // A drained member may break, but then it does not show that the file works.
+  // A drained member goes first, and the file must not get past it either.
   await until(
     "web passes",
     () => agent.services.checks?.failing().length === 0,
   );
   assert.equal((await run(fleet.cluster.at(1), drain, [])).code, 0);
-  const unseen = await fleet.push("fatal\n", "-batch=1");
-  assert.match(unseen.stdout, /\nNo deployed member passes all its checks/);
+  const drained = await fleet.push("fatal\n", "-batch=1");
+  assert.match(drained.stdout, /b failed after \S+: .*check web/);
+  assert.equal(fleet.loads("a"), "one\ntwo\n");
   assert.equal((await fleet.push("three\n", "-batch=1")).code, 0);
 });
 

@@ -59,9 +59,7 @@ class Member {
     const attempt = this.verifier.begin(task.rollout);
     this.failing = failing;
     const { signal } = new AbortController();
-    let failure: string | undefined;
-    if (this.isDrained && this.canary === "") this.verifier.excuse(attempt);
-    else failure = await this.verifier.verify(attempt, false, signal);
+    const failure = await this.verifier.verify(attempt, false, signal);
     task.rollout.ended(failure === undefined, "", 1);
     this.#stateMachine.handle({ do: "end", ...from }, 0, 0);
     return task.rollout;
@@ -122,18 +120,22 @@ Deno.test("a member is fully verified when the checks that failed before have re
   assert.equal(await member.verifier.recheck(rollout), "web");
 });
 
-Deno.test("a drained member shows that a release works only while its checks pass", async () => {
+Deno.test("a drained member must keep the checks that passed before", async () => {
   const member = new Member();
   member.isDrained = true;
-  const rollout = await member.deploy("web");
-  for (
-    const [failing, verified] of [[["web"], "some"], [[], "all"], [
-      ["web"],
-      "some",
-    ]] as const
-  ) {
-    member.failing = [...failing];
-    assert.equal(await member.verifier.recheck(rollout), undefined);
-    assert.equal(member.verified, verified);
-  }
+  const rollout = await member.deploy();
+  assert.equal(member.verified, "all");
+  member.failing = ["web"];
+  assert.equal(await member.verifier.recheck(rollout), "web");
+  member.failing = [];
+  assert.equal((await member.deploy("web")).state, "failed");
+  assert.equal((await member.deploy("web")).state, "failed");
+});
+
+Deno.test("a member that is drained after a failed deploy does not stop the next attempt", async () => {
+  const member = new Member();
+  assert.equal((await member.deploy("web")).state, "failed");
+  member.isDrained = true;
+  assert.equal((await member.deploy("web")).state, "ok");
+  assert.equal(member.verified, "some");
 });

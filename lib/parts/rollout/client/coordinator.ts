@@ -559,7 +559,7 @@ export class RolloutCoordinator {
   ): Promise<readonly string[]> {
     if (nodes.length === 0) return nodes;
     this.#requireRunning();
-    const { isForced } = this.options;
+    const isForced = this.options.isForced || this.#traffic?.isMaintenance;
     const { answers } = await this.cluster.ask(
       { do: request, ...this.#sender, ...(isForced && { isForced }) },
       { targets: nodes },

@@ -97,7 +97,7 @@ export function stopReason(rollout: Rollout): string | undefined {
 /** The report of a member in `unverifiedMembers`. */
 export const UNVERIFIED: MemberReport = {
   state: "unknown",
-  text: "a check fails; it was unhealthy or drained before the deploy",
+  text: "a check fails; it was unhealthy before the deploy",
 };
 
 /**

@@ -15,6 +15,7 @@
  * `rollout/roles.ts` has the pure rules for choosing a wave, and `coordinator.ts` runs the waves.
  */
 
+import { DRAIN_REASON_TAG, failedRolloutIn } from "../../../kit/drain_tags.ts";
 import { formatDuration } from "../../../kit/duration.ts";
 import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import { GET_NOTES, type RolloutAnswer } from "../messages.ts";
@@ -50,6 +51,7 @@ export class RolloutTraffic {
   #drainedBefore: ReadonlySet<string> = new Set();
   #missedAtFirst: ReadonlyMap<string, string> = new Map();
   readonly #unconfirmed = new Map<string, string>();
+  #isMaintenance = false;
 
   /** @param warn receives each warning, as a sentence without its period */
   constructor(
@@ -75,6 +77,20 @@ export class RolloutTraffic {
     return this.#unconfirmed;
   }
 
+  /**
+   * Whether the handlers may stop the service, because an operator has drained all selected members.
+   * A canary, a drain or a staged file asks for checks all the same.
+   */
+  get isMaintenance(): boolean {
+    return this.#isMaintenance;
+  }
+
+  get #areAllDrained(): boolean {
+    const { members, matching } = this.#snapshot;
+    return members.filter(({ name }) => matching.has(name))
+      .every(isDrainedByOperator);
+  }
+
   get #drains(): boolean {
     return this.rollout.plan.drainMs !== undefined;
   }
@@ -89,6 +105,13 @@ export class RolloutTraffic {
     this.#missedAtFirst = await this.missed();
     if (this.missedAtFirst.size > 0) {
       this.warn(`away, and not deployed: ${statusList(this.missedAtFirst)}`);
+    }
+    this.#isMaintenance = !this.#isConfig && !this.#drains &&
+      this.rollout.plan.canary === "" && this.#areAllDrained;
+    if (this.#isMaintenance) {
+      this.warn(
+        "all selected members are drained, so their checks are ignored; -drain checks them",
+      );
     }
     if (!this.#drains) return await this.#balancers.refreshDown(ours);
     this.#warnOfAbsentBalancers();
@@ -152,6 +175,7 @@ export class RolloutTraffic {
     if (obstacle !== undefined) {
       throw new LastServerError(`Stopped, because ${obstacle}`);
     }
+    this.#isMaintenance &&= this.#areAllDrained;
     const drained = this.#snapshot.members.filter(isDrained);
     this.#drainedBefore = new Set(drained.map(({ name }) => name));
     if (this.#drains) this.#warnOfAbsentBalancers();
@@ -346,6 +370,11 @@ export class RolloutTraffic {
 
 function isDrained({ service }: ViewMember): boolean {
   return service.isDraining;
+}
+
+function isDrainedByOperator(member: ViewMember): boolean {
+  return isDrained(member) &&
+    failedRolloutIn(member.tags.get(DRAIN_REASON_TAG)) === undefined;
 }
 
 function namesOf(members: readonly ViewMember[]): string[] {

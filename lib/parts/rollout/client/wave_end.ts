@@ -99,9 +99,7 @@ export class WaveEnd {
     const excused = successful().filter(isExcused);
     if (excused.length > 0) {
       options.warn(
-        `checks fail at ${
-          shortList(excused)
-        } (unhealthy or drained before the ` +
+        `checks fail at ${shortList(excused)} (unhealthy before the ` +
           "deploy), so the service may be down there",
       );
     }

@@ -292,7 +292,7 @@ Deno.test("a rollout warns if it has not required all checks of a member", async
   });
   await cluster.clock.run(steering.run(begin({ ...STRICT, batch: "1/1" })));
   assert.deepEqual(warnings, [
-    "checks fail at n1 (unhealthy or drained before the deploy), so the service may be down there",
+    "checks fail at n1 (unhealthy before the deploy), so the service may be down there",
   ]);
 });
 
@@ -314,6 +314,34 @@ Deno.test("a release that no member has shown to work fails, unless it is forced
     await cluster.clock.run(work);
     await work;
     assert.deepEqual(runsOf(cluster), [1, 1]);
+  }
+});
+
+Deno.test("checks are ignored only if an operator has drained all members, also absent ones", async () => {
+  const drained = { drain: "yes" };
+  const broken = { ...drained, "drain.reason": "rollout old did not succeed" };
+  const cases = [
+    [{ tags: drained }, "", true],
+    [{ tags: drained, status: "failed" }, "", true],
+    [{ tags: drained }, "n0", false],
+    [{ tags: broken }, "", false],
+    [{ status: "failed" }, "", false],
+    [{}, "", false],
+  ] as const;
+  for (const [other, canary, isIgnored] of cases) {
+    const cluster = checkedCluster(2, Infinity);
+    cluster.set("n0", { tags: drained });
+    cluster.set("n1", other);
+    const warnings: string[] = [];
+    const steering = new RolloutCoordinator(cluster.connect(), {
+      warn: (text) => warnings.push(text),
+    });
+    await cluster.clock.run(steering.run(begin({ ...STRICT, canary })));
+    assert.equal(
+      warnings.some((text) => text.includes("checks are ignored")),
+      isIgnored,
+      JSON.stringify([other, canary]),
+    );
   }
 });
 
