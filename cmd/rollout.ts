@@ -254,6 +254,7 @@ async function deploy(
   task: RolloutTask,
 ): Promise<number> {
   let push: PushOutcome | undefined;
+  let isPushing = false;
   const users = task.kind === "resume"
     ? await call.withQueryCountdown(client, () => usersOfPush(client, name))
     : undefined;
@@ -267,6 +268,7 @@ async function deploy(
     async (plan) => {
       if (pushedNameOf(plan.name) === undefined) return;
       const { completeStagedPush } = await import("./config/push.ts");
+      isPushing = true;
       push = await completeStagedPush(call, client, plan);
     },
     call.values.force,
@@ -277,6 +279,11 @@ async function deploy(
     : reason;
   if (rollout === undefined) return call.fail(error ?? "Nothing has begun");
   const advice = error === undefined ? "" : adviceText(rollout, coordinator);
+  let rollback = "";
+  if (error !== undefined && !isPushing && pushedNameOf(rollout.plan.name)) {
+    const { rollbackText } = await import("./config/push.ts");
+    rollback = await rollbackText(call, client, rollout);
+  }
   error ??= push?.error;
   // If the rollout has failed already, its report matters more than this list.
   const named = await missedNames(rollout, client).catch((cause) => {
@@ -295,7 +302,7 @@ async function deploy(
     text: outputsText(outputs) + (push?.text ?? "") +
       `${error ?? doneText(coordinator)}: ${
         countsText(rollout.members, rollout.gone)
-      }\n${absenceText(rollout, absences)}${advice}`,
+      }\n${rollback}${absenceText(rollout, absences)}${advice}`,
     json: {
       ...reportJson(rollout, error, outputs),
       ...absenceJson(absences),

@@ -32,9 +32,11 @@ import { ClientCluster } from "../../lib/parts/rollout/client/cluster.ts";
 import {
   type MemberReport,
   namesIn,
+  type Rollout,
   RolloutError,
 } from "../../lib/parts/rollout/client/state.ts";
 import { RpcErrorText } from "../../lib/control/protocol.ts";
+import { configVersions } from "../../lib/control/requests.ts";
 import {
   decodeFileReference,
   pushedNameOf,
@@ -130,6 +132,25 @@ export async function completeStagedPush(
     timeoutMs,
     displace: [],
   });
+}
+
+/**
+ * Waits for the rollback after `serf rollout -resume` has stopped, and says what the members have.
+ * The text is empty if an earlier command has pushed the file, because nothing rolls back then.
+ */
+export async function rollbackText(
+  call: AgentCall,
+  client: RpcClient,
+  { plan, members }: Rollout,
+): Promise<string> {
+  const name = pushedNameOf(plan.name);
+  const reference = decodeFileReference(utf8Bytes(plan.payload));
+  if (name === undefined || reference === undefined) return "";
+  // An agent without `bodies_dir` lists no versions.
+  const [newest] = await client.call(configVersions, { name }).catch(() => []);
+  if (newest?.sha256 === reference.sha256) return "";
+  const { result, reasons } = await rollbackReport(call, client, name, members);
+  return `${result}\n${reasons}`;
 }
 
 function displaceOf({ values }: PushCall): readonly string[] {
@@ -266,18 +287,7 @@ async function pushInWaves(
     );
   }
   const members = rollout?.members ?? new Map<string, MemberReport>();
-  const tried = namesIn(members, "running", "ok", "failed", "unknown");
-  const problems = await call.countDown(
-    { what: "Waiting for the members to roll back", limitMs: ROLLBACK_MS },
-    () => awaitRollback(client, name, tried),
-  );
-  const result = problems.size === 0
-    ? "Nothing was pushed: all members have the previous version"
-    : `Nothing was pushed, but the file may still be on ${
-      shortList([...problems.keys()])
-    }`;
-  const reasons = [...problems]
-    .map(([node, problem]) => `  ${oneLine(`${node}: ${problem}`)}\n`).join("");
+  const { result, reasons } = await rollbackReport(call, client, name, members);
   const counts = members.size === 0 ? "" : `: ${countsText(members)}`;
   const nodes = [...members]
     .map(([node, { state, text = "" }]) => ({ node, state, text }));
@@ -291,4 +301,34 @@ async function pushInWaves(
       sent: hasSent,
     },
   }, `${error}. ${result}`);
+}
+
+/**
+ * Waits until the members have rolled back a staged push that has stopped.
+ *
+ * @returns a sentence about what the members have now, and a line for each one with a problem
+ */
+async function rollbackReport(
+  call: AgentCall,
+  client: RpcClient,
+  name: string,
+  members: ReadonlyMap<string, MemberReport>,
+): Promise<{ readonly result: string; readonly reasons: string }> {
+  const tried = namesIn(members, "running", "ok", "failed", "unknown");
+  const problems = [
+    ...await call.countDown(
+      { what: "Waiting for the members to roll back", limitMs: ROLLBACK_MS },
+      () => awaitRollback(client, name, tried),
+    ),
+  ];
+  const doubtful = problems.filter(([, { isRestored }]) => !isRestored)
+    .map(([node]) => node);
+  const result = doubtful.length > 0
+    ? `Nothing was pushed, but the file may still be on ${shortList(doubtful)}`
+    : problems.length > 0
+    ? "Nothing was pushed: all members have the files that they had before"
+    : "Nothing was pushed: all members have the previous version";
+  const reasons = problems
+    .map(([node, { text }]) => `  ${oneLine(`${node}: ${text}`)}\n`).join("");
+  return { result, reasons };
 }

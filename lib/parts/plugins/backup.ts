@@ -44,6 +44,11 @@ export class Backup {
     this.#fallbackDirectory = fallbackDirectory;
   }
 
+  /** Whether it is known that there is no backup. */
+  get isEmpty(): boolean {
+    return this.#isLoaded && this.#saved === undefined;
+  }
+
   /**
    * Returns the backup, which may be from an earlier run of the agent, or `undefined`.
    *

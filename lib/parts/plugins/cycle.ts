@@ -140,6 +140,11 @@ export class Cycle {
     this.#onWriteEnd = onWriteEnd;
   }
 
+  /** Whether the file has its last good content, and nothing that is staged or was refused. */
+  get hasGoodFile(): boolean {
+    return this.#backup?.isEmpty ?? false;
+  }
+
   /** Waits for a write in the background. Never rejects. */
   async settled(): Promise<void> {
     await this.#liveFile?.settled();

@@ -85,8 +85,13 @@ export interface PushedSubscription {
    *
    * @param sha256 `undefined` if there is no version, so that the file should be as it was
    * @param problem why the version is not in use; absent if it is in use
+   * @param hasGoodFile whether the file has its last good content
    */
-  report(sha256: string | undefined, problem?: string): void;
+  report(
+    sha256: string | undefined,
+    problem?: string,
+    hasGoodFile?: boolean,
+  ): void;
   close(): void;
 }
 
@@ -213,8 +218,9 @@ export interface PushedFilePlugin extends BasePlugin, WritesFile {
    * Called after each cycle.
    *
    * @param problem why the cycle failed; absent if the other program has the file
+   * @param hasGoodFile whether the file has its last good content
    */
-  onCycleEnd(problem?: string): void;
+  onCycleEnd(problem: string | undefined, hasGoodFile: boolean): void;
 }
 
 /** The optional members that plug-ins of all modes share. */

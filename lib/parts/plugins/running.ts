@@ -380,7 +380,8 @@ export class RunningPlugin {
     if (outcome.isDone) this.#syncedView = { index, members };
     if (!isDone) this.#isWoken ||= isWoken;
     if (this.#plugin.mode === "pushedFile") {
-      this.#plugin.onCycleEnd((outcome.error as Error | undefined)?.message);
+      const problem = (outcome.error as Error | undefined)?.message;
+      this.#plugin.onCycleEnd(problem, this.#cycle.hasGoodFile);
     }
     this.#recordOutcome(outcome);
     this.#setTimer();

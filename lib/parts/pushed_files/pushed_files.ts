@@ -392,16 +392,19 @@ export class PushedFileKeeper implements PushedFiles {
       return { state: "fetching", ...version, ...problem };
     }
     const use = this.#subscribers.useOf(name, here?.sha256);
+    const refusal = use.is === "refused" && {
+      problem: use.problem,
+      ...(this.#subscribers.haveGoodFiles(name) && { isRestored: true }),
+    };
     if (here === undefined) {
-      const problem = use.is === "refused" && { problem: use.problem };
       const hasPlugin = use.is === "pending";
-      return { state: "none", ...version, hasPlugin, ...problem };
+      return { state: "none", ...version, hasPlugin, ...refusal };
     }
     switch (use.is) {
       case "used":
         return { state: "used", ...version };
       case "refused":
-        return { state: "refused", ...version, problem: use.problem };
+        return { state: "refused", ...version, ...refusal };
       case "pending":
       case "unwanted":
         return { state: "kept", ...version, hasPlugin: use.is === "pending" };

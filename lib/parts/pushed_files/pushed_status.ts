@@ -37,9 +37,14 @@ export interface PushedStatus {
   readonly pushedMs?: number;
   /**
    * Why a plug-in refused the version. In the `fetching` state, why the last try failed. In the
-   * `none` state, why a staged version is still in a plug-in's file.
+   * `none` state, what went wrong when a staged version was reverted.
    */
   readonly problem?: string;
+  /**
+   * Set if the plug-ins' files have their last good content despite the problem. Releases up to
+   * 0.2.3 leave it out.
+   */
+  readonly isRestored?: boolean;
   /**
    * Whether the version is staged, and not yet pushed to all members. Releases that cannot stage a
    * version leave this out.
@@ -56,17 +61,18 @@ export interface PushedStatus {
 
 /** Encodes a status as JSON. It shortens `problem` until the answer fits. */
 export function encodePushedStatus(status: PushedStatus): Uint8Array {
-  const { pushedMs, isTrial, hasPlugin, isWanted, problem = "", ...fields } =
+  const { pushedMs, isTrial, hasPlugin, isWanted, isRestored, ...fields } =
     status;
   const bytes = utf8Bytes(JSON.stringify({
     ...fields,
     at: pushedMs,
-    problem: status.problem,
+    restored: isRestored,
     trial: isTrial,
     plugin: hasPlugin,
     wanted: isWanted,
   }));
   if (bytes.length <= ANSWER_BYTES_MAX) return bytes;
+  const { problem = "" } = status;
   const shorter = cutText(problem, Math.floor(problem.length * 0.8));
   return encodePushedStatus({ ...status, problem: shorter });
 }
@@ -81,7 +87,7 @@ export function decodePushedStatus(
   } catch {
     return undefined;
   }
-  const { sha256, at, problem, trial, plugin, wanted } = fields;
+  const { sha256, at, problem, restored, trial, plugin, wanted } = fields;
   const state = STATES.find((each) => each === fields.state);
   if (state === undefined) return undefined;
   return {
@@ -89,6 +95,7 @@ export function decodePushedStatus(
     ...(isSha256(sha256) && { sha256 }),
     ...(isPushTime(at) && { pushedMs: at }),
     ...(typeof problem === "string" && { problem }),
+    ...(restored === true && { isRestored: true }),
     ...(typeof trial === "boolean" && { isTrial: trial }),
     ...(typeof plugin === "boolean" && { hasPlugin: plugin }),
     ...(typeof wanted === "boolean" && { isWanted: wanted }),

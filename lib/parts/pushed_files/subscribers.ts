@@ -21,6 +21,7 @@ interface Subscriber {
     | {
       readonly sha256: string | undefined;
       readonly problem: string | undefined;
+      readonly hasGoodFile: boolean;
     }
     | undefined;
 }
@@ -32,8 +33,8 @@ export class Subscribers {
     const subscriber: Subscriber = { name, listener };
     this.#all.add(subscriber);
     return {
-      report(sha256, problem) {
-        subscriber.outcome = { sha256, problem };
+      report(sha256, problem, hasGoodFile = false) {
+        subscriber.outcome = { sha256, problem, hasGoodFile };
       },
       close: () => void this.#all.delete(subscriber),
     };
@@ -50,6 +51,11 @@ export class Subscribers {
 
   has(name: string): boolean {
     return this.#of(name).length > 0;
+  }
+
+  /** Whether all plug-ins of a config report that their files have their last good content. */
+  haveGoodFiles(name: string): boolean {
+    return this.#of(name).every(({ outcome }) => outcome?.hasGoodFile);
   }
 
   /**

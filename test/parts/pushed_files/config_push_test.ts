@@ -73,7 +73,11 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   await using fleet = await Fleet.start("a", "b", "c");
   // The first version may have a canary, too.
   const first = await fleet.push("not b\n", "-canary=b");
-  assert.match(first.stdout, /Nothing was pushed: all members have the/);
+  // There was no file, and the reload command needs one.
+  assert.match(
+    first.stdout,
+    /\nNothing was pushed: all members have the files that they had before\n {2}b: its program failed after the revert: sh: exit status 1: .*b\.conf.*\n$/,
+  );
   assert.equal(await hasContent(fleet.fileOf("b"), "not b\n"), false);
   assert.equal((await fleet.push("one\n")).code, 0);
   const refused = await fleet.push("not b\n", "-canary=b");
@@ -123,7 +127,7 @@ Deno.test("a first push that is rejected restores the files that were there", as
   assert.equal(code, 1);
   assert.match(
     stdout,
-    /\nReverting: c\nReverting: a\nReverting: b\n.*\nNothing was pushed: all members have the previous version\n$/,
+    /\nReverting: c\nReverting: a\nReverting: b\n.*\nNothing was pushed: all members have the files that they had before\n {2}b: its program failed .*\n {2}c: its program failed .*\n$/,
   );
   assert.equal(fleet.loads("a"), "not c\ninstalled\n");
   assert.ok(await hasContent(fleet.fileOf("a"), "installed\n"));
@@ -148,9 +152,47 @@ Deno.test("a rejected push goes back to the last good file, and names a member t
   Deno.writeTextFileSync(stop, "");
   assert.match(
     (await fleet.push("not b\n", "-batch=1")).stdout,
-    /\nNothing was pushed, but the file may still be on a\n {2}a: sh: exit status 1: one\n$/,
+    /\nNothing was pushed: all members have the files that they had before\n {2}a: it does not use the last pushed version: sh: exit status 1: one\n$/,
   );
   assert.ok(await hasContent(fleet.fileOf("a"), "one\n"));
+  // A resumed push waits for the revert, too.
+  const resume = ["-resume", "-retry"];
+  assert.match(
+    (await run(fleet.cluster.at(0), rollout, resume, "config:app")).stdout,
+    /\nStopped, .*\nNothing was pushed: all members have the files .*\n {2}a: it does not use/,
+  );
+  assert.ok(await hasContent(fleet.fileOf("a"), "one\n"));
+});
+
+Deno.test("a resume that fails after the push does not deny the push", async () => {
+  await using fleet = await Fleet.start("a");
+  assert.equal((await fleet.push("not b\n", "-batch=1")).code, 0);
+  await fleet.cluster.add("b");
+  await fleet.sync(1, "b");
+  const { code, stdout } = await run(
+    fleet.cluster.at(0),
+    rollout,
+    ["-resume", "-retry"],
+    "config:app",
+  );
+  assert.equal(code, 1);
+  assert.match(stdout, /b failed after/);
+  assert.doesNotMatch(stdout, /Nothing was pushed/);
+});
+
+Deno.test("a rejected push names a member that cannot restore its file", async () => {
+  await using fleet = await Fleet.start("a");
+  const file = fleet.fileOf("a");
+  Deno.writeTextFileSync(file, "installed\n");
+  // No file can be renamed over a directory.
+  await syncConfig(fleet.cluster.at(0), {
+    file,
+    verify: ["sh", "-c", `rm ${file} && mkdir -p ${file}/full; exit 1`],
+  });
+  assert.match(
+    (await fleet.push("one\n", "-batch=1")).stdout,
+    /\nNothing was pushed, but the file may still be on a\n {2}a: .+\n$/,
+  );
 });
 
 Deno.test("the waves of a push consist of the members that use the file", async () => {

@@ -72,6 +72,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
      * down.
      */
     let isNew = false;
+    /** Why the last `apply` failed. Without a version, that was after the old file was restored. */
+    let applyProblem: string | undefined;
     /** The version that was rolled back last, and why. */
     let refused: { sha256: string; error: PluginError } | undefined;
     const subscription = pushedFiles?.subscribe(config, () => {
@@ -85,6 +87,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         await runCommand(command);
       } catch (cause) {
         const { message } = cause as Error;
+        applyProblem = message;
         const error = new PluginError(message, { cause, isRefusal });
         if (isRefusal && isNew && sha256 !== undefined) {
           refused ??= { sha256, error };
@@ -120,18 +123,21 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       isStaged: () => isStaged,
       async check(candidate) {
         isNew = true;
+        applyProblem = undefined;
         await checkCandidate(check, candidate);
       },
       /** Reloads and tests the program. The host also calls this after a rollback. */
       async apply() {
+        applyProblem = undefined;
         // If a check has accepted the content, a failed reload only means that the program is down.
         if (reload !== undefined) await run(reload, check === undefined);
         if (verify !== undefined) await run(verify, true);
       },
-      onCycleEnd(problem) {
+      onCycleEnd(problem, hasGoodFile) {
         subscription?.report(
           sha256,
-          problem === absenceText ? undefined : problem,
+          problem === absenceText ? applyProblem : problem,
+          hasGoodFile,
         );
       },
       close: () => Promise.resolve(subscription?.close()),

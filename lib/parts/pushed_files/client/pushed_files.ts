@@ -146,17 +146,24 @@ export async function planWaves(
   };
 }
 
+/** What has gone wrong when a member rolled back. */
+export interface RollbackProblem {
+  readonly text: string;
+  /** Whether it has the file that it had before. If not, it may still have the staged one. */
+  readonly isRestored: boolean;
+}
+
 /**
  * Waits until members have rolled back a staged config, at most `ROLLBACK_MS`.
  *
  * @param nodes members that have tried the config
- * @returns the members that may still have it, each with the reason
+ * @returns the members at which something went wrong
  */
 export async function awaitRollback(
   client: RpcClient,
   name: string,
   nodes: readonly string[],
-): Promise<ReadonlyMap<string, string>> {
+): Promise<ReadonlyMap<string, RollbackProblem>> {
   const answers = new Map<string, PushedStatus>();
   let pending = nodes;
   await pollUntilClear(ROLLBACK_MS, async () => {
@@ -176,13 +183,22 @@ export async function awaitRollback(
   }));
 }
 
-function rollbackProblem(status: PushedStatus | undefined): string | undefined {
-  if (status === undefined) return "it does not answer";
-  const { state, isTrial, hasPlugin, isWanted, problem } = status;
-  if (isTrial || hasPlugin) return "it has not finished its rollback";
-  if (problem !== undefined) return problem;
+function rollbackProblem(
+  status: PushedStatus | undefined,
+): RollbackProblem | undefined {
+  const doubt = (text: string) => ({ text, isRestored: false });
+  if (status === undefined) return doubt("it does not answer");
+  const { state, isTrial, hasPlugin, isWanted, problem, isRestored } = status;
+  if (isTrial || hasPlugin) return doubt("it has not finished its rollback");
+  if (isRestored) {
+    const what = state === "none"
+      ? "its program failed after the revert"
+      : "it does not use the last pushed version";
+    return { text: `${what}: ${problem}`, isRestored };
+  }
+  if (problem !== undefined) return doubt(problem);
   return state === "none" && hasPlugin === undefined && isWanted !== false
-    ? "its agent, of 0.2.3 or earlier, does not revert a first version"
+    ? doubt("its agent, of 0.2.3 or earlier, does not revert a first version")
     : undefined;
 }
 
