@@ -30,6 +30,7 @@ import {
 } from "../../lib/parts/pushed_files/client/pushed_files.ts";
 import { ClientCluster } from "../../lib/parts/rollout/client/cluster.ts";
 import {
+  AbortedError,
   type MemberReport,
   namesIn,
   type Rollout,
@@ -107,16 +108,19 @@ export async function pushFile(
  * remaining waves.
  *
  * @returns `undefined` if the rollout runs handlers and is not a staged push
- * @throws {RolloutError} if the staged version can no longer be read
+ * @throws {RolloutError} if the staged version can no longer be read, or another one was pushed later
  */
 export async function completeStagedPush(
   call: AgentCall,
   client: RpcClient,
-  { name: event, payload, timeoutMs }: RolloutPlan,
+  plan: RolloutPlan,
 ): Promise<PushOutcome | undefined> {
+  const { name: event, payload, timeoutMs } = plan;
   const name = pushedNameOf(event);
   const reference = decodeFileReference(utf8Bytes(payload));
   if (name === undefined || reference === undefined) return undefined;
+  const later = await laterPush(client, plan);
+  if (later?.isSameFile === false) throw new AbortedError(later.text);
   let content: Uint8Array;
   try {
     content = await readVersion(client, name, reference);
@@ -134,23 +138,40 @@ export async function completeStagedPush(
   });
 }
 
-/**
- * Waits for the rollback after `serf rollout -resume` has stopped, and says what the members have.
- * The text is empty if an earlier command has pushed the file, because nothing rolls back then.
- */
+/** Waits for the rollback after `serf rollout -resume` has stopped, and says what the members have. */
 export async function rollbackText(
   call: AgentCall,
   client: RpcClient,
   { plan, members }: Rollout,
 ): Promise<string> {
-  const name = pushedNameOf(plan.name);
-  const reference = decodeFileReference(utf8Bytes(plan.payload));
-  if (name === undefined || reference === undefined) return "";
+  // Members that are waiting may have tried the file for an earlier command.
+  const { result, reasons } = await rollbackReport(call, client, plan, [
+    ...members.keys(),
+  ]);
+  return `${result}\n${reasons}`;
+}
+
+/** Finds a version that was pushed after a staged push began. It has ended the staging. */
+async function laterPush(
+  client: RpcClient,
+  plan: RolloutPlan,
+): Promise<
+  { readonly isSameFile: boolean; readonly text: string } | undefined
+> {
+  const name = pushedNameOf(plan.name) ?? "";
+  const staged = decodeFileReference(utf8Bytes(plan.payload));
   // An agent without `bodies_dir` lists no versions.
   const [newest] = await client.call(configVersions, { name }).catch(() => []);
-  if (newest?.sha256 === reference.sha256) return "";
-  const { result, reasons } = await rollbackReport(call, client, name, members);
-  return `${result}\n${reasons}`;
+  if (
+    newest === undefined || newest.pushedMs < (staged?.pushedMs ?? Infinity)
+  ) return undefined;
+  const isSameFile = newest.sha256 === staged?.sha256;
+  const text = isSameFile
+    ? "The file stays, because it was pushed earlier"
+    : `Nothing was pushed, because ${
+      newest.sha256.slice(0, 12)
+    } was pushed later`;
+  return { isSameFile, text };
 }
 
 function displaceOf({ values }: PushCall): readonly string[] {
@@ -276,6 +297,8 @@ async function pushInWaves(
     new ClientCluster(client, plan.name, selected),
     { kind: "new", plan },
     async () => {
+      const later = await laterPush(client, plan);
+      if (later?.isSameFile === false) throw new AbortedError("Cancelled");
       isPushing = true;
       code = await push();
     },
@@ -287,7 +310,8 @@ async function pushInWaves(
     );
   }
   const members = rollout?.members ?? new Map<string, MemberReport>();
-  const { result, reasons } = await rollbackReport(call, client, name, members);
+  const tried = namesIn(members, "running", "ok", "failed", "unknown");
+  const { result, reasons } = await rollbackReport(call, client, plan, tried);
   const counts = members.size === 0 ? "" : `: ${countsText(members)}`;
   const nodes = [...members]
     .map(([node, { state, text = "" }]) => ({ node, state, text }));
@@ -311,10 +335,12 @@ async function pushInWaves(
 async function rollbackReport(
   call: AgentCall,
   client: RpcClient,
-  name: string,
-  members: ReadonlyMap<string, MemberReport>,
+  plan: RolloutPlan,
+  tried: readonly string[],
 ): Promise<{ readonly result: string; readonly reasons: string }> {
-  const tried = namesIn(members, "running", "ok", "failed", "unknown");
+  const later = await laterPush(client, plan);
+  if (later !== undefined) return { result: later.text, reasons: "" };
+  const name = pushedNameOf(plan.name) ?? "";
   const problems = [
     ...await call.countDown(
       { what: "Waiting for the members to roll back", limitMs: ROLLBACK_MS },

@@ -155,12 +155,13 @@ Deno.test("a rejected push goes back to the last good file, and names a member t
     /\nNothing was pushed: all members have the files that they had before\n {2}a: it does not use the last pushed version: sh: exit status 1: one\n$/,
   );
   assert.ok(await hasContent(fleet.fileOf("a"), "one\n"));
-  // A resumed push waits for the revert, too.
-  const resume = ["-resume", "-retry"];
-  assert.match(
-    (await run(fleet.cluster.at(0), rollout, resume, "config:app")).stdout,
-    /\nStopped, .*\nNothing was pushed: all members have the files .*\n {2}a: it does not use/,
-  );
+  // A resume says the same, whether or not it has tried the file again.
+  for (const flags of [["-resume"], ["-resume", "-retry"]]) {
+    assert.match(
+      (await run(fleet.cluster.at(0), rollout, flags, "config:app")).stdout,
+      /\nStopped, .*\nNothing was pushed: all members have the files .*\n {2}a: it does not use/,
+    );
+  }
   assert.ok(await hasContent(fleet.fileOf("a"), "one\n"));
 });
 
@@ -177,7 +178,19 @@ Deno.test("a resume that fails after the push does not deny the push", async () 
   );
   assert.equal(code, 1);
   assert.match(stdout, /b failed after/);
+  assert.match(stdout, /\nThe file stays, because it was pushed earlier\n/);
   assert.doesNotMatch(stdout, /Nothing was pushed/);
+});
+
+Deno.test("a resume does not bring back a file that a later push has replaced", async () => {
+  await using fleet = await Fleet.start("a");
+  assert.equal((await fleet.push("one\n", "-batch=1")).code, 0);
+  assert.equal((await fleet.push("two\n")).code, 0);
+  const agent = fleet.cluster.at(0);
+  const { code, stdout } = await run(agent, rollout, ["-resume"], "config:app");
+  assert.equal(fleet.loads("a"), "one\ntwo\n");
+  assert.equal(code, 1);
+  assert.match(stdout, /Nothing was pushed, because \w{12} was pushed later/);
 });
 
 Deno.test("a rejected push names a member that cannot restore its file", async () => {
@@ -297,6 +310,27 @@ Deno.test("of two pushes in waves, the second is refused; a push to all ends the
   );
   assert.equal(fleet.loads("a"), "one\ntwo\nfour\n");
   assert.equal(fleet.loads("b"), "one\nfour\n");
+});
+
+Deno.test("a push to all that repairs the last wave is not overwritten by the staged file", async () => {
+  await using fleet = await Fleet.start("a");
+  const exec = `! grep -s fatal ${fleet.fileOf("a")} || exit 2`;
+  await fleet.cluster.at(0).reload({
+    checks: [new Map([["name", "web"], ["exec", exec]])],
+  });
+  await fleet.sync(0, "a");
+  await fleet.push("one\n");
+  const staged = fleet.push("fatal\n", "-canary=a");
+  const { checks } = fleet.cluster.at(0).agent.services;
+  await until("the check to fail", () => checks?.failing().length === 1);
+  await fleet.push("two\n");
+  const { code, stdout } = await staged;
+  assert.equal(fleet.loads("a"), "one\nfatal\ntwo\n");
+  assert.equal(code, 1);
+  assert.match(
+    stdout,
+    /\nNothing was pushed, because \w{12} was pushed later\n$/,
+  );
 });
 
 /** Runs the push of a command that is killed when the canary has the file. */

@@ -158,7 +158,7 @@ export class RolloutCoordinator {
     return this.#cause instanceof UnverifiedError;
   }
 
-  /** Whether the rollout was ended with `-abort`. */
+  /** Whether the rollout was ended on purpose. */
   get wasAborted(): boolean {
     return this.#cause instanceof AbortedError;
   }
@@ -230,7 +230,7 @@ export class RolloutCoordinator {
   async #revert(): Promise<void> {
     const [rollout, traffic] = [this.#rollout, this.#traffic];
     if (!rollout || !traffic || !pushedNameOf(rollout.plan.name)) return;
-    // An abort has ended all leases already.
+    // After an abort, no member has the staged file any more.
     if (this.#isConcluded || this.wasAborted) return;
     await revertInWaves(this.cluster, rollout, traffic, {
       by: this.#by,

@@ -44,7 +44,7 @@ export class LastServerError extends RolloutError {
 /** No deployed member has shown that the release works. `-force` overrides it. */
 export class UnverifiedError extends RolloutError {}
 
-/** The rollout was ended on purpose, with `-abort`. */
+/** The rollout was ended on purpose: with `-abort`, or a staged push by a plain one. */
 export class AbortedError extends RolloutError {}
 
 /** Converts a member's refusal of a request that needs the lease. */
