@@ -11,7 +11,7 @@ import { serf } from "../tools/command.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
 import { type EntryJson, rawEntry } from "../tools/plugins/harness.ts";
 import type { Outcome } from "../tools/run.ts";
-import { until } from "../tools/until.ts";
+import { pause, until } from "../tools/until.ts";
 
 /** The agent of a load balancer, and servers that allow drains. */
 class Site implements AsyncDisposable {
@@ -89,6 +89,21 @@ Deno.test("serf drain -wait ends when a slow load balancer has the change", asyn
     assert.equal((await site.drain("-wait", "-undo", name)).code, 0);
     assert.deepEqual(drained(), []);
   }
+});
+
+Deno.test("serf drain -wait -undo waits for the server's checks, even if no load balancer objects", async () => {
+  await using site = await Site.start({ w1: { check: "critical:web" } });
+  const agent = site.agents.get("w1") as TestAgent;
+  await site.drain("w1");
+  let isRepaired = false;
+  const undo = site.drain("-wait", "-undo", "w1")
+    .then(({ code }) => [code, isRepaired]);
+  await until("the undo", () => !site.isDrained("w1"));
+  // A command that did not wait would end in this time.
+  await pause(2_000);
+  isRepaired = true;
+  await serf(["tags", "-delete=check"], { agent });
+  assert.deepEqual(await undo, [0, true]);
 });
 
 Deno.test("serf drain -wait refuses the last available server, unless it is forced", async () => {

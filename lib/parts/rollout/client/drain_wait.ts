@@ -9,7 +9,7 @@ import type { RpcClient } from "../../../api/rpc_client.ts";
 import { pollUntilClear } from "../../../client_side/polling.ts";
 import { formatDuration } from "../../../kit/duration.ts";
 import { oneLine } from "../../../kit/visible.ts";
-import { roleOfMember } from "../../../views/member.ts";
+import { healthOf, roleOfMember } from "../../../views/member.ts";
 import {
   drain,
   type DrainOutcome,
@@ -68,7 +68,8 @@ export async function drainAndWait(
   const outcome = await (isForced ? drain : setDrain)(client, order);
   const check = balancers.check(isDraining);
   const late = await pollUntilClear(BALANCERS_MS, async () => {
-    const waitReason = await check([node]);
+    const waitReason = await check([node]) ??
+      (isDraining ? undefined : await criticalText(cluster, node));
     const group = await groupInNeed();
     if (group === undefined) return waitReason;
     await setDrain(client, { node, isDraining: false, reason: "" });
@@ -86,6 +87,18 @@ export async function drainAndWait(
   if (absent.length === 0) return outcome;
   const warning = oneLine(absentBalancersText(absent));
   return { ...outcome, warnings: [...outcome.warnings, warning] };
+}
+
+/** Says why a member is critical. While no server is healthy, load balancers use it all the same. */
+async function criticalText(
+  cluster: RolloutCluster,
+  node: string,
+): Promise<string | undefined> {
+  const member = (await cluster.members()).find(({ name }) => name === node);
+  const health = member && healthOf(member);
+  return health?.state === "critical"
+    ? `it is critical: ${health.checks.join(", ")}`
+    : undefined;
 }
 
 /** The absent members that do not have this role. Each of them may run a load balancer. */
