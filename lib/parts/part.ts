@@ -337,6 +337,8 @@ export const VERIFICATION_ABORTED = "aborted before its checks had passed";
 export interface ServiceHealth {
   /** The names of the checks whose last result was critical, or that count so without a result. */
   failing(): readonly string[];
+  /** Runs all checks that can be run, and waits for their results. */
+  runAll(): Promise<unknown>;
   /**
    * Runs the checks repeatedly until they pass, or the services have had enough time to start.
    *

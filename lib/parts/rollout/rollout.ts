@@ -455,7 +455,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     // Store that the deploy has begun before the handlers run. They may stop the agent, and the
     // member must then stay drained after the restart.
     if (drains) await tags.stepRollout("deploy", name);
-    const attempt = this.#verifier.begin(rollout);
+    const attempt = await this.#verifier.begin(rollout);
     const event = { ...query, name, payload: utf8Bytes(payload) };
     const result = await handlers.perform(event, stopSignal);
     let { failure } = result;
@@ -484,11 +484,11 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /** Returns the verification for a staged config: the checks that pass now must pass again. */
-  #checksAfterStaging(
+  async #checksAfterStaging(
     rollout: MemberRollout,
     order: RunRequest,
-  ): () => Promise<string | undefined> {
-    const attempt = this.#verifier.begin(rollout);
+  ): Promise<() => Promise<string | undefined>> {
+    const attempt = await this.#verifier.begin(rollout);
     return () => this.#verifyUnlessForced(attempt, order);
   }
 
@@ -520,7 +520,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
           rollout,
           staged,
           stopSignal,
-          this.#checksAfterStaging(rollout, order),
+          await this.#checksAfterStaging(rollout, order),
         )
         : await this.#deploy(rollout, order);
     } catch (error) {

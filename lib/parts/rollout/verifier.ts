@@ -42,19 +42,23 @@ export class DeployVerifier {
   /**
    * Records which checks fail before the handlers run. If the previous attempt has failed, the
    * checks that it broke must pass again. Otherwise a bad release would succeed at its second
-   * attempt.
+   * attempt. At a drained member, which an operator may have given up, that holds only for the same
+   * payload.
    */
-  begin(rollout: MemberRollout): Attempt {
+  async begin(rollout: MemberRollout): Promise<Attempt> {
     this.#stopRecheck.abort();
-    const { name } = rollout.plan;
+    const { name, payload } = rollout.plan;
+    const wasDrainedByOperator = this.member.isDrainedByOperator();
+    // The operator may have stopped or started the service a moment ago.
+    if (wasDrainedByOperator) await this.member.checks()?.runAll();
     const failing = this.member.checks()?.failing() ?? [];
     const previous = this.#attempts.get(name);
     const hasFailed = previous !== undefined &&
-      previous.rollout.state !== "ok" && !this.#isDrainedSince(previous);
+      previous.rollout.state !== "ok" && !this.#isDrainedSince(previous) &&
+      (!wasDrainedByOperator || previous.rollout.plan.payload === payload);
     const failingBefore = hasFailed
       ? failing.filter((check) => previous.failingBefore.includes(check))
       : failing;
-    const wasDrainedByOperator = this.member.isDrainedByOperator();
     const attempt = { rollout, failingBefore, wasDrainedByOperator };
     this.#attempts.delete(name);
     this.#attempts.set(name, attempt);

@@ -22,6 +22,9 @@ const PLAN: RolloutPlan = {
 
 class Member {
   failing: string[] = [];
+  /** What the checks found when they last ran, if the service has changed since. */
+  stale: string[] | undefined;
+  payload = "";
   isDrained = false;
   isClosed = false;
   canary = "";
@@ -34,7 +37,8 @@ class Member {
     name: () => "web1",
     isDrainedByOperator: () => this.isDrained,
     checks: () => ({
-      failing: () => this.failing,
+      failing: () => this.stale ?? this.failing,
+      runAll: () => Promise.resolve(this.stale = undefined),
       verify: ({ ignored }) =>
         Promise.resolve(
           this.isClosed
@@ -52,11 +56,11 @@ class Member {
   /** Runs a rollout after whose handler these checks fail. */
   async deploy(...failing: string[]): Promise<MemberRollout> {
     const from = { id: `${++this.#deploys}`, by: "command" };
-    const plan = { ...PLAN, canary: this.canary };
+    const plan = { ...PLAN, canary: this.canary, payload: this.payload };
     this.#stateMachine.handle({ do: "begin", ...from, plan }, 0, 0);
     const { task } = this.#stateMachine.handle({ do: "run", ...from }, 0, 0);
     assert.ok(task);
-    const attempt = this.verifier.begin(task.rollout);
+    const attempt = await this.verifier.begin(task.rollout);
     this.failing = failing;
     const { signal } = new AbortController();
     const failure = await this.verifier.verify(attempt, false, signal);
@@ -138,4 +142,21 @@ Deno.test("a member that is drained after a failed deploy does not stop the next
   member.isDrained = true;
   assert.equal((await member.deploy("web")).state, "ok");
   assert.equal(member.verified, "some");
+});
+
+Deno.test("a drained member that a deploy has broken stops only the same release", async () => {
+  const member = new Member();
+  member.isDrained = true;
+  assert.equal((await member.deploy("web")).state, "failed");
+  member.payload = "next";
+  assert.equal((await member.deploy("web")).state, "ok");
+});
+
+Deno.test("a drained member notices that its service was just stopped or started", async () => {
+  const member = new Member();
+  member.isDrained = true;
+  [member.stale, member.failing] = [[], ["web"]];
+  assert.equal((await member.deploy("web")).state, "ok");
+  [member.stale, member.failing] = [["web"], []];
+  assert.equal((await member.deploy("web")).state, "failed");
 });

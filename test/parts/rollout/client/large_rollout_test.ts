@@ -91,7 +91,7 @@ class Fleet {
         this.deployedMs.set(name, this.cluster.clock.nowMs);
         const drains = rollout.plan.drainMs !== undefined;
         const { signal } = new AbortController();
-        const failure = await verifier.verify(attempt, drains, signal);
+        const failure = await verifier.verify(await attempt, drains, signal);
         rollout.ended(failure === undefined, failure ?? text, ms);
       };
       return Object.create(rollout, {
@@ -126,6 +126,7 @@ class Fleet {
     };
     return {
       failing: () => this.sick.has(name) ? ["web"] : [],
+      runAll: () => Promise.resolve(),
       verify: (options) =>
         verifyChecks([check], probe, options, {
           now: () => clock.nowMs,
