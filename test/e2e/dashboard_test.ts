@@ -226,7 +226,9 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await n2.succeed("ours", "check", ["fail", "job0"]);
       await n2.succeed("ours", "check", ["pass", "job0"]);
     }
-    await problems.getByText("n2 passes its checks again").waitFor();
+    // If the overview has asked just before the last pass, it asks again only after a minute.
+    await problems.getByText("n2 passes its checks again")
+      .waitFor({ timeout: 150_000 });
     await row("n2").getByText("damped").click();
     await page.locator(".member-checks")
       .getByText("passes again, but counts as failed until").waitFor();

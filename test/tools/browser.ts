@@ -16,7 +16,12 @@ interface Locator {
   getByLabel(text: Pattern): Locator;
   locator(selector: string): Locator;
   filter(options: { readonly has: Locator }): Locator;
-  waitFor(options?: { readonly state: "attached" | "detached" }): Promise<void>;
+  waitFor(
+    options?: {
+      readonly state?: "attached" | "detached";
+      readonly timeout?: number;
+    },
+  ): Promise<void>;
   click(): Promise<void>;
   dblclick(): Promise<void>;
   boundingBox(): Promise<Record<"x" | "y" | "width" | "height", number> | null>;
