@@ -83,5 +83,7 @@ testCluster("a key is not changed while a member cannot save it", async (
       const { stdout } = await again.command("ours", "members", []);
       return /^a .* alive/m.test(stdout);
     });
+    // It would make its directories again when the disk is unmounted.
+    await again.process.kill();
   });
 }, { ignore });
