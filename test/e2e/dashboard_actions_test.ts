@@ -351,7 +351,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await dialog.getByText("It is unknown whether the action").waitFor();
   });
   await step("it warns before it forgets a retained server", async () => {
-    const tags = { role: "db", port: "5432" };
+    const tags = { role: "db", port: `${cluster.takeAddress().port}` };
     const last = await cluster.start({ ...options, name: "db2", tags, join });
     await cluster.eventually(
       "the list has it",
