@@ -81,6 +81,9 @@ export class DeployVerifier {
     if (checks === undefined) return undefined;
     const { rollout, failingBefore } = attempt;
     const isCanary = rollout.plan.canary === this.member.name();
+    const isRequired = isCanary || rollout.plan.drainMs !== undefined;
+    // A handler may drain its own member, and then stop the service.
+    if (!isRequired && this.#isDrainedSince(attempt)) return undefined;
     const ignored = getsTrafficBack || isCanary ? [] : failingBefore;
     const failure = await checks.verify({
       ignored,

@@ -26,6 +26,7 @@ class Member {
   stale: string[] | undefined;
   payload = "";
   isDrained = false;
+  drainsInHandler = false;
   isClosed = false;
   canary = "";
   #deploys = 0;
@@ -62,6 +63,7 @@ class Member {
     assert.ok(task);
     const attempt = await this.verifier.begin(task.rollout);
     this.failing = failing;
+    this.isDrained ||= this.drainsInHandler;
     const { signal } = new AbortController();
     const failure = await this.verifier.verify(attempt, false, signal);
     task.rollout.ended(failure === undefined, "", 1);
@@ -159,4 +161,13 @@ Deno.test("a drained member notices that its service was just stopped or started
   assert.equal((await member.deploy("web")).state, "ok");
   [member.stale, member.failing] = [["web"], []];
   assert.equal((await member.deploy("web")).state, "failed");
+});
+
+Deno.test("a handler may drain its member and stop the service, except at the canary", async () => {
+  for (const [canary, state] of [["", "ok"], ["web1", "failed"]] as const) {
+    const member = new Member();
+    member.canary = canary;
+    member.drainsInHandler = true;
+    assert.equal((await member.deploy("web")).state, state);
+  }
 });

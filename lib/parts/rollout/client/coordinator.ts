@@ -230,7 +230,7 @@ export class RolloutCoordinator {
   async #revert(): Promise<void> {
     const [rollout, traffic] = [this.#rollout, this.#traffic];
     if (!rollout || !traffic || !pushedNameOf(rollout.plan.name)) return;
-    // After an abort, no member has the staged file any more.
+    // An abort, or a later push, has ended the staging on all members at once.
     if (this.#isConcluded || this.wasAborted) return;
     await revertInWaves(this.cluster, rollout, traffic, {
       by: this.#by,
