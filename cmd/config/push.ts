@@ -167,7 +167,7 @@ async function laterPush(
   ) return undefined;
   const isSameFile = newest.sha256 === staged?.sha256;
   const text = isSameFile
-    ? "The file stays, because it was pushed earlier"
+    ? "The file stays, because another command has pushed it"
     : `Nothing was pushed, because ${
       newest.sha256.slice(0, 12)
     } was pushed later`;
@@ -338,6 +338,7 @@ async function rollbackReport(
   plan: RolloutPlan,
   tried: readonly string[],
 ): Promise<{ readonly result: string; readonly reasons: string }> {
+  if (tried.length === 0) return { result: "Nothing was pushed", reasons: "" };
   const later = await laterPush(client, plan);
   if (later !== undefined) return { result: later.text, reasons: "" };
   const name = pushedNameOf(plan.name) ?? "";

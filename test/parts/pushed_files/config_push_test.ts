@@ -178,7 +178,10 @@ Deno.test("a resume that fails after the push does not deny the push", async () 
   );
   assert.equal(code, 1);
   assert.match(stdout, /b failed after/);
-  assert.match(stdout, /\nThe file stays, because it was pushed earlier\n/);
+  assert.match(
+    stdout,
+    /\nThe file stays, because another command has pushed it\n/,
+  );
   assert.doesNotMatch(stdout, /Nothing was pushed/);
 });
 
@@ -299,6 +302,7 @@ Deno.test("of two pushes in waves, the second is refused; a push to all ends the
   const refused = await fleet.push("three\n", "-canary=b");
   assert.equal(refused.code, 1);
   assert.match(refused.stdout, /is busy with rollout \w+ of config:app/);
+  assert.match(refused.stdout, /\nNothing was pushed\n$/);
   const urgent = await fleet.push("four\n");
   assert.equal(urgent.code, 0, urgent.stdout);
   const stopped = await slow;
