@@ -266,6 +266,25 @@ Deno.test("serf rollout may stop the service only if all selected members are dr
   assert.deepEqual(fleet.log, []);
 });
 
+Deno.test("serf rollout warns if a member is drained during its deploy", async () => {
+  await using fleet = await Fleet.start("n1");
+  const [agent] = fleet.agents as [TestAgent];
+  await agent.reload({
+    eventHandlers: [
+      `query:deploy=cd ${fleet.folder.path}; echo begun > log; ` +
+      "until [ -e drained ]; do sleep 0.05; done",
+    ],
+    checks: [new Map([["name", "web"], ["exec", "true"]])],
+  });
+  const work = fleet.rollout(0, "deploy");
+  await until("the handler", () => fleet.log.includes("begun"));
+  await serf(["drain"], { agent });
+  fleet.folder.write("drained", "");
+  const { code, stderr } = await work;
+  assert.equal(code, 0);
+  assert.match(stderr, /n1 was drained during its deploy, so its checks are/);
+});
+
 Deno.test("serf rollout keeps a server in the list of a plug-in, and names who is away", async () => {
   await using fleet = await Fleet.start("n1", "n2", "n3", "n4");
   const [n1, n2, , n4] = fleet.agents as [

@@ -531,8 +531,14 @@ export class RolloutCoordinator {
       return pending.length === 0 ? undefined : pending;
     }, this.cluster);
     for (const node of this.#inState(nodes, "ok")) {
-      const { isDrained } = this.#members.get(node) ?? {};
+      const { isDrained, verified } = this.#members.get(node) ?? {};
       if (isDrained) this.screen?.remark(node, "stays drained");
+      const isUnchecked = drainMs === undefined && verified === undefined;
+      if (isDrained && isUnchecked && !traffic.wasDrained(node)) {
+        this.options.warn?.(
+          `${node} was drained during its deploy, so its checks are ignored`,
+        );
+      }
       const isUndone = isDrained === undefined && traffic.wasDrained(node);
       if (isUndone && drainMs !== undefined) {
         this.options.warn?.(
