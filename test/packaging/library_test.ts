@@ -390,6 +390,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "ade7060",
       "10dfaf4",
       "12b2982",
+      "fc65753",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

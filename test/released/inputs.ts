@@ -15,7 +15,8 @@ export type Release =
   | "0.2.0"
   | "0.2.1"
   | "0.2.2"
-  | "0.2.3";
+  | "0.2.3"
+  | "0.2.4";
 
 export interface Input {
   readonly what: string;

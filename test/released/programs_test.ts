@@ -31,6 +31,7 @@ const PROGRAMS = {
   ade7060: ["http", "control"],
   "10dfaf4": ["http", "control"],
   "12b2982": ["http", "control"],
+  fc65753: ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 
