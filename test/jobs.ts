@@ -8,14 +8,16 @@
  * moment stay taken.
  *
  * Every test runs with Deno's checks for leaks: it fails if it leaves a file, a socket, a process,
- * a timer or an operation behind. Each test runs once, because a second try would hide races.
+ * a timer or an operation behind. Each test runs once, because a second try would hide races. A job
+ * that exceeds its time limit is ended, and fails.
  */
 
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { runJobProcess } from "./job_process.ts";
 import type { Job, Plan } from "./plan.ts";
 import { progressLine, type Result, resultOf } from "./results.ts";
-import { needsBrowser } from "./tiers.ts";
+import { needsBrowser, type Tier } from "./tiers.ts";
 import { SHORT_TIER, SKIPPED_FILE } from "./tools/programs.ts";
 import { ROOT } from "./tools/run.ts";
 
@@ -29,12 +31,20 @@ const LEAK_CHECKS = [
   "--preload=./test/after_each.ts",
 ];
 const EXAMPLES = "examples";
+/** After this time a job counts as hung. It leaves room for a slow or busy machine. */
+const LIMIT_SECONDS: Readonly<Record<Tier, number>> = {
+  short: 600,
+  slow: 1_800,
+  long: 1_800,
+};
 
 export interface JobOptions {
   /** For `deno test`, as the user gave them. */
   readonly flags: readonly string[];
   /** Variables for all tests. */
   readonly env: Readonly<Record<string, string>>;
+  /** Replaces the time limits of both tiers for a job. */
+  readonly limitSeconds: number | undefined;
   /** Ends the running tests and their agents. No further job begins. */
   readonly signal: AbortSignal;
 }
@@ -113,7 +123,7 @@ export class JobRunner implements Disposable {
     const env = tier === "short"
       ? { [SHORT_TIER]: "1", TMPDIR: this.#temporary }
       : { [SHORT_TIER]: "" };
-    await this.#runTests(name, args, env);
+    await this.#runTests({ name, tier }, args, env);
   }
 
   /** Writes a file that imports others, and returns its path. */
@@ -129,7 +139,7 @@ export class JobRunner implements Disposable {
   async #runExamples(files: readonly string[]): Promise<void> {
     const config = `${this.#scratch}/examples.json`;
     Deno.writeTextFileSync(config, JSON.stringify(exampleConfig()));
-    await this.#runTests(EXAMPLES, [
+    await this.#runTests({ name: EXAMPLES, tier: "long" }, [
       ...[`--config=${config}`, "--no-lock", "--doc"],
       ...this.#options.flags,
       ...files,
@@ -137,36 +147,31 @@ export class JobRunner implements Disposable {
   }
 
   async #runTests(
-    name: string,
+    { name, tier }: Pick<Job, "name" | "tier">,
     args: readonly string[],
     env: Readonly<Record<string, string>>,
   ): Promise<void> {
-    const { signal } = this.#options;
+    const { signal, limitSeconds = LIMIT_SECONDS[tier] } = this.#options;
     if (signal.aborted) return;
     const startMs = performance.now();
     const { isSingleFile } = this;
-    const child = new Deno.Command(Deno.execPath(), {
-      args: [
-        ...["test", "-A", "--permit-no-files", ...LEAK_CHECKS],
-        // With this flag, the result of each test is one whole line.
-        ...(isSingleFile ? [] : ["--parallel"]),
-        ...args,
-      ],
-      cwd: ROOT,
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(), limitSeconds * 1_000);
+    const output = await runJobProcess([
+      ...["test", "-A", "--permit-no-files", ...LEAK_CHECKS],
+      // With this flag, the result of each test is one whole line.
+      ...(isSingleFile ? [] : ["--parallel"]),
+      ...args,
+    ], {
       env: { ...this.#options.env, ...env, [SKIPPED_FILE]: this.#notes },
-      stdin: "null",
-      stdout: "piped",
-      stderr: "piped",
-      signal,
-    }).spawn();
-    const [stdout, stderr, { success }] = await Promise.all([
-      readText(child.stdout, isSingleFile),
-      readText(child.stderr, isSingleFile),
-      child.status,
-    ]);
+      onOutput: isSingleFile ? write : () => {},
+      interrupt: signal,
+      timeout: timeout.signal,
+    });
+    clearTimeout(timer);
     if (signal.aborted) return;
     const seconds = (performance.now() - startMs) / 1_000;
-    const result = resultOf({ success, stdout, stderr }, seconds);
+    const result = resultOf(output, seconds);
     this.results.set(name, result);
     if (isSingleFile) return;
     const { jobs, examples } = this.#plan;
@@ -195,18 +200,6 @@ function exampleConfig(): object {
     compilerOptions: { ...compilerOptions, noUnusedLocals: false },
     imports: { ...imports, ...Object.fromEntries(entries) },
   };
-}
-
-async function readText(
-  stream: ReadableStream<Uint8Array<ArrayBuffer>>,
-  isShown: boolean,
-): Promise<string> {
-  let text = "";
-  for await (const piece of stream.pipeThrough(new TextDecoderStream())) {
-    if (isShown) write(piece);
-    text += piece;
-  }
-  return text;
 }
 
 /** Writes to standard output. */

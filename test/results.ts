@@ -21,12 +21,15 @@ export interface Result {
   readonly errors: string;
   /** The names of the skipped tests, and of skipped steps. */
   readonly skippedTests: readonly string[];
+  /** Whether it was ended at its time limit. The tests that were running then count as failed. */
+  readonly hasHung: boolean;
   readonly seconds: number;
 }
 
 /** What a process of `deno test` has left. */
 export interface TestOutput {
   readonly success: boolean;
+  readonly hasHung: boolean;
   readonly stdout: string;
   readonly stderr: string;
 }
@@ -36,13 +39,18 @@ export function resultOf(output: TestOutput, seconds: number): Result {
   const counts = countsOf(text);
   // A file that cannot be loaded, or a leak, may leave no failed test in the summary.
   const failed = output.success ? counts.failed : Math.max(1, counts.failed);
-  const [, failures = ""] = /^ FAILURES $(.*?)^FAILED \|/ms.exec(text) ?? [];
+  const { hasHung } = output;
+  const failedList = hasHung
+    ? /The following tests were pending:$(.*)/ms
+    : /^ FAILURES $(.*?)^FAILED \|/ms;
+  const [, failures = ""] = failedList.exec(text) ?? [];
   const skipped = /^(?:\S+ => )?\s*(.*) \.\.\. ignored(?: \(.*\))?$/gm;
   return {
     counts: { ...counts, failed },
     failedTests: failures.split("\n").filter((line) => line !== ""),
     errors: failed > 0 ? errorsIn(text, withoutColours(output.stderr)) : "",
     skippedTests: [...text.matchAll(skipped)].map(([, name = ""]) => name),
+    hasHung,
     seconds,
   };
 }

@@ -36,6 +36,7 @@ const USAGE = `Usage: deno task test [FLAG ...]           the short tier
   --no-check      skips the check of types
   --no-install    does not install the programs that the long tier needs
   --ci            fails if a test is skipped, unless test/skips.ts allows it
+  --job-limit=N   ends a job after N seconds (short tier: 600, long tier: 1800)
   --write-times   updates test/times.json, which decides the order of the jobs
 
 Other flags go to deno test, such as --filter=NAME or --trace-leaks. Their
@@ -49,6 +50,7 @@ const OWN_FLAGS = [
   "--ci",
   "--write-times",
 ];
+const JOB_LIMIT = "--job-limit";
 /** The tests that must run the executable. Others in the short tier can run the source. */
 const SMOKE_TESTS = "test/smoke";
 
@@ -62,6 +64,8 @@ interface Call {
   readonly checksTypes: boolean;
   readonly forbidsSkips: boolean;
   readonly writesTimes: boolean;
+  /** As the user typed it. */
+  readonly jobLimit: string | undefined;
 }
 
 /** A step before the tests has failed. */
@@ -71,6 +75,9 @@ class PreparationError extends Error {}
 function problemOf(args: readonly string[], call: Call): string | undefined {
   const { paths, flags, scope, writesTimes } = call;
   if (args.includes("--filter")) return "write --filter=NAME";
+  if (!/^[1-9]\d{0,5}$/.test(call.jobLimit ?? "1")) {
+    return `write ${JOB_LIMIT}=SECONDS, from 1 to 999999`;
+  }
   const wrong = paths.find((path) => !existsSync(path));
   if (wrong !== undefined) return `there is no file or directory "${wrong}"`;
   if (args.includes("--quick") && args.includes("--long")) {
@@ -89,16 +96,19 @@ function callOf(args: readonly string[]): Call {
   let scope: Scope = has("--all") || paths.length > 0 ? "all" : "short";
   if (has("--long")) scope = "long";
   if (has("--quick")) scope = "short";
+  const limit = args.findLast((arg) => arg.startsWith(JOB_LIMIT));
   return {
     paths,
     flags: args.filter((arg) =>
-      arg.startsWith("-") && !OWN_FLAGS.includes(arg)
+      arg.startsWith("-") && !OWN_FLAGS.includes(arg) &&
+      !arg.startsWith(JOB_LIMIT)
     ),
     scope,
     installs: !has("--no-install"),
     checksTypes: (scope === "all" || has("--quick")) && !has("--no-check"),
     forbidsSkips: has("--ci"),
     writesTimes: has("--write-times"),
+    jobLimit: limit?.slice(`${JOB_LIMIT}=`.length),
   };
 }
 
@@ -168,6 +178,11 @@ async function report(call: Call, runner: JobRunner): Promise<Counts> {
     );
   }
   list(
+    `Jobs that were ended at their time limit (${JOB_LIMIT}):`,
+    results.filter(([, { hasHung }]) => hasHung)
+      .map(([name, { seconds }]) => `${name}, after ${seconds.toFixed(0)} s`),
+  );
+  list(
     "Skipped tests:",
     results.flatMap(([name, { skippedTests }]) =>
       skippedTests.map((test) => `${name}: ${test}`)
@@ -195,13 +210,14 @@ simulations, and tests that need other programs, root or the Git history.
 
 /** @returns whether all tests have passed */
 async function runTests(call: Call, signal: AbortSignal): Promise<boolean> {
-  const { paths, scope, flags } = call;
+  const { paths, scope, flags, jobLimit } = call;
   if (scope !== "short" && paths.length === 0) await preparePrograms(call);
   const plan = planOf(paths, scope);
   if (call.checksTypes) await checkTypes(call, plan);
   using executable = await buildExecutable(plan);
   const env = executable?.env ?? {};
-  using runner = new JobRunner(plan, { flags, env, signal });
+  const limitSeconds = jobLimit === undefined ? undefined : Number(jobLimit);
+  using runner = new JobRunner(plan, { flags, env, limitSeconds, signal });
   await runner.run();
   const counts = await report(call, runner);
   write(`\n${executable?.description ?? ""}`);

@@ -22,7 +22,7 @@ import { type Outcome, run } from "./tools/run.ts";
 const TOOLS = new URL("tools", import.meta.url);
 
 function resultOfText(stdout: string, success = true, stderr = ""): Result {
-  return resultOf({ success, stdout, stderr }, 0);
+  return resultOf({ success, hasHung: false, stdout, stderr }, 0);
 }
 
 function filesOf({ jobs }: Plan): string[] {
@@ -178,6 +178,21 @@ Deno.test("the short tier leaves no temporary file, and refuses a hidden need", 
   );
 });
 
+Deno.test("a job that hangs is named and fails the run, in both tiers", async () => {
+  const test =
+    `Deno.test("it", () => new Promise(() => setInterval(() => {}, 1_000)));`;
+  using folder = tempFolder({
+    "a_test.ts": test,
+    "b_test.ts": `/**\n * @slow it never ends\n */\n${test}`,
+  });
+  const { code, stdout } = await runTests("--job-limit=1", folder.path);
+  assert.match(
+    stdout,
+    /\nJobs that were ended at their time limit .*\n( {2}.*[ab]_test.ts, after \d+ s\n){2}\n0 passed, 2 failed\n$/,
+  );
+  assert.equal(code, 1);
+});
+
 Deno.test("timesAfter() keeps a time until it has changed much, and long files alone", () => {
   const old = { "a_test.ts": 20, "b_test.ts": 20, "gone_test.ts": 90 };
   const seconds = {
@@ -305,6 +320,7 @@ Deno.test("arguments that would run other tests than intended are refused", asyn
   const refusals = {
     "test/kit --filter ring": "write --filter=NAME",
     "test/swimm": 'there is no file or directory "test/swimm"',
+    "--job-limit=soon": "write --job-limit=SECONDS, from 1 to 999999",
     "--quick --long": "--quick and --long exclude each other",
   };
   for (const [args, reason] of Object.entries(refusals)) {

@@ -14,6 +14,7 @@ import {
   unpackedIn,
   Workshop,
 } from "./workshop.ts";
+import { endProcess } from "../tools/process_tree.ts";
 
 /** Above what Linux and macOS number processes with by default. */
 const DEAD = 99_999_999;
@@ -218,9 +219,9 @@ testUnpacking(
         () =>
           exists(cache) && namesIn(cache).some((x) => x.startsWith(".new-")),
       );
-      child.kill(signal);
+      const ended = endProcess(child, signal);
       Deno.writeTextFileSync(permit, "");
-      const { signal: seen } = await child.output();
+      const [{ signal: seen }] = await Promise.all([ended, child.output()]);
       assert.equal(seen, signal);
       assert.deepEqual(namesIn(cache), []);
       Deno.removeSync(permit);

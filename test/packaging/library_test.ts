@@ -27,6 +27,7 @@ import {
 } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { endProcess } from "../tools/process_tree.ts";
 import { read, serf } from "./tools.ts";
 
 const DENO = [Deno.execPath(), "run", "-A", "--unstable-net", "--cached-only"];
@@ -147,8 +148,7 @@ class Instance {
 
   /** @returns the exit code */
   async end(signal: "SIGTERM" | "SIGKILL"): Promise<number> {
-    this.#child.kill(signal);
-    const { code } = await this.#child.status;
+    const { code } = await endProcess(this.#child, signal);
     await this.#input.close().catch(() => {});
     await this.#ended;
     return code;

@@ -21,7 +21,7 @@ Deno.test(
     const [, init] = /--target=(\d+)/.exec(Deno.readTextFileSync(script)) ?? [];
     assert.ok(existsSync(`/proc/${init}/root/etc`));
     machines.signal("SIGTERM");
-    await machines.exited;
+    await machines.ended();
     assert.ok(!existsSync(`/proc/${init}/root/etc`), "its systemd still runs");
     assert.ok(!existsSync(script));
   },

@@ -54,6 +54,6 @@ Deno.test("the smoke test does not wait for the child of a killed script", async
     await script.kill();
     assert.ok(script.hasSurvivor);
   } finally {
-    Deno.kill(Number(script.text));
+    Deno.kill(Number(script.text), "SIGKILL");
   }
 });

@@ -8,6 +8,7 @@ import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { untangled } from "./e2e/console_text.ts";
 import { commandOf, type Program } from "./serf.ts";
 import { until } from "./until.ts";
+import { endProcess } from "./process_tree.ts";
 
 /** The last line of an agent's start. It has joined by then, if it was asked to. */
 export const READY = "Log data will now stream in as it occurs:\n\n";
@@ -155,6 +156,12 @@ export class Process implements AsyncDisposable {
   async ended(): Promise<Deno.CommandStatus> {
     await this.#until("its end", () => this.#status !== undefined);
     if (this.#isOutputTaken) await Promise.all(this.#reads);
+    return this.exited;
+  }
+
+  /** Sends a signal, and waits for the end. SIGKILL follows if the signal has no effect. */
+  async end(signal: Deno.Signal): Promise<Deno.CommandStatus> {
+    await endProcess(this.#child, signal);
     return this.exited;
   }
 

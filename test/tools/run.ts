@@ -1,6 +1,7 @@
 /** Runs a program to its end. */
 
 import { join } from "node:path";
+import { endProcess } from "./process_tree.ts";
 
 export const ROOT = join(import.meta.dirname ?? "", "..", "..");
 
@@ -16,7 +17,7 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** What the program reads; by default nothing. */
   readonly stdin?: string | Uint8Array;
-  /** Ends the program with SIGTERM. */
+  /** Ends the program with SIGTERM, and with SIGKILL if that has no effect. */
   readonly signal?: AbortSignal;
 }
 
@@ -31,10 +32,13 @@ export async function run(
     stdin: stdin === undefined ? "null" : "piped",
     stdout: "piped",
     stderr: "piped",
-    ...(signal === undefined ? {} : { signal }),
   }).spawn();
+  const end = () => void endProcess(child);
+  if (signal?.aborted) end();
+  signal?.addEventListener("abort", end);
   const given = stdin === undefined ? undefined : write(child.stdin, stdin);
   const { code, stdout, stderr } = await child.output();
+  signal?.removeEventListener("abort", end);
   await given;
   const decoder = new TextDecoder();
   return {

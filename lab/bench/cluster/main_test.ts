@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { lacks, lacksMoreLoopbacks } from "../../../test/tools/programs.ts";
 import { comesTrue } from "../../../test/tools/until.ts";
 import { ROWS } from "./results.ts";
+import { endProcess } from "../../../test/tools/process_tree.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname;
 const SMALL = "start:1,first:1,join:1,idle:1,events:2,queries:1,storm:1," +
@@ -70,7 +71,7 @@ Deno.test({
       pids = childrenOf(child.pid);
       return pids.length === 3;
     });
-    child.kill("SIGINT");
+    await endProcess(child, "SIGINT");
     assert.equal((await ended).code, 130);
     assert.equal(isReady, true);
     assert.equal(await comesTrue(() => !pids.some(isRunning)), true);

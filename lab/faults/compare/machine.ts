@@ -188,8 +188,7 @@ export class Machine {
   /** Ends the agent and waits for that. SIGINT makes it leave; SIGTERM and SIGKILL do not. */
   async stop(signal: Deno.Signal): Promise<void> {
     this.isMember = false;
-    this.signal(signal);
-    await this.#agent?.exited;
+    await this.#agent?.end(signal);
   }
 
   /** Takes the machine off the network, so that it closes no connections. */

@@ -10,6 +10,7 @@ import { lacks, lacksAbility } from "../../tools/programs.ts";
 import { type EntryJson, rawEntry } from "../../tools/plugins/harness.ts";
 import { type Outcome, run } from "../../tools/run.ts";
 import { until } from "../../tools/until.ts";
+import { endProcess } from "../../tools/process_tree.ts";
 
 const SCRIPT = new URL("../../../packaging/root/serf-root", import.meta.url)
   .pathname;
@@ -81,8 +82,7 @@ export class RootSide implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     Object.assign(ROOT_SOCKET, this.#before);
-    this.#process.kill("SIGTERM");
-    await this.#process.status;
+    await endProcess(this.#process);
     Deno.removeSync(this.folder, { recursive: true });
   }
 }

@@ -5,6 +5,7 @@ import { lacks, lacksAbility } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 import { until } from "../../../tools/until.ts";
+import { isAlive } from "../../../agent/processes.ts";
 
 const local = { ip: "127.0.0.1" };
 
@@ -170,9 +171,9 @@ Deno.test("nagios is not restarted while its configuration is wrong", {
   await Deno.writeTextFile(config, added);
   await plugin.inStep();
   assert.deepEqual(nagios.hosts(), ["a", "monitor"]);
-  // The first process is still the one that runs.
-  process.kill("SIGTERM");
-  assert.equal((await process.status).success, true);
+  // The first process is still the one that runs. Its exit code after SIGTERM could not show
+  // this: Nagios logs in its signal handler, and deadlocks if it was logging already.
+  assert.ok(await isAlive(process.pid));
 });
 
 Deno.test("nagios: a member with the name of another host gets another one", {

@@ -2,6 +2,7 @@
 
 import { until } from "../../../../tools/until.ts";
 import { get, PATH, WebServers } from "../../web_servers.ts";
+import { endProcess } from "../../../../tools/process_tree.ts";
 
 export class HaproxyBench implements AsyncDisposable {
   readonly folder = Deno.makeTempDirSync({ prefix: "serf_haproxy_" });
@@ -116,8 +117,7 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
   }
 
   async stop(): Promise<void> {
-    this.#process?.kill("SIGTERM");
-    await this.#process?.status;
+    if (this.#process !== undefined) await endProcess(this.#process);
     this.#process = undefined;
   }
 

@@ -11,6 +11,7 @@ import { writeAll } from "../../../../../lib/net/conn.ts";
 import type { ViewMember } from "../../../../../lib/views/member.ts";
 import { PortSource } from "../../../../tools/e2e/ports.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
+import { endProcess } from "../../../../tools/process_tree.ts";
 import { untilTrue } from "../../../../tools/until.ts";
 import { PATH } from "../../web_servers.ts";
 
@@ -142,8 +143,7 @@ export class Services implements AsyncDisposable {
 
   /** The balancers must have stopped, because this waits for their connections to end. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#web.kill("SIGTERM");
-    await this.#web.status;
+    await endProcess(this.#web);
     for (const listener of this.#listeners) listener.close();
     await Promise.all(this.#conversations);
     this.#ports[Symbol.dispose]();

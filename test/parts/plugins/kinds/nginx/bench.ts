@@ -3,6 +3,7 @@
 import { run } from "../../../../tools/run.ts";
 import { until } from "../../../../tools/until.ts";
 import { get, PATH, WebServers } from "../../web_servers.ts";
+import { endProcess } from "../../../../tools/process_tree.ts";
 
 export class NginxBench implements AsyncDisposable {
   readonly folder = Deno.makeTempDirSync({ prefix: "serf_nginx_" });
@@ -62,8 +63,7 @@ ${folders}${more}    upstream web {
   }
 
   async stop(): Promise<void> {
-    this.#process?.kill("SIGTERM");
-    await this.#process?.status;
+    if (this.#process !== undefined) await endProcess(this.#process);
     this.#process = undefined;
   }
 
