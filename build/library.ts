@@ -5,6 +5,7 @@
  */
 
 import { dirname, join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
 import ts from "typescript";
 
 /**
@@ -43,7 +44,7 @@ export function writeLibrary(
     emitDeclarationOnly: true,
     noCheck: true,
     lib: ["lib.esnext.d.ts", "lib.dom.d.ts", "lib.dom.iterable.d.ts"],
-    types: [dirname(types.pathname)],
+    types: [dirname(fileURLToPath(types))],
     rootDir: root,
     outDir: into,
   }).emit(

@@ -3,9 +3,10 @@
  * interleaved timing of commands, and tables.
  */
 
+import { fileURLToPath } from "node:url";
 import { tableText } from "../../build/markdown.ts";
 
-const ROOT = new URL("../..", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** CPU time in /proc is counted in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
 

@@ -4,6 +4,7 @@
  * failed, whether joins and commands work, and the resources it uses.
  */
 
+import { fileURLToPath } from "node:url";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
@@ -41,7 +42,7 @@ export interface Flood {
 }
 
 function program(name: string): string {
-  return new URL(name, import.meta.url).pathname;
+  return fileURLToPath(new URL(name, import.meta.url));
 }
 
 /** Packets of one kind at the gossip port. */

@@ -1,6 +1,7 @@
 /** The chain from a command to a page, with tiny parts; and the slots of the real ones. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { tablesOf } from "../../build/markdown.ts";
 import { untilTrue } from "../../test/tools/until.ts";
 import { ROWS } from "../bench/cluster/results.ts";
@@ -11,7 +12,7 @@ import { measure, resultOf } from "./record.ts";
 import { SUMMARIES, type Summary } from "./summaries.ts";
 import { columns, rows, rowsWith, transpose } from "./tables.ts";
 
-const ROOT = new URL("../..", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** So long that the formatter breaks the line with it. */
 const MACHINE =
   "96 cores (Intel(R) Xeon(R) Platinum 8375C CPU @ 2.90GHz), Linux 6.1.0";

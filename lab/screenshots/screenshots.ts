@@ -7,6 +7,7 @@
  */
 
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { servePort } from "../../test/tools/http_port.ts";
 import { openBrowser } from "../../test/tools/browser.ts";
 import { WAIT_TIMEOUT_MS } from "../../test/tools/until.ts";
@@ -19,7 +20,7 @@ const PICTURES = [
   { name: "dashboard-phone", width: 390, height: 780, colorScheme: "light" },
 ] as const;
 
-const [folder = new URL("../../docs", import.meta.url).pathname] =
+const [folder = fileURLToPath(new URL("../../docs", import.meta.url))] =
   readArguments(
     "Usage: deno task screenshots [FOLDER]",
     (args) => positionals(args, 1),

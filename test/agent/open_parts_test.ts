@@ -1,6 +1,7 @@
 /** Ports that a reload opens anew. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import {
   DEFAULT_SETTINGS,
   type MergedSettings,
@@ -125,7 +126,7 @@ function isOpen({ host, port }: FreeAddress): Promise<boolean> {
 
 Deno.test("a reload opens and closes each part that has a port", async (t) => {
   const file = (name: string) =>
-    new URL(`../access/certificates/${name}`, import.meta.url).pathname;
+    fileURLToPath(new URL(`../access/certificates/${name}`, import.meta.url));
   const settings = {
     ...DEFAULT_SETTINGS,
     tlsCertFile: file("one.pem"),

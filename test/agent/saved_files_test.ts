@@ -7,6 +7,7 @@
  */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { readTokensFile } from "../../lib/access/access_file.ts";
 import { AgentCertificate } from "../../lib/parts/certificate.ts";
 import { readConfigPaths } from "../../lib/agent/config/files.ts";
@@ -255,8 +256,8 @@ async function certificate(
   files: { readonly tlsCertFile?: string; readonly tlsKeyFile?: string },
 ): Promise<string[]> {
   const { current: { cert, key } } = await AgentCertificate.open({
-    tlsCertFile: new URL("one.pem", CERTIFICATES).pathname,
-    tlsKeyFile: new URL("one.key", CERTIFICATES).pathname,
+    tlsCertFile: fileURLToPath(new URL("one.pem", CERTIFICATES)),
+    tlsKeyFile: fileURLToPath(new URL("one.key", CERTIFICATES)),
     ...files,
   });
   return blocksOf(cert + key);

@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { RpcCaller } from "../../lib/api/rpc_caller.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -275,7 +276,7 @@ Deno.test("RpcClient.events() frees the memory of streams that have ended", asyn
     console.log(await use() - await use());
     Deno.exit();
   `;
-  const config = new URL("../../deno.json", import.meta.url).pathname;
+  const config = fileURLToPath(new URL("../../deno.json", import.meta.url));
   using folder = tempFolder({ "program.ts": program });
   const { stdout } = await run([
     ...[Deno.execPath(), "run", "-A", "--quiet", "--v8-flags=--expose-gc"],

@@ -1,6 +1,7 @@
 /** What `serf config status` makes of the answers; the rest is in `exchange_test.ts`. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import {
   decodePushedStatus,
   encodePushedStatus,
@@ -84,7 +85,7 @@ Deno.test("an answer fits into a query, however long the reason", () => {
 
 Deno.test("serf config explains errors before it begins", async () => {
   const agent = new FakeTarget();
-  const file = new URL(import.meta.url).pathname;
+  const file = fileURLToPath(import.meta.url);
   const actions =
     "The action must be one of push, status, versions, show, rollback";
   const cases: [args: string[], complaint: string][] = [

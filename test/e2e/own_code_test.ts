@@ -5,6 +5,7 @@
  */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { COMMANDS } from "../../cmd/mod.ts";
 import {
   type Agent,
@@ -19,8 +20,9 @@ import { SerfProcess } from "../tools/process.ts";
 /** How Deno words a missing right, and how it shows an error that nobody has caught. */
 const LACKING = /Requires .* access|NotCapable|--allow-|\n {4}at /;
 const AT_ONCE = 7;
-const CERTIFICATES = new URL("../access/certificates", import.meta.url)
-  .pathname;
+const CERTIFICATES = fileURLToPath(
+  new URL("../access/certificates", import.meta.url),
+);
 
 testCluster("each command does its work", async (cluster) => {
   const file = cluster.writeFile("app.conf", "workers = 4\n");

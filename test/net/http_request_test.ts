@@ -8,6 +8,7 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:tls";
 import type { AddressInfo } from "node:net";
+import { fileURLToPath } from "node:url";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { closeQuietly } from "../../lib/net/conn.ts";
 import type { HttpOptions } from "../../lib/net/http_options.ts";
@@ -15,7 +16,9 @@ import { httpGet } from "../../lib/net/http_request.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 
-const FOLDER = new URL("../access/certificates/", import.meta.url).pathname;
+const FOLDER = fileURLToPath(
+  new URL("../access/certificates/", import.meta.url),
+);
 const pem = (name: string) => Deno.readTextFileSync(FOLDER + name);
 const LOOPBACK = { hostname: "127.0.0.1", port: 0 };
 const isLinux = Deno.build.os === "linux";

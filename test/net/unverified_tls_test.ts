@@ -1,13 +1,16 @@
 /** Servers with the certificate that `openssl req -x509` makes by default. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { checkHttp } from "../../lib/parts/checks/http.ts";
 import { dialRpc } from "../../lib/net/endpoint.ts";
 import { readCheck } from "../../lib/parts/checks/entry.ts";
 import type { HttpCheckTarget } from "../../lib/parts/checks/entry.ts";
 import { rawCheck } from "../parts/checks/timeline.ts";
 
-const FOLDER = new URL("../access/certificates/", import.meta.url).pathname;
+const FOLDER = fileURLToPath(
+  new URL("../access/certificates/", import.meta.url),
+);
 const pem = (name: string) => Deno.readTextFileSync(FOLDER + name);
 
 function serve(name: string): Deno.HttpServer<Deno.NetAddr> {

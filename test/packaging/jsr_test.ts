@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { writeScripts } from "../../build/library.ts";
 import {
   copyPackages,
@@ -28,7 +29,7 @@ Deno.test("JSR accepts the package, with types that need no inference", async ()
     ...["--allow-dirty", "--no-check"],
   ], { env: { NO_COLOR: "1" } });
   assert.equal(code, 0, stderr);
-  const prefix = `file://${ROOT}/`;
+  const prefix = `${pathToFileURL(ROOT)}/`;
   const files = stderr.split("\n").map((line) => line.trim())
     .filter((line) => line.startsWith(prefix))
     .map((line) => line.slice(prefix.length).replace(/ \(.*$/, ""));

@@ -8,6 +8,7 @@
 import { checkPrograms } from "../released/releases.ts";
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import config from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
@@ -99,7 +100,7 @@ function errorsIn(folder: string): string[] {
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.NodeNext,
     lib: ["lib.esnext.d.ts", "lib.dom.d.ts", "lib.dom.iterable.d.ts"],
-    types: [dirname(types.pathname)],
+    types: [dirname(fileURLToPath(types))],
   });
   const isOwn = (file?: ts.SourceFile) =>
     file?.fileName.startsWith(folder) ?? true;
@@ -381,7 +382,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
     await run([
       "cp",
       "-r",
-      types.pathname,
+      fileURLToPath(types),
       outsider.at("node_modules/@types/node"),
     ]);
     await checkPrograms(outsider.path, [

@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 import config from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { testCluster } from "../tools/e2e/harness.ts";
@@ -17,7 +18,7 @@ import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
 
-const USER = new URL("npm_user.mjs", import.meta.url).pathname;
+const USER = fileURLToPath(new URL("npm_user.mjs", import.meta.url));
 
 Deno.test("both manifests describe the same package", () => {
   const { name, version, license } = config;

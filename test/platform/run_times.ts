@@ -1,6 +1,7 @@
 /** Other run-times for the library, and the packages that it needs there. */
 
 import { cpSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { fetched, lacksPackages } from "../tools/fetched.ts";
 
 /** Packages that have the program itself, and where. */
@@ -21,7 +22,7 @@ export const HAS_RUN_TIMES =
 /** Where the program is. */
 export async function pathOf(name: RunTime): Promise<string> {
   const [packed, path] = PROGRAMS[name];
-  return (await fetched(packed, path)).pathname;
+  return fileURLToPath(await fetched(packed, path));
 }
 
 /** What the library imports, by the package that has it. */
@@ -36,8 +37,8 @@ const FOLDER = /^.*?\/\d+\.\d+\.\d+\//;
 export function copyPackages(folder: string): void {
   Deno.mkdirSync(`${folder}/node_modules/@noble`, { recursive: true });
   for (const [name, imported] of Object.entries(PACKAGES)) {
-    const { pathname } = new URL(import.meta.resolve(imported));
-    const [own = ""] = FOLDER.exec(pathname) ?? [];
+    const path = fileURLToPath(import.meta.resolve(imported));
+    const [own = ""] = FOLDER.exec(path) ?? [];
     cpSync(own, `${folder}/node_modules/${name}`, { recursive: true });
   }
 }

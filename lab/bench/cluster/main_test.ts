@@ -4,12 +4,13 @@
  */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { lacks, lacksMoreLoopbacks } from "../../../test/tools/programs.ts";
 import { comesTrue } from "../../../test/tools/until.ts";
 import { ROWS } from "./results.ts";
 import { endProcess } from "../../../test/tools/process_tree.ts";
 
-const ROOT = new URL("../../..", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const SMALL = "start:1,first:1,join:1,idle:1,events:2,queries:1,storm:1," +
   "kill:1,silence:1,leave:1";
 /** Rows that only a network of their own can fill. */

@@ -1,9 +1,10 @@
 /** The benchmark with a small crowd: that jobs of every kind are done, not how long they take. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { lacks, lacksAbility } from "../../../test/tools/programs.ts";
 
-const ROOT = new URL("../../..", import.meta.url).pathname;
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const JOBS = "members,transfer,consul,log,restart";
 const ignore = Deno.build.os !== "linux" || lacks("serf", "ip", "nft") ||
   lacksAbility("a network of its own", Deno.uid() === 0);

@@ -1,5 +1,7 @@
 /** Runs a program from this directory as a subprocess that prints one line per input line. */
 
+import { fileURLToPath } from "node:url";
+
 /** Real-time priorities: the pinger preempts the agent, and both preempt the imitated members. */
 const PRIORITIES = { members: 1, agent: 2, pinger: 3 } as const;
 type Role = keyof typeof PRIORITIES;
@@ -27,7 +29,7 @@ export class Subprocess implements AsyncDisposable {
     isRealTime: boolean,
     args: readonly string[],
   ) {
-    const path = new URL(`${role}.ts`, import.meta.url).pathname;
+    const path = fileURLToPath(new URL(`${role}.ts`, import.meta.url));
     const [program, ...options] = launcherOf(role, isRealTime);
     this.#child = new Deno.Command(program, {
       args: [...options, Deno.execPath(), "run", "-A", path, ...args],

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { resolveProviderSeed } from "../../../lib/agent/providers/resolve.ts";
 import {
   POD_VARIABLES,
@@ -16,8 +17,9 @@ import { Named } from "./named.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { PidFile } from "../processes.ts";
 
-const CERTIFICATES =
-  new URL("../../access/certificates/", import.meta.url).pathname;
+const CERTIFICATES = fileURLToPath(
+  new URL("../../access/certificates/", import.meta.url),
+);
 
 async function ask(
   seed: string,

@@ -1,6 +1,7 @@
 /** `serf agent -check`: the problems it finds and the settings it shows. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { freeAddress } from "../../tools/e2e/ports.ts";
 import { check, KEY, messages, rowsOf } from "./check.ts";
 
@@ -214,8 +215,9 @@ Deno.test("-check blames the setting whose file cannot be read", async () => {
   const outcome = await check(["-config-file=DIR/a.json"], {
     "a.json": {
       rpc_tls_addr: "127.0.0.1:7374",
-      tls_cert_file:
-        new URL("../../access/certificates/one.pem", import.meta.url).pathname,
+      tls_cert_file: fileURLToPath(
+        new URL("../../access/certificates/one.pem", import.meta.url),
+      ),
       tls_key_file: "DIR/none",
     },
   });

@@ -1,6 +1,7 @@
 /** What `serf agent -check` says of who can reach the agent, and what they may do. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { DEFAULT_SETTINGS } from "../../../lib/agent/config/table.ts";
 import { summarizeSecurity } from "../../../cmd/agent/security.ts";
 import type { Outcome } from "../../tools/run.ts";
@@ -162,8 +163,9 @@ Deno.test("-check says for each port who may use it", async () => {
     "file port   127.0.0.1:7001, only for this machine; no key: anyone may send files",
     "gossip      127.0.0.1:7000, only for this machine; no key: anyone may join",
   ]);
-  const certificate = new URL("../../access/certificates/one", import.meta.url)
-    .pathname;
+  const certificate = fileURLToPath(
+    new URL("../../access/certificates/one", import.meta.url),
+  );
   const tls = await check([
     "-rpc-tls-addr=0.0.0.0:7374",
     `-tls-cert-file=${certificate}.pem`,

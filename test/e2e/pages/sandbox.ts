@@ -17,13 +17,17 @@
 
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { lacks, lacksAbility } from "../../tools/programs.ts";
 import { DebianMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
 import { unpackedModel } from "../../tools/unpacked_model.ts";
 import { comesTrue } from "../../tools/until.ts";
 
-const ROOT = new URL("../../..", import.meta.url).pathname.replace(/\/$/, "");
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url)).replace(
+  /\/$/,
+  "",
+);
 /** What an agent prints when it runs, and has joined what `-join` names. */
 const RUNS = "Log data will now stream in";
 const DEADLINE_MS = 300_000;

@@ -1,6 +1,7 @@
 /** Single runs of checks, against servers and programs. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { runCheck } from "../../../lib/parts/checks/run.ts";
 import type { CheckResult } from "../../../lib/parts/checks/check.ts";
 import { readCheck } from "../../../lib/parts/checks/entry.ts";
@@ -182,7 +183,7 @@ Deno.test("certificates are verified unless the entry says otherwise", async () 
   assert.equal(strict.level, "critical");
   assert.match(strict.output, /certificate/);
   const ca = new URL("../../access/certificates/ca.pem", import.meta.url);
-  const known = await run({ http, tls_ca_file: ca.pathname });
+  const known = await run({ http, tls_ca_file: fileURLToPath(ca) });
   assert.deepEqual(known, { level: "passing", output: "200 OK: secret" });
   const lax = await run({ http, tls_verify: false });
   assert.deepEqual(lax, { level: "passing", output: "200 OK: secret" });

@@ -304,7 +304,7 @@ test("runScript() kills a job that outlives its shell when the time is over", as
 test("runScript() waits no longer for what has left the group", async () => {
   await using file = new PidFile();
   // setsid is no part of every system; this one program is.
-  const script = `${Deno.execPath()} eval --quiet '
+  const script = `"${Deno.execPath()}" eval --quiet '
   new Deno.Command("sh", {
     args: ["-c", "echo $$ >>${file.path}; exec sleep 1000"],
     detached: true,

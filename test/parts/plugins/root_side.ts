@@ -3,6 +3,7 @@
  * commands that it has allowed.
  */
 
+import { fileURLToPath } from "node:url";
 import { ROOT_SOCKET } from "../../../lib/parts/plugins/as_root.ts";
 import { checkEntries } from "../../../lib/parts/plugins/entry.ts";
 import { loadKind } from "../../../lib/parts/plugins/registry.ts";
@@ -12,8 +13,9 @@ import { type Outcome, run } from "../../tools/run.ts";
 import { until } from "../../tools/until.ts";
 import { endProcess } from "../../tools/process_tree.ts";
 
-const SCRIPT = new URL("../../../packaging/root/serf-root", import.meta.url)
-  .pathname;
+const SCRIPT = fileURLToPath(
+  new URL("../../../packaging/root/serf-root", import.meta.url),
+);
 /** A user without permissions, and its group. */
 export const NOBODY = 65_534;
 

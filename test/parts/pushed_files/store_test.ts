@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { fileURLToPath } from "node:url";
 import { tempFolder } from "../../tools/folder.ts";
 import { run } from "../../tools/run.ts";
 
@@ -11,7 +12,7 @@ Deno.test("a body is not deleted because too many files are open", {
   const body = "x".repeat(1_000);
   const sha256 = createHash("sha256").update(body).digest("hex");
   using folder = tempFolder({ [sha256]: body });
-  const program = new URL("short_of_files.ts", import.meta.url).pathname;
+  const program = fileURLToPath(new URL("short_of_files.ts", import.meta.url));
   const { stdout } = await run([
     ...["sh", "-c", 'ulimit -n 100; exec "$@"', "sh"],
     ...[Deno.execPath(), "run", "-A", "--no-check", program],

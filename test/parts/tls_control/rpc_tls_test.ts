@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { AgentCertificate } from "../../../lib/parts/certificate.ts";
 import { OpenParts } from "../../../lib/agent/open_parts.ts";
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
@@ -19,7 +20,9 @@ import { freeAddress } from "../../tools/e2e/ports.ts";
 import { until } from "../../tools/until.ts";
 import { FakeTarget, member } from "../../tools/fake_agent.ts";
 
-const FOLDER = new URL("../../access/certificates/", import.meta.url).pathname;
+const FOLDER = fileURLToPath(
+  new URL("../../access/certificates/", import.meta.url),
+);
 const CA = Deno.readTextFileSync(join(FOLDER, "ca.pem"));
 
 function files(name: "one" | "two") {

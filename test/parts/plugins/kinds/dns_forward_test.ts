@@ -1,6 +1,7 @@
 /** The lines of `dns-forward`, in the programs that they are for. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { KIND } from "../../../../lib/parts/plugins/kinds/dns_forward.ts";
 import { answers, DnsCluster } from "../../dns/cluster.ts";
 import { run } from "../../../tools/run.ts";
@@ -91,7 +92,7 @@ Deno.test(
     $start --port=7353 --host-record=ns.serf,127.0.0.1 --host-record=a.node.serf,10.0.0.1
     $start --server=/serf/127.0.0.1#7353 --stop-dns-rebind --rebind-localhost-ok $0
     "$@"`;
-    const program = new URL("../one_plugin.ts", import.meta.url).pathname;
+    const program = fileURLToPath(new URL("../one_plugin.ts", import.meta.url));
     const statusWith = async (option: string) => {
       const { stdout, stderr } = await run([
         ...["unshare", "--net", "--mount", "--pid", "--kill-child"],

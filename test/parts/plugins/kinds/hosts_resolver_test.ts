@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { DemoSandbox } from "../../../../demo/sandbox.ts";
 import { lacks, lacksOwnMounts } from "../../../tools/programs.ts";
 import { run } from "../../../tools/run.ts";
@@ -11,7 +12,7 @@ Deno.test("hosts: the system's resolver finds the members", {
 }, async () => {
   await using stage = new DemoSandbox();
   const file = stage.write("hosts", OWN);
-  const program = new URL("../one_plugin.ts", import.meta.url).pathname;
+  const program = fileURLToPath(new URL("../one_plugin.ts", import.meta.url));
   const mounted = 'mount --bind "$0" /etc/hosts && exec "$@"';
   const { stdout, stderr } = await run([
     ...["unshare", "-m", "sh", "-c", mounted, file],

@@ -1,6 +1,7 @@
 /** The plug-in for nginx against a real one. */
 
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { lacks, lacksOwnMounts, pathOf } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
@@ -283,7 +284,7 @@ Deno.test("nginx: it may be process 1 of a container", {
 }, async () => {
   await using nginx = await NginxBench.start();
   await nginx.stop();
-  const program = new URL("../one_plugin.ts", import.meta.url).pathname;
+  const program = fileURLToPath(new URL("../one_plugin.ts", import.meta.url));
   const script = `(until [ -s ${nginx.folder}/nginx.pid ]; do sleep 0.1; done
     "$@"; kill 1) & exec ${nginx.command.join(" ")} -g 'daemon off;'`;
   const { stdout, stderr } = await run([

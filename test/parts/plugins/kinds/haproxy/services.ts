@@ -6,6 +6,7 @@
  * and its other ports refuse connections.
  */
 
+import { fileURLToPath } from "node:url";
 import { utf8Bytes, utf8Text } from "../../../../../lib/kit/bytes.ts";
 import { writeAll } from "../../../../../lib/net/conn.ts";
 import type { ViewMember } from "../../../../../lib/views/member.ts";
@@ -19,8 +20,9 @@ export const NAMES = ["web1", "web2", "web3", "web4", "web5"] as const;
 export type Name = typeof NAMES[number];
 export const SICK: Name = "web4";
 
-export const CERTIFICATES: string =
-  new URL("../../../../access/certificates", import.meta.url).pathname;
+export const CERTIFICATES: string = fileURLToPath(
+  new URL("../../../../access/certificates", import.meta.url),
+);
 
 /** The services that a second HAProxy provides, with the options of their `bind` lines. */
 const WEB_SERVICES = {

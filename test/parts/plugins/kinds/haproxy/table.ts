@@ -167,7 +167,7 @@ const TRANSPORTS: Table = {
     areAllDown: true,
   },
   "ssl with a verified name": web([
-    `default-server ssl verify required ca-file ${CERTIFICATES}/ca.pem ` +
+    `default-server ssl verify required ca-file "${CERTIFICATES}/ca.pem" ` +
     "sni str(localhost) check-sni localhost",
   ], { service: "tls" }),
   "ssl with HTTP/2": web([
