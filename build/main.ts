@@ -18,8 +18,6 @@ import { SmokeTestError } from "./quick_smoke.ts";
 const SUFFIX = Deno.build.os === "windows" ? ".exe" : "";
 const DEFAULT = join(import.meta.dirname ?? "", `../dist/serf${SUFFIX}`);
 
-const UNPACKED = join(dirname(DEFAULT), "unpacked");
-
 const flags = taskFlags(
   "compile",
   "Builds serf as one executable file, and smoke-tests it with two agents.",
@@ -41,8 +39,8 @@ const flags = taskFlags(
       "Builds a file that extracts itself.",
     ),
     "unpacked": booleanFlag(`
-      Also makes dist/unpacked/serf, which runs the output
-      of deno compile without its runtime, for tests.`),
+      Also makes unpacked/serf beside the output, which runs
+      what deno compile embeds without its runtime, for tests.`),
   },
 );
 const { all, output } = flags;
@@ -69,8 +67,9 @@ try {
     if (reasons.size > 0) Deno.exitCode = 1;
   } else await builder.build(output, kind);
   if (flags.unpacked) {
-    Deno.mkdirSync(dirname(UNPACKED), { recursive: true });
-    console.info(await builder.buildUnpacked(UNPACKED));
+    console.info(
+      await builder.buildUnpacked(join(dirname(output), "unpacked")),
+    );
   }
 } catch (error) {
   console.error(

@@ -125,7 +125,7 @@ async function main(): Promise<number> {
     Deno.addSignalListener(signal, () => stop.abort());
   }
   const pages = isQuick ? await copyPages(folder) : PAGES;
-  using executable = await Executable.prepare();
+  using executable = await Executable.prepare("dist");
   const failed = await measure({
     parts,
     folder,

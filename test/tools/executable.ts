@@ -1,9 +1,10 @@
 /**
  * Builds the program that tests of whole programs start, once for a run of the test command.
  *
- * Where `deno compile` can download its runtime, that is `dist/serf`. Elsewhere `dist/serf` is a
- * self-extracting file, which most users do not get. Tests then run the unpacked output of the
- * compiler (`build/unpacked.ts`), and only those that need a single file get `dist/serf`.
+ * It goes into `dist/test`, because it has had no smoke test and must not replace the user's
+ * `dist/serf`. Where `deno compile` cannot download its runtime, the build is a self-extracting
+ * file, which most users do not get. Tests then run the unpacked output of the compiler
+ * (`build/unpacked.ts`), and only those that need a single file get the self-extracting one.
  *
  * An existing build is used again only if it was made here from the same files, at the same
  * commit, with the same Deno. The note beside it tells.
@@ -20,9 +21,7 @@ import { filesIn } from "./files_in.ts";
 import { commandIn } from "./serf.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "../..");
-const EXECUTABLE = Deno.build.os === "windows" ? "dist/serf.exe" : "dist/serf";
-const UNPACKED = "dist/unpacked/serf";
-const NOTE = join(ROOT, "dist/serf.tested");
+const FILE_NAME = Deno.build.os === "windows" ? "serf.exe" : "serf";
 /** Everything that a build reads. */
 const SOURCES = ["build", "cmd", "deno.json", "deno.lock", "lib", "main.ts"];
 
@@ -55,14 +54,16 @@ export class Executable implements Disposable {
    * Builds the executable, unless SERF_UNDER_TEST names another command, and
    * starts it for the first time.
    *
+   * @param folder for the build, relative to the root of the project
    * @throws {Error} when it cannot be built or started
    */
-  static async prepare(): Promise<Executable> {
+  static async prepare(folder = "dist/test"): Promise<Executable> {
+    const paths = pathsIn(folder);
     const given = Deno.env.get("SERF_UNDER_TEST")?.trim();
-    if (!given) await build();
-    const file = given || EXECUTABLE;
+    if (!given) await build(paths);
+    const file = given || paths.file;
     const command = given ||
-      (isSelfExtracting(join(ROOT, EXECUTABLE)) ? UNPACKED : EXECUTABLE);
+      (isSelfExtracting(join(ROOT, file)) ? paths.unpackedScript : file);
     const executable = new Executable(command, file);
     try {
       const ask = [...commandIn(command), "version", "-format=json"];
@@ -99,18 +100,35 @@ export class Executable implements Disposable {
   }
 }
 
-async function build(): Promise<void> {
-  const sources = await hashOfSources();
-  if (sources + hashOfBuild() === readNote()) return;
-  const compile = [Deno.execPath(), "run", "--quiet", "-A", "build/main.ts"];
-  // After a failed smoke test, the tests would get another kind of file and pass.
-  await run([...compile, "-unpacked", "-no-trial"]);
-  Deno.writeTextFileSync(NOTE, sources + hashOfBuild());
+/** The parts of a build, relative to the root of the project. */
+interface BuildPaths {
+  readonly file: string;
+  readonly unpackedScript: string;
+  readonly unpackedProgram: string;
+  readonly note: string;
 }
 
-function readNote(): string | undefined {
+function pathsIn(folder: string): BuildPaths {
+  return {
+    file: `${folder}/${FILE_NAME}`,
+    unpackedScript: `${folder}/unpacked/serf`,
+    unpackedProgram: `${folder}/unpacked/program`,
+    note: `${folder}/serf.tested`,
+  };
+}
+
+async function build(paths: BuildPaths): Promise<void> {
+  const sources = await hashOfSources();
+  if (sources + hashOfBuild(paths) === readNote(paths)) return;
+  const compile = [Deno.execPath(), "run", "--quiet", "-A", "build/main.ts"];
+  // After a failed smoke test, the tests would get another kind of file and pass.
+  await run([...compile, "-unpacked", "-no-trial", `-output=${paths.file}`]);
+  Deno.writeTextFileSync(join(ROOT, paths.note), sources + hashOfBuild(paths));
+}
+
+function readNote({ note }: BuildPaths): string | undefined {
   try {
-    return Deno.readTextFileSync(NOTE);
+    return Deno.readTextFileSync(join(ROOT, note));
   } catch {
     return undefined;
   }
@@ -127,11 +145,13 @@ async function hashOfSources(): Promise<string> {
   return hash.digest("hex");
 }
 
-function hashOfBuild(): string {
+function hashOfBuild(
+  { file, unpackedScript, unpackedProgram }: BuildPaths,
+): string {
   try {
     const hash = createHash("sha256");
     for (
-      const path of [EXECUTABLE, UNPACKED, ...filesIn("dist/unpacked/program")]
+      const path of [file, unpackedScript, ...filesIn(unpackedProgram)]
     ) {
       hash.update(Deno.readFileSync(join(ROOT, path)));
     }

@@ -34,10 +34,12 @@ export const FROM_SOURCE: Command = [
 /** The command under test. It works in any directory. */
 export const SERF = commandIn(Deno.env.get("SERF_UNDER_TEST"));
 
+/** `SERF_FILE` as the value of a flag, for programs that run in the root of the project. */
+export const SERF_FILE_TEXT = Deno.env.get("SERF_FILE_UNDER_TEST") ??
+  Deno.env.get("SERF_UNDER_TEST");
+
 /** For tests that copy or pack the program, which the unpacked output of the compiler does not allow. */
-export const SERF_FILE = commandIn(
-  Deno.env.get("SERF_FILE_UNDER_TEST") ?? Deno.env.get("SERF_UNDER_TEST"),
-);
+export const SERF_FILE = commandIn(SERF_FILE_TEXT);
 
 /** Whether `SERF` is an executable of `deno compile`, with Deno's small runtime. */
 export const IS_COMPILED = Deno.env.get("SERF_KIND_UNDER_TEST") === "compiled";

@@ -9,8 +9,10 @@ import { lacks, lacksMoreLoopbacks } from "../../../test/tools/programs.ts";
 import { comesTrue } from "../../../test/tools/until.ts";
 import { ROWS } from "./results.ts";
 import { endProcess } from "../../../test/tools/process_tree.ts";
+import { SERF_FILE_TEXT } from "../../../test/tools/serf.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+const FIRST = SERF_FILE_TEXT ? [`-first=${SERF_FILE_TEXT}`] : [];
 const SMALL = "start:1,first:1,join:1,idle:1,events:2,queries:1,storm:1," +
   "kill:1,silence:1,leave:1";
 /** Rows that only a network of their own can fill. */
@@ -18,7 +20,14 @@ const TRAFFIC = /Packets$|Bytes$/;
 
 function benchmark(...args: readonly string[]): Deno.Command {
   return new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "lab/bench/cluster/main.ts", "-nodes=3", ...args],
+    args: [
+      "run",
+      "-A",
+      "lab/bench/cluster/main.ts",
+      "-nodes=3",
+      ...FIRST,
+      ...args,
+    ],
     cwd: ROOT,
     stdout: "piped",
     stderr: "piped",

@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { lacks, lacksAbility } from "../../../test/tools/programs.ts";
+import { SERF_FILE_TEXT } from "../../../test/tools/serf.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+const FIRST = SERF_FILE_TEXT ? [`-first=${SERF_FILE_TEXT}`] : [];
 const JOBS = "members,transfer,consul,log,restart";
 const ignore = Deno.build.os !== "linux" || lacks("serf", "ip", "nft") ||
   lacksAbility("a network of its own", Deno.uid() === 0);
@@ -12,7 +14,14 @@ const ignore = Deno.build.os !== "linux" || lacks("serf", "ip", "nft") ||
 /** Runs the benchmark, and returns the rows of its table. */
 async function measure(...flags: readonly string[]): Promise<string[]> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "lab/bench/crowd/main.ts", "-members=20", ...flags],
+    args: [
+      "run",
+      "-A",
+      "lab/bench/crowd/main.ts",
+      "-members=20",
+      ...FIRST,
+      ...flags,
+    ],
     cwd: ROOT,
   }).output();
   assert.ok(success, new TextDecoder().decode(stderr));
