@@ -9,6 +9,9 @@
  * times a second. Each such failure uses up a connection, so the loop cannot spin.
  * With the third kind it could: a broken listener fails every time.
  *
+ * `EINVAL` can be either: macOS reports it for a connection that was reset, and every system for
+ * a broken listener. It counts as a lost connection while the budget lasts.
+ *
  * While connections wait, the runtime accepts one after another and reads nothing. So the loop
  * yields to the event loop after a few accepts.
  *
@@ -98,13 +101,15 @@ export async function acceptAll<Conn>(
         options.onAborted(error);
         continue;
       }
-      options.onFailed(error);
       if (isShortage(error)) {
+        options.onFailed(error);
         await pause(shortagePauseMs);
         shortagePauseMs = Math.min(2 * shortagePauseMs, SHORTAGE_PAUSE_MAX_MS);
       } else if (!unknown.take(1, monotonicMs())) {
+        options.onFailed(error);
         await pause(UNKNOWN_PAUSE_MS);
-      }
+      } else if (isSystemError(error, "EINVAL")) options.onAborted(error);
+      else options.onFailed(error);
       continue;
     }
     shortagePauseMs = SHORTAGE_PAUSE_MIN_MS;

@@ -38,7 +38,7 @@ async function run(script: readonly (Error | string)[]): Promise<string[]> {
 
 Deno.test("acceptAll() distinguishes lost connections from other failures", async () => {
   const errors = [
-    ...["ENOTCONN", "ECONNABORTED", "EMFILE", "ENOMEM", "EINVAL"].map(failure),
+    ...["ENOTCONN", "ECONNABORTED", "EMFILE", "ENOMEM", "EIO"].map(failure),
     new Error("no code"),
   ];
   assert.deepEqual(await run([...errors, "a"]), [
@@ -82,6 +82,13 @@ Deno.test("acceptAll() does not spin when every accept fails for an unknown reas
   // The budget pays for the first thousand; each pause of 10 ms then for ten.
   assert.ok(pauses >= 90 && pauses <= 110, `${pauses} pauses`);
   assert.equal(lines.at(-1), "a");
+});
+
+Deno.test("acceptAll() takes EINVAL for a reset connection, unless every accept fails", async () => {
+  const invalid = failure("EINVAL");
+  assert.deepEqual(await run([invalid, "a"]), ["aborted", "a"]);
+  const lines = await run(Array.from({ length: 2_000 }, () => invalid));
+  assert.equal(lines.indexOf("failed"), 1_000);
 });
 
 Deno.test("acceptAll() lets a connection be read before it accepts many more", async () => {
