@@ -146,7 +146,13 @@ function bashScript(commands: readonly KnownCommand[]): string {
   const choices = [...patterns].map(([offer, at]) =>
     `    ${[...at].join("|")}) offer="${offer}" ;;`
   );
-  return `# Completes the commands, flags and arguments of serf in bash.
+  return `# Completes the commands, flags and arguments of serf in bash 3.2 and later.
+
+_serf_reply() {
+  local word
+  COMPREPLY=()
+  while IFS= read -r word; do COMPREPLY+=("$word"); done < <(compgen "$@")
+}
 
 _serf() {
   local line="\${COMP_LINE:0:COMP_POINT}" flags="" offer="" place=0 word typed
@@ -163,7 +169,7 @@ _serf() {
     "") offers=("${commands.map(({ name }) => name).join(" ")}") place=1 ;;
 ${cases.join("\n")}
   esac
-  local last="\${typed[-1]}"
+  local last="\${typed[\${#typed[@]}-1]}"
   if [[ $current == -*=* ]]; then
     last="\${current%%=*}" current="\${current#*=}"
   elif [[ " $flags " != *" $last= "* ]]; then
@@ -176,12 +182,12 @@ ${choices.join("\n")}
   case "$offer" in
     @files)
       compopt -o filenames 2> /dev/null
-      mapfile -t COMPREPLY < <(compgen -f -- "$current")
+      _serf_reply -f -- "$current"
       return ;;
     @members)
       offer="$("\${typed[0]}" members "\${connection[@]}" 2> /dev/null | ${NAMES_ONLY})" ;;
   esac
-  mapfile -t COMPREPLY < <(compgen -W "$offer" -- "$current")
+  _serf_reply -W "$offer" -- "$current"
   if [[ \${COMPREPLY[0]-} == *= ]]; then compopt -o nospace 2> /dev/null; fi
 }
 

@@ -79,6 +79,13 @@ Deno.test("every flag of every command is completed, those of files with paths",
   }
 });
 
+Deno.test("the script for bash avoids what bash 3.2 of macOS lacks", async () => {
+  assert.doesNotMatch(
+    await scriptFor("bash"),
+    /\b(mapfile|readarray)\b|\[-\d|(local|declare) -A|compopt(?!.*2> \/dev\/null)/,
+  );
+});
+
 Deno.test("the script for zsh works when .zshrc loads it (wants zsh)", {
   ignore: lacks("zsh"),
 }, async () => {
