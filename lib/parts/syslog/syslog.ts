@@ -24,6 +24,7 @@ import {
 } from "../part.ts";
 import { formatTime } from "../../log/line.ts";
 import { LOG_METRICS } from "../../log/metrics.ts";
+import { isSystemError } from "../../net/system_error.ts";
 import type { SyslogSettings } from "./settings.ts";
 
 const SEVERITIES: Readonly<Record<LogLevel, number>> = {
@@ -82,6 +83,8 @@ const DAEMON_PATHS: readonly string[] = [
 const WAITING_MAX = 1_024;
 /** Longer lines are cut, because many daemons refuse them. */
 const LINE_BYTES_MAX = 8_192;
+/** The size to which a line is cut if the system refuses it. Source: macOS, `net.local.dgram.maxdgram`. */
+const SHORT_LINE_BYTES_MAX = 2_048;
 
 const MONTHS = [
   "Jan",
@@ -170,6 +173,11 @@ export async function openSyslog(
     socket.close();
     throw new Error("Unix syslog delivery error");
   }
+  const send = (line: Uint8Array, bytesMax: number) =>
+    socket.send(line.subarray(0, bytesMax), {
+      transport: "unixpacket",
+      path: daemon,
+    });
   let sending = 0;
   return {
     async write(level, text) {
@@ -178,9 +186,10 @@ export async function openSyslog(
       const line = syslogLine({ priority, at: now(), pid: Deno.pid, text });
       sending++;
       try {
-        await socket.send(utf8Bytes(line).subarray(0, LINE_BYTES_MAX), {
-          transport: "unixpacket",
-          path: daemon,
+        const bytes = utf8Bytes(line);
+        await send(bytes, LINE_BYTES_MAX).catch((error) => {
+          if (!isSystemError(error, "EMSGSIZE")) throw error;
+          return send(bytes, SHORT_LINE_BYTES_MAX);
         });
       } catch {
         // The daemon is restarting, or we are closing. Our own log has the line.

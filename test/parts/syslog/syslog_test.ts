@@ -3,6 +3,8 @@ import { openSyslog, syslogLine } from "../../../lib/parts/syslog/syslog.ts";
 import type { LogLevel } from "../../../lib/kit/log.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
+type UnixDatagramOptions = Deno.UnixListenOptions & { transport: "unixpacket" };
+
 const now = () => new Date(2026, 10, 3, 4, 5, 6);
 
 /** Runs a log daemon for the test. */
@@ -54,10 +56,54 @@ Deno.test("Syslog sends the lines of each level with its severity", async () => 
         }>Nov  3 04:05:06 serf[${Deno.pid}]: serf: ${level}\n`,
       );
     }
-    syslog.write("INFO", "x".repeat(20_000));
-    assert.equal((await next()).length, 8_192);
     syslog[Symbol.dispose]();
   });
+});
+
+/** The length with which a very long line arrives. */
+async function lengthOfLongLine(): Promise<number> {
+  let length = 0;
+  await withDaemon(async (path, next) => {
+    using syslog = await openSyslog({
+      facility: "USER",
+      onDropped: () => assert.fail("the line was dropped"),
+      paths: [path],
+    });
+    await next();
+    await syslog.write("INFO", "x".repeat(20_000));
+    length = (await next()).length;
+  });
+  return length;
+}
+
+/** Whether this system sends a Unix datagram of this size. */
+async function canSend(byteCount: number): Promise<boolean> {
+  using folder = tempFolder();
+  const address = { transport: "unixpacket", path: folder.at("log") } as const;
+  const socket = Deno.listenDatagram(address);
+  return await socket.send(new Uint8Array(byteCount), address)
+    .then(() => true, () => false).finally(() => socket.close());
+}
+
+Deno.test("Syslog cuts a long line", async () => {
+  assert.equal(await lengthOfLongLine(), await canSend(8_192) ? 8_192 : 2_048);
+});
+
+Deno.test("Syslog cuts a line again if the system refuses its size, as macOS does", async () => {
+  const { listenDatagram } = Deno;
+  Deno.listenDatagram = (options) => {
+    const socket = listenDatagram(options as UnixDatagramOptions);
+    const send = socket.send.bind(socket);
+    const tooLong = Object.assign(new Error("too long"), { code: "EMSGSIZE" });
+    socket.send = (bytes, to) =>
+      bytes.length > 2_048 ? Promise.reject(tooLong) : send(bytes, to);
+    return socket;
+  };
+  try {
+    assert.equal(await lengthOfLongLine(), 2_048);
+  } finally {
+    Deno.listenDatagram = listenDatagram;
+  }
 });
 
 Deno.test("Syslog drops lines if the daemon does not read or is gone", async () => {
