@@ -12,6 +12,7 @@
  * that exceeds its time limit is ended, and fails.
  */
 
+import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { runJobProcess } from "./job_process.ts";
@@ -54,11 +55,7 @@ export class JobRunner implements Disposable {
   readonly results = new Map<string, Result>();
   readonly #plan: Plan;
   readonly #options: JobOptions;
-  /** On macOS, the default directory is too long for the paths of Unix sockets below it. */
-  readonly #scratch = Deno.makeTempDirSync({
-    prefix: "serf_tests_",
-    ...(Deno.build.os === "darwin" && { dir: "/tmp" }),
-  });
+  readonly #scratch = makeScratch();
   readonly #notes = `${this.#scratch}/skipped`;
   /** For the temporary files of the short tier, so that not even a failed test leaves any. */
   readonly #temporary = `${this.#scratch}/tmp`;
@@ -184,6 +181,17 @@ export class JobRunner implements Disposable {
   [Symbol.dispose](): void {
     Deno.removeSync(this.#scratch, { recursive: true });
   }
+}
+
+/**
+ * Makes a directory whose path suits all tests: it has no links, needs no quotes in a script, and
+ * leaves room for a Unix socket, whose path has at most 103 bytes on macOS. The default directory
+ * of macOS is too long.
+ */
+function makeScratch(): string {
+  const usual = Deno.realPathSync(tmpdir());
+  const dir = /^[\w/.-]{1,16}$/.test(usual) ? usual : Deno.realPathSync("/tmp");
+  return Deno.makeTempDirSync({ prefix: "serf_tests_", dir });
 }
 
 /** Deno adds an import of the whole documented file to each example, which would count as unused. */

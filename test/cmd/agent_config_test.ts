@@ -9,6 +9,7 @@
 import assert from "node:assert/strict";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { LOOPBACK_INTERFACE } from "../tools/loopback.ts";
 import type { Outcome } from "../tools/run.ts";
 
 interface Recording {
@@ -54,10 +55,18 @@ Deno.test("bad configurations have the errors of HashiCorp's Serf, and then hint
   for (const { name, args, config, exit, stdout } of records) {
     if (name === NOW_READ) continue;
     // One of these starts gets as far as binding, and macOS has only 127.0.0.1.
-    const anywhere = args.map((arg) => arg.replace(RECORDED_BIND, FREE_BIND));
+    const anywhere = args.map((arg) =>
+      arg.replace(RECORDED_BIND, FREE_BIND).replace(
+        /^-iface=lo$/,
+        `-iface=${LOOPBACK_INTERFACE}`,
+      )
+    );
     const printed = await run(anywhere, config);
     assert.equal(printed.code, exit, name);
-    const expected = stdout.replace(SHOWN_TOKEN, "(set)");
+    const expected = stdout.replace(SHOWN_TOKEN, "(set)").replace(
+      "Interface 'lo'",
+      `Interface '${LOOPBACK_INTERFACE}'`,
+    );
     assert.equal(printed.stdout.slice(0, expected.length), expected, name);
     assert.match(
       printed.stdout.slice(expected.length),

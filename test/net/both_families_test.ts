@@ -73,8 +73,9 @@ for (const host of WILDCARDS) {
 }
 
 Deno.test("bindSockets() names the requested address when the port is in use", async () => {
-  const { port } = freeAddress();
-  using _taken = Deno.listen({ hostname: "127.0.0.1", port });
+  const { port } = freeAddress("0.0.0.0");
+  // macOS would bind the wildcard beside a listener at 127.0.0.1.
+  using _taken = Deno.listen({ hostname: listenHostOf("0.0.0.0"), port });
   await assert.rejects(bindSockets({ host: "0.0.0.0", port }), {
     name: "BindError",
     message:

@@ -3,6 +3,7 @@
 import { dirname, join } from "node:path";
 
 export interface Folder extends Disposable {
+  /** With links resolved, as the program reports it. On macOS, `/tmp` and `/var` are links. */
   readonly path: string;
   /** The whole path of a file in it, which need not exist. */
   at(name: string): string;
@@ -15,7 +16,9 @@ export interface Folder extends Disposable {
 export function tempFolder(
   files: Readonly<Record<string, string>> = {},
 ): Folder {
-  const path = Deno.makeTempDirSync({ prefix: "serf_test_" });
+  const path = Deno.realPathSync(
+    Deno.makeTempDirSync({ prefix: "serf_test_" }),
+  );
   const folder: Folder = {
     path,
     at: (name) => join(path, name),

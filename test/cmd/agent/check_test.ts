@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { freeAddress } from "../../tools/e2e/ports.ts";
 import { check, KEY, messages, rowsOf } from "./check.ts";
+import { LOOPBACK_INTERFACE } from "../../tools/loopback.ts";
 
 Deno.test("-check shows the settings in force and their sources", async () => {
   const bind = freeAddress().text;
@@ -175,7 +176,7 @@ Deno.test("-check reports only certain problems if a file cannot be read", async
     "-config-dir=DIR",
     "-config-file=DIR/none",
     "-log-level=loud",
-    "-mdns-iface=lo",
+    `-mdns-iface=${LOOPBACK_INTERFACE}`,
     "-keyring-file=DIR/keys",
   ], {
     "a.json": { profile: "moon" },

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import dgram from "node:dgram";
 import { discover } from "../../../lib/parts/discovery/discovery.ts";
 import { until } from "../../tools/until.ts";
+import { LOOPBACK_INTERFACE } from "../../tools/loopback.ts";
 
 /** Stands for another program, at a free port. */
 async function holder(
@@ -25,7 +26,7 @@ async function linesWith(reuseAddr: boolean): Promise<string[]> {
     ip: "127.0.0.1",
   };
   const options = {
-    iface: "lo",
+    iface: LOOPBACK_INTERFACE,
     usesIpv4: true,
     usesIpv6: true,
     port,
