@@ -1,5 +1,6 @@
-# Checks each push: the whole suite on Linux, and the executable of each system on that
-# system. release.yml calls this workflow, and publishes the executables that have passed.
+# Checks each push: the whole suite on Linux, the short tier on macOS, and the executable of
+# each system on that system. release.yml calls this workflow, and publishes the executables
+# that have passed.
 name: ci
 
 on:
@@ -27,7 +28,8 @@ jobs:
       image: node:22-bookworm@sha256:363e1587494626837fa7f9a23bdb453d13b0ff3c67c705c2805cfc69c2d2fad7
       # Tests make namespaces, mount disks and disturb networks, and leave orphans to reap.
       options: --privileged --init
-    timeout-minutes: 60
+    # Leaves time for the report after a job has hung for its 30 minutes.
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
@@ -36,6 +38,16 @@ jobs:
       - name: Let root read the history, which belongs to the runner's user
         run: git config --system --add safe.directory '*'
       - run: .ci/run
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: denoland/setup-deno@e95548e56dfa95d4e1a28d6f422fafe75c4c26fb # v2.0.3
+        with:
+          deno-version: 2.9.6
+      - run: deno task test
 
   smoke:
     strategy:

@@ -13,6 +13,7 @@ interface Workflow {
     readonly strategy?: {
       readonly matrix: { readonly include: { target: string }[] };
     };
+    readonly "runs-on"?: string;
     readonly uses?: string;
     readonly needs?: string;
     readonly container?: { readonly options: string };
@@ -79,6 +80,12 @@ Deno.test("each push runs the suite with its permissions, and the smoke test on 
   );
   assert.deepEqual(tasksOf(smoke), ["compile", "smoke"]);
   assert.match(smoke.steps?.at(-1)?.uses ?? "", /upload-artifact/);
+});
+
+Deno.test("each push runs the short tier on macOS", () => {
+  const { macos = {} } = workflowOf("ci.yml").jobs;
+  assert.match(macos["runs-on"] ?? "", /^macos-/);
+  assert.deepEqual(tasksOf(macos), ["test"]);
 });
 
 Deno.test("a release publishes the files that have passed, and signs them", () => {
