@@ -1,3 +1,7 @@
+/**
+ * @slow it asks TypeScript for the types of the whole program
+ */
+
 import assert from "node:assert/strict";
 import { floatingPromises } from "./floating_promises.ts";
 import { tempFolder } from "./tools/folder.ts";

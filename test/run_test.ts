@@ -93,6 +93,7 @@ Deno.test("tierOf() follows the directory, and what a file declares", () => {
     "test/parts/plugins/kinds/nginx_test.ts": "long",
     // Its helper declares HAProxy.
     "test/parts/plugins/kinds/haproxy_test.ts": "long",
+    "test/cmd/why_test.ts": "long",
     "lab/sim/faults_sweep_test.ts": "slow",
   };
   for (const [file, tier] of Object.entries(tiers)) {

@@ -5,8 +5,10 @@
  *
  * - its directory is in `LONG_FOLDERS`,
  * - it declares that it needs a program, a privilege or the network (`tools/README.md`), itself or
- *   in a helper that it imports, or
- * - its opening comment has the tag `@slow` with a reason, because it computes for many seconds.
+ *   in a helper that it imports,
+ * - its opening comment has the tag `@slow` with a reason, because it computes for many seconds, or
+ * - its opening comment has the tag `@realtime` with a reason, because it waits for many seconds,
+ *   or because a very slow machine could change its result.
  */
 
 import { dirname, relative, resolve } from "node:path";
@@ -34,12 +36,15 @@ const LONG_FOLDERS = [
 /** More loopback addresses are no such need: every user of Linux has them. */
 const NEED = /\blacks(?!MoreLoopbacks)\w*\(|\bneeds: \[/;
 const SLOW = /^ \* @slow \S/m;
+const REALTIME = /^ \* @realtime \S/m;
 const RELATIVE_IMPORT = /\bfrom "(\.[^"]*)"/g;
 
 /** @param file relative to the root of the project, or absolute */
 export function tierOf(file: string): Tier {
   const path = resolve(ROOT, file);
-  if (SLOW.test(textOf(path))) return "slow";
+  const text = textOf(path);
+  if (SLOW.test(text)) return "slow";
+  if (REALTIME.test(text)) return "long";
   const isInLongFolder = LONG_FOLDERS.some((folder) => isWithin(path, folder));
   return isInLongFolder || declaresNeed(path) ? "long" : "short";
 }

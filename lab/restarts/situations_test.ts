@@ -1,4 +1,8 @@
-/** Restarts that a twin cannot judge, or that random scenarios seldom reach. */
+/**
+ * Restarts that a twin cannot judge, or that random scenarios seldom reach.
+ *
+ * @slow it simulates many clusters, or large ones
+ */
 
 import assert from "node:assert/strict";
 import type { Consumer, Observer } from "./observer.ts";

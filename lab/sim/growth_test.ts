@@ -4,6 +4,8 @@
  * Goal: a cluster forms, spreads an event, loses a tenth of its nodes, is cut
  * in half and heals. Each time, all nodes agree within the time that the
  * configuration allows. No live node is called dead while nothing is cut.
+ *
+ * @slow it simulates many clusters, or large ones
  */
 
 import assert from "node:assert/strict";

@@ -1,4 +1,8 @@
-/** The rule for who gets traffic, against the truth of a simulated site. */
+/**
+ * The rule for who gets traffic, against the truth of a simulated site.
+ *
+ * @slow it simulates many clusters, or large ones
+ */
 
 import assert from "node:assert/strict";
 import { tempFolder } from "../../test/tools/folder.ts";

@@ -1,7 +1,7 @@
 /**
  * `serf drain -wait` with real agents. The guide for patching tries it with HAProxy and a pool.
  *
- * @slow a refusal waits ten seconds for another server
+ * @realtime a refusal waits ten seconds for another server
  */
 
 import assert from "node:assert/strict";

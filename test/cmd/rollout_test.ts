@@ -1,5 +1,7 @@
 /**
  * `serf rollout` with real agents and scripts. Its rules are in `test/parts/rollout/client/`.
+ *
+ * @realtime its rollouts wait for minutes in total
  */
 
 import assert from "node:assert/strict";

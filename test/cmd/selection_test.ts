@@ -3,6 +3,8 @@
  *
  * Members and conditions are generated from the seed of `test/properties.ts`. The members are real
  * nodes, one of which has failed. JavaScript's own expressions give the expected result.
+ *
+ * @realtime responses must arrive before their queries end
  */
 
 import assert from "node:assert/strict";

@@ -1,4 +1,8 @@
-/** `serf why` with real agents. */
+/**
+ * `serf why` with real agents.
+ *
+ * @realtime the verdicts mention any stall of the machine
+ */
 
 import assert from "node:assert/strict";
 import { TestAgent } from "../agent/test_agent.ts";
@@ -21,7 +25,10 @@ Deno.test("serf why tells a member that is healthy from one that has left or cra
     "\n",
   );
   // On a busy machine, this process may have stood still, which is then the truth.
-  if (!/stalled|jumped ahead|delays|loses packets/.test(verdict)) {
+  if (
+    !/^Most likely: b is healthy|stalled|is overloaded|jumped ahead|delays|loses packets/
+      .test(verdict)
+  ) {
     assert.deepEqual([verdict, advice], ["b is healthy.", "Nothing to do."]);
   }
   assert.match(

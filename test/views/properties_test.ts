@@ -5,6 +5,8 @@
  * `view_checker.ts`, and a view ends up equal to the members. Method: random
  * sequences, watched through a view of all members and one of a few. Views whose
  * rules differ from those of the checker show that each rule can be broken.
+ *
+ * @slow it tries many random histories
  */
 
 import assert from "node:assert/strict";

@@ -5,6 +5,8 @@
  * misses fewer than an average member of a cluster of HashiCorp's agents. Method: four of
  * nine members are our engines, the others follow the upstream rules
  * (`upstream_engine.ts`).
+ *
+ * @slow it simulates many clusters, or large ones
  */
 
 import assert from "node:assert/strict";

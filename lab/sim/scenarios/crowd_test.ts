@@ -1,3 +1,7 @@
+/**
+ * @slow it simulates many clusters, or large ones
+ */
+
 import assert from "node:assert/strict";
 import { defined } from "../../../lib/kit/assert.ts";
 import { measureCurves } from "../../../lib/sim/runs/curves.ts";

@@ -7,6 +7,8 @@
  * in a cluster of their own, where they do so only if the first event is the longer one.
  * Method: four of nine members are our engines, the others follow the upstream rules
  * (`upstream_engine.ts`).
+ *
+ * @slow it simulates many clusters, or large ones
  */
 
 import assert from "node:assert/strict";

@@ -25,6 +25,8 @@
  *
  * Add one stream (10 s), one spread of gossip (2.6 s) and, for nodes that
  * gossip misses, one push/pull interval (30 s).
+ *
+ * @slow it simulates many clusters, or large ones
  */
 
 import assert from "node:assert/strict";

@@ -22,6 +22,8 @@
  * The number that arrives is binomial, so it may be off by 5 standard
  * deviations, 5 * sqrt(n p (1 - p)): 30 of 396 acks in the first case and 3
  * in the second.
+ *
+ * @slow it simulates many clusters, or large ones
  */
 
 import assert from "node:assert/strict";

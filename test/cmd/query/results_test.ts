@@ -1,4 +1,8 @@
-/** What a script can rely on in `serf query -results`, with real agents and handlers. */
+/**
+ * What a script can rely on in `serf query -results`, with real agents and handlers.
+ *
+ * @realtime responses must arrive before their queries end
+ */
 
 import assert from "node:assert/strict";
 import { renderResults } from "../../../cmd/query/results.ts";

@@ -1,4 +1,8 @@
-/** Agents that check their services, and what other members learn of it. */
+/**
+ * Agents that check their services, and what other members learn of it.
+ *
+ * @realtime the verdicts of `why` mention any stall of the machine
+ */
 
 import assert from "node:assert/strict";
 import type { SettingsLayer } from "../../../lib/agent/config/table.ts";

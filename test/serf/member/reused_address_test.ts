@@ -1,4 +1,8 @@
-/** Addresses that pass from one cluster to another, and clusters with a name, in the simulator. */
+/**
+ * Addresses that pass from one cluster to another, and clusters with a name, in the simulator.
+ *
+ * @slow it simulates many clusters
+ */
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";

@@ -1,6 +1,8 @@
 /**
  * Each extension still shows a gain. `deno task sim --scenario extensions` has more scenarios and
  * seeds.
+ *
+ * @slow it simulates many clusters, or large ones
  */
 
 import assert from "node:assert/strict";
