@@ -44,7 +44,10 @@ function isForWindows(target: string): boolean {
 export type WantedKind = "compiled" | "self-extracting" | "any";
 
 export class Builder implements Disposable {
-  readonly #scratch = Deno.makeTempDirSync({ prefix: "serf_build_" });
+  /** Links are resolved, because `deno compile` would embed them. macOS has one in this path. */
+  readonly #scratch = Deno.realPathSync(
+    Deno.makeTempDirSync({ prefix: "serf_build_" }),
+  );
   readonly #say: (line: string) => void;
   readonly #skipsSmokeTest: boolean;
   #bundled: Promise<string> | undefined;
