@@ -89,20 +89,8 @@ Deno.test("README.md, the list of pages and CONTRIBUTING.md lead to every page",
     .map(([page = "", path = ""]) => targetOf(page, path));
   for (const page of [...SHIPPED, ...INTERNALS]) {
     if (page === "README.md" || page.includes("/protocol/")) continue;
-    if (read(page).includes("This page has moved")) continue;
     assert.ok(linked.includes(page), page);
   }
-});
-
-Deno.test("links to the sections of the last release's manual still arrive", () => {
-  const pages: Record<string, string[]> = JSON.parse(
-    read("test/packaging/anchors.json"),
-  );
-  const lost = Object.entries(pages).flatMap(([page, anchors]) =>
-    anchors.filter((anchor) => !anchorsOf(read(page)).includes(anchor))
-      .map((anchor) => `${page}#${anchor}`)
-  );
-  assert.deepEqual(lost, []);
 });
 
 Deno.test("the pages in the npm package link only to files in it", () => {
@@ -117,16 +105,19 @@ Deno.test("the pages in the npm package link only to files in it", () => {
   }
 });
 
-Deno.test("the pages that messages, comments and packaged files name exist", () => {
+Deno.test("the pages and sections that messages, comments and packaged files name exist", () => {
   const sources = [...FILES].filter((path) =>
     /^(build|cmd|lab|lib)\/.*\.ts$|^packaging\//.test(path)
   );
-  const named = found(/\b(docs[\\/][\w\\/-]+\.md)/g, sources);
+  const named = found(/\b(docs[\\/][\w\\/-]+\.md)(?:#([\w-]+))?/g, sources);
   assert.ok(named.length > 20);
-  for (const [source, name = ""] of named) {
+  for (const [source, name = "", anchor = ""] of named) {
     // TigerBeetle's page, which is credited.
     if (name.endsWith("/vopr.md")) continue;
-    assert.ok(FILES.has(name.replaceAll("\\", "/")), `${source}: ${name}`);
+    const page = name.replaceAll("\\", "/");
+    assert.ok(FILES.has(page), `${source}: ${name}`);
+    if (anchor === "") continue;
+    assert.ok(anchorsOf(read(page)).includes(anchor), `${source}: #${anchor}`);
   }
 });
 

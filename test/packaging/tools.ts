@@ -23,12 +23,8 @@ export function filesBelow(path: string): string[] {
 
 /** The anchors that the headings of a page get. */
 export function anchorsOf(page: string): string[] {
-  const named = [...page.matchAll(/<a id="([^"]+)">/g)].map(([, id = ""]) =>
-    id
-  );
-  const headings = [...page.matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
+  return [...page.matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
     heading.toLowerCase().replaceAll(/[^\w\- ]/g, "").trim()
       .replaceAll(" ", "-")
   );
-  return [...headings, ...named];
 }
