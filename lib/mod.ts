@@ -9,8 +9,7 @@
  * - `@serf/serf/engine` is the protocol without sockets, for drivers of your own.
  * - `@serf/serf/sim` is the simulator, for tests.
  *
- * Ciphers are loaded only for nodes with keys, and the regular expression engine only with the
- * first query that needs it.
+ * Ciphers are loaded only for nodes with keys.
  *
  * Deno must allow UDP: `"unstable": ["net"]` in deno.json, or `--unstable-net`.
  *

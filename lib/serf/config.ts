@@ -306,7 +306,7 @@ export const SERF_SETTINGS = {
     min: 0,
     key: "user_event_size_limit",
     takes: "a number of bytes, at most 9216",
-    effect: "Maximum size of the name plus payload of a user event, in bytes",
+    effect: "Maximum size of an encoded user event, in bytes",
     appliedBy: "reload",
   },
   validateNodeNames: {
