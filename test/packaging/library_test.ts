@@ -367,6 +367,20 @@ Deno.test("the packed library works on each runtime", async (test) => {
   await test.step("an editor finds no mistake in the programs", () => {
     assert.deepEqual(errorsIn(project.path), []);
   });
+  await test.step("TypeScript finds the types without reading `exports`, as for CommonJS", () => {
+    const options = { moduleResolution: ts.ModuleResolutionKind.Node10 };
+    for (const [entry, source] of Object.entries(config.exports)) {
+      const name = manifest.name + entry.slice(1);
+      const { resolvedModule } = ts.resolveModuleName(
+        name,
+        project.at("user.ts"),
+        options,
+        ts.sys,
+      );
+      const types = source.slice(1).replace(/\.ts$/, ".d.ts");
+      assert.ok(resolvedModule?.resolvedFileName.endsWith(types), name);
+    }
+  });
   await test.step("programs of the releases that had a package work with it", async () => {
     using outsider = tempFolder({
       "deno.json": '{ "unstable": ["net"] }',
