@@ -8,8 +8,10 @@ import {
   exitOnEndingSignals,
   takeOverFromLauncher,
 } from "./lib/platform/launcher.ts";
+import { warnOfOldDeno } from "./lib/platform/old_deno.ts";
 
 disableDebugger();
+warnOfOldDeno("run");
 // Ignore SIGHUP for now: the agent has not read its settings yet, so it has nothing to reload. A
 // launcher blocks the signal until this point.
 if (Deno.args[0] === "agent" && Deno.build.os !== "windows") {

@@ -1,5 +1,6 @@
 /** Runs a demonstration as a program. */
 
+import { warnOfOldDeno } from "../lib/platform/old_deno.ts";
 import { DemoSandbox, MissingProgram } from "./sandbox.ts";
 
 export interface DemoContext {
@@ -19,6 +20,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 export async function runDemo(
   act: (context: DemoContext) => Promise<void>,
 ): Promise<void> {
+  warnOfOldDeno("run");
   const startMs = performance.now();
   const resources = new AsyncDisposableStack();
   const end = async () => {

@@ -229,7 +229,10 @@ export class ProcessTerminal extends Terminal {
   }
 
   env(name: string): string | undefined {
-    return this.#variables.getOrInsertComputed(name, readVariable);
+    if (!this.#variables.has(name)) {
+      this.#variables.set(name, readVariable(name));
+    }
+    return this.#variables.get(name);
   }
 
   onInterrupt(

@@ -7,6 +7,7 @@
  */
 
 import { BindError, bindSockets, type SocketPair } from "../net/bind.ts";
+import { checkUdp } from "../platform/mod.ts";
 import { checkFree } from "../net/listen_check.ts";
 import { resolveEndpoint } from "../net/listener.ts";
 import { checkRpcPortFree } from "../control/rpc_port.ts";
@@ -26,6 +27,10 @@ import {
 import type { FileLocks } from "./file_locks.ts";
 
 const HTTP_SCHEME = /^https?:\/\//;
+/** `deno install -g` ignores the project's `deno.json`, which enables UDP. */
+const WITHOUT_UDP =
+  "Deno has no UDP without Serf's deno.json; in the checkout, run: " +
+  "deno install -g -f -A -c deno.json -n serf main.ts";
 
 /**
  * Binds the gossip sockets. If the agent has files to protect, this also tests the other ports.
@@ -66,6 +71,11 @@ function closeSockets({ listener, udp }: SocketPair): void {
 async function bindNode(
   { bind }: Pick<AgentSettings, "bind">,
 ): Promise<SocketPair> {
+  try {
+    checkUdp();
+  } catch (cause) {
+    throw new AgentStartError(WITHOUT_UDP, { cause });
+  }
   try {
     return await bindSockets(bind);
   } catch (cause) {
