@@ -10,14 +10,9 @@ export interface Observer {
   readonly view: ReadonlyMap<string, string> | undefined;
 }
 
-/** Larger clusters are shown with one letter per cell. */
-const WORDS_MAX = 8;
-const LETTERS: Readonly<Record<string, string>> = {
-  alive: "+",
-  leaving: "l",
-  left: "L",
-  failed: "F",
-};
+/** More agents than this are counted instead of named. */
+const NAMES_MAX = 8;
+const STATUSES = ["alive", "leaving", "left", "failed"];
 
 /** The latest reports of all agents. */
 export function observersOf(cluster: DemoCluster): Observer[] {
@@ -29,21 +24,22 @@ export function observersOf(cluster: DemoCluster): Observer[] {
   }));
 }
 
-/** A table with a row for each agent and a column for each member. */
+/**
+ * A table with a row for each agent and a column for each member. For a large cluster, the columns
+ * count the members with each status instead.
+ */
 export function renderMatrix(observers: readonly Observer[]): string {
-  const isWide = observers.length <= WORDS_MAX;
-  const names = observers.map(({ name }) => name);
+  const isSmall = observers.length <= NAMES_MAX;
+  const heads = isSmall ? observers.map(({ name }) => name) : STATUSES;
   const rows = observers.map(({ name, rpcAddress, pid, view }) => {
-    const cells = names.map((other) => {
-      const status = view?.get(other) ?? "";
-      return isWide ? status || "-" : LETTERS[status] ?? ".";
+    const cells = heads.map((head) => {
+      if (view === undefined) return "";
+      if (isSmall) return view.get(head) ?? "-";
+      return `${[...view.values()].filter((status) => status === head).length}`;
     });
     const about = pid === undefined ? "down" : `rpc ${rpcAddress}  pid ${pid}`;
-    return [name, ...(view ? cells : cells.map(() => " ")), about];
+    return [name, ...cells, about];
   });
-  const heads = isWide
-    ? names
-    : names.map((name) => name.replace(/^n/, "").slice(-2));
   const table = [["seen by", ...heads, ""], ...rows];
   const widths =
     table[0]?.map((_, column) =>
@@ -53,31 +49,42 @@ export function renderMatrix(observers: readonly Observer[]): string {
     row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  ")
       .trimEnd()
   );
-  if (!isWide) lines.push("+ alive  l leaving  L left  F failed  . unknown");
   return lines.join("\n");
 }
 
-/** A line for each change, such as `n1 sees n2, n3 alive`. */
+/** A line for each change, such as `n1 sees n2, n3 alive` or `99 agents see n2 failed`. */
 export function renderChanges(
   before: readonly Observer[],
   after: readonly Observer[],
 ): string[] {
   const places = new Map(after.map(({ name }, i) => [name, i]));
   const indexOf = (name: string) => places.get(name) ?? places.size;
-  return after.flatMap(({ name, view }, i) => {
+  const sightings = after.flatMap(({ name, view }, i) => {
     const old = before[i]?.view;
-    if (view === undefined) {
-      return old === undefined ? [] : [`${name} does not answer`];
-    }
-    const changes = new Map<string, string[]>();
-    for (const [other, status] of view) {
-      if (old?.get(other) === status) continue;
-      changes.set(status, [...changes.get(status) ?? [], other]);
-    }
-    // In the order of the table: n2 before n10.
-    return [...changes].map(([status, others]) => {
-      const sorted = others.toSorted((a, b) => indexOf(a) - indexOf(b));
-      return `${name} sees ${sorted.join(", ")} ${status}`;
+    const changed = [...view ?? []]
+      .filter(([other, status]) => old?.get(other) !== status);
+    const byStatus = Map.groupBy(changed, ([, status]) => status);
+    return [...byStatus].map(([status, members]) => {
+      // In the order of the table: n2 before n10.
+      const others = members.map(([other]) => other)
+        .sort((a, b) => indexOf(a) - indexOf(b));
+      const who = others.length > NAMES_MAX
+        ? `${others.length} members`
+        : others.join(", ");
+      return { name, seen: `${who} ${status}` };
     });
   });
+  const silent = after.filter(({ view }, i) =>
+    view === undefined && before[i]?.view !== undefined
+  );
+  return [
+    ...[...Map.groupBy(sightings, ({ seen }) => seen)].flatMap((
+      [seen, group],
+    ) =>
+      group.length > NAMES_MAX
+        ? [`${group.length} agents see ${seen}`]
+        : group.map(({ name }) => `${name} sees ${seen}`)
+    ),
+    ...silent.map(({ name }) => `${name} does not answer`),
+  ];
 }

@@ -45,7 +45,6 @@ export class Screen {
   readonly #isTerminal = Deno.stdout.isTerminal();
   readonly #startMs = performance.now();
   #reports: readonly string[] = [];
-  #footer: readonly string[] = [];
   #drawn: readonly string[] = [];
   #before: readonly Observer[] = [];
 
@@ -57,7 +56,6 @@ export class Screen {
 
   /** Shows the agents that have started, and below them what the user can try. */
   begin(observers: readonly Observer[], footer: readonly string[]): void {
-    this.#footer = footer;
     if (this.#isTerminal) return;
     const agents = observers.map(({ name, rpcAddress, pid }) =>
       `${name}  rpc ${rpcAddress}  pid ${pid}`
@@ -65,10 +63,10 @@ export class Screen {
     console.log([...agents, "", ...footer, ""].join("\n"));
   }
 
-  show(observers: readonly Observer[]): void {
+  show(observers: readonly Observer[], footer: readonly string[]): void {
     if (this.#isTerminal) {
       const table = renderMatrix(observers).split("\n");
-      const page = { table, reports: this.#reports, footer: this.#footer };
+      const page = { table, reports: this.#reports, footer };
       this.#draw(fitPage(page, windowSize()));
     } else {
       const changes = renderChanges(this.#before, observers);

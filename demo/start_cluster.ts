@@ -22,6 +22,7 @@ import {
   parseFlags,
 } from "../cmd/cli/flags.ts";
 import { quoteText } from "../lib/kit/quote.ts";
+import { warnOfOldDeno } from "../lib/platform/old_deno.ts";
 import { pause, runChaos } from "./chaos.ts";
 import { DemoCluster, serfCommand, type Slot } from "./cluster.ts";
 import { observersOf } from "./matrix.ts";
@@ -76,6 +77,7 @@ function ifFree(address: string): string {
 class Demo implements AsyncDisposable {
   readonly #options: DemoOptions;
   readonly #screen = new Screen();
+  readonly #surroundings = surroundings();
   readonly #services: Services;
   readonly #cluster: DemoCluster;
   readonly #first: Slot;
@@ -124,11 +126,7 @@ class Demo implements AsyncDisposable {
   /** Shows the running cluster until the signal is aborted. */
   async show(signal: AbortSignal): Promise<void> {
     const { chaos, nodes } = this.#options;
-    const tour = renderTour(
-      { rpcAddress: this.#first.rpcAddress, httpAddress: this.#httpAddress },
-      surroundings(),
-    );
-    this.#screen.begin(observersOf(this.#cluster), tour);
+    this.#screen.begin(observersOf(this.#cluster), this.#tour());
     const report = (line: string) => this.#screen.report(line);
     await Promise.all([
       this.#watch(signal),
@@ -149,6 +147,16 @@ class Demo implements AsyncDisposable {
     this.#httpAddress = this.#first.process?.httpAddress ?? http;
   }
 
+  #tour(): string[] {
+    return renderTour({
+      rpcAddress: this.#first.rpcAddress,
+      httpAddress: this.#httpAddress,
+      hasChaos: this.#options.chaos,
+      // The first agent takes the user's commands.
+      victim: observersOf(this.#cluster).slice(1).at(-1),
+    }, this.#surroundings);
+  }
+
   async #watch(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#cluster.poll();
@@ -157,7 +165,7 @@ class Demo implements AsyncDisposable {
       for (const line of this.#services.takeReports()) {
         this.#screen.report(line);
       }
-      this.#screen.show(observersOf(this.#cluster));
+      this.#screen.show(observersOf(this.#cluster), this.#tour());
       await pause(POLL_INTERVAL_MS, signal);
     }
   }
@@ -201,6 +209,7 @@ async function run(options: DemoOptions, signal: AbortSignal): Promise<void> {
 }
 
 async function main(args: readonly string[]): Promise<number> {
+  warnOfOldDeno("run");
   const stop = new AbortController();
   const signals: readonly Deno.Signal[] = Deno.build.os === "windows"
     ? ["SIGINT"]

@@ -1,14 +1,16 @@
 /**
  * The features of the demo agents, and example commands that use them.
  *
- * Each agent has a role, answers the query `load`, and handles the event `deploy` by writing
- * its payload to a file. The demo reports these files, so the user sees the event arrive.
+ * Each agent has a role, may be drained, and answers the query `load`. It handles `deploy`, as an
+ * event or in a rollout, by writing the payload to a file. The demo reports these files, so the
+ * user sees the release arrive.
  */
 
 import { delimiter, join } from "node:path";
 import { cutText } from "../lib/kit/short_text.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
 import { ROOT, serfCommand } from "./cluster.ts";
+import type { Observer } from "./matrix.ts";
 
 /** Where commands look for their agent unless they are told otherwise. */
 export const DEFAULT_RPC_ADDRESS = "127.0.0.1:7373";
@@ -22,10 +24,13 @@ const IS_WINDOWS = Deno.build.os === "windows";
 /** The roles and handlers of the agents, with the directory into which the handlers write. */
 export class Services implements Disposable {
   readonly #folder = Deno.makeTempDirSync({ prefix: "serf-demo-" });
+  readonly #configFile = join(this.#folder, "agent.json");
   readonly #names: readonly string[];
 
   constructor(names: readonly string[]) {
     this.#names = names;
+    // This setting has no flag.
+    Deno.writeTextFileSync(this.#configFile, '{ "allow_drain": true }');
   }
 
   /** The flags of `serf agent` for one of the agents. */
@@ -40,9 +45,12 @@ export class Services implements Disposable {
       ? `sort > ${draft} && move /y ${draft} ${file}`
       : `cat > ${draft} && mv ${draft} ${file}`;
     return [
+      `-config-file=${this.#configFile}`,
+      `-snapshot=${join(this.#folder, `${name}.snapshot`)}`,
       `-tag=role=${ROLES[this.#names.indexOf(name) % ROLES.length]}`,
       `-event-handler=query:load=${load}`,
       `-event-handler=user:deploy=${deploy}`,
+      `-event-handler=query:deploy=${deploy} && echo deployed`,
     ];
   }
 
@@ -82,19 +90,43 @@ export interface TourEnvironment {
   readonly addressVariable: string | undefined;
 }
 
-/** The lines below the table: the dashboard, and three commands to copy. */
+/** The agents that the commands name. */
+export interface TourTargets {
+  readonly rpcAddress: string;
+  readonly httpAddress: string;
+  /** Whether the demo kills agents itself, which would stop a rollout. */
+  readonly hasChaos: boolean;
+  /** The agent that the user may kill. It has no pid once it has ended. */
+  readonly victim: Pick<Observer, "name" | "pid"> | undefined;
+}
+
+/** The lines below the table: the dashboard, and commands to copy. */
 export function renderTour(
-  { rpcAddress, httpAddress }: { rpcAddress: string; httpAddress: string },
+  { rpcAddress, httpAddress, hasChaos, victim }: TourTargets,
   { serf, folder, addressVariable }: TourEnvironment,
 ): string[] {
   const isDefault = rpcAddress === DEFAULT_RPC_ADDRESS && !addressVariable;
   const flag = isDefault ? "" : ` -rpc-addr=${rpcAddress}`;
-  return [
+  const lines = [
     `Dashboard: http://${httpAddress}/ui/`,
     `Try these in another terminal, in ${folder ?? "this folder"}:`,
     `  ${serf} members${flag}`,
     `  ${serf} query${flag} -results -where role=web load`,
     `  ${serf} event${flag} deploy v1.2`,
+  ];
+  if (hasChaos) return lines;
+  lines.push(
+    `  ${serf} rollout${flag} -where role=web -batch 1/3 -drain -settle 1s deploy v2`,
+  );
+  if (victim === undefined) return lines;
+  const { name, pid } = victim;
+  const kill = IS_WINDOWS ? "taskkill /f /pid" : "kill -9";
+  return [
+    ...lines,
+    ...pid === undefined
+      ? [`${name} is down. Ask what happened:`]
+      : [`Kill ${name}, and ask what happened:`, `  ${kill} ${pid}`],
+    `  ${serf} why${flag} ${name}`,
   ];
 }
 

@@ -33,14 +33,32 @@ Deno.test("renderMatrix() shows who sees whom, in words", () => {
   );
 });
 
-Deno.test("renderMatrix() uses letters for many nodes", () => {
+Deno.test("renderMatrix() counts the members of a large cluster", () => {
   const names = Array.from({ length: 9 }, (_, i) => `n${i + 1}`);
-  const view = { n1: "alive", n2: "failed", n3: "left", n4: "leaving" };
+  const view = { n1: "alive", n2: "failed", n3: "left", n4: "alive" };
   const lines = renderMatrix(names.map((name) => observer(name, view)))
     .split("\n");
-  assert.equal(lines[0], "seen by  1  2  3  4  5  6  7  8  9");
-  assert.match(lines[1] ?? "", /^n1 {7}\+ {2}F {2}L {2}l {2}\. {2}\./);
-  assert.equal(lines.length, 11);
+  assert.deepEqual(lines.slice(0, 2), [
+    "seen by  alive  leaving  left  failed",
+    "n1       2      0        1     1       rpc 127.0.0.1:7373  pid 77",
+  ]);
+  assert.equal(lines.length, 10);
+});
+
+Deno.test("renderChanges() counts many agents instead of naming them", () => {
+  const names = Array.from({ length: 100 }, (_, i) => `n${i + 1}`);
+  const calm = Object.fromEntries(names.map((name) => [name, "alive"]));
+  const before = names.map((name) => observer(name, calm));
+  assert.deepEqual(renderChanges([], before), [
+    "100 agents see 100 members alive",
+  ]);
+  const after = names.map((name) =>
+    observer(name, name === "n2" ? undefined : { ...calm, n2: "failed" })
+  );
+  assert.deepEqual(renderChanges(before, after), [
+    "99 agents see n2 failed",
+    "n2 does not answer",
+  ]);
 });
 
 Deno.test("renderChanges() keeps the order of the agents", () => {

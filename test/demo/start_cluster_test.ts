@@ -89,18 +89,21 @@ Deno.test(
       await demo.ended();
     });
     await until("the table", () => / n1 sees n1, n2 alive/.test(demo.stdout));
-    const outputs: string[] = [];
-    for (
-      const [command] of demo.stdout.matchAll(/^ {2}\D\S* .*-rpc-addr.*/gm)
-    ) {
+    const commands = [
+      ...demo.stdout.matchAll(/^ {2}(kill .*|\D\S* .*-rpc-addr.*)/gm),
+    ]
+      .map(([command]) => command);
+    const type = async (command = ""): Promise<string> => {
       const { code, stdout, stderr } = await run(["sh", "-c", command], {
         cwd: ROOT,
         env,
       });
       assert.deepEqual([code, stderr], [0, ""], stdout);
-      outputs.push(stdout);
-    }
-    const [members = "", query = "", event = ""] = outputs;
+      return stdout;
+    };
+    const members = await type(commands.shift());
+    const query = await type(commands.shift());
+    const event = await type(commands.shift());
     assert.match(members, /^n2 .* alive +role=web$/m);
     assert.match(query, /^n1 +ok .*\d\nn2 +ok .*\d\n2 of 2 succeeded\n$/);
     assert.match(event, /^Event 'deploy' dispatched/);
@@ -108,8 +111,34 @@ Deno.test(
       const report = new RegExp(`deploy v1.2 handled by .*${name}`);
       await until(`the event at ${name}`, () => report.test(demo.stdout));
     }
-    const page = await fetch(/Dashboard: (.*)/.exec(demo.stdout)?.[1] ?? "");
-    assert.match(await page.text(), /<html/);
+    assert.match(await type(commands.shift()), /^Done: 2 ok$/m);
+    await until(
+      "the release",
+      () => /deploy v2 handled by n2/.test(demo.stdout),
+    );
+
+    const dashboard = /Dashboard: (.*)/.exec(demo.stdout)?.[1] ?? "";
+    assert.match(await (await fetch(dashboard)).text(), /<html/);
+    const press = async (action: string): Promise<void> => {
+      const response = await fetch(
+        new URL("/v1/members/n2/actions", dashboard),
+        {
+          method: "POST",
+          headers: { "Content-Type": "application/json" },
+          body: JSON.stringify({ action }),
+        },
+      );
+      assert.equal(response.status, 200, await response.text());
+    };
+    await press("drain");
+    await press("undo");
+
+    await type(commands.shift());
+    await until("the failure", () => / n1 sees n2 failed/.test(demo.stdout));
+    const why = await run(["sh", "-c", commands.shift() ?? ""], { env });
+    assert.match(why.stdout, /The agent of n2 has crashed/);
+    await press("forget");
+    assert.deepEqual(commands, []);
   },
 );
 

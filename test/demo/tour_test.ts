@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { fitPage } from "../../demo/screen.ts";
-import { renderTour, typedDeno } from "../../demo/tour.ts";
+import { renderTour, type TourTargets, typedDeno } from "../../demo/tour.ts";
 import { tempFolder } from "../tools/folder.ts";
+
+const TARGETS: TourTargets = {
+  rpcAddress: "127.0.0.1:7373",
+  httpAddress: "127.0.0.1:7380",
+  hasChaos: false,
+  victim: { name: "n5", pid: 4711 },
+};
 
 Deno.test("typedDeno() names a command that the user has", {
   ignore: Deno.build.os === "windows",
@@ -18,7 +25,7 @@ Deno.test("typedDeno() names a command that the user has", {
 Deno.test("renderTour() names the agent unless the commands find it by default", () => {
   const queryAt = (rpcAddress: string, addressVariable?: string) =>
     renderTour(
-      { rpcAddress, httpAddress: "127.0.0.1:7380" },
+      { ...TARGETS, rpcAddress },
       { serf: "dist/serf", folder: undefined, addressVariable },
     ).find((line) => line.includes(" query "));
   assert.equal(
@@ -33,6 +40,21 @@ Deno.test("renderTour() names the agent unless the commands find it by default",
     queryAt("127.0.0.1:7373", "10.0.0.1:7373") ?? "",
     /-rpc-addr=127\.0\.0\.1:7373/,
   );
+});
+
+Deno.test("renderTour() offers to kill only an agent that runs, and not during chaos", () => {
+  const tourWith = (targets: Partial<TourTargets>) =>
+    renderTour(
+      { ...TARGETS, ...targets },
+      { serf: "serf", folder: undefined, addressVariable: undefined },
+    ).join("\n");
+  assert.match(tourWith({}), /kill .* 4711\n {2}serf why n5$/);
+  assert.match(
+    tourWith({ victim: { name: "n5", pid: undefined } }),
+    /v2\nn5 is down.*\n {2}serf why n5$/,
+  );
+  assert.doesNotMatch(tourWith({ victim: undefined }), /kill|why/);
+  assert.doesNotMatch(tourWith({ hasChaos: true }), /kill|why|rollout/);
 });
 
 Deno.test("fitPage() shortens the table, and never a command", () => {
