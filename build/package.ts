@@ -107,7 +107,7 @@ function readmeForArchive({ name, bytes }: TarFile): TarFile {
     }
     readme = readme.slice(0, start) + instead + readme.slice(end);
   }
-  return textFile(name, readme);
+  return textFile(name, readme.replaceAll("dist/serf ", "serf "));
 }
 
 function filesAt(path: string): TarFile[] {

@@ -186,7 +186,7 @@ Deno.test({
     const readme = Deno.readTextFileSync(`${folder.path}/${LINUX}/README.md`);
     assert.equal(/^## .*$/m.exec(readme)?.[0], "## Install");
     assert.match(readme, /\[Get started\]\(docs\/start\.md\) leads/);
-    assert.doesNotMatch(readme, /^npx /m);
+    assert.doesNotMatch(readme, /^npx |deno task|dist\//m);
     const notices = Deno.readTextFileSync(
       `${folder.path}/${LINUX}/NOTICES.txt`,
     );

@@ -31,7 +31,7 @@ const PATHS = Deno.env.get("SERF_PAGE")?.split(",") ?? [
 /** May be repeated until they show what has just happened elsewhere. */
 const ONLY_READS = new RegExp(
   "^(cat /|dig |getent |grep |journalctl |promtool query |curl( -fs)?( -H \\S+)? '?http|" +
-    "(serf|deno task start) (config status|keys -status|members|plugin status|" +
+    "((dist/)?serf|deno task start) (config status|keys -status|members|plugin status|" +
     "rollout -status|rtt|seeds|timeline|why)\\b)",
 );
 /** An agent in the foreground, or in the background of the reader's terminal. */

@@ -60,16 +60,13 @@ exec deno "$@"
 END`,
     notes: {
       "npx -y deno@2.9.6 task demo": { stays: /n5 sees n1, n2, n3, n4, n5/ },
-      "npx -y deno@2.9.6 task compile": { skipped: BUILT },
       "npx -y deno@2.9.6 task test": { skipped: "this is one of the tests" },
-      "serf agent -node=web1": {
-        fill: { "serf agent -node=web1 -bind=10.0.0.2": "machine web1 2" },
+      "deno task compile --all": {
+        skipped: "downloads a Deno for each system",
       },
-      "serf agent -node=web2": {
-        fill: { "serf agent -node=web2 -bind=10.0.0.3": "machine web2 3" },
-      },
-      // The sandbox has its own process namespace.
-      "serf why web2": { first: "pkill -KILL -f 'agent -node=web[2]'" },
+      "deno task compile": { first: "rm -rf dist" },
+      // The last terminal that was opened is that of web2.
+      "dist/serf why web2": { first: "kill -9 -- -$!" },
     },
   },
   "docs/reference/access.md": {
