@@ -56,9 +56,13 @@ test("runScript() gives the script the shell that HashiCorp's Serf gives it", as
     await run(quoted),
     said("shell=/bin/sh args=0 it's $HOME\n"),
   );
-  // Line numbers in complaints are the script's own.
-  const { output, failure } = await run("true\ntrue\n/no/such/thing");
-  assert.match(output, /^\/bin\/sh: (line )?3: /);
+  // Line numbers in complaints are the script's own. The shell of macOS counts from 0.
+  const script = "true\ntrue\n/no/such/thing";
+  const { output, failure } = await run(script);
+  const plain = await new Deno.Command("/bin/sh", { args: ["-c", script] })
+    .output();
+  assert.match(output, /^\/bin\/sh: (line )?[23]: /);
+  assert.equal(output, new TextDecoder().decode(plain.stderr));
   assert.equal(failure, "exit status 127");
   // The words of the process, as `ps` would show them, and its parent.
   const facts = await run(

@@ -185,7 +185,7 @@ Deno.test("AgentCertificate says what is wrong with its files", async () => {
     [{ tlsCertFile: FOLDER }, /certificates\/: is a directory/],
     [
       { tlsCertFile: await written(der) },
-      /a certificate in DER, .*\n {4}To fix it, run: openssl x509 -inform der -in \/tmp/,
+      /a certificate in DER, .*\n {4}To fix it, run: openssl x509 -inform der -in \/\S+ -out /,
     ],
     [
       { tlsCertFile: await written(CA + cert) },
