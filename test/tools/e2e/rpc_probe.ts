@@ -59,9 +59,12 @@ export class RpcProbe implements AsyncDisposable {
   }
 
   /** Connects, shakes hands and shows the token. */
-  static async open(address: RpcAddress): Promise<RpcProbe> {
+  static async open(
+    address: RpcAddress,
+    sockets: Pick<typeof Deno, "connect"> = Deno,
+  ): Promise<RpcProbe> {
     const { host, port, token } = address;
-    const connection = await Deno.connect({ hostname: host, port });
+    const connection = await sockets.connect({ hostname: host, port });
     const probe = new RpcProbe(connection);
     try {
       await probe.#call("handshake", { Version: 1 });
