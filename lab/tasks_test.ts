@@ -63,7 +63,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "faults:troubles": ["nonsense"],
   "floods": ["--only nonsense", "--rounds 0"],
   "soak": ["--minute=1"],
-  "operation": ["--seeds 0"],
+  "operation": ["--seeds 0", "--virtual --traffic"],
   "mutations": ["-only=nonsense"],
   "record": ["-only=nonsense"],
   "screenshots": ["--nonsense"],

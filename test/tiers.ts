@@ -22,7 +22,7 @@ const LONG_FOLDERS = [
   "lab/bench",
   "lab/faults",
   "lab/fuzz",
-  "lab/operation",
+  "lab/operation/operation_test.ts",
   "lab/screenshots",
   "test/build",
   "test/demo",

@@ -2,16 +2,20 @@
 
 import { Buffer } from "node:buffer";
 import dnsPacket from "dns-packet";
-import { pause } from "../../test/tools/until.ts";
 import type { List, ListKind, Reading, Request } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { ipOf, type Name, SERVERS } from "./names.ts";
 import { HAPROXY_SOCKET, PORTS } from "./settings.ts";
+import type { World } from "./world.ts";
 
 const READ_EVERY_MS = 200;
 const ANSWER_MS_MAX = 1_000;
 /** Longer than HAProxy tries to connect: four times 5 s. */
 const REQUEST_MS_MAX = 30_000;
+const DNS_QUESTION = dnsPacket.encode({
+  type: "query",
+  questions: [{ type: "A", name: "web.role.serf" }],
+});
 
 /**
  * Sends requests to a port of HAProxy, each on a connection of its own, for ever.
@@ -66,19 +70,20 @@ async function exchange(
 export function watchList(
   kind: ListKind,
   reader: Machine,
+  world: World,
   nowMs: () => number,
 ): List & { readonly readings: Reading[] } {
   const readings: Reading[] = [];
   (async () => {
     while (true) {
-      const addresses = await READ[kind](reader).catch(() => undefined);
+      const addresses = await READ[kind](reader, world).catch(() => undefined);
       const servers = addresses === undefined
         ? null
         : SERVERS.filter((name) => addresses.includes(ipOf(name)));
       if (`${servers}` !== `${readings.at(-1)?.servers}`) {
         readings.push({ atMs: nowMs(), servers });
       }
-      await pause(READ_EVERY_MS);
+      await world.pause(READ_EVERY_MS);
     }
   })();
   return { kind, reader: reader.name, readings };
@@ -88,12 +93,12 @@ export function watchList(
 type Addresses = readonly string[] | undefined;
 
 const READ: Readonly<
-  Record<ListKind, (reader: Machine) => Promise<Addresses>>
+  Record<ListKind, (reader: Machine, world: World) => Promise<Addresses>>
 > = {
   "haproxy": askHaproxy,
   "haproxy.cfg": (reader) =>
     Promise.resolve(addressesInConfig(reader.read("haproxy.cfg") ?? "")),
-  "dns": ({ name }) => askDns(name),
+  "dns": ({ name }, world) => askDns(name, world),
   "consul": ({ name }) => askConsul(name),
   "servers-file": (reader) =>
     Promise.resolve(reader.read("servers")?.split(/[:\n]/)),
@@ -124,23 +129,19 @@ function addressesInConfig(config: string): Addresses {
     .map(([, address = ""]) => address);
 }
 
-async function askDns(reader: Name): Promise<Addresses> {
+async function askDns(reader: Name, world: World): Promise<Addresses> {
   const transport = "udp";
-  const socket = Deno.listenDatagram({
+  const socket = world.sockets.listenDatagram({
     transport,
     hostname: "0.0.0.0",
     port: 0,
   });
-  const question = dnsPacket.encode({
-    type: "query",
-    questions: [{ type: "A", name: "web.role.serf" }],
-  });
   try {
     const to = { transport, hostname: ipOf(reader), port: PORTS.dns } as const;
-    await socket.send(question, to);
+    await socket.send(DNS_QUESTION, to);
     const received = await Promise.race([
       socket.receive(new Uint8Array(512)),
-      pause(ANSWER_MS_MAX),
+      world.pause(ANSWER_MS_MAX),
     ]);
     if (received === undefined) return undefined;
     const { rcode, answers, flag_tc } = dnsPacket.decode(

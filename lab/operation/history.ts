@@ -14,6 +14,8 @@ export interface Span {
 export interface Trouble extends Span {
   /**
    * - `agentDown`: from the signal until the new agent answers
+   * - `restart`: the same for a restart under systemd
+   * - `detached`: the agent has left, and runs on as a cluster of its own
    * - `off`: a reboot, from the first signal until the machine is on again
    * - `sick`: the web service fails
    * - `cut`: these machines and the others are apart; `firewall`: only their agents are
@@ -22,9 +24,13 @@ export interface Trouble extends Span {
    * - `reused`: another service has the address meanwhile
    * - `renamed`: a restart of the agent with another name
    * - `backup`: it has the tag `backup`
+   * - `lenient`: its check only warns when the web service fails
+   * - `clock`: its wall clock is wrong
    */
   readonly kind:
     | "agentDown"
+    | "restart"
+    | "detached"
     | "off"
     | "sick"
     | "cut"
@@ -33,7 +39,9 @@ export interface Trouble extends Span {
     | "gone"
     | "reused"
     | "renamed"
-    | "backup";
+    | "backup"
+    | "lenient"
+    | "clock";
   readonly machines: readonly Name[];
 }
 
@@ -43,7 +51,9 @@ export type CommandKind =
   | "rollout"
   | "push"
   | "rotate"
-  | "reload";
+  | "reload"
+  | "event"
+  | "query";
 
 /** A command of the operator. */
 export interface Command extends Span {
@@ -53,10 +63,14 @@ export interface Command extends Span {
   readonly args: readonly string[];
   /** The members that it is about. */
   readonly about: readonly Name[];
-  /** The release, the content of the file, the key or the value of the tag. */
+  /** The release, the content of the file, the key, the value of the tag or the payload. */
   readonly value: string;
+  /** If the release or the file is defective, how long the web service works with it. */
+  readonly worksMs?: number;
   /** For a deploy onto a broken site, whether it repairs the servers. */
   readonly isGoodFix?: boolean;
+  /** Whether the operator has cancelled, killed or suspended it. */
+  readonly isDisturbed?: boolean;
   readonly code: number;
   readonly output: string;
   /** The members of `about` at which the test did not find it done when it had ended. */
@@ -72,13 +86,31 @@ export interface Deploy extends Span {
   readonly requests: number;
 }
 
-/** The time for which a server had a bad release, or a bad pushed file. */
-export interface Install extends Span {
+/** A start of the web service, and what it then runs. */
+export interface ServiceStart {
   readonly server: Name;
-  /** The `value` of the command that brought it. */
+  readonly atMs: number;
+  /** `reload` is the command of the plug-in. */
+  readonly cause: "boot" | "reload" | "deploy";
+  readonly file: string;
+  readonly release: string;
+}
+
+/** The start of a handler, other than that of rollouts. */
+export interface HandlerRun {
+  readonly machine: Name;
+  readonly atMs: number;
+  readonly handler: "event" | "query" | "member";
+  /** The payload, or such as `w1 failed`. */
   readonly value: string;
-  /** How long the web service works with it. */
-  readonly worksMs: number;
+}
+
+/** The end of a program that was not told to end. */
+export interface Failure {
+  /** For the agent of a machine, the name of that machine. */
+  readonly program: string;
+  readonly atMs: number;
+  readonly code: number;
 }
 
 export type ListKind =
@@ -122,12 +154,16 @@ export interface Outcome {
 
 export interface History {
   readonly endMs: number;
+  /** One that has not ended lasts until `endMs`. */
   readonly troubles: readonly Trouble[];
   /** When the machine that runs the test had too much to do, so that all was late. */
   readonly stalls: readonly Span[];
+  /** In the order in which they ended. */
   readonly commands: readonly Command[];
   readonly deploys: readonly Deploy[];
-  readonly badInstalls: readonly Install[];
+  readonly starts: readonly ServiceStart[];
+  readonly handlerRuns: readonly HandlerRun[];
+  readonly failures: readonly Failure[];
   readonly lists: readonly List[];
   readonly requests: readonly Request[];
   readonly outcomes: readonly Outcome[];
@@ -144,6 +180,10 @@ export function isWithin(atMs: number, spans: readonly Span[]): boolean {
 /** What a list contained at a time; `null` if it gave no answer. */
 export function serversAt(list: List, atMs: number): readonly Name[] | null {
   return list.readings.findLast((each) => each.atMs <= atMs)?.servers ?? null;
+}
+
+export function commandText({ args, at }: Command): string {
+  return `"serf ${args.join(" ")}" at ${at}`;
 }
 
 export function timeText(ms: number): string {

@@ -1,115 +1,89 @@
 /**
- * One machine of the site: its disk, its agent, and its web service or HAProxy.
+ * One machine of the site: its configuration, its agent, and its web service or HAProxy.
  *
- * Steps overlap, so a machine counts the reasons for each state. For example, an agent that
- * crashes during a reboot starts only when both are over.
+ * Steps overlap. For example, an agent that crashes during a reboot starts only when both are over.
  */
 
 import { type RpcMember, RpcProbe } from "../../test/tools/e2e/rpc_probe.ts";
-import { SmallDisk } from "../../test/tools/faults/small_disk.ts";
-import type { Namespace } from "../../test/tools/network/namespace.ts";
-import type { Network } from "../../test/tools/network/network.ts";
-import { SerfProcess } from "../../test/tools/process.ts";
-import { comesTrue, pause } from "../../test/tools/until.ts";
 import { Daemon } from "./daemon.ts";
-import { hostOf, ipOf, isServer, type Name } from "./names.ts";
+import { ipOf, isServer, type Name } from "./names.ts";
+import { Reasons, type Repair } from "./reasons.ts";
+import { Service, type ServiceOptions } from "./service.ts";
 import {
   agentSettings,
-  FOLDER,
+  type CheckKind,
+  CHECKS,
+  FIRST_VERSION,
   haproxyConfig,
+  joinSettings,
   PORTS,
+  PUSHED_FILE,
   tagSettings,
   tenantSettings,
 } from "./settings.ts";
+import {
+  comesTrue,
+  type Host,
+  type HostProcess,
+  type Version,
+} from "./world.ts";
 
-const DISK_KIB = 512;
-/** How long the web service takes for a request. */
-const SERVICE_MS = 20;
 /** On a machine that is busy with something else. */
 const START_MS_MAX = 60_000;
 const ANSWER_MS_MAX = 5_000;
-/** After this time, the operator interrupts a command. */
-const TIMEOUT_MS = 120_000;
+/** How often a service with a `ttl` check reports. */
+const REPORT_EVERY_MS = 4_000;
 
-export interface MachineOptions {
-  readonly network: Network;
-  /** The program under test. */
-  readonly serf: readonly string[];
+export interface MachineOptions extends ServiceOptions {
+  /** The release that is installed at first. */
+  readonly version: Version;
+  /** The release of the commands that are typed here, if not the installed one. */
+  readonly commandVersion: Version | undefined;
   readonly key: string;
   /** Further settings of the agent. */
   readonly settings: object;
-  readonly logFolder: string;
-  /** Called when a program ends by itself. */
-  readonly onFailure: (text: string) => void;
-}
-
-/** Ends what a method has begun. */
-export type Repair = () => void | Promise<void>;
-
-/** A state that begins with the first reason for it, and ends with the last one. */
-class Reasons {
-  #count = 0;
-
-  constructor(private readonly end: Repair = () => {}) {}
-
-  get isAny(): boolean {
-    return this.#count > 0;
-  }
-
-  add(): Repair {
-    this.#count++;
-    return () => --this.#count === 0 ? this.end() : undefined;
-  }
 }
 
 export class Machine {
-  /** The times of day at which the web service got requests of clients. */
-  readonly requestTimesMs: number[] = [];
+  readonly service: Service;
+  /** An agent that runs goes on with its version until its next start. */
+  version: Version;
   readonly #options: MachineOptions;
-  readonly #namespace: Namespace;
-  readonly #disk = SmallDisk.make(DISK_KIB);
-  readonly #configFolder: string;
+  readonly #host: Host;
   readonly #agent: Daemon;
   readonly #haproxy: Daemon | undefined;
-  readonly #commands = new Set<SerfProcess>();
-  #web: { server: Deno.HttpServer; abort: AbortController } | undefined;
-  #serf: readonly string[] = [];
+  readonly #commands = new Set<HostProcess>();
   readonly #agentDown = new Reasons(() => this.#startAgent());
   readonly #serviceDown = new Reasons(() => this.#startService());
-  readonly #sick = new Reasons();
+  readonly #full = new Reasons(() => this.#host.setDiskFull(false));
+  #runningVersion: Version;
   #generation = 0;
   #revision = "0";
   #isBackup = false;
-  readonly #full = new Reasons(() => this.#disk.free());
+  #checkKind: CheckKind = "http";
 
   constructor(readonly name: Name, options: MachineOptions) {
     this.#options = options;
-    this.#namespace = options.network.add(name, { host: hostOf(name) });
-    const disk = this.#disk.path;
-    this.#configFolder = `${FOLDER}/${name}`;
-    Deno.mkdirSync(this.#configFolder);
-    this.#configure("agent", agentSettings(name, disk));
+    this.version = this.#runningVersion = options.version;
+    this.service = new Service(name, options);
+    const host = this.#host = this.service.host;
+    const { hasHaproxy } = options.world;
+    this.#configure("agent", agentSettings(name, host.disk, hasHaproxy));
+    this.#configure("join", joinSettings(true));
     this.#configure("more", options.settings);
     this.#configureTags();
     this.rename();
-    const keyring = JSON.stringify([options.key]);
-    Deno.writeTextFileSync(`${disk}/keyring.json`, keyring, { mode: 0o600 });
-    const daemon = (what: string, command: readonly string[]) =>
-      new Daemon(
-        this.#namespace,
-        command,
-        `${options.logFolder}/${what}.log`,
-        (code) => options.onFailure(`${what} ended with the exit code ${code}`),
-      );
-    this.#agent = daemon(name, []);
-    this.install(options.serf);
-    if (name === "lb") {
-      Deno.writeTextFileSync(`${disk}/haproxy.cfg`, haproxyConfig());
-      this.#haproxy = daemon("haproxy", [
-        "haproxy",
-        "-f",
-        `${disk}/haproxy.cfg`,
-      ]);
+    host.write(`${host.disk}/keyring.json`, JSON.stringify([options.key]));
+    host.emptyDirectory(this.#runtimeDirectory);
+    if (isServer(name)) {
+      this.#configure("checks", { checks: CHECKS.http });
+      host.write(`${host.disk}/${PUSHED_FILE}`, FIRST_VERSION);
+    }
+    this.#agent = this.#daemonOf(name, () => this.#startAgentProcess());
+    if (name === "lb" && hasHaproxy) {
+      const file = `${host.disk}/haproxy.cfg`;
+      host.write(file, haproxyConfig());
+      this.#haproxy = this.#daemonOf("haproxy", () => host.startHaproxy(file));
     }
   }
 
@@ -118,15 +92,16 @@ export class Machine {
     await this.#startAgent();
   }
 
-  /** Replaces the program. The agent that runs goes on until its next start. */
-  install(serf: readonly string[]): void {
-    this.#serf = serf;
-    this.#agent.command = [
-      ...serf,
-      "agent",
-      `-config-dir=${this.#configFolder}`,
-    ];
+  #daemonOf(program: string, start: () => HostProcess): Daemon {
+    const { world, recorder: { failures, nowMs } } = this.#options;
+    return new Daemon(
+      world,
+      start,
+      (code) => failures.push({ program, code, atMs: nowMs() }),
+    );
   }
+
+  // --- Configuration and files ---------------------------------------------------
 
   /** The name of its member, such as `w1`, and later `w1-2`. */
   get nodeName(): string {
@@ -141,6 +116,11 @@ export class Machine {
     this.#configure("name", { node_name: this.nodeName });
   }
 
+  /** From its next start, the agent has no seeds, and does not rejoin after a leave. */
+  forgetCluster(): void {
+    this.#configure("join", joinSettings(false));
+  }
+
   /** Changes a tag in the configuration. */
   setRevision(revision: string): void {
     this.#revision = revision;
@@ -151,7 +131,25 @@ export class Machine {
   setBackup(isBackup: boolean): Promise<unknown> {
     this.#isBackup = isBackup;
     this.#configureTags();
-    return this.serf(["reload"]);
+    return this.serf(["reload"]).ended;
+  }
+
+  /** Changes the checks in the configuration, and has a running agent read them. */
+  async setChecks(kind: CheckKind): Promise<void> {
+    const isReporting = this.#checkKind === "ttl";
+    this.#checkKind = kind;
+    this.#configure("checks", { checks: CHECKS[kind] });
+    await this.serf(["reload"]).ended;
+    if (kind === "nightly") await this.serf(["check", "pass", "job"]).ended;
+    if (kind === "ttl" && !isReporting) this.#report().catch(reportError);
+  }
+
+  async #report(): Promise<void> {
+    while (this.#checkKind === "ttl") {
+      const verdict = this.service.isHealthy ? "pass" : "fail";
+      if (!this.isAgentStopped) this.serf(["check", verdict, "job"]);
+      await this.#options.world.pause(REPORT_EVERY_MS);
+    }
   }
 
   #configureTags(): void {
@@ -162,103 +160,75 @@ export class Machine {
   }
 
   #configure(file: string, settings: object): void {
-    const path = `${this.#configFolder}/${file}.json`;
-    Deno.writeTextFileSync(`${path}.new`, JSON.stringify(settings));
-    Deno.renameSync(`${path}.new`, path);
+    this.save(`serf/${file}.json`, JSON.stringify(settings));
+  }
+
+  /**
+   * Writes a file that no full disk affects.
+   *
+   * @returns its path
+   */
+  save(file: string, text: string): string {
+    const path = `${this.#host.folder}/${file}`;
+    this.#host.write(path, text);
+    return path;
   }
 
   /** The content of a file on its disk; `undefined` if there is none. */
   read(file: string): string | undefined {
-    try {
-      return Deno.readTextFileSync(`${this.#disk.path}/${file}`);
-    } catch (error) {
-      if (error instanceof Deno.errors.NotFound) return undefined;
-      throw error;
-    }
+    return this.#host.read(`${this.#host.disk}/${file}`);
   }
+
+  fillDisk(): Repair {
+    this.#host.setDiskFull(true);
+    return this.#full.add();
+  }
+
+  setClockError(seconds: number): void {
+    this.#host.setClockError(seconds);
+  }
+
+  // --- The agent -----------------------------------------------------------------
 
   get isAgentStopped(): boolean {
     return this.#agentDown.isAny;
   }
 
+  /** The signal with which systemd would restart the agent that runs. */
+  get restartSignal(): Deno.Signal {
+    return this.#options.world.restartSignalOf(this.#runningVersion);
+  }
+
+  get #runtimeDirectory(): string {
+    return `${this.#host.folder}/run`;
+  }
+
   /** Waits until the agent has ended. The repair waits until the next one answers. */
-  async stopAgent(signal: "SIGINT" | "SIGKILL"): Promise<Repair> {
+  async stopAgent(signal: Deno.Signal): Promise<Repair> {
     const repair = this.#agentDown.add();
     await this.#agent.stop(signal);
+    if (signal === "SIGINT") this.#host.emptyDirectory(this.#runtimeDirectory);
     return repair;
+  }
+
+  #startAgentProcess(): HostProcess {
+    const host = this.#host;
+    const process = host.startSerf(
+      this.#runningVersion = this.version,
+      ["agent", `-config-dir=${host.folder}/serf`],
+      { env: { RUNTIME_DIRECTORY: this.#runtimeDirectory }, log: this.name },
+    );
+    const ended = process.ended.finally(() => host.killPrograms());
+    return { ...process, ended };
   }
 
   async #startAgent(): Promise<void> {
     this.#agent.start();
     await comesTrue(
+      this.#options.world,
       async () => this.isAgentStopped || await this.members() !== undefined,
-      { withinMs: START_MS_MAX, everyMs: 200 },
+      { withinMs: START_MS_MAX },
     );
-  }
-
-  /** Stops the web service or HAProxy; with SIGTERM, the former finishes its requests. */
-  async stopService(signal: "SIGTERM" | "SIGKILL"): Promise<Repair> {
-    const repair = this.#serviceDown.add();
-    const web = this.#web;
-    this.#web = undefined;
-    if (signal === "SIGTERM") await web?.server.shutdown();
-    else web?.abort.abort();
-    await web?.server.finished;
-    await this.#haproxy?.stop(signal);
-    return repair;
-  }
-
-  #startService(): void {
-    this.#haproxy?.start();
-    if (!isServer(this.name)) return;
-    const abort = new AbortController();
-    const options = { port: PORTS.web, signal: abort.signal, onListen() {} };
-    const server = this.#namespace.listen(
-      () => Deno.serve(options, (request) => this.#answer(request)),
-    );
-    this.#web = { server, abort };
-  }
-
-  async #answer({ url }: Request): Promise<Response> {
-    if (url.endsWith(`/${PORTS.recipe}`)) this.requestTimesMs.push(Date.now());
-    await pause(SERVICE_MS);
-    return new Response(this.name, { status: this.#sick.isAny ? 500 : 200 });
-  }
-
-  /** Runs another service at the port of the web service, which must be stopped. */
-  startTenant(hasAgent: boolean): Repair {
-    const { key, logFolder, onFailure } = this.#options;
-    const abort = new AbortController();
-    const options = { port: PORTS.web, signal: abort.signal, onListen() {} };
-    const server = this.#namespace.listen(
-      () => Deno.serve(options, () => new Response("api")),
-    );
-    const file = `${FOLDER}/api-${this.name}.json`;
-    Deno.writeTextFileSync(
-      file,
-      JSON.stringify(tenantSettings(this.nodeName, key)),
-    );
-    const agent = new Daemon(
-      this.#namespace,
-      [...this.#serf, "agent", `-config-file=${file}`],
-      `${logFolder}/api-${this.name}.log`,
-      (code) => onFailure(`api-${this.name} ended with the exit code ${code}`),
-    );
-    if (hasAgent) agent.start();
-    return async () => {
-      await agent.stop("SIGINT");
-      abort.abort();
-      await server.finished;
-    };
-  }
-
-  sicken(): Repair {
-    return this.#sick.add();
-  }
-
-  fillDisk(): Repair {
-    this.#disk.fill();
-    return this.#full.add();
   }
 
   /** Stops or continues the agent, as when a virtual machine is paused. */
@@ -266,40 +236,15 @@ export class Machine {
     this.#agent.signal(signal);
   }
 
-  /**
-   * Runs `serf` here.
-   *
-   * @returns its exit code, and its standard output and error
-   */
-  async serf(
-    args: readonly string[],
-  ): Promise<{ readonly code: number; readonly output: string }> {
-    const command = new SerfProcess(args, {
-      program: this.#serf,
-      through: this.#namespace.enter,
-    });
-    this.#commands.add(command);
-    const timer = setTimeout(() => command.signal("SIGKILL"), TIMEOUT_MS);
-    await command.exited;
-    clearTimeout(timer);
-    this.#commands.delete(command);
-    const { code } = await command.ended();
-    return { code, output: command.stdout + command.stderr };
-  }
-
-  /** Kills the commands that run here. */
-  killCommands(): void {
-    for (const command of this.#commands) command.signal("SIGKILL");
-  }
-
   /** The members that its agent lists; `undefined` if it does not answer. */
   members(): Promise<readonly RpcMember[] | undefined> {
+    const { world } = this.#options;
     const ask = async () => {
       const address = { host: ipOf(this.name), port: PORTS.rpc };
-      await using rpc = await RpcProbe.open(address);
+      await using rpc = await RpcProbe.open(address, world.sockets);
       return await rpc.members();
     };
-    return Promise.race([ask(), pause(ANSWER_MS_MAX)])
+    return Promise.race([ask(), world.pause(ANSWER_MS_MAX)])
       .then((members) => members ?? undefined, () => undefined);
   }
 
@@ -307,5 +252,52 @@ export class Machine {
   async tags(): Promise<Readonly<Record<string, string>> | undefined> {
     const members = await this.members();
     return members?.find(({ Name }) => Name === this.nodeName)?.Tags;
+  }
+
+  // --- Other programs ------------------------------------------------------------
+
+  /** Stops the web service or HAProxy; with SIGTERM, the former finishes its requests. */
+  async stopService(signal: "SIGTERM" | "SIGKILL"): Promise<Repair> {
+    const repair = this.#serviceDown.add();
+    await this.service.stop(signal === "SIGTERM");
+    await this.#haproxy?.stop(signal);
+    return repair;
+  }
+
+  #startService(): void {
+    this.#haproxy?.start();
+    if (isServer(this.name)) this.service.boot();
+  }
+
+  /** Runs another service at the port of the web service, which must be stopped. */
+  startTenant(hasAgent: boolean): Repair {
+    const server = this.#host.serveHttp(PORTS.web, () => Promise.resolve(200));
+    const settings = tenantSettings(this.nodeName, this.#options.key);
+    const file = this.save("api.json", JSON.stringify(settings));
+    const log = `api-${this.name}`;
+    const args = ["agent", `-config-file=${file}`];
+    const agent = this.#daemonOf(
+      log,
+      () => this.#host.startSerf(this.version, args, { log }),
+    );
+    if (hasAgent) agent.start();
+    return async () => {
+      await agent.stop("SIGINT");
+      await server.stop(false);
+    };
+  }
+
+  /** Starts a command of `serf` here. */
+  serf(args: readonly string[]): HostProcess {
+    const { commandVersion = this.version } = this.#options;
+    const command = this.#host.startSerf(commandVersion, args);
+    this.#commands.add(command);
+    command.ended.then(() => this.#commands.delete(command)).catch(reportError);
+    return command;
+  }
+
+  /** Kills the commands that run here. */
+  killCommands(): void {
+    for (const command of this.#commands) command.signal("SIGKILL");
   }
 }

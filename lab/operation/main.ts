@@ -1,46 +1,65 @@
 /**
  * The command `deno task operation`: runs seeded plans of operator actions and faults on a site of
- * real agents, and checks the guarantees in `guarantees.ts`.
+ * whole agents, and checks the guarantees in `guarantees/`.
  *
- * Exits with 1 if a guarantee was violated, and with 2 if it could not do its work.
+ * Exits with 1 if a guarantee was violated or two releases differ, and with 2 if it could not do
+ * its work.
  */
 
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { commandIn } from "../../test/tools/serf.ts";
-import { timeText } from "./history.ts";
-import { KINDS, parsePlan, type Plan, planOf, planText } from "./plan.ts";
-import { type Violation, violationsIn, violationText } from "./guarantees.ts";
-import { measureInSandbox, playInSandbox, whatIsMissing } from "./job.ts";
-import { shrink } from "./shrink.ts";
-import { happenedIn, timelineOf } from "./timeline.ts";
+import { checkCommit } from "../../test/tools/virtual/release.ts";
 import { readArguments, wholeNumber } from "../arguments.ts";
+import { COMPARED_PLANS, differencesOf } from "./compare.ts";
+import {
+  type Findings,
+  type Violation,
+  violationText,
+} from "./guarantees/findings.ts";
+import { judge } from "./guarantees/mod.ts";
+import { type History, timeText } from "./history.ts";
+import { parsePlan, type Plan, planText } from "./plan.ts";
+import { planOf } from "./random_plans.ts";
+import { measureInSandbox, playInSandbox, whatIsMissing } from "./real_run.ts";
+import { shrink } from "./shrink.ts";
+import { Tally } from "./tally.ts";
+import { timelineOf } from "./timeline.ts";
+import { VirtualWorker } from "./virtual_run.ts";
 
 const HELP = `Usage: deno task operation [options]
 
-  --seed N,N,...  the first seed (1), or a list of all seeds to play
-  --seeds N       how many seeds to play (1); each takes about two minutes
-  --minutes M     instead: begin new seeds for this long
-  --parallel N    runs at the same time (1)
-  --replays N     most replays to shorten a plan that broke a promise (10)
-  --no-shrink     the same as --replays 0
-  --replay PLAN   play a printed plan, and tell all that happens
-  --plans         only print the plans of the seeds
-  --traffic       measure failed requests during each kind of incident
-  --older FILE    with --traffic: the executable that the rolling upgrade replaces
-  --logs FOLDER   for the timeline of each run and the agents' logs (dist/operation)
-  --help          this text
+  --virtual         run in virtual time, without HAProxy; this needs only Deno
+  --seed N,N,...    the first seed (1), or a list of all seeds to play
+  --seeds N         how many seeds to play (1)
+  --minutes M       instead: begin new seeds for this long
+  --parallel N      runs at the same time (1)
+  --replays N       most replays to shorten a plan that broke a guarantee (10; virtual: 60)
+  --no-shrink       the same as --replays 0
+  --replay PLAN     play a printed plan, and tell all that happens
+  --plans           only print the plans of the seeds
+  --release COMMIT  in virtual time, test this commit instead of the checkout
+  --compare COMMIT  in virtual time, list the effects that differ from those of this
+                    earlier commit, for the written plans or the plan of --replay
+  --traffic         measure failed requests during each kind of incident
+  --older FILE      with --traffic: the executable that the rolling upgrade replaces
+  --logs FOLDER     for the timeline of a run and the agents' logs (dist/operation)
+  --help            this text
 
-It needs Linux, root, haproxy, ip and nft. It tests dist/serf, which
-\`deno task compile\` builds, or the program in SERF_UNDER_TEST.`;
+With real processes, a seed takes about two minutes. They need Linux, root,
+haproxy, ip, nft and faketime, and run dist/serf, which \`deno task compile\`
+builds, or the program in SERF_UNDER_TEST.`;
 
-/** In a sweep of this many runs, each kind of step must have happened. */
-const RUNS_FOR_ALL_KINDS = 60;
 const SERF = commandIn(Deno.env.get("SERF_UNDER_TEST") ?? "dist/serf");
 
 interface Options {
   /** In the order in which they are played; it ends when the time is over. */
   readonly seeds: IteratorObject<number>;
+  /** For a plan that is not drawn. */
+  readonly firstSeed: number;
+  readonly isVirtual: boolean;
+  readonly release: string | undefined;
+  readonly compared: string | undefined;
   readonly parallel: number;
   readonly replays: number;
   readonly logs: string;
@@ -64,6 +83,9 @@ function readOptions(args: string[]): Options {
       replay: text,
       older: text,
       logs: text,
+      release: text,
+      compare: text,
+      virtual: flag,
       "no-shrink": flag,
       plans: flag,
       traffic: flag,
@@ -71,7 +93,17 @@ function readOptions(args: string[]): Options {
   });
   const listed = (values.seed ?? "1").split(",")
     .map((seed) => wholeNumber("--seed", seed, 0));
-  const { minutes, seeds, replay, older } = values;
+  const { minutes, seeds, replay, older, release, compare } = values;
+  const isVirtual = values.virtual || (release ?? compare) !== undefined;
+  if (isVirtual && values.traffic) {
+    throw new SyntaxError("Cannot measure --traffic in virtual time");
+  }
+  if (older !== undefined && !values.traffic) {
+    throw new SyntaxError("Cannot use --older without --traffic");
+  }
+  if (compare !== undefined && (seeds ?? minutes ?? listed[1]) !== undefined) {
+    throw new SyntaxError("Cannot use --compare with several seeds");
+  }
   if (listed.length > 1 && (seeds ?? minutes) !== undefined) {
     throw new SyntaxError(
       "Cannot use a list of seeds with --seeds or --minutes",
@@ -90,10 +122,16 @@ function readOptions(args: string[]): Options {
     seeds: listed.length > 1
       ? listed.values()
       : seedsFrom(listed[0] as number, count, endMs),
+    firstSeed: listed[0] as number,
+    isVirtual,
+    release,
+    compared: compare,
     parallel: wholeNumber("--parallel", values.parallel ?? "1", 1),
-    replays: values["no-shrink"]
-      ? 0
-      : wholeNumber("--replays", values.replays ?? "10", 0),
+    replays: values["no-shrink"] ? 0 : wholeNumber(
+      "--replays",
+      values.replays ?? (isVirtual ? "60" : "10"),
+      0,
+    ),
     logs: resolve(values.logs ?? "dist/operation"),
     replay: replay === undefined ? undefined : parsePlan(replay),
     older: older === undefined ? SERF : commandIn(older),
@@ -120,30 +158,74 @@ function logFolderOf({ logs }: Options, name: string): string {
   return folder;
 }
 
-/** Runs a plan, checks it, and writes its timeline and history next to the logs. */
-async function run(plan: Plan, logFolder: string): Promise<{
-  readonly violations: readonly Violation[];
-  readonly notes: readonly string[];
-  readonly timeline: string;
-  readonly happened: readonly string[];
-}> {
-  const { history, failures } = await playInSandbox(plan, {
-    serf: SERF,
-    logFolder,
-  });
-  const violations = violationsIn(history);
-  const timeline = `${planText(plan)}\n\n${timelineOf(history, violations)}`;
-  Deno.writeTextFileSync(`${logFolder}/story.txt`, timeline);
-  Deno.writeTextFileSync(`${logFolder}/history.json`, JSON.stringify(history));
-  const stalledMs = history.stalls
+/** A plan that was played and judged. */
+interface Run {
+  readonly history: History;
+  readonly findings: Findings;
+  /** Writes the timeline next to the logs, and returns its path. */
+  save(): string;
+}
+
+/** Plays one plan at a time, in the kind of world that the options name. */
+class Player implements Disposable {
+  readonly #worker: VirtualWorker | undefined;
+
+  constructor(private readonly options: Options) {
+    if (options.isVirtual) this.#worker = new VirtualWorker();
+  }
+
+  /** @param name that of the directory for its logs */
+  async play(plan: Plan, seed: number, name: string): Promise<Run> {
+    const { options } = this;
+    const { history, logs } =
+      await this.#worker?.play({ plan, seed, release: options.release }) ?? {
+        history: await playInSandbox(plan, {
+          serf: SERF,
+          logFolder: logFolderOf(options, name),
+        }),
+        logs: undefined,
+      };
+    const findings = judge(history);
+    const save = () => {
+      const folder = logs
+        ? logFolderOf(options, name)
+        : `${options.logs}/${name}`;
+      for (const [program, text] of Object.entries(logs ?? {})) {
+        Deno.writeTextFileSync(`${folder}/${program}.log`, text);
+      }
+      const timeline = timelineOf(history, findings.violations);
+      const path = `${folder}/story.txt`;
+      Deno.writeTextFileSync(path, `${planText(plan)}\n\n${timeline}`);
+      return path;
+    };
+    return { history, findings, save };
+  }
+
+  /** The command that plays a plan again. */
+  commandFor(plan: Plan, seed: number): string {
+    const { isVirtual, release } = this.options;
+    const world = release === undefined ? "--virtual" : `--release ${release}`;
+    const flags = isVirtual ? `${world} --seed ${seed} ` : "";
+    return `deno task operation ${flags}--replay '${planText(plan)}'`;
+  }
+
+  [Symbol.dispose](): void {
+    this.#worker?.[Symbol.dispose]();
+  }
+}
+
+function notesOf({ stalls }: History): string[] {
+  const stalledMs = stalls
     .reduce((sum, { fromMs, untilMs }) => sum + untilMs - fromMs, 0);
-  const notes = stalledMs === 0 ? failures : [
-    ...failures,
+  return stalledMs === 0 ? [] : [
     `This machine was overloaded for ${
       timeText(stalledMs)
     }, which made the graces longer`,
   ];
-  return { violations, notes, timeline, happened: happenedIn(plan, history) };
+}
+
+function print(...lines: string[]): void {
+  console.log(lines.join("\n  "));
 }
 
 /** The first violation of each rule, and how many others there are. */
@@ -158,74 +240,107 @@ function summaryOf(violations: readonly Violation[]): string[] {
 /** Runs a seed and prints the result. After a violation, it shortens the plan. */
 async function playSeed(
   seed: number,
-  options: Options,
-): Promise<{ readonly isKept: boolean; readonly happened: readonly string[] }> {
+  player: Player,
+  { replays, isVirtual }: Options,
+): Promise<Run> {
   const plan = planOf(seed);
-  const folder = logFolderOf(options, `seed-${seed}`);
-  const { violations, notes, happened } = await run(plan, folder);
+  const run = await player.play(plan, seed, `seed-${seed}`);
+  const { history, findings: { violations } } = run;
   const [first] = violations;
-  const print = (...lines: string[]) => console.log(lines.join("\n  "));
   if (first === undefined) {
-    print(`seed ${seed}: all guarantees held`, ...notes);
-    return { isKept: true, happened };
+    // A virtual run can be repeated at any time, and there are thousands.
+    if (isVirtual) return run;
+    run.save();
+    print(`seed ${seed}: all guarantees held`, ...notesOf(history));
+    return run;
   }
   print(
-    `seed ${seed}: BROKEN, see ${folder}/story.txt`,
+    `seed ${seed}: BROKEN, see ${run.save()}`,
     ...summaryOf(violations),
-    ...notes,
-    `deno task operation --replay '${planText(plan)}'`,
+    ...notesOf(history),
+    player.commandFor(plan, seed),
   );
-  if (options.replays > 0) {
-    const shorter = await shrink(plan, {
-      atMs: first.atMs,
-      replays: options.replays,
-      breaks: async (part) =>
-        (await run(part, logFolderOf(options, `seed-${seed}-shorter`)))
-          .violations.some(({ rule }) => rule === first.rule),
-    });
-    print(
-      `seed ${seed}: the shortest plan found for "${first.rule}"`,
-      `deno task operation --replay '${planText(shorter)}'`,
-    );
-  }
-  return { isKept: false, happened };
+  if (replays === 0) return run;
+  const shorter = await shrink(plan, {
+    atMs: first.atMs,
+    replays,
+    breaks: async (part) =>
+      (await player.play(part, seed, `seed-${seed}-shorter`))
+        .findings.violations.some(({ rule }) => rule === first.rule),
+  });
+  print(
+    `seed ${seed}: the shortest plan found for "${first.rule}"`,
+    player.commandFor(shorter, seed),
+  );
+  return run;
 }
 
 /** @returns the exit code */
 async function sweep(options: Options): Promise<number> {
-  const counts = new Map<string, number>(
-    [...KINDS, "undo"].map((kind) => [kind, 0]),
-  );
-  const broken: number[] = [];
+  const tally = new Tally();
   const unplayed: number[] = [];
-  let runs = 0;
   await Promise.all(Array.from({ length: options.parallel }, async () => {
+    using player = new Player(options);
     for (const seed of options.seeds) {
       try {
-        const { isKept, happened } = await playSeed(seed, options);
-        runs++;
-        if (!isKept) broken.push(seed);
-        for (const kind of happened) {
-          counts.set(kind, (counts.get(kind) ?? 0) + 1);
-        }
+        const { history, findings } = await playSeed(seed, player, options);
+        tally.add(seed, history, findings);
       } catch (error) {
         console.error(`seed ${seed}: ${(error as Error).message}`);
         unplayed.push(seed);
       }
     }
   }));
-  const countsText = [...counts].map(([kind, count]) => `${count} ${kind}`);
-  console.log(`\nHappened: ${countsText.join(", ")}`);
-  console.log(
-    `Runs: ${runs}. Seeds that broke a promise: ${broken.join() || "none"}`,
-  );
-  if (broken.length > 0) return 1;
+  console.log(`\n${tally.text()}`);
+  if (tally.brokenSeeds.length > 0) return 1;
   if (unplayed.length > 0) throw new Error(`Cannot play the seeds ${unplayed}`);
-  const missing = [...counts.keys()].filter((kind) => counts.get(kind) === 0);
-  if (runs >= RUNS_FOR_ALL_KINDS && missing.length > 0) {
-    throw new Error(`These steps have never happened: ${missing.join(", ")}`);
-  }
+  tally.checkCoverage();
   return 0;
+}
+
+/** @returns the exit code */
+async function replay(plan: Plan, options: Options): Promise<number> {
+  using player = new Player(options);
+  const run = await player.play(plan, options.firstSeed, "replay");
+  const { violations } = run.findings;
+  const verdict = violations.length === 0
+    ? ["All guarantees held"]
+    : summaryOf(violations);
+  const timeline = Deno.readTextFileSync(run.save());
+  console.log([timeline, ...notesOf(run.history), ...verdict].join("\n"));
+  return violations.length === 0 ? 0 : 1;
+}
+
+/** @returns the exit code */
+async function compare(older: string, options: Options): Promise<number> {
+  const { replay, release, firstSeed: seed, parallel } = options;
+  const plans = replay ? new Map([["the plan", replay]]) : COMPARED_PLANS;
+  const left = plans.entries();
+  let count = 0;
+  await Promise.all(Array.from({ length: parallel }, async () => {
+    using worker = new VirtualWorker();
+    for (const [name, plan] of left) {
+      const job = { plan, seed, release, older };
+      const lines = await differencesOf(job, (job) => worker.play(job));
+      if (lines.length === 0) continue;
+      count++;
+      print(`${name}: ${planText(plan)}`, ...lines);
+    }
+  }));
+  console.log(`${count} of ${plans.size} plans differ from ${older}`);
+  return count === 0 ? 0 : 1;
+}
+
+/** @throws {Error} unless real processes can run here */
+function checkRealWorld({ older }: Options): void {
+  const missing = whatIsMissing();
+  if (missing !== undefined) {
+    throw new Error(`Cannot run here: it ${missing}. Try --virtual`);
+  }
+  for (const [program = "", ...args] of [SERF, older]) {
+    // Throws if there is no such program.
+    new Deno.Command(program, { args: [...args, "version"] }).outputSync();
+  }
 }
 
 /** @returns the exit code */
@@ -236,11 +351,9 @@ async function main(options: Options): Promise<number> {
     }
     return 0;
   }
-  const missing = whatIsMissing();
-  if (missing !== undefined) throw new Error(`Cannot run here: it ${missing}`);
-  for (const [program = "", ...args] of [SERF, options.older]) {
-    // Throws if there is no such program.
-    new Deno.Command(program, { args: [...args, "version"] }).outputSync();
+  if (!options.isVirtual) checkRealWorld(options);
+  for (const commit of [options.release, options.compared]) {
+    if (commit !== undefined) checkCommit(commit);
   }
   if (options.mode === "traffic") {
     const logFolder = logFolderOf(options, "traffic");
@@ -249,16 +362,10 @@ async function main(options: Options): Promise<number> {
     );
     return 0;
   }
-  if (options.replay === undefined) return await sweep(options);
-  const { timeline, notes, violations } = await run(
-    options.replay,
-    logFolderOf(options, "replay"),
-  );
-  const verdict = violations.length === 0
-    ? ["All guarantees held"]
-    : summaryOf(violations);
-  console.log([timeline, ...notes, ...verdict].join("\n"));
-  return violations.length === 0 ? 0 : 1;
+  if (options.compared) return await compare(options.compared, options);
+  return await (options.replay
+    ? replay(options.replay, options)
+    : sweep(options));
 }
 
 if (import.meta.main) {

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { parsePlan } from "./plan.ts";
-import { violationsIn } from "./guarantees.ts";
-import { playInSandbox, whatIsMissing } from "./job.ts";
+import { judge } from "./guarantees/mod.ts";
+import { playInSandbox, whatIsMissing } from "./real_run.ts";
 import { timelineOf } from "./timeline.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
 import { SERF } from "../../test/tools/serf.ts";
@@ -29,11 +29,10 @@ Deno.test({
   async fn() {
     using logs = tempFolder({});
     const setup = { serf: SERF, logFolder: logs.path };
-    const { history, failures } = await playInSandbox(PLAN, setup);
-    const violations = violationsIn(history);
+    const history = await playInSandbox(PLAN, setup);
+    const { violations } = judge(history);
     const timeline = timelineOf(history, violations);
     assert.equal(violations.length, 0, timeline);
-    assert.deepEqual(failures, [], timeline);
     // On an overloaded machine, a command may run out of time and say so.
     if (history.stalls.length > 0) return;
     const done = history.commands.filter(({ code }) => code === 0);

@@ -1,12 +1,11 @@
-/** Runs an operator's commands, and inspects the machines for their effects. */
+/** Runs the commands of operators, and inspects the machines for their effects. */
 
-import { comesTrue, pause } from "../../test/tools/until.ts";
-import { withBadRelease, withBrokenSite } from "./bad_release.ts";
-import type { Command, Deploy, Install } from "./history.ts";
+import type { Command } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
-import { DEPLOY_LOG, FOLDER } from "./settings.ts";
-import { randomKey, type Site } from "./site.ts";
+import type { Repair } from "./reasons.ts";
+import type { Site } from "./site.ts";
+import { comesTrue, type HostProcess, killAfter } from "./world.ts";
 
 /** Requests take 20 ms and a deploy 1 s, so the waits can be short. */
 const ROLLOUT_FLAGS = ["-drain-wait=1s", "-settle=1s", "-timeout=20s"];
@@ -16,13 +15,29 @@ const STAGED_PUSH_FLAGS = [...PUSH_FLAGS, "-settle=1s"];
 const FIX_FLAGS = ["-settle=1s", "-timeout=40s"];
 /** How long an operator waits for the agent of a machine before giving up. */
 const LOGIN_MS_MAX = 60_000;
+/** After this time, the operator kills a command. A rotation waits long for a member that is gone. */
+const TIMEOUT_MS = { deploy: 400_000, other: 120_000 } as const;
 const RESUMES_MAX = 4;
 const RESUME_AFTER_MS = 10_000;
+
+/** Matches the id that a rollout, a staged push and their resumes print. */
+const ROLLOUT_ID = /(?<=^Rollout )\w+/m;
+
+type DeployKind = "rollout" | "push";
+/** What is known of a command before it runs. */
+type Order = Omit<
+  Command,
+  "fromMs" | "untilMs" | "code" | "output" | "notDoneAt"
+>;
 
 export class Operator {
   /** The commands that have ended, in that order. */
   readonly commands: Command[] = [];
-  readonly badInstalls: Install[] = [];
+  /** The rollouts and pushes that run, with the place where each was typed. */
+  readonly #running = new Map<HostProcess, Name>();
+  readonly #disturbed = new Set<HostProcess>();
+  /** The kind of the last deploy that was begun. */
+  #lastKind: DeployKind = "rollout";
   #versions = 0;
 
   constructor(private readonly site: Site) {}
@@ -40,124 +55,139 @@ export class Operator {
     );
   }
 
-  rollout(at: Name, flags: readonly string[]): Promise<void> {
-    return this.#rollOut(at, [...ROLLOUT_FLAGS, ...flags], this.#nextVersion());
+  /** Deploys a good release or file, with short waits unless the flags say otherwise. */
+  deploy(kind: DeployKind, at: Name, flags: readonly string[]): Promise<void> {
+    const usual = kind === "rollout"
+      ? ROLLOUT_FLAGS
+      : flags.length === 0
+      ? PUSH_FLAGS
+      : STAGED_PUSH_FLAGS;
+    const value = this.#nextVersion();
+    return this.#deploy({ kind, at, value }, [...usual, ...flags]);
   }
 
-  push(at: Name, flags: readonly string[]): Promise<void> {
-    const usual = flags.length === 0 ? PUSH_FLAGS : STAGED_PUSH_FLAGS;
-    return this.#push(at, [...usual, ...flags], this.#nextVersion());
-  }
-
-  /** Rolls out a release that fails after `worksMs`, with the default timers, and then a good one. */
-  async badRollout(
+  /** Deploys a release or a file that fails after `worksMs`, with the default timers. */
+  deployDefect(
+    kind: DeployKind,
     at: Name,
     flags: readonly string[],
     worksMs: number,
   ): Promise<void> {
     const value = this.#nextVersion();
-    const valueAt = (name: Name) => this.#releaseAt(name);
-    const installs = await withBadRelease(this.site, {
-      value,
-      worksMs,
-      valueAt,
-    }, async () => {
-      await this.#rollOut(at, flags, value);
-      await this.rollout(at, flags);
-    });
-    this.badInstalls.push(...installs);
-  }
-
-  /** The same with a staged push. */
-  async badPush(
-    at: Name,
-    flags: readonly string[],
-    worksMs: number,
-  ): Promise<void> {
-    const value = this.#nextVersion();
-    const valueAt = (name: Name) => this.site.machine(name).read("app.conf");
-    const installs = await withBadRelease(this.site, {
-      value,
-      worksMs,
-      valueAt,
-    }, async () => {
-      await this.#push(at, flags, value);
-      await this.push(at, []);
-    });
-    this.badInstalls.push(...installs);
+    this.site.defects.set(value, worksMs);
+    return this.#deploy({ kind, at, value, worksMs }, flags);
   }
 
   /** Lets all servers be sick for a while, and deploys a fix that does not help, then a good one. */
   async fixBrokenSite(
-    kind: "rollout" | "push",
+    kind: DeployKind,
     at: Name,
     flags: readonly string[],
     afterMs: number,
   ): Promise<void> {
     const [bad, good] = [this.#nextVersion(), this.#nextVersion()];
-    const hasFix = (name: Name) =>
-      good ===
-        (kind === "rollout"
-          ? this.#releaseAt(name)
-          : this.site.machine(name).read("app.conf"));
-    await withBrokenSite(this.site, hasFix, async () => {
-      await pause(afterMs);
-      for (const value of [bad, good]) {
-        const all = [...FIX_FLAGS, ...flags];
-        const fix = { isGoodFix: value === good };
-        if (kind === "rollout") await this.#rollOut(at, all, value, fix);
-        else await this.#push(at, all, value, fix);
-      }
-    });
+    const cures = SERVERS.map((name) =>
+      this.site.machine(name).service.sickenUntil(good)
+    );
+    await this.site.world.pause(afterMs);
+    for (const value of [bad, good]) {
+      const isGoodFix = value === good;
+      await this.#deploy({ kind, at, value, isGoodFix }, [
+        ...FIX_FLAGS,
+        ...flags,
+      ]);
+    }
+    for (const cure of cures) await cure();
   }
 
-  #releaseAt(name: Name): string | undefined {
-    return this.deploys().findLast(({ server, isFinished }) =>
-      server === name && isFinished
-    )?.release;
-  }
-
-  async #rollOut(
-    at: Name,
+  async #deploy(
+    order: Omit<Order, "args" | "about"> & { readonly kind: DeployKind },
     flags: readonly string[],
-    value: string,
-    fix: Pick<Command, "isGoodFix"> = {},
   ): Promise<void> {
-    const args = ["rollout", "-where=role=web", ...flags];
+    const { kind, at, value } = order;
+    this.#lastKind = kind;
+    const args = kind === "rollout"
+      ? ["rollout", "-where=role=web", ...flags, "deploy", value]
+      : ["config", "push", ...flags, "app"]
+        .concat(this.site.machine(at).save(value, value));
+    const [, named] = /-where=name=(\S+)/.exec(args.join(" ")) ?? [];
+    const about = SERVERS.filter((name) => named?.includes(name) ?? true);
     await this.#type(
-      {
-        kind: "rollout",
-        at,
-        args: [...args, "deploy", value],
-        about: SERVERS,
-        value,
-        ...fix,
-      },
-      ({ name }) =>
-        this.deploys().some(({ server, release, isFinished }) =>
-          server === name && release === value && isFinished
-        ),
+      { ...order, args, about },
+      (machine) => this.#has(machine, kind, value),
     );
   }
 
-  async #push(
-    at: Name,
-    flags: readonly string[],
-    value: string,
-    fix: Pick<Command, "isGoodFix"> = {},
-  ): Promise<void> {
-    const file = `${FOLDER}/${value}`;
-    Deno.writeTextFileSync(file, value);
-    const args = ["config", "push", ...flags, "app", file];
+  /** The command gets the value of the deploy that it has continued; an empty one without any. */
+  async resume(at: Name, flags: readonly string[]): Promise<void> {
+    const kind = this.#lastKind;
+    const name = kind === "rollout" ? "deploy" : "config:app";
+    const args = ["rollout", "-resume", ...flags, name];
+    const run = await this.#run(at, args, true);
+    const id = ROLLOUT_ID.exec(run.output)?.[0];
+    const first = this.commands.find(({ output }) =>
+      id !== undefined && ROLLOUT_ID.exec(output)?.[0] === id
+    );
+    const { value = "", about = [], worksMs } = first ?? {};
+    this.commands.push({
+      kind,
+      at,
+      args,
+      about,
+      value,
+      ...run,
+      ...(worksMs !== undefined && { worksMs }),
+      notDoneAt: about.filter((name) =>
+        !this.#has(this.site.machine(name), kind, value)
+      ),
+    });
+  }
+
+  #has({ name, service }: Machine, kind: DeployKind, value: string): boolean {
+    return kind === "push"
+      ? service.file === value
+      : this.site.recorder.deploys.some(({ server, release, isFinished }) =>
+        server === name && release === value && isFinished
+      );
+  }
+
+  /**
+   * Sends a signal to the deploys that run at a machine.
+   *
+   * @returns what continues them after SIGSTOP
+   */
+  disturb(at: Name, signal: Deno.Signal): Repair {
+    const processes = [...this.#running.keys()]
+      .filter((process) => this.#running.get(process) === at);
+    for (const process of processes) {
+      this.#disturbed.add(process);
+      process.signal(signal);
+    }
+    return () => processes.forEach((process) => process.signal("SIGCONT"));
+  }
+
+  /** Sends one event. The command does not wait for the handlers. */
+  async event(at: Name): Promise<void> {
+    const value = this.#nextVersion();
+    const args = ["event", "-coalesce=false", "note", value];
+    await this.#type({ kind: "event", at, args, about: [], value }, () => true);
+  }
+
+  async query(at: Name): Promise<void> {
+    const value = this.#nextVersion();
+    const args = ["query", "-results", "-where=role=web", "report", value];
     await this.#type(
-      { kind: "push", at, args, about: MACHINES, value, ...fix },
-      (machine) => machine.read("app.conf") === value,
+      { kind: "query", at, args, about: SERVERS, value },
+      ({ name }) =>
+        this.site.recorder.handlerRuns.some((run) =>
+          run.machine === name && run.value === value
+        ),
     );
   }
 
   /** Resumes a rotation that has begun and then stopped, as its messages advise. */
   async rotate(at: Name): Promise<void> {
-    const value = randomKey();
+    const value = this.site.world.randomKey();
     const primaryOf = (machine: Machine): unknown =>
       JSON.parse(machine.read("keyring.json") || "[]")[0];
     const rotation = { kind: "rotate", at, about: MACHINES, value } as const;
@@ -166,8 +196,8 @@ export class Operator {
       (machine) => primaryOf(machine) === value,
     );
     if (!output.includes("Changing the key from")) return;
-    for (let count = 0; code !== 0 && count < RESUMES_MAX; count++) {
-      await pause(RESUME_AFTER_MS);
+    for (let count = 0; code === 1 && count < RESUMES_MAX; count++) {
+      await this.site.world.pause(RESUME_AFTER_MS);
       // It may finish the rotation of another step, with another key.
       ({ code } = await this.#type(
         { ...rotation, args: ["keys", "-rotate", "-resume"] },
@@ -185,64 +215,56 @@ export class Operator {
     );
   }
 
-  /** The handlers of rollouts that have begun. */
-  deploys(): Deploy[] {
-    const deploys = new Map<string, Deploy>();
-    const lines = Deno.readTextFileSync(DEPLOY_LOG).split("\n").slice(0, -1);
-    for (const line of lines) {
-      const [name, release = "", from, until] = line.split(" ");
-      const server = name?.split("-")[0] as Name;
-      const [fromMs, untilMs] = [Number(from), Number(until ?? from)];
-      const requests = this.site.machine(server).requestTimesMs
-        .filter((ms) => fromMs <= ms && ms < untilMs).length;
-      deploys.set(`${server} ${from}`, {
-        server,
-        release,
-        requests,
-        isFinished: until !== undefined,
-        fromMs: this.site.timeOf(fromMs),
-        untilMs: this.site.timeOf(untilMs),
-      });
-    }
-    return [...deploys.values()];
-  }
-
   #nextVersion(): string {
     return `v${++this.#versions}`;
   }
 
   /**
-   * Waits until the agent of the machine runs, and types a command there.
+   * Runs a command, and notes it.
    *
    * @param isDoneAt tells, when the command has ended, whether a machine shows its effect
    */
   async #type(
-    order: Pick<
-      Command,
-      "kind" | "at" | "args" | "about" | "value" | "isGoodFix"
-    >,
+    order: Order,
     isDoneAt: (machine: Machine) => boolean | Promise<boolean>,
   ): Promise<Command> {
-    const { site } = this;
-    const here = site.machine(order.at);
-    await comesTrue(
-      async () => !here.isAgentStopped && await here.members() !== undefined,
-      { withinMs: LOGIN_MS_MAX, everyMs: 200 },
+    const { kind, at, args, about } = order;
+    const run = await this.#run(
+      at,
+      args,
+      kind === "rollout" || kind === "push",
     );
-    const fromMs = site.nowMs();
-    const result = await here.serf(order.args);
     const isDone = await Promise.all(
-      order.about.map((name) => isDoneAt(site.machine(name))),
+      about.map((name) => isDoneAt(this.site.machine(name))),
     );
-    const notDoneAt = order.about.filter((_, i) => !isDone[i]);
-    const command = {
-      ...order,
-      ...result,
-      notDoneAt,
-      fromMs,
-      untilMs: site.nowMs(),
-    };
+    const notDoneAt = about.filter((_, i) => !isDone[i]);
+    const command = { ...order, ...run, notDoneAt, untilMs: this.site.nowMs() };
     this.commands.push(command);
     return command;
+  }
+
+  /** Waits until the agent of the machine runs, and types a command there. */
+  async #run(
+    at: Name,
+    args: readonly string[],
+    isDeploy: boolean,
+  ): Promise<
+    Pick<Command, "fromMs" | "untilMs" | "code" | "output" | "isDisturbed">
+  > {
+    const { world, nowMs } = this.site;
+    const here = this.site.machine(at);
+    await comesTrue(
+      world,
+      async () => !here.isAgentStopped && await here.members() !== undefined,
+      { withinMs: LOGIN_MS_MAX },
+    );
+    const fromMs = nowMs();
+    const process = here.serf(args);
+    killAfter(world, TIMEOUT_MS[isDeploy ? "deploy" : "other"], process);
+    if (isDeploy) this.#running.set(process, at);
+    const result = await process.ended;
+    this.#running.delete(process);
+    const isDisturbed = this.#disturbed.delete(process);
+    return { ...result, fromMs, untilMs: nowMs(), isDisturbed };
   }
 }

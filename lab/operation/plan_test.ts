@@ -3,41 +3,39 @@
 import assert from "node:assert/strict";
 import {
   FIXED_KINDS,
-  hasBadRelease,
-  isScaling,
-  KINDS,
   parsePlan,
   type Plan,
-  planOf,
   planText,
+  RANDOM_KINDS,
 } from "./plan.ts";
+import { planOf } from "./random_plans.ts";
 import { shrink } from "./shrink.ts";
 
-const PLANS = Array.from({ length: 200 }, (_, seed) => planOf(seed));
-
-function isFixed(plan: Plan): boolean {
-  return !isScaling(plan) && !hasBadRelease(plan);
-}
+const PLANS = Array.from({ length: 600 }, (_, seed) => planOf(seed));
 
 Deno.test("planOf() depends on the seed alone", () => {
   assert.deepEqual(planOf(7), PLANS[7]);
-  assert.equal(new Set(PLANS.map(planText)).size, PLANS.length);
+  // Only the plans of one step are likely to repeat.
+  const long = PLANS.filter(({ length }) => length > 1);
+  assert.equal(new Set(long.map(planText)).size, long.length);
 });
 
-Deno.test("any sixty seeds in a row have each kind of step", () => {
-  for (let first = 0; first + 60 <= PLANS.length; first++) {
-    const steps = PLANS.slice(first, first + 60).flat();
+Deno.test("any 200 seeds in a row have each kind of step", () => {
+  for (let first = 0; first + 200 <= PLANS.length; first++) {
+    const steps = PLANS.slice(first, first + 200).flat();
     const kinds = new Set(steps.map(({ kind }) => kind));
-    assert.deepEqual(KINDS.filter((kind) => !kinds.has(kind)), []);
+    assert.deepEqual(RANDOM_KINDS.filter((kind) => !kinds.has(kind)), []);
   }
 });
 
 Deno.test("each kind of step happens during each kind that lasts", () => {
   const pairs = new Set<string>();
-  for (let seed = 0; seed < 2_000; seed++) {
-    const plan = planOf(seed);
-    if (!isFixed(plan)) continue;
+  const lasting = new Set<string>();
+  const isFixed = (kind: string) => FIXED_KINDS.some((each) => each === kind);
+  for (let seed = 0; seed < 5_000; seed++) {
+    const plan = planOf(seed).filter(({ kind }) => isFixed(kind));
     for (const { kind, atS, forS = 0 } of plan) {
+      if (forS > 0) lasting.add(kind);
       for (const other of plan) {
         if (atS < other.atS && other.atS < atS + forS) {
           pairs.add(`${other.kind} during ${kind}`);
@@ -45,10 +43,6 @@ Deno.test("each kind of step happens during each kind that lasts", () => {
       }
     }
   }
-  const lasting = new Set(
-    PLANS.filter(isFixed).flat().filter(({ forS }) => forS)
-      .map(({ kind }) => kind),
-  );
   assert.equal(pairs.size, lasting.size * FIXED_KINDS.length);
 });
 
@@ -63,6 +57,8 @@ Deno.test("parsePlan() says what is wrong with a step", () => {
     "5s restart w9": /the machines are/,
     "5s crash w1": /needs an end/,
     "5s sick db for 5s": /the servers are/,
+    "5s checks w1 -ping": /one of -http, -tcp/,
+    "5s clock w1": /needs the seconds/,
   };
   for (const [text, message] of Object.entries(invalidPlans)) {
     assert.throws(() => parsePlan(text), message);

@@ -1,69 +1,106 @@
-/** Runs a plan on a site, and records its history. Must run inside `sandbox.ts`. */
+/** Runs a plan on a new site, and records its history. */
 
-import { comesTrue, pause } from "../../test/tools/until.ts";
 import { sendRequests } from "./clients.ts";
-import { watchStalls } from "./clock.ts";
+import { isSettled } from "./guarantees/mod.ts";
 import type { History } from "./history.ts";
-import type { Repair } from "./machine.ts";
 import { type Name, SERVERS } from "./names.ts";
 import { Operator } from "./operator.ts";
-import type { Plan, Step } from "./plan.ts";
-import { checkOutcomes } from "./guarantees.ts";
-import { PORTS } from "./settings.ts";
-import type { Site } from "./site.ts";
+import {
+  checkKindOf,
+  clockErrorOf,
+  isScaling,
+  type Plan,
+  type Step,
+} from "./plan.ts";
+import type { Repair } from "./reasons.ts";
+import { PORTS, SCALING_TIMERS, SHORT_TIMERS } from "./settings.ts";
+import { ALL_NEW, type Mix, Site } from "./site.ts";
+import { comesTrue, type World } from "./world.ts";
 
 const REQUESTS_PER_SECOND = 10;
-/** After the last step, the lists are watched for at least this long. */
-const AFTERMATH_MS = 6_000;
+const EVENT_EVERY_MS = 500;
 /** In a blue/green swap, the time from the start of the new servers to the end of the old. */
 const OVERLAP_MS = 5_000;
 /** The time that the cluster gets after the last step: two tries of 30 s, and a margin. */
 const HEALING_MS_MAX = 75_000;
 
-export async function play(site: Site, plan: Plan): Promise<History> {
+const DEPLOYS = {
+  badrollout: "rollout",
+  fixrollout: "rollout",
+  badpush: "push",
+  fixpush: "push",
+} as const;
+
+export interface PlayOptions {
+  /** By default, everything runs the new release. */
+  readonly mix?: Mix;
+  /** After the last step, the site is watched for at least this long; 6 s by default. */
+  readonly aftermathMs?: number;
+}
+
+export async function play(
+  world: World,
+  plan: Plan,
+  { mix = ALL_NEW, aftermathMs = 6_000 }: PlayOptions = {},
+): Promise<History> {
+  const timers = isScaling(plan) ? SCALING_TIMERS : SHORT_TIMERS;
+  const site = await Site.start(world, mix, timers);
   const operator = new Operator(site);
-  const requests = sendRequests(PORTS.recipe, REQUESTS_PER_SECOND, site.nowMs);
-  const stalls = watchStalls(site.nowMs);
+  const requests = world.hasHaproxy
+    ? sendRequests(PORTS.recipe, REQUESTS_PER_SECOND, site.nowMs)
+    : [];
+  const stalls = world.watchStalls(site.nowMs);
   await Promise.all(plan.map(async (step) => {
-    await pause(step.atS * 1_000 - site.nowMs());
+    await world.pause(step.atS * 1_000 - site.nowMs());
     await perform(step, site, operator);
   }));
-  await pause(AFTERMATH_MS);
-  const historyNow = async (): Promise<History> => ({
-    outcomes: await site.outcomes(),
-    endMs: site.nowMs(),
-    troubles: site.troubles,
-    commands: operator.commands,
-    deploys: operator.deploys(),
-    badInstalls: operator.badInstalls,
-    lists: site.lists,
-    requests,
-    stalls,
+  await world.pause(aftermathMs);
+  const historyNow = async (): Promise<History> => {
+    const outcomes = await site.outcomes();
+    const { deploys, starts, handlerRuns, failures } = site.recorder;
+    const endMs = site.nowMs();
+    const troubles = site.recorder.troubles.map((trouble) => ({
+      ...trouble,
+      untilMs: Math.min(trouble.untilMs, endMs),
+    }));
+    return {
+      endMs,
+      troubles,
+      stalls,
+      deploys,
+      starts,
+      handlerRuns,
+      failures,
+      commands: operator.commands,
+      lists: site.lists,
+      requests,
+      outcomes,
+    };
+  };
+  await comesTrue(world, async () => isSettled(await historyNow()), {
+    withinMs: HEALING_MS_MAX,
+    everyMs: 1_000,
   });
-  await comesTrue(
-    // A drain that is gone does not come back, so there is no need to wait for it.
-    async () =>
-      checkOutcomes(await historyNow()).every(({ rule }) =>
-        rule === "drain ended"
-      ),
-    { withinMs: HEALING_MS_MAX, everyMs: 1_000 },
-  );
   return await historyNow();
 }
 
 /** Does a step, including its end. */
 async function perform(
-  { atS, kind, machines, via, forS, flags = [] }: Step,
+  step: Step,
   site: Site,
   operator: Operator,
 ): Promise<unknown> {
-  const untilItsEnd = () => pause((atS + (forS ?? 0)) * 1_000 - site.nowMs());
-  const lasting = async (trouble: Promise<Repair>) => {
+  const { atS, kind, machines, via, forS, flags = [] } = step;
+  const { world } = site;
+  const forMs = (forS ?? 0) * 1_000;
+  const leftMs = () => atS * 1_000 + forMs - site.nowMs();
+  const untilItsEnd = () => world.pause(leftMs());
+  const lasting = async (trouble: Repair | Promise<Repair>) => {
     const repair = await trouble;
     await untilItsEnd();
     await repair();
   };
-  const atEach = (action: (name: Name) => Promise<void>) =>
+  const atEach = (action: (name: Name) => unknown) =>
     Promise.all(machines.map(action));
   switch (kind) {
     case "drain":
@@ -74,34 +111,57 @@ async function perform(
         await operator.drain("undo", name, via ?? name);
       });
     case "rollout":
-      return await atEach((name) => operator.rollout(name, flags));
     case "push":
-      return await atEach((name) => operator.push(name, flags));
+      return await atEach((name) => operator.deploy(kind, name, flags));
     case "badrollout":
-      return await atEach((name) =>
-        operator.badRollout(name, flags, (forS ?? 0) * 1_000)
-      );
     case "badpush":
       return await atEach((name) =>
-        operator.badPush(name, flags, (forS ?? 0) * 1_000)
+        operator.deployDefect(DEPLOYS[kind], name, flags, forMs)
       );
     case "fixrollout":
     case "fixpush":
       return await atEach((name) =>
-        operator.fixBrokenSite(
-          kind === "fixpush" ? "push" : "rollout",
-          name,
-          flags,
-          (forS ?? 0) * 1_000,
-        )
+        operator.fixBrokenSite(DEPLOYS[kind], name, flags, forMs)
+      );
+    case "cancel":
+      return await atEach((name) => operator.disturb(name, "SIGINT"));
+    case "kill":
+      return await atEach((name) => operator.disturb(name, "SIGKILL"));
+    case "suspend":
+      return await atEach((name) => lasting(operator.disturb(name, "SIGSTOP")));
+    case "resume":
+      return await atEach((name) => operator.resume(name, flags));
+    case "events":
+      return await atEach(async (name) => {
+        do {
+          await Promise.all([
+            operator.event(name),
+            world.pause(EVENT_EVERY_MS),
+          ]);
+        } while (leftMs() > 0);
+      });
+    case "query":
+      return await atEach((name) => operator.query(name));
+    case "clock":
+      return await atEach((name) =>
+        site.setClockError(name, clockErrorOf(step))
+      );
+    case "checks":
+      return await atEach((name) =>
+        site.setChecks(name, checkKindOf(step) ?? "http")
       );
     case "rotate":
       return await atEach((name) => operator.rotate(name));
     case "reload":
       return await atEach((name) => operator.reload(name));
     case "restart":
-    case "upgrade":
       return await atEach((name) => site.restartAgent(name));
+    case "upgrade":
+      return await atEach((name) => site.upgrade(name));
+    case "detach":
+      return await atEach((name) => site.detach(name));
+    case "stop":
+      return await atEach((name) => lasting(site.stopAgent(name, "SIGINT")));
     case "reboot":
       return await atEach((name) => lasting(site.shutDown(name)));
     case "crash":
@@ -113,7 +173,9 @@ async function perform(
     case "firewall":
       return await lasting(site.firewall(machines));
     case "sick":
-      return await atEach((name) => lasting(site.sicken(name)));
+      return await atEach((name) =>
+        lasting(site.machine(name).service.sicken())
+      );
     case "full":
       return await atEach((name) => lasting(site.fillDisk(name)));
     case "terminate":
@@ -128,7 +190,7 @@ async function perform(
       await Promise.all(
         green.map(async (name) => await (await site.remove(name, "retire"))()),
       );
-      await pause(OVERLAP_MS);
+      await world.pause(OVERLAP_MS);
       return await atEach((name) => lasting(site.remove(name, "terminate")));
     }
     case "rename":

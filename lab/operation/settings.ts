@@ -1,4 +1,4 @@
-/** The configuration of the site: what the packages ship, and the recipe of the guide for HAProxy. */
+/** The configuration of the site: what the packages ship, and the recipes of the guides. */
 
 import shipped from "../../packaging/config/service.json" with { type: "json" };
 import { ipOf, isServer, type Name, READERS, SERVERS } from "./names.ts";
@@ -14,23 +14,36 @@ export const PORTS = {
   withoutSerf: 81,
 } as const;
 
-/** For the files that no full disk affects. It goes away with the sandbox. */
-export const FOLDER = "/run/site";
-export const HAPROXY_SOCKET = `${FOLDER}/haproxy.sock`;
-export const DEPLOY_LOG = `${FOLDER}/deploys`;
-export const DEPLOY_SCRIPT = `${FOLDER}/deploy.sh`;
+/** The ports of gossip and of pushed files. */
+export const AGENT_PORTS = [7946, 7947] as const;
 
-/**
- * The handler of rollouts. It leaves the service alone, so a deploy is no fault. It
- * writes a line when it begins, and a longer one when it ends.
- */
-export const DEPLOY_SCRIPT_TEXT = `read release
-from=$(date +%s%3N)
-echo "$SERF_SELF_NAME $release $from" >> ${DEPLOY_LOG}
-sleep 1
-echo "$SERF_SELF_NAME $release $from $(date +%s%3N)" >> ${DEPLOY_LOG}
-echo "$release runs"
-`;
+/** For the files of a real site. It goes away with the sandbox. */
+export const REAL_FOLDER = "/run/site";
+export const HAPROXY_SOCKET = `${REAL_FOLDER}/haproxy.sock`;
+
+export const PUSHED_FILE = "app.conf";
+/** The release and the content of the file with which the servers begin. */
+export const FIRST_VERSION = "v0";
+
+const HTTP_CHECK = {
+  name: "web",
+  http: `http://127.0.0.1:${PORTS.web}/health`,
+};
+
+/** The checks that a server can have. It begins with `http`. */
+export const CHECKS = {
+  http: [HTTP_CHECK],
+  tcp: [HTTP_CHECK, { name: "port", tcp: `127.0.0.1:${PORTS.web}` }],
+  exec: [{ name: "web", exec: ["site", "health", "2"] }],
+  /** It fails with the exit code 1, as most programs do. That is only a warning. */
+  lenient: [{ name: "web", exec: ["site", "health", "1"] }],
+  /** The service reports every few seconds. */
+  ttl: [HTTP_CHECK, { name: "job", ttl: "15s" }],
+  /** A job has reported once, and will do so again tomorrow. */
+  nightly: [HTTP_CHECK, { name: "job", ttl: "25h" }],
+} as const;
+
+export type CheckKind = keyof typeof CHECKS;
 
 /** The default of `-settle`, which bad releases are deployed with. */
 export const SETTLE_MS = 10_000;
@@ -62,17 +75,39 @@ export function tenantSettings(
 }
 
 /** @param disk the directory for the state of the agent */
-export function agentSettings(name: Name, disk: string): object {
+export function agentSettings(
+  name: Name,
+  disk: string,
+  hasHaproxy: boolean,
+): object {
   const where = { role: "web" };
-  const plugins: object[] = [
-    { use: "config-sync", config: "app", file: `${disk}/app.conf` },
-  ];
+  const plugins: object[] = [];
+  const handlers: (string | object)[] = ["user:note=site event"];
   const isReader = READERS.some((reader) => reader === name);
+  if (isServer(name)) {
+    plugins.push({
+      use: "config-sync",
+      config: "app",
+      file: `${disk}/${PUSHED_FILE}`,
+      check: ["site", "validate", "{file}"],
+      reload: ["site", "restart"],
+    });
+    handlers.push(
+      "query:deploy=site deploy",
+      { filter: "query:report", script: "site query", timeout: "1m" },
+    );
+  }
   if (isReader) {
     const file = `${disk}/servers`;
     plugins.push({ use: "servers-file", where, file, format: "lines" });
   }
-  if (name === "lb") {
+  if (name === "mon") {
+    handlers.push(
+      "member-failed=site member failed",
+      "member-leave=site member left",
+    );
+  }
+  if (name === "lb" && hasHaproxy) {
     plugins.push({
       use: "haproxy",
       where,
@@ -88,18 +123,20 @@ export function agentSettings(name: Name, disk: string): object {
     snapshot_path: `${disk}/snapshot`,
     keyring_file: `${disk}/keyring.json`,
     bodies_dir: `${disk}/bodies`,
-    retry_join: READERS.map(ipOf),
     allow_drain: true,
     plugins,
+    event_handlers: handlers,
     ...(isReader && {
       dns_addr: `${ipOf(name)}:${PORTS.dns}`,
       http_addr: `${ipOf(name)}:${PORTS.http}`,
     }),
-    ...(isServer(name) && {
-      checks: [{ name: "web", http: `http://127.0.0.1:${PORTS.web}/health` }],
-      event_handlers: [`query:deploy=sh ${DEPLOY_SCRIPT}`],
-    }),
   };
+}
+
+export function joinSettings(isMember: boolean): object {
+  return isMember
+    ? { retry_join: READERS.map(ipOf) }
+    : { rejoin_after_leave: false };
 }
 
 /** @param revision a tag that changes with each reload */

@@ -3,8 +3,8 @@
  *
  *     without steps after the violation --> fewer steps --> no idle time --> fewer machines
  *
- * A replay takes real time, and a fault that depends on a race does not show in each. So
- * the result has broken the rule in its own replay, but may not be the shortest such plan.
+ * The result has broken the rule in its own replay, but may not be the shortest such plan. With real
+ * processes, a replay takes minutes, and a fault that depends on a race does not show in each.
  */
 
 import type { Plan, Step } from "./plan.ts";
@@ -28,11 +28,17 @@ export async function shrink(
   let { replays } = options;
   let best: Plan = plan.filter(({ atS }) => atS * 1_000 <= options.atMs);
   const attempt = async (smaller: Plan): Promise<boolean> => {
-    if (smaller.length === 0 || replays <= 0) return false;
-    replays--;
-    const isBroken = await options.breaks(withoutIdleTime(smaller));
-    if (isBroken) best = withoutIdleTime(smaller);
-    return isBroken;
+    const quicker = withoutIdleTime(smaller);
+    // A pause may be part of the cause, because a command takes time without saying `for`.
+    const hasPauses = quicker.at(-1)?.atS !== smaller.at(-1)?.atS;
+    for (const plan of hasPauses ? [quicker, smaller] : [smaller]) {
+      if (plan.length === 0 || replays <= 0) return false;
+      replays--;
+      if (!await options.breaks(plan)) continue;
+      best = plan;
+      return true;
+    }
+    return false;
   };
   // The cause is mostly among the last steps, so the first ones are left out first.
   for (let size = Math.max(1, best.length >> 1); size > 0; size >>= 1) {
@@ -43,7 +49,7 @@ export async function shrink(
   for (let i = 0; i < best.length; i++) {
     for (const name of (best[i] as Step).machines) {
       const step = best[i] as Step;
-      if (step.machines.length === 1 || step.kind === "upgrade") break;
+      if (step.machines.length === 1) break;
       const machines = step.machines.filter((other) => other !== name);
       await attempt(best.with(i, { ...step, machines }));
     }

@@ -1,21 +1,16 @@
 /**
  * The running site: its machines, its network and its watched lists. Every fault goes
- * through this class, which notes when it began and ended. Must run inside
- * `sandbox.ts`.
+ * through this class, which notes when it began and ended.
  */
 
-import { Network } from "../../test/tools/network/network.ts";
-import { comesTrue, pause } from "../../test/tools/until.ts";
 import { watchList } from "./clients.ts";
-import type { List, Outcome, Trouble } from "./history.ts";
-import { Machine, type Repair } from "./machine.ts";
-import { MACHINES, type Name, READERS, SERVERS, SUBNET } from "./names.ts";
-import {
-  DEPLOY_LOG,
-  DEPLOY_SCRIPT,
-  DEPLOY_SCRIPT_TEXT,
-  FOLDER,
-} from "./settings.ts";
+import type { List, ListKind, Outcome, Trouble } from "./history.ts";
+import { Machine } from "./machine.ts";
+import { MACHINES, type Name, READERS, SERVERS } from "./names.ts";
+import type { Repair } from "./reasons.ts";
+import { Recorder } from "./recorder.ts";
+import { AGENT_PORTS, type CheckKind } from "./settings.ts";
+import { comesTrue, type Version, type World } from "./world.ts";
 
 /** On a machine that is busy with something else. */
 const START_MS_MAX = 120_000;
@@ -26,93 +21,79 @@ const START_MS_MAX = 120_000;
  */
 const VACANT_MS = { api: 8_000, stranger: 20_000 } as const;
 
-/** The packets of gossip, and those of pushed files. */
-const AGENT_PACKETS = ["sport", "dport"].map((port) =>
-  `meta l4proto { tcp, udp } th ${port} { 7946, 7947 }`
-);
-
 export type Tenant = keyof typeof VACANT_MS;
 
-export interface SiteOptions {
-  /** The program with which the agents start. */
-  readonly serf: readonly string[];
-  /** Further settings of all agents. */
-  readonly settings: object;
-  readonly logFolder: string;
+/** Which release runs where. */
+export interface Mix {
+  /** The machines that have the old release until they are upgraded. */
+  readonly oldMachines: readonly Name[];
+  /** The release of all commands; by default that of their machine. */
+  readonly commands?: Version;
 }
 
-export function randomKey(): string {
-  return crypto.getRandomValues(new Uint8Array(32)).toBase64();
-}
+export const ALL_NEW: Mix = { oldMachines: [] };
 
 export class Site {
-  /** The troubles that have ended. */
-  readonly troubles: Trouble[] = [];
-  /** Programs that have ended by themselves. */
-  readonly failures: string[] = [];
+  readonly recorder: Recorder;
+  readonly nowMs: () => number;
   readonly lists: List[] = [];
-  readonly #network = new Network({ subnet: SUBNET, hasObserver: true });
+  /** How long the web service works with each defective release or file, ms. */
+  readonly defects: Map<string, number> = new Map();
   readonly #machines: ReadonlyMap<Name, Machine>;
-  /** The time of day from which all times count. */
-  #originMs = Date.now();
 
-  private constructor(options: SiteOptions) {
-    Deno.mkdirSync(FOLDER);
-    Deno.env.set("TMPDIR", FOLDER);
-    Deno.writeTextFileSync(DEPLOY_SCRIPT, DEPLOY_SCRIPT_TEXT);
-    Deno.writeTextFileSync(DEPLOY_LOG, "");
-    const shared = {
-      ...options,
-      network: this.#network,
-      key: randomKey(),
-      onFailure: (text: string) => this.failures.push(text),
-    };
-    this.#machines = new Map(
-      MACHINES.map((name) => [name, new Machine(name, shared)]),
-    );
+  private constructor(readonly world: World, mix: Mix, settings: object) {
+    this.recorder = new Recorder(world);
+    this.nowMs = this.recorder.nowMs;
+    const { recorder, defects } = this;
+    const key = world.randomKey();
+    this.#machines = new Map(MACHINES.map((name) => [
+      name,
+      new Machine(name, {
+        world,
+        recorder,
+        defects,
+        key,
+        settings,
+        version: mix.oldMachines.includes(name) ? "old" : "new",
+        commandVersion: mix.commands,
+      }),
+    ]));
   }
 
   /**
    * Starts everything, and waits until all members see each other and all lists have all
    * servers. That moment is the time 0.
+   *
+   * @param settings further settings of all agents
    */
-  static async start(options: SiteOptions): Promise<Site> {
-    const site = new Site(options);
+  static async start(world: World, mix: Mix, settings: object): Promise<Site> {
+    const site = new Site(world, mix, settings);
     const others = MACHINES.filter((name) => name !== "lb");
     await site.machine("lb").start();
     await Promise.all(others.map((name) => site.machine(name).start()));
+    const watch = (reader: Name, ...kinds: ListKind[]) =>
+      kinds.map((kind) =>
+        watchList(kind, site.machine(reader), world, site.nowMs)
+      );
     const watched = [
-      ...(["haproxy", "haproxy.cfg"] as const).map((kind) =>
-        watchList(kind, site.machine("lb"), site.nowMs)
-      ),
-      ...READERS.flatMap((reader) =>
-        (["dns", "consul", "servers-file"] as const).map((kind) =>
-          watchList(kind, site.machine(reader), site.nowMs)
-        )
-      ),
+      ...world.hasHaproxy ? watch("lb", "haproxy", "haproxy.cfg") : [],
+      ...READERS.flatMap((reader) => [
+        ...watch(reader, "dns", "servers-file"),
+        // Its client needs the real network.
+        ...world.hasHaproxy ? watch(reader, "consul") : [],
+      ]),
     ];
     site.lists.push(...watched);
-    if (
-      !await comesTrue(() => site.isWhole(), {
-        withinMs: START_MS_MAX,
-        everyMs: 200,
-      })
-    ) {
-      const state = JSON.stringify([site.failures, site.lists]);
+    const withinMs = START_MS_MAX;
+    if (!await comesTrue(world, () => site.isWhole(), { withinMs })) {
+      const state = JSON.stringify([site.recorder.failures, site.lists]);
       throw new Error(`Cannot start the site: ${state}`);
     }
-    site.#originMs = Date.now();
+    site.recorder.begin();
     for (const { readings } of watched) {
       readings.splice(0, Infinity, { atMs: 0, servers: SERVERS });
     }
     return site;
-  }
-
-  readonly nowMs = (): number => this.timeOf(Date.now());
-
-  /** Converts a time of day. */
-  timeOf(dateMs: number): number {
-    return dateMs - this.#originMs;
   }
 
   machine(name: Name): Machine {
@@ -138,7 +119,7 @@ export class Site {
         machine,
         sees: MACHINES.filter((name) => member(name)?.Status === "alive"),
         isDrained: member(machine)?.Tags.drain !== undefined,
-        config: this.machine(machine).read("app.conf") ?? "",
+        config: this.machine(machine).service.file,
       };
     }));
   }
@@ -149,11 +130,11 @@ export class Site {
     machines: readonly Name[],
     begin: () => Repair | Promise<Repair>,
   ): Promise<Repair> {
-    const fromMs = this.nowMs();
+    const end = this.recorder.beginTrouble(kind, machines);
     const repair = await begin();
     return async () => {
       await repair();
-      this.troubles.push({ kind, machines, fromMs, untilMs: this.nowMs() });
+      end();
     };
   }
 
@@ -163,9 +144,36 @@ export class Site {
     return this.#begin("agentDown", [name], stop);
   }
 
+  /** `systemctl restart serf`. */
   async restartAgent(name: Name): Promise<void> {
-    const start = await this.stopAgent(name, "SIGINT");
+    const machine = this.machine(name);
+    const stop = () => machine.stopAgent(machine.restartSignal);
+    const start = await this.#begin("restart", [name], stop);
     await start();
+  }
+
+  /** Installs the new release, and restarts the agent, as the package does. */
+  upgrade(name: Name): Promise<void> {
+    this.machine(name).version = "new";
+    return this.restartAgent(name);
+  }
+
+  /** The agent leaves for good, and starts again as a cluster of its own. */
+  async detach(name: Name): Promise<void> {
+    this.recorder.beginTrouble("detached", [name]);
+    const start = await this.stopAgent(name, "SIGINT");
+    this.machine(name).forgetCluster();
+    await start();
+  }
+
+  setChecks(name: Name, kind: CheckKind): Promise<void> {
+    if (kind === "lenient") this.recorder.beginTrouble("lenient", [name]);
+    return this.machine(name).setChecks(kind);
+  }
+
+  setClockError(name: Name, seconds: number): void {
+    this.recorder.beginTrouble("clock", [name]);
+    this.machine(name).setClockError(seconds);
   }
 
   stopService(name: Name, signal: "SIGTERM" | "SIGKILL"): Promise<Repair> {
@@ -182,7 +190,7 @@ export class Site {
         machine.stopService("SIGTERM"),
         this.stopAgent(name, "SIGINT"),
       ]);
-      const plugIn = this.#network.cut([name]);
+      const plugIn = this.world.cut([name]);
       return async () => {
         plugIn();
         await Promise.all([startService(), startAgent()]);
@@ -200,17 +208,17 @@ export class Site {
     how: "terminate" | "retire",
     tenant?: Tenant,
   ): Promise<Repair> {
-    const fromMs = this.nowMs();
+    const endAbsence = this.recorder.beginTrouble("gone", [name]);
     const machine = this.machine(name);
     const isClean = how === "retire";
-    const cutFirst = isClean ? undefined : this.#network.cut([name]);
+    const cutFirst = isClean ? undefined : this.world.cut([name]);
     machine.killCommands();
     const [startService, startAgent] = await Promise.all([
       machine.stopService(isClean ? "SIGTERM" : "SIGKILL"),
       this.stopAgent(name, isClean ? "SIGINT" : "SIGKILL"),
     ]);
-    const plugIn = cutFirst ?? this.#network.cut([name]);
-    const moveOut = tenant && pause(VACANT_MS[tenant]).then(() => {
+    const plugIn = cutFirst ?? this.world.cut([name]);
+    const moveOut = tenant && this.world.pause(VACANT_MS[tenant]).then(() => {
       plugIn();
       return this.#begin(
         "reused",
@@ -222,12 +230,7 @@ export class Site {
       await (await moveOut)?.();
       plugIn();
       // The new machine may be in the lists before its agent answers the test.
-      this.troubles.push({
-        kind: "gone",
-        machines: [name],
-        fromMs,
-        untilMs: this.nowMs(),
-      });
+      endAbsence();
       machine.rename();
       await Promise.all([startService(), startAgent()]);
     };
@@ -251,16 +254,12 @@ export class Site {
   }
 
   cut(side: readonly Name[]): Promise<Repair> {
-    return this.#begin("cut", side, () => this.#network.cut(side));
+    return this.#begin("cut", side, () => this.world.cut(side));
   }
 
   firewall(side: readonly Name[]): Promise<Repair> {
-    const block = () => this.#network.cut(side, AGENT_PACKETS);
+    const block = () => this.world.cut(side, AGENT_PORTS);
     return this.#begin("firewall", side, block);
-  }
-
-  sicken(name: Name): Promise<Repair> {
-    return this.#begin("sick", [name], () => this.machine(name).sicken());
   }
 
   fillDisk(name: Name): Promise<Repair> {

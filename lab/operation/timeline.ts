@@ -1,12 +1,11 @@
-/** Renders the history of a run as a text timeline, and counts its events. */
+/** Renders the history of a run as a text timeline. */
 
 import { type History, timeText } from "./history.ts";
-import type { Plan } from "./plan.ts";
-import { type Violation, violationText } from "./guarantees.ts";
+import { type Violation, violationText } from "./guarantees/findings.ts";
 
 /** Troubles, commands with their output, changes of lists and violations, by time. */
 export function timelineOf(
-  { troubles, stalls, commands, deploys, badInstalls, lists }: History,
+  { troubles, stalls, commands, deploys, starts, handlerRuns, lists }: History,
   violations: readonly Violation[],
 ): string {
   const lines: (readonly [atMs: number, text: string])[] = [
@@ -22,26 +21,34 @@ export function timelineOf(
         `this machine is overloaded for ${timeText(untilMs - fromMs)}`,
       ] as const
     ),
-    ...commands.flatMap(({ at, args, code, output, fromMs, untilMs }) => {
-      const typed = `${at}$ serf ${args.join(" ")}`;
-      const printed = output.trimEnd().replaceAll(/^/gm, "           | ");
-      return [
-        [fromMs, typed],
-        [untilMs, `${typed}: exit code ${code}\n${printed}`],
-      ] as const;
-    }),
+    ...commands.filter(({ kind, code }) => kind !== "event" || code !== 0)
+      .flatMap(({ at, args, code, output, fromMs, untilMs }) => {
+        const typed = `${at}$ serf ${args.join(" ")}`;
+        const printed = output.trimEnd().replaceAll(/^/gm, "           | ");
+        return [
+          [fromMs, typed],
+          [untilMs, `${typed}: exit code ${code}\n${printed}`],
+        ] as const;
+      }),
     ...deploys.map(({ server, release, requests, fromMs }) =>
       [
         fromMs,
         `${server} deploys ${release}, and gets ${requests} requests`,
       ] as const
     ),
-    ...badInstalls.map(({ server, value, worksMs, fromMs }) =>
+    ...starts.map(({ server, cause, file, release, atMs }) =>
       [
-        fromMs,
-        `${server} has ${value}, which works for ${timeText(worksMs)}`,
+        atMs,
+        `${server} starts its service (${cause}) with the release ${release} and the file ${file}`,
       ] as const
     ),
+    ...[...Map.groupBy(handlerRuns, (run) => `${run.handler} ${run.value}`)]
+      .map(([what, runs]) =>
+        [
+          runs[0]?.atMs ?? 0,
+          `    handlers for ${what}: ${runs.map(({ machine }) => machine)}`,
+        ] as const
+      ),
     ...lists.flatMap(({ kind, reader, readings }) =>
       readings.slice(1).map(({ atMs, servers }) =>
         [
@@ -56,17 +63,4 @@ export function timelineOf(
   ];
   return lines.sort(([a], [b]) => a - b)
     .map(([atMs, text]) => `${timeText(atMs).padStart(7)}  ${text}\n`).join("");
-}
-
-/**
- * The kinds of steps that have really happened, one entry for each time. A command counts
- * only if it exited with 0. `undo` counts apart from `drain`.
- */
-export function happenedIn(plan: Plan, { commands }: History): string[] {
-  const isCommand = (kind: string) =>
-    ["drain", "rollout", "push", "rotate", "reload"].includes(kind);
-  return [
-    ...plan.map(({ kind }) => kind).filter((kind) => !isCommand(kind)),
-    ...commands.filter(({ code }) => code === 0).map(({ kind }) => kind),
-  ];
 }

@@ -4,7 +4,7 @@
  * All settings are the defaults. Must run inside `sandbox.ts`.
  */
 
-import { comesTrue, pause } from "../../test/tools/until.ts";
+import { pause } from "../../test/tools/until.ts";
 import { sendRequests } from "./clients.ts";
 import {
   isWithin,
@@ -13,10 +13,11 @@ import {
   serversAt,
   type Span,
 } from "./history.ts";
-import type { Repair } from "./machine.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
+import type { Repair } from "./reasons.ts";
 import { PORTS } from "./settings.ts";
 import type { Site } from "./site.ts";
+import { comesTrue } from "./world.ts";
 
 const REQUESTS_PER_SECOND = 20;
 const SLOW_MS = 1_000;
@@ -31,8 +32,6 @@ const ROW_DISTANCE_MS = 30_000;
 /** What a row can do to the site. */
 interface Stage {
   readonly site: Site;
-  /** The program under test. */
-  readonly serf: readonly string[];
   /** Waits for some seconds, and then ends a trouble. */
   readonly lasting: (
     seconds: number,
@@ -47,10 +46,10 @@ interface Stage {
 
 /** The upgrade is first, because the site may start with an older release. */
 const ROWS: Readonly<Record<string, (stage: Stage) => Promise<unknown>>> = {
-  "rolling upgrade of all agents, 3 s apart": async ({ site, serf }) => {
+  "rolling upgrade of all agents, 3 s apart": async ({ site }) => {
     for (const name of MACHINES) {
-      site.machine(name).install(serf);
-      await site.restartAgent(name);
+      site.machine(name).version = "new";
+      await stopAndStart(site, name);
       await pause(3_000);
     }
   },
@@ -75,16 +74,16 @@ const ROWS: Readonly<Record<string, (stage: Stage) => Promise<unknown>>> = {
     without(["w2"], () => lasting(8, site.shutDown("w2"))),
   "drain, restart of the service": ({ site, lasting, without }) =>
     without(["w4"], async () => {
-      await site.machine("lb").serf(["drain", "w4"]);
+      await site.machine("lb").serf(["drain", "w4"]).ended;
       await pause(1_000);
       await lasting(2, site.stopService("w4", "SIGTERM"));
       await pause(1_000);
-      await site.machine("lb").serf(["drain", "-undo", "w4"]);
+      await site.machine("lb").serf(["drain", "-undo", "w4"]).ended;
     }),
   "agents of the web servers restarted all at once": ({ site }) =>
-    Promise.all(SERVERS.map((name) => site.restartAgent(name))),
+    Promise.all(SERVERS.map((name) => stopAndStart(site, name))),
   "all agents restarted at once": ({ site }) =>
-    Promise.all(MACHINES.map((name) => site.restartAgent(name))),
+    Promise.all(MACHINES.map((name) => stopAndStart(site, name))),
   "partition, 2 of 4 cut off": ({ site, lasting, without }) =>
     without(["w3", "w4"], () => lasting(25, site.cut(["w3", "w4", "db"]))),
   "partition, 3 of 4 cut off": ({ site, lasting, without }) =>
@@ -94,11 +93,14 @@ const ROWS: Readonly<Record<string, (stage: Stage) => Promise<unknown>>> = {
     ),
 };
 
+/** The agent leaves, which is the harder case for the lists than a restart under systemd. */
+async function stopAndStart(site: Site, name: Name): Promise<void> {
+  const start = await site.stopAgent(name, "SIGINT");
+  await start();
+}
+
 /** @returns a table in Markdown */
-export async function measureTraffic(
-  site: Site,
-  serf: readonly string[],
-): Promise<string> {
+export async function measureTraffic(site: Site): Promise<string> {
   await pause(REST_MS);
   const loads = [PORTS.recipe, PORTS.withoutSerf].map((port) =>
     sendRequests(port, REQUESTS_PER_SECOND, site.nowMs)
@@ -106,7 +108,6 @@ export async function measureTraffic(
   const gone: (Span & { readonly servers: readonly Name[] })[] = [];
   const stage: Stage = {
     site,
-    serf,
     async lasting(seconds, trouble) {
       const repair = await trouble;
       await pause(seconds * 1_000);
@@ -125,9 +126,8 @@ export async function measureTraffic(
     await row(stage);
     await pause(REST_MS);
     if (
-      !await comesTrue(() => site.isWhole(), {
+      !await comesTrue(site.world, () => site.isWhole(), {
         withinMs: HEALING_MS_MAX,
-        everyMs: 200,
       })
     ) {
       throw new Error(`The site has not recovered from "${title}"`);

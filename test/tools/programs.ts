@@ -41,6 +41,11 @@ const PROGRAMS = {
     use: "networks of several machines",
     isInstalled: true,
   },
+  faketime: {
+    debian: "faketime",
+    use: "machines with a wrong clock",
+    isInstalled: true,
+  },
   setfacl: {
     debian: "acl",
     use: "files with an ACL",

@@ -1,4 +1,4 @@
-/** The clock of a run. It uses wall-clock time, because handler scripts also record timestamps. */
+/** Notices when the machine that runs a real site is overloaded. */
 
 import type { Span } from "./history.ts";
 

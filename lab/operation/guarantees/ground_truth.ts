@@ -10,8 +10,8 @@ import {
   overlap,
   type Span,
   type Trouble,
-} from "./history.ts";
-import { type Name, SERVERS } from "./names.ts";
+} from "../history.ts";
+import { type Name, SERVERS } from "../names.ts";
 
 /** The time that the agents get to learn of a change, ms. */
 export const GRACE_MS = {
@@ -31,12 +31,16 @@ export const GRACE_MS = {
   abandoned: 35_000,
   /** From the last checks of a deploy to the end of its command. */
   report: 5_000,
+  /** From the end of a plug-in's command until the agent has noted that on its disk. */
+  install: 500,
   /** After the machine that runs the test was overloaded. Agents suffer more than a timer. */
   stall: 15_000,
 } as const;
 
 const GRACE_AFTER: Readonly<Record<Trouble["kind"], number>> = {
   agentDown: GRACE_MS.start,
+  restart: GRACE_MS.start,
+  detached: 0,
   off: GRACE_MS.recovery,
   sick: GRACE_MS.recovery,
   cut: GRACE_MS.reunion,
@@ -46,14 +50,47 @@ const GRACE_AFTER: Readonly<Record<Trouble["kind"], number>> = {
   reused: 0,
   renamed: GRACE_MS.start,
   backup: GRACE_MS.gossip,
+  lenient: 0,
+  clock: 0,
 };
 
-function extended({ fromMs, untilMs }: Span, byMs: number): Span {
+/** The troubles in which an agent ends. */
+export const AGENT_DOWN = ["agentDown", "restart"] as const;
+
+export function extended({ fromMs, untilMs }: Span, byMs: number): Span {
   return { fromMs, untilMs: untilMs + byMs };
 }
 
-function withGrace(trouble: Trouble): Span {
+export function withGrace(trouble: Trouble): Span {
   return extended(trouble, GRACE_AFTER[trouble.kind]);
+}
+
+export function troublesOf(
+  { troubles }: History,
+  machine: Name,
+  kinds: readonly Trouble["kind"][],
+): Trouble[] {
+  return troubles.filter(({ kind, machines }) =>
+    kinds.includes(kind) && machines.includes(machine)
+  );
+}
+
+/** The same, each with the time that the agents get afterwards. */
+export function disruptionsOf(
+  history: History,
+  machine: Name,
+  kinds: readonly Trouble["kind"][],
+): Span[] {
+  return troublesOf(history, machine, kinds).map(withGrace);
+}
+
+export function isResume({ args }: Command): boolean {
+  return args.includes("-resume");
+}
+
+/** Whether a deploy goes in waves. Only a plain push does not. */
+export function isStaged({ args }: Command): boolean {
+  return args.some((arg) => /^rollout$|^-(batch|canary)=/.test(arg));
 }
 
 function separates({ machines }: Trouble, a: Name, b: Name): boolean {
@@ -96,10 +133,11 @@ function nextEndOf(
   ).sort((a, b) => a.fromMs - b.fromMs)[0];
 }
 
+/** The rollouts with `-drain`, and their resumes. */
 export function drainingRollouts({ commands }: History): Command[] {
-  return commands.filter(({ kind, args }) =>
-    kind === "rollout" && args.includes("-drain")
-  );
+  const releases = commands.filter(({ args }) => args.includes("-drain"))
+    .map(({ value }) => value);
+  return commands.filter(({ value }) => releases.includes(value));
 }
 
 /**
@@ -118,7 +156,7 @@ export function possibleDrains(
   const brokenDeploys = history.deploys.filter((deploy) =>
     deploy.server === server && releases.includes(deploy.release) &&
     history.troubles.some((trouble) =>
-      ["agentDown", "sick"].includes(trouble.kind) &&
+      [...AGENT_DOWN, "sick"].includes(trouble.kind) &&
       trouble.machines.includes(server) &&
       overlap(trouble, extended(deploy, GRACE_MS.gossip))
     )
@@ -178,6 +216,8 @@ export function blindSpans(
     const { machines } = trouble;
     switch (trouble.kind) {
       case "agentDown":
+      case "restart":
+      case "detached":
         return machines.includes(server) || machines.includes(reader);
       case "cut":
       case "firewall":
@@ -189,6 +229,11 @@ export function blindSpans(
     }
   }).map(withGrace)
     .concat(stalls.map((stall) => extended(stall, GRACE_MS.stall)));
+}
+
+/** When a server keeps its traffic although it is sick, because a check that warns takes none away. */
+function lenientSpans(history: History, server: Name): Span[] {
+  return troublesOf(history, server, ["lenient"]);
 }
 
 /** Extends a span to the end of all blind spans that continue it. */
@@ -228,6 +273,7 @@ export function noticedSpans(
   const blind = [
     ...blindSpans(history, kind === "sick" ? server : list.reader, list),
     ...cutOff,
+    ...kind === "sick" ? lenientSpans(history, server) : [],
   ];
   return history.troubles.filter((each) =>
     each.kind === kind && each.machines.includes(server)

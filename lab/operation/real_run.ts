@@ -1,5 +1,6 @@
 /**
- * Runs a site in a sandbox (`test/tools/network/sandbox.ts`). This file is also the program that runs there.
+ * Runs a real site in a sandbox (`test/tools/network/sandbox.ts`). This file is also the program
+ * that runs there.
  */
 
 import {
@@ -8,9 +9,10 @@ import {
   whatSandboxLacks,
 } from "../../test/tools/network/sandbox.ts";
 import type { History } from "./history.ts";
-import { isScaling, type Plan } from "./plan.ts";
+import { MACHINES } from "./names.ts";
+import type { Plan } from "./plan.ts";
 import { play } from "./play.ts";
-import { SCALING_TIMERS, SHORT_TIMERS } from "./settings.ts";
+import { RealWorld } from "./real_world.ts";
 import { Site } from "./site.ts";
 import { measureTraffic } from "./traffic.ts";
 
@@ -25,20 +27,14 @@ type Job =
   | Setup & { readonly plan: Plan }
   | Setup & { readonly older: readonly string[] };
 
-export interface RunResult {
-  readonly history: History;
-  /** Programs that have ended by themselves. */
-  readonly failures: readonly string[];
-}
-
 /** Why no site can run on this machine, if that is so. It is noted for the test command. */
 export function whatIsMissing(): string | undefined {
-  return whatSandboxLacks("haproxy", "ip", "nft", "unshare");
+  return whatSandboxLacks("haproxy", "ip", "nft", "unshare", "faketime");
 }
 
 /** @throws {Error} if the site does not start */
-export function playInSandbox(plan: Plan, setup: Setup): Promise<RunResult> {
-  return inSandbox({ ...setup, plan }) as Promise<RunResult>;
+export function playInSandbox(plan: Plan, setup: Setup): Promise<History> {
+  return inSandbox({ ...setup, plan }) as Promise<History>;
 }
 
 /**
@@ -58,15 +54,17 @@ async function inSandbox(job: Job): Promise<unknown> {
   throw new Error(`The run has failed, see ${job.logFolder}`);
 }
 
-async function perform(job: Job): Promise<RunResult | string> {
+async function perform(job: Job): Promise<History | string> {
   const { serf, logFolder } = job;
-  if ("older" in job) {
-    const site = await Site.start({ serf: job.older, settings: {}, logFolder });
-    return await measureTraffic(site, serf);
-  }
-  const settings = isScaling(job.plan) ? SCALING_TIMERS : SHORT_TIMERS;
-  const site = await Site.start({ serf, settings, logFolder });
-  return { history: await play(site, job.plan), failures: site.failures };
+  const world = new RealWorld({
+    programs: { old: "older" in job ? job.older : serf, new: serf },
+    wrongClocks: ("plan" in job ? job.plan : [])
+      .flatMap(({ kind, machines }) => kind === "clock" ? machines : []),
+    logFolder,
+  });
+  if ("plan" in job) return await play(world, job.plan);
+  const site = await Site.start(world, { oldMachines: MACHINES }, {});
+  return await measureTraffic(site);
 }
 
 if (import.meta.main) await serveJob(perform);

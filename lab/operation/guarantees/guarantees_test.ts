@@ -1,19 +1,29 @@
 /** Each rule can fail, and does not fail where the agents could not have known better. */
 
 import assert from "node:assert/strict";
-import type { Command, History, List, Outcome, Trouble } from "./history.ts";
-import { MACHINES, type Name, SERVERS } from "./names.ts";
-import { type Rule, violationsIn } from "./guarantees.ts";
+import type {
+  Command,
+  History,
+  List,
+  Outcome,
+  ServiceStart,
+  Trouble,
+} from "../history.ts";
+import { MACHINES, type Name, SERVERS } from "../names.ts";
+import type { Rule } from "./findings.ts";
+import { judge } from "./mod.ts";
 
 /** Asserts which rules are broken by a run of 200 s in which only this has happened. */
 function assertBreaks(parts: Partial<History>, ...rules: Rule[]): void {
-  const violations = violationsIn({
+  const { violations } = judge({
     endMs: 200_000,
     troubles: [],
     stalls: [],
     commands: [],
     deploys: [],
-    badInstalls: [],
+    starts: [],
+    handlerRuns: [],
+    failures: [],
     lists: [],
     requests: [],
     outcomes: [],
@@ -53,6 +63,16 @@ function command(
   };
 }
 
+/** A start of the service, by the plug-in unless `more` says otherwise. */
+function start(
+  server: Name,
+  atS: number,
+  more: Partial<ServiceStart> = {},
+): ServiceStart {
+  const atMs = atS * 1_000;
+  return { server, atMs, cause: "reload", file: "v1", release: "v0", ...more };
+}
+
 /**
  * HAProxy's list, which begins with all servers.
  *
@@ -77,12 +97,12 @@ function outcomes(ofW1: Partial<Outcome>): Outcome[] {
 const OTHERS = ["w2", "w3", "w4"] as const;
 const WITH_DRAIN = { args: ["rollout", "-drain"] };
 
-Deno.test("promise 1: a list may be silent, but not empty", () => {
+Deno.test("a list may be silent, but not empty", () => {
   assertBreaks({ lists: haproxy({ 10: null, 20: ["w1"] }) });
   assertBreaks({ lists: haproxy({ 10: [], 11: SERVERS }) }, "empty list");
 });
 
-Deno.test("promise 1: a server whose agent is away is still healthy", () => {
+Deno.test("a server whose agent is away is still healthy", () => {
   for (const kind of ["agentDown", "firewall"] as const) {
     assertBreaks({
       troubles: [trouble(kind, SERVERS, 10, 12)],
@@ -91,7 +111,7 @@ Deno.test("promise 1: a server whose agent is away is still healthy", () => {
   }
 });
 
-Deno.test("promise 1: a list may be empty without a server that can serve", () => {
+Deno.test("a list may be empty without a server that can serve", () => {
   const lists = haproxy({ 11: [], 52: SERVERS });
   assertBreaks({ lists, troubles: [trouble("sick", SERVERS, 10, 40)] });
   assertBreaks({ lists, troubles: [trouble("cut", ["lb"], 10, 40)] });
@@ -105,7 +125,7 @@ Deno.test("promise 1: a list may be empty without a server that can serve", () =
   });
 });
 
-Deno.test("promise 1: the grace after a recovery ends", () => {
+Deno.test("the grace after a recovery ends", () => {
   const troubles = [trouble("sick", SERVERS, 10, 40)];
   const lists = haproxy({ 11: [], 90: SERVERS });
   assertBreaks({ troubles, lists }, "empty list");
@@ -113,14 +133,14 @@ Deno.test("promise 1: the grace after a recovery ends", () => {
   assertBreaks({ troubles, lists });
 });
 
-Deno.test("promise 1: sick servers are no substitute for a healthy one", () => {
+Deno.test("sick servers are no substitute for a healthy one", () => {
   assertBreaks({
     troubles: [trouble("sick", OTHERS, 10, 100)],
     lists: haproxy({ 50: OTHERS, 60: SERVERS }),
   }, "no healthy server");
 });
 
-Deno.test("promise 1: a rollout must know of old losses, but not of new ones", () => {
+Deno.test("a rollout must know of old losses, but not of new ones", () => {
   const parts = {
     commands: [command("rollout", SERVERS, 50, WITH_DRAIN)],
     lists: haproxy({ 50: ["w2"], 52: ["w1"] }),
@@ -132,7 +152,7 @@ Deno.test("promise 1: a rollout must know of old losses, but not of new ones", (
   assertBreaks({ ...parts, lists, troubles: sickFrom(45) }, "empty list");
 });
 
-Deno.test("promise 1: no request fails while all servers are healthy", () => {
+Deno.test("no request fails while all servers are healthy", () => {
   const parts = {
     lists: haproxy({}),
     requests: [{ fromMs: 11_000, untilMs: 11_010, status: 503 }],
@@ -142,23 +162,23 @@ Deno.test("promise 1: no request fails while all servers are healthy", () => {
   assertBreaks({ ...parts, troubles: during("sick") });
 });
 
-Deno.test("promise 2: a command does it, names the member, or fails", () => {
+Deno.test("a command does it, names the member, or fails", () => {
   const rollout = (more: Partial<Command>) => ({
     commands: [command("rollout", SERVERS, 10, { notDoneAt: ["w4"], ...more })],
   });
   assertBreaks(rollout({ output: "Done: 3 ok" }), "not done");
   assertBreaks(rollout({ output: "Wave 1: w4\n  w4 ok after 1s" }), "not done");
   assertBreaks(rollout({ output: "Done: 3 ok\nAway: w4" }));
-  assertBreaks(rollout({ code: 1 }));
+  assertBreaks(rollout({ code: 1, isDisturbed: true }));
 });
 
-Deno.test("promise 2: of two pushes at once, one is lost", () => {
+Deno.test("of two pushes at once, one is lost", () => {
   const push = command("push", MACHINES, 10, { notDoneAt: ["w4"] });
   assertBreaks({ commands: [push] }, "not done");
   assertBreaks({ commands: [push, command("push", MACHINES, 10)] });
 });
 
-Deno.test("promise 2: a drained deploy gets no requests, unless the balancer is named", () => {
+Deno.test("a drained deploy gets no requests, unless the balancer is named", () => {
   const rollout = (output: string): Partial<History> => ({
     commands: [command("rollout", SERVERS, 10, { ...WITH_DRAIN, output })],
     deploys: [
@@ -176,7 +196,7 @@ Deno.test("promise 2: a drained deploy gets no requests, unless the balancer is 
   assertBreaks(rollout("Away, with plug-ins: lb"));
 });
 
-Deno.test("promise 2: a drain gets into each list that can hear of it", () => {
+Deno.test("a drain gets into each list that can hear of it", () => {
   const commands = [command("drain", ["w1"], 10)];
   const lists = haproxy({ 60: OTHERS });
   assertBreaks({ commands, lists }, "drain not followed");
@@ -192,13 +212,13 @@ Deno.test("promise 2: a drain gets into each list that can hear of it", () => {
   });
 });
 
-Deno.test("promise 2: no member stays drained without a reason", () => {
+Deno.test("no member stays drained without a reason", () => {
   const parts = { outcomes: outcomes({ isDrained: true }) };
   assertBreaks(parts, "left drained");
   assertBreaks({ ...parts, commands: [command("drain", ["w1"], 10)] });
 });
 
-Deno.test("promise 3: a drain lasts until it is undone", () => {
+Deno.test("a drain lasts until it is undone", () => {
   const commands = [command("drain", ["w1"], 10)];
   const lists = haproxy({ 11: OTHERS, 50: SERVERS });
   assertBreaks({ commands, lists }, "drain ended");
@@ -207,7 +227,7 @@ Deno.test("promise 3: a drain lasts until it is undone", () => {
   assertBreaks({ commands, lists, outcomes: outcomes({}) });
 });
 
-Deno.test("promise 3: a drain that a full disk cannot keep needs a warning", () => {
+Deno.test("a drain that a full disk cannot keep needs a warning", () => {
   const drain = (output: string): Partial<History> => ({
     troubles: [trouble("full", ["w1"], 5, 50)],
     commands: [command("drain", ["w1"], 10, { output })],
@@ -217,13 +237,80 @@ Deno.test("promise 3: a drain that a full disk cannot keep needs a warning", () 
   assertBreaks(drain("w1 gets no new traffic\nWarning: no space left"));
 });
 
-Deno.test("promise 3: the last pushed file is everywhere in the end", () => {
-  const commands = [command("push", MACHINES, 10)];
-  assertBreaks({ commands, outcomes: outcomes({}) });
-  assertBreaks({ commands, outcomes: outcomes({ config: "" }) }, "push lost");
+/** Pushes, after which all servers run the file. */
+function pushes(config: string, ...commands: Command[]): Partial<History> {
+  return {
+    commands,
+    starts: SERVERS.map((name) => start(name, 100, { file: config })),
+    outcomes: outcomes({}).map((outcome) => ({ ...outcome, config })),
+  };
+}
+
+const STAGED = { args: ["config", "push", "-batch=1"], untilMs: 60_000 };
+const LOST = SERVERS.map(() => "push lost" as const);
+
+Deno.test("the last pushed file is everywhere in the end", () => {
+  const first = command("push", SERVERS, 10);
+  const second = command("push", SERVERS, 20, { value: "v2" });
+  assertBreaks(pushes("v2", first, second));
+  assertBreaks(pushes("v1", first, second), ...LOST);
+  assertBreaks(pushes("v1", first, { ...second, fromMs: 10_500 }));
+  // A staged push that was running does not come after a plain one.
+  assertBreaks(pushes("v1", second, { ...first, ...STAGED }), ...LOST);
 });
 
-Deno.test("promise 4: all members see each other in the end", () => {
+Deno.test("a refused file does not stay, and the service runs the file on its disk", () => {
+  const refused = { ...STAGED, code: 1, worksMs: 0 };
+  const push = command("push", SERVERS, 10, refused);
+  const parts = { commands: [push], outcomes: outcomes({}).slice(1, 2) };
+  assertBreaks({ ...parts, starts: [start("w1", 11)] }, "bad file stays");
+  assertBreaks(parts, "file not loaded", "bad file stays");
+});
+
+Deno.test("a service is restarted only for a change, or after its agent has ended half-way", () => {
+  const starts = [start("w1", 10), start("w1", 30)];
+  const crashAt = (atS: number) => [trouble("agentDown", ["w1"], atS, 30)];
+  assertBreaks({ starts, troubles: crashAt(25) }, "needless restart");
+  assertBreaks({ starts, troubles: crashAt(10.1) });
+  assertBreaks({ starts: [start("w1", 10), start("w1", 30, { file: "v2" })] });
+});
+
+Deno.test("a server is deployed twice only after -retry", () => {
+  const deploy = { cause: "deploy", file: "v0", release: "v1" } as const;
+  const starts = [start("w1", 10, deploy), start("w1", 30, deploy)];
+  const resume = (...args: string[]) => [command("rollout", [], 29, { args })];
+  assertBreaks({ starts, commands: resume("-resume") }, "deployed twice");
+  assertBreaks({ starts, commands: resume("-resume", "-retry") });
+});
+
+Deno.test("an event runs once, unless the member was away for more than a restart", () => {
+  const event = (...machines: Name[]): Partial<History> => ({
+    commands: [command("event", [], 10)],
+    handlerRuns: machines.map((machine) => (
+      { machine, handler: "event", value: "v1", atMs: 11_000 }
+    )),
+  });
+  const withoutLb = event(...MACHINES.slice(1));
+  const during = (kind: Trouble["kind"]) => [trouble(kind, ["lb"], 9, 12)];
+  assertBreaks(event(...MACHINES));
+  assertBreaks(event(...MACHINES, "lb"), "event repeated");
+  assertBreaks({ ...withoutLb, troubles: during("restart") }, "event lost");
+  assertBreaks({ ...withoutLb, troubles: during("agentDown") });
+});
+
+Deno.test("a good change succeeds on a calm site", () => {
+  const commands = [command("rollout", SERVERS, 50, { code: 1 })];
+  const crashUntil = (atS: number) => [trouble("agentDown", ["w1"], 5, atS)];
+  assertBreaks({ commands, troubles: crashUntil(20) }, "good change refused");
+  assertBreaks({ commands, troubles: crashUntil(45) });
+});
+
+Deno.test("no agent ends by itself", () => {
+  const failures = [{ program: "w1", atMs: 1_000, code: 1 }];
+  assertBreaks({ failures }, "agent ended");
+});
+
+Deno.test("all members see each other in the end", () => {
   assertBreaks({ outcomes: outcomes({ sees: ["w1"] }) }, "locked out");
   assertBreaks({ outcomes: outcomes({ sees: [] }) }, "locked out");
 });
@@ -276,18 +363,20 @@ function badRollout(
   ...timesS: number[]
 ): Partial<History> {
   return {
-    commands: [command("rollout", SERVERS, 0, { code, untilMs: 60_000 })],
-    badInstalls: timesS.map((atS, i) => ({
-      server: SERVERS[i] as Name,
-      value: "v1",
-      worksMs: worksS * 1_000,
-      fromMs: atS * 1_000,
-      untilMs: 70_000,
-    })),
+    commands: [
+      command("rollout", SERVERS, 0, {
+        code,
+        untilMs: 60_000,
+        worksMs: worksS * 1_000,
+      }),
+    ],
+    starts: timesS.map((atS, i) =>
+      start(SERVERS[i] as Name, atS, { cause: "deploy", release: "v1" })
+    ),
   };
 }
 
-Deno.test("promise 6: a deploy does not succeed with a release that has failed", () => {
+Deno.test("a deploy does not succeed with a release that has failed", () => {
   assertBreaks(badRollout(0, 8, 59), "success with broken servers");
   assertBreaks(badRollout(0, 20, 1, 12, 23), "success with broken servers");
   assertBreaks(badRollout(1, 20, 1, 12, 23));
@@ -295,12 +384,12 @@ Deno.test("promise 6: a deploy does not succeed with a release that has failed",
   assertBreaks(badRollout(0, 20, 38, 49));
 });
 
-Deno.test("promise 6: a release that fails within the settle time reaches only the first wave", () => {
+Deno.test("a release that fails within the settle time reaches only the first wave", () => {
   assertBreaks(badRollout(1, 8, 1, 3));
   assertBreaks(badRollout(1, 8, 1, 12), "bad release spread");
 });
 
-Deno.test("promise 6: on a broken site, only a fix that works succeeds", () => {
+Deno.test("on a broken site, only a fix that works succeeds", () => {
   const fix = (isGoodFix: boolean, code: number) => ({
     commands: [command("rollout", [], 10, { isGoodFix, code })],
   });

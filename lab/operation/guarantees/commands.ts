@@ -1,0 +1,183 @@
+/** Checks that commands do what their exit codes say, and the state of the cluster in the end. */
+
+import {
+  type Command,
+  type CommandKind,
+  commandText,
+  type History,
+  isWithin,
+  overlap,
+  serversAt,
+} from "../history.ts";
+import { MACHINES, type Name } from "../names.ts";
+import type { Findings } from "./findings.ts";
+import {
+  certainDrains,
+  drainingRollouts,
+  extended,
+  GRACE_MS,
+  isResume,
+  possibleDrains,
+  troublesOf,
+  withGrace,
+} from "./ground_truth.ts";
+
+export function checkCommands(history: History, findings: Findings): void {
+  for (const command of history.commands) {
+    checkEffect(history, command, findings);
+    checkGoodChange(history, command, findings);
+  }
+  checkTraffic(history, findings);
+  for (const { program, code, atMs } of history.failures) {
+    findings.test("agent ended", atMs, `${program} has exited with ${code}`);
+  }
+}
+
+/** Lines that claim progress or success. A name in them does not tell of a member missed. */
+const SUCCESS_LINES: Partial<Record<CommandKind, RegExp>> = {
+  rollout: /^Wave \d+:|^\s*\w+\s+ok\b/,
+  push: /^Wave \d+:|^\s*\w+\s+(ok|in use|has it)\b/,
+  query: /^\w+\s+ok\b/,
+  rotate: /Installing the new key on|Using it on|^\w+(\s+[0-9a-f]{16})+\s*$/,
+};
+
+/** Whether the output of a command names a member as one that it has not reached. */
+function names({ kind, output }: Command, member: Name): boolean {
+  const success = SUCCESS_LINES[kind];
+  return success !== undefined &&
+    output.split("\n").some((line) =>
+      !success.test(line) && line.split(/\W+/).includes(member)
+    );
+}
+
+/** Whether another command may rightly have changed the same thing meanwhile. */
+function hasRival(history: History, command: Command): boolean {
+  const isDrain = ({ kind }: Command) => kind === "drain" || kind === "undo";
+  const rivals = history.commands.filter((other) =>
+    other !== command && overlap(other, command) &&
+    other.about.some((member) => command.about.includes(member)) &&
+    (isDrain(command) ? isDrain(other) : other.kind === command.kind)
+  );
+  if (command.kind === "undo") {
+    rivals.push(
+      ...drainingRollouts(history).filter((rollout) =>
+        overlap(rollout, command)
+      ),
+    );
+  }
+  // The run of a handler stays in the history, whatever comes later.
+  return !["rollout", "query"].includes(command.kind) && rivals.length > 0;
+}
+
+/** After the exit code 0, each member has it or is named. */
+function checkEffect(
+  history: History,
+  command: Command,
+  findings: Findings,
+): void {
+  const { code, about, notDoneAt, untilMs } = command;
+  if (code !== 0 || about.length === 0 || hasRival(history, command)) return;
+  const missed = notDoneAt.filter((member) => !names(command, member));
+  findings.test(
+    "not done",
+    untilMs,
+    missed.length > 0 && `${commandText(command)} exited with 0, and has ` +
+        `neither done it at ${missed} nor said so`,
+  );
+}
+
+/** Whether a command deploys something that works, or changes the key. */
+export function isGoodChange(command: Command): boolean {
+  return ["push", "rollout", "rotate"].includes(command.kind) &&
+    command.worksMs === undefined && command.isGoodFix === undefined &&
+    !isResume(command);
+}
+
+/** A good change succeeds if nothing is wrong, no server is drained, and no other change runs. */
+function checkGoodChange(
+  history: History,
+  command: Command,
+  findings: Findings,
+): void {
+  if (!isGoodChange(command) || command.isDisturbed) return;
+  const isWrong = history.troubles.some((trouble) =>
+    trouble.kind !== "clock" && trouble.kind !== "lenient" &&
+    overlap(withGrace(trouble), command)
+  );
+  const isBusy = history.commands.some((other) =>
+    other !== command && ["push", "rollout", "rotate"].includes(other.kind) &&
+    overlap(extended(other, other.code === 0 ? 0 : GRACE_MS.abandoned), command)
+  );
+  const drains = MACHINES.flatMap((name) => possibleDrains(history, name));
+  const isDrained = drains.some((drain) => overlap(drain, command));
+  const isStalled = history.stalls.some((stall) => overlap(stall, command));
+  if (isWrong || isBusy || isDrained || isStalled) return;
+  findings.test(
+    "good change refused",
+    command.untilMs,
+    command.code !== 0 && `${commandText(command)} exited with ${command.code}`,
+  );
+}
+
+/** A rollout with `-drain` deploys without traffic, or names the balancer. */
+function checkTraffic(history: History, findings: Findings): void {
+  const list = history.lists.find(({ kind, reader }) =>
+    kind === "servers-file" && reader === "lb"
+  );
+  for (const rollout of drainingRollouts(history)) {
+    if (rollout.code !== 0 || names(rollout, "lb")) continue;
+    for (const deploy of history.deploys) {
+      const { server, release, requests, fromMs } = deploy;
+      const isUndone = history.commands.some((undo) =>
+        undo.kind === "undo" && undo.about.includes(server) &&
+        overlap(undo, rollout)
+      );
+      if (release !== rollout.value || !overlap(deploy, rollout) || isUndone) {
+        continue;
+      }
+      const isListed = list && serversAt(list, fromMs)?.includes(server);
+      findings.test(
+        "deploy under traffic",
+        fromMs,
+        (requests > 0 || isListed === true) &&
+          `${commandText(rollout)} exited with 0, but ${server} had traffic ` +
+            `during its deploy (${requests} requests)`,
+      );
+    }
+  }
+}
+
+/** In the end there is one whole cluster, in which only the wanted drains are left. */
+export function checkOutcomes(history: History, findings: Findings): void {
+  const { endMs } = history;
+  const outcomes = history.outcomes.filter(({ machine }) =>
+    troublesOf(history, machine, ["detached"]).length === 0
+  );
+  const apart = outcomes.filter(({ sees }) =>
+    outcomes.some(({ machine }) => !sees.includes(machine))
+  );
+  const groups = Map.groupBy(apart, ({ sees }) => sees.join() || "no member");
+  const views = [...groups].map(([seen, group]) =>
+    `${seen} alive at ${group.map(({ machine }) => machine)}`
+  );
+  if (history.troubles.length > 0 || apart.length > 0) {
+    findings.test("locked out", endMs, apart.length > 0 && views.join("; "));
+  }
+  const hasDrains = drainingRollouts(history).length > 0 ||
+    history.commands.some(({ kind }) => kind === "drain");
+  for (const { machine, sees, isDrained } of outcomes) {
+    // An agent that does not answer says nothing about its tags.
+    if (sees.length === 0) continue;
+    if (isWithin(endMs, certainDrains(history, machine))) {
+      const text = !isDrained && `${machine} is no longer drained`;
+      findings.test("drain ended", endMs, text);
+    }
+    if (isWithin(endMs, possibleDrains(history, machine))) continue;
+    if (!hasDrains && !isDrained) continue;
+    findings.test(
+      "left drained",
+      endMs,
+      isDrained && `${machine} is drained, and no operator wants that`,
+    );
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * Judges the history of a run by the end-to-end guarantees of `RELIABILITY.md`.
+ *
+ * The checkers use only what the test did and what a user can see. Each excuse in them is a limit
+ * that the manual states, and its comment names the page. `ground_truth.ts` has the grace periods.
+ */
+
+import type { History } from "../history.ts";
+import { checkCommands, checkOutcomes } from "./commands.ts";
+import { checkDeploys, checkFinalFiles } from "./deploys.ts";
+import { checkEvents } from "./events.ts";
+import { Findings } from "./findings.ts";
+import { checkLists } from "./lists.ts";
+
+/** The violations are in the order of their times. One that lasts is reported once. */
+export function judge(history: History): Findings {
+  const findings = checkEnd(history);
+  checkLists(history, findings);
+  checkCommands(history, findings);
+  checkDeploys(history, findings);
+  findings.violations.sort((a, b) => a.atMs - b.atMs);
+  return findings;
+}
+
+/** Whether nothing is wrong that more time could put right. */
+export function isSettled(history: History): boolean {
+  return checkEnd(history).violations.every(({ rule }) =>
+    rule === "drain ended" || rule === "event repeated"
+  );
+}
+
+function checkEnd(history: History): Findings {
+  const findings = new Findings();
+  checkOutcomes(history, findings);
+  checkFinalFiles(history, findings);
+  checkEvents(history, findings);
+  return findings;
+}

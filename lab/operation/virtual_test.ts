@@ -1,0 +1,50 @@
+/** A few seeds of `deno task operation --virtual`. */
+
+import assert from "node:assert/strict";
+import { differencesOf } from "./compare.ts";
+import { violationText } from "./guarantees/findings.ts";
+import { judge } from "./guarantees/mod.ts";
+import { parsePlan, planText } from "./plan.ts";
+import { planOf } from "./random_plans.ts";
+import { playVirtually, type VirtualJob } from "./virtual_run.ts";
+
+Deno.test("random plans keep all guarantees in virtual time", async () => {
+  for (const seed of [3, 7, 8]) {
+    const plan = planOf(seed);
+    const { history } = await playVirtually({ plan, seed });
+    const { violations, tested } = judge(history);
+    const replay = `--virtual --seed ${seed} --replay '${planText(plan)}'`;
+    assert.deepEqual(violations.map(violationText), [], replay);
+    assert.ok(tested.size > 0, replay);
+  }
+});
+
+Deno.test("a virtual run depends on its seed alone", async () => {
+  const plan = parsePlan("0s push lb; 1s crash w1 for 1s; 1s rotate db");
+  const play = (seed: number) => playVirtually({ plan, seed, aftermathMs: 0 });
+  const [first, other] = [await play(1), await play(2)];
+  assert.deepEqual(await play(1), first);
+  assert.notDeepEqual(other.history, first.history);
+});
+
+Deno.test("differencesOf() lists the effects that differ, and the mixes in which they do", async () => {
+  const plan = parsePlan("0s push lb");
+  const quickly = { seed: 1, aftermathMs: 2_000 };
+  const [plain, drained] = [
+    await playVirtually({ ...quickly, plan }),
+    await playVirtually({
+      ...quickly,
+      plan: [...plan, ...parsePlan("0s drain w2")],
+    }),
+  ];
+  const job = { plan, seed: 1, older: "earlier" };
+  assert.deepEqual(await differencesOf(job, () => Promise.resolve(plain)), []);
+  const play = ({ mix }: VirtualJob) =>
+    Promise.resolve(mix?.commands ? drained : plain);
+  const lines = await differencesOf(job, play);
+  const mix = "[new agents, old commands]";
+  assert.deepEqual(lines.slice(0, 2), [
+    `w2 is drained: false -> true ${mix}`,
+    `traffic by dns at lb: w1 w2 w3 w4 -> w1 w3 w4 ${mix}`,
+  ]);
+});
