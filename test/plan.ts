@@ -8,7 +8,7 @@
 
 import { relative, resolve } from "node:path";
 import { isWithin, textOf, type Tier, tierOf } from "./tiers.ts";
-import { TIMES } from "./times.ts";
+import { keyOf, TIMES } from "./times.ts";
 import { filesIn } from "./tools/files_in.ts";
 import { ROOT } from "./tools/run.ts";
 
@@ -86,7 +86,7 @@ function joinShortFiles(jobs: readonly Job[]): Job[] {
 
 /** Seconds; 0 for a job that is short or new. */
 function timeOf({ name }: Job): number {
-  return TIMES[name] ?? 0;
+  return TIMES[keyOf(name)] ?? 0;
 }
 
 /** The files with tests at or below `path`, or `path` itself if it is a file. */

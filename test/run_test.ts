@@ -14,7 +14,7 @@ import { type Plan, planOf } from "./plan.ts";
 import { lastLine, type Result, resultOf, slowestOf, sum } from "./results.ts";
 import { forbiddenSkips } from "./skips.ts";
 import { needsBrowser, tierOf } from "./tiers.ts";
-import { TIMES, timesAfter } from "./times.ts";
+import { keyOf, TIMES, timesAfter } from "./times.ts";
 import { filesIn } from "./tools/files_in.ts";
 import { tempFolder } from "./tools/folder.ts";
 import { type Outcome, run } from "./tools/run.ts";
@@ -114,7 +114,7 @@ Deno.test("planOf() has each file in exactly one tier, and the longest job first
   assert.deepEqual(short.omitted, filesOf(long));
   assert.deepEqual([short.examples, long.examples], [[], all.examples]);
   assert.ok(all.examples.includes("lib/mod.ts"));
-  const times = all.jobs.map(({ name }) => TIMES[name] ?? 0);
+  const times = all.jobs.map(({ name }) => TIMES[keyOf(name)] ?? 0);
   assert.deepEqual(times, times.toSorted((a, b) => b - a));
 });
 
@@ -201,7 +201,8 @@ Deno.test("timesAfter() keeps a time until it has changed much, and long files a
     "b_test.ts": 41,
     "c_test.ts": 6.4,
     "d_test.ts": 2.9,
-    "test/serf": 30,
+    "test/serf 1/2": 30,
+    "test/serf 2/2": 10,
   };
   const results = new Map(
     Object.entries(seconds).map(([file, seconds]) => [file, { seconds }]),

@@ -9,18 +9,24 @@ const SHORTEST_S = 3;
 /** A busy machine doubles a time; that is not a significant change. */
 const CHANGE = 2;
 
-/** Seconds by the name of the job. What is missing is short. */
+/** Seconds by `keyOf` a job. What is missing is short. */
 export type Times = Readonly<Record<string, number>>;
 
 export const TIMES: Times = JSON.parse(Deno.readTextFileSync(FILE));
+
+/** The jobs of an area share the time of the longest, because their number changes with its files. */
+export function keyOf(jobName: string): string {
+  return jobName.replace(/ \d+\/\d+$/, "");
+}
 
 /** The times after a run, with the old ones where little has changed. */
 export function timesAfter(
   old: Times,
   results: ReadonlyMap<string, { readonly seconds: number }>,
 ): Times {
-  const entries = [...results]
-    .map(([name, { seconds }]) => {
+  const entries = [...Map.groupBy(results, ([name]) => keyOf(name))]
+    .map(([name, jobs]) => {
+      const seconds = Math.max(...jobs.map(([, { seconds }]) => seconds));
       const before = old[name] ?? SHORTEST_S / CHANGE;
       const isSignificant =
         Math.max(seconds / before, before / seconds) > CHANGE;
