@@ -21,21 +21,20 @@ Deno.test("serf why tells a member that is healthy from one that has left or cra
 
   const well = await why(a, "-all", "b");
   assert.equal(well.code, 0);
-  const [verdict = "", advice, examined = "", , witnesses] = well.stdout.split(
-    "\n",
-  );
+  const [verdict = "", advice] = well.stdout.split("\n");
   // On a busy machine, this process may have stood still, which is then the truth.
   if (
     !/^Most likely: b is healthy|stalled|is overloaded|jumped ahead|delays|loses packets/
       .test(verdict)
   ) {
     assert.deepEqual([verdict, advice], ["b is healthy.", "Nothing to do."]);
+    // Only a healthy verdict has this line.
+    assert.match(
+      well.stdout,
+      /^Checked: the network paths from a \(\d+ of \d+ pings .* Not checked: /m,
+    );
   }
-  assert.match(
-    examined,
-    /^Checked: the network paths from a \(\d+ of \d+ pings .* Not checked: /,
-  );
-  assert.equal(witnesses, "Seen by a, b, c:");
+  assert.match(well.stdout, /\n\nSeen by a, b, c:\n/);
   assert.match(well.stdout, / ago {2}(a and c|c and a) saw b join/);
 
   assert.match(
