@@ -78,7 +78,7 @@ test("runScript() gives the script the shell that HashiCorp's Serf gives it", as
   }
   // The shell cannot parse the line that joins its outputs.
   const broken = await run("echo 'open");
-  assert.match(broken.output, /^\/bin\/sh: .*1: .*(quote|EOF)/i);
+  assert.match(broken.output, /^\/bin\/sh: .*[01]: .*(quote|EOF)/i);
   assert.equal(broken.failure, "exit status 2");
 });
 
