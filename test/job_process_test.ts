@@ -5,13 +5,18 @@ import { resultOf, type TestOutput } from "./results.ts";
 import { tempFolder } from "./tools/folder.ts";
 import { endProcess } from "./tools/process_tree.ts";
 
-/** Ignores the signals that ask it to end, and appends its id to the file in `$0`. */
-const STUBBORN = `trap "" INT TERM; echo $$ >> "$0"; exec sleep 1000`;
+/**
+ * Ignores the signals that ask it to end, and appends its id to the file in `$0`. It is Deno, in
+ * `$1`, because macOS may hide the environment of its own programs.
+ */
+const STUBBORN =
+  `trap "" INT TERM; echo $$ >> "$0"; exec "$1" eval --no-config "setTimeout(() => {}, 1e6)"`;
 /** Commands that start a stubborn process each. */
 const STARTS = {
-  child: `sh -c '${STUBBORN}' "$0" &`,
-  childWithoutVariables: `env -i PATH="$PATH" sh -c '${STUBBORN}' "$0" &`,
-  orphan: `(sh -c '${STUBBORN}' "$0" &);`,
+  child: `sh -c '${STUBBORN}' "$0" "$1" &`,
+  childWithoutVariables:
+    `env -i PATH="$PATH" HOME="$HOME" sh -c '${STUBBORN}' "$0" "$1" &`,
+  orphan: `(sh -c '${STUBBORN}' "$0" "$1" &);`,
 };
 
 /** Runs a job whose test starts a script in a session of its own, and then goes on with `rest`. */
@@ -19,7 +24,10 @@ async function runJob(
   { script, rest, pids }: { script: string; rest: string; pids: PidFile },
   { interrupt = new AbortController(), timeout = new AbortController() } = {},
 ): Promise<TestOutput> {
-  const options = { args: ["-c", script, pids.path], detached: true };
+  const options = {
+    args: ["-c", script, pids.path, Deno.execPath()],
+    detached: true,
+  };
   using folder = tempFolder({
     "a_test.ts": `Deno.test("passes", () => {});
       Deno.test("is stuck", async () => {
@@ -85,7 +93,7 @@ Deno.test("a job that passes leaves no process behind", async () => {
 Deno.test("endProcess() kills a process that ignores the signal, and its children", async () => {
   await using pids = new PidFile();
   const child = new Deno.Command("sh", {
-    args: ["-c", `${STARTS.child} ${STUBBORN}`, pids.path],
+    args: ["-c", `${STARTS.child} ${STUBBORN}`, pids.path, Deno.execPath()],
   }).spawn();
   await pids.has(2);
   assert.equal((await endProcess(child, "SIGTERM", 0)).signal, "SIGKILL");

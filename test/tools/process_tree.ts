@@ -97,7 +97,7 @@ function readInProc(path: string): string {
   }
 }
 
-/** On macOS, `-E` appends the environment to the command. */
+/** On macOS, `-E` appends the environment to the command, but perhaps not for Apple's own programs. */
 function listWithPs(mark: string | undefined): ListedProcess[] {
   const { stdout } = new Deno.Command("ps", {
     args: ["-A", "-E", "-ww", "-o", "pid=", "-o", "ppid=", "-o", "command="],
