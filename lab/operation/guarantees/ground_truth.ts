@@ -31,6 +31,8 @@ export const GRACE_MS = {
   abandoned: 35_000,
   /** From the last checks of a deploy to the end of its command. */
   report: 5_000,
+  /** From the end of a deploy's handler until its checks have failed for good. */
+  verification: 22_000,
   /** From the end of a plug-in's command until the agent has noted that on its disk. */
   install: 500,
   /** After the machine that runs the test was overloaded. Agents suffer more than a timer. */
@@ -162,17 +164,22 @@ export function possibleDrains(
     )
   );
   const undos = commandsAbout(history, "undo", server);
-  return [...commandsAbout(history, "drain", server), ...brokenDeploys].map((
-    { fromMs, untilMs },
-  ) => ({
+  const spanOf = ({ fromMs, untilMs }: Span, undoableMs: number) => ({
     fromMs,
     doneMs: untilMs,
     untilMs: Math.min(
-      undos.find((undo) => undo.code === 0 && undo.fromMs >= untilMs)
+      undos.find((undo) => undo.code === 0 && undo.fromMs >= undoableMs)
         ?.untilMs ?? Infinity,
       nextEndOf(history, server, untilMs)?.untilMs ?? Infinity,
     ),
-  }));
+  });
+  return [
+    ...commandsAbout(history, "drain", server)
+      .map((drain) => spanOf(drain, drain.untilMs)),
+    // An undo does not end the drain of a deploy that is still waiting for its checks.
+    ...brokenDeploys
+      .map((deploy) => spanOf(deploy, deploy.untilMs + GRACE_MS.verification)),
+  ];
 }
 
 /**
