@@ -115,7 +115,7 @@ function drawDeploy(
   return { ...step, kind, forS, flags };
 }
 
-/** Something that happens just before a deploy or during it, and perhaps a resume afterwards. */
+/** Something that begins before a deploy or during it, and perhaps a resume afterwards. */
 function drawDisturbance(random: Random, deploy: Step): Step[] {
   const one = chooserOf(random);
   const [operator] = deploy.machines as [Name];
@@ -125,7 +125,9 @@ function drawDisturbance(random: Random, deploy: Step): Step[] {
     machines: [operator],
   };
   const toMachine = {
-    atS: deploy.atS - 14 + random.below(44),
+    // In the first case, the agents have had time to notice it when the deploy begins.
+    atS: deploy.atS +
+      one(-14 + random.below(5), random.below(30), random.below(30)),
     machines: [one(operator, "w1", one(...MACHINES))],
   };
   const hitsCommand = random.chance(0.35);

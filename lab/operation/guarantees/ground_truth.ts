@@ -260,7 +260,7 @@ export function unfitSpans(
 ): Span[] {
   return [
     ...faultsOf(history, server, reader),
-    ...possibleDrains(history, server),
+    ...certainDrains(history, server),
   ];
 }
 
