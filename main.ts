@@ -8,10 +8,8 @@ import {
   exitOnEndingSignals,
   takeOverFromLauncher,
 } from "./lib/platform/launcher.ts";
-import { warnOfOldDeno } from "./lib/platform/old_deno.ts";
 
 disableDebugger();
-warnOfOldDeno("run");
 // Ignore SIGHUP for now: the agent has not read its settings yet, so it has nothing to reload. A
 // launcher blocks the signal until this point.
 if (Deno.args[0] === "agent" && Deno.build.os !== "windows") {
@@ -23,6 +21,10 @@ start().catch(reportError);
 
 async function start(): Promise<void> {
   await takeOverFromLauncher();
+  // Only a Deno that is too old lacks this function, so no other one loads the file.
+  if (!("fromBase64" in Uint8Array)) {
+    (await import("./lib/platform/old_deno.ts")).warnOfOldDeno("run");
+  }
   // Loaded here, because a static import would run before the debugger is
   // disabled.
   const { runProgram } = await import("./cmd/mod.ts");
