@@ -7,15 +7,17 @@
  * was started here, even those that are still starting.
  */
 
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { RpcClient } from "../lib/api/rpc_client.ts";
 
 /** The project's directory. */
 export const ROOT: string = dirname(import.meta.dirname ?? "");
-/** Where `deno task compile` puts the executable. */
-const EXECUTABLE = Deno.build.os === "windows"
-  ? `${ROOT}/dist/serf.exe`
-  : `${ROOT}/dist/serf`;
+/** Where `deno task compile` puts the executable. The tests build their own. */
+const EXECUTABLE = resolve(
+  ROOT,
+  Deno.env.get("SERF_FILE_UNDER_TEST") ??
+    (Deno.build.os === "windows" ? "dist/serf.exe" : "dist/serf"),
+);
 /** How long an agent may take to start, ms. */
 const START_LIMIT_MS = 120_000;
 /** How long an agent may take to end after SIGTERM, ms. */
