@@ -12,6 +12,7 @@
  */
 
 import { existsSync } from "node:fs";
+import { warnOfOldDeno } from "../lib/platform/old_deno.ts";
 import { installMissing } from "./installing.ts";
 import { JobRunner, write } from "./jobs.ts";
 import { type Plan, planOf, type Scope } from "./plan.ts";
@@ -244,6 +245,7 @@ async function main(args: readonly string[]): Promise<number> {
     console.error(`error: ${problem}\n\n${USAGE}`);
     return 1;
   }
+  warnOfOldDeno("build");
   addFoldersOfRoot();
   const stop = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) {

@@ -8,6 +8,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { relative } from "node:path";
+import { fileURLToPath } from "node:url";
 import { readTokensFile } from "../../lib/access/access_file.ts";
 import { PushedFileKeeper } from "../../lib/parts/pushed_files/pushed_files.ts";
 import { ResumedHandlers } from "../../lib/parts/handlers/resumed_handlers.ts";
@@ -217,7 +218,7 @@ class Folder implements AsyncDisposable {
       relative: relative(".", real),
       linked: `${this.#root}/link`,
     }[spelling];
-    const from = new URL(`${release}/stored/`, import.meta.url).pathname;
+    const from = fileURLToPath(new URL(`${release}/stored/`, import.meta.url));
     for (const directory of ["", "events", "bodies"]) {
       Deno.mkdirSync(`${this.path}/${directory}`, { recursive: true });
       for (const { name, isFile } of Deno.readDirSync(`${from}/${directory}`)) {

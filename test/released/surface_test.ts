@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { sourceFiles } from "../tools/sources.ts";
 import { readReleases } from "./releases.ts";
 import { type Surface, surfaceOf } from "./surface.ts";
@@ -163,7 +164,7 @@ Deno.test("a flag, a setting, a field or a route that is gone is noticed", () =>
 });
 
 Deno.test("everything that a release offers is still there", async () => {
-  const now = await surfaceOf(ROOT.pathname);
+  const now = await surfaceOf(fileURLToPath(ROOT));
   assert.ok(RELEASES.length > 0);
   for (const [release, old] of RELEASES) {
     const missing = missingFrom(now, old).filter((line) => !GONE.has(line));
