@@ -112,6 +112,7 @@ export class VirtualDisk {
   rename(from: string, to: string): void {
     const inode = this.#get(from);
     const entries = this.#entriesOf(posix.dirname(to));
+    if (!inode.entries && this.#find(to)?.entries) throw systemError("EISDIR");
     this.remove(from, { recursive: true });
     entries.set(posix.basename(to), inode);
   }

@@ -1,5 +1,5 @@
 /**
- * The network of virtual machines: UDP and TCP over IPv4, with cuts.
+ * The network of virtual machines: UDP and TCP over IPv4, with cuts and packet loss.
  *
  * A cut drops packets in silence. TCP then retransmits, so its bytes arrive when the cut has healed.
  * The system accepts connections and buffers bytes for a suspended process, and it closes the sockets
@@ -92,6 +92,8 @@ class Port<Item> extends Inbox<Item> {
 }
 
 export class VirtualNetwork {
+  /** The share of UDP packets that get lost. */
+  loss = 0;
   /** By the address of the machine, and the port. */
   readonly #udp = new Map<string, Port<Packet>>();
   readonly #tcp = new Map<string, Port<Connection>>();
@@ -134,7 +136,8 @@ export class VirtualNetwork {
       if (port.isClosed) return Promise.reject(closedError());
       const packet: Packet = [new Uint8Array(bytes), from];
       const target = remoteOf(owner, to);
-      if (this.passes(from, target)) {
+      const isLost = this.loss > 0 && this.random.chance(this.loss);
+      if (!isLost && this.passes(from, target)) {
         this.scheduler.after(
           this.delayMs(),
           () => this.#udp.get(keyOf(target))?.put(packet),
