@@ -278,7 +278,7 @@ END
       // Without the pauses of ten seconds.
       "serf rollout deploy v41": { fill: { v41: "v41 -settle 0s" } },
       "serf rollout -abort": {
-        skipped: "test/cmd/rollout_test.ts has a handler that hangs",
+        skipped: "test/cmd/rollout_real_test.ts has a handler that hangs",
       },
       "serf rollout -resume deploy": {
         skipped:

@@ -1,6 +1,9 @@
 /**
  * A cluster in virtual time: members with real state machines, messages that get lost, and load
  * balancers that follow late.
+ *
+ * It is for hundreds of servers or seeds, and for members that virtual agents cannot play. Other
+ * tests use whole agents (`test/parts/rollout/fleet.ts`).
  */
 
 import assert from "node:assert/strict";
@@ -58,7 +61,7 @@ const GOSSIP_MS = 2_000;
 class FakeBalancer {
   readonly #cluster: FakeCluster;
   /** Longest time for one cycle of the plug-in, ms. */
-  lateMs: number;
+  readonly lateMs: number;
   /** Drained members, as the agent knows them, and as the load balancer has them. */
   readonly #known = new Set<string>();
   #used: ReadonlySet<string> = new Set();
@@ -136,19 +139,11 @@ export class FakeCluster {
   readonly random: Random;
   /** Share of requests that get lost, and of answers. */
   loss = 0;
-  /** Members that have left long ago. */
-  readonly retired = new Set<string>();
-  /** Members that only the snapshot of the asked agent knows. */
-  readonly withUnknownTags: string[] = [];
   readonly broken = new Set<string>();
   /** For members with health checks, how long the release works after its deploy, ms. */
   readonly worksMs = new Map<string, number>();
   /** The members that have repeated their checks, in order. */
   readonly rechecked: string[] = [];
-  /** When each member first lost its lease by an `end`, ms. */
-  readonly releasedMs = new Map<string, number>();
-  /** Members whose handlers never end. */
-  readonly hung = new Set<string>();
   /** Most members at work at the same time. */
   busyMax = 0;
   #busy = 0;
@@ -201,9 +196,8 @@ export class FakeCluster {
             .map(({ name }) => name),
         )),
       members: (tags) => alive(Promise.resolve(this.#list(tags))),
-      withUnknownTags: () => Promise.resolve(this.withUnknownTags),
-      recentlyLeft: (names) =>
-        alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
+      withUnknownTags: () => Promise.resolve([]),
+      recentlyLeft: (names) => alive(Promise.resolve(names)),
       awaitRollback: () => alive(clock.pause(500)),
       ask: (request, options) => alive(this.#ask(request, options)),
       broadcast: (request) =>
@@ -279,23 +273,19 @@ export class FakeCluster {
   ): RolloutAnswer {
     const { nowMs } = this.clock;
     const { answer, task } = stateMachine.handle(request, nowMs, nowMs);
-    if (request.do === "end" && answer.refused === undefined) {
-      this.releasedMs.set(name, nowMs);
-    }
     if (task?.do === "drain") this.#drain(name, stateMachine, task.rollout);
     const member = this.members.get(name);
-    if (task?.do === "endDrain" || task?.do === "kill") member?.stop?.();
-    if (task?.do === "endDrain") this.#setDrain(name, false);
+    if (task?.do === "endDrain") {
+      member?.stop?.();
+      this.#setDrain(name, false);
+    }
     if (task?.do === "run") this.#deploy(name, stateMachine, task);
     if (task?.do === "recheck") this.#recheck(name, task.rollout);
     if (request.do === "run" || request.do === "recall") {
       const isDrained = member?.isDraining || member?.tags?.drain === "yes";
       return { ...answer, isDrained };
     }
-    // The handlers are dead before the answer.
-    return task?.do === "kill"
-      ? stateMachine.handle(request, nowMs, nowMs).answer
-      : answer;
+    return answer;
   }
 
   async #drain(
@@ -370,7 +360,6 @@ export class FakeCluster {
       rollout.ended(false, "aborted", 1);
     };
     this.busyMax = Math.max(this.busyMax, ++this.#busy);
-    if (this.hung.has(name)) return;
     await this.clock.pause(500 + this.random.below(5_000));
     this.#busy--;
     if (isStopped) return;
