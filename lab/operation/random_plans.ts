@@ -29,7 +29,7 @@ const WEIGHTS: Readonly<
 const ROUNDS = 3;
 
 /**
- * Of 24 seeds in a row, 12 have deploys of two operators, 2 have events while agents restart, 3 have
+ * Of 24 seeds in a row, 12 have deploys of two operators, one of them during a long outage. 2 have events while agents restart, 3 have
  * any steps at a site whose machines stay, and in 4 machines come and go. Two have one bad release,
  * and one deploys onto a broken site.
  */
@@ -38,6 +38,7 @@ export function planOf(seed: number): Plan {
 }
 
 function drawPlan(random: Random, seed: number): Plan {
+  if (seed % 24 === 1) return duringOutage(random, deploysPlanOf(random));
   if (seed % 2 === 1) return deploysPlanOf(random);
   if (seed % 12 === 2) return eventsPlanOf(random);
   if (seed % 24 === 10) {
@@ -83,6 +84,18 @@ function deploysPlanOf(random: Random): Plan {
     atS += one(4, 15, 30, 60);
   }
   return steps;
+}
+
+/** Lets a machine be away for so long before the deploys that all agents have drawn their conclusions. */
+function duringOutage(random: Random, plan: Plan): Plan {
+  const one = chooserOf(random);
+  const machines = one(...plan.filter(({ atS }) => atS > 0)).machines;
+  return [
+    { atS: 5, kind: one("cut", "cut", "crash"), machines, forS: one(130, 170) },
+    ...plan.map((step) =>
+      step.atS > 0 ? { ...step, atS: step.atS + 100 } : step
+    ),
+  ];
 }
 
 function drawDeploy(
