@@ -9,6 +9,7 @@
 
 import { dirname, resolve } from "node:path";
 import { RpcClient } from "../lib/api/rpc_client.ts";
+import { waitAtMost } from "../lib/net/clock.ts";
 
 /** The project's directory. */
 export const ROOT: string = dirname(import.meta.dirname ?? "");
@@ -18,6 +19,8 @@ const EXECUTABLE = resolve(
   Deno.env.get("SERF_FILE_UNDER_TEST") ??
     (Deno.build.os === "windows" ? "dist/serf.exe" : "dist/serf"),
 );
+/** How long an agent may take to list its members, ms. */
+const ANSWER_LIMIT_MS = 3_000;
 /** How long an agent may take to start, ms. */
 const START_LIMIT_MS = 120_000;
 /** How long an agent may take to end after SIGTERM, ms. */
@@ -59,10 +62,13 @@ export class Slot {
   rpcAddress = "127.0.0.1:0";
   process: AgentProcess | undefined;
   /** The statuses that its agent reports, by name, while it answers. */
-  view: ReadonlyMap<string, string> | undefined;
+  view: View | undefined;
 
   constructor(readonly name: string) {}
 }
+
+/** The status of each member, as one agent sees it. */
+type View = ReadonlyMap<string, string>;
 
 /** The command that runs `serf`: the executable if it was built. */
 export function serfCommand(executable: string = EXECUTABLE): string[] {
@@ -81,6 +87,10 @@ export class AgentProcess {
   readonly #child: Deno.ChildProcess;
   readonly #output: string[] = [];
   #client: Promise<RpcClient> | undefined;
+  /** The request that the agent has not answered yet. */
+  #request:
+    | { readonly view: Promise<View | undefined>; readonly untilMs: number }
+    | undefined;
 
   constructor(flags: readonly string[], runner: readonly string[] = []) {
     const [program, ...args] = [...runner, ...serfCommand()] as [
@@ -136,12 +146,19 @@ export class AgentProcess {
   }
 
   /**
-   * The status of each member in the agent's view, `undefined` if it does not
-   * answer.
+   * Returns `undefined` if the agent does not answer. An agent that hangs makes only one call wait,
+   * so that the display of the others goes on.
    */
-  async askMembers(
-    rpcAddress: string,
-  ): Promise<ReadonlyMap<string, string> | undefined> {
+  async askMembers(rpcAddress: string): Promise<View | undefined> {
+    const { view, untilMs } = this.#request ??= {
+      view: this.#readView(rpcAddress).finally(() => this.#request = undefined),
+      untilMs: performance.now() + ANSWER_LIMIT_MS,
+    };
+    await waitAtMost(untilMs - performance.now(), view);
+    return this.#request?.view === view ? undefined : view;
+  }
+
+  async #readView(rpcAddress: string): Promise<View | undefined> {
     try {
       this.#client ??= RpcClient.connect({ address: rpcAddress });
       const members = await (await this.#client).members();

@@ -21,6 +21,10 @@ export async function runDemo(
   act: (context: DemoContext) => Promise<void>,
 ): Promise<void> {
   warnOfOldDeno("run");
+  if (Deno.args.length > 0) {
+    console.error("This demo takes no arguments, and ends by itself.");
+    Deno.exit(2);
+  }
   const startMs = performance.now();
   const resources = new AsyncDisposableStack();
   const end = async () => {

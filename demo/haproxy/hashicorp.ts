@@ -1,5 +1,6 @@
 /** The same machines with HashiCorp's agent, a handler script and an HAProxy of its own. */
 
+import { quoteForShell } from "../../lib/kit/shell_words.ts";
 import type { DemoSandbox } from "../sandbox.ts";
 import { type Machine, until } from "../web_farm.ts";
 import { type Haproxy, startHaproxy, stateOf } from "./server.ts";
@@ -18,9 +19,9 @@ export class HashicorpFarm {
     this.#stage = stage;
     this.haproxy = startHaproxy(stage, "other");
     const { file, process } = this.haproxy;
-    const handler = `member-join,member-leave,member-failed=${SCRIPT} ${file}`;
+    const script = [SCRIPT, file].map(quoteForShell).join(" ");
     this.#seed = this.#start("balancer", [
-      `-event-handler=${handler} ${process.pid}`,
+      `-event-handler=member-join,member-leave,member-failed=${script} ${process.pid}`,
     ]);
   }
 

@@ -168,6 +168,24 @@ Deno.test("serfCommand() is the executable when there is one, else the source", 
   assert.equal(serfCommand("/")[0], Deno.execPath(), "a directory is none");
 });
 
+Deno.test({
+  name: "DemoCluster.poll() goes on while an agent hangs",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using cluster = new DemoCluster({ count: 2 });
+    await cluster.start();
+    const [working, hung] = cluster.slots as [Slot, Slot];
+    hung.process?.kill("SIGSTOP");
+    await cluster.poll();
+    assert.equal(hung.view, undefined);
+    hung.process?.kill("SIGCONT");
+    await until("both answer", async () => {
+      await cluster.poll();
+      return working.view !== undefined && hung.view !== undefined;
+    });
+  },
+});
+
 Deno.test("DemoCluster.stop() ends the others when one does not start", async () => {
   const cluster = new DemoCluster({
     count: 3,
