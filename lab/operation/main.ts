@@ -8,6 +8,7 @@
 
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { warnOfOldDeno } from "../../lib/platform/old_deno.ts";
 import { commandIn } from "../../test/tools/serf.ts";
 import { checkCommit } from "../../test/tools/virtual/release.ts";
 import { readArguments, wholeNumber } from "../arguments.ts";
@@ -36,7 +37,8 @@ const HELP = `Usage: deno task operation [options]
   --parallel N      runs at the same time (1)
   --replays N       most replays to shorten a plan that broke a guarantee (10; virtual: 60)
   --no-shrink       the same as --replays 0
-  --replay PLAN     play a printed plan, and tell all that happens
+  --replay PLAN     play a plan, such as '0s push lb; 1s crash w1 for 5s', and tell
+                    all that happens; with --replays, also shorten it
   --plans           only print the plans of the seeds
   --release COMMIT  in virtual time, test this commit instead of the checkout
   --compare COMMIT  in virtual time, list the effects that differ from those of this
@@ -46,6 +48,7 @@ const HELP = `Usage: deno task operation [options]
   --logs FOLDER     for the timeline of a run and the agents' logs (dist/operation)
   --help            this text
 
+The machines are lb, w1 to w4, db and mon. lab/operation/plan.ts lists the steps.
 With real processes, a seed takes about two minutes. They need Linux, root,
 haproxy, ip, nft and faketime, and run dist/serf, which \`deno task compile\`
 builds, or the program in SERF_UNDER_TEST.`;
@@ -101,8 +104,11 @@ function readOptions(args: string[]): Options {
   if (older !== undefined && !values.traffic) {
     throw new SyntaxError("Cannot use --older without --traffic");
   }
-  if (compare !== undefined && (seeds ?? minutes ?? listed[1]) !== undefined) {
-    throw new SyntaxError("Cannot use --compare with several seeds");
+  const hasSeeds = (seeds ?? minutes ?? listed[1]) !== undefined;
+  if (hasSeeds && (compare ?? replay) !== undefined) {
+    throw new SyntaxError(
+      "Cannot use --compare or --replay with several seeds",
+    );
   }
   if (listed.length > 1 && (seeds ?? minutes) !== undefined) {
     throw new SyntaxError(
@@ -118,6 +124,11 @@ function readOptions(args: string[]): Options {
   const count = seeds === undefined
     ? (minutes === undefined ? 1 : Infinity)
     : wholeNumber("--seeds", seeds, 1);
+  const replays = values["no-shrink"] || replay !== undefined
+    ? 0
+    : isVirtual
+    ? 60
+    : 10;
   return {
     seeds: listed.length > 1
       ? listed.values()
@@ -127,11 +138,7 @@ function readOptions(args: string[]): Options {
     release,
     compared: compare,
     parallel: wholeNumber("--parallel", values.parallel ?? "1", 1),
-    replays: values["no-shrink"] ? 0 : wholeNumber(
-      "--replays",
-      values.replays ?? (isVirtual ? "60" : "10"),
-      0,
-    ),
+    replays: wholeNumber("--replays", values.replays ?? `${replays}`, 0),
     logs: resolve(values.logs ?? "dist/operation"),
     replay: replay === undefined ? undefined : parsePlan(replay),
     older: older === undefined ? SERF : commandIn(older),
@@ -246,8 +253,7 @@ async function playSeed(
   const plan = planOf(seed);
   const run = await player.play(plan, seed, `seed-${seed}`);
   const { history, findings: { violations } } = run;
-  const [first] = violations;
-  if (first === undefined) {
+  if (violations.length === 0) {
     // A virtual run can be repeated at any time, and there are thousands.
     if (isVirtual) return run;
     run.save();
@@ -260,19 +266,32 @@ async function playSeed(
     ...notesOf(history),
     player.commandFor(plan, seed),
   );
-  if (replays === 0) return run;
-  const shorter = await shrink(plan, {
-    atMs: first.atMs,
-    replays,
-    breaks: async (part) =>
-      (await player.play(part, seed, `seed-${seed}-shorter`))
-        .findings.violations.some(({ rule }) => rule === first.rule),
-  });
-  print(
-    `seed ${seed}: the shortest plan found for "${first.rule}"`,
-    player.commandFor(shorter, seed),
-  );
+  await printShortest(plan, seed, violations, player, replays);
   return run;
+}
+
+/** Prints the shortest plan that it finds for each rule that was broken. */
+async function printShortest(
+  plan: Plan,
+  seed: number,
+  violations: readonly Violation[],
+  player: Player,
+  replays: number,
+): Promise<void> {
+  if (replays === 0) return;
+  for (const [rule, [first]] of Map.groupBy(violations, ({ rule }) => rule)) {
+    const shorter = await shrink(plan, {
+      atMs: first?.atMs ?? Infinity,
+      replays,
+      breaks: async (part) =>
+        (await player.play(part, seed, `seed-${seed}-shorter`))
+          .findings.violations.some((each) => each.rule === rule),
+    });
+    print(
+      `seed ${seed}: the shortest plan found for "${rule}"`,
+      player.commandFor(shorter, seed),
+    );
+  }
 }
 
 /** @returns the exit code */
@@ -291,9 +310,9 @@ async function sweep(options: Options): Promise<number> {
       }
     }
   }));
-  console.log(`\n${tally.text()}`);
-  if (tally.brokenSeeds.length > 0) return 1;
+  if (tally.runs > 0) console.log(`\n${tally.text()}`);
   if (unplayed.length > 0) throw new Error(`Cannot play the seeds ${unplayed}`);
+  if (tally.brokenSeeds.length > 0) return 1;
   tally.checkCoverage();
   return 0;
 }
@@ -308,6 +327,8 @@ async function replay(plan: Plan, options: Options): Promise<number> {
     : summaryOf(violations);
   const timeline = Deno.readTextFileSync(run.save());
   console.log([timeline, ...notesOf(run.history), ...verdict].join("\n"));
+  const { firstSeed, replays } = options;
+  await printShortest(plan, firstSeed, violations, player, replays);
   return violations.length === 0 ? 0 : 1;
 }
 
@@ -351,6 +372,7 @@ async function main(options: Options): Promise<number> {
     }
     return 0;
   }
+  warnOfOldDeno("build");
   if (!options.isVirtual) checkRealWorld(options);
   for (const commit of [options.release, options.compared]) {
     if (commit !== undefined) checkCommit(commit);

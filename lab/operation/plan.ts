@@ -3,7 +3,8 @@
  *
  *     0s sick w3,w4 for 30s; 16s rollout mon -drain -batch=2; 20s drain w1 via lb
  *
- * A step includes its own end (`for`), so every part of a plan is a plan, too.
+ * A step includes its own end (`for`), so every part of a plan is a plan, too. A command waits
+ * until the agent of its machine runs.
  */
 
 import { isName, isServer, MACHINES, type Name, SERVERS } from "./names.ts";
@@ -79,7 +80,7 @@ const DEPLOY_KINDS = [
   "fixpush",
   /** The deploys that run at the machine get a Ctrl-C. */
   "cancel",
-  /** They are killed. */
+  /** They are killed; `crash` does that to an agent. */
   "kill",
   /** They are suspended, and continued at the end. */
   "suspend",
@@ -134,6 +135,7 @@ const LASTING: readonly Kind[] = [
   ...["backup", "badrollout", "badpush", "fixrollout", "fixpush"] as const,
   "suspend",
 ];
+const WITH_FLAGS = /rollout|push|resume|clock|checks|terminate|retire/;
 const OF_SERVERS: readonly Kind[] = [
   "drain",
   "sick",
@@ -173,7 +175,9 @@ const STEP =
 
 /** @throws {SyntaxError} unless the text is what `planText` prints */
 export function parsePlan(text: string): Plan {
-  return text.split(";").map((part) => parseStep(part.trim()))
+  return text.replace(/;\s*$/, "").split(";").map((part) =>
+    parseStep(part.trim())
+  )
     .sort((a, b) => a.atS - b.atS);
 }
 
@@ -194,6 +198,13 @@ function parseStep(text: string): Step {
   }
   if (forS === undefined && LASTING.includes(kind)) {
     throw syntaxError(`it needs an end, such as "for 10s"`);
+  }
+  if (forS !== undefined && !LASTING.includes(kind) && kind !== "drain") {
+    throw syntaxError(`it takes no "for"`);
+  }
+  if (flags && !WITH_FLAGS.test(kind)) throw syntaxError("it takes no flags");
+  if (via !== undefined && kind !== "drain") {
+    throw syntaxError(`only a drain takes "via"`);
   }
   const machines = names.split(",").map(nameIn);
   if (OF_SERVERS.includes(kind) && !machines.every(isServer)) {

@@ -58,6 +58,9 @@ Deno.test("parsePlan() says what is wrong with a step", () => {
     "5s crash w1": /needs an end/,
     "5s sick db for 5s": /the servers are/,
     "5s checks w1 -ping": /one of -http, -tcp/,
+    "5s restart w1 for 5s": /takes no "for"/,
+    "5s restart w1 -now": /takes no flags/,
+    "5s push w1 via lb": /only a drain/,
     "5s clock w1": /needs the seconds/,
   };
   for (const [text, message] of Object.entries(invalidPlans)) {

@@ -17,9 +17,9 @@ const RUNS_FOR_ALL_KINDS = 200;
 const COMMANDS = "drain undo rollout push rotate reload query".split(" ");
 
 export class Tally {
+  runs = 0;
   readonly brokenSeeds: number[] = [];
   readonly #startMs = performance.now();
-  #runs = 0;
   #playedMs = 0;
   readonly #goodChanges = { all: 0, refused: 0 };
   readonly #steps = new Map<string, number>(
@@ -30,7 +30,7 @@ export class Tally {
   );
 
   add(seed: number, { commands, endMs }: History, findings: Findings): void {
-    this.#runs++;
+    this.runs++;
     this.#playedMs += endMs;
     const kinds = [
       ...planOf(seed).filter(({ kind }) => !COMMANDS.includes(kind)),
@@ -65,7 +65,7 @@ export class Tally {
       ...RULES.map((rule) => this.#rowOf(rule)),
       "",
       `Good changes that failed, including those during faults: ${refused} of ${all}`,
-      `Runs: ${this.#runs}, at ${speed.toFixed(0)} times real time. ` +
+      `Runs: ${this.runs}, at ${speed.toFixed(0)} times real time. ` +
       `Seeds that broke a guarantee: ${this.brokenSeeds.length}`,
     ].join("\n");
   }
@@ -82,7 +82,7 @@ export class Tally {
   checkCoverage(): void {
     const missing = [...this.#steps.keys()]
       .filter((kind) => this.#steps.get(kind) === 0);
-    if (this.#runs >= RUNS_FOR_ALL_KINDS && missing.length > 0) {
+    if (this.runs >= RUNS_FOR_ALL_KINDS && missing.length > 0) {
       throw new Error(`These steps have never happened: ${missing.join(", ")}`);
     }
   }

@@ -17,6 +17,8 @@ import { GLOBAL_NAMES, type Globals } from "./runtime.ts";
 
 /** The pure directories, and the files of the dashboard. */
 const PURE = /^lib\/(kit|wire|coordinate|facts|swim|serf|sim|.*\/ui)\//;
+/** Earlier releases await at the top level, which the body of a function cannot. */
+const OLDEST = "276e4199";
 const UNIT = "packaging/systemd/serf.service";
 
 export interface Release {
@@ -44,12 +46,13 @@ export function loadRelease(commit?: string): Promise<Release> {
   });
 }
 
-/** @throws {Error} unless Git has the commit */
+/** @throws {Error} unless Git has the commit, and it is recent enough */
 export function checkCommit(commit: string): void {
   try {
-    mustRun(["git", "-C", ROOT, "cat-file", "-e", `${commit}^{commit}`]);
+    mustRun(["git", "-C", ROOT, "merge-base", "--is-ancestor", OLDEST, commit]);
   } catch (cause) {
-    throw new Error(`Cannot find the commit "${commit}" with Git`, { cause });
+    const wanted = "a commit of release 0.2.0 or later";
+    throw new Error(`Cannot load "${commit}": it is not ${wanted}`, { cause });
   }
 }
 
