@@ -114,7 +114,7 @@ export class Operator {
     const about = SERVERS.filter((name) => named?.includes(name) ?? true);
     await this.#type(
       { ...order, args, about },
-      (machine) => this.#has(machine, kind, value),
+      ({ name }) => this.#valuesAt(name, kind).includes(value),
     );
   }
 
@@ -124,11 +124,21 @@ export class Operator {
     const name = kind === "rollout" ? "deploy" : "config:app";
     const args = ["rollout", "-resume", ...flags, name];
     const run = await this.#run(at, args, true);
-    const id = ROLLOUT_ID.exec(run.output)?.[0];
-    const first = this.commands.find(({ output }) =>
-      id !== undefined && ROLLOUT_ID.exec(output)?.[0] === id
+    const held = new Map(
+      SERVERS.map((name) => [name as Name, this.#valuesAt(name, kind)]),
     );
-    const { value = "", about = [], worksMs } = first ?? {};
+    const id = ROLLOUT_ID.exec(run.output)?.[0];
+    const findFirst = () =>
+      this.commands.find(({ output, value }) =>
+        value !== "" && id !== undefined && ROLLOUT_ID.exec(output)?.[0] === id
+      );
+    // The first command may still be suspended, and we see its output only at its end.
+    await comesTrue(
+      this.site.world,
+      () => Promise.resolve(!id || !!findFirst() || this.#running.size === 0),
+      { withinMs: TIMEOUT_MS.deploy },
+    );
+    const { value = "", about = [], worksMs } = findFirst() ?? {};
     this.commands.push({
       kind,
       at,
@@ -137,18 +147,17 @@ export class Operator {
       value,
       ...run,
       ...(worksMs !== undefined && { worksMs }),
-      notDoneAt: about.filter((name) =>
-        !this.#has(this.site.machine(name), kind, value)
-      ),
+      notDoneAt: about.filter((name) => !held.get(name)?.includes(value)),
     });
+    this.commands.sort((a, b) => a.untilMs - b.untilMs);
   }
 
-  #has({ name, service }: Machine, kind: DeployKind, value: string): boolean {
-    return kind === "push"
-      ? service.file === value
-      : this.site.recorder.deploys.some(({ server, release, isFinished }) =>
-        server === name && release === value && isFinished
-      );
+  /** The file that a server has, or the releases that it has deployed. */
+  #valuesAt(name: Name, kind: DeployKind): string[] {
+    if (kind === "push") return [this.site.machine(name).service.file];
+    return this.site.recorder.deploys
+      .filter(({ server, isFinished }) => server === name && isFinished)
+      .map(({ release }) => release);
   }
 
   /**
