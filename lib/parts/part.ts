@@ -337,6 +337,8 @@ export const VERIFICATION_ABORTED = "aborted before its checks had passed";
 export interface ServiceHealth {
   /** The names of the checks whose last result was critical, or that count so without a result. */
   failing(): readonly string[];
+  /** The names of the checks whose last result was a warning. */
+  warning(): readonly string[];
   /** Runs all checks that can be run, and waits for their results. */
   runAll(): Promise<unknown>;
   /**
@@ -350,6 +352,8 @@ export interface ServiceHealth {
 export interface Verification {
   /** The names of checks that do not count. */
   readonly ignored: readonly string[];
+  /** The names of checks for which a warning is good enough. */
+  readonly mayWarn: readonly string[];
   /** Whether to wait for a new report from applications that report their own health. */
   readonly awaitsReports: boolean;
   readonly stopSignal: AbortSignal;

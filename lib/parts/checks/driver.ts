@@ -117,6 +117,12 @@ export class CheckDriver implements ServiceHealth {
       .map(({ spec }) => spec.name);
   }
 
+  warning(): readonly string[] {
+    return this.#engine.checks
+      .filter(({ lastLevel }) => lastLevel === "warning")
+      .map(({ spec }) => spec.name);
+  }
+
   /** Verifies the services after a deploy; see `verifyChecks`. Success ends the damping of checks. */
   async verify(options: Verification): Promise<string | undefined> {
     const stopSignal = AbortSignal.any([

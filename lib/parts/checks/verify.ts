@@ -17,8 +17,8 @@ const START_MS = 20_000;
 const RETRY_MS = 1_000;
 
 /**
- * Waits until each check has passed once, or one check has timed out. A warning counts as passed.
- * Before a drain ends, it also waits until no check counts as critical, within the same time.
+ * Waits until each check has passed once, or one check has timed out. Before a drain ends, it also
+ * waits until no check counts as critical, within the same time.
  *
  * @param run runs a check once
  * @returns why the member is not healthy; `undefined` if all checks pass
@@ -26,7 +26,7 @@ const RETRY_MS = 1_000;
 export async function verifyChecks(
   checks: readonly HealthCheck[],
   run: (check: HealthCheck) => Promise<CheckResult>,
-  { ignored, awaitsReports, stopSignal, onWait }: Verification,
+  { ignored, mayWarn, awaitsReports, stopSignal, onWait }: Verification,
   clock: {
     now(): number;
     pause(ms: number, signal: AbortSignal): Promise<boolean>;
@@ -40,9 +40,12 @@ export async function verifyChecks(
     const isReported = target.kind === "ttl";
     const result = isReported ? check.last : await run(check);
     const isOver = clock.now() >= beganMs + Math.max(START_MS, startMs);
-    if (result?.level === "critical") {
+    // Most programs fail with the exit code 1, which is only a warning.
+    const warns = result?.level === "warning" && !mayWarn.includes(name);
+    if (warns || result?.level === "critical") {
       const [line = ""] = result.output.split("\n");
-      const text = `its check ${name} fails${line && `: ${line}`}`;
+      const verb = warns ? "warns" : "fails";
+      const text = `its check ${name} ${verb}${line && `: ${line}`}`;
       return { check, text, isOver };
     }
     const { lastLevel } = check;

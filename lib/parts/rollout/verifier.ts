@@ -3,8 +3,9 @@
  * after a settle time (`client/rechecks.ts`). The member records the result itself, so `-status`
  * and `-resume -retry` know about a release that failed late.
  *
- * A check that failed before the deploy may go on failing, except at the canary. The member then
- * reports that it has passed only `some` checks, which shows nothing about the release.
+ * No check may be worse after the deploy than before it. A check that was critical may stay so, except
+ * at the canary. The member then reports that it has passed only `some` checks, which shows nothing
+ * about the release.
  *
  * An operator who drains a member after its deploy has begun takes it over: that deploy is no longer
  * held against it.
@@ -27,6 +28,8 @@ export interface Attempt {
   readonly rollout: MemberRollout;
   /** The checks that were already failing, so that they say nothing about the release. */
   readonly failingBefore: readonly string[];
+  /** The checks that were failing or warning. Only for these is a warning good enough. */
+  readonly mayWarn: readonly string[];
   readonly wasDrainedByOperator: boolean;
   /** How the member was verified. It is absent until the checks have passed. */
   passed?: { ignored: readonly string[] };
@@ -40,7 +43,7 @@ export class DeployVerifier {
   constructor(private readonly member: VerifiedMember) {}
 
   /**
-   * Records which checks fail before the handlers run. If the previous attempt has failed, the
+   * Records which checks fail or warn before the handlers run. If the previous attempt has failed, the
    * checks that it broke must pass again. Otherwise a bad release would succeed at its second
    * attempt. At a drained member, which an operator may have given up, that holds only for the same
    * payload.
@@ -52,14 +55,21 @@ export class DeployVerifier {
     // The operator may have stopped or started the service a moment ago.
     if (wasDrainedByOperator) await this.member.checks()?.runAll();
     const failing = this.member.checks()?.failing() ?? [];
+    const warning = this.member.checks()?.warning() ?? [];
     const previous = this.#attempts.get(name);
     const hasFailed = previous !== undefined &&
       previous.rollout.state !== "ok" && !this.#isDrainedSince(previous) &&
       (!wasDrainedByOperator || previous.rollout.plan.payload === payload);
-    const failingBefore = hasFailed
-      ? failing.filter((check) => previous.failingBefore.includes(check))
-      : failing;
-    const attempt = { rollout, failingBefore, wasDrainedByOperator };
+    const attempt = {
+      rollout,
+      failingBefore: failing
+        .filter((check) =>
+          !hasFailed || previous.failingBefore.includes(check)
+        ),
+      mayWarn: [...failing, ...warning]
+        .filter((check) => !hasFailed || previous.mayWarn.includes(check)),
+      wasDrainedByOperator,
+    };
     this.#attempts.delete(name);
     this.#attempts.set(name, attempt);
     forgetOldest(this.#attempts, RECORDS_MAX);
@@ -79,7 +89,7 @@ export class DeployVerifier {
   ): Promise<string | undefined> {
     const checks = this.member.checks();
     if (checks === undefined) return undefined;
-    const { rollout, failingBefore } = attempt;
+    const { rollout, failingBefore, mayWarn } = attempt;
     const isCanary = rollout.plan.canary === this.member.name();
     const isRequired = isCanary || rollout.plan.drainMs !== undefined;
     // A handler may drain its own member, and then stop the service.
@@ -87,6 +97,7 @@ export class DeployVerifier {
     const ignored = getsTrafficBack || isCanary ? [] : failingBefore;
     const failure = await checks.verify({
       ignored,
+      mayWarn,
       awaitsReports: getsTrafficBack,
       stopSignal,
       onWait: (text) => rollout.waitForCheck(text),
@@ -110,6 +121,7 @@ export class DeployVerifier {
     if (attempt?.rollout !== rollout || checks === undefined) return undefined;
     this.#stopRecheck = new AbortController();
     const options = {
+      mayWarn: attempt.mayWarn,
       awaitsReports: false,
       stopSignal: this.#stopRecheck.signal,
     };

@@ -39,6 +39,7 @@ async function verify(
       Promise.resolve(isUp() ? passing : { level: "critical", output: "500" }),
     {
       ignored,
+      mayWarn: [],
       awaitsReports: true,
       stopSignal: new AbortController().signal,
       onWait: () => {},

@@ -39,6 +39,7 @@ class Member {
     isDrainedByOperator: () => this.isDrained,
     checks: () => ({
       failing: () => this.stale ?? this.failing,
+      warning: () => [],
       runAll: () => Promise.resolve(this.stale = undefined),
       verify: ({ ignored }) =>
         Promise.resolve(

@@ -126,6 +126,7 @@ class Fleet {
     };
     return {
       failing: () => this.sick.has(name) ? ["web"] : [],
+      warning: () => [],
       runAll: () => Promise.resolve(),
       verify: (options) =>
         verifyChecks([check], probe, options, {
