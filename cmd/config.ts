@@ -172,7 +172,7 @@ const ROLLBACK: Command = agentCommand({
       call.progress(
         `Rolling back to ${old.sha256.slice(0, 12)}, pushed ${time}\n`,
       );
-      return await pushFile(call, client, name, old.content);
+      return await pushFile(call, client, name, old.content, version + 1);
     }, OPTIONS);
   },
 });

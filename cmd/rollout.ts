@@ -265,11 +265,14 @@ async function deploy(
     task,
     // The waves of a staged push only stage the file, so the real push still has
     // to follow.
-    async (plan) => {
-      if (pushedNameOf(plan.name) === undefined) return;
-      const { completeStagedPush } = await import("./config/push.ts");
+    async (rollout) => {
+      if (pushedNameOf(rollout.plan.name) === undefined) return;
+      const { completeStagedPush, requireTried } = await import(
+        "./config/push.ts"
+      );
+      await requireTried(client, rollout);
       isPushing = true;
-      push = await completeStagedPush(call, client, plan);
+      push = await completeStagedPush(call, client, rollout.plan);
     },
     call.values.force,
   );

@@ -8,6 +8,8 @@
  * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`. The waves consist of the
  * members that have a plug-in for the file. The others get it with the final push, and so do
  * members that run older releases, which cannot test a staged config.
+ *
+ * The final push needs evidence: a member that uses the file at that moment.
  */
 
 import {
@@ -15,13 +17,14 @@ import {
   UnsupportedCommandError,
 } from "../../lib/api/rpc_caller.ts";
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
-import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
 import { oneLine, shortList } from "../../lib/kit/visible.ts";
 import {
+  absentMembers,
   type ApplyResults,
   awaitRollback,
   awaitUse,
+  isTriedAt,
   isUpToDate,
   planWaves,
   readVersion,
@@ -36,14 +39,16 @@ import {
   type Rollout,
   RolloutError,
 } from "../../lib/parts/rollout/client/state.ts";
-import { RpcErrorText } from "../../lib/control/protocol.ts";
-import { configVersions } from "../../lib/control/requests.ts";
 import {
-  decodeFileReference,
-  pushedNameOf,
-} from "../../lib/parts/pushed_files/file_reference.ts";
+  type RpcConfigVersion,
+  RpcErrorText,
+} from "../../lib/control/protocol.ts";
+import { configVersions } from "../../lib/control/requests.ts";
+import { pushedNameOf } from "../../lib/parts/pushed_files/file_reference.ts";
 import { PUSH_NOT_ACCEPTED } from "../../lib/parts/pushed_files/pushed_status.ts";
+import { replaces } from "../../lib/parts/pushed_files/pushed_table.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
+import { stagedConfigIn } from "../../lib/parts/rollout/staged_config.ts";
 import { batchSize } from "../../lib/parts/rollout/waves.ts";
 import type { AgentCall } from "../cli/command.ts";
 import { copiesText, SENDING } from "../cli/large_payload.ts";
@@ -51,6 +56,9 @@ import { type ResultJson, rolloutResults } from "../cli/results_json.ts";
 import { countsText, runRollout } from "../rollout/output.ts";
 import type { PushCall } from "./push_flags.ts";
 import { absentText, nodesJson, nodesText, pushResults } from "./status.ts";
+
+/** The number of the version before the current one, in `serf config versions`. */
+const PREVIOUS = 2;
 
 /** The outcome of a push. */
 export interface PushOutcome {
@@ -66,6 +74,7 @@ export interface PushOutcome {
 /**
  * Pushes a file, in waves if the flags ask for that, and prints the outcome.
  *
+ * @param wayBack the number of the version to suggest if members refuse this one
  * @returns the exit code, which is 1 unless all members have applied this version
  */
 export async function pushFile(
@@ -73,6 +82,7 @@ export async function pushFile(
   client: RpcClient,
   name: string,
   content: Uint8Array,
+  wayBack: number = PREVIOUS,
 ): Promise<number> {
   const { canary, batch, timeout, wait } = call.values;
   try {
@@ -90,6 +100,7 @@ export async function pushFile(
       {
         timeoutMs,
         displace: displaceOf(call),
+        wayBack,
       },
     );
     const failure = error === undefined ? {} : { error };
@@ -108,22 +119,18 @@ export async function pushFile(
  * remaining waves.
  *
  * @returns `undefined` if the rollout runs handlers and is not a staged push
- * @throws {RolloutError} if the staged version can no longer be read, or another one was pushed later
+ * @throws {RolloutError} if the staged version can no longer be read
  */
 export async function completeStagedPush(
   call: AgentCall,
   client: RpcClient,
   plan: RolloutPlan,
 ): Promise<PushOutcome | undefined> {
-  const { name: event, payload, timeoutMs } = plan;
-  const name = pushedNameOf(event);
-  const reference = decodeFileReference(utf8Bytes(payload));
-  if (name === undefined || reference === undefined) return undefined;
-  const later = await laterPush(client, plan);
-  if (later?.isSameFile === false) throw new AbortedError(later.text);
+  const staged = stagedConfigIn(plan)?.version;
+  if (staged === undefined) return undefined;
   let content: Uint8Array;
   try {
-    content = await readVersion(client, name, reference);
+    content = await readVersion(client, staged.name, staged);
   } catch (error) {
     throw new RolloutError(
       `Nothing was pushed, and the members roll back: ${
@@ -132,10 +139,31 @@ export async function completeStagedPush(
       "Run 'serf config push' again, with the file",
     );
   }
-  return await pushToAll(call, client, name, content, {
-    timeoutMs,
+  return await pushToAll(call, client, staged.name, content, {
+    timeoutMs: plan.timeoutMs,
     displace: [],
+    wayBack: PREVIOUS,
   });
+}
+
+/**
+ * Checks that a staged file may be pushed to all members, after its last wave.
+ *
+ * @throws {RolloutError} if another version was pushed later, or if no member uses the file now
+ */
+export async function requireTried(
+  client: RpcClient,
+  { plan, members }: Rollout,
+): Promise<void> {
+  const later = await laterPush(client, plan);
+  if (later?.isSameFile === false) throw new AbortedError("Cancelled");
+  const staged = stagedConfigIn(plan)?.version;
+  if (
+    later || staged && await isTriedAt(client, staged, namesIn(members, "ok"))
+  ) {
+    return;
+  }
+  throw new RolloutError("No member has tried the file");
 }
 
 /** Waits for the rollback after `serf rollout -resume` has stopped, and says what the members have. */
@@ -158,20 +186,25 @@ async function laterPush(
 ): Promise<
   { readonly isSameFile: boolean; readonly text: string } | undefined
 > {
-  const name = pushedNameOf(plan.name) ?? "";
-  const staged = decodeFileReference(utf8Bytes(plan.payload));
-  // An agent without `bodies_dir` lists no versions.
-  const [newest] = await client.call(configVersions, { name }).catch(() => []);
-  if (
-    newest === undefined || newest.pushedMs < (staged?.pushedMs ?? Infinity)
-  ) return undefined;
-  const isSameFile = newest.sha256 === staged?.sha256;
+  const staged = stagedConfigIn(plan)?.version;
+  if (staged === undefined) return undefined;
+  const [newest] = await versionsOf(client, staged.name);
+  if (newest === undefined || !replaces(newest, staged)) return undefined;
+  const isSameFile = newest.sha256 === staged.sha256;
   const text = isSameFile
     ? "The file stays, because another command has pushed it"
     : `Nothing was pushed, because ${
       newest.sha256.slice(0, 12)
     } was pushed later`;
   return { isSameFile, text };
+}
+
+/** An agent without `bodies_dir` lists no versions, and neither does one of an early release. */
+function versionsOf(
+  client: RpcClient,
+  name: string,
+): Promise<readonly RpcConfigVersion[]> {
+  return client.call(configVersions, { name }).catch(() => []);
 }
 
 function displaceOf({ values }: PushCall): readonly string[] {
@@ -183,6 +216,8 @@ interface PushOptions {
   readonly timeoutMs: number | undefined;
   /** The names of pushed files that members may evict to free space. */
   readonly displace: readonly string[];
+  /** The number of the version to suggest if members refuse this one. */
+  readonly wayBack: number;
 }
 
 /**
@@ -195,7 +230,7 @@ async function pushToAll(
   client: RpcClient,
   name: string,
   content: Uint8Array,
-  { timeoutMs, displace }: PushOptions,
+  { timeoutMs, displace, wayBack }: PushOptions,
 ): Promise<PushOutcome> {
   const beforePush = call.errorFields;
   call.errorFields = { sent: true };
@@ -228,11 +263,13 @@ async function pushToAll(
   }
   // `away`, also a JSON field, lists the temporarily absent members.
   const { nodes, away, successor } = status;
+  const remark = successor
+    ? `Somebody else has pushed ${successor.slice(0, 12)} since\n`
+    : nodes.some(({ state }) => state === "refused")
+    ? await refusalText(client, name, wayBack)
+    : "";
   return {
-    text: nodesText(nodes) + absentText(away) +
-      (successor
-        ? `Somebody else has pushed ${successor.slice(0, 12)} since\n`
-        : ""),
+    text: nodesText(nodes) + absentText(away) + remark,
     json: {
       ...json,
       nodes: nodesJson(nodes),
@@ -243,6 +280,19 @@ async function pushToAll(
     ...((successor !== undefined || !nodes.every(isUpToDate)) &&
       { error: "Not all members use the file" }),
   };
+}
+
+/** Says that a refused version stays the current one, and how to replace it. */
+async function refusalText(
+  client: RpcClient,
+  name: string,
+  wayBack: number,
+): Promise<string> {
+  const flag = wayBack === PREVIOUS ? "" : `-version=${wayBack} `;
+  const hasEarlier = (await versionsOf(client, name)).length >= wayBack;
+  return "It is still the current version, also for members that join later. " +
+    "Push a corrected file" +
+    (hasEarlier ? `, or go back: serf config rollback ${flag}${name}\n` : "\n");
 }
 
 // --- Waves --------------------------------------------------------------------------
@@ -274,6 +324,15 @@ async function pushInWaves(
   const warn = (text: string) =>
     call.terminal.err(`Warning: ${oneLine(text)}.\n`);
   if (withPlugin.size === 0) {
+    // This agent may be the one that is cut off.
+    const absent = await absentMembers(client, await client.members());
+    if (absent.length > 0) {
+      return call.fail(
+        `Nothing was pushed: no live member has a plug-in for '${name}', and ` +
+          `${shortList(absent)} would get it untested. ` +
+          "Try again later, or push it without -canary and -batch",
+      );
+    }
     warn(
       `no live member has a plug-in for '${name}', so it is pushed without waves`,
     );
@@ -296,9 +355,8 @@ async function pushInWaves(
     call,
     new ClientCluster(client, plan.name, selected),
     { kind: "new", plan },
-    async () => {
-      const later = await laterPush(client, plan);
-      if (later?.isSameFile === false) throw new AbortedError("Cancelled");
+    async (rollout) => {
+      await requireTried(client, rollout);
       isPushing = true;
       code = await push();
     },

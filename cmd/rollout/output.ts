@@ -28,10 +28,7 @@ import {
   type RolloutScreen,
   type RolloutTask,
 } from "../../lib/parts/rollout/client/coordinator.ts";
-import type {
-  PrintedText,
-  RolloutPlan,
-} from "../../lib/parts/rollout/messages.ts";
+import type { PrintedText } from "../../lib/parts/rollout/messages.ts";
 import type { AgentCall } from "../cli/command.ts";
 import { renderColumns } from "../cli/format.ts";
 import { indented, printedLines } from "../query/results.ts";
@@ -57,7 +54,7 @@ export async function runRollout(
   call: AgentCall,
   cluster: RolloutCluster,
   task: RolloutTask,
-  conclude: (plan: RolloutPlan) => Promise<void>,
+  conclude: (rollout: Rollout) => Promise<void>,
   isForced = false,
 ): Promise<
   { readonly coordinator: RolloutCoordinator; readonly error?: string }
@@ -82,18 +79,19 @@ export async function runRollout(
       { includesTermination: true },
     );
     if (end !== "interrupted") return { coordinator };
-    await coordinator.end();
+    await coordinator.interrupt();
     return { coordinator, error: "Interrupted" };
   } catch (cause) {
     if (cause instanceof RolloutError) {
       return { coordinator, error: cause.message };
     }
     const { message } = cause as Error;
-    if (!message.includes("query exceeds limit")) throw cause;
-    throw new Error(
-      `${message}. Send a version, not a file, and select many members by a tag or a pattern`,
-      { cause },
-    );
+    const name = coordinator.rollout?.plan.name;
+    const advice = message.includes("query exceeds limit")
+      ? "Send a version, not a file, and select many members by a tag or a pattern"
+      : name !== undefined &&
+        `'serf rollout -resume ${oneLine(name)}' continues, from any node`;
+    throw advice ? new Error(`${message}. ${advice}`, { cause }) : cause;
   } finally {
     if (coordinator.hasSent) call.errorFields = { sent: true };
   }

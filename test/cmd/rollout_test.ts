@@ -410,3 +410,33 @@ testVirtual(
     assert.match(stdout, /: 3 ok \(payload "new", /);
   },
 );
+
+testVirtual(
+  "serf rollout says how to go on if its agent ends",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, servers(2));
+    const work = fleet.rollout("n0", "deploy", "v1");
+    await cluster.until("the first wave", () => fleet.log.length > 0);
+    await cluster.at("n0").stop("SIGKILL");
+    const { code, stdout } = await work;
+    assert.equal(code, 1);
+    assert.match(stdout, /'serf rollout -resume deploy' continues, from any/);
+  },
+);
+
+testVirtual(
+  "a release after which a check only warns stops at the canary, also at the next attempt",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, servers(2, CHECKED));
+    cluster.install(
+      "health",
+      (_, { name }) => Number(fleet.deployed.get(name)?.release === "bad"),
+    );
+    for (const args of [["bad", "-canary=n0"], ["-resume", "-retry"]]) {
+      const { code, stdout } = await fleet.rollout("n1", "deploy", ...args);
+      assert.equal(code, 1);
+      assert.match(stdout, /n0 failed after \S+: its check web warns/);
+    }
+    assert.deepEqual(fleet.log, ["n0 bad", "n0 bad"]);
+  },
+);

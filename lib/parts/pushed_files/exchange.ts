@@ -39,7 +39,7 @@ import {
 } from "./fetcher.ts";
 import { FilePort } from "./port.ts";
 import { FileStore } from "./store.ts";
-import { pause, wallMs } from "../../net/clock.ts";
+import { pause, waitAtMost, wallMs } from "../../net/clock.ts";
 import { nonceSource, seededRandom } from "../../net/entropy.ts";
 import { listenErrorText } from "../../net/system_error.ts";
 import { RateLimitedLog } from "../../net/rate_limited_log.ts";
@@ -61,7 +61,7 @@ import {
 } from "./pushed_status.ts";
 import type { Answerer } from "../part.ts";
 import type { FileSettings } from "./settings.ts";
-import { PushedFileKeeper } from "./pushed_files.ts";
+import { type PeerTable, PushedFileKeeper } from "./pushed_files.ts";
 import type { EventHandlers } from "../handlers/event_handlers.ts";
 import { handlerInput, type ScriptEvent } from "../handlers/input.ts";
 import { AgentStartError } from "../../net/start_error.ts";
@@ -72,6 +72,10 @@ export const LISTEN_ERROR_PREFIX = "Error starting listener for bodies: ";
 
 /** The longest backoff while we poll whether a push was accepted, ms. All waits add up to 5 s. */
 const ACCEPT_BACKOFF_MS_MAX = 2_560;
+/** Before it serves a command, an agent asks so many members for their tables. */
+const CATCH_UP_MEMBERS = 3;
+/** How long it waits for them, ms. */
+const CATCH_UP_MS = 2_000;
 /** A client reads a config in chunks of this size, bytes. */
 const CONTENT_CHUNK_BYTES = 524_288;
 /** After this many members have failed to fetch a copy, the event is sent with fewer copies. */
@@ -175,13 +179,7 @@ export class FileExchange implements AsyncDisposable {
     this.pushedFiles = new PushedFileKeeper({
       ...tools,
       fetch: (wanted) => this.#fetcher.fetch(wanted),
-      fetchPeerTable: async () => {
-        const peers = [...this.#peers()];
-        const [from = "", at] = peers[tools.random.below(peers.length)] ?? [];
-        const versions = at &&
-          await fetchPushedTable(at, tools.sealer, this.#closing.signal);
-        return versions && { from, versions };
-      },
+      fetchPeerTable: () => this.#tableOf(this.#randomPeers(1)[0] ?? ""),
       log: (level, text) => this.#host?.log(level, text),
     });
   }
@@ -319,7 +317,8 @@ export class FileExchange implements AsyncDisposable {
     const copies = await this.#replicate(sha256, size);
     const reference = { sha256, size, holders: [host.name, ...copies] };
     if (isConfig) {
-      this.#checkConfig(chunk, (await this.#tablesOf(copies)).flat());
+      await this.catchUp(copies);
+      this.#checkConfig(chunk);
       const pushedMs = this.pushedFiles.pushTime(name);
       const payload = encodeFileReference({ ...reference, pushedMs });
       host.userEvent(pushEventName(name), payload, false);
@@ -347,8 +346,9 @@ export class FileExchange implements AsyncDisposable {
     const { name, sha256, size } = chunk;
     this.#checkConfig(chunk);
     if (!await this.#uploads.add(chunk)) return "";
+    await this.catchUp();
     const holders = this.#host === undefined ? [] : [this.#host.name];
-    const pushedMs = this.pushedFiles.pushTime(name);
+    const pushedMs = this.pushedFiles.stagingTime(name);
     return utf8Text(encodeFileReference({ sha256, size, holders, pushedMs }));
   }
 
@@ -386,10 +386,13 @@ export class FileExchange implements AsyncDisposable {
     members: readonly string[],
   ): Promise<boolean> {
     for (let pauseMs = 10; pauseMs <= ACCEPT_BACKOFF_MS_MAX; pauseMs *= 2) {
-      const answers = await this.#tablesOf(members);
-      const isAccepted = answers.flat().some((theirs) =>
-        theirs.name === version.name && !isNewer(version, theirs)
-      );
+      const answers = (await Promise.all(members.map((name) =>
+        this.#tableOf(name)
+      )))
+        .filter((table) => table !== undefined);
+      const isAccepted = answers.flatMap(({ versions }) => versions).some((
+        theirs,
+      ) => theirs.name === version.name && !isNewer(version, theirs));
       // If no member answers, they may all have stopped, and the push is not at fault.
       if (isAccepted || answers.length === 0) return true;
       await pause(pauseMs, this.#closing.signal);
@@ -397,29 +400,35 @@ export class FileExchange implements AsyncDisposable {
     return false;
   }
 
-  /** Asks members for their tables of configs. Members that do not answer are left out. */
-  async #tablesOf(
-    members: readonly string[],
-  ): Promise<(readonly PushedVersion[])[]> {
-    const tables = await Promise.all(members.map((name) => {
-      const at = this.#peers().get(name);
-      return at &&
-        fetchPushedTable(at, this.#tools.sealer, this.#closing.signal);
-    }));
-    return tables.filter((table) => table !== undefined);
+  /**
+   * Merges the tables of other members, so that a command does not act on an outdated one. Ours is
+   * outdated for up to 30 s after a start, a cut or a lost event.
+   */
+  async catchUp(
+    members: readonly string[] = this.#randomPeers(CATCH_UP_MEMBERS),
+  ): Promise<void> {
+    const merge = async (name: string) => {
+      const table = await this.#tableOf(name);
+      if (table !== undefined) this.pushedFiles.merge(table);
+    };
+    await waitAtMost(CATCH_UP_MS, Promise.all(members.map(merge)));
+  }
+
+  /** Returns `undefined` if the member does not answer. */
+  async #tableOf(from: string): Promise<PeerTable | undefined> {
+    const at = this.#peers().get(from);
+    const versions = at &&
+      await fetchPushedTable(at, this.#tools.sealer, this.#closing.signal);
+    return versions && { from, versions };
   }
 
   /**
    * Checks that the agent has found its cluster, that the config name is valid, and that storing
    * the config evicts no other config without permission.
    *
-   * @param theirs the configs that other members have
    * @throws {Error} with a message for the user if the config must not be pushed
    */
-  #checkConfig(
-    { name, sha256, size, displace = [] }: ConfigPart,
-    theirs: readonly PushedVersion[] = [],
-  ): void {
+  #checkConfig({ name, sha256, size, displace = [] }: ConfigPart): void {
     if (this.#host?.hasMetNobody) {
       throw new Error(`${NO_PEERS_YET}. Nothing was pushed`);
     }
@@ -428,7 +437,7 @@ export class FileExchange implements AsyncDisposable {
     if (!isFileSize(size)) return;
     const pushedMs = this.pushedFiles.pushTime(name);
     const version = { name, sha256, size, pushedMs };
-    this.pushedFiles.checkCapacity(version, displace, theirs);
+    this.pushedFiles.checkCapacity(version, displace);
   }
 
   /**
@@ -470,6 +479,12 @@ export class FileExchange implements AsyncDisposable {
       if (isPeer) peers.set(name, { host: ip, port });
     }
     return peers;
+  }
+
+  #randomPeers(count: number): string[] {
+    const names = [...this.#peers().keys()];
+    this.#tools.random.shuffle(names);
+    return names.slice(0, count);
   }
 
   #log(level: LogLevel, text: string): void {

@@ -47,7 +47,10 @@ export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
       answers: {
         eventPart: (part) => exchange.push(part),
         keepConfig: (part) => exchange.keep(part),
-        configVersions: ({ name }) => exchange.pushedFiles.versionsOf(name),
+        async configVersions({ name }) {
+          await exchange.catchUp();
+          return exchange.pushedFiles.versionsOf(name);
+        },
         configContent: (wanted) => exchange.contentOf(wanted),
       } satisfies RpcHandlersFor<
         Pick<

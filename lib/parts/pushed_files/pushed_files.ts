@@ -13,6 +13,9 @@
  * In a staged push, a member tries a version before it is pushed to all members
  * (`lib/parts/rollout/rollout.ts`). Its plug-ins use this staged version, but the version is in no
  * table. So a member that restarts returns to the version that the others have.
+ *
+ * A staged version directly follows the current one: its time is one millisecond later. So every
+ * later push ends it, whatever the clocks say.
  */
 
 import { errorDetails } from "../../kit/error_details.ts";
@@ -24,6 +27,7 @@ import {
   PushedTable,
   type PushedVersion,
   pushesOf,
+  replaces,
 } from "./pushed_table.ts";
 import type { Random } from "../../kit/random.ts";
 import type { FileStore } from "./store.ts";
@@ -62,15 +66,18 @@ function isFromFuture({ pushedMs }: PushedVersion): boolean {
 /** The outcome of `learn`: the version is stored, could not be fetched, or is outdated. */
 type Learned = "here" | "lost" | "older";
 
+/** The versions that another member has. */
+export interface PeerTable {
+  readonly from: string;
+  readonly versions: readonly PushedVersion[];
+}
+
 export interface PushedFileKeeperOptions {
   readonly store: FileStore;
   readonly random: Random;
   fetch(wanted: WantedFile): Promise<FetchResult>;
   /** Asks a random member for its table. Returns `undefined` if there is no answer. */
-  fetchPeerTable(): Promise<
-    | { readonly from: string; readonly versions: readonly PushedVersion[] }
-    | undefined
-  >;
+  fetchPeerTable(): Promise<PeerTable | undefined>;
   log(level: "DEBUG" | "INFO" | "WARN", text: string): void;
 }
 
@@ -103,7 +110,7 @@ export class PushedFileKeeper implements PushedFiles {
     this.#options = options;
   }
 
-  /** Loads the table from disk. `readShared` describes when this warns or throws. */
+  /** Loads the table from disk. `FileStore.readPushedTable` describes when this warns or throws. */
   async load(warn: (text: string) => void): Promise<void> {
     const { store } = this.#options;
     for (const version of await store.readPushedTable(warn)) {
@@ -138,9 +145,9 @@ export class PushedFileKeeper implements PushedFiles {
       [...this.#staged.values()].some((staged) => staged.sha256 === sha256);
   }
 
-  /** Returns the remembered versions of a config, the newest first. */
+  /** Returns the remembered versions of a config, the newest first. It may still be on its way. */
   versionsOf(name: string): readonly Push[] {
-    const newest = this.#stored.get(name);
+    const newest = this.#known.get(name);
     return newest === undefined ? [] : pushesOf(newest);
   }
 
@@ -169,27 +176,21 @@ export class PushedFileKeeper implements PushedFiles {
     return this.#known.pushTime(name, wallMs());
   }
 
+  /** Returns the time for a staged version, which is the earliest that a later push can have. */
+  stagingTime(name: string): number {
+    this.#dropIfFromFuture(name);
+    return this.#known.pushTime(name, 0);
+  }
+
   /**
    * Refuses a push that would make the members evict another config.
    *
    * @param mayDisplace the configs that the operator allows to be evicted
-   * @param peerVersions the versions that other members have; our table is incomplete just after a
-   *   join
    * @throws {Error} with a message for the user
    */
-  checkCapacity(
-    version: PushedVersion,
-    mayDisplace: readonly string[],
-    peerVersions: readonly PushedVersion[] = [],
-  ): void {
+  checkCapacity(version: PushedVersion, mayDisplace: readonly string[]): void {
     const table = new PushedTable();
-    for (
-      const each of [
-        ...this.#stored.all(),
-        ...this.#known.all(),
-        ...peerVersions,
-      ]
-    ) {
+    for (const each of [...this.#stored.all(), ...this.#known.all()]) {
       if (!isFromFuture(each)) table.put(each);
     }
     const displaced = table.displacedBy(version).sort();
@@ -251,7 +252,11 @@ export class PushedFileKeeper implements PushedFiles {
     for (const gone of displaced) this.#onDisplaced(gone, name);
     log("INFO", `agent: Config ${name} is now ${sha256.slice(0, 12)}`);
     this.#save();
-    this.#staged.delete(name);
+    // A member that only catches up with the current version goes on with the staged one.
+    const staged = this.#staged.get(name);
+    if (staged?.sha256 === sha256 || staged && replaces(version, staged)) {
+      this.#staged.delete(name);
+    }
     this.#subscribers.wake(name);
     return "here";
   }
@@ -288,7 +293,7 @@ export class PushedFileKeeper implements PushedFiles {
       return found.problem ?? "no member could send the file";
     }
     const newest = this.#known.get(name);
-    if (newest !== undefined && isNewer(newest, version)) {
+    if (newest !== undefined && replaces(newest, version)) {
       return `${newest.sha256.slice(0, 12)} was pushed later`;
     }
     this.#staged.set(name, version);
@@ -443,19 +448,26 @@ export class PushedFileKeeper implements PushedFiles {
     );
   }
 
-  /** Fetches the versions that a random member has and we lack. Returns whether it answered. */
+  /** Merges the table of a random member. Returns whether it answered. */
   async #compare(): Promise<boolean> {
     if (this.#isSavePending) this.#save();
     const table = await this.#options.fetchPeerTable();
-    for (const version of table?.versions ?? []) {
+    if (table !== undefined) this.merge(table);
+    return table !== undefined;
+  }
+
+  /** Knows the versions of another member from now on, and fetches those that we lack. */
+  merge({ from, versions }: PeerTable): void {
+    for (const version of versions) {
       const here = this.#stored.get(version.name);
       const isKept = here !== undefined && !isFromFuture(here);
       if (isKept && !isNewer(version, here)) {
         this.#fetchErrors.delete(version.name);
         // The other member may remember earlier versions that we do not.
         this.#stored.put(version);
+        this.#known.put(version);
       } else {
-        this.learn(version, [table?.from ?? ""]).catch((error) => {
+        this.learn(version, [from]).catch((error) => {
           const reason = errorDetails(error);
           this.#options.log(
             "WARN",
@@ -464,6 +476,5 @@ export class PushedFileKeeper implements PushedFiles {
         });
       }
     }
-    return table !== undefined;
   }
 }

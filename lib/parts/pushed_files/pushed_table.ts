@@ -45,6 +45,14 @@ export function isNewer(a: PushedVersion, b: PushedVersion): boolean {
   return a.sha256 === b.sha256 ? a.name > b.name : a.sha256 > b.sha256;
 }
 
+/** Whether a version was pushed after a staged one began, so that it ends the staging. */
+export function replaces(
+  pushed: Pick<Push, "pushedMs">,
+  staged: Pick<Push, "pushedMs">,
+): boolean {
+  return pushed.pushedMs >= staged.pushedMs;
+}
+
 export class PushedTable {
   readonly #versions = new Map<string, PushedVersion>();
 

@@ -61,13 +61,16 @@ export async function applyStagedConfig(
     while (rollout.hasLease(monotonicMs())) {
       if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
     }
-    if (files.unstage(version)) rollout.rolledBack();
+    if (!files.unstage(version)) return;
+    rollout.rolledBack();
+    // Its checks now test the previous version.
+    failure ??= "went back before its checks had passed";
   };
   const isUsed = files.hasPlugin(version.name);
   let failure = await files.stage(version, holders, stopSignal);
   if (failure === undefined) {
     followCommand().catch(reportError);
-    if (isUsed) failure = await verify();
+    if (isUsed) failure = await verify() ?? failure;
   }
   if (failure !== undefined) files.unstage(version);
   const text = isUsed ? "in use" : "has it";

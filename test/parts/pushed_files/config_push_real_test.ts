@@ -111,7 +111,10 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   const status =
     /\n {2}a {2}in use\n {2}b {2}refused it: sh: exit status 1: not b\n {2}c {2}in use\n$/;
   assert.equal(toAll.code, 1);
-  assert.match(toAll.stdout, status);
+  assert.match(
+    toAll.stdout.split("It is still the current version")[0] ?? "",
+    status,
+  );
   await hasStatus(fleet.cluster.at(0), 1, status);
   assert.ok(await hasContent(fleet.fileOf("b"), "two\n"));
 });

@@ -1,101 +1,17 @@
 /** `serf config push` in virtual time: with a canary, in waves, and back again. */
 
 import assert from "node:assert/strict";
-import type { Outcome } from "../../tools/run.ts";
+import { testVirtual } from "../../tools/virtual/cluster.ts";
 import {
-  outcomeOf,
-  type Settings,
-  testVirtual,
-  type VirtualCluster,
-  type VirtualMember,
-} from "../../tools/virtual/cluster.ts";
-import type { VirtualProcess } from "../../tools/virtual/process.ts";
-
-const FOLDER = "/tmp";
-const FILE = `${FOLDER}/app.conf`;
-const BODIES = "/var/lib/serf/bodies";
-
-/** For a member that only passes pushed files on. */
-const CARRIER: Settings = { bodies_dir: BODIES };
-/** For a member whose program logs each reload, and refuses a file with the member's name in it. */
-const USER = syncWith({ reload: ["reload"], verify: ["verify"] });
-/** Adds a check that fails while the file says "fatal". */
-const CHECKED: Settings = { checks: [{ name: "web", exec: ["health"] }] };
-
-/** For a member that writes the config `app` to `FILE`. */
-function syncWith(options: Settings): Settings {
-  return {
-    ...CARRIER,
-    plugins: [{ use: "config-sync", config: "app", file: FILE, ...options }],
-  };
-}
-
-/** Members that use the file. Commands run at the first one. */
-class Fleet {
-  readonly #loads = new Map<string, string>();
-  #pushCount = 0;
-
-  private constructor(private readonly cluster: VirtualCluster) {
-    cluster.install("reload", (_, { name }) => {
-      const text = this.fileOf(name);
-      if (text === undefined) return { code: 1, output: "no such file" };
-      this.#loads.set(name, this.loads(name) + text);
-      return 0;
-    });
-    cluster.install("verify", (_, { name }) => {
-      const output = this.fileOf(name) ?? "";
-      return output.split(/\s/).includes(name) ? { code: 1, output } : 0;
-    });
-    cluster.install(
-      "health",
-      (_, { name }) => this.fileOf(name) === "fatal\n" ? 2 : 0,
-    );
-  }
-
-  static async start(
-    cluster: VirtualCluster,
-    ...names: string[]
-  ): Promise<Fleet> {
-    const fleet = new Fleet(cluster);
-    await cluster.start(names, USER);
-    return fleet;
-  }
-
-  get first(): VirtualMember {
-    return this.cluster.members[0] as VirtualMember;
-  }
-
-  /** The content of a member's file; `undefined` if it has none. */
-  fileOf(name: string): string | undefined {
-    return this.cluster.at(name).disk.readText(FILE);
-  }
-
-  /** What the program of a member has loaded, in order. */
-  loads(name: string): string {
-    return this.#loads.get(name) ?? "";
-  }
-
-  startPush(text: string, ...flags: string[]): VirtualProcess {
-    const file = `/root/new${++this.#pushCount}`;
-    this.first.disk.writeText(file, text);
-    return this.first.spawn(
-      "config",
-      "push",
-      "-settle=0s",
-      ...flags,
-      "app",
-      file,
-    );
-  }
-
-  push(text: string, ...flags: string[]): Promise<Outcome> {
-    return outcomeOf(this.startPush(text, ...flags));
-  }
-
-  config(...args: string[]): Promise<Outcome> {
-    return this.first.serf("config", ...args);
-  }
-}
+  BODIES,
+  CARRIER,
+  CHECKED,
+  FILE,
+  Fleet,
+  FOLDER,
+  syncWith,
+  USER,
+} from "./fleet.ts";
 
 testVirtual(
   "a first push that is rejected restores the files that were there",
@@ -346,10 +262,9 @@ testVirtual(
     assert.equal(urgent.code, 0, urgent.stdout);
     const stopped = await slow;
     assert.equal(stopped.code, 1);
-    // The canary looks every 100 ms whether its plug-in is done, and the end may come before.
     assert.match(
       stopped.stdout,
-      /failed after \S+: (\w{12} was pushed later|another push ended it)/,
+      /Nothing was pushed, because \w{12} was pushed later/,
     );
     assert.equal(fleet.loads("a"), "one\ntwo\nfour\n");
     assert.equal(fleet.loads("b"), "one\nfour\n");

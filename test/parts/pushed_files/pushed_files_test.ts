@@ -192,8 +192,10 @@ for (
     ];
     const last = other(count);
     const refusal = /no room for 'c\d+': .* add -displace=app$/;
-    // An agent that has just joined goes by the tables of others.
-    assert.throws(() => keeper.checkCapacity(last, [], fitting), refusal);
+    // An agent that has just joined goes by the tables of others, before it has their files.
+    const joined = bench().keeper;
+    joined.merge({ from: "a", versions: fitting });
+    assert.throws(() => joined.checkCapacity(last, []), refusal);
     for (const each of fitting) {
       keeper.checkCapacity(each, []);
       await keeper.learn(each, ["a"]);

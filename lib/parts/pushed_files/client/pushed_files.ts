@@ -19,6 +19,7 @@ import {
 } from "../../../control/requests.ts";
 import { pushEventName } from "../file_reference.ts";
 import { FILES_TAG, type PushedStatus } from "../pushed_status.ts";
+import type { PushedVersion } from "../pushed_table.ts";
 import { CONFIG_STATUS_QUERY } from "../../query_definitions.ts";
 import type { RolloutPlan } from "../../rollout/messages.ts";
 import { queryMembers } from "../../query_members.ts";
@@ -62,6 +63,18 @@ export function absentFileReceivers(
   members: readonly RpcMember[],
 ): readonly string[] {
   return fileReceivers(members.filter((member) => !isAlive(member)));
+}
+
+/** Returns the absent members that may receive files, including those whose tags are unknown. */
+export async function absentMembers(
+  client: RpcClient,
+  all: readonly RpcMember[],
+): Promise<readonly string[]> {
+  const restored = await membersWithUnknownTags(client);
+  return [
+    ...absentFileReceivers(all),
+    ...restored.filter((name) => !all.some((each) => each.name === name)),
+  ];
 }
 
 export function isAlive({ status }: RpcMember): boolean {
@@ -113,6 +126,16 @@ export async function stagingMembers(
 /** Releases up to 0.2.2 reveal that they have no plug-in only once they have a version. */
 function mayUse({ isWanted, state, hasPlugin }: PushedStatus): boolean {
   return isWanted ?? !(state === "kept" && hasPlugin === false);
+}
+
+/** Whether one of these members says that its plug-ins use a staged version now. */
+export async function isTriedAt(
+  client: RpcClient,
+  { name, sha256 }: Pick<PushedVersion, "name" | "sha256">,
+  nodes: readonly string[],
+): Promise<boolean> {
+  return [...(await versionsAt(client, name, nodes, 3)).values()]
+    .some((status) => status.sha256 === sha256 && status.state === "used");
 }
 
 /**
@@ -250,9 +273,9 @@ export async function awaitUse(
   const versions = await client.call(configVersions, { name }).catch(() => []);
   const ourVersion = versions.find((each) => each.sha256 === sha256);
   const pushedMs = ourVersion?.pushedMs ?? 0;
-  const restored = await membersWithUnknownTags(client);
   // Live and absent members come from one list, or a returning member could be in neither.
   const all = await client.members();
+  const away = await absentMembers(client, all);
   const members = all.filter(isAlive);
   const answers = new Map<string, PushedStatus>();
   const startMs = monotonicMs();
@@ -286,10 +309,7 @@ export async function awaitUse(
         ? { ...each, state: "refused", problem }
         : each
     ),
-    away: [
-      ...absentFileReceivers(all),
-      ...restored.filter((name) => !all.some((each) => each.name === name)),
-    ],
+    away,
     successor: successorOf()?.sha256,
   };
 }

@@ -5,6 +5,7 @@ import { utf8Bytes, utf8Text } from "../../../kit/bytes.ts";
 import { groupsOf } from "../../../kit/name_groups.ts";
 import { monotonicMs, pause } from "../../../net/clock.ts";
 import { pushedNameOf } from "../../pushed_files/file_reference.ts";
+import type { PushedStatus } from "../../pushed_files/pushed_status.ts";
 import { ROLLOUT } from "../../query_definitions.ts";
 import type { RolloutAnswer, RolloutRequest } from "../messages.ts";
 import type { ViewMember } from "../../../views/member.ts";
@@ -109,6 +110,17 @@ export class ClientCluster {
       "../../pushed_files/client/pushed_files.ts"
     );
     await awaitRollback(this.client, pushedNameOf(this.name) ?? "", nodes);
+  }
+
+  /** Asks members which version of the staged config they have. Silent members are missing. */
+  async versionsAt(
+    nodes: readonly string[],
+  ): Promise<ReadonlyMap<string, PushedStatus>> {
+    const { versionsAt } = await import(
+      "../../pushed_files/client/pushed_files.ts"
+    );
+    const name = pushedNameOf(this.name) ?? "";
+    return await versionsAt(this.client, name, nodes, 3);
   }
 
   /** Sends a request, and waits a few seconds for the answers of the members in `options.of`. */

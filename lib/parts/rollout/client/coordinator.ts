@@ -103,6 +103,27 @@ export type RolloutTask =
     readonly expected?: ExpectedPlan;
   };
 
+/**
+ *     beginning ──▶ deploying ──▶ concluding ──▶ ended
+ *         └────────────┴──────────────┴──an error, or `interrupt`──▶ ended
+ */
+type Phase =
+  | { readonly is: "beginning" }
+  | {
+    /** `concluding` follows the last wave. A staged push is then pushed to all members. */
+    readonly is: "deploying" | "concluding";
+    /** Ends a settle time early. */
+    readonly stop: AbortController;
+    readonly stopRenewal: () => void;
+  }
+  | {
+    readonly is: "ended";
+    /** Why the command has not succeeded. */
+    readonly cause: Error | undefined;
+    /** Settles when a staged push is reverted, and the lease is released. */
+    readonly released: Promise<void>;
+  };
+
 /** Runs one rollout. After `run`, its getters describe the outcome, even if `run` has thrown. */
 export class RolloutCoordinator {
   /** The id of this command, under which it holds the lease. */
@@ -113,21 +134,11 @@ export class RolloutCoordinator {
   /** The members that remember rollouts, including those that this rollout does not select. */
   #recorders: readonly string[] = [];
   #id = "";
-  /** Aborted when `end` is called, so that no further step begins. */
-  readonly #ended = new AbortController();
-  /** Aborted when the lease is released, which stops its renewal. */
-  readonly #released = new AbortController();
-  #ending: Promise<void> | undefined;
-  /** Whether `conclude` is running, or has succeeded. */
-  #isConcluded = false;
+  #phase: Phase = { is: "beginning" };
   #rollout: Rollout | undefined;
   #traffic: RolloutTraffic | undefined;
   readonly #late: string[] = [];
   readonly #progressEvents = new ProgressEvents();
-  /** Why the command has not succeeded, for the members' timelines. */
-  #error: string | undefined = "Interrupted";
-  /** What has stopped the waves, or `conclude`. */
-  #cause: unknown;
   #hasSent = false;
   #missed: ReadonlyMap<string, string> = new Map();
   /** The statuses of members that had left, or no longer matched, when their turn came. */
@@ -186,52 +197,75 @@ export class RolloutCoordinator {
    */
   async run(
     task: RolloutTask,
-    conclude?: (plan: RolloutPlan) => Promise<void>,
+    conclude?: (rollout: Rollout) => Promise<void>,
   ): Promise<void> {
     const rollout = await this.#begin(task);
+    this.#requireRunning();
     this.#rollout = rollout;
     const { isForced = false, warn = () => {} } = this.options;
     const traffic = new RolloutTraffic(this.cluster, rollout, isForced, warn);
     this.#traffic = traffic;
+    const stop = new AbortController();
+    const stopRenewal = keepLease(this.cluster, this.#sender);
+    this.#phase = { is: "deploying", stop, stopRenewal };
+    let cause: Error | undefined;
     try {
-      this.#renewLease().catch(reportError);
       this.screen?.begun(rollout);
-      await this.#runWaves(rollout, traffic);
+      await this.#runWaves(rollout, traffic, stop.signal);
       this.#requireRunning();
-      this.#isConcluded = true;
-      await conclude?.(rollout.plan);
-      this.#error = undefined;
+      this.#phase = { is: "concluding", stop, stopRenewal };
+      await conclude?.(rollout);
     } catch (error) {
-      this.#isConcluded = false;
-      this.#error = (error as Error).message;
-      this.#cause = error;
-      throw error;
+      throw cause = error as Error;
     } finally {
-      await this.end();
+      // An abort, or a later push, has ended the staging on all members at once.
+      const reverts = cause !== undefined && !(cause instanceof AbortedError);
+      await this.#end(cause, reverts ? "revert" : "keep");
       // If the connection has ended, the step that it interrupted reports the error.
       this.#missed = await traffic.missed().catch(() => traffic.missedAtFirst);
     }
   }
 
   /**
-   * Releases the lease, so that other commands can begin or resume. Drained members whose handlers
-   * have not started get traffic again, and `run` begins no further step. An unfinished staged push
-   * is reverted first.
-   *
-   * @param isCancelled whether the members should forget the rollout, because nothing was deployed
+   * Ends the rollout from outside, as after Ctrl-C; `run` then begins no further step. Drained
+   * members whose handlers have not started get traffic again. A staged push is reverted, unless it
+   * is already being pushed to all members.
    */
-  end(isCancelled = false): Promise<void> {
-    this.#ended.abort();
-    return this.#ending ??= this.#revert().then(() =>
-      this.#release(isCancelled)
+  interrupt(): Promise<void> {
+    const reverts = this.#phase.is === "deploying";
+    return this.#end(
+      new RolloutError("Interrupted"),
+      reverts ? "revert" : "keep",
     );
+  }
+
+  /**
+   * Releases the lease, so that other commands can begin or resume. Only the first call counts.
+   *
+   * @param action whether a staged push is reverted first, or the members forget the rollout
+   */
+  #end(
+    cause: Error | undefined,
+    action: "keep" | "revert" | "forget",
+  ): Promise<void> {
+    const phase = this.#phase;
+    if (phase.is === "ended") return phase.released;
+    const release = async () => {
+      if (phase.is !== "beginning") {
+        phase.stop.abort();
+        if (action === "revert") await this.#revert();
+        phase.stopRenewal();
+      }
+      await this.#release(cause, action === "forget");
+    };
+    const released = release();
+    this.#phase = { is: "ended", cause, released };
+    return released;
   }
 
   async #revert(): Promise<void> {
     const [rollout, traffic] = [this.#rollout, this.#traffic];
     if (!rollout || !traffic || !pushedNameOf(rollout.plan.name)) return;
-    // An abort, or a later push, has ended the staging on all members at once.
-    if (this.#isConcluded || this.wasAborted) return;
     await revertInWaves(this.cluster, rollout, traffic, {
       by: this.#by,
       onWave: (nodes) => this.screen?.revertBegun(nodes),
@@ -240,14 +274,16 @@ export class RolloutCoordinator {
       .catch(() => {});
   }
 
-  async #release(isCancelled: boolean): Promise<void> {
-    this.#released.abort();
+  async #release(
+    cause: Error | undefined,
+    isCancelled: boolean,
+  ): Promise<void> {
     if (this.#id === "") return;
     const groups = this.#progressEvents.drain();
     // Send the last results with `end`, so that no timeline shows them after the end.
     const progress = {
       results: groups.pop() ?? [],
-      outcome: outcomeOf(this.#rollout, this.#error),
+      outcome: outcomeOf(this.#rollout, cause?.message),
     };
     await this.#announce(groups);
     const request = {
@@ -316,8 +352,7 @@ export class RolloutCoordinator {
       requireDeployable(plan, selected, answers);
       await this.#readStates(selected, answers, { isResumed, retries });
     } catch (error) {
-      this.#error = (error as Error).message;
-      await this.end(!isResumed);
+      await this.#end(error as Error, isResumed ? "keep" : "forget");
       throw error;
     }
     const unchecked = namesIn(this.#members, "waiting")
@@ -401,11 +436,15 @@ export class RolloutCoordinator {
 
   // --- Waves --------------------------------------------------------------------
 
-  async #runWaves(rollout: Rollout, traffic: RolloutTraffic): Promise<void> {
+  async #runWaves(
+    rollout: Rollout,
+    traffic: RolloutTraffic,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { members } = rollout;
     const waveEnd = new WaveEnd(this.cluster, rollout, traffic, {
       by: this.#by,
-      signal: this.#ended.signal,
+      signal,
       screen: this.screen,
       warn: (text) => this.options.warn?.(text),
       announce: () => this.#announce(),
@@ -650,9 +689,13 @@ export class RolloutCoordinator {
     return { id: this.#id, by: this.#by };
   }
 
-  /** @throws {RolloutError} if `end` was called while `run` was waiting, as after Ctrl-C */
+  get #cause(): Error | undefined {
+    return this.#phase.is === "ended" ? this.#phase.cause : undefined;
+  }
+
+  /** @throws {RolloutError} if `interrupt` was called while `run` was waiting */
   #requireRunning(): void {
-    if (this.#ended.signal.aborted) throw new RolloutError("Interrupted");
+    if (this.#phase.is === "ended") throw new RolloutError("Interrupted");
   }
 
   #inState(
@@ -697,20 +740,27 @@ export class RolloutCoordinator {
     } as const;
     return await this.cluster.ask(request, options);
   }
+}
 
-  /** Renews the lease until it is released. */
-  async #renewLease(): Promise<void> {
-    const { signal } = this.#released;
-    while (!signal.aborted) {
-      try {
-        await this.cluster.broadcast({ do: RENEW_LEASE, ...this.#sender });
-      } catch {
-        // The connection has ended, which also ends the rollout.
-        return;
-      }
-      await this.cluster.pause(LEASE_MS / 3, signal);
+/**
+ * Renews a command's lease every few seconds.
+ *
+ * @returns what stops that
+ */
+function keepLease(
+  cluster: RolloutCluster,
+  sender: { readonly id: string; readonly by: string },
+): () => void {
+  const stop = new AbortController();
+  const renew = async () => {
+    while (!stop.signal.aborted) {
+      // A busy agent may refuse one query. If the connection has ended, the next step fails too.
+      await cluster.broadcast({ do: RENEW_LEASE, ...sender }).catch(() => {});
+      await cluster.pause(LEASE_MS / 3, stop.signal);
     }
-  }
+  };
+  renew().catch(reportError);
+  return () => stop.abort();
 }
 
 /**

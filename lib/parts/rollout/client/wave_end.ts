@@ -4,9 +4,12 @@
  */
 
 import { shortList } from "../../../kit/visible.ts";
+import { replaces } from "../../pushed_files/pushed_table.ts";
+import { stagedConfigIn } from "../staged_config.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import { Rechecks } from "./rechecks.ts";
 import {
+  AbortedError,
   type MemberReport,
   namesIn,
   type Rollout,
@@ -89,6 +92,7 @@ export class WaveEnd {
         options.change(node, { state: "failed", text });
       }
     }
+    await this.#requireStagedFile(successful());
     const isExcused = (node: string) => members.get(node)?.verified === "some";
     // Agents of 0.2.3 do not report that an ignored check has recovered.
     const doubtful = [...new Set([...wave, ...rechecked.keys()])];
@@ -109,6 +113,27 @@ export class WaveEnd {
       options.change(node, { state: "failed", text });
     }
     if (!isStopped()) await traffic.awaitTrafficRestored(successful());
+  }
+
+  /**
+   * Fails the members of a staged push that do not say that they still have its file. Whether a lease
+   * has expired or an agent has restarted, their checks have then tested another file.
+   *
+   * @throws {AbortedError} if a member has a version that was pushed later
+   */
+  async #requireStagedFile(nodes: readonly string[]): Promise<void> {
+    const staged = stagedConfigIn(this.rollout.plan)?.version;
+    if (staged === undefined || nodes.length === 0) return;
+    const answers = await this.cluster.versionsAt(nodes);
+    for (const node of nodes) {
+      const { sha256, pushedMs = 0 } = answers.get(node) ?? {};
+      if (sha256 === staged.sha256) continue;
+      if (replaces({ pushedMs }, staged)) throw new AbortedError("Cancelled");
+      const text = answers.has(node)
+        ? "it no longer has the file"
+        : "it does not say that it still has the file";
+      this.options.change(node, { state: "failed", text });
+    }
   }
 
   /**

@@ -199,6 +199,7 @@ export class FakeCluster {
       withUnknownTags: () => Promise.resolve([]),
       recentlyLeft: (names) => alive(Promise.resolve(names)),
       awaitRollback: () => alive(clock.pause(500)),
+      versionsAt: () => Promise.resolve(new Map()),
       ask: (request, options) => alive(this.#ask(request, options)),
       broadcast: (request) =>
         alive(

@@ -66,6 +66,23 @@ const STRICT: RolloutPlan = {
   settleMs: 10_000,
 };
 
+Deno.test("a rollout keeps its lease although the agent has refused one renewal", async () => {
+  const cluster = new FakeCluster(1, 2, 0);
+  const connection = cluster.connect();
+  let renewals = 0;
+  const broadcast: typeof connection.broadcast = (request) =>
+    "results" in request || ++renewals > 1
+      ? connection.broadcast(request)
+      : Promise.reject(new Error("Too many queries are running"));
+  const work = new RolloutCoordinator({ ...connection, broadcast }).run({
+    kind: "new",
+    plan: { ...PLAN, batch: "1", settleMs: 60_000 },
+  });
+  await cluster.clock.run(work);
+  await work;
+  assert.ok(renewals > 10, `${renewals} renewals`);
+});
+
 Deno.test("a rollout deploys everybody once, a third at a time", async () => {
   const cluster = new FakeCluster(1, 28, 2);
   const { error, steering } = await finish(cluster, begin(PLAN));
@@ -241,7 +258,7 @@ Deno.test("killed and resumed at any time, nobody is deployed twice", async () =
       work.catch(() => {});
       await clock.run(work, clock.nowMs + random.below(40_000));
       // As Ctrl-C does it.
-      if (random.chance(0.3)) await clock.run(steering.end());
+      if (random.chance(0.3)) await clock.run(steering.interrupt());
       connection.kill();
       if (random.chance(0.3)) {
         cluster.restart(`n${random.below(9)}`);
