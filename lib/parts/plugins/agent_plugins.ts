@@ -189,7 +189,7 @@ export class AgentPlugins {
     const kept = new Map<string, RunningPlugin>();
     for (const old of before.get(true) ?? []) {
       kept.set(old.entry.name, old);
-      old.requestCycle();
+      old.handleReload();
     }
     // Old plug-ins stop first, because a new one may take over their file or process.
     await Promise.all(

@@ -10,10 +10,10 @@
  * goes into a directory of the agent. Without such a directory it is kept only in memory.
  */
 
-import { isOnlyWritable, targetOf } from "../../net/disk/atomic_file.ts";
-import { fileNameOf, pathIn } from "../../net/disk/paths.ts";
+import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { PluginError } from "./plugin.ts";
+import { basePaths, isRegularFile, type Places } from "./side_files.ts";
 import {
   type FileContent,
   readTargetBytes,
@@ -30,18 +30,15 @@ export interface Saved {
 
 /** The backup of one file. Calls of its methods must not overlap. */
 export class Backup {
-  readonly #file: string;
-  readonly #fallbackDirectory: string | undefined;
+  readonly #places: Places;
   #saved: Saved | undefined;
   /** Whether the disk has been searched for a backup from an earlier run of the agent. */
   #isLoaded = false;
   /** Where the current backup is on disk. */
   #path: string | undefined;
 
-  /** @param fallbackDirectory a directory of the agent that survives a restart */
-  constructor(file: string, fallbackDirectory: string | undefined) {
-    this.#file = file;
-    this.#fallbackDirectory = fallbackDirectory;
+  constructor(places: Places) {
+    this.#places = places;
   }
 
   /** Whether it is known that there is no backup. */
@@ -56,12 +53,10 @@ export class Backup {
    */
   async read(): Promise<Saved | undefined> {
     if (this.#isLoaded) return this.#saved;
-    for (const base of await this.#basePaths()) {
+    for (const base of await basePaths(this.#places)) {
       for (const kind of ["backup", "absent"] as const) {
         const path = siblingPath(base, kind);
-        // A link is not followed, because other users may write to the directory.
-        const found = await Deno.lstat(path).catch(() => undefined);
-        if (!found?.isFile) continue;
+        if (!await isRegularFile(path)) continue;
         const content = kind === "backup"
           ? await readTargetBytes(path)
           : undefined;
@@ -80,7 +75,7 @@ export class Backup {
    * @throws {PluginError} if the disk fails
    */
   async save(content: FileContent | undefined): Promise<void> {
-    const [target, fallback] = await this.#basePaths();
+    const [target, fallback] = await basePaths(this.#places);
     const write = async (base: string, like?: string): Promise<void> => {
       const path = siblingPath(
         base,
@@ -94,7 +89,7 @@ export class Backup {
     } catch (error) {
       const cause = (error as Error).cause ?? error;
       if (!isOnlyWritable(cause)) {
-        const text = fileErrorText("write", this.#file, cause);
+        const text = fileErrorText("write", this.#places.file, cause);
         throw new PluginError(text, { cause });
       }
       // A failure of the agent's own disk must not keep root from writing the file.
@@ -105,7 +100,7 @@ export class Backup {
 
   /** Renames the backup over the file. If this returns false, the caller must write the content. */
   async moveBack(): Promise<boolean> {
-    const [target] = await this.#basePaths();
+    const [target] = await basePaths(this.#places);
     const path = siblingPath(target, "backup");
     if (this.#saved === undefined || this.#path !== path) return false;
     return await Deno.rename(path, target).then(() => true, () => false);
@@ -122,24 +117,5 @@ export class Backup {
       if (!(error instanceof Deno.errors.NotFound)) return;
     }
     this.#path = undefined;
-  }
-
-  /**
-   * The paths from which the backup's name is derived: the file, then a name in the fallback
-   * directory.
-   */
-  async #basePaths(): Promise<
-    readonly [target: string, ...fallback: string[]]
-  > {
-    const target = await targetOf(this.#file).catch(() => this.#file);
-    if (this.#fallbackDirectory === undefined) return [target];
-    // Files in different directories may have the same name.
-    const name = new TextEncoder().encode(this.#file);
-    const digest = await crypto.subtle.digest("SHA-256", name);
-    const id = new Uint8Array(digest, 0, 8).toHex();
-    return [
-      target,
-      pathIn(this.#fallbackDirectory, `${fileNameOf(target)}.${id}`),
-    ];
   }
 }

@@ -10,7 +10,7 @@ import {
 } from "../../kit/options.ts";
 import { ANY_CONTENT, rootLine } from "./as_root.ts";
 import { runCommand } from "./command.ts";
-import type { FilePlugin, RootWrite } from "./plugin.ts";
+import { type FilePlugin, PluginError, type RootWrite } from "./plugin.ts";
 import { candidateOf } from "./target_file.ts";
 
 /** In the check command, this stands for the path of the candidate: the new, uninstalled file. */
@@ -45,6 +45,27 @@ export async function checkCandidate(
   candidate: string,
 ): Promise<void> {
   if (check !== undefined) await runCommand(commandFor(check, candidate));
+}
+
+/**
+ * Runs the reload command, if there is one.
+ *
+ * @throws {PluginError} if it fails. That is a refusal of the file, unless a check has accepted it:
+ * then the program may also be down
+ */
+export async function runReload(
+  { check, reload }: Readonly<Record<"check" | "reload", Command | undefined>>,
+): Promise<void> {
+  if (reload === undefined) return;
+  try {
+    await runCommand(reload);
+  } catch (cause) {
+    throw new PluginError((cause as Error).message, {
+      cause,
+      isRefusal: check === undefined,
+      mayBeRefusal: check !== undefined,
+    });
+  }
 }
 
 function commandFor(check: Command, candidate: string): Command {

@@ -12,6 +12,14 @@
  * restored, the error says so, and each later cycle tries again. With a staged push, the backup
  * stays until the version is pushed, and is restored if that is withdrawn.
  *
+ * `apply` may restart a service, so it runs only for a change, and a start of the agent is none. A
+ * mark on disk tells the next agent that a reload is still owed, and refusals are stored too
+ * (`side_files.ts`).
+ *
+ * If `apply` fails without saying whether the file or a stopped program is the cause, the old file
+ * is tried. If that works, the new file is refused. Otherwise the new file is put back, and the
+ * program reads it when it starts.
+ *
  * In the `live` mode, the running program gets the members first, and its file is written in the
  * background (`live_file.ts`). If the check refuses that file, the cycle goes on, and reports
  * the refusal separately.
@@ -26,11 +34,8 @@
 import type { ViewMember } from "../../views/member.ts";
 import { equalBytes } from "../../kit/bytes.ts";
 import { monotonicMs } from "../../net/clock.ts";
-import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
-import { ownWriteAdvice, writeAdvice } from "./access_advice.ts";
-import { listingStep, runAsRoot } from "./as_root.ts";
 import { Backup } from "./backup.ts";
-import { defaultRootWrite, rootWriteLine } from "./check_and_reload.ts";
+import { AccessError, installFile } from "./install_file.ts";
 import { lineDiff } from "./line_diff.ts";
 import { LiveFile } from "./live_file.ts";
 import {
@@ -42,6 +47,7 @@ import {
   type VerifyResult,
 } from "./plugin.ts";
 import { backoffMs } from "./schedule.ts";
+import { digestOf, PendingMark, Refusals } from "./side_files.ts";
 import {
   bytesOf,
   type FileContent,
@@ -50,7 +56,6 @@ import {
   removeTarget,
   runExclusive,
   type TargetOptions,
-  writeTarget,
 } from "./target_file.ts";
 
 export interface CycleOutcome {
@@ -73,6 +78,17 @@ export interface CycleOutcome {
   fileError?: Error | undefined;
   /** A summary of the change of the file; absent if the file is unchanged. */
   diff?: readonly string[] | undefined;
+  /** Set if the cycle has overwritten a change that somebody else made to the file. */
+  hasUndoneEdit?: boolean | undefined;
+}
+
+export interface CycleOptions {
+  /** Requests a cycle, because a write in the background has ended. */
+  readonly onWriteEnd?: () => void;
+  /** A directory of the agent that survives a restart, for the backup and the side files. */
+  readonly stateDirectory?: string | undefined;
+  /** The plug-in's options. Content that was refused with other options is tried again. */
+  readonly options?: object;
 }
 
 /** The content of the file after and before a cycle. `undefined` means that there is no file. */
@@ -94,9 +110,6 @@ interface WriteFailure {
   readonly untilMs: number;
 }
 
-/** Neither the agent nor root may write the file. */
-class AccessError extends PluginError {}
-
 export class Cycle {
   readonly #plugin: Plugin;
   /** The content of the file and the members after the last successful cycle. */
@@ -104,13 +117,24 @@ export class Cycle {
     | { text: FileContent | undefined; members: readonly ViewMember[] }
     | undefined;
   /**
-   * Whether the other program has read the current file. After a start this is unknown:
-   * the agent may have been killed between writing it and `apply`.
+   * Whether the other program has read the current file. It is unknown after a start if the
+   * previous agent had no place for a mark.
    */
   #phase: "unknown" | "changed" | "applied" = "unknown";
   #failure: WriteFailure | undefined;
   /** Absent unless the plug-in owns a whole file, and has a program that could refuse it. */
   readonly #backup: Backup | undefined;
+  /** Present if there is a backup. */
+  readonly #mark: PendingMark | undefined;
+  /** Present if the plug-in limits its attempts. */
+  readonly #refusals: Refusals | undefined;
+  readonly #optionsText: string;
+  /** Whether the side files of the previous agent have been read. */
+  #hasRecovered = false;
+  /** Whether the previous agent has left a reload undone, and this one has not yet tried it. */
+  #owesReload = false;
+  /** What the file contained when this plug-in last wrote it, or found it up to date. */
+  #lastWritten: FileContent | undefined;
   /** The content that `apply` refused, for as long as it is in the file and must be rolled back. */
   #refused: FileVersions | undefined;
   /** Whether this plug-in wrote the file. If not, a copy is kept when it is first replaced. */
@@ -121,23 +145,21 @@ export class Cycle {
   /** What a live plug-in has rendered last. */
   #rendered = "";
   /** The result of a background write that has ended since the last cycle. */
-  #endedWrite: Pick<CycleOutcome, "diff"> | undefined;
+  #endedWrite: Pick<CycleOutcome, "diff" | "hasUndoneEdit"> | undefined;
 
-  /**
-   * @param onWriteEnd requests a cycle, because a write in the background has ended
-   * @param fallbackDirectory holds the backup if the agent may not write next to the file
-   */
   constructor(
     plugin: Plugin,
-    onWriteEnd: () => void = () => {},
-    fallbackDirectory?: string,
+    { onWriteEnd = () => {}, stateDirectory, options = {} }: CycleOptions = {},
   ) {
     this.#plugin = plugin;
-    const ownsFile = plugin.mode === "ownFile" || plugin.mode === "pushedFile";
-    this.#backup = ownsFile && plugin.apply !== undefined
-      ? new Backup(plugin.file, fallbackDirectory)
-      : undefined;
     this.#onWriteEnd = onWriteEnd;
+    this.#optionsText = JSON.stringify(options);
+    const ownsFile = plugin.mode === "ownFile" || plugin.mode === "pushedFile";
+    if (!ownsFile || plugin.apply === undefined) return;
+    const places = { file: plugin.file, stateDirectory };
+    this.#backup = new Backup(places);
+    this.#mark = new PendingMark(places);
+    if (plugin.attemptsMax !== undefined) this.#refusals = new Refusals(places);
   }
 
   /** Whether the file has its last good content, and nothing that is staged or was refused. */
@@ -153,23 +175,26 @@ export class Cycle {
   /**
    * Runs one cycle. It never rejects; a failure is in the outcome. Calls must not overlap.
    *
-   * @param isWoken whether the plug-in itself asked for this cycle. Content that was refused is
-   * then retried without waiting for the backoff
+   * @param options.isWoken whether the plug-in itself asked for this cycle. Content that the check refused
+   * is then retried without waiting for the backoff
+   * @param options.forgetsRefusals whether content that was rolled back gets new attempts
    */
   async run(
     members: readonly ViewMember[],
-    isWoken = false,
+    { isWoken = false, forgetsRefusals = false } = {},
   ): Promise<CycleOutcome> {
     if (isWoken) this.#failure = undefined;
     const outcome: CycleOutcome = { isDone: false, hasApplied: false };
     const plugin = this.#plugin;
     try {
+      if (!this.#hasRecovered) await this.#recover();
+      if (forgetsRefusals) await this.#refusals?.clear();
       if (plugin.mode === "live") await this.#runLive(plugin, members, outcome);
       else await this.#run(members, outcome);
     } catch (error) {
       outcome.error = error;
       if (error instanceof AccessError) outcome.lacksAccess = true;
-      await this.#rollBack(outcome);
+      await this.#rollBack(members, outcome);
     }
     try {
       await plugin.afterCycle?.(members);
@@ -180,20 +205,76 @@ export class Cycle {
     return outcome;
   }
 
-  /** Restores the file if it has refused content. Adds a failure of that to the outcome. */
-  async #rollBack(outcome: CycleOutcome): Promise<void> {
+  /** Finds out what the previous agent has left undone. */
+  async #recover(): Promise<void> {
+    const { file } = this.#plugin;
+    if (file === undefined || this.#mark === undefined) return;
+    const saved = await this.#backup?.read();
+    // The file still equals its backup if the agent was killed during the check.
+    const isReplaced = saved !== undefined &&
+      !isSame(saved.content, await readTargetBytes(file));
+    if (!isReplaced) await this.#backup?.discard();
+    const isMarked = await this.#mark.load();
+    this.#owesReload = isMarked === true;
+    if (isMarked || isReplaced) this.#phase = "changed";
+    else if (isMarked === false) this.#phase = "applied";
+    await this.#refusals?.load();
+    this.#hasRecovered = true;
+  }
+
+  /**
+   * After a failure, restores the file if it has refused content, and reloads the old one. Adds a
+   * failure of the restore to the outcome.
+   */
+  async #rollBack(
+    members: readonly ViewMember[],
+    outcome: CycleOutcome,
+  ): Promise<void> {
     const plugin = this.#plugin;
+    if (plugin.mode === "noFile") return;
     const versions = this.#refused;
-    if (plugin.mode === "noFile" || versions === undefined) return;
+    if (versions === undefined) {
+      // The previous agent was killed between a restore and its reload.
+      if (this.#owesReload && this.hasGoodFile) await this.#reloadOld(members);
+      return;
+    }
+    const error = outcome.error as Error;
+    const isDoubtful = mayBeRefusal(error);
+    const isPushed = plugin.mode === "pushedFile";
+    const isFirstAttempt = outcome.diff !== undefined;
+    const recordRefusal = async () =>
+      await this.#refusals?.add(
+        await this.#keyOf(versions.text),
+        error.message,
+      );
+    if (isDoubtful) this.#refused = undefined;
+    // The user who pushed a file sees the refusal, and can push it again.
+    const isFinal = isPushed && outcome.hasApplied && !isDoubtful;
     try {
-      await runExclusive(plugin.file, () => this.#restore(plugin, versions));
+      await runExclusive(plugin.file, async () => {
+        const old = await this.#goodContent(plugin, versions.before);
+        const isGood = isSame(old, versions.text);
+        // The reload of a good file is retried, unless each retry would restart a running program.
+        if (isFinal && (!isGood || hasLoaded(error))) await recordRefusal();
+        if (isGood) return await this.#backup?.discard();
+        // A program that is being started must not miss its only file.
+        if (isDoubtful && old === undefined && !isFirstAttempt) return;
+        await this.#restore(plugin, old);
+        const worksWithOld = await this.#reloadOld(members);
+        if (isDoubtful && !worksWithOld) {
+          await this.#backup?.save(old);
+          return await this.#replace(plugin, versions.text ?? "");
+        }
+        outcome.diff = undefined;
+        // On a retry, the program may just have been started between the two reloads.
+        if (worksWithOld && isFirstAttempt && !isFinal) await recordRefusal();
+      });
       this.#refused = undefined;
-      outcome.diff = undefined;
     } catch (cause) {
+      if (isDoubtful) return;
       outcome.error = new PluginError(
         "The refused file is still in place, because the old one cannot be restored: " +
-          `${(cause as Error).message}. ` +
-          `Why it was refused: ${(outcome.error as Error).message}`,
+          `${(cause as Error).message}. Why it was refused: ${error.message}`,
         { cause },
       );
     }
@@ -206,7 +287,8 @@ export class Cycle {
     const plugin = this.#plugin;
     const versions: FileVersions = plugin.mode === "noFile"
       ? {}
-      : await runExclusive(plugin.file, () => this.#write(plugin, members))
+      : await runExclusive(plugin.file, () =>
+        this.#write(plugin, members, outcome))
         .catch(async (error) => {
           await this.#noteWithdrawnFile();
           throw error;
@@ -217,22 +299,20 @@ export class Cycle {
       this.#phase = "changed";
       this.#refused = undefined;
     }
-    // A backup from an earlier run of the agent shows that the other program has not accepted the
-    // file yet.
-    if (this.#phase === "unknown" && await this.#backup?.read()) {
-      this.#phase = "changed";
-    }
+    this.#owesReload = false;
     try {
       await this.#applyAndVerify(members, outcome);
     } catch (error) {
-      if (isRefusal(error)) this.#refused ??= versions;
+      if (isRefusal(error) || mayBeRefusal(error)) this.#refused ??= versions;
       throw error;
     }
+    await this.#mark?.clear();
     this.#refused = undefined;
     outcome.isDone = true;
     if (plugin.mode === "pushedFile" && plugin.isStaged()) return;
     this.#good = { text, members };
     await this.#backup?.discard();
+    await this.#refusals?.clear();
   }
 
   /**
@@ -250,8 +330,9 @@ export class Cycle {
     const before = await file.read();
     const ended = this.#endedWrite;
     this.#endedWrite = undefined;
-    outcome.diff = ended?.diff;
+    Object.assign(outcome, ended);
     const text = plugin.render(members, before);
+    if (text === before) this.#lastWritten = text;
     if (text !== this.#rendered) this.#phase = "changed";
     this.#rendered = text;
     const failure = this.#failureOf(text);
@@ -273,16 +354,17 @@ export class Cycle {
   #startWrite(plugin: LivePlugin, file: LiveFile): void {
     let text = this.#rendered;
     let diff: readonly string[] | undefined;
+    let hasUndoneEdit: boolean | undefined;
     file.startWrite(async (before) => {
       // While this write waited for its turn, the members or other blocks may have changed.
       text = plugin.renderAgain(before);
       if (text === before) return text;
-      await this.#replaceChecked(plugin, text, before);
+      hasUndoneEdit = await this.#replaceChecked(plugin, text, before);
       diff = lineDiff(before, text);
       return text;
     }, (error) => {
       if (error !== undefined) this.#recordFailure(text, error as Error);
-      this.#endedWrite = { diff };
+      this.#endedWrite = { diff, hasUndoneEdit };
       this.#onWriteEnd();
     });
   }
@@ -315,6 +397,7 @@ export class Cycle {
   async #write(
     plugin: FilePlugin,
     members: readonly ViewMember[],
+    outcome: CycleOutcome,
   ): Promise<FileVersions> {
     const { file } = plugin;
     let before: FileContent | undefined;
@@ -326,8 +409,12 @@ export class Cycle {
       before = await readTarget(file);
       text = contentFor(plugin, members, before);
     }
+    // Refused content may be in use by now: it was restored, or installed by hand.
+    const isInUse = isSame(text, before) && this.#phase === "applied";
+    if (!isInUse) await this.#throwIfRefused(text);
     if (isSame(text, before)) {
       this.#isOwnFile = true;
+      this.#lastWritten = text;
       return { text, before };
     }
     const failure = this.#failureOf(text);
@@ -338,9 +425,10 @@ export class Cycle {
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
       await backup?.save(this.#good?.text ?? before);
-      await this.#replaceChecked(plugin, text, before);
+      outcome.hasUndoneEdit = await this.#replaceChecked(plugin, text, before);
       return { text, before };
     } catch (error) {
+      if (this.#phase !== "changed") await this.#mark?.clear();
       await backup?.discard();
       if (error instanceof PluginError) this.#recordFailure(text, error);
       throw error;
@@ -357,6 +445,25 @@ export class Cycle {
     this.#refused ??= { text: await readTargetBytes(plugin.file) };
   }
 
+  /** @throws {PluginError} with the last reason, if this content has used up its attempts */
+  async #throwIfRefused(text: FileContent): Promise<void> {
+    if (this.#refusals === undefined || this.#refusals.isEmpty) return;
+    const reasons = this.#refusals.reasonsFor(await this.#keyOf(text));
+    const { attemptsMax = Infinity } = this.#plugin as FilePlugin;
+    if (reasons.length >= attemptsMax) {
+      throw new PluginError(`${reasons.at(-1)}`);
+    }
+  }
+
+  /** Identifies the content of this cycle among the refusals. */
+  async #keyOf(text: FileContent = ""): Promise<string> {
+    const plugin = this.#plugin;
+    const id = plugin.mode === "pushedFile"
+      ? plugin.pushId()
+      : await digestOf(text);
+    return await digestOf(`${id} ${this.#optionsText}`);
+  }
+
   /** The earlier failure to write exactly this content, if there was one. */
   #failureOf(text: FileContent): WriteFailure | undefined {
     return isSame(this.#failure?.text, text) ? this.#failure : undefined;
@@ -369,13 +476,20 @@ export class Cycle {
     this.#failure = { text, error, count, untilMs };
   }
 
-  /** @param before the content from which `text` was rendered */
+  /**
+   * @param before the content from which `text` was rendered
+   * @returns whether it has overwritten somebody's change
+   */
   async #replaceChecked(
     plugin: FilePlugin,
     text: FileContent,
     before: FileContent | undefined,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { file, blockName } = plugin;
+    const last = this.#lastWritten;
+    // Others may edit a shared file outside of the block, and such an edit is part of `text`.
+    const undoesEdit = last !== undefined && !isSame(before, last) &&
+      (blockName === undefined || isSame(text, last));
     await this.#replace(plugin, text, async (candidate) => {
       await plugin.check?.(candidate);
       // People edit shared files too. The next cycle renders the block into their version.
@@ -385,71 +499,74 @@ export class Cycle {
     });
     this.#failure = undefined;
     this.#isOwnFile = true;
+    return undoesEdit;
   }
 
-  /**
-   * Replaces the file. If the agent lacks the permission, it asks root to do it.
-   *
-   * @throws {PluginError} if that fails; the old file is then unchanged
-   */
+  /** @throws {PluginError} if it fails; the old file is then unchanged */
   async #replace(
     plugin: FilePlugin,
     content: FileContent,
     check?: TargetOptions["check"],
   ): Promise<void> {
-    const { file } = plugin;
-    try {
-      await writeTarget(file, content, {
-        mode: plugin.mode === "pushedFile" ? plugin.fileMode : undefined,
-        keepsOld: plugin.blockName === undefined && !this.#isOwnFile,
-        check,
-      });
-    } catch (error) {
-      // Root is asked only if the file's permissions, or the systemd unit, forbid the write.
-      if (!(error instanceof PluginError && isOnlyWritable(error.cause))) {
-        throw error;
-      }
-      const root = plugin.rootWrite ?? defaultRootWrite(file);
-      const { code, output } = await runAsRoot(["write", ...root.check], {
-        content: bytesOf(content),
-      });
-      if (code === 0) return;
-      if (code === undefined && output === "") {
-        throw new AccessError(
-          `${error.message}. ${await adviceAfterRefusal(plugin, error.cause)}`,
-          { cause: error },
-        );
-      }
-      const text = root.reasonIn?.(output) ??
-        `${output || root.check.join(" ")}: exit status ${code}`;
-      throw new PluginError(text, { cause: error });
-    }
+    await installFile(plugin, content, {
+      check,
+      keepsOld: plugin.blockName === undefined && !this.#isOwnFile,
+      beforeChange: () => this.#mark?.set(),
+    });
+    this.#lastWritten = content;
   }
 
-  /** Puts the last good content back, so that the other program can restart. */
+  /**
+   * The last content that the other program has accepted; `undefined` if there was no file.
+   *
+   * @param before the content before the refused change
+   */
+  async #goodContent(
+    plugin: FilePlugin,
+    before: FileContent | undefined,
+  ): Promise<FileContent | undefined> {
+    const saved = await this.#backup?.read();
+    if (saved !== undefined) return saved.content;
+    if (this.#good === undefined) return before;
+    return plugin.mode === "ownFile" || plugin.mode === "pushedFile"
+      ? this.#good.text
+      // Only our block is restored, because others may have changed the remainder.
+      : plugin.render(this.#good.members, await readTarget(plugin.file));
+  }
+
   async #restore(
     plugin: FilePlugin,
-    { text: refused, before }: FileVersions,
+    old: FileContent | undefined,
   ): Promise<void> {
-    const { file } = plugin;
-    const good = this.#good;
-    const saved = await this.#backup?.read();
-    const text = saved !== undefined
-      ? saved.content
-      : good === undefined
-      ? before
-      : plugin.mode === "ownFile" || plugin.mode === "pushedFile"
-      ? good.text
-      // Only our block is restored, because others may have changed the remainder.
-      : plugin.render(good.members, await readTarget(file));
-    if (isSame(text, refused)) return;
-    if (text === undefined) await removeTarget(file);
-    else if (!await this.#backup?.moveBack()) await this.#replace(plugin, text);
+    await this.#mark?.set();
+    if (old === undefined) await removeTarget(plugin.file);
+    else if (!await this.#backup?.moveBack()) await this.#replace(plugin, old);
+    this.#lastWritten = old;
+    this.#phase = "changed";
     await this.#backup?.discard();
-    // The refused content may have stopped the program. If it did not, `apply` does no harm.
-    const isPushed = plugin.mode === "pushedFile";
-    const members = good?.members ?? (isPushed ? [] : undefined);
-    if (members !== undefined) await plugin.apply?.(members).catch(() => {});
+  }
+
+  /**
+   * Calls `apply` for a restored file, because the refused content may have stopped the program.
+   *
+   * @returns whether the program has loaded it
+   */
+  async #reloadOld(current: readonly ViewMember[]): Promise<boolean> {
+    this.#owesReload = false;
+    // A plug-in that only runs the user's commands does not need the members of the old file.
+    const runsCommands = this.#refusals !== undefined;
+    const members = this.#good?.members ?? (runsCommands ? current : undefined);
+    try {
+      if (members === undefined) return false;
+      await this.#plugin.apply?.(members);
+      this.#phase = "applied";
+      return true;
+    } catch (error) {
+      return hasLoaded(error);
+    } finally {
+      // One attempt is enough. Otherwise each start of the agent would repeat it.
+      await this.#mark?.clear();
+    }
   }
 }
 
@@ -457,25 +574,20 @@ function isRefusal(error: unknown): boolean {
   return error instanceof PluginError && error.isRefusal;
 }
 
+function mayBeRefusal(error: unknown): boolean {
+  return error instanceof PluginError && error.mayBeRefusal;
+}
+
+function hasLoaded(error: unknown): boolean {
+  return error instanceof PluginError && error.hasLoaded;
+}
+
 function isSame(
   a: FileContent | undefined,
   b: FileContent | undefined,
 ): boolean {
-  return a instanceof Uint8Array && b instanceof Uint8Array
-    ? equalBytes(a, b)
-    : a === b;
-}
-
-/** The advice after root has not written a file, and has given no reason. */
-async function adviceAfterRefusal(
-  plugin: FilePlugin,
-  error: unknown,
-): Promise<string> {
-  const advice = await writeAdvice(plugin, error);
-  if (advice !== undefined) return advice;
-  // Nothing seems to be missing, so the agent cannot read the root command allowlist.
-  const line = rootWriteLine(plugin);
-  return line !== undefined && plugin.rootWrite?.hasOnlyServers
-    ? `To let root write it, ${listingStep(line)}`
-    : await ownWriteAdvice(plugin, error);
+  if (a === undefined || b === undefined) return a === b;
+  return typeof a === "string" && typeof b === "string"
+    ? a === b
+    : equalBytes(bytesOf(a), bytesOf(b));
 }

@@ -99,6 +99,8 @@ export interface PushedFile {
   /** Digest of the content, 64 hexadecimal digits. */
   readonly sha256: string;
   readonly content: Uint8Array;
+  /** When it was pushed, ms. Another push of the same content has another time. */
+  readonly pushedMs: number;
   /** Whether the version is only being tried, and may be withdrawn. */
   readonly isStaged: boolean;
 }
@@ -214,6 +216,8 @@ export interface PushedFilePlugin extends BasePlugin, WritesFile {
   content(): Promise<Uint8Array>;
   /** Whether the last content may be withdrawn, so that the file's backup must be kept. */
   isStaged(): boolean;
+  /** Identifies the push of the last content. Each push gets its own attempts. */
+  pushId(): string;
   /**
    * Called after each cycle.
    *
@@ -299,6 +303,11 @@ interface WritesFile {
    * @throws {PluginError} with the program's own message
    */
   check?(candidate: string): Promise<unknown>;
+  /**
+   * How often the same content is installed and rolled back, for an `apply` that may restart a
+   * service. There is no limit by default.
+   */
+  readonly attemptsMax?: number;
   /** How root writes the file if the agent may not. The default is `defaultRootWrite`. */
   readonly rootWrite?: RootWrite;
 }
@@ -325,13 +334,22 @@ export class PluginError extends Error {
    * when it starts.
    */
   readonly isRefusal: boolean;
+  /** Set by `apply` if it cannot tell a refusal from a program that is down. The host finds out. */
+  readonly mayBeRefusal: boolean;
+  /** Set by `apply` if the reload has succeeded, and only a later test has failed. */
+  readonly hasLoaded: boolean;
 
   constructor(
     message: string,
-    options: ErrorOptions & { readonly isRefusal?: boolean } = {},
+    options:
+      & ErrorOptions
+      & Partial<Pick<PluginError, "isRefusal" | "mayBeRefusal" | "hasLoaded">> =
+        {},
   ) {
     super(message, options);
     this.isRefusal = options.isRefusal ?? false;
+    this.mayBeRefusal = options.mayBeRefusal ?? false;
+    this.hasLoaded = options.hasLoaded ?? false;
   }
 }
 

@@ -76,6 +76,8 @@ export class RunningPlugin {
   #running: Promise<void> | undefined;
   /** Whether the plug-in called `wake`, so that the next cycle retries refused content at once. */
   #isWoken = false;
+  /** Whether the next cycle gives content that was rolled back new attempts. */
+  #forgetsRefusals = false;
   /** The index of the view and the members that the last successful cycle applied. */
   #syncedView: Pick<Published, "index" | "members"> | undefined;
   #lastOutcome: CycleOutcome = { isDone: false, hasApplied: false };
@@ -125,11 +127,11 @@ export class RunningPlugin {
     this.#memory = memory;
     this.#listing = this.#readView();
     this.#emptyListGuard = new EmptyListGuard(entry.plugin);
-    this.#cycle = new Cycle(
-      this.#plugin,
-      () => this.requestCycle(),
-      host.stateDirectory,
-    );
+    this.#cycle = new Cycle(this.#plugin, {
+      onWriteEnd: () => this.requestCycle(),
+      stateDirectory: host.stateDirectory,
+      options: entry.options,
+    });
     this.#schedule = new Schedule(this.#plugin, monotonicMs());
     if (this.#followsMembers) {
       host.view.subscribe(() => {
@@ -331,6 +333,13 @@ export class RunningPlugin {
     }
   }
 
+  /** Runs a cycle soon, because the operator may have edited a template or fixed a program. */
+  handleReload(): void {
+    // A pushed file is tried again by another push.
+    this.#forgetsRefusals = this.#followsMembers;
+    this.requestCycle();
+  }
+
   /** Runs a cycle soon, because the members or a file that the plug-in reads may have changed. */
   requestCycle(): void {
     if (this.#isClosed) return;
@@ -371,7 +380,12 @@ export class RunningPlugin {
       () => this.#fail(new PluginError("Still waiting for an answer")),
       STUCK_MS,
     );
-    const outcome = await this.#cycle.run(members, isWoken);
+    const forgetsRefusals = this.#forgetsRefusals;
+    this.#forgetsRefusals = false;
+    const outcome = await this.#cycle.run(members, {
+      isWoken,
+      forgetsRefusals,
+    });
     clearTimeout(stuck);
     // Waiting for a background write is not a failure, and must not delay the next change.
     const isDone = outcome.error === undefined;
@@ -402,6 +416,9 @@ export class RunningPlugin {
     if (diff !== undefined || hasHandedOver) {
       changes.add();
       this.#lastChange = { at: timeText(wallMs()), diff: diff ?? [] };
+    }
+    if (outcome.hasUndoneEdit) {
+      log("WARN", `Undid a local change of ${this.#plugin.file}`);
     }
     if (error !== undefined) {
       failures.add();

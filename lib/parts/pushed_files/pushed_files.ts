@@ -336,10 +336,10 @@ export class PushedFileKeeper implements PushedFiles {
     const isStaged = this.#staged.has(name);
     const version = this.#staged.get(name) ?? this.#stored.get(name);
     if (version === undefined) return undefined;
-    const { sha256 } = version;
+    const { sha256, pushedMs } = version;
     const { store } = this.#options;
     const content = await store.read(sha256);
-    if (content !== undefined) return { sha256, content, isStaged };
+    if (content !== undefined) return { sha256, content, pushedMs, isStaged };
     // If the file has vanished from the disk, the next comparison fetches it again.
     if (!store.has(sha256)) this.#stored.remove(version);
     return undefined;

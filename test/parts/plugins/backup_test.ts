@@ -109,8 +109,9 @@ Deno.test(
     using spare = tempFolder();
     const file = `${disk.path}/app`;
     remount(disk.path, "ro");
-    await new Backup(file, spare.path).save("good");
-    const afterRestart = new Backup(file, spare.path);
+    const places = { file, stateDirectory: spare.path };
+    await new Backup(places).save("good");
+    const afterRestart = new Backup(places);
     const saved = await afterRestart.read();
     assert.deepEqual(saved, { content: new TextEncoder().encode("good") });
     assert.equal(await afterRestart.moveBack(), false);

@@ -67,6 +67,7 @@ Deno.test("a restarted agent completes what a killed one has begun", async () =>
   const target = new Target();
   // Killed between the rename and the reload.
   await Deno.writeTextFile(target.file, "a b ");
+  await Deno.writeTextFile(`${target.folder}/.members.serf.backup`, "a ");
   await using plugin = await PluginBench.start(target.entry(), [A, B]);
   await plugin.inStep();
   assert.equal(target.served, "a b ");

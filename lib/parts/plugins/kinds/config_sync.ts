@@ -7,10 +7,11 @@
  *              old file stays       old file restored, and reloaded
  *
  * `serf config status` shows the outcome. A version that was rolled back is not retried unless it
- * is pushed again, because each attempt disturbs the other program. If no version has been pushed,
- * the file stays as it is and the plug-in is not in sync.
+ * is pushed again, not even by the next agent, because each attempt disturbs the other program. If
+ * no version has been pushed, the file stays as it is and the plug-in is not in sync.
  */
 
+import { wallMs } from "../../../net/clock.ts";
 import { ANY_CONTENT } from "../as_root.ts";
 import {
   CHECK,
@@ -18,6 +19,7 @@ import {
   checkWarnings,
   RELOAD,
   rootCheckOf,
+  runReload,
 } from "../check_and_reload.ts";
 import { runCommand } from "../command.ts";
 import {
@@ -67,32 +69,23 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let isStaged = false;
     /** The error of a cycle that only lacks a version. */
     let absenceText = "";
-    /**
-     * Whether this cycle installs the version. If not, a failure may only mean that the program is
-     * down.
-     */
-    let isNew = false;
+    let pushId = "";
     /** Why the last `apply` failed. Without a version, that was after the old file was restored. */
     let applyProblem: string | undefined;
-    /** The version that was rolled back last, and why. */
-    let refused: { sha256: string; error: PluginError } | undefined;
+    /** Differs for each staging, because a push that is staged again may have the same time. */
+    let wakes = 0;
+    const openedMs = wallMs();
     const subscription = pushedFiles?.subscribe(config, () => {
-      // A user who pushes the same version again may have fixed the cause of the refusal.
-      refused = undefined;
+      wakes++;
       wake();
     });
-    /** Runs a command. With `isRefusal`, a failure blames the new content and causes a rollback. */
-    const run = async (command: readonly string[], isRefusal: boolean) => {
+    const runVerify = async (): Promise<void> => {
+      if (verify === undefined) return;
       try {
-        await runCommand(command);
+        await runCommand(verify);
       } catch (cause) {
-        const { message } = cause as Error;
-        applyProblem = message;
-        const error = new PluginError(message, { cause, isRefusal });
-        if (isRefusal && isNew && sha256 !== undefined) {
-          refused ??= { sha256, error };
-        }
-        throw error;
+        const options = { cause, isRefusal: true, hasLoaded: true };
+        throw new PluginError((cause as Error).message, options);
       }
     };
     return {
@@ -113,25 +106,29 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         const pushed = await pushedFiles.read(config);
         sha256 = pushed?.sha256;
         isStaged = pushed?.isStaged ?? false;
-        isNew = false;
-        if (refused?.sha256 !== sha256) refused = undefined;
-        if (refused !== undefined) throw refused.error;
+        const when = isStaged ? `${openedMs} ${wakes}` : pushed?.pushedMs;
+        pushId = `${sha256} ${when}`;
         if (pushed !== undefined) return pushed.content;
         absenceText = pushedFiles.absenceText(config);
         throw new PluginError(absenceText);
       },
       isStaged: () => isStaged,
+      pushId: () => pushId,
+      attemptsMax: 1,
       async check(candidate) {
-        isNew = true;
         applyProblem = undefined;
         await checkCandidate(check, candidate);
       },
       /** Reloads and tests the program. The host also calls this after a rollback. */
       async apply() {
         applyProblem = undefined;
-        // If a check has accepted the content, a failed reload only means that the program is down.
-        if (reload !== undefined) await run(reload, check === undefined);
-        if (verify !== undefined) await run(verify, true);
+        try {
+          await runReload({ check, reload });
+          await runVerify();
+        } catch (error) {
+          applyProblem = (error as Error).message;
+          throw error;
+        }
       },
       onCycleEnd(problem, hasGoodFile) {
         subscription?.report(

@@ -27,8 +27,8 @@ import {
   checkWarnings,
   RELOAD,
   rootCheckOf,
+  runReload,
 } from "../check_and_reload.ts";
-import { runCommand } from "../command.ts";
 import { type EscapeFormat, ESCAPES } from "../escape.ts";
 import {
   durationOption,
@@ -182,16 +182,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         );
       },
       check: (candidate) => checkCandidate(check, candidate),
-      async apply() {
-        if (reload === undefined) return;
-        try {
-          await runCommand(reload);
-        } catch (cause) {
-          // Without a check, the new content may be the cause, so it is rolled back.
-          const isRefusal = check === undefined;
-          throw new PluginError((cause as Error).message, { cause, isRefusal });
-        }
-      },
+      apply: () => runReload({ check, reload }),
+      // A reload that fails once by accident must not leave an old list in place.
+      attemptsMax: 2,
     };
   },
 };

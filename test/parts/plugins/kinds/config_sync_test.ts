@@ -20,6 +20,7 @@ class Bench implements AsyncDisposable, PushedFiles {
   plugin: PluginBench | undefined;
   #listener = () => {};
   #version = 0;
+  #pushes = 0;
   #content: Uint8Array | undefined;
 
   static async start(
@@ -44,7 +45,10 @@ class Bench implements AsyncDisposable, PushedFiles {
   read() {
     const sha256 = String(this.#version);
     const content = this.#content;
-    return Promise.resolve(content && { sha256, content, isStaged: false });
+    const pushedMs = this.#pushes;
+    return Promise.resolve(
+      content && { sha256, content, pushedMs, isStaged: false },
+    );
   }
 
   absenceText(name: string): string {
@@ -75,6 +79,7 @@ class Bench implements AsyncDisposable, PushedFiles {
   /** Pushes the same content again. */
   pushAgain(): void {
     this.reports.length = 0;
+    this.#pushes++;
     this.#listener();
   }
 

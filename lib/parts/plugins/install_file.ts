@@ -1,0 +1,75 @@
+/** Puts content into a plug-in's file: as the agent if it may, and otherwise as root. */
+
+import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
+import { ownWriteAdvice, writeAdvice } from "./access_advice.ts";
+import { listingStep, runAsRoot } from "./as_root.ts";
+import { defaultRootWrite, rootWriteLine } from "./check_and_reload.ts";
+import { type FilePlugin, PluginError } from "./plugin.ts";
+import {
+  bytesOf,
+  type FileContent,
+  type TargetOptions,
+  writeTarget,
+} from "./target_file.ts";
+
+/** Neither the agent nor root may write the file. */
+export class AccessError extends PluginError {}
+
+export interface InstallOptions
+  extends Pick<TargetOptions, "check" | "keepsOld"> {
+  /** Called after the agent's check, when the file is about to change. It may be called twice. */
+  readonly beforeChange: () => Promise<void> | undefined;
+}
+
+/** @throws {PluginError} if it fails; the old file is then unchanged */
+export async function installFile(
+  plugin: FilePlugin,
+  content: FileContent,
+  { check, keepsOld = false, beforeChange }: InstallOptions,
+): Promise<void> {
+  const { file } = plugin;
+  try {
+    await writeTarget(file, content, {
+      mode: plugin.mode === "pushedFile" ? plugin.fileMode : undefined,
+      keepsOld,
+      async check(candidate) {
+        await check?.(candidate);
+        await beforeChange();
+      },
+    });
+  } catch (error) {
+    // Root is asked only if the file's permissions, or the systemd unit, forbid the write.
+    if (!(error instanceof PluginError && isOnlyWritable(error.cause))) {
+      throw error;
+    }
+    await beforeChange();
+    const root = plugin.rootWrite ?? defaultRootWrite(file);
+    const { code, output } = await runAsRoot(["write", ...root.check], {
+      content: bytesOf(content),
+    });
+    if (code === 0) return;
+    if (code === undefined && output === "") {
+      throw new AccessError(
+        `${error.message}. ${await adviceAfterRefusal(plugin, error.cause)}`,
+        { cause: error },
+      );
+    }
+    const text = root.reasonIn?.(output) ??
+      `${output || root.check.join(" ")}: exit status ${code}`;
+    throw new PluginError(text, { cause: error });
+  }
+}
+
+/** The advice after root has not written a file, and has given no reason. */
+async function adviceAfterRefusal(
+  plugin: FilePlugin,
+  error: unknown,
+): Promise<string> {
+  const advice = await writeAdvice(plugin, error);
+  if (advice !== undefined) return advice;
+  // Nothing seems to be missing, so the agent cannot read the root command allowlist.
+  const line = rootWriteLine(plugin);
+  return line !== undefined && plugin.rootWrite?.hasOnlyServers
+    ? `To let root write it, ${listingStep(line)}`
+    : await ownWriteAdvice(plugin, error);
+}
