@@ -7,7 +7,9 @@ import {
   type RpcReloadReport,
   type RpcSeedsReport,
 } from "../control/protocol.ts";
-import type { RestartNotes } from "../parts/part.ts";
+import type { RestartNotes, UnhandledEvent } from "../parts/part.ts";
+import type { SerfEvent } from "../serf/event.ts";
+import type { EventMemory } from "../serf/user_events.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
@@ -20,6 +22,8 @@ export interface AgentProcess {
   readonly warnings: readonly string[];
   /** Absent unless this start is a planned restart. */
   readonly restartNotes?: RestartNotes | undefined;
+  /** Returns the events that a planned restart has handed over, once. */
+  takeEvents?(): HandedOverEvents | undefined;
   /** The metrics of the last minute. Names that the caller has no permission to see are masked. */
   recentMetrics(permissions?: Permissions): RpcMetricsReport;
   /** The state of each seed; `undefined` until the agent begins to join. */
@@ -55,3 +59,10 @@ export const NO_PROCESS: AgentProcess = {
   adoptKeys() {},
   freeMemory() {},
 };
+
+/** The events in the note of a planned restart. */
+export interface HandedOverEvents {
+  readonly memory: EventMemory | undefined;
+  readonly unhandled: readonly UnhandledEvent[];
+  readonly awaitingFiles: readonly SerfEvent[];
+}

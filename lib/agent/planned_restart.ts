@@ -1,7 +1,8 @@
 /**
  * A planned restart: the agent exits without a leave, and its successor continues as the same member.
  *
- *     SIGSTKFLT ──▶ close the watch connections ──▶ answer crash checks ──▶ write the note ──▶ exit 0
+ *     SIGSTKFLT ──▶ close the watch connections ──▶ answer crash checks ──▶ running scripts end
+ *         │                                    exit 0 ◀── write the note ◀── stop the node ◀──┘
  *         └── the settings now describe another member ──▶ leave
  *
  * No other member needs to know. Only a neighbour whose watch connection has just closed may declare
@@ -9,14 +10,29 @@
  *
  * The *note* has what the parts hand over, so that the successor starts with the same tags. It lies
  * in systemd's `RUNTIME_DIRECTORY`, which survives only a restart, so it needs no age.
+ *
+ * The note also has the events, so that each runs once, even if all members restart together:
+ *
+ * | At the exit, an event is                  | The successor                                       |
+ * | ----------------------------------------- | --------------------------------------------------- |
+ * | done, or its script runs                  | knows it as a duplicate, and offers it to others    |
+ * | held for order or coalescing, or queued   | runs the scripts that have not started              |
+ * | waiting for its file                      | fetches the file                                    |
+ * | still on its way                          | gets it from another member when it joins           |
+ *
+ * Without systemd there is no note. The handlers then get 3 s for the queued events, and the
+ * snapshot tells the successor which events are new.
  */
 
 import { pause } from "../net/clock.ts";
 import { pathIn } from "../net/disk/paths.ts";
 import { fileErrorText } from "../net/system_error.ts";
 import type { RestartNotes } from "../parts/part.ts";
+import { reportError } from "../platform/mod.ts";
+import type { EventMemory } from "../serf/user_events.ts";
 import { PROFILES } from "../swim/config.ts";
 import type { Agent } from "./agent.ts";
+import type { HandedOverEvents } from "./agent_process.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { liveSettings } from "./config/engine_config.ts";
 import type { MergedSettings } from "./config/table.ts";
@@ -28,12 +44,14 @@ interface Note {
   /** The name of the member, in case several agents share the directory. */
   readonly name: string;
   readonly parts: RestartNotes;
+  /** Absent in a note of 0.2.4. */
+  readonly events?: HandedOverEvents | undefined;
 }
 
 export class PlannedRestart {
   /** `undefined` unless systemd runs the agent. */
   readonly #notePath: string | undefined;
-  readonly #note: Note | undefined;
+  #note: Note | undefined;
 
   /**
    * Reads and deletes the note of the previous process. Call it before anything that can fail, so
@@ -54,6 +72,14 @@ export class PlannedRestart {
     return this.#note?.name === name ? this.#note.parts : undefined;
   }
 
+  /** Like `notesOf`. It returns the events only once, so that they do not stay in memory. */
+  takeEvents(name: string): HandedOverEvents | undefined {
+    const note = this.#note;
+    if (note?.name !== name) return undefined;
+    this.#note = { name, parts: note.parts };
+    return note.events;
+  }
+
   /**
    * Whether the successor will be the same member. With invalid settings it will not start. The
    * member then fails rather than leaves, so that lists may retain it and monitors report it.
@@ -64,7 +90,7 @@ export class PlannedRestart {
   }
 
   /**
-   * Does everything before the exit. It never rejects.
+   * Does everything before the exit, and begins the agent's shutdown. It never rejects.
    *
    * @param settings those of the start, and those in effect
    * @param signal is aborted if the agent ends otherwise
@@ -80,17 +106,53 @@ export class PlannedRestart {
     );
     const { probeIntervalMs } = PROFILES[started.profile];
     if (!await pause(probeIntervalMs + CRASH_CHECK_SLACK_MS, signal)) return;
-    await agent.handlers.finishWithTimeout();
+    const { node, handlers, exchange } = agent;
     const path = this.#notePath;
-    if (path === undefined) return;
-    const note: Note = { name: agent.name, parts: agent.parts.restartNotes };
-    try {
-      await Deno.writeTextFile(path, JSON.stringify(note), { mode: 0o600 });
-    } catch (error) {
-      const reason = fileErrorText("write", path, error);
-      agent.log("WARN", `agent: The restart may be noticed: ${reason}`);
+    if (path === undefined) await agent.finishHandlers();
+    else {
+      handlers.beginHandOver();
+      await handlers.finishWithTimeout();
     }
+    if (signal.aborted) return;
+    // Nothing may wait from here on, or an event could arrive that is not in the note.
+    let memory: EventMemory | undefined;
+    node.callEngine((engine, nowMs) => memory = engine.handOver(nowMs));
+    if (path !== undefined) {
+      // This passes the held events to the handlers.
+      node.shutdown().catch(reportError);
+      const unhandled = handlers.handOver();
+      const awaitingFiles = exchange?.handOver() ?? [];
+      writeNote(agent, path, { memory, unhandled, awaitingFiles });
+    }
+    agent.shutdown().catch(reportError);
   }
+}
+
+function writeNote(agent: Agent, path: string, events: HandedOverEvents): void {
+  const { name, parts: { restartNotes: parts } } = agent;
+  const note: Note = { name, parts, events };
+  try {
+    Deno.writeTextFileSync(path, JSON.stringify(note, toJson), { mode: 0o600 });
+  } catch (error) {
+    const lost = events.unhandled.length + events.awaitingFiles.length;
+    const loss = lost > 0 ? `, and ${lost} events are lost` : "";
+    const reason = fileErrorText("write", path, error);
+    agent.log("WARN", `agent: The restart may be noticed${loss}: ${reason}`);
+  }
+}
+
+/** Writes a value that JSON lacks as an object with one key, which no check can have as a name. */
+function toJson(_key: string, value: unknown): unknown {
+  if (typeof value === "bigint") return { $bigint: `${value}` };
+  if (value instanceof Uint8Array) return { $bytes: value.toBase64() };
+  return value instanceof Map ? { $map: [...value] } : value;
+}
+
+function fromJson(_key: string, value: unknown): unknown {
+  const { $bigint, $bytes, $map } = Object(value);
+  if ($bigint !== undefined) return BigInt($bigint);
+  if ($bytes !== undefined) return Uint8Array.fromBase64($bytes);
+  return $map === undefined ? value : new Map($map);
 }
 
 /** @returns `undefined` if there is no note, or it is damaged */
@@ -98,8 +160,8 @@ function takeNote(path: string): Note | undefined {
   try {
     const text = Deno.readTextFileSync(path);
     Deno.removeSync(path);
-    const { name, parts } = JSON.parse(text);
-    return parts instanceof Object ? { name, parts } : undefined;
+    const { name, parts, events } = JSON.parse(text, fromJson);
+    return parts instanceof Object ? { name, parts, events } : undefined;
   } catch {
     return undefined;
   }

@@ -191,6 +191,7 @@ async function run(
     memory,
     warnings,
     restartNotes: restart.notesOf(settings.nodeName),
+    takeEvents: () => restart.takeEvents(settings.nodeName),
   });
   const agent = await Agent.start(settings, log, metrics, process, parts);
   cleanup.defer(() => agent.shutdown());
@@ -269,11 +270,11 @@ async function run(
         ? !reloader.current.skipLeaveOnInterrupt
         : reloader.current.leaveOnTerminate,
     keepsIdentity: () => restart.keepsIdentity(agent, settings),
-    handOver: () =>
+    handOver: (leaving) =>
       restart.handOver(
         agent,
         { started: settings, current: reloader.current },
-        end.signal,
+        AbortSignal.any([end.signal, leaving]),
       ),
     reload: async () => {
       try {

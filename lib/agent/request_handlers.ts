@@ -45,6 +45,7 @@ export interface AnsweringAgent extends AgentContext {
   readonly aliveCount: number;
   join(addresses: readonly string[], replay: boolean): Promise<number>;
   leaveCluster(): Promise<void>;
+  finishHandlers(): Promise<void>;
   shutdown(): Promise<void>;
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): void;
   stats(): ReadonlyMap<string, ReadonlyMap<string, string>>;
@@ -217,7 +218,7 @@ export function requestHandlersOf(
       } finally {
         // The shutdown is not awaited, so that the command gets its reply before the connection
         // ends. A handler that has called `serf leave` would otherwise also wait for itself.
-        agent.handlers.finishWithTimeout().then(() => agent.shutdown()).catch(
+        agent.finishHandlers().then(() => agent.shutdown()).catch(
           reportError,
         );
       }

@@ -11,7 +11,7 @@ import {
 } from "../control/protocol.ts";
 import type { AgentLog } from "../log/log.ts";
 import type { PartServices } from "../parts/context.ts";
-import type { AgentProcess } from "./agent_process.ts";
+import type { AgentProcess, HandedOverEvents } from "./agent_process.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import type { SettingsSources } from "./config/settings.ts";
 import type { MergedSettings } from "./config/table.ts";
@@ -38,6 +38,7 @@ interface RunningProcessOptions {
   /** The warnings about the settings at the start. */
   readonly warnings: readonly string[];
   readonly restartNotes: AgentProcess["restartNotes"];
+  takeEvents(): HandedOverEvents | undefined;
 }
 
 export class RunningProcess implements AgentProcess {
@@ -70,6 +71,10 @@ export class RunningProcess implements AgentProcess {
   /** From now on, the settings can be read again. */
   allowReloads(reloader: Reloader): void {
     this.#reloader = reloader;
+  }
+
+  takeEvents(): HandedOverEvents | undefined {
+    return this.#options.takeEvents();
   }
 
   get warnings(): readonly string[] {

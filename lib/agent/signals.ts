@@ -191,18 +191,22 @@ export interface EndOptions {
   reload(): Promise<void>;
   /** Whether a restart may skip the leave, because the next start will be the same member. */
   keepsIdentity(): Promise<boolean>;
-  /** Prepares the exit for such a restart. */
-  handOver(): Promise<void>;
+  /**
+   * Prepares the exit for such a restart.
+   *
+   * @param signal is aborted if another signal ends the agent first
+   */
+  handOver(signal: AbortSignal): Promise<void>;
   /** Resolves when the agent has given up joining. */
   readonly gaveUp?: Promise<void>;
   /** The time limit for a graceful leave and its handlers, ms; 3 s by default. */
   readonly gracefulLimitMs?: number;
 }
 
-export interface EndingAgent
-  extends Pick<Agent, "down" | "leaveCluster" | "shutdown"> {
-  readonly handlers: Pick<Agent["handlers"], "finishWithTimeout">;
-}
+export type EndingAgent = Pick<
+  Agent,
+  "down" | "finishHandlers" | "leaveCluster" | "shutdown"
+>;
 
 /**
  * Waits until the agent has to end, and leaves the cluster if a signal asks for
@@ -222,6 +226,7 @@ export async function awaitEnd(
     reloads.failure,
   ];
   if (options.gaveUp) ends.push(options.gaveUp.then(() => 1));
+  let restart: AbortController | undefined;
   while (true) {
     const signal = await Promise.race([signals.next(), ...ends]);
     if (typeof signal === "number") return signal;
@@ -232,11 +237,14 @@ export async function awaitEnd(
     }
     await reloads.settle(RELOAD_GRACE_MS);
     if (signal === "restart") {
+      if (restart !== undefined) continue;
       if (!await options.keepsIdentity()) break;
+      restart = new AbortController();
       options.say("Restarting without leaving the cluster...");
-      ends.push(options.handOver().then(() => 0));
+      ends.push(options.handOver(restart.signal).then(() => 0));
       continue;
     }
+    restart?.abort();
     if (options.leavesOn(signal)) break;
     // The node stops before anything else is closed. The sender of the signal may be announcing
     // this member's leave, and a running node would refute that.
@@ -304,7 +312,7 @@ async function leaveGracefully(
     signals.next().then(() => end()).catch(reportError);
     agent.leaveCluster().then(() => {
       code = 0;
-      agent.handlers.finishWithTimeout().then(end).catch(reportError);
+      agent.finishHandlers().then(end).catch(reportError);
     }).catch((error) => {
       // The agent stays up until the time limit, because members may still receive the leave
       // intent.

@@ -34,7 +34,7 @@ import type { PlainValues, SettingDefinition } from "../kit/setting.ts";
 import type { AgentLog } from "../log/log.ts";
 import type { NodeDriver } from "../net/driver.ts";
 import type { SettingError } from "../net/start_error.ts";
-import type { QueryEvent } from "../serf/event.ts";
+import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import type { AgentQueryName } from "../serf/query/member_queries.ts";
 import type { RpcHandlersFor } from "../control/port/rpc_handlers.ts";
 import type { AnyRequest } from "../control/request.ts";
@@ -261,6 +261,13 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
 
 /** What the parts of the previous process have handed over in a planned restart, by their names. */
 export type RestartNotes = Readonly<Record<string, unknown>>;
+
+/** An event that waited for scripts at the end of a planned restart. */
+export interface UnhandledEvent {
+  readonly event: SerfEvent;
+  /** One entry for each run that has not started. */
+  readonly scripts: readonly string[];
+}
 
 /**
  * Applies the settings that a reload has read. It neither waits nor throws.

@@ -58,6 +58,8 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   readonly clock: LamportClock;
   readonly eventClock: LamportClock;
   readonly queryClock: LamportClock;
+  /** See `SerfEngine.endUserEvents`. */
+  deliversUserEvents = true;
   #recorder: ((event: SerfEvent) => void) | undefined;
   #state: SerfState = "alive";
   /** All our tags, even if our protocol version announces only the role. */
@@ -137,6 +139,7 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   /** Delivers an event to the application, after coalescing. */
   deliver(event: SerfEvent): void {
     if (event.type !== "user") this.record(event);
+    else if (!this.deliversUserEvents) return;
     this.events.deliver(event, this.nowMs);
   }
 

@@ -35,6 +35,7 @@ import {
 } from "./core.ts";
 import type { QueryEvent } from "./event.ts";
 import { Node } from "./node.ts";
+import { GOSSIP_MS } from "./old_events/old_event_filter.ts";
 import type { Output } from "./output.ts";
 import type { Obstacles, SeedOptions } from "./member/auto_join.ts";
 import { type Member, unknownSelf } from "./member/member.ts";
@@ -42,6 +43,7 @@ import type { Progress } from "./query/result_store.ts";
 import type { KeyRequestParams } from "./query/key_manager.ts";
 import type { QueryParams } from "./query/running_query.ts";
 import { observationsOf } from "./query/why_query.ts";
+import type { EventMemory } from "./user_events.ts";
 
 export { type SerfSeeds, type SerfState, StateError } from "./core.ts";
 export type { Obstacles, SeedOptions } from "./member/auto_join.ts";
@@ -141,6 +143,51 @@ export class SerfEngine implements Engine<Output> {
   shutdown(nowMs: number): void {
     this.#core.moment.nowMs = nowMs;
     this.#node.shutdown();
+  }
+
+  /**
+   * Delivers the events that are held, and no later user event. The snapshot does not record those
+   * either, so the next process gets them from other members.
+   *
+   * @internal
+   */
+  endUserEvents(nowMs: number): OperationId {
+    return this.#at(nowMs, () => {
+      const core = this.#core;
+      core.userEvents.deliverAll();
+      core.events.flush();
+      core.deliversUserEvents = false;
+      // A driver reports the end of an operation after the events before it.
+      const operation = core.begin();
+      core.finish(operation);
+      return operation;
+    });
+  }
+
+  /**
+   * Prepares the shutdown of a planned restart, which must follow at once.
+   *
+   * @returns the argument for `takeOver`; `undefined` if the node is alone, so that the next
+   *   process is new to any cluster that it joins
+   * @internal
+   */
+  handOver(nowMs: number): EventMemory | undefined {
+    this.#core.moment.nowMs = nowMs;
+    return this.#node.handOver();
+  }
+
+  /**
+   * Continues with the user events of the previous process. Call it right after `start`.
+   *
+   * @internal
+   */
+  takeOver(memory: EventMemory, nowMs: number): void {
+    const { dependencies, swim, userEvents } = this.#core;
+    const wallMs = dependencies.wallMs?.() ?? 0;
+    this.#at(nowMs, () => {
+      swim.expectRefutations(GOSSIP_MS);
+      userEvents.takeOver(memory, wallMs);
+    });
   }
 
   // --- Inputs ---------------------------------------------------------------
@@ -285,7 +332,7 @@ export class SerfEngine implements Engine<Output> {
       // An originator does not wait for the reply of a member that has left.
       queries.flushReplies();
       if (this.#core.state === "alive" || departures.isReturning) {
-        // User events that are held must be recorded before, or a rejoining node gets them again.
+        // Held user events are delivered now, because the process may end before the leave does.
         this.#core.userEvents.deliverAll();
         this.#core.events.flushUserEvents();
         snapshot?.leave();

@@ -34,6 +34,7 @@ import { OwnEvents } from "./old_events/own_events.ts";
 import { PushPulls } from "./push_pull.ts";
 import { Queries } from "./query/query.ts";
 import { Snapshot } from "./snapshot/snapshot.ts";
+import type { EventMemory } from "./user_events.ts";
 
 /** The error of operations that a shutdown cuts short. */
 const SHUTDOWN_TEXT = "Serf was shut down";
@@ -52,6 +53,7 @@ export class Node {
   readonly #pushPulls: PushPulls;
   readonly #inbox: Inbox;
   readonly #reconnect: Timer;
+  #hasHandedOver = false;
 
   constructor(config: SerfConfig, dependencies: SerfSeeds, metrics: Metrics) {
     const core = new SerfCore(
@@ -120,10 +122,24 @@ export class Node {
     this.settle();
   }
 
+  /** See `SerfEngine.handOver`. */
+  handOver(): EventMemory | undefined {
+    const { dependencies, memberTable, name, oldEventFilter } = this.core;
+    this.#hasHandedOver = true;
+    const alive = memberTable.members()
+      .filter((member) => member.status === "alive" && member.name !== name)
+      .map((member) => member.name);
+    const members = [...new Set([...alive, ...oldEventFilter.formerMembers])];
+    if (members.length === 0) return undefined;
+    return this.core.userEvents.handOver(members, dependencies.wallMs?.() ?? 0);
+  }
+
   shutdown(): void {
     const core = this.core;
     if (core.state === "shutdown") return;
-    if (core.state !== "left") core.log("WARN", "Shutdown without a Leave");
+    if (core.state !== "left" && !this.#hasHandedOver) {
+      core.log("WARN", "Shutdown without a Leave");
+    }
     this.queries.flushReplies();
     core.become("shutdown");
     this.core.swim.shutdown();

@@ -117,7 +117,13 @@ export class PushPulls {
     const { eventLTime, statusLTimes, leftMembers } = remote;
     const { ignoreOld, isReply, states } = exchange;
     const isMember = statusLTimes.has(name) && !leftMembers.includes(name);
-    oldEventFilter.stateArrived({ eventLTime, ignoreOld, isMember });
+    const hasForgottenUs = !statusLTimes.has(name) &&
+      oldEventFilter.formerMembers.some((each) => statusLTimes.has(each));
+    oldEventFilter.stateArrived({
+      eventLTime,
+      ignoreOld,
+      isMember: isMember || hasForgottenUs,
+    });
     // A node that is still alone has joined itself.
     if (core.memberTable.size > 1) {
       this.#queries.stateArrived(remote.queryLTime, isReply && !isMember);

@@ -274,6 +274,16 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     new AddressTest(core, helpers, addrs, onEnd);
   }
 
+  /**
+   * Notes that this process continues after a planned restart. For `withinMs`, a refutation is no
+   * reason for a warning, unless we were declared dead.
+   *
+   * @internal
+   */
+  expectRefutations(withinMs: number): void {
+    this.#core.restartEndMs = this.#core.nowMs + withinMs;
+  }
+
   /** Announces us again after a leave, at our new address. */
   announceReturn(): void {
     this.#core.endLeave();

@@ -24,7 +24,7 @@ const doing = (act: () => void) => () => {
 /** An agent whose leave succeeds. */
 const AGENT: EndingAgent = {
   down: never(),
-  handlers: { finishWithTimeout: done },
+  finishHandlers: done,
   shutdown: done,
   leaveCluster: done,
 };
@@ -135,9 +135,9 @@ Deno.test("awaitEnd() stops the agent before anything else when it does not leav
 });
 
 Deno.test("awaitEnd() has left when handlers take too long after it", async () => {
-  const handlers = { finishWithTimeout: never };
+  const agent = { finishHandlers: never };
   for (const signals of ["interrupt", "interrupt terminated"]) {
-    assert.equal(await end(signals, { handlers }), "0 interrupt leaving");
+    assert.equal(await end(signals, agent), "0 interrupt leaving");
   }
 });
 

@@ -15,6 +15,8 @@
  * separately (`pending_result.ts`). A handler that has waited in a queue then starts only if the
  * originator confirms that it still waits for the result.
  *
+ * In a planned restart, the runs that have not started go to the next process, except for queries.
+ *
  * `handle` never waits and never fails, so scripts cannot delay gossip or the RPC port.
  *
  * Source: serf, `cmd/serf/command/agent/event_handler.go` (HandleEvent) and
@@ -35,6 +37,7 @@ import { isEventWanted } from "../../control/event_filter.ts";
 import { RESULT_OUTPUT_BYTES_MAX } from "../../wire/query_results.ts";
 import type { Outcome, Progress } from "../../serf/engine.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
+import type { UnhandledEvent } from "../part.ts";
 import {
   handlerEnvironment,
   handlerInput,
@@ -144,10 +147,19 @@ export interface BlockedQueue {
   readonly waiting: number;
 }
 
+/** An event in one queue. */
+interface Job {
+  readonly event: SerfEvent;
+  /** One entry for each run that has not started. It is decided when the event's turn comes. */
+  due?: EventHandler[];
+}
+
 /** The handlers that share one queue of events. */
 interface HandlerGroup {
   handlers: readonly EventHandler[];
-  readonly queue: HandlerQueue<SerfEvent>;
+  readonly queue: HandlerQueue<Job>;
+  /** The jobs that are not done, oldest first. */
+  readonly jobs: Set<Job>;
   /** The running scripts, oldest first. */
   readonly running: Set<{ script: string; event: string; sinceMs: number }>;
   /** The event of the most recently started script. */
@@ -172,6 +184,7 @@ export class EventHandlers {
   /** The event that `handle` is handing to the queues. */
   #arriving: SerfEvent | undefined;
   #haveFinished: Promise<unknown> | undefined;
+  #isHandingOver = false;
 
   constructor(options: EventHandlersOptions) {
     this.#options = options;
@@ -197,7 +210,7 @@ export class EventHandlers {
       this.#beginResult(event, groups);
     }
     this.#arriving = event;
-    for (const { queue } of groups) queue.push(event);
+    for (const group of groups) this.#enqueue(group, { event });
     this.#arriving = undefined;
   }
 
@@ -273,7 +286,9 @@ export class EventHandlers {
   async finish(): Promise<void> {
     await (this.#haveFinished ??= Promise.all([
       ...[this.#shared, ...this.#own].map(({ queue }) => queue.finish()),
-      this.#resumed?.finish(),
+      this.#isHandingOver
+        ? this.#resumed?.finishRunning()
+        : this.#resumed?.finish(),
     ]));
   }
 
@@ -292,6 +307,47 @@ export class EventHandlers {
     cancelLimit();
   }
 
+  /** From now on, events other than queries start no script, but wait for `handOver`. */
+  beginHandOver(): void {
+    this.#isHandingOver = true;
+  }
+
+  /** Removes the runs that have not started, and returns them for the next process. */
+  handOver(): UnhandledEvent[] {
+    return [this.#shared, ...this.#own].flatMap((group) => {
+      const jobs = [...group.jobs];
+      group.jobs.clear();
+      return jobs.flatMap(({ event, due = this.#runsOf(group, event) }) =>
+        event.type === "query" || due.length === 0
+          ? []
+          : [{ event, scripts: due.map(({ script }) => script) }]
+      );
+    });
+  }
+
+  /** Queues the runs that the previous process has handed over. */
+  takeOver(unhandled: readonly UnhandledEvent[]): void {
+    const groups = [this.#shared, ...this.#own];
+    for (const { event, scripts } of unhandled) {
+      const missing = [...scripts];
+      for (const group of groups) {
+        const due = this.#runsOf(group, event).filter(({ script }) => {
+          const index = missing.indexOf(script);
+          if (index >= 0) missing.splice(index, 1);
+          return index >= 0;
+        });
+        if (due.length > 0) this.#enqueue(group, { event, due });
+      }
+      for (const script of missing) {
+        this.#counts.lost.add();
+        this.#warn(
+          `Lost ${filterOf(event)}: it waited for '${script}', ` +
+            "which is no longer its handler",
+        );
+      }
+    }
+  }
+
   /**
    * Drops the queued events. Running scripts are not killed, but their output is no longer read.
    *
@@ -299,6 +355,8 @@ export class EventHandlers {
    * waiting for records ends only when the journal is closed
    */
   async stop(): Promise<void> {
+    const lost = this.#isHandingOver ? this.handOver().length : 0;
+    if (lost > 0) this.#warn(`Lost ${lost} events that waited for the restart`);
     for (const { queue } of [this.#shared, ...this.#own]) queue.close();
     const haveEnded = this.#resumed?.stop();
     this.#stopping.abort();
@@ -307,6 +365,27 @@ export class EventHandlers {
   }
 
   // --- Internals ------------------------------------------------------------
+
+  #enqueue(group: HandlerGroup, job: Job): void {
+    group.jobs.add(job);
+    if (!this.#isForSuccessor(job)) group.queue.push(job);
+  }
+
+  #isForSuccessor({ event }: Job): boolean {
+    return this.#isHandingOver && event.type !== "query";
+  }
+
+  /**
+   * As in HashiCorp's Serf, a script runs once for each of its filters that matches. A query that
+   * requests results guarantees at most one run.
+   */
+  #runsOf({ handlers }: HandlerGroup, event: SerfEvent): EventHandler[] {
+    const runsMax = this.#pending.has(event) ? 1 : Infinity;
+    return handlers.flatMap((handler) =>
+      handler.filters.filter((filter) => isEventWanted([filter], event))
+        .slice(0, runsMax).map(() => handler)
+    );
+  }
 
   /**
    * Starts to collect the result of a query, or reports at once that it has no handler.
@@ -337,17 +416,24 @@ export class EventHandlers {
     const { concurrency = 1, onFull = "wait" } = handlers[0]?.own ?? {};
     const group: HandlerGroup = {
       handlers,
+      jobs: new Set(),
       running: new Set(),
       busyWith: label,
       queue: new HandlerQueue({
         concurrency,
         onFull,
         label,
-        run: async (event) => {
-          await this.#invokeAll(group, event);
-          this.#pending.get(event)?.endQueue(group);
+        run: async (job) => {
+          try {
+            await this.#invokeAll(group, job);
+          } finally {
+            if (!this.#isForSuccessor(job)) group.jobs.delete(job);
+          }
+          this.#pending.get(job.event)?.endQueue(group);
         },
-        onSkipped: (event) => {
+        onSkipped: (job) => {
+          const { event } = job;
+          group.jobs.delete(job);
           const error = `dropped from the queue of ${label}`;
           this.#pending.get(event)?.add(group, { state: "not-started", error });
           this.#pending.get(event)?.endQueue(group);
@@ -360,28 +446,24 @@ export class EventHandlers {
     return group;
   }
 
-  async #invokeAll(group: HandlerGroup, event: SerfEvent): Promise<void> {
+  async #invokeAll(group: HandlerGroup, job: Job): Promise<void> {
+    const { event } = job;
     const pending = this.#pending.get(event);
-    for (const handler of group.handlers) {
-      // As in HashiCorp's Serf, a script runs once for each of its filters that matches. A query
-      // that requests results guarantees at most one run.
-      const matches = handler.filters
-        .filter((filter) => isEventWanted([filter], event)).length;
-      const runs = pending === undefined ? matches : Math.min(matches, 1);
-      for (let run = 0; run < runs; run++) {
-        if (this.#stopping.signal.aborted) return;
-        if (pending !== undefined && event !== this.#arriving) {
-          const mayBegin = !pending.isOver &&
-            await this.#options.mayBegin?.(event as QueryEvent) !== false;
-          if (!mayBegin || pending.isOver) {
-            this.#warn(
-              `Not starting '${handler.script}': ${filterOf(event)} is over`,
-            );
-            return pending.drop(group);
-          }
+    const due = job.due ??= this.#runsOf(group, event);
+    while (!this.#stopping.signal.aborted && !this.#isForSuccessor(job)) {
+      const handler = due.shift();
+      if (handler === undefined) return;
+      if (pending !== undefined && event !== this.#arriving) {
+        const mayBegin = !pending.isOver &&
+          await this.#options.mayBegin?.(event as QueryEvent) !== false;
+        if (!mayBegin || pending.isOver) {
+          this.#warn(
+            `Not starting '${handler.script}': ${filterOf(event)} is over`,
+          );
+          return pending.drop(group);
         }
-        await this.#invoke(group, handler, event);
       }
+      await this.#invoke(group, handler, event);
     }
   }
 

@@ -67,6 +67,8 @@ export class ResumedHandlers {
   /** The cursors of these loops, once they have been read. */
   readonly #cursorFiles = new Map<string, CursorFile>();
   #onProgress: () => void = () => {};
+  /** The events for which a script is about to start, or runs. */
+  readonly #handling = new Set<Promise<boolean>>();
   #isStopped = false;
 
   constructor(options: ResumingOptions) {
@@ -103,6 +105,12 @@ export class ResumedHandlers {
     });
   }
 
+  /** Prevents further scripts from starting, and waits for those that run. */
+  async finishRunning(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.allSettled(this.#handling);
+  }
+
   /**
    * Prevents further scripts from starting.
    *
@@ -137,8 +145,12 @@ export class ResumedHandlers {
           const recorded = parseRecordedEvent(json);
           if (recorded === undefined) continue;
           const isWanted = isEventWanted(handler.filters, recorded.event);
-          if (isWanted && !await this.#handle(recorded, handler, cursorFile)) {
-            return;
+          if (isWanted) {
+            const isDone = this.#handle(recorded, handler, cursorFile);
+            this.#handling.add(isDone);
+            if (!await isDone.finally(() => this.#handling.delete(isDone))) {
+              return;
+            }
           }
           cursorFile.moveTo(recorded.id);
           if (isWanted) await this.#save(cursorFile, handler);

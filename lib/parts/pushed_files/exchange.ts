@@ -110,6 +110,7 @@ export class FileExchange implements AsyncDisposable {
   readonly #closing = new AbortController();
   readonly #fetcher: FileFetcher;
   readonly #uploads: Uploads;
+  readonly #awaitingFiles = new Set<SerfEvent>();
   /** Undefined until `attach` is called. */
   #host: FileHost | undefined;
 
@@ -236,13 +237,21 @@ export class FileExchange implements AsyncDisposable {
   interceptEvent(event: SerfEvent): boolean {
     const reference = referenceOf(event);
     if (reference === undefined) return false;
+    this.#awaitingFiles.add(event);
     this.#fetchFor(event as UserEvent, reference).catch((error) =>
       this.#log(
         "ERR",
         `Cannot fetch the payload of an event: ${errorDetails(error)}`,
       )
-    );
+    ).finally(() => this.#awaitingFiles.delete(event));
     return true;
+  }
+
+  /** Returns the events that wait for their files, and leaves them to the next process. */
+  handOver(): SerfEvent[] {
+    const events = [...this.#awaitingFiles];
+    this.#awaitingFiles.clear();
+    return events;
   }
 
   /**
@@ -278,6 +287,7 @@ export class FileExchange implements AsyncDisposable {
     } else {
       outcome = await this.#ensureStored(reference) ? "here" : "lost";
     }
+    if (!this.#awaitingFiles.delete(event)) return;
     if (outcome === "here") this.#host?.handlers.handle(event);
     if (outcome === "lost") this.#reportLost(event.name, reference);
   }

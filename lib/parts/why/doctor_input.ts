@@ -72,12 +72,6 @@ const LINE_MAX = 300;
  */
 const RECEIVES_DROPPED = "memberlist.udp.receive_dropped";
 
-/**
- * This message is logged as an error, as in HashiCorp's Serf, but it concerns another member, for
- * example a member whose address was taken over. The other checks explain that member.
- */
-const PING_ERROR = "Failed fallback TCP ping";
-
 export interface ExaminedSettings {
   readonly bodiesDir: string;
   readonly eventLog: string;
@@ -204,9 +198,7 @@ async function observeAll(
     ),
     logged: {
       errors: linesOf(
-        agent.recentProblems("ERR").filter(({ line }) =>
-          !line.includes(PING_ERROR)
-        ),
+        agent.recentProblems("ERR"),
       ),
       warnings: linesOf(agent.recentProblems("WARN")),
       // As with `serf monitor`, only the `admin` scope may read the log.

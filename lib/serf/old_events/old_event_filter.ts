@@ -26,6 +26,9 @@
  * state then sets no useful cut-off. So later states may have old events above the cut-off, and
  * each of these events raises it.
  *
+ * After a planned restart, the node has the cut-off and the events of its previous process. The
+ * members of that process are its own cluster, even if they have restarted too and do not list it.
+ *
  * Source of the cut-off: serf `serf.go` (eventMinTime). The ages are our own.
  */
 
@@ -151,7 +154,7 @@ export interface ArrivedState {
   readonly eventLTime: bigint;
   /** The option of the local join that fetched the state; `undefined` if no local join did. */
   readonly ignoreOld: boolean | undefined;
-  /** Whether it lists us as a member that has not left. */
+  /** Whether it lists us as a member that has not left, or one of `formerMembers` instead. */
   readonly isMember: boolean;
 }
 
@@ -163,6 +166,7 @@ export class OldEventFilter {
   readonly #oldEvents = new Map<string, true>();
   /** The event clock's wrap count when we last checked it. */
   #wraps = 0;
+  #formerMembers: readonly string[] = [];
 
   /** @param isFormed whether the node starts as a member of a cluster, as simulated ones can */
   constructor(core: SerfBase, isFormed: boolean) {
@@ -212,6 +216,23 @@ export class OldEventFilter {
     const { ltime } = this.#state.cutoff;
     if (ltime <= FIRST_LTIME) return;
     this.#raiseCutoff(ltime, this.#core.nowMs + GOSSIP_MS);
+  }
+
+  /** Continues with the cut-off of the previous process, in place of the snapshot's. */
+  takeOver(ltime: bigint, members: readonly string[]): void {
+    const { nowMs } = this.#core;
+    this.#state.replays = true;
+    this.#state.cutoff = { ltime, atMs: nowMs + GOSSIP_MS };
+    this.#formerMembers = members;
+    this.#core.deadlines.add(
+      nowMs + FOUND_MS_MAX,
+      () => this.#formerMembers = [],
+    );
+  }
+
+  /** The live members of the previous process, until they should have found us. */
+  get formerMembers(): readonly string[] {
+    return this.#formerMembers;
   }
 
   /** Call this whenever another member joins. Only the first call changes the phase. */

@@ -5,7 +5,7 @@
  *     events -------> append lines ---too many---> replace the file by its summary
  *     member clock --500 ms--^
  *     leave ---> "leave", on the disk before the process ends;
- *                from then on only the clocks of members and queries
+ *                from then on only the clocks
  *
  * - Member events are recorded before they are coalesced, and internal queries are recorded like
  *   any other. A user event is recorded when it is delivered: if the process dies while the event
@@ -41,7 +41,11 @@ import { putNewest } from "../../kit/bounded_map.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { SnapshotConfig } from "../config.ts";
 import type { SerfCore } from "../core.ts";
-import type { MemberEventType, SerfEvent } from "../event.ts";
+import {
+  isMemberEvent,
+  type MemberEventType,
+  type SerfEvent,
+} from "../event.ts";
 import { type LamportClock, nextLTime } from "../lamport.ts";
 import { type Member, UNKNOWN_TAGS } from "../member/member.ts";
 import {
@@ -186,7 +190,7 @@ export class Snapshot implements SnapshotMembers {
 
   record(event: SerfEvent): void {
     this.#startMs ??= this.#core.nowMs;
-    if (this.#hasLeft && event.type !== "query") return;
+    if (this.#hasLeft && isMemberEvent(event)) return;
     switch (event.type) {
       case "user":
         return this.#recordTime(this.#eventClock, event.ltime);
@@ -203,7 +207,10 @@ export class Snapshot implements SnapshotMembers {
     // A message from before a wrap of the clock still has one of the old times.
     if (ltime >= recorded.clock.time || ltime <= recorded.time) return;
     recorded.time = ltime;
-    this.#append(recorded.line);
+    // After a leave, the event clock is only for a node that rejoins. For others, the leave resets it.
+    const isReset = this.#hasLeft && recorded === this.#eventClock;
+    const reset = isReset ? [LEAVE_LINE, this.#clock.line] : [];
+    this.#append([recorded.line, ...reset].join("\n"));
   }
 
   /**
@@ -231,7 +238,7 @@ export class Snapshot implements SnapshotMembers {
     this.#append(this.#clock.line);
   }
 
-  /** Records our leave. From now on, only the clocks of members and queries are recorded. */
+  /** Records our leave. From now on, only the clocks are recorded. */
   leave(): void {
     this.#hasLeft = true;
     this.#append(LEAVE_LINE, true);

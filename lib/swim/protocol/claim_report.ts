@@ -44,15 +44,18 @@ export class ClaimReport {
   /** Reports a false claim about this node, which we are about to refute. */
   contradicted({ address }: SwimRecord, claim: Alive | Suspect | Dead): void {
     const { facts, metrics, nowMs } = this.#core;
+    const isExpected = claim.kind !== "dead" &&
+      nowMs < this.#core.restartEndMs;
+    const level = isExpected ? "INFO" : "WARN";
     if (claim.kind === "alive") {
       this.#core.logLimited(
-        "WARN",
+        level,
         `Refuting an alive message for '${claim.node.name}' (${address})`,
       );
       metrics.msgAlive.add();
     } else {
       this.#core.logLimited(
-        "WARN",
+        level,
         `Refuting a ${claim.kind} message (from: ${claim.from})`,
       );
       facts?.add(FactKind.refuted, nowMs, claim.node, claim.from);

@@ -150,6 +150,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   readonly facts: FactRing | undefined;
   /** Whether our alive messages have an IPv4 address in 16 bytes; see `address_form.ts`. */
   mapsIpv4: boolean;
+  /** Until this time, claims about us are expected, because they concern our previous process. */
+  restartEndMs = Number.NEGATIVE_INFINITY;
 
   /** Set once, by the engine that attaches extensions. */
   hooks: Hooks = PLAIN_SWIM;

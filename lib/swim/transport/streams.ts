@@ -121,9 +121,10 @@ export class Streams {
         this.end(stream);
       },
       failed: ({ isDialed }, why) => {
-        // Failed dials are normal for a dead member, so only later errors are logged.
+        // Failed dials are normal for a dead member, so only later errors are logged. They are no
+        // error of this node, and also occur while a member restarts.
         const text = `Failed fallback TCP ping: ${why}`;
-        if (isDialed) this.#core.log("ERR", text);
+        if (isDialed) this.#core.log("INFO", text);
         if (isDialed && this.#core.nowMs < endMs) listeners.onClosed?.();
       },
     }, endMs);

@@ -23,6 +23,7 @@ import type { VirtualProcess } from "./process.ts";
 import { loadRelease, type Release } from "./release.ts";
 
 const CONFIG_FILE = "/etc/serf/agent.json";
+const RUNTIME_DIRECTORY = "/run/serf";
 /** The virtual time after which a test counts as hanging, ms. */
 const TEST_MS_MAX = 3_600_000;
 const UNTIL_MS_MAX = 300_000;
@@ -149,6 +150,8 @@ export class VirtualMember {
   readonly disk: VirtualDisk;
   /** The newest process of its agent. */
   agent: VirtualProcess;
+  /** The environment of its agent from the next start on. By default it is that of systemd's unit. */
+  env: Readonly<Record<string, string>> = { RUNTIME_DIRECTORY };
   #settings: Settings = {};
   #earlierLog = "";
 
@@ -159,6 +162,7 @@ export class VirtualMember {
   ) {
     this.name = machine.name;
     this.disk = machine.disk;
+    for (const path of ["/run", RUNTIME_DIRECTORY]) this.disk.mkdir(path);
     this.#configure(settings);
     this.agent = this.#spawnAgent();
   }
@@ -198,7 +202,7 @@ export class VirtualMember {
     assert.equal(code, 0, stdout + stderr);
   }
 
-  /** Ends its agent. SIGINT makes it leave, and SIGKILL makes it fail. */
+  /** Ends its agent. SIGINT makes it leave, SIGKILL makes it fail, and SIGSTKFLT is for a restart. */
   async stop(signal: Deno.Signal): Promise<void> {
     this.agent.signal(signal);
     await this.agent.exited;
@@ -229,7 +233,8 @@ export class VirtualMember {
   }
 
   #spawnAgent(): VirtualProcess {
-    return this.spawn("agent", `-config-file=${CONFIG_FILE}`);
+    const args = ["agent", `-config-file=${CONFIG_FILE}`];
+    return this.machine.startSerf(this.cluster.release, args, this.env);
   }
 }
 

@@ -1,0 +1,202 @@
+/** Each event runs once across a planned restart, wherever it is at that moment. */
+
+import assert from "node:assert/strict";
+import {
+  type Settings,
+  testVirtual,
+  type VirtualCluster,
+  type VirtualMember,
+} from "../tools/virtual/cluster.ts";
+
+const SNAPSHOT = { snapshot_path: "/tmp/snapshot", rejoin_after_leave: true };
+const SEEDS = { retry_join: ["10.0.0.1", "10.0.0.2", "10.0.0.3"] };
+const SLOW = { filter: "query:slow", script: "slow", timeout: "1m" };
+
+/** Three members whose script `note` takes `runMs`, and records the events for which it ended. */
+async function startSite(
+  cluster: VirtualCluster,
+  settings: Settings,
+  runMs = 0,
+) {
+  const runs = new Map<VirtualMember, string[]>();
+  cluster.install("slow", () => cluster.pause(20_000).then(() => 0));
+  cluster.install("note", async ({ env }, member) => {
+    const { agent } = member;
+    await cluster.pause(runMs);
+    // systemd kills the scripts of an agent that has ended.
+    if (agent.status !== undefined) return 1;
+    const event = env.SERF_USER_EVENT ?? `${env.SERF_EVENT}`;
+    runs.set(member, [...runs.get(member) ?? [], event]);
+    return 0;
+  });
+  const members = await cluster.start(["a", "b", "c"], {
+    event_handlers: ["user=note", SLOW],
+    ...settings,
+  });
+  await cluster.pause(5_000);
+  return { members, runsOf: (member: VirtualMember) => runs.get(member) ?? [] };
+}
+
+/** Sends an event every 0.3 s, and returns the names of those that the agent accepted. */
+async function sendEvents(
+  cluster: VirtualCluster,
+  sender: VirtualMember,
+  ...flags: string[]
+): Promise<string[]> {
+  const sent = [];
+  for (let i = 0; i < 30; i++) {
+    const name = `${sender.name}${i}`;
+    sent.push(
+      sender.serf("event", ...flags, name).then(({ code }) =>
+        code === 0 ? [name] : []
+      ),
+    );
+    await cluster.pause(300);
+  }
+  return (await Promise.all(sent)).flat();
+}
+
+async function restart(
+  member: VirtualMember,
+  settings: Settings = {},
+  signal: Deno.Signal = "SIGSTKFLT",
+): Promise<void> {
+  await member.stop(signal);
+  await member.restart({ start_join: [], ...settings });
+}
+
+const SETTINGS: Record<string, Settings> = {
+  "a snapshot": SNAPSHOT,
+  "seeds": SEEDS,
+  "a snapshot and seeds": { ...SNAPSHOT, ...SEEDS },
+  "a handler that resumes": {
+    ...SNAPSHOT,
+    event_log: "/tmp/events",
+    event_handlers: [{ filter: "user", script: "note", resume: "note" }, SLOW],
+  },
+};
+
+for (const [title, settings] of Object.entries(SETTINGS)) {
+  for (const count of [1, 3]) {
+    testVirtual(
+      `each event runs once while ${count} of 3 agents restart, with ${title}`,
+      async (cluster) => {
+        // The script is slower than the events, so that they queue.
+        const { members, runsOf } = await startSite(cluster, settings, 400);
+        const [a, b] = members;
+        a.spawn("query", "slow");
+        const sent = Promise.all([
+          sendEvents(cluster, a),
+          sendEvents(cluster, b, "-coalesce=false"),
+        ]);
+        await cluster.pause(1_000);
+        await Promise.all(members.slice(0, count).map((each) => restart(each)));
+        const names = (await sent).flat().sort();
+        assert.ok(names.length > 50);
+        await cluster.pause(30_000);
+        for (const member of members) {
+          assert.deepEqual(runsOf(member).toSorted(), names, member.name);
+        }
+      },
+    );
+  }
+}
+
+for (const signal of ["SIGSTKFLT", "SIGINT"] as const) {
+  testVirtual(
+    `each event runs once across ${signal} with a snapshot alone`,
+    async (cluster) => {
+      const { members: [a, b], runsOf } = await startSite(cluster, SNAPSHOT);
+      b.env = {};
+      await b.restart();
+      a.spawn("query", "slow");
+      const sent = sendEvents(cluster, a, "-coalesce=false");
+      await cluster.pause(1_000);
+      await restart(b, {}, signal);
+      const names = await sent;
+      await cluster.pause(10_000);
+      assert.deepEqual(runsOf(b), names);
+    },
+  );
+}
+
+testVirtual(
+  "a member that left for good gets no events of its absence",
+  async (cluster) => {
+    const settings = { ...SNAPSHOT, rejoin_after_leave: false };
+    const { members: [a, b], runsOf } = await startSite(cluster, settings);
+    const sent = sendEvents(cluster, a, "-coalesce=false");
+    await cluster.pause(1_000);
+    await b.stop("SIGINT");
+    await sent;
+    const before = runsOf(b);
+    await b.restart({ start_join: [] });
+    await a.serf("join", b.machine.ip);
+    await cluster.pause(10_000);
+    assert.deepEqual(runsOf(b), before);
+  },
+);
+
+testVirtual("a held member event runs after the restart", async (cluster) => {
+  const handlers = { event_handlers: ["member-update=note"] };
+  const { members: [a, b], runsOf } = await startSite(cluster, {
+    ...SNAPSHOT,
+    ...handlers,
+  });
+  const restarted = restart(b);
+  await cluster.pause(1_500);
+  await a.serf("tags", "-set", "role=web");
+  await restarted;
+  await cluster.pause(10_000);
+  assert.deepEqual(runsOf(b), ["member-update"]);
+});
+
+testVirtual("an event waits for its file across a restart", async (cluster) => {
+  const files = { ...SNAPSHOT, bodies_dir: "/tmp/bodies" };
+  const { members: [a, b], runsOf } = await startSite(cluster, files);
+  const heal = cluster.system.network.cut([b.machine.ip], [7947]);
+  a.disk.writeText("/tmp/file", "content", 0o600);
+  await a.serf("event", "-file=/tmp/file", "large");
+  await restart(b);
+  assert.deepEqual(runsOf(b), []);
+  heal();
+  await cluster.pause(30_000);
+  assert.deepEqual(runsOf(b), ["large"]);
+});
+
+testVirtual("an event whose handler is gone is reported", async (cluster) => {
+  const { members: [a, b] } = await startSite(cluster, SNAPSHOT, 2_500);
+  for (const name of ["first", "second"]) await a.serf("event", name);
+  await restart(b, { event_handlers: [] });
+  assert.match(b.log, /\[WARN\] agent: Lost user:second: it waited for 'note'/);
+});
+
+testVirtual(
+  "an agent that restarts into its first cluster gets no old events",
+  async (cluster) => {
+    const { members: [a], runsOf } = await startSite(cluster, {});
+    await a.serf("event", "old");
+    const settings = { start_join: [], event_handlers: ["user=note"] };
+    await Promise.race([cluster.start(["d"], settings), cluster.spread()]);
+    await restart(cluster.at("d"), SEEDS);
+    await cluster.pause(10_000);
+    assert.match(a.log, /EventMemberJoin: d /);
+    assert.deepEqual(runsOf(cluster.at("d")), []);
+  },
+);
+
+testVirtual("a planned restart logs no warning", async (cluster) => {
+  const settings = { ...SNAPSHOT, ...SEEDS };
+  const { members } = await startSite(cluster, settings);
+  // A change of tags raises the incarnation.
+  await members[1].reload({ tags: { role: "web" } });
+  for (let i = 0; i < 20; i++) {
+    await cluster.pause(5_050);
+    await restart(members[1]);
+  }
+  const warnings = members.flatMap(({ log }) =>
+    log.match(/\[(WARN|ERR)\].*/g) ?? []
+  );
+  // Virtual machines have no C library.
+  assert.deepEqual(warnings.filter((line) => !line.includes("SIGUSR1")), []);
+});
