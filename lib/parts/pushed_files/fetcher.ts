@@ -39,6 +39,8 @@ export interface WantedFile {
    * holders first, and gives up after 30 s without a byte.
    */
   readonly isInvited?: boolean;
+  /** How many members want the file now, if not all do. */
+  readonly requesters?: number;
 }
 
 /** The dependencies that the fetcher and the port share. */
@@ -134,10 +136,11 @@ export class FileFetcher {
     /** Asks one member, and returns whether the whole file has arrived. */
     const ask = async (asked: number) => {
       if (this.#transfers >= FETCHES_MAX) return false;
-      const { holders } = wanted;
+      const { holders, requesters } = wanted;
       const peers = this.#tools.peers();
       const search = { holders, members: [...peers.keys()], avoided, asked };
-      const name = chooseHolder({ ...search, isInvited }, random) ?? "";
+      const name = chooseHolder({ ...search, isInvited, requesters }, random) ??
+        "";
       const from = peers.get(name);
       if (from === undefined) return false;
       this.#transfers++;

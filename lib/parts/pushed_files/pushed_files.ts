@@ -279,16 +279,17 @@ export class PushedFileKeeper implements PushedFiles {
    * Makes the plug-ins use a version that is not pushed yet, and waits for their outcome. The
    * version stays staged until the next push or `unstage`.
    *
-   * @param stopSignal ends the wait for the plug-ins
+   * @param stopSignal ends the wait for the plug-ins, or keeps them from getting the version
    * @returns why staging failed; `undefined` if all plug-ins use the version, or if there are none
    */
   async stage(
     version: PushedVersion,
-    holders: readonly string[],
+    sources: Pick<WantedFile, "holders" | "requesters">,
     stopSignal: AbortSignal,
   ): Promise<string | undefined> {
     const { name, sha256 } = version;
-    const found = await this.#options.fetch({ ...version, holders });
+    const found = await this.#options.fetch({ ...version, ...sources });
+    if (stopSignal.aborted) return "aborted";
     if (!found.isStored) {
       return found.problem ?? "no member could send the file";
     }

@@ -10,7 +10,8 @@
  * files with a verified digest, so corruption does not spread.
  *
  * There is no index of which member has which file. Asking costs one small message each way, and
- * the chance of asking a holder grows with their number.
+ * the chance of asking a holder grows with their number. In a staged push only a wave wants the file,
+ * and few members have it, so its members ask the known holders more often.
  */
 
 import { Budget } from "../../kit/budget.ts";
@@ -51,19 +52,23 @@ export interface Search {
   readonly asked: number;
   /** Whether a holder has invited us. We then ask only holders, if any is alive. */
   readonly isInvited?: boolean;
+  /** How many members want the file now, if not all do. */
+  readonly requesters?: number | undefined;
 }
 
 /** Chooses the member to ask next. Returns `undefined` if there is no other member. */
 export function chooseHolder(
-  { holders, members, avoided, asked, isInvited = false }: Search,
+  { holders, members, avoided, asked, isInvited = false, requesters }: Search,
   random: Random,
 ): string | undefined {
   const good = members.filter((name) => !avoided.has(name));
   const candidates = good.length > 0 ? good : members;
   const known = candidates.filter((name) => holders.includes(name));
-  const share = REQUESTERS_PER_HOLDER * known.length / candidates.length;
+  const share = REQUESTERS_PER_HOLDER * known.length /
+    (requesters ?? candidates.length);
+  const mayAskHolder = requesters === undefined ? asked === 0 : asked % 2 === 0;
   const isForHolder = isInvited ||
-    (asked === 0 && random.chance(Math.min(1, share)));
+    (mayAskHolder && random.chance(Math.min(1, share)));
   const from = isForHolder && known.length > 0 ? known : candidates;
   return from[random.below(from.length)];
 }

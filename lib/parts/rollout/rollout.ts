@@ -237,8 +237,8 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   #expectStagedConfig(plan: RolloutPlan): void {
     const staged = stagedConfigIn(plan);
     if (staged === undefined) return;
-    const holders = [...staged.holders, ...plan.canary ? [plan.canary] : []];
-    this.#agent.exchange?.pushedFiles.expectStaged(staged.version, holders);
+    const { version, holders } = staged;
+    this.#agent.exchange?.pushedFiles.expectStaged(version, holders);
   }
 
   /** Returns the member's drain and health, for the requests whose answers include them. */
@@ -519,6 +519,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
           pushedFiles,
           rollout,
           staged,
+          plan.canary === this.#agent.node.engine.localMember().name,
           stopSignal,
           await this.#checksAfterStaging(rollout, order),
         )

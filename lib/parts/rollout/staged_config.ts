@@ -15,6 +15,7 @@ import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
 import type { PushedVersion } from "../pushed_files/pushed_table.ts";
 import type { MemberRollout } from "./state_machine.ts";
 import type { RolloutPlan } from "./messages.ts";
+import { batchSize } from "./waves.ts";
 
 /** The interval at which a member checks whether the command still holds its lease, ms. */
 const POLL_INTERVAL_MS = 500;
@@ -22,7 +23,7 @@ const POLL_INTERVAL_MS = 500;
 /** The version of a config that a staged push asks members to try. */
 export interface StagedConfig {
   readonly version: PushedVersion;
-  /** Names of members that have the file. */
+  /** Names of members that have the file, or get it first. */
   readonly holders: readonly string[];
 }
 
@@ -31,14 +32,15 @@ export interface StagedConfig {
  * handlers.
  */
 export function stagedConfigIn(
-  { name, payload }: RolloutPlan,
+  { name, payload, canary }: RolloutPlan,
 ): StagedConfig | undefined {
   const config = pushedNameOf(name);
   const reference = decodeFileReference(utf8Bytes(payload));
   if (config === undefined || reference?.pushedMs === undefined) {
     return undefined;
   }
-  const { holders, sha256, size, pushedMs } = reference;
+  const { sha256, size, pushedMs } = reference;
+  const holders = [...reference.holders, ...canary === "" ? [] : [canary]];
   return { version: { name: config, sha256, size, pushedMs }, holders };
 }
 
@@ -53,25 +55,31 @@ export async function applyStagedConfig(
   files: PushedFileKeeper,
   rollout: MemberRollout,
   { version, holders }: StagedConfig,
+  isCanary: boolean,
   stopSignal: AbortSignal,
   verify: () => Promise<string | undefined>,
 ): Promise<HandlerResult> {
+  const { batch, total = 1 } = rollout.plan;
+  const leaseEnd = new AbortController();
+  let failure: string | undefined;
   /** Restores the previous version when the lease ends, unless the new version was pushed. */
   const followCommand = async () => {
     while (rollout.hasLease(monotonicMs())) {
       if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
     }
+    leaseEnd.abort();
     if (!files.unstage(version)) return;
     rollout.rolledBack();
     // Its checks now test the previous version.
     failure ??= "went back before its checks had passed";
   };
+  followCommand().catch(reportError);
   const isUsed = files.hasPlugin(version.name);
-  let failure = await files.stage(version, holders, stopSignal);
-  if (failure === undefined) {
-    followCommand().catch(reportError);
-    if (isUsed) failure = await verify() ?? failure;
-  }
+  const requesters = isCanary ? 1 : batchSize(batch, total);
+  const stop = AbortSignal.any([stopSignal, leaseEnd.signal]);
+  failure = await files.stage(version, { holders, requesters }, stop) ??
+    failure;
+  if (failure === undefined && isUsed) failure = await verify() ?? failure;
   if (failure !== undefined) files.unstage(version);
   const text = isUsed ? "in use" : "has it";
   return { output: utf8Bytes(text), ...(failure && { failure }) };

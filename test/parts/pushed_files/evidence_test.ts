@@ -187,3 +187,19 @@ testVirtual(
     assert.equal(fleet.fileOf("a"), "good\n");
   },
 );
+
+testVirtual(
+  "a member that gets the file after the command has ended does not try it",
+  async (cluster) => {
+    const fleet = await startSite(cluster);
+    const ci = cluster.at("ci");
+    const heal = cluster.system.network.cut([ci.machine.ip], [7947]);
+    const flags = ["-canary=a", "-timeout=5s"];
+    const push = await outcomeOf(fleet.startPushAt(ci, "two\n", ...flags));
+    assert.equal(push.code, 1);
+    await cluster.spread();
+    heal();
+    await cluster.pause(120_000);
+    assert.equal(fleet.loads("a"), "one\n");
+  },
+);

@@ -71,7 +71,7 @@ Deno.test("a member tells why its disk has not taken a version", async () => {
     ["fetching", first.sha256, "no space left on device"],
   );
   const { signal } = new AbortController();
-  const staged = await keeper.stage(second, ["a"], signal);
+  const staged = await keeper.stage(second, { holders: ["a"] }, signal);
   assert.equal(staged, "no space left on device");
   refusals.clear();
   assert.equal(await keeper.learn(second, ["a"]), "here");
@@ -146,7 +146,11 @@ Deno.test("a version is in use when all plug-ins say so, and refused when one do
   slow.report(good.sha256);
   assert.equal(state(), "used");
 
-  const staged = keeper.stage(bad, ["a"], new AbortController().signal);
+  const staged = keeper.stage(
+    bad,
+    { holders: ["a"] },
+    new AbortController().signal,
+  );
   await until("the trial", () => calls === 2);
   fast.report(bad.sha256);
   assert.equal(state(), "kept");

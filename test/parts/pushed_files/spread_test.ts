@@ -115,3 +115,21 @@ Deno.test("a body reaches all others after the death of its origin", () => {
     assert.ok(result.allMs <= 15_000, `seed ${seed}: ${result.allMs} ms`);
   }
 });
+
+Deno.test("a small wave of a staged push asks the holder again and again, and a large one spares it", () => {
+  const members = Array.from({ length: 1_000 }, (_, i) => `n${i}`);
+  const random = new Random(1);
+  const search = { holders: ["n7"], members, avoided: new Set<string>() };
+  const requestsToHolder = (requesters: number, asked: number) =>
+    Array.from(
+      { length: requesters },
+      () => chooseHolder({ ...search, asked, requesters }, random),
+    )
+      .filter((name) => name === "n7").length;
+  assert.deepEqual([0, 2, 4].map((asked) => requestsToHolder(1, asked)), [
+    1,
+    1,
+    1,
+  ]);
+  assert.ok(requestsToHolder(1_000, 0) < 20);
+});
