@@ -214,6 +214,11 @@ export class Node {
         return this.core.memberTable.joined(event.member.node);
       case "memberLeave":
         return this.core.memberTable.gone(event.member.name, event.hasLeft);
+      case "lateDeparture":
+        return this.core.memberTable.departedWhileGone(
+          event.name,
+          event.incarnation,
+        );
       case "memberUpdate":
         return this.core.memberTable.updated(event.member.node);
       case "memberAddressForm":

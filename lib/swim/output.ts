@@ -67,6 +67,12 @@ export type SwimEvent =
     /** Whether the member itself announced that it leaves. */
     readonly hasLeft: boolean;
   }
+  /** A member that is dead or has left here announces that it leaves. It comes for each copy. */
+  | {
+    readonly kind: "lateDeparture";
+    readonly name: string;
+    readonly incarnation: number;
+  }
   | { readonly kind: "memberUpdate"; readonly member: SwimMember }
   /** A live member announces the same IPv4 address in its other form; see `address_form.ts`. */
   | { readonly kind: "memberAddressForm"; readonly member: SwimMember }

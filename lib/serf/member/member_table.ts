@@ -30,6 +30,7 @@ import type { Coordinates } from "../coordinates.ts";
 import type { SerfBase } from "../base.ts";
 import type { MemberEventType } from "../event.ts";
 import { RestoredMembers, type SnapshotMembers } from "./restored_members.ts";
+import { ForcedOut } from "./forced_out.ts";
 import { RecentIntents } from "./intent.ts";
 import {
   type Member,
@@ -97,8 +98,7 @@ export class MemberTable {
     failed: new Map<KnownEntry, number>(),
     left: new Map<KnownEntry, number>(),
   };
-  /** Names of the members that were forced to leave after they had failed or left. */
-  readonly #forcedOut = new Set<string>();
+  readonly #forcedOut = new ForcedOut();
   /** Leaving members that will be erased, with the time when that is due. */
   readonly #prunes = new Map<string, Timer>();
   /** The cached result of `members`, until a member changes or the array is garbage-collected. */
@@ -379,6 +379,9 @@ export class MemberTable {
     const entry = this.#change(name);
     if (entry === undefined) return;
     if (entry.status === "leaving" || (entry.status === "alive" && hasLeft)) {
+      if (entry.status === "alive") {
+        this.#forcedOut.handleDeparture(name, this.#intentDueMs);
+      }
       this.#become(entry, "left");
       core.metrics.memberLeft.add();
       this.#log("EventMemberLeave", entry);
@@ -391,6 +394,21 @@ export class MemberTable {
     } else {
       core.log("WARN", `Bad state when leave: ${STATUS_NUMBERS[entry.status]}`);
     }
+  }
+
+  /** Handles the departure of a member that was already gone for us, so it has left only now. */
+  departedWhileGone(name: string, incarnation: number): void {
+    const entry = this.#entries.get(name);
+    const isNew = entry !== undefined &&
+      this.#forcedOut.handleDeparture(name, this.#intentDueMs, incarnation);
+    if (!isNew || !this.#gone.left.delete(entry)) return;
+    this.#gone.left.set(entry, this.#core.nowMs);
+    this.#restored?.recordLeft(memberOf(entry.node, "left"));
+  }
+
+  /** Until when gossip may bring the intent that belongs to a departure which arrives now. */
+  get #intentDueMs(): number {
+    return this.#core.nowMs + this.#core.config.broadcastTimeoutMs;
   }
 
   updated(node: NodeDescriptor): void {
@@ -446,10 +464,10 @@ export class MemberTable {
     const entry = this.#entries.get(intent.node);
     const wasGone = entry === undefined || this.#goneMs(entry) !== undefined;
     const decision = this.#takeLeave(intent);
-    // A member that is gone sends nothing, so this must be a forced leave.
     if (wasGone && decision === "new") {
-      if (this.#entries.has(intent.node)) this.#forcedOut.add(intent.node);
-      this.#restored?.remove(intent.node);
+      const isForced = !this.#entries.has(intent.node) ||
+        this.#forcedOut.handleIntent(intent.node, this.#core.nowMs);
+      if (isForced) this.#restored?.remove(intent.node);
     }
     return decision;
   }

@@ -50,6 +50,8 @@ export interface SnapshotMembers {
   recordAbsent(restored: RestoredMember): void;
   /** Notes that a peer lists a member as left, which is newer than what the snapshot says. */
   leftElsewhere(name: string): void;
+  /** Records that a member has left now, whatever the snapshot says about it. */
+  recordLeft(member: Member): void;
   /** Removes a member that is not expected back, because it was reaped or forced to leave. */
   remove(name: string): void;
   /** Notes that we are in the cluster now. */
@@ -169,6 +171,11 @@ export class RestoredMembers {
     const stored = this.#snapshot.member(name);
     if (stored === undefined) this.remove(name);
     else this.#set(stored);
+  }
+
+  /** Notes that a member was not forced to leave after all, so it is expected back. */
+  recordLeft(member: Member): void {
+    this.#snapshot.recordLeft(member);
   }
 
   remove(name: string): void {

@@ -331,6 +331,10 @@ export class Snapshot implements SnapshotMembers {
     this.#record("member-leave", stored.member);
   }
 
+  recordLeft(member: Member): void {
+    if (!this.#hasLeft) this.#record("member-leave", member);
+  }
+
   remove(name: string): void {
     if (this.#alive.has(name) && !this.#hasLeft) this.#recordGone(name);
     this.forget(name);

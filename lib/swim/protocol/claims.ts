@@ -48,6 +48,14 @@ const decodedClaims = new Memo(decodeMessage, {
   bytesMax: 768,
 });
 
+/** Whether a member announces its leave after we have missed its return, or declared it dead. */
+function isLateDeparture(member: SwimRecord, claim: Dead): boolean {
+  if (claim.from !== claim.node) return false;
+  return member.state === "dead"
+    ? !isOlder(claim.incarnation, member.incarnation)
+    : member.state === "left" && isNewer(claim.incarnation, member.incarnation);
+}
+
 /**
  * Decodes one message of a packet. Claims come from the cache if they were decoded recently.
  *
@@ -388,6 +396,11 @@ export class Claims {
     const member = core.members.get(claim.node);
     if (member === undefined) return;
     if (precedence(member, claim) === "ignore") {
+      // A push/pull repeats departures for a long time, so only one in a packet is news.
+      if (from !== undefined && isLateDeparture(member, claim)) {
+        const { node: name, incarnation } = claim;
+        core.emit({ kind: "lateDeparture", name, incarnation });
+      }
       core.hooks.onStaleClaim(member, claim, from);
       return;
     }
