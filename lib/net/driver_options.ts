@@ -114,7 +114,13 @@ export function engineConfig(
 ): SerfConfig {
   return serfConfig({
     ...config,
-    ...(snapshot && { snapshot: { restored: snapshot.restored } }),
+    ...(snapshot &&
+      {
+        snapshot: {
+          restored: snapshot.restored,
+          rejoinAfterLeave: snapshot.rejoinAfterLeave,
+        },
+      }),
     savesKeyring: saveKeyring !== undefined,
     swim: {
       silentStreamsMax: CONNECTIONS.fitGossip(SILENT_STREAMS_MAX),

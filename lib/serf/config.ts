@@ -20,6 +20,12 @@ export interface SnapshotConfig {
   /** The contents of the file. */
   readonly restored: RestoredSnapshot;
   /**
+   * Whether members that had left are tried too, if no other member answers.
+   *
+   * @default {false}
+   */
+  readonly rejoinAfterLeave?: boolean;
+  /**
    * Smallest size at which the file is compacted, bytes. Lower keeps the file shorter, higher
    * rewrites it less often.
    *

@@ -214,7 +214,7 @@ export class SimNode {
     snapshots: { readonly rejoinAfterLeave: boolean } | undefined,
   ): SnapshotConfig | undefined {
     return snapshots &&
-      { restored: readSnapshot(utf8Bytes(this.disk), snapshots) };
+      { ...snapshots, restored: readSnapshot(utf8Bytes(this.disk), snapshots) };
   }
 
   persist(output: PersistOutput): void {

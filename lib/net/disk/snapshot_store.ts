@@ -74,6 +74,7 @@ interface PendingWrite extends Pick<PersistOutput, "write" | "sync"> {
 
 export class SnapshotStore {
   readonly restored: RestoredSnapshot;
+  readonly rejoinAfterLeave: boolean;
   /** How many writes were queued so far. */
   #mark = 0;
 
@@ -117,10 +118,11 @@ export class SnapshotStore {
   constructor(
     disk: SnapshotDisk,
     restored: RestoredSnapshot,
-    options: Omit<StoreOptions, "rejoinAfterLeave">,
+    options: Partial<StoreOptions>,
   ) {
     this.#disk = disk;
     this.restored = restored;
+    this.rejoinAfterLeave = options.rejoinAfterLeave ?? false;
     this.#intervalMs = options.intervalMs ?? INTERVAL_MS;
   }
 

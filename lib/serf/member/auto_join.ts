@@ -17,8 +17,9 @@
  * failed come last. Each answer is a full state, so the next member is tried only if the previous one
  * fails, or has not answered within the probe timeout. A few members that the state lacks are then
  * tried at once, because a cluster that restarts as a whole would otherwise form islands. Members
- * that do not answer are retried until the reconnect timeout. If none answers, the members that had
- * left are tried too, for as long as the node is alone: after a planned shutdown they are the others.
+ * that do not answer are retried until the reconnect timeout. If none answers and we have
+ * `rejoin_after_leave`, the members that had left are tried too, for as long as the node is alone:
+ * after a planned shutdown they are the others. Without that setting, a leave is meant to last.
  *
  * A discovered address is tried once each time it is found, because any host on the network can
  * announce addresses. At most one failed member is tried in each reconnect interval.
@@ -475,7 +476,8 @@ export class AutoJoiner {
     const { config, memberTable } = this.#core;
     memberTable.restored?.listAlone();
     const { left, details } = config.snapshot?.restored ?? {};
-    const addresses = [...left?.keys() ?? []].flatMap((name) => {
+    const names = config.snapshot?.rejoinAfterLeave ? left?.keys() : undefined;
+    const addresses = [...names ?? []].flatMap((name) => {
       const address = details?.get(name)?.address;
       return address === undefined ? [] : [[name, address] as const];
     });
