@@ -340,3 +340,17 @@ Deno.test("after a planned shutdown, the agent finds the members that left befor
   await site.run(15_000);
   assert.equal(subjectOf(site).knowledge.members.get("w1"), "alive");
 });
+
+Deno.test("a member that returned and crashed while the agent was down has failed", async () => {
+  await using site = await Site.formed();
+  await site.leave("w1");
+  await site.run(5_000);
+  await site.crash("subject");
+  await site.start("w1");
+  await site.run(5_000);
+  await site.crash("w1");
+  await site.run(30_000);
+  await site.start("subject");
+  await site.run(5_000);
+  assertKnows(site, "w1", { members: "failed", monitor: "failed" });
+});

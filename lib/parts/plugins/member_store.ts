@@ -4,8 +4,9 @@
  * Without this store, a restarted agent without a snapshot would have a pool that lacks servers of
  * the other proxies, and a monitor that drops the hosts that are down.
  *
- * A stored member that this process has not met counts as failed, unless it had left or the cluster
- * says that it has. It stays for `reconnect_timeout` after a failure, as other agents list it, and
+ * A stored member that this process has not met counts as failed, unless it had left and has not
+ * failed since, or the cluster says that it has left.
+ * It stays for `reconnect_timeout` after a failure, as other agents list it, and
  * for `views.hold` after a leave. A monitor stores only members that are absent.
  *
  * So a reboot keeps the downtimes of a monitored host. One that left while drained stays until it is
@@ -111,16 +112,16 @@ export class MemberStore {
         ? []
         : withForgotten(published).map((each) => each.actualState ?? each));
     const stored = new Set(before.map(({ name }) => name));
-    const restored = new Set<string>();
+    const restored = new Map<string, ViewMember>();
     const current = published.current.flatMap((member) => {
       if (!member.isRestored) return member;
-      restored.add(member.name);
+      restored.set(member.name, member);
       const isIgnored = poolPort !== undefined || stored.has(member.name);
       return isIgnored ? [] : this.#forMonitor(member);
     });
     const names = new Set(current.map(({ name }) => name));
     const absent = before.filter(({ name }) => !names.has(name))
-      .flatMap((each) => this.#present(each, restored.has(each.name)) ?? [])
+      .flatMap((each) => this.#present(each, restored.get(each.name)) ?? [])
       .filter((each) =>
         selector.hasNameAndTags(each) && selector.hasStatus(each.status)
       );
@@ -172,9 +173,12 @@ export class MemberStore {
   /**
    * The current state of a stored member; `undefined` to forget it.
    *
-   * @param isRestored whether the node lists it. Its time is then not up, whatever the clock says
+   * @param restored the member, if the node lists it. Its time is then not up, whatever the clock says
    */
-  #present(before: ViewMember, isRestored: boolean): ViewMember | undefined {
+  #present(
+    before: ViewMember,
+    restored: ViewMember | undefined,
+  ): ViewMember | undefined {
     const { cluster, wallMs, poolPort } = this.#options;
     const changedTo = (status: string) =>
       status === before.status ? before.sinceMs : wallMs();
@@ -183,13 +187,15 @@ export class MemberStore {
     if (known !== undefined) return viewMember(known, changedTo(known.status));
     const departure = cluster.departureOf(before.name);
     if (departure === "pruned") return undefined;
-    const hasLeft = departure === "left" || isLeaving(before);
+    // The cluster has seen it fail, so it returned while this agent was down.
+    const hasCrashed = restored?.status === "failed" && !restored.wasAlive;
+    const hasLeft = departure === "left" || isLeaving(before) && !hasCrashed;
     const isMonitor = poolPort === undefined;
     // It was forced to leave.
     if (isMonitor && hasLeft && !isLeaving(before)) return undefined;
     const status = hasLeft ? "left" : "failed";
     const sinceMs = changedTo(status);
-    const isReaped = (isMonitor || !hasLeft) && !isRestored &&
+    const isReaped = (isMonitor || !hasLeft) && restored === undefined &&
       wallMs() >= sinceMs + cluster.timeouts().reconnectTimeoutMs;
     return isReaped ? undefined : { ...before, status, sinceMs };
   }
