@@ -21,7 +21,7 @@
 import { monotonicMs, wallMs } from "../../../net/clock.ts";
 import { directoryOf } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
-import { isLeaving, type ViewMember } from "../../../views/member.ts";
+import type { ViewMember } from "../../../views/member.ts";
 import { shortText } from "../../../kit/short_text.ts";
 import { GROUP, groupWithAccess, joinAdvice } from "../access_advice.ts";
 import { captureCommand, QUOTED_OUTPUT_MAX } from "../command.ts";
@@ -338,9 +338,9 @@ class Nagios implements OwnFilePlugin {
       ),
     );
     if (due.size === 0) return;
-    const results = [...due].map(({ name, isDown }) =>
+    const results = [...due].map(({ name, member, isDown }) =>
       `PROCESS_HOST_CHECK_RESULT;${name};${isDown ? 1 : 0};` +
-      `Serf: ${isDown ? "failed" : "alive"}`
+      `Serf: ${member.status}`
     );
     await sendCommands(await this.#setting("command_file"), results);
     if (hosts.some((each) => this.#isUnreported(each))) {
@@ -362,12 +362,11 @@ class Nagios implements OwnFilePlugin {
   }
 
   /**
-   * Whether we report the host's state. One that has left keeps its last state. A quiet one is not
-   * reported as down while Nagios would notify: a value that somebody has set in Nagios overrides the
-   * file.
+   * Whether we report the host's state. A quiet one is not reported as down while Nagios would
+   * notify: a value that somebody has set in Nagios overrides the file.
    */
-  #hasResult({ name, member, isDown, isQuiet }: Host): boolean {
-    return this.#options.report && !isLeaving(member) &&
+  #hasResult({ name, isDown, isQuiet }: Host): boolean {
+    return this.#options.report &&
       (!isDown || !isQuiet || this.#silent.has(name));
   }
 

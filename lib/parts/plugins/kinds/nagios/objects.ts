@@ -20,6 +20,7 @@ export interface Host {
   /** The value of `host_name`. */
   readonly name: string;
   readonly member: ViewMember;
+  /** It includes a member that has left, because Nagios then notifies nobody of its services. */
   readonly isDown: boolean;
   /** A member that is drained or has left is expected to go down, so it must not notify anyone. */
   readonly isQuiet: boolean;
@@ -65,7 +66,7 @@ export function hostsOf(
   return [...names].map(([member, name]) => ({
     name,
     member,
-    isDown: member.status === "failed",
+    isDown: member.status === "failed" || member.status === "left",
     isQuiet: member.service.isDraining || isLeaving(member),
   }));
 }
@@ -81,7 +82,7 @@ export function hostsOf(
  *     }
  */
 export function objectsOf(
-  { name, member: { tags, service }, isQuiet }: Host,
+  { name, member: { tags, service, status }, isQuiet }: Host,
   { host, report }: { readonly host: string; readonly report: boolean },
   services: readonly ServiceRule[],
 ): string[] {
@@ -92,13 +93,29 @@ export function objectsOf(
     "  passive_checks_enabled 1",
     "  flap_detection_enabled 0",
   ];
+  // If Nagios checks the hosts itself, a check that always fails makes this one DOWN.
+  const command = `serf-left-${name}`;
+  const failsCheck = !report && status === "left";
+  const definition = [
+    "define command {",
+    `  command_name ${command}`,
+    "  command_line /bin/sh -c 'echo Serf: left && exit 2'",
+    "}",
+  ];
+  const failing = [
+    `  check_command ${command}`,
+    "  flap_detection_enabled 0",
+    "  notification_options n",
+  ];
   return [
+    ...(failsCheck ? definition : []),
     "define host {",
     `  use ${host}`,
     `  host_name ${name}`,
     `  address ${service.address}`,
     ...variablesOf(tags),
     ...(report ? passive : []),
+    ...(failsCheck ? failing : []),
     ...quiet,
     "}",
     ...services.filter(({ tag }) =>

@@ -80,10 +80,10 @@ class Site {
     await until("Nagios", () => this.status.includes("hoststatus"));
   }
 
-  install(members: readonly ViewMember[]): Promise<PluginBench> {
+  install(members: readonly ViewMember[], report = true): Promise<PluginBench> {
     const { file, nagios: { config } } = this;
     return PluginBench.start(
-      { use: "nagios", file, config, host: "server" },
+      { use: "nagios", file, config, host: "server", report },
       members,
     );
   }
@@ -249,6 +249,57 @@ async function notifiesEachCrash(): Promise<void> {
   await plugin.verified();
   assert.deepEqual(new Set(site.notified), new Set(["a"]));
 }
+
+/** The service belongs to a group that members join through their template. */
+async function silencesServicesOfALeaver(report: boolean): Promise<void> {
+  await using stage = new DemoSandbox();
+  const site = new Site(stage);
+  site.edit("register 0", "register 0\nhostgroups web\ncheck_interval 1");
+  site.edit("/bin/true", "/bin/echo up");
+  const off = `${stage.folder}/off`;
+  stage.write(
+    "conf.d/web.cfg",
+    define("hostgroup", "hostgroup_name web") +
+      define(
+        "command",
+        "command_name check-web",
+        `command_line /bin/sh -c 'echo web && test ! -e ${off} || exit 2'`,
+      ) +
+      define(
+        "service",
+        "use web-server",
+        "hostgroup_name web",
+        "check_command check-web",
+        "max_check_attempts 1",
+      ),
+  );
+  site.add("allow_empty_hostgroup_assignment=1");
+  await site.start();
+  await using plugin = await site.install([host("a"), host("b")], report);
+  await plugin.inStep();
+  const drained = host("b", "alive", { drain: "yes" });
+  plugin.set([host("a", "left"), drained]);
+  await until("a is DOWN", () => site.statusOf("a", "current_state") === "1");
+  Deno.writeTextFileSync(off, "");
+  const critical = /servicestatus {\n\thost_name=a\n[^}]*\tcurrent_state=2/;
+  await until("its service is critical", () => critical.test(site.status));
+  // A drain silences only the services of the plug-in.
+  await until("b is notified", () => site.nagios.alarms().length > 0);
+  assert.deepEqual(site.nagios.alarms(), ["b web CRITICAL"]);
+
+  plugin.set([host("a"), drained]);
+  await until("a is notified", () => site.nagios.alarms().length > 1);
+  assert.deepEqual(site.nagios.alarms(), ["b web CRITICAL", "a web CRITICAL"]);
+  assert.equal(site.statusOf("a", "current_state"), "0");
+}
+
+Deno.test(
+  "nagios: no service of a member that has left notifies, until it returns",
+  NEEDS,
+  async () => {
+    await Promise.all([true, false].map(silencesServicesOfALeaver));
+  },
+);
 
 Deno.test(
   "nagios: each crash reaches a person, and nothing else does",

@@ -40,7 +40,7 @@ Deno.test("nagios shows each state of a member as the reference says", {
     drained: "UP, no alarms",
     failed: "DOWN",
     "drained-failed": "DOWN, no alarms",
-    left: "UP, no alarms",
+    left: "DOWN, no alarms",
     restarted: "UP",
   };
   const names = Object.keys(expected);
