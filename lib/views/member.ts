@@ -32,6 +32,12 @@ export interface ViewMember extends Member {
    * agent is down and it was never seen healthy.
    */
   readonly outage?: Outage | undefined;
+  /**
+   * Since when this agent has seen it alive with a check that has no result, on the monotonic clock.
+   *
+   * @internal
+   */
+  readonly pendingSinceMs?: number;
   /** Set if it is known only from before this agent's restart. */
   readonly isRestored?: true;
   /** Set if it is restored, and this agent has not seen it fail or leave. */

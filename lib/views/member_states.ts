@@ -130,7 +130,16 @@ export class MemberStates {
       (this.#released.has(member.name)
         ? undefined
         : unobservedOutageOf(member, this.rules, nowMs));
-    const view = outage === undefined ? member : { ...member, outage };
+    const isPending = member.status === "alive" &&
+      member.service.checks.values().some(({ isPending }) => isPending);
+    // Views open on demand, so a member that is new here may have joined long ago.
+    const firstMs = known
+      ? nowMs
+      : nowMs - (this.wallMs(nowMs) - member.sinceMs);
+    const timed = isPending
+      ? { ...member, pendingSinceMs: known?.view.pendingSinceMs ?? firstMs }
+      : member;
+    const view = outage === undefined ? timed : { ...timed, outage };
     const entry = known
       ? recordAfter(known, view, this.rules, nowMs)
       : { view };

@@ -144,6 +144,7 @@ const IS_VISIBLE: Readonly<Record<keyof ViewMember, boolean>> = {
   isHeld: false,
   actualState: false,
   lastFailure: false,
+  pendingSinceMs: false,
 };
 const VISIBLE = (Object.keys(IS_VISIBLE) as (keyof ViewMember)[])
   .filter((field) => IS_VISIBLE[field]);

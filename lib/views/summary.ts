@@ -18,7 +18,8 @@
  * members are counted: `0 of 1 healthy`.
  *
  * A member that is drained or has left is not broken, because an operator intended that. The
- * exception is a drain that a failed deploy has left behind.
+ * exception is a drain that a failed deploy has left behind. In a role, a member whose check has no
+ * result is broken after a minute.
  */
 
 import { DRAIN_REASON_TAG, failedRolloutIn } from "../kit/drain_tags.ts";
@@ -102,13 +103,14 @@ export interface RoleSummary extends ServersSummary {
 
 /**
  * `side-critical` has a critical check of a side service, and `pending` has checks without a result.
- * The APIs report them as `warning` and `critical`.
+ * After `PENDING_MS_MAX` it is `overdue`. The APIs report them as `warning` and `critical`.
  */
 type State = ServerRemark["state"] | keyof typeof REPORTED_AS;
 
 const REPORTED_AS = {
   "side-critical": "warning",
   "pending": "critical",
+  "overdue": "critical",
 } as const;
 
 /** The states, the worst first, each with its level and its singular and plural wording. */
@@ -117,6 +119,11 @@ const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
     "failed": ["warn", "has failed", "have failed"],
     "unreachable": ["warn", "is unreachable", "are unreachable"],
     "critical": ["warn", "fails its check", "fail their check"],
+    "overdue": [
+      "warn",
+      "still has no result from its check",
+      "still have no result from their check",
+    ],
     "deploy-failed": [
       "warn",
       "is drained after a failed deploy",
@@ -157,6 +164,8 @@ const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
   };
 const SERVER_STATES = Object.keys(STATES) as readonly State[];
 
+/** How long a check may lack its first result without a warning, ms. */
+const PENDING_MS_MAX = 60_000;
 const MEMBERS_MAX = 100;
 const DETAILS_MAX = 8;
 /** The maximum number of names in one detail. */
@@ -180,27 +189,45 @@ export type RoleCache = Map<string, {
 type CurrentOf = (member: ViewMember) => ViewMember | undefined;
 
 /**
+ * The names of the members that have waited too long for the first result of a check.
+ *
+ * @param nowMs on the monotonic clock
+ */
+export function overdueIn({ current }: Published, nowMs: number): string[] {
+  return current.filter(({ pendingSinceMs = Infinity }) =>
+    nowMs - pendingSinceMs >= PENDING_MS_MAX
+  ).map(({ name }) => name);
+}
+
+/**
  * Summarizes each role of a view of all members, the worst first. A role whose members have all
  * left is included until `views.hold` has passed.
  *
  * @param down the members that a load balancer of this agent has taken out
  * @param damped the members whose critical checks all pass again
  * @param cache lets the next call skip the roles that have not changed
+ * @param overdue see `overdueIn`
  */
 export function roleSummaries(
   published: Published,
   down: ReadonlySet<string>,
   damped: ReadonlySet<string> = new Set(),
   cache: RoleCache = new Map(),
+  overdue: ReadonlySet<string> = new Set(),
 ): RoleSummary[] {
   // A cold view has no list yet, but it knows some members.
   const members = published.held?.by === "cold"
     ? published.current
     : withForgotten(published);
   const roles = Map.groupBy(members, roleOfMember);
-  const facts = { currentOf: currentIn(published, members), down, damped };
+  const facts = {
+    currentOf: currentIn(published, members),
+    down,
+    damped,
+    overdue,
+  };
   for (const role of cache.keys()) if (!roles.has(role)) cache.delete(role);
-  const marks = JSON.stringify([[...down], [...damped]]);
+  const marks = JSON.stringify([[...down], [...damped], [...overdue]]);
   return [...roles].flatMap(([role, list]) => {
     if (role === "") {
       const traffic = trafficOf(sampleOf(members, list));
@@ -225,13 +252,16 @@ export function roleSummaries(
 function roleSummary(
   role: string,
   traffic: readonly TrafficDecision[],
-  { currentOf, down, damped }: {
+  { currentOf, down, damped, overdue }: {
     readonly currentOf: CurrentOf;
     readonly down: ReadonlySet<string>;
     readonly damped: ReadonlySet<string>;
+    readonly overdue: ReadonlySet<string>;
   },
 ): RoleSummary | undefined {
-  const servers = serversOf(traffic, currentOf, down).map((each): Server =>
+  const servers = serversOf(traffic, currentOf, down, overdue).map((
+    each,
+  ): Server =>
     each.state === "critical" && damped.has(each.name)
       ? { ...each, state: "damped", checks: "" }
       : each
@@ -276,7 +306,7 @@ export function listSummary(
   );
   const service = /^\d+$/.test(port) ? "" : port;
   const currentOf = currentIn(published, members);
-  const servers = serversOf(traffic, currentOf, down, service);
+  const servers = serversOf(traffic, currentOf, down, new Set(), service);
   const roles = traffic.filter(({ port }) => port !== undefined)
     .map(({ member }) => roleOfMember(member));
   const summary = { ...summarize(servers), roles: [...new Set(roles)] };
@@ -326,6 +356,7 @@ function serversOf(
   traffic: readonly TrafficDecision[],
   currentOf: CurrentOf,
   down: ReadonlySet<string>,
+  overdue: ReadonlySet<string>,
   service?: string,
 ): Server[] {
   // A load balancer turns to its backups when it has marked all other servers down.
@@ -345,7 +376,7 @@ function serversOf(
     const isPast = current === undefined ||
       isLeaving(member) && !hasRecentOutage(member);
     if (isPast && !isActive) return [];
-    const health = healthIn(member, service);
+    const health = healthIn(member, service, overdue.has(name));
     const state = stateOf(member, each, health.state, down.has(name));
     const getsTraffic = isActive && !down.has(name);
     return [{
@@ -359,12 +390,18 @@ function serversOf(
   });
 }
 
-function healthIn(member: ViewMember, service: string | undefined) {
+function healthIn(
+  member: ViewMember,
+  service: string | undefined,
+  isOverdue: boolean,
+) {
   const whole = ownHealthOf(member, service);
-  if (whole.isPending) return { ...whole, state: "pending" };
+  if (whole.isPending) {
+    return { ...whole, state: isOverdue ? "overdue" : "pending" };
+  }
   if (service !== undefined) return whole;
   const all = [whole, ...member.service.checks.values()]
-    .filter(({ isPending }) => !isPending);
+    .filter(({ isPending }) => !isPending || isOverdue);
   const worst = all.find(({ state }) => state === "critical") ??
     all.find(({ state }) => state === "warning") ?? whole;
   const isSide = worst.state === "critical" && worst !== whole &&
@@ -386,7 +423,9 @@ function stateOf(
   if (member.isUnreachable) return "unreachable";
   if (isDraining) return "deploy-failed";
   if (member.service.weight === 0) return "weight-0";
-  if (health === "critical" || health === "pending") return health;
+  if (health === "critical" || health === "pending" || health === "overdue") {
+    return health;
+  }
   if (obstacle === "flapping" && state !== "active") return "flapping";
   if (obstacle === "port") return "no-port";
   if (isDown) return "down";
@@ -430,9 +469,10 @@ function summarize(all: readonly Server[]): ServersSummary {
       { name, state, gets_traffic },
     ) => ({
       name,
-      state: state === "side-critical" || state === "pending"
-        ? REPORTED_AS[state]
-        : state,
+      state:
+        state === "side-critical" || state === "pending" || state === "overdue"
+          ? REPORTED_AS[state]
+          : state,
       gets_traffic,
     })),
   };

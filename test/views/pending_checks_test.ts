@@ -1,9 +1,10 @@
 /** A member whose checks have no result yet gets no traffic, but it has not failed. */
 
 import assert from "node:assert/strict";
-import { roleSummaries } from "../../lib/views/summary.ts";
+import { overdueIn, roleSummaries } from "../../lib/views/summary.ts";
 import { explainTraffic } from "../../lib/views/traffic_text.ts";
 import { formed, shown } from "../tools/views/cluster.ts";
+import { testVirtual } from "../tools/virtual/cluster.ts";
 
 const PENDING = { check: "critical:web+no-result" };
 
@@ -58,3 +59,43 @@ Deno.test("serf why does not say that a check without a result has failed", () =
   );
   assert.match(explanation?.advice ?? "", /^Its agent has just started/);
 });
+
+Deno.test("a role warns of a check that has had no result for a minute", () => {
+  const cluster = formed("lb");
+  const list = cluster.open();
+  const levelAfter = (ms: number) => {
+    cluster.advance(ms);
+    const { published } = list;
+    const overdue = new Set(overdueIn(published, cluster.nowMs));
+    return roleSummaries(published, new Set(), new Set(), new Map(), overdue)
+      .find(({ role }) => role === "web")?.level;
+  };
+  cluster.set("alive", "a b c", { role: "web" });
+  assert.equal(levelAfter(100_000), "ok");
+  // Its agent has crashed and returned unnoticed.
+  cluster.set("alive", "c", { role: "web", ...PENDING });
+  assert.equal(levelAfter(50_000), "note");
+  cluster.set("alive", "c", { role: "web", other: "tag", ...PENDING });
+  assert.equal(levelAfter(10_000), "warn");
+  cluster.set("alive", "c", { role: "web" });
+  assert.equal(levelAfter(5_000), "ok");
+  cluster.set("alive", "c", { role: "web", ...PENDING });
+  assert.equal(levelAfter(5_000), "note");
+});
+
+testVirtual(
+  "serf doctor warns of a ttl check that nobody reports",
+  async (cluster) => {
+    const [lb] = await cluster.start(["lb", "w1", "w2"], (name) => ({
+      ...(name !== "lb" && { tags: { role: "web" } }),
+      ...(name === "w2" && { checks: [{ name: "backup", ttl: "25h" }] }),
+    }));
+    await cluster.pause(65_000);
+    const { code, stdout } = await lb.serf("doctor");
+    assert.match(
+      stdout,
+      /WARN.*w2 still has no result from its\s+check\s+backup/s,
+    );
+    assert.equal(code, 1);
+  },
+);

@@ -3,6 +3,7 @@
  * queries no other member, so `top`, the dashboard and Prometheus may poll it.
  */
 
+import { monotonicMs } from "../../net/clock.ts";
 import type { RpcPlugin } from "../../control/protocol.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { Published } from "../../views/published.ts";
@@ -10,6 +11,7 @@ import {
   healthyText,
   isBroken,
   LEVELS,
+  overdueIn,
   type RoleCache,
   roleSummaries,
   type RoleSummary,
@@ -163,10 +165,17 @@ function rolesIn(
   down: readonly string[],
   damped: readonly string[],
 ): readonly RoleSummary[] {
-  const key = JSON.stringify([down, damped]);
+  const overdue = overdueIn(published, monotonicMs());
+  const key = JSON.stringify([down, damped, overdue]);
   const last = summarized.get(published);
   if (last?.key === key) return last.roles;
-  const roles = roleSummaries(published, new Set(down), new Set(damped), byRole)
+  const roles = roleSummaries(
+    published,
+    new Set(down),
+    new Set(damped),
+    byRole,
+    new Set(overdue),
+  )
     .slice(0, ROLES_MAX);
   summarized.set(published, { key, roles });
   return roles;
