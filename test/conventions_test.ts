@@ -122,7 +122,6 @@ Deno.test("one file takes paths apart and joins them", () => {
       "lib/agent/providers/kubernetes.ts",
       "lib/net/disk/paths.ts",
       "lib/parts/http/head.ts",
-      "lib/parts/syslog/syslog.ts",
       "lib/platform/children.ts",
     ],
   );

@@ -11,6 +11,7 @@
  * Source: serf `command.go` (Run).
  */
 
+import { loadUnixSockets } from "../platform/unix_socket.ts";
 import { errorDetails } from "../kit/error_details.ts";
 import { raiseOpenFilesLimit } from "../platform/open_files.ts";
 import { pause, wallMs } from "../net/clock.ts";
@@ -181,6 +182,11 @@ async function run(
   // it.
   resources.descriptors ??= OwnDescriptors.open();
   resources.memory ??= openMemoryFreer();
+  try {
+    loadUnixSockets();
+  } catch {
+    // A reload that turns syslog on reports the reason.
+  }
   const { descriptors, memory } = resources;
   const process = new RunningProcess({
     sources,

@@ -9,8 +9,6 @@ export const SETTINGS = {
     key: "enable_syslog",
     flag: "syslog",
     effect: "Also writes the log to syslog",
-    // The log daemon listens on a file, and Deno checks the permission for each line.
-    needs: ["read", "write"],
     appliedBy: "reopening",
   },
   syslogFacility: {

@@ -1,9 +1,8 @@
 /**
  * Copies the log to the system's log daemon.
  *
- * The daemon listens on a datagram socket in the file system. Lines are sent in
- * order and never waited for: if the daemon does not read, they are dropped. A
- * line is
+ * The daemon listens on a socket in the file system. Lines are sent in order and never waited
+ * for: while the daemon is busy or restarts, they are queued. A line is
  *
  *     <facility * 8 + severity>Nov 21 14:05:09 serf[PID]: text
  *
@@ -14,7 +13,7 @@
  * log/syslog; RFC 3164 for the numbers.
  */
 
-import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
+import { utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import {
   type LoadedPart,
@@ -24,7 +23,8 @@ import {
 } from "../part.ts";
 import { formatTime } from "../../log/line.ts";
 import { LOG_METRICS } from "../../log/metrics.ts";
-import { isSystemError } from "../../net/system_error.ts";
+import { pause } from "../../net/clock.ts";
+import { loadUnixSockets, UnixSocket } from "../../platform/unix_socket.ts";
 import type { SyslogSettings } from "./settings.ts";
 
 const SEVERITIES: Readonly<Record<LogLevel, number>> = {
@@ -70,21 +70,22 @@ const FACILITIES = [
 
 const DAEMON_PATHS: readonly string[] = [
   "/dev/log",
-  // The target of /dev/log on most systems; Deno may not let us use /dev.
+  // The target of /dev/log on most systems, for a container that has only this.
   "/run/systemd/journal/dev-log",
   "/var/run/syslog",
   "/var/run/log",
 ];
 
-/**
- * The maximum number of lines that are being sent at the same time. Further
- * lines are dropped.
- */
-const WAITING_MAX = 1_024;
-/** Longer lines are cut, because many daemons refuse them. */
-const LINE_BYTES_MAX = 8_192;
-/** The size to which a line is cut if the system refuses it. Source: macOS, `net.local.dgram.maxdgram`. */
-const SHORT_LINE_BYTES_MAX = 2_048;
+/** Further lines are dropped while so much is queued, bytes. It is about 10,000 lines. */
+const QUEUE_BYTES_MAX = 1_024 * 1_024;
+/** Longer lines are cut, because many daemons refuse them. Source for macOS: `net.local.dgram.maxdgram`. */
+const LINE_BYTES_MAX = Deno.build.os === "darwin" ? 2_048 : 8_192;
+/** The longest wait between two attempts to send. It doubles from 1 ms. */
+const RETRY_MS_MAX = 250;
+/** How long `close` waits for the daemon, ms. */
+const CLOSE_MS_MAX = 1_000;
+const NO_DAEMON = "Unix syslog delivery error";
+const NEWLINE = 0x0a;
 
 const MONTHS = [
   "Jan",
@@ -105,7 +106,7 @@ export const part: LoadedPart<SyslogSettings, ProcessContext> = {
   failure: "Syslog setup failed: ",
   validators: {
     async syslogFacility({ syslogFacility: facility }) {
-      using _ = await openSyslog({ facility, onDropped() {} });
+      await new Syslog({ facility, onDropped() {} }).close();
     },
   },
   open: copyToSyslog,
@@ -116,110 +117,134 @@ export const part: LoadedPart<SyslogSettings, ProcessContext> = {
  *
  * @throws {Error} if no daemon listens
  */
-async function copyToSyslog(
+function copyToSyslog(
   { log, metrics }: ProcessContext,
   { syslogFacility: facility }: SyslogSettings,
-): Promise<OpenPart> {
+): OpenPart {
   const { syslogDropped } = metrics.of(LOG_METRICS);
-  const onDropped = () => syslogDropped.add(1);
-  const syslog = await openSyslog({ facility, onDropped });
-  log.copyTo((level, text) => syslog.write(level, text).catch(onDropped));
+  const syslog = new Syslog({
+    facility,
+    onDropped: () => syslogDropped.add(1),
+  });
+  log.copyTo((level, text) => syslog.write(level, text));
   return {
     reload: nothingToReload,
     close() {
       log.copyTo(undefined);
-      syslog[Symbol.dispose]();
+      return syslog.close();
     },
   };
 }
 
-interface Syslog extends Disposable {
-  write(level: LogLevel, text: string): Promise<void>;
+export interface SyslogOptions {
+  /** The name of the facility, in upper or lower case. */
+  readonly facility: string;
+  /** Is called for each dropped line. */
+  onDropped(): void;
+  now?(): Date;
+  /** The sockets to try. */
+  readonly paths?: readonly string[];
 }
 
-/**
- * Connects to the log daemon.
- *
- * @param options.facility the name of the facility, in upper or lower case
- * @param options.onDropped is called for each dropped line, during `write` or
- *   later
- * @param options.paths the sockets to try
- * @throws {Error} if the facility is unknown, or no daemon listens
- */
-export async function openSyslog(
-  { facility, onDropped, now = () => new Date(), paths = DAEMON_PATHS }: {
-    readonly facility: string;
-    onDropped(): void;
-    now?(): Date;
-    readonly paths?: readonly string[];
-  },
-): Promise<Syslog> {
-  const number = FACILITIES.indexOf(facility.toUpperCase());
-  if (number < 0) throw new Error(`invalid syslog facility: ${facility}`);
-  const directory = await makeTempDirectory();
-  let socket: Deno.DatagramConn;
-  try {
-    // Deno's datagram sockets need a path to bind to, which can be removed
-    // right afterwards.
-    socket = Deno.listenDatagram({
-      transport: "unixpacket",
-      path: `${directory}/socket`,
-    });
-  } finally {
-    await Deno.remove(directory, { recursive: true });
-  }
-  const daemon = await listeningPath(socket, paths);
-  if (daemon === undefined) {
-    socket.close();
-    throw new Error("Unix syslog delivery error");
-  }
-  const send = (line: Uint8Array, bytesMax: number) =>
-    socket.send(line.subarray(0, bytesMax), {
-      transport: "unixpacket",
-      path: daemon,
-    });
-  let sending = 0;
-  return {
-    async write(level, text) {
-      if (sending >= WAITING_MAX) return onDropped();
-      const priority = number * 8 + SEVERITIES[level];
-      const line = syslogLine({ priority, at: now(), pid: Deno.pid, text });
-      sending++;
-      try {
-        const bytes = utf8Bytes(line);
-        await send(bytes, LINE_BYTES_MAX).catch((error) => {
-          if (!isSystemError(error, "EMSGSIZE")) throw error;
-          return send(bytes, SHORT_LINE_BYTES_MAX);
-        });
-      } catch {
-        // The daemon is restarting, or we are closing. Our own log has the line.
-        onDropped();
-      }
-      sending--;
-    },
-    [Symbol.dispose]: () => socket.close(),
-  };
-}
+/** A connection to the log daemon. */
+export class Syslog {
+  readonly #options: SyslogOptions;
+  readonly #facility: number;
+  #socket: UnixSocket;
+  readonly #queue: Uint8Array<ArrayBuffer>[] = [];
+  #queuedBytes = 0;
+  /** How much of the first line a stream has taken. */
+  #sentBytes = 0;
+  /** It runs while lines are queued. */
+  #retrying: Promise<void> | undefined;
+  readonly #closing = new AbortController();
 
-/**
- * Creates a temporary directory. If the usual location is full, it falls back
- * to memory file systems, because a log must not keep the agent from starting.
- * The service may write to `/run/serf`, and root to `/run`.
- */
-async function makeTempDirectory(): Promise<string> {
-  const options = { prefix: "serf-syslog-" };
-  try {
-    return await Deno.makeTempDir(options);
-  } catch (error) {
-    for (const dir of ["/run/serf", "/run"]) {
-      try {
-        return await Deno.makeTempDir({ ...options, dir });
-      } catch {
-        // Try the next directory. If all fail, the first error is the most useful
-        // one.
-      }
+  /** @throws {Error} if the facility is unknown, or no daemon listens */
+  constructor(options: SyslogOptions) {
+    const { facility } = this.#options = options;
+    this.#facility = FACILITIES.indexOf(facility.toUpperCase());
+    if (this.#facility < 0) {
+      throw new Error(`invalid syslog facility: ${facility}`);
     }
-    throw error;
+    try {
+      loadUnixSockets();
+    } catch (cause) {
+      throw new Error(`${NO_DAEMON}: ${(cause as Error).message}`, { cause });
+    }
+    const socket = this.#connect();
+    if (socket === undefined) throw new Error(NO_DAEMON);
+    this.#socket = socket;
+  }
+
+  /** Do not call it after `close`. */
+  write(level: LogLevel, text: string): void {
+    const { now = () => new Date(), onDropped } = this.#options;
+    // A burst may last for a whole turn of the event loop, in which no timer runs.
+    this.#flush();
+    if (this.#queuedBytes >= QUEUE_BYTES_MAX) return onDropped();
+    const priority = this.#facility * 8 + SEVERITIES[level];
+    const line = syslogLine({ priority, at: now(), pid: Deno.pid, text });
+    const bytes = utf8Bytes(line).slice(0, LINE_BYTES_MAX);
+    // In a stream, this ends a line that was cut.
+    bytes[bytes.length - 1] = NEWLINE;
+    this.#queue.push(bytes);
+    this.#queuedBytes += bytes.length;
+    if (this.#retrying !== undefined) return;
+    this.#flush();
+    if (this.#queue.length > 0) this.#retrying = this.#retry();
+  }
+
+  /** Waits at most `CLOSE_MS_MAX` for the queued lines, and drops the rest. */
+  async close(): Promise<void> {
+    const timer = setTimeout(() => this.#closing.abort(), CLOSE_MS_MAX);
+    await this.#retrying;
+    clearTimeout(timer);
+    this.#queue.splice(0).forEach(() => this.#options.onDropped());
+    this.#socket[Symbol.dispose]();
+  }
+
+  #connect(): UnixSocket | undefined {
+    for (const path of this.#options.paths ?? DAEMON_PATHS) {
+      const socket = UnixSocket.connect(path);
+      if (socket !== undefined) return socket;
+    }
+    return undefined;
+  }
+
+  /** @returns whether the daemon has taken anything */
+  #flush(): boolean {
+    for (let hasSent = false;; hasSent = true) {
+      const [line] = this.#queue;
+      if (line === undefined) return hasSent;
+      const sent = this.#socket.send(line.subarray(this.#sentBytes));
+      if (sent === 0) return hasSent;
+      this.#sentBytes += sent;
+      if (this.#sentBytes < line.length) continue;
+      this.#queue.shift();
+      this.#queuedBytes -= line.length;
+      this.#sentBytes = 0;
+    }
+  }
+
+  async #retry(): Promise<void> {
+    let waitMs = 1;
+    while (
+      this.#queue.length > 0 && await pause(waitMs, this.#closing.signal)
+    ) {
+      const hasSent = this.#flush() || this.#reconnect() && this.#flush();
+      waitMs = hasSent ? 1 : Math.min(2 * waitMs, RETRY_MS_MAX);
+    }
+    this.#retrying = undefined;
+  }
+
+  /** A daemon that has restarted has a new socket. Returns whether we have a new connection. */
+  #reconnect(): boolean {
+    const socket = this.#socket.isOpenStream ? undefined : this.#connect();
+    if (socket === undefined) return false;
+    this.#socket[Symbol.dispose]();
+    this.#socket = socket;
+    this.#sentBytes = 0;
+    return true;
   }
 }
 
@@ -235,23 +260,4 @@ export function syslogLine(
   const time = formatTime(at).split(" ")[1];
   const stamp = `${MONTHS[at.getMonth()]} ${day} ${time}`;
   return `<${priority}>${stamp} serf[${pid}]: ${text}\n`;
-}
-
-/**
- * The first path at which a daemon listens. We probe with an empty datagram,
- * which daemons ignore.
- */
-async function listeningPath(
-  socket: Deno.DatagramConn,
-  paths: readonly string[],
-): Promise<string | undefined> {
-  for (const path of paths) {
-    try {
-      await socket.send(EMPTY_BYTES, { transport: "unixpacket", path });
-      return path;
-    } catch {
-      // Try the next path.
-    }
-  }
-  return undefined;
 }

@@ -5,7 +5,7 @@ import dgram from "node:dgram";
 import process from "node:process";
 import { command } from "../../../cmd/agent.ts";
 import { PARTS } from "../../../lib/parts/list.ts";
-import { openSyslog } from "../../../lib/parts/syslog/syslog.ts";
+import { Syslog } from "../../../lib/parts/syslog/syslog.ts";
 import { FakeTerminal } from "../../tools/fake_terminal.ts";
 
 /** A user without permissions; root may write everywhere. */
@@ -217,7 +217,7 @@ async function mayUseAnyPort(): Promise<boolean> {
 
 async function hasLogDaemon(): Promise<boolean> {
   try {
-    using _ = await openSyslog({ facility: "USER", onDropped() {} });
+    await new Syslog({ facility: "USER", onDropped() {} }).close();
     return true;
   } catch {
     return false;

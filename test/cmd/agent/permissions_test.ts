@@ -24,7 +24,7 @@ Deno.test("agentNeeds() follows from the files and scripts that are named", () =
     [{ rpcAddr: "unix:///run/serf.sock" }, ...files],
     [{ httpAddr: "unix:///run/serf/http.sock" }, ...files],
     [{ eventLog: "e" }, ...files],
-    [{ enableSyslog: true }, ...files],
+    [{ enableSyslog: true }],
     [{ retryJoin: ["10.0.0.1"] }],
     [{ startJoin: ["file:7946"] }],
     [{ retryJoin: ["srv:_serf._udp.example.com"] }],

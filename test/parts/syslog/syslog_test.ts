@@ -1,11 +1,18 @@
 import assert from "node:assert/strict";
-import { openSyslog, syslogLine } from "../../../lib/parts/syslog/syslog.ts";
+import { Syslog, syslogLine } from "../../../lib/parts/syslog/syslog.ts";
 import type { LogLevel } from "../../../lib/kit/log.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
-type UnixDatagramOptions = Deno.UnixListenOptions & { transport: "unixpacket" };
+const IS_MAC = Deno.build.os === "darwin";
 
 const now = () => new Date(2026, 10, 3, 4, 5, 6);
+
+function openAt(
+  path: string,
+  onDropped: () => void = () => assert.fail("a line was dropped"),
+): Syslog {
+  return new Syslog({ facility: "USER", onDropped, paths: [path] });
+}
 
 /** Runs a log daemon for the test. */
 async function withDaemon(
@@ -34,13 +41,12 @@ Deno.test("syslogLine() has priority, time and process", () => {
 
 Deno.test("Syslog sends the lines of each level with its severity", async () => {
   await withDaemon(async (path, next) => {
-    const syslog = await openSyslog({
+    const syslog = new Syslog({
       facility: "local3",
       now,
       onDropped: () => {},
       paths: ["/nonexistent/log", path],
     });
-    assert.equal(await next(), "", "the question whether it listens");
     const severities: readonly (readonly [LogLevel, number])[] = [
       ["DEBUG", 7],
       ["INFO", 5],
@@ -56,79 +62,78 @@ Deno.test("Syslog sends the lines of each level with its severity", async () => 
         }>Nov  3 04:05:06 serf[${Deno.pid}]: serf: ${level}\n`,
       );
     }
-    syslog[Symbol.dispose]();
+    await syslog.close();
   });
 });
-
-/** The length with which a very long line arrives. */
-async function lengthOfLongLine(): Promise<number> {
-  let length = 0;
-  await withDaemon(async (path, next) => {
-    using syslog = await openSyslog({
-      facility: "USER",
-      onDropped: () => assert.fail("the line was dropped"),
-      paths: [path],
-    });
-    await next();
-    await syslog.write("INFO", "x".repeat(20_000));
-    length = (await next()).length;
-  });
-  return length;
-}
-
-/** Whether this system sends a Unix datagram of this size. */
-async function canSend(byteCount: number): Promise<boolean> {
-  using folder = tempFolder();
-  const address = { transport: "unixpacket", path: folder.at("log") } as const;
-  const socket = Deno.listenDatagram(address);
-  return await socket.send(new Uint8Array(byteCount), address)
-    .then(() => true, () => false).finally(() => socket.close());
-}
 
 Deno.test("Syslog cuts a long line", async () => {
-  assert.equal(await lengthOfLongLine(), await canSend(8_192) ? 8_192 : 2_048);
-});
-
-Deno.test("Syslog cuts a line again if the system refuses its size, as macOS does", async () => {
-  const { listenDatagram } = Deno;
-  Deno.listenDatagram = (options) => {
-    const socket = listenDatagram(options as UnixDatagramOptions);
-    const send = socket.send.bind(socket);
-    const tooLong = Object.assign(new Error("too long"), { code: "EMSGSIZE" });
-    socket.send = (bytes, to) =>
-      bytes.length > 2_048 ? Promise.reject(tooLong) : send(bytes, to);
-    return socket;
-  };
-  try {
-    assert.equal(await lengthOfLongLine(), 2_048);
-  } finally {
-    Deno.listenDatagram = listenDatagram;
-  }
-});
-
-Deno.test("Syslog drops lines if the daemon does not read or is gone", async () => {
-  await withDaemon(async (path) => {
-    let dropped = 0;
-    const syslog = await openSyslog({
-      facility: "USER",
-      now,
-      onDropped: () => dropped++,
-      paths: [path],
-    });
-    for (let i = 0; i < 5_000; i++) syslog.write("INFO", `line ${i}`);
-    assert.ok(dropped >= 5_000 - 1_024 - 512, `${dropped}`);
-    syslog[Symbol.dispose]();
+  await withDaemon(async (path, next) => {
+    const syslog = openAt(path);
+    syslog.write("INFO", "x".repeat(20_000));
+    assert.equal((await next()).length, IS_MAC ? 2_048 : 8_192);
+    await syslog.close();
   });
 });
 
-Deno.test("openSyslog() fails without a daemon or with an unknown facility", async () => {
-  const onDropped = () => {};
-  await assert.rejects(
-    openSyslog({ facility: "LOCAL0", now, onDropped, paths: [] }),
-    { message: "Unix syslog delivery error" },
-  );
-  await assert.rejects(
-    openSyslog({ facility: "LOCAL9", now, onDropped }),
+Deno.test("Syslog delivers a burst in order", async () => {
+  await withDaemon(async (path, next) => {
+    const syslog = openAt(path);
+    for (let i = 0; i < 600; i++) syslog.write("INFO", `line ${i}`);
+    for (let i = 0; i < 600; i++) assert.ok((await next()).endsWith(` ${i}\n`));
+    await syslog.close();
+  });
+});
+
+Deno.test("Syslog counts the lines that a hanging daemon does not take", async () => {
+  await withDaemon(async (path) => {
+    let dropped = 0;
+    const syslog = openAt(path, () => dropped++);
+    for (let i = 0; i < 5_000; i++) syslog.write("INFO", "x".repeat(1_000));
+    const beforeClose = dropped;
+    assert.ok(beforeClose > 3_000 && beforeClose < 4_000, `${dropped}`);
+    await syslog.close();
+    assert.ok(dropped > beforeClose + 900, `${dropped}`);
+  });
+});
+
+Deno.test("Syslog keeps its lines while the daemon restarts", async () => {
+  using folder = tempFolder();
+  const address = { transport: "unixpacket", path: folder.at("log") } as const;
+  const first = Deno.listenDatagram(address);
+  const syslog = openAt(address.path);
+  first.close();
+  await Deno.remove(address.path).catch(() => {});
+  syslog.write("INFO", "meanwhile");
+  const second = Deno.listenDatagram(address);
+  const [bytes] = await second.receive();
+  assert.match(new TextDecoder().decode(bytes), /meanwhile\n$/);
+  await syslog.close();
+  second.close();
+});
+
+Deno.test("Syslog reaches a daemon that listens for streams, and reconnects", async () => {
+  using folder = tempFolder();
+  const path = folder.at("log");
+  using listener = Deno.listen({ transport: "unix", path });
+  if (IS_MAC) return assert.throws(() => openAt(path), /delivery error/);
+  const syslog = openAt(path);
+  (await listener.accept()).close();
+  for (let i = 0; i < 2_000; i++) syslog.write("INFO", `line ${i}`);
+  let text = "";
+  for await (const bytes of (await listener.accept()).readable) {
+    text += new TextDecoder().decode(bytes);
+    if (text.endsWith(" 1999\n")) break;
+  }
+  assert.equal(text.match(/^<13>.*: line \d+$/gm)?.length, 2_000);
+  await syslog.close();
+});
+
+Deno.test("Syslog fails without a daemon or with an unknown facility", () => {
+  assert.throws(() => openAt("/nonexistent/log"), {
+    message: "Unix syslog delivery error",
+  });
+  assert.throws(
+    () => new Syslog({ facility: "LOCAL9", onDropped() {}, paths: [] }),
     { message: "invalid syslog facility: LOCAL9" },
   );
 });
