@@ -76,11 +76,41 @@ Deno.test(
       });
     }
 
+    await t.step(
+      "an upgrade from 0.2.3 keeps a ttl check passing",
+      async () => {
+        await web.call("/var/lib/dpkg/info/serf.postinst configure 1:0.2.3");
+        await web.call("serf tags -set step=old");
+        await shows(/alive +step=old\s*$/);
+      },
+    );
+
     await t.step("a reboot leaves, and forgets the result", async () => {
+      const { length } = await changes();
       await web.run("systemctl reboot");
       await shows(/alive.*no-result/);
-      assert.ok((await changes()).includes("EventMemberLeave"));
+      assert.ok((await changes()).slice(length).includes("EventMemberLeave"));
       assert.ok(!(await changes()).includes("EventMemberFailed"));
     });
+
+    await t.step(
+      "with SIGINT, a bound agent leaves when its application restarts",
+      async () => {
+        await web.call(`
+      cd /etc/systemd/system
+      mkdir -p serf.service.d
+      printf '[Service]\\nExecStart=/bin/sleep infinity\\n' > app.service
+      printf '[Unit]\\nBindsTo=app.service\\nAfter=app.service\\n[Service]\\nRestartKillSignal=SIGINT\\n' > serf.service.d/app.conf
+      systemctl start app
+      systemctl daemon-reload`);
+        const { length } = await changes();
+        await web.call("systemctl restart app");
+        await until(
+          "the leave",
+          async () =>
+            (await changes()).slice(length).includes("EventMemberLeave"),
+        );
+      },
+    );
   },
 );
