@@ -299,9 +299,10 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/member/pruned.ts PRUNED_MAX",
   ],
   "Peers that use another key": ["swim/transport/other_keys.ts PEERS_MAX"],
+  "Lines that wait for syslog": ["parts/syslog/syslog.ts QUEUE_BYTES_MAX"],
   "A line to syslog": [
     "parts/syslog/syslog.ts LINE_BYTES_MAX",
-    "parts/syslog/syslog.ts SHORT_LINE_BYTES_MAX",
+    "parts/syslog/syslog.ts MAC_LINE_BYTES_MAX",
   ],
   "Recent event history": [
     "parts/journal/journal.ts RECENT_MAX",

@@ -78,8 +78,10 @@ const DAEMON_PATHS: readonly string[] = [
 
 /** Further lines are dropped while so much is queued, bytes. It is about 10,000 lines. */
 const QUEUE_BYTES_MAX = 1_024 * 1_024;
-/** Longer lines are cut, because many daemons refuse them. Source for macOS: `net.local.dgram.maxdgram`. */
-const LINE_BYTES_MAX = Deno.build.os === "darwin" ? 2_048 : 8_192;
+/** Longer lines are cut, because many daemons refuse them. */
+const LINE_BYTES_MAX = 8_192;
+/** macOS refuses longer datagrams. Source: its `net.local.dgram.maxdgram`. */
+const MAC_LINE_BYTES_MAX = 2_048;
 /** The longest wait between two attempts to send. It doubles from 1 ms. */
 const RETRY_MS_MAX = 250;
 /** How long `close` waits for the daemon, ms. */
@@ -184,7 +186,10 @@ export class Syslog {
     if (this.#queuedBytes >= QUEUE_BYTES_MAX) return onDropped();
     const priority = this.#facility * 8 + SEVERITIES[level];
     const line = syslogLine({ priority, at: now(), pid: Deno.pid, text });
-    const bytes = utf8Bytes(line).slice(0, LINE_BYTES_MAX);
+    const bytesMax = Deno.build.os === "darwin"
+      ? MAC_LINE_BYTES_MAX
+      : LINE_BYTES_MAX;
+    const bytes = utf8Bytes(line).slice(0, bytesMax);
     // In a stream, this ends a line that was cut.
     bytes[bytes.length - 1] = NEWLINE;
     this.#queue.push(bytes);
