@@ -18,6 +18,8 @@ import { connectTls } from "./tls_client.ts";
 /** Matches the final status line and its headers, after any informational (1xx) responses. */
 const HEAD =
   /^(?:HTTP\/1\.\d 1.*\r?\n(?:.+\r?\n)*\r?\n)*HTTP\/1\.\d ([2-9]\d\d.*)\r?\n((?:.+\r?\n)*)\r?\n/;
+/** Matches a final status code. */
+const STATUS = /^HTTP\/1\.\d [2-9]\d\d/m;
 const LATIN_1 = new TextDecoder("latin1");
 
 /**
@@ -42,8 +44,12 @@ export async function requestDirectly(
   signal.addEventListener("abort", close);
   try {
     signal.throwIfAborted();
-    await writeAll(conn, requestFor(url, headers));
-    return await readResponse(conn, options);
+    // A server that does not read the request may have answered and closed already.
+    const failure = await writeAll(conn, requestFor(url, headers))
+      .then(() => undefined, (error: Error) => error);
+    return await readResponse(conn, options).catch((error) => {
+      throw failure ?? error;
+    });
   } finally {
     signal.removeEventListener("abort", close);
     close();
@@ -92,7 +98,14 @@ async function readResponse(
   const buffer = new Uint8Array(16_384);
   let bytes = EMPTY_BYTES;
   while (true) {
-    const count = await conn.read(buffer).catch(endWithoutNotice) ?? 0;
+    let count: number;
+    try {
+      count = await conn.read(buffer).catch(endWithoutNotice) ?? 0;
+    } catch (error) {
+      // A server that answers without reading the request ends with a reset.
+      if (signal.aborted || !STATUS.test(LATIN_1.decode(bytes))) throw error;
+      return parseResponse(bytes, "reset") as HttpGetResponse;
+    }
     // Our own close may look like the end of the answer.
     signal.throwIfAborted();
     bytes = concatBytes([bytes, buffer.subarray(0, count)])
@@ -119,12 +132,13 @@ function endWithoutNotice(error: Error): null {
 /**
  * Parses the bytes received so far.
  *
- * @param input whether more bytes may follow, the server has closed, or our limit is reached
+ * @param input whether more bytes may follow, the server has closed or reset the connection, or
+ * our limit is reached
  * @returns `undefined` if more bytes are needed; if none can follow, the incomplete response
  */
 function parseResponse(
   bytes: Uint8Array,
-  input: "open" | "closed" | "full",
+  input: "open" | "closed" | "reset" | "full",
 ): HttpGetResponse | undefined {
   const isEnd = input !== "open";
   const text = LATIN_1.decode(bytes) + (isEnd ? "\r\n\r\n" : "");

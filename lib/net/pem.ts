@@ -105,7 +105,7 @@ export async function readPem(
 
 /**
  * Decodes the file and repairs pasted text: it removes indentation, replaces non-breaking
- * spaces, and turns the `\n` escapes of JSON into line breaks.
+ * spaces, turns the `\n` escapes of JSON into line breaks, and separates blocks that `cat` has joined.
  */
 function textOf(bytes: Uint8Array): string {
   let text: string;
@@ -114,10 +114,9 @@ function textOf(bytes: Uint8Array): string {
   } catch {
     text = utf8Text(bytes);
   }
-  return text.replaceAll("\\n", "\n").replace(/^[^\S\n]+/gm, "").replaceAll(
-    "\u00a0",
-    " ",
-  );
+  return text.replaceAll("\\n", "\n").replace(/^[^\S\n]+/gm, "")
+    .replaceAll("\u00a0", " ")
+    .replaceAll("----------BEGIN ", "-----\n-----BEGIN ");
 }
 
 function otherError(

@@ -22,6 +22,8 @@ const REFUSED = /invalid peer certificate/;
  * makes such certificates, and curl, OpenSSL and Node accept them as server certificates.
  */
 const SELF_SIGNED = /CaUsedAsEndEntity/;
+/** Matches Deno's error for a certificate whose issuer is not trusted. */
+const UNKNOWN_ISSUER = /UnknownIssuer/;
 
 export interface TlsTarget extends HostPort {
   /** The server name (SNI), which the certificate must match. */
@@ -58,10 +60,15 @@ export async function connectTls(
       return await startTls(await dial(), options);
     });
   } catch (error) {
-    if (!mentions(error, SELF_SIGNED)) throw error;
+    const isSelfSigned = mentions(error, SELF_SIGNED);
+    const mayBeInCa = ca !== undefined && mentions(error, UNKNOWN_ISSUER);
+    if (!isSelfSigned && !mayBeInCa) throw error;
     const { connectTrusted } = await import("./unverified_tls.ts");
     const trusted = trustedWith(ca).join("\n");
-    return await connectTrusted({ host, port }, name, trusted, signal);
+    return await connectTrusted({ host, port }, name, trusted, signal)
+      .catch((reason) => {
+        throw isSelfSigned ? reason : error;
+      });
   }
 }
 

@@ -6,6 +6,8 @@ import { checkHttp } from "../../lib/parts/checks/http.ts";
 import { dialRpc } from "../../lib/net/endpoint.ts";
 import { readCheck } from "../../lib/parts/checks/entry.ts";
 import type { HttpCheckTarget } from "../../lib/parts/checks/entry.ts";
+import { readPem } from "../../lib/net/pem.ts";
+import { tempFolder } from "../tools/folder.ts";
 import { rawCheck } from "../parts/checks/timeline.ts";
 
 const FOLDER = fileURLToPath(
@@ -53,4 +55,33 @@ Deno.test("dialRpc() trusts an agent that has the given certificate itself", asy
   conn.close();
   await assert.rejects(dialRpc(address, { ca: pem("ca.pem") }), /certificate/);
   await assert.rejects(dialRpc(address), /dial tls 127\.0\.0\.1.*certificate/);
+});
+
+Deno.test("tls_ca_file may have a certificate that a CA has issued, in any text encoding", async () => {
+  await using server = serve("one");
+  using folder = tempFolder({
+    "issued": pem("one.pem"),
+    "marked": `\ufeff${pem("ca.pem")}`,
+    "other": pem("two.pem"),
+    "key": pem("one.key"),
+  });
+  const check = (file: string) => {
+    const { target } = readCheck(rawCheck({
+      name: "web",
+      http: `https://127.0.0.1:${server.addr.port}/`,
+      tls_ca_file: folder.at(file),
+    }));
+    return checkHttp(target as HttpCheckTarget, AbortSignal.timeout(20_000));
+  };
+  assert.equal((await check("issued")).level, "passing");
+  assert.equal((await check("marked")).level, "passing");
+  await assert.rejects(check("other"), /UnknownIssuer/);
+  await assert.rejects(check("key"), /a private key, but no certificate/);
+});
+
+Deno.test("readPem() separates certificates that were joined without a line break", async () => {
+  const [first, second] = [pem("one.pem").trim(), pem("ca.pem")];
+  using folder = tempFolder({ "chain": first + second });
+  const text = await readPem(folder.at("chain"), "certificate");
+  assert.equal(text, `${first}\n${second}`);
 });

@@ -12,6 +12,7 @@ import { isInRange } from "../../kit/options.ts";
 import { VERSION } from "../../kit/version.ts";
 import type { HttpGetResponse } from "../../net/http_options.ts";
 import { httpGet } from "../../net/http_request.ts";
+import { readPem } from "../../net/pem.ts";
 
 /**
  * The maximum number of bytes of a body that are read. The `text` option must match within them.
@@ -63,7 +64,7 @@ async function ask(
     signal,
     bytesMax: ANSWER_BYTES_MAX,
     headers: [["user-agent", `Serf/${VERSION} (check)`], ...headers],
-    ca: needsCa ? await Deno.readTextFile(caFile) : undefined,
+    ca: needsCa ? await readPem(caFile, "certificate") : undefined,
     direct: { verifiesTls },
   });
 }

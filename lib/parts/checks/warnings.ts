@@ -5,6 +5,7 @@ import { type CheckSpec, readChecks } from "./entry.ts";
 import type { ChecksSettings } from "./settings.ts";
 import { tagsOf } from "./tags.ts";
 import { quoteForShell } from "../../kit/shell_words.ts";
+import { PemError, readPem } from "../../net/pem.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import { scriptProblem } from "../handlers/script_problems.ts";
 
@@ -67,9 +68,10 @@ async function problemOf(
   }
   if (target.kind !== "http" || target.caFile === undefined) return undefined;
   try {
-    await Deno.readTextFile(target.caFile);
+    await readPem(target.caFile, "certificate");
     return undefined;
   } catch (error) {
+    if (error instanceof PemError) return error.message;
     return `${target.caFile}: ${systemErrorText(error)}`;
   }
 }
