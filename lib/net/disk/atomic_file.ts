@@ -8,7 +8,7 @@
  *
  * Some files can only be written, not replaced: files that are mounted individually, as in a
  * container, and files in a directory that we may not change. They are written in place, and a
- * crash in that moment can leave a part of both contents.
+ * power failure in that moment can leave a part of both contents.
  */
 
 import {
@@ -30,6 +30,8 @@ const ONLY_WRITABLE = ["EBUSY", "EACCES", "EPERM", "EROFS"];
 
 /** How many links to missing files are followed in a row; the limit of Linux. */
 const LINKS_MAX = 40;
+
+const LINE_FEED = 0x0a;
 
 export const TEMPORARY_SUFFIX = ".new";
 
@@ -73,7 +75,7 @@ export async function replaceFile(
   } catch (error) {
     await removeIfThere(temporary).catch(() => {});
     if (!isChecked || !isOnlyWritable(error)) throw error;
-    return await overwrite(target, contents, error);
+    return await overwriteFile(target, contents, error);
   }
   await syncDirectory(directoryOf(target));
 }
@@ -85,25 +87,29 @@ export function isOnlyWritable(error: unknown): boolean {
 
 /**
  * Writes over the old bytes and truncates afterwards, so that a full disk does not leave an
- * empty file.
+ * empty file. Shorter contents are padded with line feeds until then, so that a kill in between
+ * leaves no old text at the end.
  *
  * @param refusal why the file could not be replaced; it is thrown if the old file cannot be
  * read
+ * @throws {Error} the system's error; the old contents are written back then
  */
-async function overwrite(
+export async function overwriteFile(
   path: string,
   contents: Uint8Array,
-  refusal: unknown,
+  refusal?: unknown,
 ): Promise<void> {
+  const before = await readFile(path).catch((error) => {
+    throw refusal ?? error;
+  });
   const write = async (bytes: Uint8Array) => {
+    const padded = new Uint8Array(Math.max(bytes.length, before.length));
+    padded.fill(LINE_FEED, bytes.length).set(bytes);
     using file = await openFile(path, { write: true });
-    await writeAll(file, bytes);
+    await writeAll(file, padded);
     await file.truncate(bytes.length);
     await file.sync();
   };
-  const before = await readFile(path).catch(() => {
-    throw refusal;
-  });
   try {
     await write(contents);
   } catch (error) {

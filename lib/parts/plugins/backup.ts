@@ -1,20 +1,23 @@
 /**
  * Keeps the last good content of a plug-in's file until the other program has accepted the new one.
  *
- *     .NAME.serf.backup    the content, with the owner and permissions of the file
+ *     .NAME.serf.backup    the content, with the access of the file, or else private
  *     .NAME.serf.absent    an empty file, which says that there was no file
  *
  * The backup reaches the disk before the file is replaced, so an agent that is killed finds it at
  * its next start. It is stored in the same directory as the file, so that a rename can restore it
- * even on a full disk. If the agent may not write there, because root writes the file, the backup
- * goes into a directory of the agent. Without such a directory it is kept only in memory.
+ * even on a full disk. If a rename would change who can read the file, it is restored in place.
+ * If the agent may not write the directory, because root writes the file, the backup goes into a
+ * directory of the agent. Without such a directory it is kept only in memory.
  */
 
-import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
+import { isOnlyWritable, overwriteFile } from "../../net/disk/atomic_file.ts";
 import { fileErrorText } from "../../net/system_error.ts";
+import { copyAccess } from "./file_access.ts";
 import { PluginError } from "./plugin.ts";
 import { basePaths, isRegularFile, type Places } from "./side_files.ts";
 import {
+  bytesOf,
   type FileContent,
   readTargetBytes,
   siblingPath,
@@ -98,12 +101,21 @@ export class Backup {
     this.#saved = { content };
   }
 
-  /** Renames the backup over the file. If this returns false, the caller must write the content. */
+  /** Restores the file without a new copy. If this returns false, the caller must write the content. */
   async moveBack(): Promise<boolean> {
     const [target] = await basePaths(this.#places);
     const path = siblingPath(target, "backup");
-    if (this.#saved === undefined || this.#path !== path) return false;
-    return await Deno.rename(path, target).then(() => true, () => false);
+    const content = this.#saved?.content;
+    if (content === undefined || this.#path !== path) return false;
+    try {
+      // The file's access may have been changed since the backup was made.
+      if (await copyAccess(target, path) !== false) {
+        await Deno.rename(path, target);
+      } else await overwriteFile(target, bytesOf(content));
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   /** Forgets the backup. If its file cannot be removed, the next call tries again. */

@@ -110,6 +110,12 @@ interface WriteFailure {
   readonly untilMs: number;
 }
 
+/**
+ * How often the user's reload of a restored file is tried while it fails. The backoff spreads this
+ * over 30 s, because systemd refuses to start a unit for 10 s after it has crashed repeatedly.
+ */
+const RELOADS_MAX = 6;
+
 export class Cycle {
   readonly #plugin: Plugin;
   /** The content of the file and the members after the last successful cycle. */
@@ -131,8 +137,8 @@ export class Cycle {
   readonly #optionsText: string;
   /** Whether the side files of the previous agent have been read. */
   #hasRecovered = false;
-  /** Whether the previous agent has left a reload undone, and this one has not yet tried it. */
-  #owesReload = false;
+  /** The attempts that remain for the reload of a restored file. */
+  #reloadsLeft = 0;
   /** What the file contained when this plug-in last wrote it, or found it up to date. */
   #lastWritten: FileContent | undefined;
   /** The content that `apply` refused, for as long as it is in the file and must be rolled back. */
@@ -215,7 +221,7 @@ export class Cycle {
       !isSame(saved.content, await readTargetBytes(file));
     if (!isReplaced) await this.#backup?.discard();
     const isMarked = await this.#mark.load();
-    this.#owesReload = isMarked === true;
+    if (isMarked) this.#reloadsLeft = RELOADS_MAX;
     if (isMarked || isReplaced) this.#phase = "changed";
     else if (isMarked === false) this.#phase = "applied";
     await this.#refusals?.load();
@@ -234,8 +240,10 @@ export class Cycle {
     if (plugin.mode === "noFile") return;
     const versions = this.#refused;
     if (versions === undefined) {
-      // The previous agent was killed between a restore and its reload.
-      if (this.#owesReload && this.hasGoodFile) await this.#reloadOld(members);
+      // The reload after a restore has failed, or the previous agent was killed before it.
+      if (this.#reloadsLeft > 0 && this.hasGoodFile) {
+        await this.#reloadOld(members);
+      }
       return;
     }
     const error = outcome.error as Error;
@@ -299,7 +307,7 @@ export class Cycle {
       this.#phase = "changed";
       this.#refused = undefined;
     }
-    this.#owesReload = false;
+    this.#reloadsLeft = 0;
     try {
       await this.#applyAndVerify(members, outcome);
     } catch (error) {
@@ -542,6 +550,7 @@ export class Cycle {
     if (old === undefined) await removeTarget(plugin.file);
     else if (!await this.#backup?.moveBack()) await this.#replace(plugin, old);
     this.#lastWritten = old;
+    this.#reloadsLeft = RELOADS_MAX;
     this.#phase = "changed";
     await this.#backup?.discard();
   }
@@ -552,21 +561,22 @@ export class Cycle {
    * @returns whether the program has loaded it
    */
   async #reloadOld(current: readonly ViewMember[]): Promise<boolean> {
-    this.#owesReload = false;
     // A plug-in that only runs the user's commands does not need the members of the old file.
     const runsCommands = this.#refusals !== undefined;
     const members = this.#good?.members ?? (runsCommands ? current : undefined);
+    let isLoaded = false;
     try {
-      if (members === undefined) return false;
-      await this.#plugin.apply?.(members);
-      this.#phase = "applied";
-      return true;
+      if (members !== undefined) {
+        await this.#plugin.apply?.(members);
+        this.#phase = "applied";
+        isLoaded = true;
+      }
     } catch (error) {
-      return hasLoaded(error);
-    } finally {
-      // One attempt is enough. Otherwise each start of the agent would repeat it.
-      await this.#mark?.clear();
+      isLoaded = hasLoaded(error);
     }
+    this.#reloadsLeft = isLoaded || !runsCommands ? 0 : this.#reloadsLeft - 1;
+    if (this.#reloadsLeft === 0) await this.#mark?.clear();
+    return isLoaded;
   }
 }
 

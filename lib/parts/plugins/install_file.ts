@@ -8,6 +8,7 @@ import { type FilePlugin, PluginError } from "./plugin.ts";
 import {
   bytesOf,
   type FileContent,
+  ReadersError,
   type TargetOptions,
   writeTarget,
 } from "./target_file.ts";
@@ -49,6 +50,9 @@ export async function installFile(
     });
     if (code === 0) return;
     if (code === undefined && output === "") {
+      if (error instanceof ReadersError) {
+        throw new AccessError(error.message, { cause: error });
+      }
       throw new AccessError(
         `${error.message}. ${await adviceAfterRefusal(plugin, error.cause)}`,
         { cause: error },

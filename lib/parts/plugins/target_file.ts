@@ -2,16 +2,22 @@
  * Reads and writes the target file: the file that a plug-in maintains for another program.
  *
  * The other program may read it at any moment, so it is replaced atomically if possible: see
- * `replaceFile`.
+ * `replaceFile`. If a new file would have other readers (`file_access.ts`), the old one is
+ * overwritten in place instead.
  */
 
 import { decodeLossless, encodeLossless } from "../../kit/lossless_text.ts";
 import { encodingOf } from "../../kit/text_file.ts";
-import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
+import {
+  isOnlyWritable,
+  overwriteFile,
+  replaceFile,
+  targetOf,
+} from "../../net/disk/atomic_file.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { directoryOf, fileNameOf, pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
-import { captureCommand } from "./command.ts";
+import { copyAccess, statIfThere } from "./file_access.ts";
 import { PluginError } from "./plugin.ts";
 
 /** The largest file, bytes. It is enough for a hundred thousand members with a line each. */
@@ -97,9 +103,15 @@ export interface TargetOptions {
   readonly check?: ((candidate: string) => Promise<unknown>) | undefined;
   /** Whether to keep a copy of the old file if somebody else wrote it (`keepForeignFile`). */
   readonly keepsOld?: boolean;
-  /** Another file whose owner and permissions are copied, if it exists. */
+  /** Another file whose access is copied, if it exists. If that fails, the new file is private. */
   readonly like?: string | undefined;
 }
+
+/** A new file would have other readers, and the old one may not be overwritten. */
+export class ReadersError extends PluginError {}
+
+/** Ends a replacement after the check, because the file must be written in place. */
+class NotReplaceable extends Error {}
 
 /**
  * Creates or replaces the file. Creates its directory if that is missing.
@@ -122,14 +134,39 @@ export async function writeTarget(
       mode: PRIVATE_MODE,
       temporary: candidateOf(real),
       async check(candidate) {
-        await copyAccess(like ?? path, candidate, mode ?? MODE);
+        const hasSameReaders = await copyAccess(like ?? path, candidate);
+        if (hasSameReaders === undefined && !IS_WINDOWS) {
+          await Deno.chmod(candidate, mode ?? MODE);
+        }
         await check?.(candidate);
         if (keepsOld && old !== undefined) await keepForeignFile(real, bytes);
+        if (hasSameReaders === false && like === undefined) {
+          throw new NotReplaceable();
+        }
       },
+    }).catch((error) => {
+      if (error instanceof NotReplaceable) return overwriteTarget(path, bytes);
+      throw error;
     });
   } catch (cause) {
     if (cause instanceof PluginError) throw cause;
     throw new PluginError(fileErrorText("write", path, cause), { cause });
+  }
+}
+
+/** @throws {ReadersError} if the file's permissions forbid it */
+async function overwriteTarget(path: string, bytes: Uint8Array): Promise<void> {
+  try {
+    await overwriteFile(path, bytes);
+  } catch (cause) {
+    if (!isOnlyWritable(cause)) throw cause;
+    throw new ReadersError(
+      `${
+        fileErrorText("write", path, cause)
+      }. A new file would lose the owner or the ` +
+        "group, and with it readers. Give the agent's user write access to the file",
+      { cause },
+    );
   }
 }
 
@@ -232,58 +269,6 @@ async function makeDirectory(path: string): Promise<void> {
   // Another plug-in may make it at the same time. The umask may have taken permissions away.
   await Deno.mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
   if (!IS_WINDOWS) await Deno.chmod(path, DIRECTORY_MODE);
-}
-
-async function statIfThere(path: string): Promise<Deno.FileInfo | undefined> {
-  try {
-    return await Deno.stat(path);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
-}
-
-/**
- * Gives a file the owner, permissions and ACL of another one, as far as that is allowed.
- *
- * @param mode the permissions if the other file does not exist
- */
-async function copyAccess(
-  from: string,
-  to: string,
-  mode: number,
-): Promise<void> {
-  if (IS_WINDOWS) return;
-  const model = await statIfThere(from);
-  if (model === undefined) return await Deno.chmod(to, mode);
-  const permissions = (model.mode ?? mode) & 0o777;
-  const onlyForGroup = permissions & 0o070 & ~(permissions << 3);
-  if (!await copyOwner(model, to)) {
-    return await Deno.chmod(to, permissions & ~onlyForGroup);
-  }
-  // With an ACL, the group's bits are its mask. Without the ACL, they would apply to the group.
-  if (onlyForGroup !== 0 && Deno.build.os === "linux") {
-    await captureCommand([
-      "cp",
-      "--attributes-only",
-      "--preserve=mode",
-      "--",
-      from,
-      to,
-    ]).catch(() => {});
-  }
-  await Deno.chmod(to, permissions);
-}
-
-/** @returns whether the file has at least the group */
-async function copyOwner(from: Deno.FileInfo, to: string): Promise<boolean> {
-  const { uid, gid } = await Deno.stat(to);
-  if (from.uid === uid && from.gid === gid) return true;
-  // Only root may change the owner. Other users may still set a group that they belong to, which
-  // may be the other program's. If that fails too, the content matters more than the owner.
-  return await Deno.chown(to, from.uid, from.gid)
-    .catch(() => Deno.chown(to, null, from.gid))
-    .then(() => true, () => false);
 }
 
 function tooLarge(path: string): PluginError {

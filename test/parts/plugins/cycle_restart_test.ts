@@ -274,3 +274,24 @@ Deno.test("a verify that always fails does not keep restarting the service", asy
   await site.run(3);
   assert.equal(site.takeStarts(), "good");
 });
+
+for (const [failures, starts] of [[3, "good"], [9, ""]] as const) {
+  Deno.test(`the reload of a restored file is retried for a while: ${failures} failures`, async () => {
+    using site = await Site.running("config-sync");
+    // As systemd after a series of crashes, the service refuses to start from then on.
+    const stopped = site.folder.at("stopped");
+    const script = 'grep -q good "$1" || ! touch "$0"';
+    site.options = {
+      verify: ["sh", "-c", script, stopped, site.folder.at("app")],
+    };
+    site.restartAgent();
+    site.want("crashes");
+    await site.run(failures);
+    assert.deepEqual([site.file, site.takeStarts()], ["good", "crashes"]);
+    Deno.removeSync(stopped);
+    await site.run(2);
+    site.restartAgent();
+    await site.run();
+    assert.equal(site.takeStarts(), starts);
+  });
+}

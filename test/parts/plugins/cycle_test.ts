@@ -264,3 +264,28 @@ Deno.test("a refused file does not keep the running program from the members", a
   assert.equal(fileError, undefined);
   assert.equal(await Deno.readTextFile(program.file), "b");
 });
+
+Deno.test("undoing a local change is logged as a warning, and a new member is not", async () => {
+  const target = new Target();
+  const hosts = `${target.folder}/hosts`;
+  const entries = [target.entry(), { use: "hosts", file: hosts }];
+  await using plugin = await PluginBench.start(entries, [A]);
+  const warnings = () => plugin.log.filter((line) => line.startsWith("WARN"));
+  await plugin.inStep();
+  // Lines outside of the block belong to others.
+  await Deno.writeTextFile(hosts, "10.9.9.9 other\n", { append: true });
+  plugin.set([A, B]);
+  await plugin.inStep();
+  assert.deepEqual(warnings(), []);
+
+  await Deno.writeTextFile(target.file, "by hand");
+  const text = await Deno.readTextFile(hosts);
+  await Deno.writeTextFile(hosts, text.replace("10.0.0.1", "10.8.8.8"));
+  await plugin.reload();
+  await until("two warnings", () => warnings().length === 2);
+  assert.deepEqual(warnings().sort(), [
+    `WARN agent: Plug-in hosts: Undid a local change of ${hosts}`,
+    `WARN agent: Plug-in template: Undid a local change of ${target.file}`,
+  ]);
+  assert.equal(target.served, "a b ");
+});

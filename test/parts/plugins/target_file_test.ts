@@ -121,13 +121,13 @@ Deno.test("a file in UTF-16 is refused, since no other program reads it", async 
   assert.match(await plugin.failure(), /hosts is in UTF-16, .* save the file/);
 });
 
-Deno.test("a replaced file keeps its group if it cannot keep its owner", {
+Deno.test("a public file keeps its group if it cannot keep its owner", {
   ignore: lacks("setpriv") ||
     lacksAbility("the right to give files away", Deno.uid() === 0),
 }, async () => {
   const file = `${await Deno.makeTempDir()}/zone`;
   await Deno.writeTextFile(file, "old");
-  await Deno.chmod(file, 0o660);
+  await Deno.chmod(file, 0o664);
   const [owner, group] = [1, 2];
   await Deno.chown(file, owner, group);
   const module = import.meta.resolve(
@@ -143,7 +143,7 @@ Deno.test("a replaced file keeps its group if it cannot keep its owner", {
   assert.equal(code, 0, stderr);
   assert.equal(await Deno.readTextFile(file), "new");
   const { uid, gid, mode } = await Deno.stat(file);
-  assert.deepEqual([uid, gid, (mode ?? 0) & 0o777], [0, group, 0o660]);
+  assert.deepEqual([uid, gid, (mode ?? 0) & 0o777], [0, group, 0o664]);
 });
 
 Deno.test(

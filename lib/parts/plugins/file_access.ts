@@ -1,0 +1,88 @@
+/**
+ * Gives a new file the access of the file that it replaces, so that the same users can read it.
+ *
+ * Only root can give a file to another owner, and other users only to a group that they belong to.
+ * The owner or the group may therefore change, but only if that changes no reader:
+ *
+ * | changes   | is harmless if                                            |
+ * | --------- | --------------------------------------------------------- |
+ * | the owner | it was root, or all users can read the file               |
+ * | the group | it can read the file exactly if all other users can       |
+ *
+ * With an ACL, the group's permission bits are its mask, which limits all named users and groups.
+ */
+
+import { runProgram } from "../../net/program.ts";
+import { utf8Text } from "../../kit/bytes.ts";
+
+const GROUP_READ = 0o040;
+const OTHERS_READ = 0o004;
+const COPY_MS_MAX = 10_000;
+
+/**
+ * Copies the owner, group, permissions and ACL of a file.
+ *
+ * @param to a file of this user. If the result is false, no new user can read it
+ * @returns whether the same users can read both files; `undefined` if `from` does not exist
+ */
+export async function copyAccess(
+  from: string,
+  to: string,
+): Promise<boolean | undefined> {
+  const model = await statIfThere(from);
+  if (model === undefined) return undefined;
+  if (Deno.build.os === "windows") return true;
+  let mode = (model.mode ?? 0) & 0o777;
+  const { uid, gid } = await copyOwner(model, to);
+  const groupReads = (mode & GROUP_READ) !== 0;
+  const othersRead = (mode & OTHERS_READ) !== 0;
+  const isPublic = groupReads && othersRead;
+  if (uid !== model.uid && model.uid !== 0 && !isPublic) return false;
+  if (gid !== model.gid) {
+    if (groupReads !== othersRead) return false;
+    // The new group gets no more than all users have.
+    mode &= ~0o070 | mode << 3;
+  }
+  if (!await copyAcl(from, to)) return false;
+  await Deno.chmod(to, mode);
+  return true;
+}
+
+export async function statIfThere(
+  path: string,
+): Promise<Deno.FileInfo | undefined> {
+  try {
+    return await Deno.stat(path);
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    throw error;
+  }
+}
+
+/** Copies the owner and the group as far as that is allowed, and returns the result. */
+async function copyOwner(
+  from: Deno.FileInfo,
+  to: string,
+): Promise<Deno.FileInfo> {
+  const before = await Deno.stat(to);
+  if (from.uid === before.uid && from.gid === before.gid) return before;
+  await Deno.chown(to, from.uid, from.gid)
+    .catch(() => Deno.chown(to, null, from.gid))
+    .catch(() => {});
+  return await Deno.stat(to);
+}
+
+/**
+ * Replaces the ACL, including one from the directory's default. The runtime has no call for that,
+ * so it needs GNU's `cp` on Linux.
+ *
+ * @returns false if `cp` has tried it and failed, for example on a full disk
+ */
+async function copyAcl(from: string, to: string): Promise<boolean> {
+  if (Deno.build.os !== "linux") return true;
+  const { output } = await runProgram({
+    path: "cp",
+    args: ["--attributes-only", "--preserve=mode", "--", from, to],
+  }, { env: { LC_ALL: "C" }, timeoutMs: COPY_MS_MAX });
+  return !utf8Text(output).includes("preserving permissions");
+}
