@@ -8,13 +8,17 @@ import {
   omittable,
   type OptionSpec,
 } from "../../kit/options.ts";
+import { fileNameOf, pathIn } from "../../net/disk/paths.ts";
 import { ANY_CONTENT, rootLine } from "./as_root.ts";
 import { runCommand } from "./command.ts";
 import { type FilePlugin, PluginError, type RootWrite } from "./plugin.ts";
-import { candidateOf } from "./target_file.ts";
+import { candidateOf, readTargetBytes, writeTarget } from "./target_file.ts";
 
 /** In the check command, this stands for the path of the candidate: the new, uninstalled file. */
 const CANDIDATE = "{file}";
+
+/** Matches how validators such as `node` and `systemd-analyze` reject the name of the candidate. */
+const NAME_ERROR = /file extension|prepare filename/i;
 
 type Command = readonly string[];
 
@@ -36,15 +40,38 @@ export function checkWarnings(check: Command | undefined): string[] {
 }
 
 /**
- * Runs the check command, if there is one, on the candidate.
+ * Runs the check command, if there is one, on the candidate. A validator that rejects its name gets
+ * a copy with the name of the file. That copy is in a hidden directory, because the other program
+ * might load it if it were next to the file.
  *
  * @throws {PluginError} with the program's output if it refuses the file
  */
 export async function checkCandidate(
-  check: Command | undefined,
+  { check, file }: {
+    readonly check: Command | undefined;
+    readonly file: string;
+  },
   candidate: string,
 ): Promise<void> {
-  if (check !== undefined) await runCommand(commandFor(check, candidate));
+  if (check === undefined) return;
+  try {
+    await runCommand(commandFor(check, candidate));
+    return;
+  } catch (error) {
+    if (!NAME_ERROR.test((error as Error).message)) throw error;
+  }
+  const directory = `${candidate}.check`;
+  const copy = pathIn(directory, fileNameOf(file));
+  const remove = () =>
+    Deno.remove(directory, { recursive: true }).catch(() => {});
+  await remove();
+  try {
+    const content = await readTargetBytes(candidate) ?? "";
+    await writeTarget(copy, content, { like: candidate });
+    await runCommand(commandFor(check, copy));
+  } finally {
+    await remove();
+  }
 }
 
 /**

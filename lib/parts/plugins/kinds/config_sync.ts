@@ -117,7 +117,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       attemptsMax: 1,
       async check(candidate) {
         applyProblem = undefined;
-        await checkCandidate(check, candidate);
+        await checkCandidate({ check, file }, candidate);
       },
       /** Reloads and tests the program. The host also calls this after a rollback. */
       async apply() {

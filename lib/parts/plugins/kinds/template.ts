@@ -181,7 +181,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
             `${count} servers; ${file} stays as it is`,
         );
       },
-      check: (candidate) => checkCandidate(check, candidate),
+      check: (candidate) => checkCandidate({ check, file }, candidate),
       apply: () => runReload({ check, reload }),
       // A reload that fails once by accident must not leave an old list in place.
       attemptsMax: 2,

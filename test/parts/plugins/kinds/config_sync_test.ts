@@ -153,3 +153,22 @@ for (const option of ["check", "verify"]) {
     assert.equal(bench.reports[0], "1");
   });
 }
+
+Deno.test("config-sync gives a check that goes by the suffix the name of the file", async () => {
+  const script = `case $0 in
+    *.conf) ! grep bad "$0" ;;
+    *) echo Unknown file extension; exit 1 ;;
+  esac`;
+  await using bench = await Bench.start(() => ({
+    check: ["sh", "-c", script, "{file}"],
+  }));
+  bench.push("good");
+  await bench.reported("1");
+  const names = [...Deno.readDirSync(bench.folder.path)].map(({ name }) =>
+    name
+  );
+  assert.deepEqual(names, ["app.conf"]);
+  bench.push("bad");
+  await bench.reported("2: sh: exit status 1: bad");
+  assert.equal(bench.folder.read("app.conf"), "good");
+});
