@@ -77,9 +77,12 @@ export class ReceivedResponse extends ReceivedPayload {
 /** A reply to our query; each member sends at most one of each kind. */
 export type ReceivedReply = ReceivedAck | ReceivedResponse;
 
-/** Stands in place of events that were dropped because the consumer was too slow. */
+/**
+ * Stands in place of events that were dropped because the consumer was too slow, or of user events
+ * that an embedded node knows it has missed.
+ */
 export interface LostEvents {
   readonly type: "lost";
-  /** How many were dropped, at least 1. */
+  /** How many were dropped, at least 1. More user events may have been missed. */
   readonly count: number;
 }

@@ -93,6 +93,18 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     this.#items.push(item);
   }
 
+  /**
+   * Reports items that never reached the producer. The notice comes before the waiting items.
+   *
+   * @internal
+   */
+  pushLoss(count: number): void {
+    if (this.#isEnded) return;
+    const reader = this.#readers.shift();
+    if (reader === undefined) this.#lost += count;
+    else reader({ done: false, value: this.#options.lostNotice(count) });
+  }
+
   /** Ends the subscription; for the producer. Waiting items are still delivered. */
   end(): void {
     if (this.#isEnded) return;

@@ -48,6 +48,8 @@ export interface DriverOptions {
   readonly metrics?: Metrics;
   /** Receives the engine's events in order. */
   onEvent(event: SerfEvent): void;
+  /** Called when user events of other members turn out to be lost, with the least number. */
+  onEventsLost?(count: number): void;
   /** `text` begins with the component: `memberlist: ...`, `serf: ...`. */
   onLog(level: LogLevel, text: string): void;
   /**

@@ -734,6 +734,32 @@ export class SerfEngine implements Engine<Output> {
     return intent === undefined || intent.type === "join" ? undefined : "left";
   }
 
+  /**
+   * How many user events of other members are known to be lost since the start.
+   *
+   * @internal
+   */
+  get lostEvents(): number {
+    return this.#core.userEvents.lostCount;
+  }
+
+  /**
+   * How many of our own user events have not been sent to any member yet. Those that wait for our
+   * first join count only if we are looking for a cluster.
+   *
+   * @internal
+   */
+  get unsentEvents(): number {
+    const { config, name, oldEventFilter, queues } = this.#core;
+    const { autoJoiner, ownEvents } = this.#node;
+    const early = ownEvents.waiting.length;
+    const isJoining = early > 0 &&
+      (autoJoiner.isSearching || oldEventFilter.awaitsState ||
+        [...config.snapshot?.restored.members.keys() ?? []]
+          .some((member) => member !== name));
+    return queues.unsentEvents + (isJoining ? early : 0);
+  }
+
   /** The Lamport time of our next query, unless a query of another member arrives first. */
   get nextQueryTime(): bigint {
     return this.#core.queryClock.time;

@@ -117,6 +117,7 @@ export class PushPulls {
     const { eventLTime, statusLTimes, leftMembers } = remote;
     const { ignoreOld, isReply, states } = exchange;
     const isMember = statusLTimes.has(name) && !leftMembers.includes(name);
+    if (!oldEventFilter.isSynced) userEvents.firstStateArrived();
     const hasForgottenUs = !statusLTimes.has(name) &&
       oldEventFilter.formerMembers.some((each) => statusLTimes.has(each));
     oldEventFilter.stateArrived({

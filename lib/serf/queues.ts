@@ -108,6 +108,11 @@ export class Queues {
     return this.#implicitAcks.unackedSides;
   }
 
+  /** How many of our own events wait for their first transmission. */
+  get unsentEvents(): number {
+    return this.#named.Event.ownFreshCount;
+  }
+
   depth(name: QueueName): number {
     const { size } = this.#named[name];
     return name === "Intent" ? size + this.#leaveCount : size;

@@ -29,10 +29,16 @@ import type { SentEvent } from "../user_events.ts";
  */
 export const EARLY_MS_MAX = 60_000;
 
+/** The warning for a sender that has more unsent events than members remember. */
+export const TOO_FAST_TEXT =
+  "User events are sent faster than gossip carries them, so members may lose some";
+
 export class OwnEvents {
   readonly #core: SerfCore;
   /** The early events, oldest first. At most `queueDepthMax` are kept. */
   #early: SentEvent[] = [];
+  /** Whether we have warned of the current backlog of unsent events. */
+  #hasWarned = false;
 
   constructor(core: SerfCore) {
     this.#core = core;
@@ -79,6 +85,11 @@ export class OwnEvents {
   }
 
   #gossip({ body, message: { ltime } }: SentEvent): void {
-    this.#core.queues.put("Event", userMessage(body), "own", { ltime });
+    const { config, queues } = this.#core;
+    if (queues.unsentEvents === 0) this.#hasWarned = false;
+    queues.put("Event", userMessage(body), "own", { ltime });
+    if (this.#hasWarned || queues.unsentEvents <= config.eventBuffer) return;
+    this.#hasWarned = true;
+    this.#core.log("WARN", TOO_FAST_TEXT);
   }
 }

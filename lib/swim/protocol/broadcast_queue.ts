@@ -165,6 +165,7 @@ export class BroadcastQueue<Token = () => void> {
   readonly #sorted = new SortedList<Entry<Token>>(hasLowerPriority);
   readonly #byKey = new Map<string, Entry<Token>>();
   #size = 0;
+  #ownFreshCount = 0;
   #nextOrder = 0;
   /** The transmission limit, as computed for the latest packet. */
   #limit = 0;
@@ -179,6 +180,11 @@ export class BroadcastQueue<Token = () => void> {
 
   get size(): number {
     return this.#size;
+  }
+
+  /** How many of our own messages wait for their first transmission. */
+  get ownFreshCount(): number {
+    return this.#ownFreshCount;
   }
 
   /** Whether any message waits for its first transmission. */
@@ -336,8 +342,12 @@ export class BroadcastQueue<Token = () => void> {
   #count({ transmits }: Entry<Token>, change: 1 | -1): void {
     this.#size += change;
     this.#backlog.size += change;
-    if (transmits < 0) this.#backlog.own += change;
-    else if (transmits === 0) this.#backlog.others += change;
+    if (transmits < 0) {
+      this.#backlog.own += change;
+      this.#ownFreshCount += change;
+    } else if (transmits === 0) {
+      this.#backlog.others += change;
+    }
   }
 
   /** Forgets an entry that was removed. */
