@@ -111,7 +111,13 @@ function checkGoodChange(
   const drains = MACHINES.flatMap((name) => possibleDrains(history, name));
   const isDrained = drains.some((drain) => overlap(drain, command));
   const isStalled = history.stalls.some((stall) => overlap(stall, command));
-  if (isWrong || isBusy || isDrained || isStalled) return;
+  // A rotation waits for a member that has failed or left, which may never return.
+  // Source: `docs/reference/keys.md`.
+  const missesMember = command.kind === "rotate" &&
+    history.troubles.some(({ kind, fromMs }) =>
+      (kind === "gone" || kind === "renamed") && fromMs < command.untilMs
+    );
+  if (isWrong || missesMember || isBusy || isDrained || isStalled) return;
   findings.test(
     "good change refused",
     command.untilMs,
