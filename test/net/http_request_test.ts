@@ -7,9 +7,10 @@
 
 import assert from "node:assert/strict";
 import { createServer } from "node:tls";
-import type { AddressInfo } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { fileURLToPath } from "node:url";
-import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
+import { utf8Text } from "../../lib/kit/bytes.ts";
 import { closeQuietly } from "../../lib/net/conn.ts";
 import type { HttpOptions } from "../../lib/net/http_options.ts";
 import { httpGet } from "../../lib/net/http_request.ts";
@@ -195,22 +196,30 @@ Deno.test("all clients trust what the machine trusts", async () => {
 
 for (const answer of ["HTTP/1.1 200 OK\r\n\r\nsynced", "HTTP/1.1 20"]) {
   Deno.test(`a reset leaves a complete status valid: ${JSON.stringify(answer)}`, async () => {
-    using listener = Deno.listen(LOOPBACK);
-    const served = (async () => {
-      using conn = await listener.accept();
-      // The rest of the request stays unread, so the kernel closes with a reset.
-      await conn.read(new Uint8Array(1));
-      await conn.write(utf8Bytes(answer));
-    })();
-    const response = httpGet(`http://127.0.0.1:${listener.addr.port}/`, {
+    const server = createTcpServer((socket) =>
+      socket.once(
+        "data",
+        () => socket.write(answer, () => socket.resetAndDestroy()),
+      )
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    await using _closer = {
+      [Symbol.asyncDispose]: async () =>
+        void await once(server.close(), "close"),
+    };
+    const { port } = server.address() as AddressInfo;
+    const response = httpGet(`http://127.0.0.1:${port}/`, {
       ...UNVERIFIED,
       signal: AbortSignal.timeout(60_000),
       bytesMax: 65_536,
     });
     if (answer.includes("OK")) {
-      const { status, body } = await response;
-      assert.deepEqual([status, utf8Text(body)], [200, "synced"]);
+      const { status, body, end } = await response;
+      assert.deepEqual([status, utf8Text(body), end], [
+        200,
+        "synced",
+        "brokenOff",
+      ]);
     } else await assert.rejects(response);
-    await served;
   });
 }
