@@ -165,7 +165,7 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Prepares the shutdown of a planned restart, which must follow at once.
+   * Like `shutdown`, for a planned restart.
    *
    * @returns the argument for `takeOver`; `undefined` if the node is alone, so that the next
    *   process is new to any cluster that it joins

@@ -126,6 +126,7 @@ export class Node {
   handOver(): EventMemory | undefined {
     const { dependencies, memberTable, name, oldEventFilter } = this.core;
     this.#hasHandedOver = true;
+    this.shutdown();
     const alive = memberTable.members()
       .filter((member) => member.status === "alive" && member.name !== name)
       .map((member) => member.name);

@@ -121,6 +121,18 @@ for (const signal of ["SIGSTKFLT", "SIGINT"] as const) {
 }
 
 testVirtual(
+  "an event that arrives during a leave runs once",
+  async (cluster) => {
+    const { members: [a, b], runsOf } = await startSite(cluster, SNAPSHOT);
+    const sent = a.serf("event", "-coalesce=false", "late");
+    await restart(b, {}, "SIGINT");
+    await sent;
+    await cluster.pause(10_000);
+    assert.deepEqual(runsOf(b), ["late"]);
+  },
+);
+
+testVirtual(
   "a member that left for good gets no events of its absence",
   async (cluster) => {
     const settings = { ...SNAPSHOT, rejoin_after_leave: false };
@@ -170,6 +182,32 @@ testVirtual("an event whose handler is gone is reported", async (cluster) => {
   await restart(b, { event_handlers: [] });
   assert.match(b.log, /\[WARN\] agent: Lost user:second: it waited for 'note'/);
 });
+
+testVirtual(
+  "a script that outlasts the restart is reported",
+  async (cluster) => {
+    const { members: [a, b] } = await startSite(cluster, SNAPSHOT, 20_000);
+    await a.serf("event", "long");
+    await restart(b);
+    assert.match(
+      b.log,
+      /\[WARN\] agent: Script 'note' for user:long has not ended/,
+    );
+  },
+);
+
+testVirtual(
+  "a stop during a restart leaves, and hands nothing over",
+  async (cluster) => {
+    const { members: [a, b] } = await startSite(cluster, SNAPSHOT, 20_000);
+    for (const name of ["first", "second"]) await a.serf("event", name);
+    b.agent.signal("SIGSTKFLT");
+    await cluster.pause(4_900);
+    await b.stop("SIGINT");
+    assert.match(a.log, /EventMemberLeave: b /);
+    assert.match(b.log, /\[WARN\] agent: Lost 1 events that waited/);
+  },
+);
 
 testVirtual(
   "an agent that restarts into its first cluster gets no old events",

@@ -355,8 +355,7 @@ export class EventHandlers {
    * waiting for records ends only when the journal is closed
    */
   async stop(): Promise<void> {
-    const lost = this.#isHandingOver ? this.handOver().length : 0;
-    if (lost > 0) this.#warn(`Lost ${lost} events that waited for the restart`);
+    if (this.#isHandingOver) this.#warnOfUnfinished();
     for (const { queue } of [this.#shared, ...this.#own]) queue.close();
     const haveEnded = this.#resumed?.stop();
     this.#stopping.abort();
@@ -369,6 +368,19 @@ export class EventHandlers {
   #enqueue(group: HandlerGroup, job: Job): void {
     group.jobs.add(job);
     if (!this.#isForSuccessor(job)) group.queue.push(job);
+  }
+
+  /** Reports what a planned restart, or a stop in its middle, has neither run nor handed over. */
+  #warnOfUnfinished(): void {
+    const lost = this.handOver().length;
+    if (lost > 0) this.#warn(`Lost ${lost} events that waited for the restart`);
+    for (const { running } of [this.#shared, ...this.#own]) {
+      for (const { script, event } of running) {
+        // The originator of a query sees that its answer is missing.
+        if (event.startsWith("query")) continue;
+        this.#warn(`Script '${script}' for ${event} has not ended in time`);
+      }
+    }
   }
 
   #isForSuccessor({ event }: Job): boolean {
