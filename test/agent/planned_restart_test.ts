@@ -124,11 +124,16 @@ testVirtual(
   "an event that arrives during a leave runs once",
   async (cluster) => {
     const { members: [a, b], runsOf } = await startSite(cluster, SNAPSHOT);
-    const sent = a.serf("event", "-coalesce=false", "late");
-    await restart(b, {}, "SIGINT");
-    await sent;
-    await cluster.pause(10_000);
-    assert.deepEqual(runsOf(b), ["late"]);
+    // One of these delays makes the event arrive in the middle of the leave.
+    const delaysMs = [0, 50, 100, 150, 200, 250, 300];
+    for (const delayMs of delaysMs) {
+      const sent = a.serf("event", "-coalesce=false", `${delayMs}`);
+      await cluster.pause(delayMs);
+      await restart(b, {}, "SIGINT");
+      await sent;
+      await cluster.pause(10_000);
+    }
+    assert.deepEqual(runsOf(b), delaysMs.map(String));
   },
 );
 
