@@ -80,6 +80,13 @@ export class PlannedRestart {
     return note.events;
   }
 
+  /** Reports the events that nobody has taken, because the start has failed. */
+  warnOfLostEvents(warn: (text: string) => void): void {
+    const events = this.#note?.events;
+    const lost = events === undefined ? 0 : waitingCount(events);
+    if (lost > 0) warn(`Lost ${lost} event(s) that waited for the restart`);
+  }
+
   /**
    * Whether the successor will be the same member. With invalid settings it will not start. The
    * member then fails rather than leaves, so that lists may retain it and monitors report it.
@@ -128,13 +135,17 @@ export class PlannedRestart {
   }
 }
 
+function waitingCount({ unhandled, awaitingFiles }: HandedOverEvents): number {
+  return unhandled.length + awaitingFiles.length;
+}
+
 function writeNote(agent: Agent, path: string, events: HandedOverEvents): void {
   const { name, parts: { restartNotes: parts } } = agent;
   const note: Note = { name, parts, events };
   try {
     Deno.writeTextFileSync(path, JSON.stringify(note, toJson), { mode: 0o600 });
   } catch (error) {
-    const lost = events.unhandled.length + events.awaitingFiles.length;
+    const lost = waitingCount(events);
     const loss = lost > 0 ? `, and ${lost} events are lost` : "";
     const reason = fileErrorText("write", path, error);
     agent.log("WARN", `agent: The restart may be noticed${loss}: ${reason}`);

@@ -145,10 +145,11 @@ async function run(
   // agent is up, and then causes a reload.
   using signals = new ProcessSignals(["hangup"]);
   const restart = new PlannedRestart(options.env("RUNTIME_DIRECTORY"));
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => restart.warnOfLostEvents((text) => console.warn(text)));
   const merged = await sources.merge();
   console.open(merged.logJson);
   for (const warning of warningsOf(sources.layers)) console.warn(warning);
-  await using cleanup = new AsyncDisposableStack();
   const parts = new OpenParts();
   const { log, metrics } = await openLogAndMetrics(
     options,

@@ -188,6 +188,13 @@ testVirtual("an event whose handler is gone is reported", async (cluster) => {
   assert.match(b.log, /\[WARN\] agent: Lost user:second: it waited for 'note'/);
 });
 
+testVirtual("a start that fails reports the events it got", async (cluster) => {
+  const { members: [a, b] } = await startSite(cluster, SNAPSHOT, 2_500);
+  for (const name of ["first", "second"]) await a.serf("event", name);
+  await assert.rejects(restart(b, { profile: "unknown" }), /b has ended/);
+  assert.match(b.agent.stderr, /Lost 1 event\(s\) that waited for the restart/);
+});
+
 testVirtual(
   "a script that outlasts the restart is reported",
   async (cluster) => {
