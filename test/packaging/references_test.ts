@@ -325,6 +325,7 @@ const OTHER_LIMITS = [
   "A response from an agent",
   "A response without",
   "Name, payload and filters",
+  "User events that arrive whole",
   "Work for the filters",
 ];
 
