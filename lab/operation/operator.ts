@@ -106,9 +106,16 @@ export class Operator {
   ): Promise<void> {
     const { kind, at, value } = order;
     this.#lastKind = kind;
+    // A machine that was replaced has a new member name.
+    const typed = flags.map((flag) =>
+      flag.replace(
+        /(?<=^-canary=).+/,
+        (name) => this.site.machine(name as Name).nodeName,
+      )
+    );
     const args = kind === "rollout"
-      ? ["rollout", "-where=role=web", ...flags, "deploy", value]
-      : ["config", "push", ...flags, "app"]
+      ? ["rollout", "-where=role=web", ...typed, "deploy", value]
+      : ["config", "push", ...typed, "app"]
         .concat(this.site.machine(at).save(value, value));
     const [, named] = /-where=name=(\S+)/.exec(args.join(" ")) ?? [];
     const about = SERVERS.filter((name) => named?.includes(name) ?? true);

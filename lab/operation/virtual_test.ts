@@ -9,7 +9,7 @@ import { planOf } from "./random_plans.ts";
 import { playVirtually, type VirtualJob } from "./virtual_run.ts";
 
 Deno.test("random plans keep all guarantees in virtual time", async () => {
-  for (const seed of [7, 8, 9]) {
+  for (const seed of [3, 11, 134]) {
     const plan = planOf(seed);
     const { history } = await playVirtually({ plan, seed });
     const { violations, tested } = judge(history);

@@ -118,6 +118,8 @@ function checkDefect(
     // The last wave settles for 10 s at most, so a later failure may come after the end.
     (worksMs < SETTLE_MS ||
       install.fromMs + worksMs + GRACE_MS.report <= untilMs) &&
+    // A plain push does not wait for the members that it lists as absent.
+    (isStaged(command) || !listsAsAbsent(command, install.server)) &&
     !isExcused(install)
   );
   if (broken.length > 0) {
@@ -133,8 +135,14 @@ function checkDefect(
   const [first] = installs;
   if (!first || !isStaged(command) || command !== attempts[0]) return;
   // "If that member was the canary, another member is deployed alone first" after `-retry`.
+  // A push also begins again once all members have undone it.
   const firstWaves = attempts
-    .filter((attempt) => attempt === command || attempt.args.includes("-retry"))
+    .filter((attempt) =>
+      attempt.args.includes("-retry") ||
+      installs.every(({ fromMs, untilMs }) =>
+        fromMs >= attempt.fromMs || untilMs <= attempt.fromMs
+      )
+    )
     .flatMap((attempt) =>
       installs.find(({ fromMs }) => fromMs >= attempt.fromMs) ?? []
     )
@@ -150,6 +158,10 @@ function checkDefect(
     later.length > 0 && `${value} of ${commandText(command)} went on to ` +
         `${later.map(({ server }) => server)}, after ${first.server} had it`,
   );
+}
+
+function listsAsAbsent({ output }: Command, server: Name): boolean {
+  return new RegExp(`^Temporarily absent.*\\b${server}\\b`, "m").test(output);
 }
 
 /** On a broken site, the exit code says whether the fix has worked. */
@@ -188,7 +200,15 @@ function checkRestarts(
       end.fromMs < atMs &&
       overlap(end, extended(last, DURATION_MS.restart + GRACE_MS.install))
     );
-    if (cause === "reload" && !isOwed) {
+    // "A member loses it if its agent restarts", and may then get the same file by the push.
+    const hasLostStaged = attemptsOf(history, file).filter(isStaged).some((
+      push,
+    ) =>
+      ends.some((end) =>
+        before.atMs < end.fromMs && end.fromMs < atMs && overlap(end, push)
+      )
+    );
+    if (cause === "reload" && !isOwed && !hasLostStaged) {
       findings.test(
         "needless restart",
         atMs,
@@ -222,7 +242,10 @@ export function checkFinalFiles(history: History, findings: Findings): void {
     if (sees.length < outcomes.length) continue;
     const has = `${machine} has "${config}"`;
     const [pushed, ...resumes] = attemptsOf(history, config);
-    const successes = pushes.filter(({ code, value }) => code === 0 && value);
+    // A member that was absent refuses a file that does not work at all.
+    const successes = pushes.filter(({ code, value, worksMs }) =>
+      code === 0 && value && worksMs !== 0
+    );
     const newer = successes.findLast((push) =>
       push.value !== config &&
       (!pushed || isReplacedBy([pushed, ...resumes], push))
