@@ -9,6 +9,14 @@
  */
 
 import process from "node:process";
+import { loadUnixSockets } from "../lib/platform/unix_socket.ts";
+
+// This library stays loaded for the life of a process, so it must not count as the leak of a test.
+try {
+  loadUnixSockets();
+} catch {
+  // Only the tests of syslog need it.
+}
 
 const GRACE_MS = 3_000;
 const POLL_MS = 5;

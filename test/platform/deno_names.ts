@@ -19,6 +19,7 @@ Object.assign(globalThis, {
     inspect,
     makeTempDirSync: () => fs.mkdtempSync(`${tmpdir()}/serf_`),
     readTextFileSync: (path: string) => fs.readFileSync(path, "utf8"),
+    realPathSync: fs.realpathSync,
     removeSync: fs.rmSync,
     // These platforms have no locks that could be taken.
     open: () => ({ tryLockSync: () => true, [Symbol.dispose]() {} }),
