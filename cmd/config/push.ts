@@ -289,10 +289,16 @@ async function refusalText(
   wayBack: number,
 ): Promise<string> {
   const flag = wayBack === PREVIOUS ? "" : `-version=${wayBack} `;
-  const hasEarlier = (await versionsOf(client, name)).length >= wayBack;
+  const { length } = await versionsOf(client, name);
+  const back = length >= wayBack
+    ? `, or go back: serf config rollback ${flag}${name}`
+    : "";
+  // Members do not remember which versions have worked.
+  const earlier = length > wayBack
+    ? `If that version was refused too, choose one from 'serf config versions ${name}'\n`
+    : "";
   return "It is still the current version, also for members that join later. " +
-    "Push a corrected file" +
-    (hasEarlier ? `, or go back: serf config rollback ${flag}${name}\n` : "\n");
+    `Push a corrected file${back}\n${earlier}`;
 }
 
 // --- Waves --------------------------------------------------------------------------

@@ -271,7 +271,12 @@ export class Cycle {
         const worksWithOld = await this.#reloadOld(members);
         if (isDoubtful && !worksWithOld) {
           await this.#backup?.save(old);
-          return await this.#replace(plugin, versions.text ?? "");
+          await this.#replace(plugin, versions.text ?? "");
+          outcome.error = new PluginError(
+            `${error.message}. The new file stays, because that fails with the old one too`,
+            { cause: error },
+          );
+          return;
         }
         outcome.diff = undefined;
         // On a retry, the program may just have been started between the two reloads.

@@ -213,7 +213,7 @@ for (const kind of ["config-sync", "template"] as const) {
     using site = await Site.running(kind);
     site.folder.write("stopped", "");
     site.want("new");
-    assert.match(await site.run(3) ?? "", /exit status 1/);
+    assert.match(await site.run(3) ?? "", /exit status 1. The new file stays/);
     assert.equal(site.file, "new");
     site.restartAgent();
     Deno.removeSync(site.folder.at("stopped"));

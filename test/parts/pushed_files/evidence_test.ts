@@ -185,6 +185,8 @@ testVirtual(
     assert.match(back.stdout, /: serf config rollback -version=3 app\n$/);
     assert.equal((await fleet.config("rollback", "-version=3", "app")).code, 0);
     assert.equal(fleet.fileOf("a"), "good\n");
+    const third = await fleet.push("typo\n");
+    assert.match(third.stdout, /refused too, .* 'serf config versions app'\n$/);
   },
 );
 
