@@ -339,8 +339,8 @@ function logLevelOf(options: SerfNodeOptions): LogLevel {
       `Unknown log level "${logLevel}", use one of ${names}`,
     );
   }
-  // Without `onLog`, the engine need not produce lines below ERR.
-  return onLog === undefined ? "ERR" : logLevel;
+  // Without `onLog`, only one of the engine's warnings is printed.
+  return onLog === undefined ? "WARN" : logLevel;
 }
 
 /** Checks single numbers. The engine checks settings that depend on each other. */

@@ -195,6 +195,13 @@ testVirtual("a start that fails reports the events it got", async (cluster) => {
   assert.match(b.agent.stderr, /Lost 1 event\(s\) that waited for the restart/);
 });
 
+testVirtual("a leave reports the events that still wait", async (cluster) => {
+  const { members: [a, b] } = await startSite(cluster, SNAPSHOT, 20_000);
+  for (const name of ["first", "second"]) await a.serf("event", name);
+  await b.stop("SIGINT");
+  assert.match(b.log, /\[WARN\] agent: Lost 1 event\(s\) that waited/);
+});
+
 testVirtual(
   "a script that outlasts the restart is reported",
   async (cluster) => {
@@ -217,7 +224,7 @@ testVirtual(
     await cluster.pause(4_900);
     await b.stop("SIGINT");
     assert.match(a.log, /EventMemberLeave: b /);
-    assert.match(b.log, /\[WARN\] agent: Lost 1 events that waited/);
+    assert.match(b.log, /\[WARN\] agent: Lost 1 event\(s\) that waited/);
   },
 );
 

@@ -47,8 +47,37 @@ Deno.test("close() warns of the events for which it found no member", async () =
   await job.close();
   await job.close();
   assert.deepEqual(warnings, [
-    "serf: 1 user event(s) were not sent to any member",
+    "serf: 1 user event(s) were still waiting to be sent, and may be lost",
   ]);
+});
+
+Deno.test("close() warns of an event that was sent while its only peer was down", async () => {
+  await using nodes = new Nodes();
+  const warnings: string[] = [];
+  const service = await nodes.start("service");
+  const job = await nodes.start("job", collect(warnings));
+  await job.join(service.address);
+  await service.shutdown();
+  job.userEvent("invalidate");
+  await job.close();
+  await job.close();
+  assert.deepEqual(warnings, [
+    "serf: No member answers, so the last user events may be lost",
+  ]);
+});
+
+Deno.test("without onLog, a sender that is too fast is told on standard error", async () => {
+  await using nodes = new Nodes();
+  const [a, b] = [await nodes.start("a"), await nodes.start("b")];
+  await a.join(b.address);
+  using restore = new DisposableStack();
+  const { error } = console;
+  restore.defer(() => console.error = error);
+  const printed: string[] = [];
+  console.error = (text) => printed.push(text);
+  for (let i = 0; i < 3_000; i++) a.userEvent("invalidate", `${i}`);
+  await a.shutdown();
+  assert.match(printed[0] ?? "", /faster than gossip carries them/);
 });
 
 Deno.test("close() waits for no event of a node that seeks no cluster", async () => {

@@ -349,13 +349,15 @@ export class EventHandlers {
   }
 
   /**
-   * Drops the queued events. Running scripts are not killed, but their output is no longer read.
+   * Drops the queued events, with a warning. Running scripts are not killed, but their output is no longer read.
    *
    * @returns a promise that resolves when no handler reads the journal any more. A handler that is
    * waiting for records ends only when the journal is closed
    */
   async stop(): Promise<void> {
-    if (this.#isHandingOver) this.#warnOfUnfinished();
+    const lost = this.handOver().length;
+    if (lost > 0) this.#warn(`Lost ${lost} event(s) that waited for a handler`);
+    if (this.#isHandingOver) this.#warnOfRunning();
     for (const { queue } of [this.#shared, ...this.#own]) queue.close();
     const haveEnded = this.#resumed?.stop();
     this.#stopping.abort();
@@ -370,10 +372,8 @@ export class EventHandlers {
     if (!this.#isForSuccessor(job)) group.queue.push(job);
   }
 
-  /** Reports what a planned restart, or a stop in its middle, has neither run nor handed over. */
-  #warnOfUnfinished(): void {
-    const lost = this.handOver().length;
-    if (lost > 0) this.#warn(`Lost ${lost} events that waited for the restart`);
+  /** Reports the scripts that a planned restart cuts short. */
+  #warnOfRunning(): void {
     for (const { running } of [this.#shared, ...this.#own]) {
       for (const { script, event } of running) {
         // The originator of a query sees that its answer is missing.

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { TOO_FAST_TEXT } from "../../../lib/serf/old_events/own_events.ts";
 import { LostEvents } from "../../../lib/serf/order/lost_events.ts";
+import type { EventMemory } from "../../../lib/serf/user_events.ts";
 import { type Cluster, joined, type Node } from "../../tools/serf/cluster.ts";
 import { Parts } from "../../tools/serf/parts.ts";
 
@@ -27,6 +28,11 @@ function pair(): { cluster: Cluster; a: Node; b: Node } {
 const warningsOf = ({ log }: Node): number =>
   log.filter((line) => line.endsWith(TOO_FAST_TEXT)).length;
 
+function loggedLossOf({ log }: Node): number {
+  return log.map((line) => /\[WARN\] serf: Lost at least (\d+)/.exec(line))
+    .reduce((sum, match) => sum + Number(match?.[1] ?? 0), 0);
+}
+
 Deno.test("bursts of 500 events arrive whole, without a notice", () => {
   const { cluster, a, b } = pair();
   for (let i = 0; i < 3; i++) {
@@ -44,7 +50,30 @@ Deno.test("a larger burst warns the sender once, and the receiver counts its los
   assert.equal(warningsOf(a), 1);
   assert.ok(b.engine.lostEvents > 0);
   assert.equal(b.events.length + b.engine.lostEvents, 1_000);
-  assert.ok(b.log.some((line) => line.includes("[WARN] serf: Lost at least")));
+  assert.equal(loggedLossOf(b), b.engine.lostEvents);
+});
+
+Deno.test("a member notices a loss in the gap of its planned restart", () => {
+  for (const count of [400, 700]) {
+    const { cluster, a, b } = pair();
+    send(cluster, a, 1);
+    cluster.run(1_000);
+    let memory: EventMemory | undefined;
+    cluster.call(b, (engine, nowMs) => memory = engine.handOver(nowMs));
+    cluster.crash(b);
+    send(cluster, a, count);
+    cluster.run(4_000);
+    const next = cluster.make("b", {}, {}, b);
+    cluster.call(next, (engine, nowMs) => {
+      engine.start(nowMs);
+      engine.takeOver(memory as EventMemory, nowMs);
+    });
+    cluster.join(next, a, true);
+    cluster.run(30_000);
+    const got = next.events.filter((text) => text.startsWith("user")).length;
+    assert.equal(got < count, count === 700);
+    assert.equal(loggedLossOf(next) > 0, got < count);
+  }
 });
 
 Deno.test("a new member has lost no earlier event, even if it replays", () => {
