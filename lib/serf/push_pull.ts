@@ -56,6 +56,8 @@ export class PushPulls {
   readonly #core: SerfCore;
   readonly #ownEvents: OwnEvents;
   readonly #queries: Queries;
+  /** When we last sent our state to begin a push/pull, ms. */
+  #requestedMs = 0;
 
   constructor(core: SerfCore, ownEvents: OwnEvents, queries: Queries) {
     this.#queries = queries;
@@ -69,6 +71,7 @@ export class PushPulls {
    * @param request the members that the peer lists, if the peer began the push/pull
    */
   localState(request?: readonly NodeState[]): Uint8Array {
+    if (request === undefined) this.#requestedMs = this.#core.nowMs;
     const { waiting } = this.#ownEvents;
     const isWithheld = waiting.length > 0 && !this.#isJoiningUs(request);
     const { clock, eventClock, queryClock } = this.#core;
@@ -127,7 +130,11 @@ export class PushPulls {
     });
     // A node that is still alone has joined itself.
     if (core.memberTable.size > 1) {
-      this.#queries.stateArrived(remote.queryLTime, isReply && !isMember);
+      this.#queries.stateArrived(
+        remote.queryLTime,
+        isReply && !isMember,
+        isReply ? this.#requestedMs : core.nowMs,
+      );
     }
     this.#ownEvents.stateArrived(!isReply && this.#isJoiningUs(states));
     // If the state waited while our process was paused, its event ages are too small. Leave the

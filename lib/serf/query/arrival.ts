@@ -120,12 +120,12 @@ export class ArrivedQueries {
   }
 
   /** See `Queries.stateArrived`. */
-  stateArrived(queryLTime: bigint, isJoin: boolean): void {
+  stateArrived(queryLTime: bigint, isJoin: boolean, sentMs: number): void {
     const isFirst = !this.#hasState;
     if (!isFirst && !isJoin) return;
     this.#hasState = true;
     this.raiseCutoff(queryLTime);
-    if (isFirst) this.#parts.leases.joined();
+    if (isFirst) this.#parts.leases.joined(sentMs);
   }
 
   #isBelowCutoff(ltime: bigint): boolean {

@@ -93,9 +93,13 @@ export class QueryLeases {
     this.#startedMs = this.#core.nowMs;
   }
 
-  /** Call this when the first state of another member has arrived. */
-  joined(): void {
-    this.#joinedMs = this.#core.nowMs;
+  /**
+   * Call this when the first state of another member has arrived.
+   *
+   * @param sentMs when we sent it ours. From then on it may know us, and send us queries
+   */
+  joined(sentMs: number): void {
+    this.#joinedMs = sentMs;
     for (const pending of [...this.#pending.values()]) this.#request(pending);
   }
 
@@ -156,9 +160,7 @@ export class QueryLeases {
     // The originator has read its clock at some instant between our request and now.
     const earliestMs = sentMs - lease.ageMs;
     const latestMs = nowMs - lease.ageMs;
-    // The other members know us up to a round trip before we get their state.
-    const joinedMs = this.#joinedMs - (nowMs - sentMs);
-    if (latestMs < Math.max(this.#startedMs, joinedMs)) {
+    if (latestMs < Math.max(this.#startedMs, this.#joinedMs)) {
       return this.#end(pending, { kind: "beforeJoin" });
     }
     // If the response was too slow to establish both guarantees, the next request decides.

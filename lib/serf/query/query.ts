@@ -151,9 +151,10 @@ export class Queries {
    *
    * @param queryLTime the value of the peer's query clock
    * @param isJoin whether we have asked for the state, and the peer did not list us as a member
+   * @param sentMs when we sent our own state, so that the peer could know us
    */
-  stateArrived(queryLTime: bigint, isJoin: boolean): void {
-    this.#arrived.stateArrived(queryLTime, isJoin);
+  stateArrived(queryLTime: bigint, isJoin: boolean, sentMs: number): void {
+    this.#arrived.stateArrived(queryLTime, isJoin, sentMs);
   }
 
   /** The address of the last other node that claimed our name. */

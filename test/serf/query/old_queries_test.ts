@@ -73,6 +73,21 @@ for (const wantsResults of [true, false]) {
     assert.deepEqual(cluster.runs, []);
   });
 
+  Deno.test(`${kind} runs at a member that is slow to complete its join`, () => {
+    const { cluster, sim, wait } = overheard();
+    const [seed, joiner] = [sim.node(0), sim.addNode("new")];
+    sim.start(joiner, [seed]);
+    sim.slow(joiner, 50);
+    const isKnown = () => !!(seed.engine as SerfEngine).metMember("new");
+    assert.ok(sim.runUntil(sim.nowMs + 5_000, isKnown));
+    const query = { name: "job", filterNodes: ["new"], wantsResults };
+    sim.call(seed, (engine, nowMs) => engine.query(query, nowMs));
+    wait(20);
+    sim.slow(joiner, 0);
+    wait(5_000);
+    assert.deepEqual(cluster.runs, ["new"]);
+  });
+
   Deno.test(`${kind} runs if it is fresh, although a pause has just ended`, () => {
     const { cluster, sim, wait, send } = overheard();
     sim.pause(sim.node(1));

@@ -136,7 +136,7 @@ export class Parts {
       () => this.lostAtMs.push(this.core.nowMs),
     );
     // As in a node that has joined, queries need no confirmation.
-    this.queries.stateArrived(0n, true);
+    this.queries.stateArrived(0n, true, this.core.nowMs);
     this.intents = new OwnIntents(this.core);
     this.pushPulls = new PushPulls(
       this.core,
