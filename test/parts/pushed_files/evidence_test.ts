@@ -116,6 +116,18 @@ testVirtual(
 );
 
 testVirtual(
+  "the only wave of a push settles fully, because absent members get the file",
+  async (cluster) => {
+    const fleet = await startSite(cluster);
+    await cluster.at("b").stop("SIGKILL");
+    await cluster.pause(10_000);
+    const push = await fleet.push("two\n", "-batch=2", "-settle=40s");
+    assert.equal(push.code, 0, push.stdout);
+    assert.match(push.stdout, /last check in 40s/);
+  },
+);
+
+testVirtual(
   "a push whose waves had no member with a plug-in pushes nothing",
   async (cluster) => {
     const fleet = await startSite(cluster);

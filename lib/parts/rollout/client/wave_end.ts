@@ -3,6 +3,7 @@
  * (`rechecks.ts`), and with a drain the wait until the load balancers use the members again.
  */
 
+import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import { shortList } from "../../../kit/visible.ts";
 import { replaces } from "../../pushed_files/pushed_table.ts";
 import { stagedConfigIn } from "../staged_config.ts";
@@ -74,7 +75,11 @@ export class WaveEnd {
     const isStopped = () => stopReason(rollout) !== undefined;
     if (wave.length === 0 || isStopped()) return;
     const isLast = namesIn(members, "waiting").length === 0;
-    const lastSettleMs = this.#rechecks.isPossible ? LAST_SETTLE_MS : 0;
+    // A file goes on to absent members, so at least one wave must try it for the whole time.
+    const isOnlyTrial = pushedNameOf(plan.name) !== undefined &&
+      wave.length === members.size;
+    const checkedMs = isOnlyTrial ? Infinity : LAST_SETTLE_MS;
+    const lastSettleMs = this.#rechecks.isPossible ? checkedMs : 0;
     const settleMs = Math.min(plan.settleMs, isLast ? lastSettleMs : Infinity);
     if (!isLast || settleMs > 0) await options.announce();
     if (settleMs > 0) {
