@@ -6,7 +6,7 @@
  * user sees the release arrive.
  */
 
-import { delimiter, join } from "node:path";
+import { delimiter, join, relative } from "node:path";
 import { cutText } from "../lib/kit/short_text.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
 import { ROOT, serfCommand } from "./cluster.ts";
@@ -132,11 +132,13 @@ export function renderTour(
 
 /** Never names plain `serf`, which may be missing, or be HashiCorp's. */
 export function surroundings(): TourEnvironment {
-  const isBuilt = serfCommand().length === 1;
+  const [program = "", ...args] = serfCommand();
   // `deno task` changes the directory, and keeps the user's in this variable.
   const userFolder = Deno.env.get("INIT_CWD") ?? Deno.cwd();
   return {
-    serf: isBuilt ? join("dist", "serf") : `${typedDeno()} task -q start`,
+    serf: args.length === 0
+      ? relative(ROOT, program)
+      : `${typedDeno()} task -q start`,
     folder: isSameFile(userFolder, ROOT) ? undefined : ROOT,
     addressVariable: Deno.env.get("SERF_RPC_ADDR"),
   };
