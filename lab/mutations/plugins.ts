@@ -4,17 +4,16 @@ export const PLUGINS_MUTATIONS: readonly Mutation[] = [
   {
     effect: "a file that the other program refuses is left in its place",
     file: "lib/parts/plugins/cycle.ts",
-    right:
-      "await runExclusive(plugin.file, () => this.#restore(plugin, versions));",
+    right: "await this.#restore(plugin, old);",
     wrong: "",
     tests: ["test/parts/plugins/cycle_test.ts"],
   },
   {
     effect: "an agent that was killed before the reload does not catch up",
     file: "lib/parts/plugins/cycle.ts",
-    right: '#phase: "unknown" | "changed" | "applied" = "unknown";',
-    wrong: '#phase: "unknown" | "changed" | "applied" = "applied";',
-    tests: ["test/parts/plugins/cycle_test.ts"],
+    right: 'if (isMarked || isReplaced) this.#phase = "changed";',
+    wrong: 'if (isMarked || isReplaced) this.#phase = "applied";',
+    tests: ["test/parts/plugins/cycle_restart_test.ts"],
   },
   {
     effect: "after its start, an agent empties the lists of load balancers",

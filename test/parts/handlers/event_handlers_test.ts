@@ -222,7 +222,7 @@ Deno.test("EventHandlers.replace() takes effect with the next event", async () =
   assert.deepEqual([...t.handlers.stats()], [["*:", "c"], ["user:", "keep"]]);
 });
 
-Deno.test("EventHandlers.stop() runs and logs nothing more", async () => {
+Deno.test("EventHandlers.stop() runs nothing more, and logs only the loss", async () => {
   const t = new ManualHandlers(["a", "b", { script: "own", concurrency: 1 }]);
   t.handle("x", "y");
   t.handlers.stop();
@@ -231,7 +231,9 @@ Deno.test("EventHandlers.stop() runs and logs nothing more", async () => {
   await t.end("own x", "output", { kind: "abandoned" });
   t.handle("z");
   assert.deepEqual(t.takeBegun(), ["a x", "own x"]);
-  assert.deepEqual(t.lines, []);
+  assert.deepEqual(t.lines, [
+    "[WARN] agent: Lost 3 event(s) that waited for a handler",
+  ]);
 });
 
 Deno.test("the first output of a successful script answers the query, and only queries", async () => {

@@ -26,7 +26,10 @@ Deno.test("a program that is down gets the members when it is back", async () =>
   const target = new Target();
   target.isDown = true;
   await using plugin = await PluginBench.start(target.entry(), [A]);
-  assert.match(await plugin.failure(), /^sh: exit status 1: not running$/);
+  assert.match(
+    await plugin.failure(),
+    /^sh: exit status 1: not running\. The new file stays, /,
+  );
   // It reads the file when it starts, so the file must be right already.
   assert.equal(target.written, "a ");
   plugin.set([A, B]);

@@ -290,7 +290,8 @@ async function silencesServicesOfALeaver(report: boolean): Promise<void> {
   plugin.set([host("a"), drained]);
   await until("a is notified", () => site.nagios.alarms().length > 1);
   assert.deepEqual(site.nagios.alarms(), ["b web CRITICAL", "a web CRITICAL"]);
-  assert.equal(site.statusOf("a", "current_state"), "0");
+  // Nagios writes its status file later than its log.
+  await until("a is UP", () => site.statusOf("a", "current_state") === "0");
 }
 
 Deno.test(
