@@ -57,6 +57,9 @@ export type {
   SwimView,
 } from "../swim/engine.ts";
 
+/** How long an event counts as recent: about the time until we notice that a member is down, ms. */
+const RECENT_EVENT_MS = 10_000;
+
 /**
  * The methods of an engine that need neither the current time nor a `drain` afterwards.
  *
@@ -758,6 +761,17 @@ export class SerfEngine implements Engine<Output> {
         [...config.snapshot?.restored.members.keys() ?? []]
           .some((member) => member !== name));
     return queues.unsentEvents + (isJoining ? early : 0);
+  }
+
+  /**
+   * Whether our last user event is recent, and no member is known to have it.
+   *
+   * @internal
+   */
+  get hasUnconfirmedEvent(): boolean {
+    const { nowMs, userEvents } = this.#core;
+    return nowMs - (userEvents.unconfirmedSinceMs ?? -Infinity) <
+      RECENT_EVENT_MS;
   }
 
   /** The Lamport time of our next query, unless a query of another member arrives first. */

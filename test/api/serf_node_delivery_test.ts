@@ -66,6 +66,25 @@ Deno.test("close() warns of an event that was sent while its only peer was down"
   ]);
 });
 
+Deno.test("close() does not warn of an event that arrived before its peer went down", async () => {
+  await using nodes = new Nodes();
+  const warnings: string[] = [];
+  const service = await nodes.start("service");
+  const job = await nodes.start("job", collect(warnings));
+  await job.join(service.address);
+  const events = job.events({ types: ["user"] });
+  service.events({ types: ["user"] }).next().then(() =>
+    service.userEvent("done")
+  );
+  job.userEvent("invalidate");
+  for await (const event of events) {
+    if (shortText(event).includes("done")) break;
+  }
+  await service.shutdown();
+  await job.close();
+  assert.deepEqual(warnings, []);
+});
+
 Deno.test("without onLog, a sender that is too fast is told on standard error", async () => {
   await using nodes = new Nodes();
   const [a, b] = [await nodes.start("a"), await nodes.start("b")];
