@@ -154,7 +154,8 @@ export const GUIDES: Readonly<Record<string, Page>> = {
     after: on(
       "lb",
       `until serf plugin status | grep '2 of 2 get traffic$'; do sleep 0.1; done
-       grep -E 'server web2(:1)? 10.0.0.3:8080' /etc/haproxy/haproxy.cfg && systemctl reload haproxy`,
+       until grep -E 'server web2(:1)? 10.0.0.3:8080' /etc/haproxy/haproxy.cfg; do sleep 0.1; done
+       systemctl reload haproxy`,
     ) + on(
       "web2",
       `systemctl stop web && curl -fs --fail-early 'http://lb/health?[1-4]' &&
