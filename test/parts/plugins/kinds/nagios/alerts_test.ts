@@ -1,6 +1,7 @@
 /** Counts the notifications of a Nagios that has Debian's templates, and hosts of its own. */
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { Nagios } from "../../../../../demo/nagios/server.ts";
 import { DemoSandbox } from "../../../../../demo/sandbox.ts";
 import type { MemberStatus } from "../../../../../lib/serf/member/member.ts";
@@ -78,6 +79,9 @@ class Site {
   async start(): Promise<void> {
     this.nagios.start();
     await until("Nagios", () => this.status.includes("hoststatus"));
+    // The pipe comes later. A command before that would create an ordinary file in its place.
+    const pipe = `${this.#stage.folder}/nagios/commands`;
+    await until("its command pipe", () => existsSync(pipe));
   }
 
   install(members: readonly ViewMember[], report = true): Promise<PluginBench> {
