@@ -246,8 +246,14 @@ export function checkFinalFiles(history: History, findings: Findings): void {
     const successes = pushes.filter(({ code, value, worksMs }) =>
       code === 0 && value && worksMs !== 0
     );
+    // A refused version is still the current one, so an absent member gets only that.
+    const isOvertaken = (push: Command) =>
+      listsAsAbsent(push, machine) &&
+      pushes.some((later) =>
+        later.worksMs === 0 && !isStaged(later) && later.fromMs > push.untilMs
+      );
     const newer = successes.findLast((push) =>
-      push.value !== config &&
+      push.value !== config && !isOvertaken(push) &&
       (!pushed || isReplacedBy([pushed, ...resumes], push))
     );
     if (successes.length > 0) {
