@@ -349,7 +349,8 @@ export class EventHandlers {
   }
 
   /**
-   * Drops the queued events, with a warning. Running scripts are not killed, but their output is no longer read.
+   * Drops the queued events, with a warning. Running scripts are not killed, but their output is
+   * no longer read.
    *
    * @returns a promise that resolves when no handler reads the journal any more. A handler that is
    * waiting for records ends only when the journal is closed

@@ -160,7 +160,9 @@ export class QueryLeases {
     // The originator has read its clock at some instant between our request and now.
     const earliestMs = sentMs - lease.ageMs;
     const latestMs = nowMs - lease.ageMs;
-    if (latestMs < Math.max(this.#startedMs, this.#joinedMs)) {
+    // A member that joins us knows us up to a round trip before we have merged its state.
+    const joinedMs = this.#joinedMs - (nowMs - sentMs);
+    if (latestMs < Math.max(this.#startedMs, joinedMs)) {
       return this.#end(pending, { kind: "beforeJoin" });
     }
     // If the response was too slow to establish both guarantees, the next request decides.
