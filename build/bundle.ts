@@ -24,6 +24,7 @@ import {
   rolldown,
 } from "rolldown";
 import { esmExternalRequirePlugin, replacePlugin } from "rolldown/plugins";
+import { notices } from "./bill_of_materials.ts";
 import { runDeno } from "./run_deno.ts";
 
 const ROOT = Deno.realPathSync(join(import.meta.dirname ?? "", ".."));
@@ -120,11 +121,13 @@ export interface BundleOptions {
   readonly entry?: string;
   readonly into: string;
   readonly commit?: string | undefined;
+  /** Gets the path of each file that the bundle is made of. */
+  readonly onSource?: (path: string) => void;
 }
 
-/** Writes the bundle, and returns the path of its entry file. */
+/** Writes the bundle and its licences, and returns the path of its entry file. */
 export async function bundle(options: BundleOptions): Promise<string> {
-  const { entry = "main.ts", into, commit } = options;
+  const { entry = "main.ts", into, commit, onSource } = options;
   // Download the npm packages into Deno's cache.
   await runDeno(["cache", "--quiet", "--frozen", "main.ts"], ROOT);
   await using build = await rolldown({
@@ -163,12 +166,17 @@ export async function bundle(options: BundleOptions): Promise<string> {
     entryFileNames: "[name].js",
     codeSplitting: { groups: joinedFiles() },
   });
+  for (const file of output) {
+    if (file.type === "chunk") file.moduleIds.forEach((id) => onSource?.(id));
+  }
   const [start, ...others] = output;
   const imports = others.map(({ fileName }) => `import("./${fileName}")`);
   Deno.writeTextFileSync(
     join(into, ALL_FILES),
     `export default () => [${imports.join()}];\n`,
   );
+  // The comments with the licences are gone, so these must go wherever the bundle goes.
+  Deno.writeTextFileSync(join(into, "NOTICES.txt"), await notices());
   return join(into, start.fileName);
 }
 

@@ -28,6 +28,7 @@ COPY packaging/config/service.json /etc/serf/serf.json
 # The program is unpacked here instead of in each new container. All users trust root's copy.
 ENV SERF_CACHE_DIR=/var/cache/serf
 RUN serf agent -check -config-dir=/etc/serf && serf version && chmod -R a+rX /var/cache/serf
+RUN install -D -m 644 /var/cache/serf/*/NOTICES.txt /usr/share/doc/serf/copyright
 # Kubernetes needs a number for runAsNonRoot.
 USER 7946
 WORKDIR /var/lib/serf

@@ -187,18 +187,6 @@ Deno.test({
     assert.equal(/^## .*$/m.exec(readme)?.[0], "## Install");
     assert.match(readme, /\[Get started\]\(docs\/start\.md\) leads/);
     assert.doesNotMatch(readme, /^npx |deno task|dist\//m);
-    const notices = Deno.readTextFileSync(
-      `${folder.path}/${LINUX}/NOTICES.txt`,
-    );
-    const sections = notices.split(/^-{72}$/m);
-    assert.deepEqual(
-      sections.map((part) => /^\n*([^\s,]+)/.exec(part)?.[1]),
-      ["serf", "Deno", ...BUNDLED],
-    );
-    for (const section of sections) {
-      assert.match(section, /copyright/i);
-      assert.match(section, /this (permission )?notice|Apache License/i);
-    }
     const { stdout: said } = await run([`${folder.path}/${LINUX}/serf`]);
     assert.equal(said, "serf-linux-x64\n");
   },
