@@ -3,12 +3,13 @@
  * `dpkg-deb` and `rpmbuild`, both of which Debian has. The same files give the same bytes.
  *
  * Both packages have the same files, as far as the systems agree on their places.
- * `packaging/debian` and `packaging/rpm` say what happens when they are installed.
+ * `packaging/debian` and `packaging/rpm` say what happens when they are installed, and both run
+ * `packaging/linux/upgrade`.
  *
  * Sources: deb-control(5), deb-conffiles(5), rpm-spec(5)
  */
 
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import type { Archive, Release } from "./package.ts";
 import { gzip, MODIFIED_SECONDS, type TarFile, textFile } from "./tar.ts";
 
@@ -20,6 +21,10 @@ const PACKAGING = new URL("../packaging/", import.meta.url);
 const SETTINGS = "etc/serf/00-service.json";
 const INIT_SCRIPT = "etc/init.d/serf";
 const UNITS = "usr/lib/systemd/system";
+/** With SELinux, systemd confines a program below /usr/lib so that it cannot write to /etc. */
+const SERF_ROOT = "usr/libexec/serf/serf-root";
+/** Its path until 0.2.4, which is now a link. */
+const OLD_SERF_ROOT = "usr/lib/serf/serf-root";
 /** Higher than any version of Debian's own package, which has no epoch. */
 const EPOCH = "1:";
 
@@ -179,7 +184,8 @@ async function installedFiles(
     copied(`${UNITS}/serf-root.socket`, "root/serf-root.socket"),
     copied(`${UNITS}/serf-root@.service`, "root/serf-root@.service"),
     copied("usr/lib/serf/as-root.conf", "systemd/as-root.conf"),
-    copied("usr/lib/serf/serf-root", "root/serf-root", true),
+    copied(SERF_ROOT, "root/serf-root", true),
+    copied("usr/libexec/serf/upgrade", "linux/upgrade", true),
     ...await Promise.all(common.map((file) => installed(file, zshFolder))),
   ];
 }
@@ -226,10 +232,11 @@ function copied(name: string, path: string, isExecutable = false): TarFile {
  */
 function read(path: string): string {
   return Deno.readTextFileSync(new URL(path, PACKAGING))
+    .replaceAll("/usr/local/lib/serf/serf-root", `/${SERF_ROOT}`)
     .replaceAll("/usr/local/", "/usr/");
 }
 
-/** Writes files, with modes that do not depend on the umask. */
+/** Writes the files of a package and its link, with modes that do not depend on the umask. */
 function stage(folder: string, files: readonly TarFile[]): void {
   const makeFolder = (path: string) => {
     if (path !== folder) makeFolder(dirname(path));
@@ -243,6 +250,10 @@ function stage(folder: string, files: readonly TarFile[]): void {
     Deno.writeFileSync(path, bytes);
     Deno.chmodSync(path, isExecutable ? 0o755 : 0o644);
   }
+  Deno.symlinkSync(
+    relative(dirname(OLD_SERF_ROOT), SERF_ROOT),
+    join(folder, OLD_SERF_ROOT),
+  );
 }
 
 class MissingTool extends Error {

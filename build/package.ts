@@ -20,7 +20,9 @@ const INCLUDED = [
  */
 const EXCLUDED = [
   "docs/internals/",
-  ...["docker", "npm", "debian", "rpm"].map((name) => `packaging/${name}/`),
+  ...["docker", "npm", "debian", "rpm", "linux"].map((name) =>
+    `packaging/${name}/`
+  ),
 ];
 /** Sections of README.md that need the source, and their replacements. */
 const SECTIONS = {

@@ -1,6 +1,9 @@
 # The package for systems with RPM. build/linux_packages.ts has collected its files in
 # the directory `staged`.
 
+%global upgrade [ ! -d /run/systemd/system ] || /usr/libexec/serf/upgrade systemctl try-restart serf.service || :
+%global overrides /run/systemd/system/serf.service.d
+
 Name: serf
 Version: @VERSION@
 Release: 1
@@ -8,6 +11,12 @@ Summary: Decentralized cluster membership, events and queries
 License: MIT
 Group: System Environment/Daemons
 Requires: glibc >= 2.27, libgcc, systemd
+# For the self-extracting executable. A minimal installation has no tar.
+Requires: coreutils, findutils, gzip, tar
+# For serf-root and the upgrade.
+Requires: diffutils, gawk, grep, sed, util-linux
+Requires(post): coreutils, systemd
+Requires(preun): systemd
 AutoReqProv: no
 
 %description
@@ -26,6 +35,7 @@ cp -a %{staged}/. %{buildroot}
 /usr/lib/serf
 /usr/lib/systemd/system/*
 /usr/lib/sysusers.d/serf.conf
+/usr/libexec/serf
 /usr/share/bash-completion/completions/serf
 /usr/share/doc/serf
 /usr/share/fish/vendor_completions.d/serf.fish
@@ -37,11 +47,30 @@ systemd-sysusers serf.conf
 install -d -o serf -g serf -m 711 /var/lib/serf
 systemctl daemon-reload > /dev/null 2>&1 || :
 [ $1 -gt 1 ] || systemctl preset serf.service > /dev/null 2>&1 || :
-/usr/lib/serf/serf-root --review >&2 || :
+/usr/libexec/serf/serf-root --review >&2 || :
 
 %preun
-[ $1 -gt 0 ] || systemctl disable --now serf.service serf-root.socket > /dev/null 2>&1 || :
+# At an upgrade, the other version is already installed, and the script is its own. After a
+# downgrade to 0.2.4, which has no script and does not restart the agent, ours is still there.
+if [ $1 -eq 0 ]; then
+  systemctl disable --now serf.service serf-root.socket > /dev/null 2>&1 || :
+else
+  %{upgrade}
+fi
 
 %postun
 systemctl daemon-reload > /dev/null 2>&1 || :
-[ $1 -eq 0 ] || systemctl try-restart serf.service > /dev/null 2>&1 || :
+[ $1 -gt 0 ] || rm -rf /var/cache/serf || :
+
+%triggerun -- serf <= 0.2.4
+# When such a package is replaced, it restarts the agent without a check. systemd refuses that
+# until the next trigger. This one also runs at a downgrade, which has replaced our link.
+if [ -d /run/systemd/system ] && [ -h /usr/lib/serf/serf-root ]; then
+  mkdir -p %{overrides}
+  printf '[Unit]\nRefuseManualStop=yes\n' > %{overrides}/zz-upgrade.conf || :
+fi
+
+%triggerpostun -- serf <= 0.2.4
+rm -f %{overrides}/zz-upgrade.conf
+systemctl daemon-reload > /dev/null 2>&1 || :
+%{upgrade}

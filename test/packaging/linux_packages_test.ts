@@ -11,6 +11,7 @@ import { tempFolder } from "../tools/folder.ts";
 const FILES = [
   ...["/usr/bin/serf", "/etc/serf/00-service.json"],
   ...["/usr/lib/systemd/system/serf.service", "/usr/lib/serf/serf-root"],
+  ...["/usr/libexec/serf/serf-root", "/usr/libexec/serf/upgrade"],
   ...["/usr/share/man/man1/serf.1.gz", "/usr/share/man/man5/serf-config.5.gz"],
   "/usr/share/bash-completion/completions/serf",
   "/usr/share/fish/vendor_completions.d/serf.fish",
@@ -69,6 +70,13 @@ Deno.test({
       assert.ok(Deno.statSync(root + file).isFile, file);
     }
     assert.equal((await run([`${root}/usr/bin/serf`])).stdout, "it runs\n");
+    // Not the link, and not below /usr/lib, because of SELinux.
+    assert.match(
+      Deno.readTextFileSync(
+        `${root}/usr/lib/systemd/system/serf-root@.service`,
+      ),
+      /^ExecStart=-\/usr\/libexec\/serf\/serf-root$/m,
+    );
     // No file names a place that only an installation by hand has.
     for (
       const file of [

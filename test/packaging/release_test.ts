@@ -138,7 +138,9 @@ Deno.test({
     const listed = stdout.trim().split("\n");
     assert.deepEqual(listed, [...listed].sort());
     const packaging = filesBelow("packaging")
-      .filter((path) => !/^packaging\/(debian|docker|npm|rpm)\//.test(path));
+      .filter((path) =>
+        !/^packaging\/(debian|docker|linux|npm|rpm)\//.test(path)
+      );
     for (
       const path of [
         ...[

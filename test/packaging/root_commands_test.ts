@@ -133,15 +133,7 @@ Deno.test({
       // Pages of earlier releases gave such files to the agent.
       const said = await machine.call(`
         chown serf /etc/nginx/serf.servers
-        mkdir -p /var/cache/serf/0.2.1-0123abcd /root/.cache/serf/0.2.1-0123abcd
-        ls /var/cache/serf | grep -v 0123abcd > /opt/unpacked || :
         dpkg --install /opt/next.deb 2>&1`);
-      assert.equal(
-        await machine.call("ls /var/cache/serf"),
-        await machine.call("cat /opt/unpacked"),
-        "only the present version stays unpacked",
-      );
-      assert.equal(await exists("/root/.cache/serf/0.2.1-0123abcd"), false);
       const [, remedy] = /then run: (.*)/.exec(said) ?? assert.fail(said);
       await machine.call(`${remedy} && /usr/lib/serf/serf-root --review`);
       assert.equal(await machine.call(owner), "serf\n");

@@ -33,6 +33,7 @@ Deno.test({
         NPM,
         INSTALLER,
         ...DEBIAN,
+        "packaging/linux/upgrade",
       ],
     ]);
     assert.equal(code, 0, stdout);
