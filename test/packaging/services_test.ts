@@ -43,6 +43,7 @@ Deno.test("the systemd unit has the settings for operation and safety", () => {
     "Service.Restart": "on-failure",
     "Service.WatchdogSec": "60s",
     "Service.WatchdogSignal": "SIGKILL",
+    "Service.LimitCORE": "0:infinity",
     "Service.MemoryMax": "1G",
     "Service.OOMPolicy": "continue",
     "Service.TasksMax": "512",
