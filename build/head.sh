@@ -223,5 +223,5 @@ check
 [ "$state" = whole ] || unpack
 
 launcher=self-extracting runtime=$directory/serf cache=$directory/cache
-missing="cannot execute $runtime; SERF_CACHE_DIR names another directory"
+missing="cannot execute $runtime, perhaps because of a mount with noexec; SERF_CACHE_DIR names another directory"
 @RUN@

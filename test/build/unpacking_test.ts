@@ -395,6 +395,22 @@ testUnpacking(
 );
 
 testUnpacking(
+  "a file system with noexec is named as the cause",
+  async (shop, cache) => {
+    await shop.unpackInto(cache);
+    const script = 'mount --bind -o noexec "$0" "$0" && exec "$@"';
+    const { stderr, code } = await shop.run(["version"], {
+      env: { SERF_CACHE_DIR: cache },
+      before: ["unshare", "-m", "sh", "-c", script, cache],
+    });
+    assert.match(stderr, /^serf: cannot execute .*noexec.*SERF_CACHE_DIR/);
+    assert.equal(code, 1);
+  },
+  NEEDS_ROOT,
+  lacksOwnMounts(),
+);
+
+testUnpacking(
   "without SERF_CACHE_DIR it is unpacked for the current user",
   async (shop, home) => {
     Deno.mkdirSync(home);
