@@ -6,7 +6,7 @@
  * in the user's language, and macOS and Node differ from Linux in some words.
  */
 
-import { systemMessage } from "../platform/mod.ts";
+import { systemMessage, windowsPaths } from "../platform/mod.ts";
 import { formatEndpoint } from "../kit/address.ts";
 
 /** Go's error messages on Linux. Source: strerror(3) of glibc. */
@@ -143,10 +143,17 @@ export async function usingFile<Result>(
 }
 
 /** Rephrases a refusal by Deno, whose own message names flags that our users cannot set. */
-function refusalText({ message }: Error): string {
-  return message.startsWith("Requires all access")
-    ? "this program cannot open files in /dev, /proc and /sys. Use a copy"
-    : "this program has dropped the required permission. Restart it";
+export function refusalText(
+  { message }: Error,
+  isWindows: boolean = windowsPaths() !== undefined,
+): string {
+  if (!message.startsWith("Requires all access")) {
+    return "this program has dropped the required permission. Restart it";
+  }
+  const refused = isWindows
+    ? "network paths and devices"
+    : "files in /dev, /proc and /sys";
+  return `this program cannot open ${refused}. Use a copy`;
 }
 
 /**

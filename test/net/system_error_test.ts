@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import { fileErrorText, systemErrorText } from "../../lib/net/system_error.ts";
+import {
+  fileErrorText,
+  refusalText,
+  systemErrorText,
+} from "../../lib/net/system_error.ts";
 
 Deno.test({
   name: "a refusal by the runtime says what a user can do",
@@ -21,6 +25,11 @@ Deno.test({
       [lost, `open /tmp/x: ${lost}`],
     ]);
   },
+});
+
+Deno.test("on Windows, a refusal is about network paths", () => {
+  const error = new Error('Requires all access to "//host/share/a.json"');
+  assert.match(refusalText(error, true), /cannot open network paths/);
 });
 
 Deno.test("systemErrorText() keeps other messages", () => {
