@@ -6,6 +6,7 @@
  * start, so it belongs in one of the sources below.
  */
 
+import { ignoredImageFiles } from "./config/image_files.ts";
 import { warningsOf } from "./config/settings.ts";
 import type { MergedSettings, SettingsLayer } from "./config/table.ts";
 import { securityWarnings } from "./security.ts";
@@ -18,6 +19,7 @@ export async function allWarnings(
 ): Promise<readonly string[]> {
   return [
     ...warningsOf(layers),
+    ...await ignoredImageFiles(merged, layers),
     ...await likelyProblems(merged),
     ...await securityWarnings({ merged, layers }),
   ];

@@ -25,6 +25,8 @@ RUN useradd --uid 7946 --user-group --home-dir /var/lib/serf --shell /usr/sbin/n
     && install -d -o serf -g serf -m 1777 /var/lib/serf
 COPY --from=build /out/serf /usr/local/bin/serf
 COPY packaging/config/service.json /etc/serf/serf.json
+# Where this copy exists, an agent warns of other settings in /etc/serf that it does not read.
+RUN install -D -m 644 /etc/serf/serf.json /usr/share/serf/image.json
 # The program is unpacked here instead of in each new container. All users trust root's copy.
 ENV SERF_CACHE_DIR=/var/cache/serf
 RUN serf agent -check -config-dir=/etc/serf && serf version && chmod -R a+rX /var/cache/serf
@@ -41,4 +43,5 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=30s --timeout=5s --start-period=20s --retries=3 \
   CMD ["serf", "info", "-ready"]
 ENTRYPOINT ["/usr/local/bin/serf"]
+# Arguments of `docker run` replace both words.
 CMD ["agent", "-config-dir=/etc/serf"]

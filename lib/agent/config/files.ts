@@ -128,7 +128,9 @@ export async function readConfigPaths(
  * Lists the files of a directory. Returns `undefined` if the path is not a
  * directory.
  */
-async function namesIn(path: string): Promise<DirectoryListing | undefined> {
+export async function namesIn(
+  path: string,
+): Promise<DirectoryListing | undefined> {
   if (!(await Deno.stat(path)).isDirectory) return undefined;
   const read: string[] = [];
   const others: string[] = [];
