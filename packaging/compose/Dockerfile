@@ -1,5 +1,5 @@
 # The two images of compose.yaml. `serf` is the image of packaging/docker/Dockerfile. They
-# inherit its settings, and its health check, which asks the agent.
+# inherit its settings.
 
 FROM serf AS base
 USER root

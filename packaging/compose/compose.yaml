@@ -12,8 +12,22 @@ x-common: &common
   restart: unless-stopped
   # Up to 5 s to leave the cluster, and the rest for open requests.
   stop_grace_period: 30s
+  # with-serf.sh waits for this signal. Your own image may name another one.
+  stop_signal: SIGTERM
+  # Asks the agent. `up --wait` waits for the first answer, which may take one interval.
+  healthcheck:
+    test: [CMD, serf, info, -ready]
+    interval: 5s
+    timeout: 5s
+    start_period: 60s
+    retries: 12
   read_only: true
   cap_drop: [ALL]
+
+networks:
+  default:
+    # All members must be on this network. A service may be on others, too.
+    name: &network ${COMPOSE_PROJECT_NAME}_default
 
 services:
   lb:
@@ -28,6 +42,7 @@ services:
       - cp /etc/haproxy/haproxy.cfg /run/haproxy && exec haproxy -db -f /run/haproxy/haproxy.cfg
     environment:
       STOP_SIGNAL: USR1
+      SERF_NETWORK: *network
       # Docker resolves the name of a service to the addresses of all its containers.
       SERF_LOCAL_CONFIG: |
         {
@@ -58,6 +73,7 @@ services:
     command: [nginx, -e, stderr]
     environment:
       STOP_SIGNAL: QUIT
+      SERF_NETWORK: *network
       SERF_LOCAL_CONFIG: |
         {
           "encrypt_key": "${SERF_KEY:?put the output of serf keygen into .env}",

@@ -4,8 +4,11 @@
 # When the container is stopped, the agent leaves first, so that load balancers stop sending
 # requests. Then the program gets STOP_SIGNAL (default TERM) and may finish its open requests.
 # If either process ends by itself, the container exits with 1, and Docker restarts it.
+#
+# SERF_NETWORK names the network that all members share. The agent advertises its address there,
+# which Docker resolves from HOST.NETWORK. By itself it could choose that of another network.
 
-serf agent -config-dir=/etc/serf &
+serf agent -config-dir=/etc/serf ${SERF_NETWORK:+"-advertise=$HOSTNAME.$SERF_NETWORK"} &
 agent=$!
 # Keeps the cluster's key out of the program's environment, and restores SIGINT and SIGQUIT,
 # which a shell ignores in background jobs.
