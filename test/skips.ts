@@ -20,13 +20,9 @@ export async function allowedSkips(): Promise<AllowedSkip[]> {
     // It takes minutes, and belongs to `deno task faults`.
     { test: "suspended for 60 s" },
   ];
-  // Debian does not have these programs.
+  // Debian does not have this program.
   const fromConda: AllowedSkip[] = [
     { test: "Traefik follows the cluster", program: "traefik" },
-    {
-      test: "Compose reads the example as these tests do, and insists on a key",
-      program: "docker-compose",
-    },
   ];
   return await hasMicromamba() ? always : [...always, ...fromConda];
 }

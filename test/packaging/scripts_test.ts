@@ -9,7 +9,7 @@ import { INSTALLER, lacks, lacksAbility } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { type Outcome, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { read } from "./tools.ts";
+import { filesBelow, read } from "./tools.ts";
 
 const SYSV = "packaging/sysv/serf";
 const HANDLER = "packaging/handlers/haproxy.sh";
@@ -37,7 +37,13 @@ Deno.test({
       ],
     ]);
     assert.equal(code, 0, stdout);
-    const bash = await run(["shellcheck", "packaging/compose/with-serf.sh"]);
+    const bash = await run([
+      "shellcheck",
+      "packaging/compose/with-serf.sh",
+      ...filesBelow("test/tools/containers").filter((path) =>
+        path.endsWith(".sh")
+      ),
+    ]);
     assert.equal(bash.code, 0, bash.stdout);
   },
 });

@@ -191,36 +191,13 @@ Deno.test({
   },
 });
 
-Deno.test("the Dockerfile copies existing files and runs as an ordinary user", () => {
-  const text = read("packaging/docker/Dockerfile").replaceAll("\\\n", " ");
-  const steps = text.split("\n").filter((line) => /^[A-Z]/.test(line))
-    .map((line) => /^([A-Z]+) +(.*)$/.exec(line)?.slice(1) ?? [line, ""]);
-  const last = (name: string) =>
-    steps.findLast(([step]) => step === name)?.[1] ?? "";
-  assert.equal(last("USER"), "7946");
-  assert.equal(last("STOPSIGNAL"), "SIGTERM");
-  assert.equal(last("EXPOSE"), "7946/tcp 7946/udp 7373/tcp");
-  assert.deepEqual(JSON.parse(last("CMD")), ["agent", "-config-dir=/etc/serf"]);
-  for (const [step, rest = ""] of steps) {
-    assert.match(
-      step ?? "",
-      /^(FROM|WORKDIR|COPY|RUN|ENV|USER|EXPOSE|STOPSIGNAL|HEALTHCHECK|ENTRYPOINT|CMD)$/,
-    );
-    if (step !== "COPY" || rest.startsWith("--from")) continue;
-    Deno.statSync(new URL(`../../${rest.split(" ")[0]}`, import.meta.url));
-  }
-  // One image is downloaded. Everything else comes from Debian's packages and npm.
-  const images = steps.filter(([step]) => step === "FROM")
-    .map(([, rest = ""]) => rest);
-  assert.match(images.shift() ?? "", /@sha256:[\da-f]{64} AS debian$/);
-  for (const image of images) assert.match(image, /^debian( AS \w+)?$/);
-  // The same Deno as everywhere: the one of build/deno.
-  assert.ok(
-    steps.some(([step, rest]) => step === "COPY" && rest === "build/deno ."),
-  );
-  // Without leave_on_terminate, `docker stop` would look like a failure.
-  const settings = JSON.parse(read("packaging/config/service.json"));
-  assert.equal(settings["leave_on_terminate"], true);
+// `docker/docker_test.ts` builds the image, but substitutes its base and its build stage.
+Deno.test("the Dockerfile downloads one pinned image, and the pinned Deno", () => {
+  const text = read("packaging/docker/Dockerfile");
+  const [base = "", ...others] = text.match(/^FROM .*/gm) ?? [];
+  assert.match(base, /@sha256:[\da-f]{64} AS debian$/);
+  for (const line of others) assert.match(line, /^FROM debian( AS \w+)?$/);
+  assert.match(text, /^COPY build\/deno \.$/m);
 });
 
 Deno.test("the probes of services ask whether the agent is ready", () => {

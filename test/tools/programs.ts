@@ -116,10 +116,6 @@ const PROGRAMS = {
     use: "a load balancer that follows Consul's paths",
     isInstalled: true,
   },
-  "docker-compose": {
-    use: "a check of the example for Compose",
-    isInstalled: true,
-  },
   dig: {
     debian: "bind9-dnsutils",
     use: "questions to name servers",
@@ -193,6 +189,11 @@ const PROGRAMS = {
   curl: {
     debian: "curl",
     use: "the commands of the page about HTTP",
+    isInstalled: true,
+  },
+  openssl: {
+    debian: "openssl",
+    use: "the certificates of a Kubernetes cluster",
     isInstalled: true,
   },
   jq: {
@@ -278,7 +279,7 @@ const PROGRAMS = {
   },
   nsenter: {
     debian: "util-linux",
-    use: "commands in the containers of the examples",
+    use: "commands in other namespaces",
     isInstalled: false,
   },
   setpriv: {
@@ -321,12 +322,14 @@ const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];
 /** The script that installs Debian's packages, from the root of the project. */
 export const INSTALLER = "test/install_packages.sh";
 
-/** Where a full run installs the programs from conda-forge. */
-export const CONDA_FOLDER: string = join(
+/** Where tests keep their downloads. */
+export const CACHE_FOLDER: string = join(
   Deno.env.get("XDG_CACHE_HOME") || join(homedir(), ".cache"),
   "serf-tests",
-  "conda",
 );
+
+/** Where a full run installs the programs from conda-forge. */
+export const CONDA_FOLDER: string = join(CACHE_FOLDER, "conda");
 
 /** Lets this process and its children find the programs in `/usr/sbin`, too. */
 export function addFoldersOfRoot(): void {

@@ -24,6 +24,8 @@ const BUILT = "builds the program that runs here";
 const SIMULATED = "test/cmd/operations_test.ts makes these faults";
 const PACKED = "test/packaging/npm_test.ts installs the package";
 const EMBEDDED = "test/packaging/library_test.ts runs these programs";
+const DOCKER = "test/packaging/docker/docker_test.ts types it";
+const KUBERNETES = "test/packaging/kubernetes/real_cluster.ts types it";
 const SYSTEMD = "needs systemd as process 1";
 
 /** The effect of each recipe for a kind of plug-in, on the machine that has it. */
@@ -320,10 +322,12 @@ END
   },
   "docs/reference/containers.md": {
     notes: {
-      "docker ": { skipped: "needs Docker and the images of a registry" },
-      'echo "{\\"encrypt_key': { skipped: "needs Kubernetes" },
-      "key=$(docker": { skipped: "needs Docker" },
-      "kubectl ": { skipped: "needs Kubernetes" },
+      "docker ": { skipped: DOCKER },
+      "old=$(docker": { skipped: DOCKER },
+      "until docker": { skipped: DOCKER },
+      "key=$(docker": { skipped: KUBERNETES },
+      'echo "{\\"encrypt_key': { skipped: KUBERNETES },
+      "kubectl ": { skipped: KUBERNETES },
     },
   },
   "docs/reference/templates.md": {
