@@ -2,8 +2,11 @@
  * How an agent process finds its cluster: `-join` once at the start, `-retry-join` until a
  * member answers.
  *
- *     -join ──answered──▶ joined      no answer: the agent ends, after a second if all
- *                                     addresses refuse: a seed may just be starting
+ *     -join ──answered──▶ joined
+ *       ▲ ├──all addresses refuse: a seed may just be starting; for a second
+ *       │ ├──a seed has accepted the connection, but is too busy to answer; for a minute
+ *       └─┤
+ *         └──anything else──▶ the agent ends
  *
  *     -retry-join ──answered──▶ joined
  *        ▲ └──no answer──▶ wait for the interval, or until the node has found a
@@ -22,7 +25,8 @@
 
 import { formatEndpoint } from "../kit/address.ts";
 import { formatDuration } from "../kit/duration.ts";
-import { type Pause, pause } from "../net/clock.ts";
+import { monotonicMs, type Pause, pause } from "../net/clock.ts";
+import { JoinError } from "../net/driver_options.ts";
 import { retryWhileRefused } from "../net/retry_refused.ts";
 import { SeedRegistry } from "../net/seed_registry.ts";
 import { shownSeed } from "../net/seed_scheme.ts";
@@ -30,6 +34,7 @@ import { isSystemError } from "../net/system_error.ts";
 import type { RpcSeedsReport } from "../control/protocol.ts";
 import { reportError } from "../platform/mod.ts";
 import type { Member } from "../serf/member/member.ts";
+import { isBusyError } from "../swim/protocol/join.ts";
 import type { Agent } from "./agent.ts";
 import { DEFAULT_BIND_PORT } from "./config/settings.ts";
 import {
@@ -47,6 +52,12 @@ import { watchExpected } from "./expected_members.ts";
 const PROVIDED_MAX = 16;
 /** The pause between checks while no provider has returned an address, ms. */
 const PROVIDER_PAUSE_MS = 1_000;
+
+/**
+ * How long `-join` begins new attempts at a busy seed, ms. With the last attempt, this stays below
+ * the 90 s that systemd allows for a start.
+ */
+const BUSY_SEED_MS = 60_000;
 
 /** A reload restarts the search only if one of these settings has changed. */
 const OWN_SETTINGS = [
@@ -154,7 +165,7 @@ export class Joining {
         throw new Error(errors.join("\n"));
       }
       const contacted = await retryWhileRefused(
-        () => this.#agent.join(addresses, replayOnJoin, { areSeeds: true }),
+        () => this.#joinWhileBusy(addresses, console),
         {
           isRefused: (error) => isSystemError(error, "ECONNREFUSED"),
           pause: (ms) => this.#pause(ms, this.#signal),
@@ -165,6 +176,30 @@ export class Joining {
     } catch (error) {
       console.sayError((error as Error).message);
       return false;
+    }
+  }
+
+  /** Joins, and tries again while a seed is busy. Each such attempt has taken seconds. */
+  async #joinWhileBusy(
+    addresses: readonly string[],
+    console: AgentConsole,
+  ): Promise<number> {
+    const { replayOnJoin } = this.#settings;
+    const endMs = monotonicMs() + BUSY_SEED_MS;
+    while (true) {
+      try {
+        return await this.#agent.join(addresses, replayOnJoin, {
+          areSeeds: true,
+        });
+      } catch (error) {
+        const busy = error instanceof JoinError &&
+          error.errors.find(isBusyError);
+        const leftSeconds = Math.round((endMs - monotonicMs()) / 1_000);
+        if (!busy || leftSeconds <= 0) throw error;
+        console.sayDetail(
+          `${busy}. The seed is busy, or is not a Serf agent. Trying again for ${leftSeconds}s`,
+        );
+      }
     }
   }
 

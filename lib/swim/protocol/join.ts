@@ -11,11 +11,27 @@
 
 import type { NodeState } from "../../wire/messages.ts";
 import type { JoinOutcome } from "../output.ts";
+import { FIRST_BYTE_MS } from "../transport/inbound_streams.ts";
 
 /** Maximum number of addresses that a join tries at the same time. */
 const TRIED_AT_ONCE = 16;
 /** How long the other push/pulls of a join wait for the lead, ms. */
 export const LEAD_MS = 1_000;
+
+/**
+ * Our agents close a stream whose request they have not read within `FIRST_BYTE_MS`. A peer that
+ * refuses the request, for example because of its label, closes the stream at once.
+ */
+const LATE_EOF_TEXT = "timed out at the other end: EOF";
+
+/**
+ * Whether an error of a join says that the target has accepted the connection, but that one side
+ * was too slow to finish the push/pull.
+ */
+export function isBusyError(error: string): boolean {
+  return error.endsWith(LATE_EOF_TEXT) ||
+    /: read tcp \S+ i\/o timeout$/.test(error);
+}
 
 /** One address to join. */
 export interface JoinTarget {
@@ -90,11 +106,14 @@ export class Join {
    * Records the outcome of a target.
    *
    * @param why the reason why it failed, or `undefined` on success
+   * @param tookMs the time since the dial
    */
-  ended(index: number, why: string | undefined): void {
+  ended(index: number, why: string | undefined, tookMs: number): void {
     this.#running--;
     if (why !== undefined) {
-      this.#errors[index] = errorText(this.targets[index], why);
+      const isLate = why === "EOF" && tookMs >= FIRST_BYTE_MS;
+      const reason = isLate ? LATE_EOF_TEXT : why;
+      this.#errors[index] = errorText(this.targets[index], reason);
     }
     if (index === this.#lead) this.endWaitForLead();
   }

@@ -218,9 +218,10 @@ export class PushPullStreams {
 
   /** Records the duration of a push/pull, and continues its join if it belongs to one. */
   #ended({ join, startedMs }: Attempt, why?: string): void {
-    this.#core.metrics.pushPullNode.record(this.#core.nowMs - startedMs);
+    const tookMs = this.#core.nowMs - startedMs;
+    this.#core.metrics.pushPullNode.record(tookMs);
     if (join === undefined) return;
-    join.whole.ended(join.index, why);
+    join.whole.ended(join.index, why, tookMs);
     this.#advance(join.whole, join.onEnd);
   }
 

@@ -1,6 +1,8 @@
 /** Tests for joining a cluster. */
 
 import assert from "node:assert/strict";
+import { isBusyError } from "../../../lib/swim/protocol/join.ts";
+import { FIRST_BYTE_MS } from "../../../lib/swim/transport/inbound_streams.ts";
 import { aliveOf, Arena, feed, type Node } from "../arena.ts";
 
 Deno.test("join() of a lone node gossips only a few of the new members", () => {
@@ -87,4 +89,22 @@ Deno.test("join() first looks whose cluster it is, and loses no time by that", (
   arena.perform(b);
   arena.runUntil(() => b.stateOf("a") === "alive", 100);
   assert.equal(arena.dials.length, 2);
+});
+
+Deno.test("join() tells a busy seed from a program that closes the connection at once", () => {
+  const errorAfter = (closeMs: number) => {
+    const arena = new Arena();
+    const [a, seed] = [arena.add("a"), arena.add("seed")];
+    seed.engine.handleStreamData = () => {};
+    seed.engine.nextDeadlineMs = () => undefined;
+    const join = arena.join(a, [seed.address]);
+    arena.advance(closeMs);
+    arena.resetStreams();
+    arena.advance(100);
+    return join.outcome?.errors[0] ?? assert.fail("no error");
+  };
+  assert.equal(errorAfter(50), "Failed to join 10.0.0.2: EOF");
+  assert.equal(isBusyError(errorAfter(50)), false);
+  assert.equal(isBusyError(errorAfter(FIRST_BYTE_MS)), true);
+  assert.equal(isBusyError(errorAfter(11_000)), true);
 });
