@@ -556,10 +556,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#extensions.afterInput();
   }
 
-  /** Records a fact if our timers are late, because the process was paused or is overloaded. */
+  /** Records that our timers are late, because the process was paused or is overloaded. */
   #noteDelay(): void {
     const { facts, config, nowMs } = this.#core;
     const overdueMs = this.#overdueMs();
+    this.#extensions.pauses.countDelay(nowMs, overdueMs);
     if (overdueMs < LATE_MS) return;
     facts?.add(FactKind.late, nowMs, config.name, "", overdueMs);
   }

@@ -65,6 +65,7 @@ export type Extension =
   | "reminders"
   | "staleClaims"
   | "reportedDeaths"
+  | "ownDelays"
   | "prompts"
   | "eventLinks"
   | "replySpreading"
@@ -133,7 +134,7 @@ export class Extensions implements Hooks {
         hasNeighbours: has("neighbours"),
         hasLegacyPeers: has("legacyPeers"),
         hasImplicitAcks: has("implicitAcks"),
-      })
+      }, () => has("ownDelays") && this.pauses.isOverloaded(core.nowMs))
       : undefined;
     this.crashes = new CrashDetector(core, {
       claims,
@@ -249,6 +250,10 @@ export class Extensions implements Hooks {
 
   onOwnSuspicion(member: SwimRecord): void {
     if (this.#has("reminders")) resendSuspicion(this.#core, member);
+  }
+
+  ownDelaysMs(): number {
+    return this.#has("ownDelays") ? this.pauses.delaysMs : 0;
   }
 
   onSuspicionEnd(member: SwimRecord): void {

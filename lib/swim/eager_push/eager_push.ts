@@ -28,7 +28,9 @@
  *
  * A budget (`SwimLimits.news`) limits the packets of the eager push. Under heavy load, broadcasts
  * wait for it and travel in fewer, fuller packets. Updates about other members may use only half of
- * the budget, so that events, queries and leaves do not wait while many nodes join.
+ * the budget, so that events, queries and leaves do not wait while many nodes join. An overloaded
+ * node (`own_pauses.ts`) leaves these updates to the rounds. Pushing them would double its packets,
+ * and the late acks and suspicions of an overload would cause ever more of them.
  */
 
 import { Budget, type BudgetRate } from "../../kit/budget.ts";
@@ -77,6 +79,7 @@ export class EagerPush {
   readonly #ring: HashRing;
   readonly #host: EagerPushHost;
   readonly #features: EagerPushFeatures;
+  readonly #isOverloaded: () => boolean;
   readonly #eagerRate: BudgetRate;
   readonly #budget: Budget;
   readonly #eagerTimer: Timer;
@@ -91,12 +94,14 @@ export class EagerPush {
     ring: HashRing,
     host: EagerPushHost,
     features: EagerPushFeatures,
+    isOverloaded: () => boolean,
   ) {
     this.#core = core;
     this.#gossiper = gossiper;
     this.#ring = ring;
     this.#host = host;
     this.#features = features;
+    this.#isOverloaded = isOverloaded;
     this.#eagerRate = core.config.limits.news;
     this.#budget = new Budget(this.#eagerRate);
     this.#eagerTimer = core.deadlines.add(Infinity, () => this.#pushFresh());
@@ -106,6 +111,7 @@ export class EagerPush {
   wake(): void {
     if (this.#core.members.size < 2) return;
     if (!this.#hasFresh("own") && !this.#hasFresh("others")) return;
+    if (this.#isOnlyClaims && this.#isOverloaded()) return;
     const fromMs = this.#isOnlyClaims
       ? Math.max(this.#eagerFromMs, this.#claimsFromMs)
       : this.#eagerFromMs;

@@ -347,7 +347,10 @@ export class Claims {
       core.members.size,
       profile.probeIntervalMs,
     );
+    const earlierDelaysMs = core.hooks.ownDelaysMs();
     const expire = () => {
+      const delaysMs = core.hooks.ownDelaysMs() - earlierDelaysMs;
+      if (suspicion.postpone(core.nowMs, delaysMs)) return;
       this.#report.expired(name, suspicion);
       this.#becomeDead(core.claim("dead", { name, incarnation }));
     };

@@ -102,4 +102,22 @@ export class Suspicion {
     const remainingMs = remainingSuspicionMs(this, nowMs - this.startedMs);
     return nowMs + Math.max(remainingMs, 0);
   }
+
+  /**
+   * Sets the timer again if the deadline is still ahead without the time that we have lost to our
+   * own delays. A suspicion never lasts longer than `maxMs`.
+   *
+   * @returns whether the timer was set
+   */
+  postpone(nowMs: number, delaysMs: number): boolean {
+    if (delaysMs === 0) return false;
+    const atMs = Math.min(
+      this.deadlineMs(nowMs - delaysMs) + delaysMs,
+      this.startedMs + this.maxMs,
+    );
+    // A remainder of less than a millisecond may be a rounding error.
+    if (atMs < nowMs + 1) return false;
+    this.timer.set(atMs);
+    return true;
+  }
 }

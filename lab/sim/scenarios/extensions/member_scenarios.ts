@@ -105,6 +105,36 @@ export function failuresAfterLongCut(
   }, alone);
 }
 
+/**
+ * From now on, these members share an overloaded machine. Each runs for a moment about twice a
+ * second, and now and then one has work that takes it 7 s.
+ */
+export function overload(
+  { cluster, random }: ExtensionScenario,
+  nodes: readonly SimNode[],
+): void {
+  const starve = (node: SimNode) => {
+    cluster.pause(node);
+    cluster.after(random.chance(0.005) ? 7_000 : random.below(800), () => {
+      cluster.resume(node);
+      cluster.after(5, () => starve(node));
+    });
+  };
+  for (const node of nodes) starve(node);
+}
+
+/** A minute in which all members are overloaded. */
+export function failuresInOverload(
+  take: Variant,
+  options: ExtensionScenarioOptions,
+): number[] {
+  const scenario = new ExtensionScenario(take, options);
+  return falseFailures(scenario, () => {
+    overload(scenario, scenario.members);
+    scenario.wait(60_000);
+  });
+}
+
 /** A member leaves, restarts, and joins through a newcomer. Until all list it as alive, ms. */
 export function returnThroughNewcomer(take: Variant): number[] {
   const scenario = new ExtensionScenario(take, { nodes: 8, spare: 1 });

@@ -25,6 +25,7 @@ const NOT_IN_UPSTREAM: ReadonlySet<Extension> = new Set([
   "reminders",
   "staleClaims",
   "reportedDeaths",
+  "ownDelays",
   "prompts",
   "stranger",
   "introduction",

@@ -12,6 +12,7 @@ import {
 import {
   crashTime,
   failuresAfterLongCut,
+  failuresInOverload,
   failuresInShortCuts,
   failuresWithLoss,
   groupsMeet,
@@ -158,6 +159,14 @@ export const ROWS: readonly Row[] = [
     summary: "sum",
     seeds: 30,
     play: (take) => failuresAfterLongCut(take, { nodes: 12, isMixed: true }),
+  },
+  {
+    title: "own delays",
+    extension: "ownDelays",
+    measure: "false positives in half an hour of overload, 12 members",
+    summary: "sum",
+    seeds: 30,
+    play: (take) => failuresInOverload(take, { nodes: 12 }),
   },
   {
     title: "refutation requests",

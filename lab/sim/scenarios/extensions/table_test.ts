@@ -15,6 +15,7 @@ const SEEDS = {
   silenceEvidence: 1,
   reminders: 3,
   reportedDeaths: 4,
+  ownDelays: 2,
   prompts: 2,
   stranger: 2,
   move: 2,
