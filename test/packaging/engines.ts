@@ -117,8 +117,8 @@ export class Traffic {
 
   /** Sends requests during a change. None may fail, and HAProxy must not have to retry any. */
   async assertNoneLost(change: () => Promise<unknown>): Promise<void> {
-    const retriesBefore = await this.#countRetries();
     const answers = await this.#send();
+    const retriesBefore = await this.#countRetries();
     let isChanging = true;
     const sending = (async () => {
       while (isChanging) answers.push(...await this.#send());
