@@ -68,6 +68,18 @@ const CLUSTER_COSTS = {
   "storm: bytes per delivery": "Bytes per event in a storm",
 } as const;
 
+const HUNDRED_ROWS = {
+  "mass start with -join: all know all": "All start at once, and all know all",
+  "mass start with -join: CPU of all": "CPU time of that start",
+  "mass start with -join: packets": "Packets of that start",
+  "mass start with -join: connections": "Connections of that start",
+  "user event: last node": "An event has reached all members",
+  "query: all acks": "All members have acknowledged a query",
+  "killed process: failed for all others":
+    "A killed agent is `failed` everywhere",
+  "live agents called failed": "Healthy members declared failed",
+} as const;
+
 /** The title of a row in the tables of the part `cluster`. */
 export type ClusterRow =
   | typeof CLUSTER_TIMES[keyof typeof CLUSTER_TIMES]
@@ -76,6 +88,12 @@ export type ClusterRow =
 /** The title of the first column, which depends on the size of the cluster. */
 function firstTitleOf(table: Table): string {
   return table[0]?.[0] ?? "";
+}
+
+/** Selects the columns of the two programs from a table of `bench:cluster`. */
+function bothPrograms(medians: Table): Table {
+  const title = firstTitleOf(medians);
+  return columns(medians, { [title]: title, ...PROGRAMS });
 }
 
 /** Of cells with several values, such as "1 s / 2 s", keeps only the last value. */
@@ -165,10 +183,22 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
     minutes: 11,
     isTimed: true,
     show: ([medians = []]) => {
-      const title = firstTitleOf(medians);
-      const both = columns(medians, { [title]: title, ...PROGRAMS });
+      const both = bothPrograms(medians);
       return [rows(both, CLUSTER_TIMES), rows(both, CLUSTER_COSTS)];
     },
+  },
+  hundred: {
+    commands: [
+      "deno task bench:cluster -format=markdown -nodes=100 " +
+      "-measures=mass,events:15,queries:7,kill:1",
+    ],
+    quick: [
+      "deno task bench:cluster -format=markdown -nodes=3 -rounds=1 " +
+      "-measures=mass:1,events:1,queries:1,kill:1",
+    ],
+    minutes: 6,
+    isTimed: true,
+    show: ([medians = []]) => [rows(bothPrograms(medians), HUNDRED_ROWS)],
   },
   traffic: {
     commands: ["deno task operation --traffic"],

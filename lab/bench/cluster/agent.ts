@@ -61,6 +61,10 @@ export class Agent {
     return `${this.options.host}:${GOSSIP_PORT}`;
   }
 
+  get #rpcAddress(): string {
+    return `${this.options.host}:${RPC_PORT}`;
+  }
+
   get pid(): number {
     if (this.#process === undefined) {
       throw new Error(`${this.name} does not run`);
@@ -81,27 +85,40 @@ export class Agent {
    * @throws {Error} with its last lines when it ends or takes too long
    */
   async start(join?: string): Promise<number> {
-    const { command, flags, name, host } = this.options;
-    const rpcAddress = `${host}:${RPC_PORT}`;
     const startMs = performance.now();
+    await this.spawn(join).says("Serf agent running!");
+    return await this.connect() - startMs;
+  }
+
+  /** Starts the process, and waits for nothing. */
+  spawn(join?: string): SerfProcess {
+    const { command, flags, name } = this.options;
     this.#process = new SerfProcess([
       "agent",
       `-node=${name}`,
       `-bind=${this.address}`,
-      `-rpc-addr=${rpcAddress}`,
+      `-rpc-addr=${this.#rpcAddress}`,
       ...(join === undefined ? [] : [`-join=${join}`]),
       ...flags,
     ], { program: command, onLine: (line) => this.#onLine(line) });
     this.#hasViews = false;
-    await this.#process.says("Serf agent running!");
-    this.#client = await RpcClient.connect({ address: rpcAddress });
-    const tookMs = performance.now() - startMs;
+    return this.#process;
+  }
+
+  /**
+   * Connects to its RPC port, and subscribes to user events.
+   *
+   * @returns the instant at which the port has answered, ms
+   */
+  async connect(): Promise<number> {
+    this.#client = await RpcClient.connect({ address: this.#rpcAddress });
+    const answeredMs = performance.now();
     await this.#client.stream("user", (record) => {
       const field = record instanceof Map ? record.get("Name") : undefined;
       const event = field instanceof MsgpackText ? field.toString() : "";
       this.#listener.onUserEvent(this, event, performance.now());
     });
-    return tookMs;
+    return answeredMs;
   }
 
   /**
@@ -111,8 +128,8 @@ export class Agent {
   async openViews(): Promise<void> {
     if (this.#hasViews) return;
     this.#hasViews = true;
-    const { command, name, host } = this.options;
-    await run([...command, "why", `-rpc-addr=${host}:${RPC_PORT}`, name], {
+    const { command, name } = this.options;
+    await run([...command, "why", `-rpc-addr=${this.#rpcAddress}`, name], {
       cwd: Deno.cwd(),
     });
   }

@@ -91,8 +91,12 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Kills all agents and waits until they are gone. */
-  async [Symbol.asyncDispose](): Promise<void> {
+  async killAll(): Promise<void> {
     for (const agent of this.agents) this.dismiss(agent);
     await Promise.all(this.agents.map((agent) => agent.kill()));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.killAll();
   }
 }

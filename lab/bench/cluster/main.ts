@@ -3,6 +3,7 @@
  *
  *     deno task bench:cluster
  *     deno task bench:cluster -nodes=30 -rounds=5 -plot=plot.svg
+ *     deno task bench:cluster -nodes=100 -measures=mass,events,queries,kill
  *     deno task bench:cluster -measures=kill:10 -mix=8+7
  *     deno task bench:cluster -first=dist/serf -second=/tmp/older/serf
  *     deno task bench:cluster -first=serf -second=serf         how much is noise

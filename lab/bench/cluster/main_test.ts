@@ -13,10 +13,11 @@ import { SERF_FILE_TEXT } from "../../../test/tools/serf.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const FIRST = SERF_FILE_TEXT ? [`-first=${SERF_FILE_TEXT}`] : [];
-const SMALL = "start:1,first:1,join:1,idle:1,events:2,queries:1,storm:1," +
+const SMALL =
+  "start:1,first:1,mass:1,join:1,idle:1,events:2,queries:1,storm:1," +
   "kill:1,silence:1,leave:1";
 /** Rows that only a network of their own can fill. */
-const TRAFFIC = /Packets$|Bytes$/;
+const TRAFFIC = /Packets$|Bytes$|Connections$/;
 
 function benchmark(...args: readonly string[]): Deno.Command {
   return new Deno.Command(Deno.execPath(), {

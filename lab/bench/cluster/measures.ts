@@ -10,6 +10,7 @@ import { type Bench, byLabel } from "./bench.ts";
 import { costsOf, minus } from "./costs.ts";
 import { askQueries, sendEvents, storm } from "./events.ts";
 import { askNewAgents } from "./first_query.ts";
+import { massStart } from "./mass_start.ts";
 import { form, loseMember, LOSSES } from "./membership.ts";
 import type { RowId } from "./results.ts";
 import type { Counts } from "./schedule.ts";
@@ -21,7 +22,12 @@ export async function measureCluster(
 ): Promise<void> {
   if (counts.start > 0) await startAlone(bench, counts.start);
   if (counts.first > 0) await askNewAgents(bench, counts.first);
-  await form(bench, counts.join, counts.rest);
+  if (counts.mass > 0) await massStart(bench, counts.mass);
+  // The cluster of a mass start serves the other measures, unless joins are measured, too.
+  if (counts.mass === 0 || counts.join > 0) {
+    await bench.cluster.killAll();
+    await form(bench, counts.join, counts.rest);
+  }
   if (counts.idle > 0) await idle(bench, counts.idle);
   if (counts.events > 0) await sendEvents(bench, counts.events);
   if (counts.queries > 0) await askQueries(bench, counts.queries);

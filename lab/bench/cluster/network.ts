@@ -57,6 +57,22 @@ export class OwnNetwork {
     return parseCounters(mustRun(["nft", "-j", "list", "counters"]));
   }
 
+  /** The packets that all hosts have sent since the beginning. */
+  packets(): number {
+    return this.traffic().values().reduce(
+      (sum, { packets }) => sum + packets,
+      0,
+    );
+  }
+
+  /** The TCP connections that were opened in this network since the beginning. */
+  connections(): number {
+    const [names = [], values = []] = Deno
+      .readTextFileSync("/proc/thread-self/net/snmp").split("\n")
+      .filter((line) => line.startsWith("Tcp:")).map((line) => line.split(" "));
+    return Number(values[names.indexOf("ActiveOpens")]);
+  }
+
   /** Drops every packet to a host's gossip port. */
   cut(host: string): void {
     mustRun(["nft", `add element ip ${TABLE} cut { ${host} }`]);

@@ -4,6 +4,7 @@
 export const MEASURES = {
   start: { count: 5, of: "agents started alone, one after the other" },
   first: { count: 5, of: "agents that answer their first queries" },
+  mass: { count: 15, of: "seconds of costs after a start of all at once" },
   rest: { count: 0, of: "seconds from the starts of all to their joins" },
   join: { count: 2, of: "agents started with -join, one after the other" },
   idle: { count: 15, of: "seconds without events" },
