@@ -34,6 +34,7 @@ import type { GossipTargets, Hooks } from "./protocol/hooks.ts";
 import type { Descriptor, SwimRecord } from "./protocol/member.ts";
 import type { ProbeReport } from "./protocol/probe_report.ts";
 import type { PushPullStreams } from "./protocol/push_pull_streams.ts";
+import type { Suspicion } from "./protocol/suspicion.ts";
 import { AddressForm } from "./refutation/address_form.ts";
 import { resendSuspicion } from "./refutation/resend_suspicion.ts";
 import { ReportedDeaths } from "./refutation/reported_deaths.ts";
@@ -245,6 +246,7 @@ export class Extensions implements Hooks {
   }
 
   onAccused(member: SwimRecord, claim: Suspect): void {
+    this.pauses.follow(member.suspicion as Suspicion);
     this.unreachability.accused(member, claim);
   }
 
@@ -252,8 +254,10 @@ export class Extensions implements Hooks {
     if (this.#has("reminders")) resendSuspicion(this.#core, member);
   }
 
-  ownDelaysMs(): number {
-    return this.#has("ownDelays") ? this.pauses.delaysMs : 0;
+  /** An overloaded process does not refuse connections, so a crash gets no extra time. */
+  uncountedMs(member: SwimRecord): number {
+    if (!this.#has("ownDelays") || this.crashes.hasCrashed(member)) return 0;
+    return this.pauses.delaysDuring(member.suspicion as Suspicion);
   }
 
   onSuspicionEnd(member: SwimRecord): void {

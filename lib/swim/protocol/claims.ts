@@ -347,10 +347,9 @@ export class Claims {
       core.members.size,
       profile.probeIntervalMs,
     );
-    const earlierDelaysMs = core.hooks.ownDelaysMs();
     const expire = () => {
-      const delaysMs = core.hooks.ownDelaysMs() - earlierDelaysMs;
-      if (suspicion.postpone(core.nowMs, delaysMs)) return;
+      const uncountedMs = core.hooks.uncountedMs(member);
+      if (suspicion.postpone(core.nowMs, uncountedMs)) return;
       this.#report.expired(name, suspicion);
       this.#becomeDead(core.claim("dead", { name, incarnation }));
     };

@@ -75,8 +75,8 @@ export interface Hooks {
   onAccused(member: SwimRecord, claim: Suspect): void;
   /** A suspicion has begun because of what we have seen ourselves. */
   onOwnSuspicion(member: SwimRecord): void;
-  /** How long our timers were late in total, ms. This time does not count towards a suspicion. */
-  ownDelaysMs(): number;
+  /** How much of the time since the member's suspicion began does not count, ms. */
+  uncountedMs(member: SwimRecord): number;
   /** A suspicion has ended. The table has the member's new state. */
   onSuspicionEnd(member: SwimRecord): void;
   /** Whether an extension takes over a dead message that another member has gossiped. */
@@ -128,7 +128,7 @@ export const PLAIN_SWIM: Hooks = {
   onStaleClaim: () => {},
   onAccused: () => {},
   onOwnSuspicion: () => {},
-  ownDelaysMs: () => 0,
+  uncountedMs: () => 0,
   onSuspicionEnd: () => {},
   postponesDeath: () => false,
   sendsFreshBroadcasts: false,

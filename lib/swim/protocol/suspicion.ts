@@ -104,15 +104,15 @@ export class Suspicion {
   }
 
   /**
-   * Sets the timer again if the deadline is still ahead without the time that we have lost to our
-   * own delays. A suspicion never lasts longer than `maxMs`.
+   * Sets the timer again if the deadline is still ahead without the time that does not count.
+   * A suspicion never lasts longer than `maxMs`.
    *
    * @returns whether the timer was set
    */
-  postpone(nowMs: number, delaysMs: number): boolean {
-    if (delaysMs === 0) return false;
+  postpone(nowMs: number, uncountedMs: number): boolean {
+    if (uncountedMs === 0) return false;
     const atMs = Math.min(
-      this.deadlineMs(nowMs - delaysMs) + delaysMs,
+      this.deadlineMs(nowMs - uncountedMs) + uncountedMs,
       this.startedMs + this.maxMs,
     );
     // A remainder of less than a millisecond may be a rounding error.

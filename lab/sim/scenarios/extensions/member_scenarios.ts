@@ -106,16 +106,17 @@ export function failuresAfterLongCut(
 }
 
 /**
- * From now on, these members share an overloaded machine. Each runs for a moment about twice a
- * second, and now and then one has work that takes it 7 s.
+ * From now on, these members share an overloaded machine. Each runs for a moment, and then waits
+ * for up to `waitMs`. Now and then one has work that takes it 7 s.
  */
 export function overload(
   { cluster, random }: ExtensionScenario,
   nodes: readonly SimNode[],
+  waitMs = 800,
 ): void {
   const starve = (node: SimNode) => {
     cluster.pause(node);
-    cluster.after(random.chance(0.005) ? 7_000 : random.below(800), () => {
+    cluster.after(random.chance(0.005) ? 7_000 : random.below(waitMs), () => {
       cluster.resume(node);
       cluster.after(5, () => starve(node));
     });

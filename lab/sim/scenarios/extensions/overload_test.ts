@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { SimNode } from "../../../../lib/sim/node.ts";
 import { overload } from "./member_scenarios.ts";
-import { ExtensionScenario } from "./scenario.ts";
+import { ExtensionScenario, type Switch } from "./scenario.ts";
 
 function scenarioOf(
   nodes: number,
@@ -46,6 +46,23 @@ Deno.test("overloaded members declare a hung member failed after the longest sus
     const tookMs = timeToFail(scenario, victim, others);
     assert.ok(tookMs < 35_000, `${tookMs} ms with ${nodes} members`);
   }
+});
+
+Deno.test("overloaded members give a crashed member no extra time", () => {
+  const timeWithout = (without: readonly Switch[]) => {
+    let sumMs = 0;
+    for (let seed = 1; seed <= 10; seed++) {
+      const scenario = new ExtensionScenario({ seed, without }, { nodes: 5 });
+      const [victim, ...others] = scenario.members as [SimNode, ...SimNode[]];
+      overload(scenario, others, 2_000);
+      scenario.wait(20_000);
+      scenario.cluster.crash(victim);
+      sumMs += scenario.timeUntil(() => isFailedAt(others, victim));
+    }
+    return sumMs / 10;
+  };
+  const [withMs, withoutMs] = [timeWithout([]), timeWithout(["ownDelays"])];
+  assert.ok(withMs < withoutMs + 2_000, `${withMs} and ${withoutMs} ms`);
 });
 
 Deno.test("overloaded members do not keep the others from declaring a member failed", () => {
