@@ -2,11 +2,9 @@
  * How an agent process finds its cluster: `-join` once at the start, `-retry-join` until a
  * member answers.
  *
- *     -join ──answered──▶ joined
- *       ▲ ├──all addresses refuse: a seed may just be starting; for a second
- *       │ ├──a seed has accepted the connection, but is too busy to answer; for a minute
- *       └─┤
- *         └──anything else──▶ the agent ends
+ *     -join ──answered──▶ joined      no answer: the agent ends, after a second if all
+ *                                     addresses refuse: a seed may just be starting;
+ *                                     after a minute if one accepts: it may be busy
  *
  *     -retry-join ──answered──▶ joined
  *        ▲ └──no answer──▶ wait for the interval, or until the node has found a
@@ -34,7 +32,7 @@ import { isSystemError } from "../net/system_error.ts";
 import type { RpcSeedsReport } from "../control/protocol.ts";
 import { reportError } from "../platform/mod.ts";
 import type { Member } from "../serf/member/member.ts";
-import { isBusyError } from "../swim/protocol/join.ts";
+import { isBusyError, isUnansweredError } from "../swim/protocol/join.ts";
 import type { Agent } from "./agent.ts";
 import { DEFAULT_BIND_PORT } from "./config/settings.ts";
 import {
@@ -58,6 +56,8 @@ const PROVIDER_PAUSE_MS = 1_000;
  * the 90 s that systemd allows for a start.
  */
 const BUSY_SEED_MS = 60_000;
+/** The pause before the next attempt if that seed has gone, ms. */
+const RESTART_PAUSE_MS = 1_000;
 
 /** A reload restarts the search only if one of these settings has changed. */
 const OWN_SETTINGS = [
@@ -164,14 +164,7 @@ export class Joining {
           );
         throw new Error(errors.join("\n"));
       }
-      const contacted = await retryWhileRefused(
-        () => this.#joinWhileBusy(addresses, console),
-        {
-          isRefused: (error) => isSystemError(error, "ECONNREFUSED"),
-          pause: (ms) => this.#pause(ms, this.#signal),
-        },
-      );
-      console.sayDetail(joinedText(this.#agent, contacted));
+      console.sayDetail(await this.#joinSeeds(addresses, console));
       return true;
     } catch (error) {
       console.sayError((error as Error).message);
@@ -179,26 +172,49 @@ export class Joining {
     }
   }
 
-  /** Joins, and tries again while a seed is busy. Each such attempt has taken seconds. */
-  async #joinWhileBusy(
+  /**
+   * Joins, and tries again after a seed was busy. That seed may also be restarted meanwhile.
+   *
+   * @returns the outcome for the console
+   * @throws {JoinError} at once if a seed has refused us, for example because of our key
+   */
+  async #joinSeeds(
     addresses: readonly string[],
     console: AgentConsole,
-  ): Promise<number> {
+  ): Promise<string> {
+    const agent = this.#agent;
     const { replayOnJoin } = this.#settings;
+    const wait = (ms: number) => this.#pause(ms, this.#signal);
     const endMs = monotonicMs() + BUSY_SEED_MS;
+    let wasBusy = false;
     while (true) {
       try {
-        return await this.#agent.join(addresses, replayOnJoin, {
-          areSeeds: true,
-        });
-      } catch (error) {
-        const busy = error instanceof JoinError &&
-          error.errors.find(isBusyError);
-        const leftSeconds = Math.round((endMs - monotonicMs()) / 1_000);
-        if (!busy || leftSeconds <= 0) throw error;
-        console.sayDetail(
-          `${busy}. The seed is busy, or is not a Serf agent. Trying again for ${leftSeconds}s`,
+        const contacted = await retryWhileRefused(
+          () => agent.join(addresses, replayOnJoin, { areSeeds: true }),
+          {
+            isRefused: (error) => isSystemError(error, "ECONNREFUSED"),
+            pause: wait,
+          },
         );
+        return joinedText(agent, contacted);
+      } catch (error) {
+        const errors = error instanceof JoinError ? error.errors : [];
+        const busy = errors.find(isBusyError);
+        wasBusy ||= busy !== undefined;
+        const isUnanswered = errors.length > 0 &&
+          errors.every(isUnansweredError);
+        if (!wasBusy || !isUnanswered) throw error;
+        if (agent.node.isSynced) {
+          return "The seed does not answer, but this agent has found the cluster";
+        }
+        const leftSeconds = Math.round((endMs - monotonicMs()) / 1_000);
+        if (leftSeconds <= 0) throw error;
+        if (busy === undefined) await wait(RESTART_PAUSE_MS);
+        else {
+          console.sayDetail(
+            `${busy}. The seed is busy, or is not a Serf agent. Trying again for ${leftSeconds}s`,
+          );
+        }
       }
     }
   }

@@ -764,6 +764,15 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
+   * Whether the state of another member has reached us, by a join or otherwise.
+   *
+   * @internal
+   */
+  get isSynced(): boolean {
+    return this.#core.oldEventFilter.isSynced;
+  }
+
+  /**
    * Whether our last user event is recent, and no member is known to have it.
    *
    * @internal

@@ -80,6 +80,51 @@ testVirtual(
   },
 );
 
+testVirtual("-join waits while a busy seed is restarted", async (cluster) => {
+  const [seed] = await cluster.start(["seed"]);
+  seed.agent.signal("SIGSTOP");
+  const agent = startAgent(cluster, joinFlag(seed));
+  await cluster.pause(15_000);
+  await seed.stop("SIGKILL");
+  await cluster.pause(5_000);
+  await seed.restart();
+  await cluster.pause(3_000);
+  assert.match(agent.stdout, /Join completed/);
+});
+
+testVirtual(
+  "a busy seed does not end an agent that its snapshot has brought back",
+  async (cluster) => {
+    const [seed, member, peer] = await cluster.start(
+      ["seed", "member", "peer"],
+      {
+        snapshot_path: "/run/serf/snapshot",
+      },
+    );
+    await cluster.spread();
+    seed.agent.signal("SIGSTOP");
+    const startMs = cluster.nowMs;
+    await member.restart({ start_join: [seed.machine.ip] });
+    assert.ok(cluster.nowMs - startMs < 12_000);
+    await cluster.pause(90_000);
+    assert.match((await peer.serf("members")).stdout, /^member .* alive/m);
+  },
+);
+
+testVirtual(
+  "a busy seed does not hide that another one refuses the key",
+  async (cluster) => {
+    const [busy, good] = await cluster.start(["busy", "good"], {
+      encrypt_key: KEY,
+    });
+    busy.agent.signal("SIGSTOP");
+    const flags = [joinFlag(busy), joinFlag(good), `-encrypt=${OTHER_KEY}`];
+    assert.ok(
+      await timeToFail(cluster, startAgent(cluster, ...flags)) < 12_000,
+    );
+  },
+);
+
 for (
   const [what, flags, limitMs] of [
     ["a wrong key", ["-join=10.0.0.1", `-encrypt=${OTHER_KEY}`], 1_000],

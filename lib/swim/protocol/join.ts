@@ -33,6 +33,11 @@ export function isBusyError(error: string): boolean {
     /: read tcp \S+ i\/o timeout$/.test(error);
 }
 
+/** Whether an error of a join says that no answer has come from the target, for whatever reason. */
+export function isUnansweredError(error: string): boolean {
+  return /^Failed to resolve |: (dial|read) tcp |: EOF$/.test(error);
+}
+
 /** One address to join. */
 export interface JoinTarget {
   /** `ip:port`; the caller resolves names. */
