@@ -3,7 +3,7 @@
  *
  * A path names a file or a directory. In a directory, the files ending in
  * `.json` are read, sorted by the bytes of their names. Subdirectories are
- * skipped.
+ * skipped, with a warning if their name ends in `.json`.
  *
  * Opening a named pipe waits for a writer, possibly forever. So a pipe, such as
  * `<(command)`, is allowed only at the start, and only if the command line
@@ -47,13 +47,18 @@ export interface ConfigFile extends Pick<DecodedConfig, "isUnreadable"> {
   readonly error?: ConfigError;
 }
 
+interface Listing extends DirectoryListing {
+  /** The subdirectories whose names end in `.json`. */
+  readonly directories: readonly string[];
+}
+
 /** Reads all files that the paths name. Errors are part of the results. */
 export async function* configFiles(
   paths: readonly string[],
   { isReload = false, localConfig }: ReadOptions = {},
 ): AsyncGenerator<ConfigFile> {
   for (const path of paths) {
-    let names: DirectoryListing | undefined;
+    let names: Listing | undefined;
     try {
       names = await namesIn(path);
     } catch (error) {
@@ -79,6 +84,13 @@ export async function* configFiles(
       if (!named.includes(real)) others.push(name);
     }
     yield* reportUnread(path, { ...names, others });
+    for (const name of names.directories) {
+      const origin = join(path, name);
+      if (named.includes(await pathWithoutLinks(origin))) continue;
+      const warning = `${origin} is a directory, so no settings are read ` +
+        "from it. Docker creates one if the file to mount is missing";
+      yield { layer: { origin, warnings: [warning] }, isUnreadable: false };
+    }
   }
   if (localConfig !== undefined) {
     yield decoded(utf8Bytes(localConfig), LOCAL_CONFIG);
@@ -130,20 +142,22 @@ export async function readConfigPaths(
  */
 export async function namesIn(
   path: string,
-): Promise<DirectoryListing | undefined> {
+): Promise<Listing | undefined> {
   if (!(await Deno.stat(path)).isDirectory) return undefined;
   const read: string[] = [];
   const others: string[] = [];
+  const directories: string[] = [];
   for await (
     const { name, isDirectory: isSubdirectory, isSymlink } of Deno.readDir(path)
   ) {
-    if (isSubdirectory) continue;
-    if (!name.endsWith(".json") || SYSTEM_FILE.test(name)) others.push(name);
-    else if (!isSymlink || !await isDirectory(pathIn(path, name))) {
-      read.push(name);
-    }
+    if (!name.endsWith(".json") || SYSTEM_FILE.test(name)) {
+      if (!isSubdirectory) others.push(name);
+    } else if (
+      isSubdirectory || isSymlink && await isDirectory(pathIn(path, name))
+    ) directories.push(name);
+    else read.push(name);
   }
-  return { read: read.sort(compareText), others };
+  return { read: read.sort(compareText), others, directories };
 }
 
 /** Whether nothing exists at the path. A broken link counts as existing. */

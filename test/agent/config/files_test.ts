@@ -147,6 +147,22 @@ Deno.test("readConfigPaths() reads what public roles and images write", async ()
   assert.equal(warnings.length, 1);
 });
 
+Deno.test("readConfigPaths() warns of a directory in place of a .json file", async () => {
+  using directory = tempFolder();
+  const { path } = directory;
+  await Deno.writeTextFile(`${path}/serf.json`, "{}");
+  await Deno.mkdir(`${path}/key.json`);
+  await Deno.mkdir(`${path}/handlers`);
+  const warningsOf = async (...paths: string[]) =>
+    (await readConfigPaths(paths)).flatMap(({ warnings = [] }) => warnings);
+  assert.deepEqual(await warningsOf(path), [
+    `${path}/key.json is a directory, so no settings are read from it. ` +
+    "Docker creates one if the file to mount is missing",
+  ]);
+  await Deno.writeTextFile(`${path}/key.json/a.json`, "{}");
+  assert.deepEqual(await warningsOf(path, `${path}/key.json`), []);
+});
+
 Deno.test("readConfigPaths() warns of a directory that gives no settings", async () => {
   using directory = tempFolder();
   const { path } = directory;
