@@ -38,6 +38,7 @@ cp -a %{staged}/. %{buildroot}
 /usr/libexec/serf
 /usr/share/bash-completion/completions/serf
 /usr/share/doc/serf
+%license /usr/share/doc/serf/copyright
 /usr/share/fish/vendor_completions.d/serf.fish
 /usr/share/man/man?/*
 /usr/share/zsh/*/_serf
