@@ -6,7 +6,7 @@
 #
 # Each container runs its own agent beside its program, through with-serf.sh. An agent in a
 # separate service would not scale: `network_mode: service:web` attaches to one replica only.
-# A member is named after its container's host name, which is unique.
+# A member is named after its container's host name, which is unique: do not set `hostname`.
 
 x-common: &common
   restart: unless-stopped
@@ -26,7 +26,8 @@ x-common: &common
 
 networks:
   default:
-    # All members must be on this network. A service may be on others, too.
+    # All members must be on this network. A service may be on others, too. If another file
+    # overrides this name, it must also override SERF_NETWORK.
     name: &network ${COMPOSE_PROJECT_NAME}_default
 
 services:
@@ -43,11 +44,10 @@ services:
     environment:
       STOP_SIGNAL: USR1
       SERF_NETWORK: *network
-      # Docker resolves the name of a service to the addresses of all its containers.
+      SERF_SERVICES: lb web
       SERF_LOCAL_CONFIG: |
         {
           "encrypt_key": "${SERF_KEY:?put the output of serf keygen into .env}",
-          "retry_join": ["lb", "web"],
           "leave_on_terminate": true,
           "tags": { "role": "lb" },
           "plugins": [{
@@ -74,10 +74,10 @@ services:
     environment:
       STOP_SIGNAL: QUIT
       SERF_NETWORK: *network
+      SERF_SERVICES: lb web
       SERF_LOCAL_CONFIG: |
         {
           "encrypt_key": "${SERF_KEY:?put the output of serf keygen into .env}",
-          "retry_join": ["lb", "web"],
           "leave_on_terminate": true,
           "tags": { "role": "web", "port": "8080" },
           "allow_drain": true,

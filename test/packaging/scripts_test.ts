@@ -39,6 +39,7 @@ Deno.test({
     assert.equal(code, 0, stdout);
     const bash = await run([
       "shellcheck",
+      "packaging/compose/deploy.sh",
       "packaging/compose/with-serf.sh",
       ...filesBelow("test/tools/containers").filter((path) =>
         path.endsWith(".sh")

@@ -323,8 +323,7 @@ END
   "docs/reference/containers.md": {
     notes: {
       "docker ": { skipped: DOCKER },
-      "old=$(docker": { skipped: DOCKER },
-      "until docker": { skipped: DOCKER },
+      "./deploy.sh": { skipped: DOCKER },
       "key=$(docker": { skipped: KUBERNETES },
       'echo "{\\"encrypt_key': { skipped: KUBERNETES },
       "kubectl ": { skipped: KUBERNETES },

@@ -96,6 +96,14 @@ const STEPS: Readonly<Record<string, Step>> = {
     assert.deepEqual(await ignoredWith("secret.json", named), []);
   },
 
+  async "an agent warns if the file to mount is missing"(host) {
+    const output = await host.call(
+      `docker run --rm -v "$PWD/missing.json:/etc/serf/key.json" \
+        serf agent -config-dir=/etc/serf -check 2>&1`,
+    );
+    assert.match(output, /\/etc\/serf\/key.json is a directory/);
+  },
+
   async "Compose: requests follow the containers"(host, test) {
     const traffic = await copyExample(host);
     const refused = await host.run("cd example; docker compose config");
@@ -166,26 +174,71 @@ const STEPS: Readonly<Record<string, Step>> = {
       await traffic.untilServedBy(await replicas(host, 1));
     });
 
-    await test.step("the application does not get the key", async () => {
+    await test.step("a failed deploy keeps the old replicas", async () => {
+      const old = await replicas(host, 1);
+      const failures = {
+        "RUN false": /The build failed/,
+        "USER root\nRUN sed -i s/200/500/ /etc/nginx/nginx.conf\nUSER 7946":
+          /Not healthy .* after 3 s/,
+      };
+      for (const [line, reason] of Object.entries(failures)) {
+        await traffic.assertNoneLost(async () => {
+          const { code, stderr } = await host.run(`cd example
+            echo '${line}' >> Dockerfile
+            ./deploy.sh 1 3`);
+          assert.equal(code, 1);
+          assert.match(stderr, reason);
+        });
+        await host.call(
+          "cp /run/checkout/packaging/compose/Dockerfile example",
+        );
+        assert.deepEqual(await replicas(host, 1), old);
+      }
+    });
+
+    await test.step("a deploy replaces surplus and stopped replicas", async () => {
+      await compose(host, "up -d --build --no-recreate --scale web=2");
+      const old = await replicas(host, 2);
+      await traffic.untilServedBy(old);
+      await stop(host, old[0] ?? "");
+      await traffic.assertNoneLost(() => host.call("example/deploy.sh 1"));
+      const [name = ""] = await replicas(host, 1);
+      assert.ok(!old.includes(name));
+      await traffic.untilServedBy([name]);
+    });
+
+    await test.step("the application has its input and exit code, but not the key", async () => {
       const { code, stdout: variables } = await host.run(
-        "cd example; docker compose run --rm --no-deps web env",
+        `cd example
+        echo 'env; exit 7' | docker compose run --rm --no-deps -T web sh`,
       );
-      // A program that ends by itself is a failure of the container.
-      assert.equal(code, 1);
+      assert.equal(code, 7);
       assert.match(variables, /^STOP_SIGNAL=QUIT$/m);
       assert.doesNotMatch(variables, /^SERF_LOCAL_CONFIG=/m);
     });
   },
 
-  async "Compose: replicas on a second network get requests"(host) {
+  async "Compose: a first deploy, with a second network"(host) {
     const traffic = await copyExample(host);
     // Docker gives the default route to the network whose name sorts first.
     await host.write(
       "example/compose.override.yaml",
-      "{services: {web: {networks: [default, backend]}}, networks: {backend: {}}}",
+      `{services: {web: {networks: [default, backend]}, lb: {networks: [default, backend]}},
+        networks: {backend: {name: backend, external: true}}}`,
     );
-    await startExample(host);
+    // A foreign agent with the same key and the name of a service must stay alone.
+    await host.call(`cd example
+      ${COMPOSE_UP.split("\n")[0]}
+      . ./.env
+      docker network create backend
+      docker run -d --name web --network backend serf agent -encrypt="$SERF_KEY"`);
+    await host.until("docker exec web serf members");
+    await host.call(`cd example\n${COMPOSE_DEPLOY}`);
     await traffic.untilServedBy(await replicas(host, 3));
+    assert.doesNotMatch(
+      await host.call("docker exec web serf members"),
+      /role=/,
+    );
   },
 
   async "Compose: an image with another stop signal and health check"(host) {
