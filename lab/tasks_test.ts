@@ -64,7 +64,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "floods": ["--only nonsense", "--rounds 0"],
   "soak": ["--minute=1"],
   "operation": ["--seeds 0", "--virtual --traffic"],
-  "mutations": ["-only=nonsense"],
+  "mutations": ["nonsense", "lib --count 0"],
   "record": ["-only=nonsense"],
   "screenshots": ["--nonsense"],
 };

@@ -1,93 +1,143 @@
 /**
- * The command `deno task mutations`: mutation testing. It injects a bug into a copy of the program,
- * runs tests there, and reports whether they caught it. This shows what coverage is lost when a
- * test is deleted.
+ * The command `deno task mutations`: draws random bugs, and lists those that the tests miss.
  *
- *     deno task mutations                 all mutations
- *     deno task mutations cmd http        the mutations of some layers
- *     deno task mutations cmd -only=tags  those whose effect has this text
+ *     copy the project ──▶ draw mutants ──▶ run the tests once, and note which reach each mutant
+ *                                           └──▶ for each mutant, run only these tests
  *
- * The listed tests run from source. The simulator has its own engine mutations; see
- * `lab/sim/engine_mutations.ts`. Exits with 1 if a mutation survives.
+ * Read each survivor. If it changes behaviour, add an assertion. If the code has no effect, delete
+ * it. Some survivors are harmless, so they do not fail the command. The simulator has its own
+ * mutations; see `lab/sim/engine_mutations.ts`.
  */
 
-import { join } from "node:path";
-import { run } from "../../test/tools/run.ts";
+import { existsSync } from "node:fs";
+import { parseArgs } from "node:util";
 import { tempFolder } from "../../test/tools/folder.ts";
-import { applyMutation, type LayerName, LAYERS } from "./layers.ts";
-import type { Mutation } from "./mutation.ts";
-import { readArguments } from "../arguments.ts";
+import { mustRun, ROOT } from "../../test/tools/run.ts";
+import { readArguments, wholeNumber } from "../arguments.ts";
+import { drawMutants, type Mutant } from "./mutants.ts";
+import { MutationTests, type Verdict } from "./mutation_tests.ts";
 
-const MUTATION_FLAG = "-only=";
-const USAGE = `Usage: deno task mutations [LAYER...] [${MUTATION_FLAG}TEXT]
+const USAGE = `Usage: deno task mutations PATH ... [options]
 
-The layers are ${Object.keys(LAYERS).join(", ")}.`;
-/** Tests that wait for ever because of a mutation have found it. */
-const LIMIT_MS = 600_000;
+  PATH           a file or directory of the code to change, such as lib/access
+  --count N      how many bugs to draw (20)
+  --seed N       draws the same bugs again, if the code is the same (random)
+  --tests PATH   only these tests, of both tiers; may be repeated (the short tier)`;
 
-/** Copies the files of the project that tests read. */
-async function copyProject(folder: string): Promise<void> {
-  const listed = ["git", "ls-files", "--cached", "--others"];
-  const { stdout } = await run([...listed, "--exclude-standard"]);
-  const files = `${folder}/.files`;
-  Deno.writeTextFileSync(files, stdout);
-  const { code, stderr } = await run(
-    ["tar", "-c", "-f", `${folder}/.tar`, "-T", files],
+interface Options {
+  readonly sources: readonly string[];
+  readonly tests: readonly string[];
+  readonly count: number;
+  readonly seed: number;
+}
+
+function readOptions(args: string[]): Options {
+  const { values, positionals } = parseArgs({
+    args,
+    allowPositionals: true,
+    options: {
+      count: { type: "string", default: "20" },
+      seed: { type: "string", default: String(Date.now() % 1_000_000) },
+      tests: { type: "string", multiple: true, default: [] },
+    },
+  });
+  if (positionals.length === 0) {
+    throw new SyntaxError("Name the code to change");
+  }
+  const missing = [...positionals, ...values.tests].find((path) =>
+    !existsSync(path)
   );
-  if (code !== 0) throw new Error(`Cannot copy the project: ${stderr}`);
-  await run(["tar", "-x", "-f", `${folder}/.tar`], { cwd: folder });
+  if (missing !== undefined) {
+    throw new RangeError(`There is no file or directory "${missing}"`);
+  }
+  const sources = filesIn(positionals).filter((path) =>
+    /(?<!_test|\.d)\.ts$/.test(path)
+  );
+  if (sources.length === 0) {
+    throw new RangeError(`There is no code in ${positionals.join(", ")}`);
+  }
+  return {
+    sources,
+    tests: values.tests,
+    count: wholeNumber("--count", values.count),
+    seed: wholeNumber("--seed", values.seed, 0),
+  };
 }
 
-async function doesPass(
-  folder: string,
-  tests: readonly string[],
-): Promise<boolean> {
-  const command = [Deno.execPath(), "run", "-A", "test/run.ts", "--no-check"];
-  const signal = AbortSignal.timeout(LIMIT_MS);
-  return (await run([...command, ...tests], { cwd: folder, signal })).code ===
-    0;
+/** The files in these paths that Git does not ignore, relative to the root of the project. */
+function filesIn(paths: readonly string[]): string[] {
+  const listed = mustRun([
+    ...["git", "-C", ROOT, "ls-files", "-z", "--cached", "--others"],
+    ...["--exclude-standard", "--", ...paths],
+  ]);
+  return listed.split("\0").filter((path) => existsSync(path)).sort();
 }
 
-/** Whether a test fails with the mutation. */
-async function isFound(folder: string, mistake: Mutation): Promise<boolean> {
-  const path = join(folder, mistake.file);
-  const text = Deno.readTextFileSync(path);
-  Deno.writeTextFileSync(path, applyMutation(text, mistake));
-  try {
-    return !await doesPass(folder, mistake.tests);
-  } finally {
-    Deno.writeTextFileSync(path, text);
+function copyProject(folder: string): void {
+  for (const path of filesIn(["."])) {
+    Deno.mkdirSync(`${folder}/${path}`.replace(/\/[^/]*$/, ""), {
+      recursive: true,
+    });
+    Deno.copyFileSync(path, `${folder}/${path}`);
   }
 }
 
-/** @throws {RangeError} for an unknown layer, and if no mutation is left */
-function choose(args: string[]): { room: string; mistake: Mutation }[] {
-  const only = args.find((arg) => arg.startsWith(MUTATION_FLAG))
-    ?.slice(MUTATION_FLAG.length) ?? "";
-  const named = args.filter((arg) => !arg.startsWith(MUTATION_FLAG));
-  const layers = named.length === 0 ? Object.keys(LAYERS) : named;
-  const unknown = layers.find((room) => !Object.hasOwn(LAYERS, room));
-  if (unknown !== undefined) throw new RangeError(`No layer "${unknown}"`);
-  const chosen = (layers as LayerName[]).flatMap((room) =>
-    LAYERS[room].filter(({ effect }) => effect.includes(only))
-      .map((mistake) => ({ room, mistake }))
-  );
-  if (chosen.length > 0) return chosen;
-  throw new RangeError(`No mutation has "${only}" in its effect`);
+function describe({ file, line, original, replacement }: Mutant): string {
+  const short = (code: string) =>
+    code.replaceAll(/\s+/g, " ").replace(/(?<=^.{70}).{4,}/, "...");
+  return `${file}:${line}\n    ${short(original)}\n -> ${short(replacement)}`;
 }
 
-const chosen = readArguments(USAGE, choose);
-using copy = tempFolder();
-await copyProject(copy.path);
-const tests = [...new Set(chosen.flatMap(({ mistake }) => mistake.tests))];
-if (!await doesPass(copy.path, tests)) {
-  console.error(`Some tests also fail without a mutation: ${tests.join(" ")}`);
+async function main(
+  { sources, tests, count, seed }: Options,
+  signal: AbortSignal,
+): Promise<void> {
+  using copy = tempFolder();
+  copyProject(copy.path);
+  const { mutants, total } = await drawMutants(copy.path, sources, {
+    count,
+    seed,
+  });
+  console.info(`Drew ${mutants.length} of ${total} bugs with --seed ${seed}.`);
+  console.info("Running the tests once, to see which reach them.");
+  using runner = new MutationTests(copy.path, signal);
+  await runner.survey(mutants, tests);
+
+  const verdicts = new Map<Mutant, Verdict>();
+  const waiting = mutants.values();
+  const judgeNext = async () => {
+    for (const mutant of waiting) {
+      const verdict = await runner.judge(mutant);
+      verdicts.set(mutant, verdict);
+      const { file, line } = mutant;
+      console.info(
+        `[${verdicts.size}/${mutants.length}] ${verdict} ${file}:${line}`,
+      );
+    }
+  };
+  // Tests wait at times, so there are more of them than processors.
+  const length = 2 * Math.min(navigator.hardwareConcurrency, 8);
+  const outcomes = await Promise.allSettled(Array.from({ length }, judgeNext));
+  for (const each of outcomes) if ("reason" in each) throw each.reason;
+
+  const missed = mutants.filter((each) => verdicts.get(each) !== "caught");
+  for (const mutant of missed) {
+    console.info(`\n${verdicts.get(mutant)} ${describe(mutant)}`);
+  }
+  console.info(
+    `\n${mutants.length - missed.length} of ${mutants.length} caught`,
+  );
+}
+
+const options = readArguments(USAGE, readOptions);
+const stop = new AbortController();
+for (const signal of ["SIGINT", "SIGTERM"] as const) {
+  Deno.addSignalListener(signal, () => stop.abort());
+}
+try {
+  await main(options, stop.signal);
+  Deno.exit(0);
+} catch (error) {
+  console.error(`error: ${(error as Error).message}`);
   Deno.exit(1);
 }
-let missed = 0;
-for (const { room, mistake } of chosen) {
-  const found = await isFound(copy.path, mistake);
-  if (!found) missed++;
-  console.info(`${found ? "found " : "MISSED"}  ${room}: ${mistake.effect}`);
-}
-Deno.exitCode = missed === 0 ? 0 : 1;

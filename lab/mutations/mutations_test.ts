@@ -1,31 +1,25 @@
-/** The mutations still apply to the code, and one is detected. `deno task mutations` tries all. */
+/** The command `deno task mutations` on a small example. */
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { lacks, lacksAbility } from "../../test/tools/programs.ts";
-import { ROOT, runTask } from "../../test/tools/run.ts";
-import { applyMutation, LAYERS } from "./layers.ts";
+import { lacksRegistry } from "../../test/tools/fetched.ts";
+import { lacks } from "../../test/tools/programs.ts";
+import { runTask } from "../../test/tools/run.ts";
 
-for (const [layer, mutations] of Object.entries(LAYERS)) {
-  Deno.test(`the mutations of ${layer} apply to the code`, () => {
-    assert.ok(mutations.length >= 5);
-    for (const mutation of mutations) {
-      const text = Deno.readTextFileSync(join(ROOT, mutation.file));
-      assert.notEqual(applyMutation(text, mutation), text);
-      for (const path of mutation.tests) Deno.statSync(join(ROOT, path));
-    }
-  });
-}
+const EXAMPLE = "lab/mutations/example";
 
-Deno.test("the mutations task mutates a copy, and a test detects it", {
-  ignore: lacks("git") ||
-    lacksAbility("a checkout of Git", existsSync(join(ROOT, ".git"))),
-}, async () => {
-  const effect = "a metric whose name has a colon is lost in statsd";
-  const { code, stdout, stderr } = await runTask("mutations", [
-    "agent",
-    `-only=${effect}`,
-  ]);
-  assert.deepEqual([code, stdout], [0, `found   agent: ${effect}\n`], stderr);
+Deno.test({
+  name: "mutations lists the bugs that tests miss or do not reach",
+  ignore: lacks("git") || await lacksRegistry(),
+  fn: async () => {
+    const { code, stdout, stderr } = await runTask("mutations", [
+      `${EXAMPLE}/fees.ts`,
+      `--tests=${EXAMPLE}/checks.ts`,
+    ]);
+    assert.equal(code, 0, stderr);
+    assert.deepEqual(stdout.trimEnd().split("\n\n").slice(1), [
+      `survived ${EXAMPLE}/fees.ts:4\n    age < 18\n -> age <= 18`,
+      `unreached ${EXAMPLE}/fees.ts:7\n    { return 1; }\n -> {}`,
+      "4 of 6 caught",
+    ]);
+  },
 });

@@ -1,0 +1,84 @@
+/**
+ * Draws mutants with Stryker's instrumenter. It writes all mutants of a file into its code, each
+ * behind a switch, so that one copy of the project serves all of them.
+ */
+
+import { join } from "node:path";
+import { Instrumenter } from "@stryker-mutator/instrumenter";
+import { Random } from "../../lib/kit/random.ts";
+
+/** What remains changes conditions, comparisons and statements. Most strings are only wording. */
+const EXCLUDED = [
+  "ArithmeticOperator",
+  "ArrayDeclaration",
+  "ArrowFunction",
+  "AssignmentOperator",
+  "MethodExpression",
+  "ObjectLiteral",
+  "OptionalChaining",
+  "Regex",
+  "StringLiteral",
+  "UnaryOperator",
+  "UpdateOperator",
+];
+
+/** A logger for Stryker. It has a method for each level, and one that asks whether it is enabled. */
+const SILENT = new Proxy({}, { get: () => () => false });
+
+export interface Mutant {
+  /** The value of the switch that turns it on. */
+  readonly id: string;
+  readonly file: string;
+  readonly line: number;
+  readonly original: string;
+  readonly replacement: string;
+}
+
+interface Position {
+  /** Both are counted from 0. */
+  readonly line: number;
+  readonly column: number;
+}
+
+/**
+ * Draws among all mutants of the files with equal chances, and rewrites the files that have one.
+ *
+ * @param files relative to `folder`
+ * @returns the mutants in the order of the code, and how many there were to draw from
+ */
+export async function drawMutants(
+  folder: string,
+  files: readonly string[],
+  { count, seed }: { readonly count: number; readonly seed: number },
+): Promise<{ readonly mutants: readonly Mutant[]; readonly total: number }> {
+  const texts = new Map(
+    files.map((name) => [name, Deno.readTextFileSync(join(folder, name))]),
+  );
+  const instrumented = await new Instrumenter(SILENT as never).instrument(
+    [...texts].map(([name, content]) => ({ name, content, mutate: true })),
+    { plugins: null, excludedMutations: EXCLUDED, ignorers: [] },
+  );
+  const all = instrumented.mutants.filter(({ status }) => status !== "Ignored");
+  new Random(seed).shuffle(all);
+  const mutants = all.slice(0, count)
+    .sort((a, b) => Number(a.id) - Number(b.id))
+    .map(({ id, fileName: file, location: { start, end }, replacement }) => ({
+      id,
+      file,
+      line: start.line + 1,
+      original: between(texts.get(file) ?? "", start, end),
+      replacement,
+    }));
+  for (const { name, content } of instrumented.files) {
+    if (mutants.some(({ file }) => file === name)) {
+      Deno.writeTextFileSync(join(folder, name), content);
+    }
+  }
+  return { mutants, total: all.length };
+}
+
+function between(text: string, start: Position, end: Position): string {
+  const lines = text.split("\n").slice(start.line, end.line + 1);
+  lines.push(lines.pop()?.slice(0, end.column) ?? "");
+  return lines.join("\n").slice(start.column);
+}

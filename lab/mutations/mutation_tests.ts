@@ -1,0 +1,148 @@
+/** Finds the tests that reach each mutant in a copy of the project, and runs them with it. */
+
+import { runJobProcess } from "../../test/job_process.ts";
+import { LEAK_CHECKS } from "../../test/jobs.ts";
+import { tempFolder } from "../../test/tools/folder.ts";
+import { run } from "../../test/tools/run.ts";
+import type { Mutant } from "./mutants.ts";
+import {
+  PROBE_VARIABLE,
+  type ProbeOrder,
+  type TestRun,
+} from "./probe_order.ts";
+
+/** `unreached` means that no test runs the code in its own process. */
+export type Verdict = "caught" | "survived" | "unreached";
+
+const FLAGS = ["--no-check", "--preload=./lab/mutations/probe.ts"];
+/** Stryker's code reads the id of the mutant from this variable, also in child processes. */
+const MUTANT_VARIABLE = "__STRYKER_ACTIVE_MUTANT__";
+/** Most mutants fail one of the first tests, so few files are loaded at first. */
+const FIRST_FILES = 3;
+/** A test hangs if it takes this many times its usual time, plus the time for loading. */
+const SLOWDOWN_MAX = 4;
+const LOADING_MS = 30_000;
+
+export class MutationTests implements Disposable {
+  readonly #project: string;
+  readonly #signal: AbortSignal;
+  readonly #scratch = tempFolder();
+  /** The tests that reach any mutant. */
+  #runs: readonly TestRun[] = [];
+
+  /** @param signal ends the tests, and makes the methods throw */
+  constructor(project: string, signal: AbortSignal) {
+    this.#project = project;
+    this.#signal = signal;
+  }
+
+  /**
+   * Runs tests without a mutant. Those that fail, for example because they read the source, are not
+   * used later.
+   *
+   * @param paths of tests; none for the short tier
+   * @throws {Error} if no test has run
+   */
+  async survey(
+    mutants: readonly Mutant[],
+    paths: readonly string[],
+  ): Promise<void> {
+    const probe = this.#order({ mutantIds: mutants.map(({ id }) => id) });
+    const { stdout, stderr } = await run(
+      [Deno.execPath(), "run", "-A", "test/run.ts", ...FLAGS, ...paths],
+      { cwd: this.#project, env: probe.env, signal: this.#signal },
+    );
+    this.#signal.throwIfAborted();
+    const runs = probe.runs();
+    if (runs.length === 0) throw new Error(`No test ran:\n${stdout}${stderr}`);
+    this.#runs = runs.filter(({ reached }) => reached.length > 0);
+  }
+
+  /** Runs the tests that reach a mutant until one fails, the quickest files first. */
+  async judge({ id }: Mutant): Promise<Verdict> {
+    const reaching = this.#runs.filter(({ reached }) => reached.includes(id));
+    if (reaching.length === 0) return "unreached";
+    const files = [...Map.groupBy(reaching, ({ file }) => file).values()]
+      .sort((a, b) => totalMs(a) - totalMs(b));
+    for (let count = FIRST_FILES; files.length > 0; count *= 4) {
+      let tests = files.splice(0, count).flat();
+      while (tests.length > 0) {
+        const failed = await this.#firstFailure(tests, id);
+        if (failed === undefined) break;
+        if (await this.#isCaughtBy(failed, id)) return "caught";
+        tests = tests.slice(tests.indexOf(failed) + 1);
+      }
+    }
+    return "survived";
+  }
+
+  /** A test may also fail by chance, or because of the tests that share its process. */
+  async #isCaughtBy(test: TestRun, id: string): Promise<boolean> {
+    return await this.#firstFailure([test], id) !== undefined &&
+      await this.#firstFailure([test]) === undefined;
+  }
+
+  /** Runs tests in one process, and returns the one that has failed or hung. */
+  async #firstFailure(
+    tests: readonly TestRun[],
+    id?: string,
+  ): Promise<TestRun | undefined> {
+    const probe = this.#order({ mutantIds: [], tests });
+    const imports = new Set(tests.map(({ file }) => `import "${file}";\n`));
+    const entry = this.#newFile([...imports].join(""));
+    const { success } = await runJobProcess(
+      ["test", "-A", "--fail-fast", ...LEAK_CHECKS, ...FLAGS, entry],
+      {
+        cwd: this.#project,
+        env: { ...probe.env, ...(id && { [MUTANT_VARIABLE]: id }) },
+        onOutput: () => {},
+        interrupt: this.#signal,
+        timeout: AbortSignal.timeout(
+          Math.ceil(LOADING_MS + SLOWDOWN_MAX * totalMs(tests)),
+        ),
+      },
+    );
+    this.#signal.throwIfAborted();
+    if (success) return undefined;
+    const last = probe.runs().at(-1);
+    // If no test has begun, a file has failed to load.
+    return tests.find(({ file, name }) =>
+      file === last?.file && name === last.name
+    ) ?? tests[0];
+  }
+
+  /** Writes an order for the probe. Returns the variables for the tests, and a reader of its log. */
+  #order(
+    order: Omit<ProbeOrder, "log">,
+  ): { readonly env: Record<string, string>; runs(): TestRun[] } {
+    const log = this.#newFile("");
+    return {
+      env: {
+        [PROBE_VARIABLE]: this.#newFile(JSON.stringify({ ...order, log })),
+        // An executable could not read Stryker's variable.
+        SERF_UNDER_TEST: "deno run -A main.ts",
+        TMPDIR: this.#scratch.path,
+      },
+      runs: () =>
+        Deno.readTextFileSync(log).split("\n").slice(0, -1)
+          .map((line) => JSON.parse(line)),
+    };
+  }
+
+  #newFile(text: string): string {
+    const path = Deno.makeTempFileSync({
+      dir: this.#scratch.path,
+      suffix: ".ts",
+    });
+    Deno.writeTextFileSync(path, text);
+    return path;
+  }
+
+  [Symbol.dispose](): void {
+    this.#scratch[Symbol.dispose]();
+  }
+}
+
+function totalMs(tests: readonly TestRun[]): number {
+  return tests.reduce((sum, { ms }) => sum + ms, 0);
+}
