@@ -18,8 +18,6 @@ import { comesTrue } from "./tools/until.ts";
 const GRACE_MS = 10_000;
 
 export interface JobProcessOptions {
-  /** By default the root of the project. */
-  readonly cwd?: string;
   readonly env: Readonly<Record<string, string>>;
   /** Receives the output as it comes. */
   onOutput(text: string): void;
@@ -32,12 +30,12 @@ export interface JobProcessOptions {
 /** @param args for Deno */
 export async function runJobProcess(
   args: readonly string[],
-  { cwd = ROOT, env, onOutput, interrupt, timeout }: JobProcessOptions,
+  { env, onOutput, interrupt, timeout }: JobProcessOptions,
 ): Promise<TestOutput> {
   const mark = `TEST_JOB_${crypto.randomUUID().replaceAll("-", "")}`;
   const child = new Deno.Command(Deno.execPath(), {
     args: [...args],
-    cwd,
+    cwd: ROOT,
     env: { ...env, [mark]: "1" },
     stdin: "null",
     stdout: "piped",

@@ -26,7 +26,7 @@ import { ROOT } from "./tools/run.ts";
 const PROCESSORS_MAX = 8;
 /** How many files of the long tier that mostly wait run at the same time. */
 const WAITING_AT_ONCE = 6;
-export const LEAK_CHECKS = [
+const LEAK_CHECKS = [
   "--sanitize-ops",
   "--sanitize-resources",
   "--preload=./test/after_each.ts",

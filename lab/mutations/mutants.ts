@@ -4,8 +4,11 @@
  */
 
 import { join } from "node:path";
-import { Instrumenter } from "@stryker-mutator/instrumenter";
 import { Random } from "../../lib/kit/random.ts";
+import { evalWithPackage } from "../../test/tools/fetched.ts";
+
+/** It brings all of Babel, so it is not in `deno.lock`. */
+export const STRYKER = "@stryker-mutator/instrumenter@10.1.1";
 
 /** What remains changes conditions, comparisons and statements. Most strings are only wording. */
 const EXCLUDED = [
@@ -22,8 +25,29 @@ const EXCLUDED = [
   "UpdateOperator",
 ];
 
-/** A logger for Stryker. It has a method for each level, and one that asks whether it is enabled. */
-const SILENT = new Proxy({}, { get: () => () => false });
+/** Reads the files as JSON, and prints `Instrumented`. The logger does nothing. */
+const INSTRUMENT = `
+  import { Instrumenter } from "npm:${STRYKER}";
+  const logger = new Proxy({}, { get: () => () => false });
+  const files = await new Response(Deno.stdin.readable).json();
+  const options = { plugins: null, ignorers: [], excludedMutations: ${
+  JSON.stringify(EXCLUDED)
+} };
+  console.log(JSON.stringify(await new Instrumenter(logger).instrument(files, options)));`;
+
+interface Instrumented {
+  readonly files: readonly {
+    readonly name: string;
+    readonly content: string;
+  }[];
+  readonly mutants: readonly {
+    readonly id: string;
+    readonly fileName: string;
+    readonly location: { readonly start: Position; readonly end: Position };
+    readonly replacement: string;
+    readonly status?: "Ignored";
+  }[];
+}
 
 export interface Mutant {
   /** The value of the switch that turns it on. */
@@ -54,9 +78,13 @@ export async function drawMutants(
   const texts = new Map(
     files.map((name) => [name, Deno.readTextFileSync(join(folder, name))]),
   );
-  const instrumented = await new Instrumenter(SILENT as never).instrument(
-    [...texts].map(([name, content]) => ({ name, content, mutate: true })),
-    { plugins: null, excludedMutations: EXCLUDED, ignorers: [] },
+  const input = [...texts].map(([name, content]) => ({
+    name,
+    content,
+    mutate: true,
+  }));
+  const instrumented: Instrumented = JSON.parse(
+    await evalWithPackage(STRYKER, INSTRUMENT, JSON.stringify(input)),
   );
   const all = instrumented.mutants.filter(({ status }) => status !== "Ignored");
   new Random(seed).shuffle(all);

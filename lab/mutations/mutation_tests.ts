@@ -1,9 +1,7 @@
 /** Finds the tests that reach each mutant in a copy of the project, and runs them with it. */
 
-import { runJobProcess } from "../../test/job_process.ts";
-import { LEAK_CHECKS } from "../../test/jobs.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
-import { run } from "../../test/tools/run.ts";
+import { type Outcome, run } from "../../test/tools/run.ts";
 import type { Mutant } from "./mutants.ts";
 import {
   PROBE_VARIABLE,
@@ -47,13 +45,8 @@ export class MutationTests implements Disposable {
     mutants: readonly Mutant[],
     paths: readonly string[],
   ): Promise<void> {
-    const probe = this.#order({ mutantIds: mutants.map(({ id }) => id) });
-    const { stdout, stderr } = await run(
-      [Deno.execPath(), "run", "-A", "test/run.ts", ...FLAGS, ...paths],
-      { cwd: this.#project, env: probe.env, signal: this.#signal },
-    );
-    this.#signal.throwIfAborted();
-    const runs = probe.runs();
+    const mutantIds = mutants.map(({ id }) => id);
+    const { runs, stdout, stderr } = await this.#test(paths, { mutantIds });
     if (runs.length === 0) throw new Error(`No test ran:\n${stdout}${stderr}`);
     this.#runs = runs.filter(({ reached }) => reached.length > 0);
   }
@@ -87,46 +80,42 @@ export class MutationTests implements Disposable {
     tests: readonly TestRun[],
     id?: string,
   ): Promise<TestRun | undefined> {
-    const probe = this.#order({ mutantIds: [], tests });
     const imports = new Set(tests.map(({ file }) => `import "${file}";\n`));
     const entry = this.#newFile([...imports].join(""));
-    const { success } = await runJobProcess(
-      ["test", "-A", "--fail-fast", ...LEAK_CHECKS, ...FLAGS, entry],
-      {
-        cwd: this.#project,
-        env: { ...probe.env, ...(id && { [MUTANT_VARIABLE]: id }) },
-        onOutput: () => {},
-        interrupt: this.#signal,
-        timeout: AbortSignal.timeout(
-          Math.ceil(LOADING_MS + SLOWDOWN_MAX * totalMs(tests)),
-        ),
-      },
+    const limitMs = LOADING_MS + SLOWDOWN_MAX * totalMs(tests);
+    const { code, runs } = await this.#test(
+      [entry, "--fail-fast", `--job-limit=${Math.ceil(limitMs / 1_000)}`],
+      { mutantIds: [], tests },
+      id,
     );
-    this.#signal.throwIfAborted();
-    if (success) return undefined;
-    const last = probe.runs().at(-1);
+    if (code === 0) return undefined;
+    const last = runs.at(-1);
     // If no test has begun, a file has failed to load.
     return tests.find(({ file, name }) =>
       file === last?.file && name === last.name
     ) ?? tests[0];
   }
 
-  /** Writes an order for the probe. Returns the variables for the tests, and a reader of its log. */
-  #order(
+  /** Runs the test command with the probe, and with the mutant of this id if one is given. */
+  async #test(
+    args: readonly string[],
     order: Omit<ProbeOrder, "log">,
-  ): { readonly env: Record<string, string>; runs(): TestRun[] } {
+    id?: string,
+  ): Promise<Outcome & { readonly runs: readonly TestRun[] }> {
     const log = this.#newFile("");
-    return {
-      env: {
-        [PROBE_VARIABLE]: this.#newFile(JSON.stringify({ ...order, log })),
-        // An executable could not read Stryker's variable.
-        SERF_UNDER_TEST: "deno run -A main.ts",
-        TMPDIR: this.#scratch.path,
-      },
-      runs: () =>
-        Deno.readTextFileSync(log).split("\n").slice(0, -1)
-          .map((line) => JSON.parse(line)),
+    const env = {
+      [PROBE_VARIABLE]: this.#newFile(JSON.stringify({ ...order, log })),
+      ...(id !== undefined && { [MUTANT_VARIABLE]: id }),
+      // An executable could not read that variable.
+      SERF_UNDER_TEST: "deno run -A main.ts",
     };
+    const outcome = await run(
+      [Deno.execPath(), "run", "-A", "test/run.ts", ...FLAGS, ...args],
+      { cwd: this.#project, env, signal: this.#signal },
+    );
+    this.#signal.throwIfAborted();
+    const lines = Deno.readTextFileSync(log).split("\n").slice(0, -1);
+    return { ...outcome, runs: lines.map((line) => JSON.parse(line)) };
   }
 
   #newFile(text: string): string {

@@ -1,15 +1,16 @@
 /** The command `deno task mutations` on a small example. */
 
 import assert from "node:assert/strict";
-import { lacksRegistry } from "../../test/tools/fetched.ts";
+import { lacksPackages } from "../../test/tools/fetched.ts";
 import { lacks } from "../../test/tools/programs.ts";
 import { runTask } from "../../test/tools/run.ts";
+import { STRYKER } from "./mutants.ts";
 
 const EXAMPLE = "lab/mutations/example";
 
 Deno.test({
   name: "mutations lists the bugs that tests miss or do not reach",
-  ignore: lacks("git") || await lacksRegistry(),
+  ignore: lacks("git") || await lacksPackages(STRYKER),
   fn: async () => {
     const { code, stdout, stderr } = await runTask("mutations", [
       `${EXAMPLE}/fees.ts`,

@@ -21,18 +21,31 @@ const UNREACHABLE = /error sending request/;
  */
 export async function fetched(packed: string, path: string): Promise<URL> {
   const manifest = JSON.stringify(`npm:${packed}/package.json`);
-  const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: [
-      ...["eval", "--quiet", "--no-config", `--lock=${LOCK}`, "--frozen"],
-      `await import(${manifest}, { with: { type: "json" } });
-       console.log(import.meta.resolve(${manifest}));`,
-    ],
-  }).output();
-  const text = new TextDecoder();
-  if (!success) {
-    throw new Error(`Cannot fetch ${packed}: ${text.decode(stderr)}`);
-  }
-  return new URL(path, text.decode(stdout).trim());
+  const url = await evalWithPackage(
+    packed,
+    `await import(${manifest}, { with: { type: "json" } });
+     console.log(import.meta.resolve(${manifest}));`,
+  );
+  return new URL(path, url.trim());
+}
+
+/**
+ * Runs a script that imports a package, in another Deno, and returns its output.
+ *
+ * @throws {Error} when the package cannot be fetched, or the script fails
+ */
+export async function evalWithPackage(
+  packed: string,
+  script: string,
+  stdin = "",
+): Promise<string> {
+  const flags = ["--quiet", "--no-config", `--lock=${LOCK}`, "--frozen"];
+  const { code, stdout, stderr } = await run(
+    [Deno.execPath(), "eval", ...flags, script],
+    { stdin },
+  );
+  if (code !== 0) throw new Error(`Cannot fetch or run ${packed}: ${stderr}`);
+  return stdout;
 }
 
 /**
