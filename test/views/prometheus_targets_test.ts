@@ -50,4 +50,5 @@ Deno.test("/v1/sd/prometheus has no answer before the cluster was met", async ()
   const answer = await fetch(url);
   assert.equal(answer.status, 503);
   await answer.text();
+  assert.equal(views.openCount, 0, "each request closes its view");
 });

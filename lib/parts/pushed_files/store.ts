@@ -159,7 +159,7 @@ export class FileStore {
     await this.#removeFile(`${sha256}.${kind}`);
   }
 
-  /** Reads the table of configs. `readShared` describes when this warns or throws. */
+  /** Reads the table of configs. `readReplicated` describes when this warns or throws. */
   async readPushedTable(
     warn: (text: string) => void,
   ): Promise<readonly PushedVersion[]> {

@@ -301,6 +301,16 @@ Deno.test("KeyQueries tells which keys the file has, and why it lacks others", (
   assert.equal(decodeKeyCapabilities(message)?.file, undefined);
 });
 
+Deno.test("KeyQueries knows the keys that it started with if its first save fails", () => {
+  const node = new Asked(new Keyring([key(1)]), { savesKeyring: true });
+  node.ask("install-key", encodeKeyRequest(key(2)));
+  assert.equal(node.parts.take("saveKeyring").length, 1);
+  node.parts.queries.keyringSaved(1, "disk full");
+  assert.equal(node.answers().length, 1);
+  const full = { has: [0], trouble: "disk full" };
+  assert.deepEqual(toldFile(node, "disk full"), full);
+});
+
 Deno.test("KeyQueries saves again after 30 s what could not be saved", () => {
   const node = new Asked(new Keyring([key(1)]), { savesKeyring: true });
   const { deadlines } = node.parts.core;

@@ -12,6 +12,7 @@ Deno.test("a client cannot make the agent ask the members all the time", async (
   });
   await using port = await servePort(target);
   const statuses = new Map<number, number>();
+  const startMs = performance.now();
   // More than a minute would have to pass for all of them.
   for (let i = 0; i < 200; i++) {
     const answer = await fetch(`${port.url}/v1/why/x?all=true`);
@@ -20,4 +21,7 @@ Deno.test("a client cannot make the agent ask the members all the time", async (
   }
   assert.deepEqual([...statuses.keys()].sort(), [400, 429]);
   assert.equal(statuses.get(400), asked);
+  // One client gets a burst of 20, and 2 a second. The rest of the total is for other clients.
+  const seconds = (performance.now() - startMs) / 1_000;
+  assert.ok(asked <= 20 + 2 * Math.ceil(seconds), `${asked} in ${seconds} s`);
 });
