@@ -45,12 +45,10 @@ Deno.test("each task of lab/ has a short form in the suite", () => {
 
 /** Wrong arguments for each task. With most of them, a careless task would run nothing and pass. */
 const WRONG: Readonly<Record<string, readonly string[]>> = {
-  "bench": ["--nonsense"],
   "bench:cluster": ["-rounds=0"],
   "bench:crowd": ["-rounds=ten"],
   "bench:executable": ["a b"],
   "bench:overhead": ["--nonsense"],
-  "bench:plugins": ["1"],
   "sim": ["--seeds 0", "--scenario extensions --only nonsense"],
   "sim:queries": ["--seeds 1", "0"],
   "sim:restarts": ["--seeds ten"],

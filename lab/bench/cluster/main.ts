@@ -2,7 +2,7 @@
  * Compares the latency and resource usage of two Serf implementations in real clusters.
  *
  *     deno task bench:cluster
- *     deno task bench:cluster -nodes=30 -rounds=5 -plot=plot.svg
+ *     deno task bench:cluster -nodes=30 -rounds=5
  *     deno task bench:cluster -nodes=100 -measures=mass,events,queries,kill
  *     deno task bench:cluster -measures=kill:10 -mix=8+7
  *     deno task bench:cluster -first=dist/serf -second=/tmp/older/serf
@@ -51,7 +51,6 @@ import { GOSSIP_PORT } from "./agent.ts";
 import { Cluster } from "./cluster.ts";
 import { measureCluster } from "./measures.ts";
 import { OwnNetwork } from "./network.ts";
-import { renderPlot } from "./plot.ts";
 import {
   type Heading,
   renderJson,
@@ -127,8 +126,6 @@ const FLAGS = {
     parseMeasures(""),
     parseMeasures,
   ),
-  "plot": textFlag(`plot=FILE
-    Writes the times as an SVG picture.`),
   "format": valueFlag<keyof typeof FORMATS>(
     `format=text
     'text', 'markdown', or 'json' with all samples.`,
@@ -271,7 +268,7 @@ async function measure(
 }
 
 async function run(options: Options, progress: Progress): Promise<void> {
-  const { first, second, mix, rounds, format, plot } = options;
+  const { first, second, mix, rounds, format } = options;
   // The same program twice shows how much is noise.
   const secondLabel = first === second ? `${second} again` : second;
   const sides: Sides = [sideOf(first, first), sideOf(secondLabel, second)];
@@ -290,10 +287,6 @@ async function run(options: Options, progress: Progress): Promise<void> {
     notes: network === undefined ? WITHOUT_NETWORK : WITH_NETWORK,
   };
   console.log(FORMATS[format](heading, results));
-  if (plot !== "") {
-    const title = `${first} and ${second}: clusters of ${nodes} agents`;
-    Deno.writeTextFileSync(plot, renderPlot(title, results));
-  }
 }
 
 function labelInMix(label: string): string {

@@ -42,12 +42,10 @@ Deno.test({
   name: "bench:cluster measures every row for both implementations",
   ignore,
   async fn() {
-    const plot = Deno.makeTempFileSync({ suffix: ".svg" });
     const { success, stdout, stderr } = await benchmark(
       "-rounds=1",
       `-measures=${SMALL}`,
       "-format=json",
-      `-plot=${plot}`,
     ).output();
     const progress = new TextDecoder().decode(stderr);
     assert.ok(success, progress);
@@ -66,8 +64,6 @@ Deno.test({
         assert.ok(missing > 0 || rounds[0].length > 0, `${id}, ${label}`);
       }
     }
-    assert.match(Deno.readTextFileSync(plot), /^<svg/);
-    Deno.removeSync(plot);
   },
 });
 

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { renderPlot } from "./plot.ts";
 import {
   formatValue,
   type Heading,
@@ -91,25 +90,4 @@ Deno.test("renderJson() has every sample, and no number where there is none", ()
   });
   assert.deepEqual(json.versions, { new: "2.0", old: "1.0" });
   assert.deepEqual(json.falseFailures, { new: 0, old: 1 });
-});
-
-Deno.test("renderPlot() draws times alone, for light and dark screens", () => {
-  const picture = renderPlot("new & old", someResults());
-  assert.match(picture, /<title>new &amp; old<\/title>/);
-  assert.match(picture, /prefers-color-scheme: dark/);
-  assert.match(picture, /user event: each node/);
-  assert.doesNotMatch(picture, /idle agent/);
-  assert.doesNotMatch(picture, /NaN|Infinity|undefined/);
-  // One decade holds 10 to 30 ms, three more lead to 6.54 s.
-  for (const tick of ["10 ms", "100 ms", "1 s", "10 s"]) {
-    assert.ok(picture.includes(`>${tick}<`), tick);
-  }
-  // A bar for each kind that has samples, and one in the legend.
-  assert.equal(picture.match(/<g class="k0">/g)?.length, 2);
-  assert.equal(picture.match(/<g class="k1">/g)?.length, 3);
-});
-
-Deno.test("renderPlot() draws a picture without samples too", () => {
-  const picture = renderPlot("nothing", new Results(["new", "old"]));
-  assert.doesNotMatch(picture, /NaN|Infinity|undefined/);
 });

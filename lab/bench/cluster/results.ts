@@ -155,7 +155,7 @@ export function summarize({ rounds }: Samples): Summary {
 }
 
 /** Sorts in a typed array, which is faster than a comparator for the many samples of a storm. */
-export function sorted(values: readonly number[]): Float64Array {
+function sorted(values: readonly number[]): Float64Array {
   return Float64Array.from(values).sort();
 }
 

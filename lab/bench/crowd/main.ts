@@ -26,7 +26,6 @@ import { GOSSIP, hasHttp, MeasuredAgent } from "./agent.ts";
 import { Subprocess } from "./subprocess.ts";
 import { type Crowd, JOBS } from "./jobs.ts";
 import type { Pause } from "./pinger.ts";
-import { renderPlot } from "./plot.ts";
 import { startConsumers } from "./consumers.ts";
 import { renderTable, type Sample } from "./report.ts";
 import { wholeNumber } from "../../arguments.ts";
@@ -50,7 +49,6 @@ const FLAGS = {
     "Adds a dashboard, serf top, DNS lookups, a scrape and a template.",
   ),
   "real-time": booleanFlag("Preempts all other work of the machine."),
-  "plot": textFlag("File for a picture, in SVG."),
 };
 
 /** @throws {Error} for a value that makes no sense */
@@ -149,7 +147,7 @@ async function measure(
 }
 
 async function run(options: FlagValues<typeof FLAGS>): Promise<void> {
-  const { first, second, rounds, plot } = options;
+  const { first, second, rounds } = options;
   const programs = new Map([
     [first, first],
     // The same program twice shows how much is noise.
@@ -169,7 +167,6 @@ async function run(options: FlagValues<typeof FLAGS>): Promise<void> {
     }
     console.log(renderTable(samples, members, labels));
   }
-  if (plot !== "") Deno.writeTextFileSync(plot, renderPlot(samples, labels));
 }
 
 if (import.meta.main) {

@@ -29,18 +29,15 @@ async function measure(...flags: readonly string[]): Promise<string[]> {
 }
 
 Deno.test({
-  name: "bench:crowd measures both implementations, and draws it",
+  name: "bench:crowd measures both implementations",
   ignore,
   async fn() {
-    const plot = Deno.makeTempFileSync({ suffix: ".svg" });
-    const rows = await measure(`-jobs=${JOBS}`, `-plot=${plot}`);
+    const rows = await measure(`-jobs=${JOBS}`);
     // The first exchange brings the members.
     assert.equal(rows.length, 1 + JOBS.split(",").length);
     for (const row of rows) {
       assert.match(row, / [\d.]+ m?s .* [\d.]+ m?s .* [\d.]+ MB /);
     }
-    assert.match(Deno.readTextFileSync(plot), /^<svg[^]*restart/);
-    Deno.removeSync(plot);
   },
 });
 

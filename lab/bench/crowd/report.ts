@@ -8,13 +8,13 @@ import { median } from "../footprint.ts";
  * What a job costs: the longest time without an answer to a ping, CPU time, and the most
  * memory at a time.
  */
-export const COSTS = {
+const COSTS = {
   pauseMs: { title: "pause", unit: "ms" },
   cpuMs: { title: "processor", unit: "ms" },
   peakMb: { title: "memory", unit: "MB" },
 } as const;
 
-export type Cost = keyof typeof COSTS;
+type Cost = keyof typeof COSTS;
 
 /** One job of one agent, once. */
 export interface Sample extends Readonly<Record<Cost, number>> {
@@ -25,7 +25,7 @@ export interface Sample extends Readonly<Record<Cost, number>> {
 }
 
 /** The median of a cost; NaN if nothing was measured. */
-export function costOf(
+function costOf(
   samples: readonly Sample[],
   cost: Cost,
   wanted: Pick<Sample, "members" | "job" | "program">,

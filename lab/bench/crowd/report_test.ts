@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { renderPlot } from "./plot.ts";
 import { renderTable, type Sample } from "./report.ts";
 
 const sample = (
@@ -27,12 +26,4 @@ Deno.test("renderTable() has a row for each job, with medians", () => {
 | stream       | 7.00 ms     | -             | 2.00 s          | -                 | 50.0 MB      | -              |
 `,
   );
-});
-
-Deno.test("renderPlot() draws how costs grow with the members", () => {
-  const plot = renderPlot(SAMPLES, ["ours", "theirs"]);
-  // Two sizes, from the left end of the chart to the right one.
-  const [, from, to] = /k0"><path d="M(\d+) [\d.]+L([\d.]+) /.exec(plot) ?? [];
-  assert.ok(Number(to) > Number(from) + 100, plot);
-  assert.match(plot, />30\.0 ms</);
 });

@@ -5,13 +5,14 @@
 
 import assert from "node:assert/strict";
 import { Cycle } from "../../../lib/parts/plugins/cycle.ts";
+import { checkEntries } from "../../../lib/parts/plugins/entry.ts";
 import {
   type OwnFilePlugin,
   PluginError,
   type VerifyResult,
 } from "../../../lib/parts/plugins/plugin.ts";
 import type { ViewMember } from "../../../lib/views/member.ts";
-import { PluginBench } from "../../tools/plugins/harness.ts";
+import { PluginBench, rawEntry } from "../../tools/plugins/harness.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
 import { COLD } from "../../tools/fake_views.ts";
 import { until } from "../../tools/until.ts";
@@ -200,6 +201,31 @@ class ToldProgram implements OwnFilePlugin {
     return this.calls.splice(0).join(" ");
   }
 }
+
+Deno.test("a plug-in renders at most once for each published list", async () => {
+  const { file } = new ToldProgram();
+  let renders = 0;
+  const counter: OwnFilePlugin = {
+    mode: "ownFile",
+    file,
+    render: (members) => (renders++, members.map(({ name }) => name).join()),
+  };
+  const entries = await checkEntries([rawEntry({ use: "servers-file", file })]);
+  await using plugin = await PluginBench.start([], [A]);
+  await plugin.host.replace(entries.map((entry) => ({
+    ...entry,
+    kind: { ...entry.kind, open: () => counter },
+  })));
+  await plugin.inStep();
+  renders = 0;
+  const lists = [[A, B], [B], [A], [B, A]];
+  for (const list of lists) {
+    plugin.set(list);
+    await plugin.inStep();
+  }
+  assert.equal(Deno.readTextFileSync(file), "b,a");
+  assert.ok(renders <= lists.length, `${renders} renders`);
+});
 
 Deno.test("a difference is fixed once, then reported", async () => {
   const program = new ToldProgram();
