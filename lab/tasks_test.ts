@@ -53,7 +53,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "sim:queries": ["--seeds 1", "0"],
   "sim:restarts": ["--seeds ten"],
   "sim:traffic": ["--runs ten"],
-  "campaign": ["--runs 0"],
+  "campaign": ["--runs 0", "--first 0"],
   "fuzz": ["1 ten", "1 1 nonsense"],
   "fuzz:work": ["1 0"],
   "faults": ["--nonsense"],

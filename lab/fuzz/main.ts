@@ -24,6 +24,7 @@ for (const target of targets) {
   if (finding === undefined) continue;
   totals.findings++;
   console.error(`finding: ${finding.why}\ninput: ${finding.hex}`);
+  console.error(`replay: deno task fuzz ${seed} ${inputs} "${target.name}"`);
   Deno.exitCode = 1;
 }
 console.log(

@@ -11,11 +11,12 @@ interface Workflow {
   readonly jobs: Record<string, {
     readonly permissions?: Record<string, string>;
     readonly strategy?: {
-      readonly matrix: { readonly include: { target: string }[] };
+      readonly matrix: { readonly include: Record<string, string>[] };
     };
     readonly "runs-on"?: string;
     readonly uses?: string;
     readonly needs?: string;
+    readonly env?: Record<string, string>;
     readonly container?: { readonly options: string };
     readonly steps?: {
       readonly uses?: string;
@@ -27,7 +28,7 @@ interface Workflow {
 
 Deno.test("the workflows are YAML, with few permissions and fixed versions", () => {
   const paths = filesBelow(".github/workflows");
-  assert.equal(paths.length, 2);
+  assert.equal(paths.length, 3);
   const [, version] = /^readonly DENO_VERSION=(.*)$/m.exec(read(".ci/run")) ??
     [];
   for (const path of paths) {
@@ -86,6 +87,20 @@ Deno.test("each push runs the short tier on macOS", () => {
   const { macos = {} } = workflowOf("ci.yml").jobs;
   assert.match(macos["runs-on"] ?? "", /^macos-/);
   assert.deepEqual(tasksOf(macos), ["test"]);
+});
+
+Deno.test("each week, every search gets new seeds, and the libraries are audited", () => {
+  const { on, jobs: { search = {}, libraries = {} } } = workflowOf(
+    "weekly.yml",
+  );
+  assert.ok("schedule" in on);
+  assert.match(search.env?.["SEED"] ?? "", /github\.run_number/);
+  const steps = (search.strategy?.matrix.include ?? [])
+    .map(({ run = "" }) => ({ run }));
+  assert.ok(steps.length > 0);
+  assert.equal(tasksOf({ steps }).length, steps.length);
+  for (const { run } of steps) assert.ok(run.includes('"$SEED"'), run);
+  assert.equal(libraries.steps?.at(-1)?.run, "deno audit");
 });
 
 Deno.test("a release publishes the files that have passed, and signs them", () => {

@@ -130,6 +130,8 @@ Deno.test("missingRuns() continues where a campaign was stopped", () => {
     4,
     5,
   ]);
+  const later = missingRuns([entryOf(8)], { first: 7, last: 9 });
+  assert.deepEqual([...later], [7, 9]);
 });
 
 Deno.test("totalsOf() adds up the runs and finds the worst", () => {

@@ -47,13 +47,13 @@ export function readEntries(text: string): Entry[] {
   });
 }
 
-/** The numbers of the runs from 1 to `last` that are missing. */
+/** The numbers of the runs from `first` to `last` that are missing. */
 export function* missingRuns(
   entries: readonly Entry[],
-  last = Infinity,
+  { first = 1, last = Infinity }: { first?: number; last?: number } = {},
 ): Generator<number, void> {
   const done = new Set(entries.map(({ run }) => run));
-  for (let run = 1; run <= last; run++) if (!done.has(run)) yield run;
+  for (let run = first; run <= last; run++) if (!done.has(run)) yield run;
 }
 
 /** Median and worst of something, and the run that had the worst. */

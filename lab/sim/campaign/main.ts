@@ -36,7 +36,8 @@ import { readArguments } from "../../arguments.ts";
 const HELP = `Usage: deno task campaign [options]
 
   --hours H        stop after this time; by default at Ctrl-C
-  --runs N         stop when the runs 1 to N are in the journal
+  --first RUN      the number of the first run, which is also its seed (1)
+  --runs N         stop when N runs from the first are in the journal
   --cores N        runs at the same time (all processors)
   --journal FILE   finished runs, one in each line (dist/campaign.jsonl); use another
                    file for another version of the code
@@ -46,6 +47,7 @@ const HELP = `Usage: deno task campaign [options]
 
 interface CampaignArgs {
   readonly hours: number;
+  readonly first: number;
   readonly runs: number;
   readonly cores: number;
   readonly journal: string;
@@ -61,6 +63,7 @@ function readArgs(args: string[]): CampaignArgs {
     args,
     options: {
       hours: text,
+      first: text,
       runs: text,
       cores: text,
       journal: text,
@@ -69,7 +72,7 @@ function readArgs(args: string[]): CampaignArgs {
     },
   });
   const number = (
-    name: "hours" | "runs" | "cores" | "replay",
+    name: "hours" | "first" | "runs" | "cores" | "replay",
     isWhole: boolean,
   ) => {
     const given = values[name];
@@ -83,6 +86,7 @@ function readArgs(args: string[]): CampaignArgs {
   };
   return {
     hours: number("hours", false) ?? Infinity,
+    first: number("first", true) ?? 1,
     runs: number("runs", true) ?? Infinity,
     cores: number("cores", true) ?? navigator.hardwareConcurrency,
     journal: values.journal ?? "dist/campaign.jsonl",
@@ -104,14 +108,14 @@ function entriesIn(path: string): Entry[] {
 
 /** Runs the missing runs until the time is over, or the user ends it. */
 async function campaign(
-  { hours, runs: runsMax, cores, journal }: CampaignArgs,
+  { hours, first, runs: count, cores, journal }: CampaignArgs,
   entries: Entry[],
 ): Promise<void> {
   Deno.mkdirSync(dirname(journal), { recursive: true });
   // Also cuts off a last line that was not written whole.
   Deno.writeTextFileSync(journal, entries.map(lineOf).join(""));
   const progress = new ProgressLine();
-  const runs = missingRuns(entries, runsMax);
+  const runs = missingRuns(entries, { first, last: first + count - 1 });
   const stopped = Promise.withResolvers<void>();
   const timer = hours < Infinity
     ? setTimeout(stopped.resolve, hours * 3_600_000)
@@ -122,9 +126,10 @@ async function campaign(
   const workers = Array.from({ length: cores }, () => {
     const url = new URL("worker.ts", import.meta.url);
     const worker = new Worker(url, { type: "module" });
+    let run: number | void;
     const next = () => {
-      const { value: run, done } = runs.next();
-      if (!done) worker.postMessage(run);
+      run = runs.next().value;
+      if (run !== undefined) worker.postMessage(run);
       else if (--working === 0) stopped.resolve();
     };
     worker.onmessage = ({ data: entry }: MessageEvent<Entry>) => {
@@ -139,7 +144,10 @@ async function campaign(
     };
     worker.onerror = (event) => {
       event.preventDefault();
-      stopped.reject(new Error(`A run has failed: ${event.message}`));
+      const replay = `deno task campaign --first ${run} --runs 1`;
+      stopped.reject(
+        new Error(`A run has failed: ${event.message}\n  ${replay}`),
+      );
     };
     next();
     return worker;

@@ -517,5 +517,8 @@ if (import.meta.main) {
     console.log(`${rule}: broken ${broken.length} times`);
     for (const { text } of broken.slice(0, 5)) console.log(`    ${text}`);
   }
-  Deno.exitCode = violations.length > 0 ? 1 : 0;
+  if (violations.length > 0) {
+    console.log(`replay: deno task sim:queries 1 SEED ${earlier ?? ""}`.trim());
+    Deno.exitCode = 1;
+  }
 }

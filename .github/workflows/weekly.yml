@@ -1,0 +1,65 @@
+# The suite plays the same seeds on each push. This workflow searches with new seeds each week,
+# and looks for newer and for vulnerable libraries. The log of a failed search has the seed.
+name: weekly
+
+on:
+  schedule:
+    - cron: "17 3 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  search:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Each search has a count and no time limit of its own. A limit could end it while it
+        # shrinks a failing plan, and the job would pass.
+        include:
+          - name: gossip and restarts
+            run: deno task campaign --first "$SEED" --runs 400
+          - name: whole agents
+            run: deno task operation --virtual --seed "$SEED" --seeds 1000 --parallel 2
+          - name: queries
+            run: deno task sim:queries 1000 "$SEED"
+          - name: decoders
+            run: deno task fuzz "$SEED" 25000
+          - name: work caused by input
+            run: deno task fuzz:work "$SEED" 200
+          - name: properties
+            run: git grep -l '/properties.ts"' '*_test.ts' | PROPERTY_SEED="$SEED" xargs deno task test
+    runs-on: ubuntu-24.04
+    # A search takes about half an hour at most. The rest is for shrinking a failing plan.
+    timeout-minutes: 150
+    env:
+      # Each run has 100,000 seeds of its own. A rerun plays the same seeds.
+      SEED: ${{ github.run_number }}00000
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: denoland/setup-deno@e95548e56dfa95d4e1a28d6f422fafe75c4c26fb # v2.0.3
+        with:
+          deno-version: 2.9.6
+      - run: ${{ matrix.run }}
+
+  libraries:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    env:
+      NO_COLOR: "1"
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: denoland/setup-deno@e95548e56dfa95d4e1a28d6f422fafe75c4c26fb # v2.0.3
+        with:
+          deno-version: 2.9.6
+      # A newer version does not fail the job. lib/README.md says which are held back, and why.
+      - name: List outdated libraries in the summary
+        run: deno outdated | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
+      - name: Fail if a library has a known vulnerability
+        run: deno audit
