@@ -18,6 +18,12 @@ for attempt in $(seq 1200); do
   sleep 0.1
 done`;
 
+/**
+ * The CPU weight of a group in versions 1 and 2: ten times the default. By default, all containers
+ * together would get the time of one busy test, and their agents would stall for seconds.
+ */
+const WEIGHTS = { "cpu.shares": "10240", "cpu.weight": "1000" };
+
 /** The directories of the groups that this process is in, one for each hierarchy. */
 export function ownGroups(): string[] {
   const mounts = Deno.readTextFileSync("/proc/self/mountinfo").matchAll(
@@ -66,6 +72,11 @@ export class ControlGroups implements AsyncDisposable {
 
 function makeGroup(path: string): void {
   Deno.mkdirSync(path);
+  for (const [file, weight] of Object.entries(WEIGHTS)) {
+    if (existsSync(`${path}/${file}`)) {
+      Deno.writeTextFileSync(`${path}/${file}`, weight);
+    }
+  }
   // In version 1, which has `tasks`, a new group has no processor and no memory.
   if (!existsSync(`${path}/tasks`) || !existsSync(`${path}/cpuset.cpus`)) {
     return;
