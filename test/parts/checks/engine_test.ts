@@ -89,6 +89,10 @@ Deno.test("a run that takes longer than the interval is not joined by another", 
     if (i > 0) assert.ok(atS - (starts[i - 1] as number) >= 7, `${starts}`);
   }
   assert.ok(starts.length >= 4);
+  time.engine.run(time.engine.find("slow"), time.nowMs);
+  time.engine.drain();
+  time.engine.run(time.engine.find("slow"), time.nowMs);
+  assert.deepEqual(time.engine.drain(), []);
 });
 
 Deno.test("a service may take its time to start", () => {
@@ -102,6 +106,11 @@ Deno.test("a service may take its time to start", () => {
   late.replace(specOf({ name: "app", interval: "2s", start: "20s" }));
   late.until(30);
   assert.match(late.states.join(), /^0 app starting,2[01][.\d]* app critical$/);
+  // A pass ends the start period, and then `fall` failures are needed.
+  const again = new Timeline({ app: failing([5, 60]) });
+  again.replace(specOf({ name: "app", interval: "1s", start: "20s" }));
+  again.until(30);
+  assert.match(again.states.join(), /^0 app passing,7[.\d]* app critical$/);
 });
 
 Deno.test("an application that is silent for too long is critical", () => {
@@ -140,6 +149,10 @@ Deno.test("an application that was suspended with the agent may report again", (
   time.sleepUntil(1_200);
   time.until(1_300);
   assert.deepEqual(time.states.slice(1), ["1230 jobs critical"]);
+  // It gets only one further period.
+  time.report("jobs", "passing");
+  for (const endS of [1_400, 1_500]) time.sleepUntil(endS);
+  assert.equal(time.states.at(-1), "1500 jobs critical");
 });
 
 Deno.test("the worst state is published, for each service", () => {
@@ -194,6 +207,27 @@ Deno.test("a service that has recovered from flapping is used again", () => {
   // The fourth alarm is told for 40 s longer.
   assert.ok(Math.abs(Number(atS) - 120) < 2, atS);
   assert.ok(Math.abs(Number(atS) - heldS) < 0.1, `${heldS}`);
+});
+
+Deno.test("a warning is held too, but not after ten quiet minutes", () => {
+  const time = new Timeline({});
+  time.replace(ttlOf("jobs", "1h"));
+  const heldAfter = (atS: number, ...levels: HealthLevel[]) => {
+    time.until(atS);
+    for (const level of levels) time.report("jobs", level);
+    return time.engine.find("jobs").heldUntilMs(time.nowMs);
+  };
+  assert.equal(heldAfter(0, "warning", "passing"), undefined);
+  assert.equal(heldAfter(20, "warning"), undefined);
+  assert.equal(heldAfter(30, "passing"), 40 * SECOND);
+  assert.equal(heldAfter(700, "critical", "passing"), undefined);
+  assert.deepEqual(time.told.slice(3), [
+    "40 all well",
+    "700 check=critical:jobs",
+    "700 all well",
+  ]);
+  assert.equal(heldAfter(720, "critical"), undefined);
+  assert.equal(heldAfter(730, "warning"), 740 * SECOND);
 });
 
 Deno.test("a deploy ends the hold of a flapping check, until it fails again", () => {

@@ -28,6 +28,7 @@ Deno.test("readCheck() fills in what operators expect", () => {
   );
   const { timeoutMs } = specOf({ name: "db", interval: "2s" });
   assert.equal(timeoutMs, 2_000, "a run ends before the next begins");
+  assert.equal(specOf({ name: "db", fall: 100 }).fall, 100);
   const program = ["/usr/lib/nagios/plugins/check_disk", "-w", "10%"];
   for (const exec of ["df -h / | grep 9.%", program]) {
     const { target } = readCheck(rawCheck({ name: "disk", exec }));
@@ -77,6 +78,15 @@ const INVALID_ENTRIES: readonly (readonly [Record<string, unknown>, string])[] =
     [{ name: "a", tcp: "a:1", interval: 5 }, 'a duration, such as "30s"'],
     [{ name: "a", tcp: "a:1", timeout: "0s" }, 'be at least "1ms"'],
     [{ name: "a", tcp: "a:1", fall: 0 }, '"fall" must be a whole number'],
+    [{ name: "a", tcp: "a:1", fall: 101 }, "from 1 to 100"],
+    [{ name: "a", tcp: "a:1", rise: 1.5 }, '"rise" must be a'],
+    [{ name: "a", tcp: "a:1", timeout: "600h" }, "at most 596h"],
+    [{ name: "a", ttl: "999ms" }, 'be at least "1s"'],
+    [{ name: "a", tcp: "a:0" }, '"tcp" must be HOST:PORT'],
+    [{ name: "a", http: "http://a:0/" }, "the port 0"],
+    [{ name: "a", http: "http://u@a/" }, "no password"],
+    [{ name: "a", http: "http://:p@a/" }, "no password"],
+    [{ name: "", tcp: "a:1" }, "number 1: "],
     [{ name: "a", exec: [] }, '"exec" must be a command line, or a list'],
     [{ name: "a", exec: " " }, '"exec" must be a command line, or a list'],
     [{ name: "a", tcp: "a:1", service: "a b" }, '"service" must be the NAME'],

@@ -46,6 +46,18 @@ Deno.test("tagsOf() leaves out what has no room, the least important first", () 
   assert.deepEqual(within(30), { check: "critical:web+db+queue" });
   assert.deepEqual(within(23), { check: "critical:web+more" });
   assert.deepEqual(within(9), {});
+  const kept = (
+    ...failures: [string | undefined, "warning" | "critical"][]
+  ) => [
+    ...tagsOf(
+      failures.map(([service, level]) => ({ service, level, checks: ["x"] })),
+      ({ size }) => size === 1,
+    ).keys(),
+  ];
+  assert.deepEqual(kept([undefined, "warning"], ["a", "critical"]), [
+    "check.a",
+  ]);
+  assert.deepEqual(kept(["a", "critical"], [undefined, "critical"]), ["check"]);
 });
 
 Deno.test("a member without results stays critical if the tags have no room for the mark", () => {

@@ -2,9 +2,15 @@
 
 import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
-import { HealthCheck } from "../../../lib/parts/checks/check.ts";
+import {
+  HealthCheck,
+  type InitialLevel,
+} from "../../../lib/parts/checks/check.ts";
 import { readChecks } from "../../../lib/parts/checks/entry.ts";
 import { verifyChecks } from "../../../lib/parts/checks/verify.ts";
+import type { HealthLevel } from "../../../lib/parts/checks/report.ts";
+import type { Verification } from "../../../lib/parts/part.ts";
+import { specOf, ttlOf } from "./timeline.ts";
 
 const WEB = { name: "web", tcp: "127.0.0.1:80" };
 const DEPLOYED_MS = 100_000;
@@ -84,4 +90,60 @@ Deno.test("verifyChecks() does not let a drain end while the check still counts 
     undefined,
     2_000,
   ]);
+});
+
+Deno.test("verifyChecks() judges warnings, missing results and several checks", async () => {
+  const checkOf = (
+    name: string,
+    initial: InitialLevel,
+    result?: HealthLevel,
+    start = "0s",
+  ) => {
+    const spec = name === "job" ? ttlOf(name, "1h") : specOf({ name, start });
+    const check = new HealthCheck(spec, new Random(1), 0, initial);
+    if (result !== undefined) check.observe({ level: result, output: "" }, 0);
+    return check;
+  };
+  // A run has the level that is the name of its check.
+  const [passing, warning] = [
+    checkOf("passing", "unknown"),
+    checkOf("warning", "passing"),
+  ];
+  const recovering = checkOf("passing", "passing", "critical");
+  const slow = checkOf("critical", "passing", undefined, "1m");
+  const cases: [HealthCheck[], RegExp, Partial<Verification>?][] = [
+    [[passing, checkOf("job", "passing")], /^ok after 0,/],
+    [[checkOf("job", "unknown")], /job has no result yet after 20,/],
+    [[checkOf("job", "critical")], /job has no result yet after 20,/],
+    [[checkOf("job", "passing", "critical")], /job fails after 20, 0 runs/],
+    [[passing, warning], /warning warns after 20, 22 runs/],
+    [[warning], /^ok after 0,/, { mayWarn: ["warning"] }],
+    [[slow, warning], /warning warns after 20,/],
+    [[recovering], /^ok after 0,/],
+    [[recovering], /^ok after 20,/, { awaitsReports: true }],
+    [[passing], /^ok after 0,/, { awaitsReports: true }],
+    [[checkOf("job", "unknown", "passing")], /^ok after 0,/, {
+      awaitsReports: true,
+    }],
+  ];
+  for (const [checks, expected, options] of cases) {
+    let [nowMs, waits, runs] = [0, 0, 0];
+    const failure = await verifyChecks(
+      checks,
+      (
+        { spec },
+      ) => (runs++,
+        Promise.resolve({ level: spec.name as HealthLevel, output: "" })),
+      {
+        ignored: [],
+        mayWarn: [],
+        awaitsReports: false,
+        stopSignal: new AbortController().signal,
+        onWait: () => waits++,
+        ...options,
+      },
+      { now: () => nowMs, pause: (ms) => Promise.resolve((nowMs += ms) > 0) },
+    );
+    assert.match(`${failure ?? "ok"} after ${waits}, ${runs} runs`, expected);
+  }
 });
