@@ -41,6 +41,10 @@ Deno.test("decodeTokens() reads what encodeTokens() wrote", () => {
 Deno.test("decodeTokens() says which token is wrong, and why", () => {
   const token = { name: "ci", sha256: HASH, allow: ["read"] };
   const cases: [contents: unknown, message: RegExp][] = [
+    [token, /not a list of tokens/],
+    [[{ ...token, expire: "" }], /did you mean 'expires'/],
+    [[{ ...token, sha256: "ab" }], /'sha256' must be the hash/],
+    [[{ ...token, expires: "2027-13-01T00:00:00Z" }], /must be a time in UTC/],
     [["x"], /^token 1: not an object/],
     [[token, {}], /^token 2: 'name' is missing/],
     [[{ ...token, name: "-" }], /the name "-" must have/],

@@ -8,7 +8,6 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import { RPC_METRICS } from "../../lib/net/metrics.ts";
 import { RpcServer } from "../../lib/control/port/server.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
-import { HeldTimers } from "../agent/held_timers.ts";
 import { recordedLog, TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
@@ -171,37 +170,6 @@ Deno.test("a reload closes an open agent, also for clients that are connected", 
     await assert.rejects(a.connect(token), { message: /Invalid/ });
     await reload(a, "", "");
     assert.equal((await idle.members()).length, 1);
-  }
-});
-
-Deno.test("a token also ends when the clock is set, forward or back", async () => {
-  using timers = new HeldTimers(10_000);
-  const { now } = Date;
-  using folder = tempFolder();
-  const expires = "2030-01-01T00:00:00Z";
-  const expiresMs = Date.parse(expires);
-  const tokensFile = writeTokens(folder, [
-    { name: "ci", allow: ["stream"], expires },
-  ]);
-  const { log } = recordedLog();
-  const settings = { tokensFile, rpcAuth: "" };
-  const access = await AgentAccess.open(settings, log, new Metrics());
-  let reviews = 0;
-  access.subscribe(() => reviews++);
-  const lookAt = (nowMs: number) => {
-    Date.now = () => nowMs;
-    timers.fire();
-    return reviews;
-  };
-  try {
-    assert.equal(lookAt(expiresMs - 20_000), 0);
-    assert.equal(lookAt(expiresMs + 7_200_000), 1);
-    // It was wrong, and the token is valid for a while.
-    assert.equal(lookAt(expiresMs - 20_000), 1);
-    assert.equal(lookAt(expiresMs), 2);
-  } finally {
-    Date.now = now;
-    access.close();
   }
 });
 

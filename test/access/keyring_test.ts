@@ -1,7 +1,11 @@
 /** Keyring files, and how an agent uses them when it starts. */
 
 import assert from "node:assert/strict";
-import { keyringSaver, openKeyring } from "../../lib/access/keyring.ts";
+import {
+  keyringSaver,
+  openKeyring,
+  readKeyRecord,
+} from "../../lib/access/keyring.ts";
 import {
   encodeKeyringFile,
   keyringFileChange,
@@ -10,6 +14,7 @@ import {
 } from "../../lib/access/keyring_file.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { recordedLog } from "../agent/test_agent.ts";
+import { HeldClock } from "../net/held_clock.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 interface Recorded {
@@ -211,4 +216,48 @@ Deno.test("keyringSaver() writes what is missing, and no more if nothing has cha
   await save([KEY, other], false);
   assert.deepEqual(await readKeyringFile(path), [KEY, other]);
   assert.equal(lines.length, 1);
+});
+
+Deno.test("keyringSaver() saves the rotation state, and leaves a locked file to its owner", async () => {
+  using folder = tempFolder();
+  using clock = new HeldClock();
+  const keyringFile = folder.at("keys.json");
+  const other = new Uint8Array(16).fill(8);
+  await writeKeyringFile(keyringFile, [KEY]);
+  const { keyring } = await open({ keyringFile });
+  const { log, lines } = recordedLog();
+  let refusal: string | undefined = "it is locked";
+  const claim = () => Promise.resolve(refusal);
+  const { saveKeyring } = keyringSaver({ keyringFile }, keyring, log, {
+    claim,
+  });
+  assert.ok(saveKeyring);
+  await saveKeyring([KEY], undefined);
+  const ticks = setInterval(() => clock.pass(1_000), 1);
+  await assert.rejects(saveKeyring([other], undefined), /it is locked/).finally(
+    () => clearInterval(ticks),
+  );
+  assert.deepEqual(await readKeyringFile(keyringFile), [KEY]);
+  await Promise.all([
+    saveKeyring([other], undefined),
+    writeKeyringFile(keyringFile, [other]),
+  ]);
+
+  refusal = undefined;
+  const record = {
+    revision: 1,
+    to: "0".repeat(16),
+    from: [],
+    startedMs: 1,
+    keepOldMs: 2,
+    isDone: false,
+  };
+  await saveKeyring([other, KEY], record);
+  await saveKeyring([KEY], undefined);
+  assert.deepEqual(await readKeyRecord(keyringFile, assert.fail), record);
+  assert.deepEqual(lines, []);
+  await Deno.mkdir(`${keyringFile}.rotation.new/x`, { recursive: true });
+  await saveKeyring([other], { ...record, revision: 2 });
+  assert.deepEqual(await readKeyringFile(keyringFile), [other]);
+  assert.match(lines.join(), /^\[WARN\] .*rotation/);
 });

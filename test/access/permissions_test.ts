@@ -8,6 +8,7 @@
 import assert from "node:assert/strict";
 import { encode } from "@msgpack/msgpack";
 import { PLAIN_SCOPES } from "../../lib/access/permissions.ts";
+import { queryAuditText } from "../../lib/access/query_scopes.ts";
 import { digestOf } from "../../lib/access/token_registry.ts";
 import { AgentAccess } from "../../lib/access/access.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
@@ -129,6 +130,10 @@ RPC    config-content                    | {"Name": "app"}                 | eve
 RPC    query                             | {"Name": "load"}                | query:load query:*
 RPC    query                             | {"Name": "serf-rollout"}        | rollout
 RPC    query                             | {"Name": "serf-rollout", "Payload": "{\\"do\\": \\"run\\", \\"name\\": \\"config:app\\"}"} |
+RPC    query                             | {"Name": "serf-drain-note"}     | query:serf-drain query:*
+RPC    query                             | {"Name": "serf-rollout", "Payload": "{\\"do\\": \\"check\\", \\"name\\": \\"serf-drain\\"}"} | query:serf-drain query:*
+RPC    query                             | {"Name": "serf-rollout", "Payload": "{\\"do\\": \\"check\\", \\"name\\": \\"deploy\\"}"} | rollout rollout:deploy
+RPC    query                             | {"Name": "serf-rollout", "Payload": "{\\"do\\": \\"run\\", \\"name\\": \\"serf-drain\\"}"} | rollout
 RPC    query-results                     | {"Name": "load"}                | query:load query:*
 RPC    query-results                     | {"Name": "serf-rollout"}        | rollout
 RPC    tags                              | {"DeleteTags": ["port"]}        | tags:port tags:*
@@ -152,7 +157,7 @@ RPC    reload-report                     |                                 |
 const SCOPES = [
   ...PLAIN_SCOPES,
   ...["event:deploy", "event:config:app", "event:other", "event:*"],
-  ...["query:load", "query:other", "query:*", "rollout:deploy"],
+  ...["query:load", "query:serf-drain", "query:*", "rollout:deploy"],
   ...["tags:port", "tags:check", "tags:other", "tags:*"],
 ];
 
@@ -315,4 +320,11 @@ Deno.test("each request needs its own right, and no other gives it", async () =>
   ]);
   assert.ok(lines.some((line) => line.includes('change="POST /v1/leave"')));
   access.close();
+});
+
+Deno.test("queries that only read stay out of the audit log", () => {
+  const isAudited = (name: string, bytes: number) =>
+    queryAuditText(name, new Uint8Array(bytes)) !== undefined;
+  assert.ok(!isAudited("serf-config", 1) && !isAudited("serf-drain-note", 0));
+  assert.ok(isAudited("serf-drain-note", 1) && isAudited("load", 0));
 });

@@ -1,0 +1,119 @@
+/** What callers may do as time passes and settings change, without an agent. */
+
+import assert from "node:assert/strict";
+import { AgentAccess } from "../../lib/access/access.ts";
+import { digestOf } from "../../lib/access/token_registry.ts";
+import { RPC_LIMITS } from "../../lib/control/limits.ts";
+import { Metrics } from "../../lib/kit/metrics.ts";
+import { RPC_METRICS } from "../../lib/net/metrics.ts";
+import { HeldTimers } from "../agent/held_timers.ts";
+import { recordedLog } from "../agent/test_agent.ts";
+import { tempFolder } from "../tools/folder.ts";
+
+const [NEAR, FAR] = ["127.0.0.1:5", "10.0.0.1:5"];
+const OPEN = { rpcAuth: "", tokensFile: "" };
+
+/** @returns the refusal, or which of three scopes the caller has now */
+async function callerOf(
+  access: AgentAccess,
+  from: string,
+  token?: string,
+): Promise<() => string> {
+  const caller = await access.identify(token, from);
+  return () =>
+    "refused" in caller
+      ? caller.refused
+      : (["read", "stream", "leave"] as const).filter((scope) =>
+        caller.permissions.allows(scope)
+      ).join() || "none";
+}
+
+Deno.test("callers lose their permissions at a reload, and at each expiry by the wall clock", async () => {
+  using timers = new HeldTimers(1_000);
+  using ends = new DisposableStack();
+  const { now } = Date;
+  ends.defer(() => Date.now = now);
+  const years = ["2020", "2030", "2040"];
+  using folder = tempFolder({
+    tokens: JSON.stringify([
+      ...years.map((name) => ({
+        name,
+        sha256: digestOf(name).toHex(),
+        allow: ["leave"],
+        expires: `${name}-01-01T00:00:00Z`,
+      })),
+      { name: "anonymous", allow: ["read"] },
+    ]),
+  });
+  const access = await AgentAccess.open(OPEN, recordedLog().log, new Metrics());
+  ends.defer(() => access.close());
+  let reviews = 0;
+  access.subscribe(() => reviews++);
+  access.subscribe(() => assert.fail("it has unsubscribed"))();
+  const callers = await Promise.all(
+    [NEAR, "unix:///serf.sock", FAR, `proxy:${NEAR}`].map((from) =>
+      callerOf(access, from)
+    ),
+  );
+  const stateIn = (year: string) => {
+    Date.now = () => Date.parse(year);
+    timers.fire();
+    return `${reviews}: ${callers.map((scopes) => scopes()).join(" ")}`;
+  };
+  assert.equal(
+    stateIn("2025"),
+    "0: read,stream,leave read,stream,leave read,stream read,stream",
+  );
+  const reload = async () =>
+    (await access.read({ ...OPEN, tokensFile: folder.at("tokens") }))();
+  assert.deepEqual([await reload(), await reload()], [true, false]);
+  callers.length = 0;
+  for (const token of years) callers.push(await callerOf(access, FAR, token));
+  assert.equal(stateIn("2029"), "2: expired leave leave");
+  assert.equal(stateIn("2030"), "3: expired none leave");
+  assert.equal(stateIn("2041"), "4: expired none none");
+  // The clock was wrong.
+  assert.equal(stateIn("2039"), "4: expired none leave");
+  assert.equal(stateIn("2040"), "5: expired none none");
+  assert.equal((await callerOf(access, FAR))(), "read");
+  access.close();
+  stateIn("2039");
+  assert.match(stateIn("2040"), /^5:/);
+});
+
+Deno.test("changes and wrong tokens are logged and counted, and guesses must wait", async () => {
+  const [metrics, { log, lines }] = [new Metrics(), recordedLog()];
+  const access = await AgentAccess.open(
+    { ...OPEN, rpcAuth: "master" },
+    log,
+    metrics,
+    {
+      ...RPC_LIMITS,
+      guessesPerSource: { perSecond: 0, burst: 1 },
+      waitingTokensPerSourceMax: 1,
+    },
+  );
+  const author = { name: "ci", from: FAR };
+  access.audit(author, "leave", "ok");
+  access.audit(author, "leave", "not\nnow");
+  access.refuse(author, "leave");
+  assert.equal((await callerOf(access, FAR, "guess"))(), "wrong");
+  const waiting = callerOf(access, `proxy:${FAR}`, "master");
+  assert.equal((await callerOf(access, FAR, "master"))(), "busy");
+  assert.equal((await callerOf(access, NEAR, "master"))(), "read,stream,leave");
+  assert.equal(await Promise.race([waiting, "waits"]), "waits");
+  access.close();
+  const { changes, denials, wrongTokens } = metrics.of(
+    RPC_METRICS,
+  );
+  assert.deepEqual(
+    [changes, denials, wrongTokens].map(({ value }) => value),
+    [2, 1, 1],
+  );
+  assert.deepEqual(lines.map((line) => line.match(/result=.*|Wrong/)?.[0]), [
+    "result=ok",
+    'result="not\\nnow"',
+    "result=refused",
+    "Wrong",
+  ]);
+});
