@@ -12,6 +12,7 @@ DELETE /v1/agent | 405 /v1/agent takes GET
 GET /v1/agent?x=1 | 400 Parameter x is unknown; none is needed
 GET /v1/rtt | 400 Parameter to is missing
 GET /v1/sd/prometheus?port=99999 | 400 port is a number from 1 to 65535, or a NAME
+GET /v1/events?types=usr | 400 types must be
 GET /v1/event-log?since=0123abcd-1 | 400 The cursor 0123abcd-1 is from another event log. Begin
 POST /v1/members/x/force-leave | 404 There is no member x
 POST /v1/members/%FF/force-leave | 400 %FF is not a valid part of a path
@@ -37,6 +38,8 @@ POST /v1/queries {"name": "x", "timeout": "5"} | 400 timeout must be a duration 
 POST /v1/queries/x-1/response {"payload": "a"} | 404 There is no query x-1, or it has expired
 
 GET /v1/catalog/nodes?dc=east | 500 No path to datacenter; there is dc1
+GET /v1/agent/self?dc=east | 500 No path
+GET /v1/status/leader?dc=east | 500 No path
 GET /v1/catalog/nodes?ns=team | 400 ns can only be default
 GET /v1/catalog/nodes?partition=x | 400 partition can only be default
 GET /v1/catalog/services?filter=x | 400 filter is not supported

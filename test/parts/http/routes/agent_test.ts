@@ -30,8 +30,10 @@ Deno.test("PATCH /v1/tags sets tags and deletes those that are null", async () =
     { role: "web", release: "v42" },
   );
   await client.request("POST", "/v1/drain", {});
-  assert.equal(tags.get("drain"), "yes");
-  await client.request("POST", "/v1/drain", { undo: true });
+  assert.deepEqual([tags.get("drain"), tags.size], ["yes", 3]);
+  await client.request("POST", "/v1/drain", { reason: "disk" });
+  await client.request("POST", "/v1/drain", { undo: true, reason: "other" });
+  assert.equal(tags.get("drain.reason"), "disk");
   assert.equal(tags.has("drain"), false);
   await assert.rejects(
     client.request("POST", "/v1/drain", { reason: "two\nlines" }),
@@ -41,9 +43,25 @@ Deno.test("PATCH /v1/tags sets tags and deletes those that are null", async () =
   assert.deepEqual(access.lines, [
     "tags release -old: ok",
     "drain: ok",
+    "drain: ok",
     "drain -undo: ok",
     "drain: The reason for a drain must be one line without control characters",
   ]);
+});
+
+Deno.test("a change of the drain warns if a restart would undo it", async () => {
+  const statistics = new Map([["drain", new Map([["warning", "no /é"]])]]);
+  const target = new FakeTarget({ statistics });
+  await using port = await servePort(target);
+  const send = async (method: string, path: string, body: string) => {
+    const headers = { "Content-Type": "application/json" };
+    const answer = await fetch(port.url + path, { method, headers, body });
+    return answer.headers.get("Serf-Warning") ?? await answer.text();
+  };
+  assert.equal(await send("POST", "/v1/drain", "{}"), "no /?");
+  assert.match(await send("PATCH", "/v1/tags", '{"a": null}'), /^{}/);
+  target.tagsError = "too large";
+  assert.match(await send("POST", "/v1/drain", "{}"), /too large"/);
 });
 
 Deno.test("a change that no member confirms says that it has taken effect here", async () => {
@@ -102,6 +120,8 @@ Deno.test("/v1/keys lists keys, and reports what has failed where", async () => 
         ? Promise.reject(
           new KeyError("1/3 nodes reported failure", { ...report, errors: 1 }),
         )
+        : request.kind === "install"
+        ? Promise.reject(new KeyError("invalid key", NO_KEY_REPORT))
         : Promise.resolve(report),
   });
   await using port = await servePort(target);
@@ -118,6 +138,7 @@ Deno.test("/v1/keys lists keys, and reports what has failed where", async () => 
       body: JSON.stringify({ action, key: "AAEC" }),
     });
   assert.deepEqual(await (await change("use")).json(), shown);
+  assert.equal(await problemOf(await change("install")), "400 invalid key");
   const failed = await change("remove");
   assert.deepEqual(await failed.json(), {
     title: "Bad Gateway",

@@ -53,6 +53,22 @@ Deno.test("the index of a service changes only with the service", () => {
   assert.deepEqual(indexes(), [1_001, 1_004, 1_004, 1_004, 1_004]);
 });
 
+Deno.test("an equal list changes no index, and a swap of members does", () => {
+  const catalog = new ConsulCatalog(START);
+  const indexesAfter = (...names: string[]) => {
+    catalog.update(
+      names.map((name) =>
+        viewMember(name, name === "x" ? {} : { role: "web" })
+      ),
+    );
+    return [catalog.nodes.index - START, catalog.service("web").index - START];
+  };
+  assert.deepEqual(indexesAfter("a", "b"), [1, 1]);
+  assert.deepEqual(indexesAfter("a", "b"), [1, 1]);
+  assert.deepEqual(indexesAfter("a", "c"), [2, 2]);
+  assert.deepEqual(indexesAfter("a", "c", "x"), [3, 2]);
+});
+
 Deno.test("no index goes back, and each change of an answer raises its own", () => {
   const random = new Random(1);
   const pick = <T>(items: readonly T[]): T =>

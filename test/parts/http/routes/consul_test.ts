@@ -66,7 +66,7 @@ Deno.test("checks that a member makes itself have their state and output", async
     viewMember("n1", { ...web, check: "warning:disk" }),
     viewMember("n2", { ...web, check: "critical:http+db" }),
     viewMember("n3", { ...web, "check.admin": "critical:login" }),
-    viewMember("n4", { check: "critical:power" }),
+    viewMember("n4", { check: "critical:power", rack: "1" }),
   ], { answers: { failedChecks } });
   const { ask } = test;
   const shown = (checks: readonly Record<string, string>[]) =>
@@ -92,6 +92,14 @@ Deno.test("checks that a member makes itself have their state and output", async
     `login critical admin: ${unknown}`,
     `power critical : ${unknown}`,
   ]);
+  const critical: { ServiceTags: [] }[] =
+    (await ask("health/state/critical")).body;
+  assert.deepEqual(critical.map(({ ServiceTags }) => ServiceTags.length), [
+    1,
+    1,
+    0,
+    0,
+  ]);
   assert.deepEqual(asked, [["n1", "n2", "n3"], ["n4"]], "once for each state");
   const passing = await ask("health/service/web?passing");
   assert.deepEqual(nodesOf(passing.body), ["n1", "n3"]);
@@ -100,6 +108,55 @@ Deno.test("checks that a member makes itself have their state and output", async
   assert.deepEqual(body, { web: ["port=80"] });
   test.views.set(["n1", "n2", "n3"].map((name) => viewMember(name, web)));
   assert.equal((await ask("catalog/services")).index, index);
+});
+
+Deno.test("a member that should get no traffic has a critical check in each list", async () => {
+  const web = { role: "web", port: "80" };
+  const check = "critical:http";
+  const db = viewMember("retained", { role: "db", check });
+  const asked: string[] = [];
+  const failedChecks = ({ nodes }: { nodes: readonly string[] }) => {
+    asked.push(...nodes);
+    return Promise.reject(new Error("no answer"));
+  };
+  await using test = await open([
+    viewMember("backup", { ...web, backup: "yes" }),
+    viewMember("failed", { ...web, check }, { status: "failed" }),
+    viewMember("idle", { ...web, weight: "0" }),
+    viewMember("leaving", web, { status: "leaving" }),
+    viewMember("node", { weight: "0" }),
+    viewMember("portless", { role: "web" }),
+    // It flaps, but keeps its traffic as the last server of its role.
+    { ...db, actualState: { ...viewMember("retained"), lastFailure: db } },
+    { ...viewMember("unreachable", { ...web, check }), isUnreachable: true },
+    viewMember("well", web),
+  ], { answers: { failedChecks } });
+  const { ask } = test;
+  const passing = async (query: string) =>
+    nodesOf((await ask(`health/service/${query}`)).body);
+  assert.deepEqual(await passing("web?passing"), ["well"]);
+  assert.equal((await passing("web?passing=false")).length, 7);
+  assert.deepEqual(await passing("db?passing"), ["retained"]);
+  const critical: Record<string, string>[] =
+    (await ask("health/state/critical")).body;
+  assert.deepEqual(critical.map(({ Node, CheckID }) => `${Node} ${CheckID}`), [
+    "backup _service_maintenance:web",
+    ...["failed serfHealth", "failed service:web", "failed http"],
+    "idle _service_maintenance:web",
+    "leaving _node_maintenance",
+    "portless _service_maintenance:web",
+    "retained http",
+    ...[
+      "unreachable serfHealth",
+      "unreachable service:web",
+      "unreachable http",
+    ],
+  ]);
+  assert.deepEqual(asked, ["retained"], "the others cannot answer");
+  assert.deepEqual((await ask("catalog/node/node")).body.Services, {});
+  assert.equal((await ask("health/node/node")).body.length, 1);
+  const { body } = await ask("catalog/services?node-meta=weight:0");
+  assert.deepEqual(body, { web: ["port=80", "weight=0"] });
 });
 
 Deno.test("an answer does not wait for members that are silent about their checks", async () => {
@@ -201,6 +258,7 @@ Deno.test("a blocking query ends when its own service changes, or its time is ov
   const changed = await waiting;
   assert.deepEqual(nodesOf(changed.body), ["n1", "n2"]);
   assert.ok(Number(changed.index) > Number(first.index));
+  assert.deepEqual(await ask(`${path}?index=${first.index}`), changed);
 });
 
 Deno.test("an agent that has not met the cluster answers like Consul without a leader", async () => {
@@ -214,7 +272,7 @@ Deno.test("an agent that has not met the cluster answers like Consul without a l
 Deno.test("the leader is empty until the agent has met the cluster", async () => {
   await using test = await open([WEB]);
   const leader = async () => {
-    const { status, body } = await test.ask("status/leader?stale");
+    const { status, body } = await test.ask("status/leader?stale&other");
     return [status, body];
   };
   assert.deepEqual(await leader(), [200, "127.0.0.1:8300"]);

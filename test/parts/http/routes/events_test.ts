@@ -84,6 +84,16 @@ Deno.test("a reader that returns gets what it has missed", async () => {
   assert.deepEqual(later.map(({ data }) => data.name), ["c", "d"]);
 });
 
+Deno.test("only a reader of new events counts as one that answers queries", async () => {
+  let responders = 0;
+  const addResponder = () => (responders++, () => {});
+  await using port = await servePort(new FakeTarget({ addResponder }));
+  for (const [query, count] of [["recent=1", 0], ["", 1]] as const) {
+    await (await fetch(`${port.url}/v1/events?${query}`)).body?.cancel();
+    assert.equal(responders, count);
+  }
+});
+
 Deno.test("a reader that breaks off before the first event misses nothing", async () => {
   const target = new FakeTarget();
   await using port = await servePort(target);
@@ -113,6 +123,13 @@ Deno.test("a reader that was away for too long is told of the gap", async () => 
   assert.equal(port.metrics.lostEvents.value, 5);
   const [only, event] = await take(port, "/v1/events?types=user", 2, first?.id);
   assert.deepEqual([only?.event, event?.event], ["gap", "user"]);
+  const both = await take(
+    port,
+    "/v1/events?types=user,member-join",
+    2,
+    first?.id,
+  );
+  assert.equal(both[1]?.event, "snapshot");
 });
 
 Deno.test("HttpClient.events() continues after a restart of the agent", async () => {

@@ -78,8 +78,13 @@ Deno.test("/healthz fails when the work of the node is late", async () => {
 Deno.test("/readyz says what is missing", async () => {
   const self = viewMember("n1", { drain: "yes" });
   const views = new FakeViews([self]);
-  const members = () => [self];
-  await using port = await servePort(new FakeTarget({ views, members }));
+  const memberList = [
+    viewMember("n2"),
+    viewMember("n3", {}, { status: "failed" }),
+    self,
+  ];
+  const target = new FakeTarget({ views, memberList, suspectCount: 1 });
+  await using port = await servePort(target);
   const answer = await fetch(`${port.url}/readyz`);
   assert.equal(answer.status, 503);
   const { checks } = await answer.json();
@@ -87,4 +92,9 @@ Deno.test("/readyz says what is missing", async () => {
     checks.filter((check: { ok: boolean }) => !check.ok),
     [{ name: "member", ok: false, text: "Is drained" }],
   );
+  assert.match(checks[2].text, /0 of 1 /);
+  memberList[2] = viewMember("n1");
+  assert.equal((await (await fetch(`${port.url}/readyz`)).json()).ok, true);
+  memberList.pop();
+  assert.equal((await (await fetch(`${port.url}/readyz`)).json()).ok, false);
 });

@@ -7,6 +7,7 @@ import type {
 import type { MEMBER } from "../../../../lib/parts/http/member_schema.ts";
 import type { ValueOf } from "../../../../lib/kit/schema.ts";
 import type { Coordinate } from "../../../../lib/coordinate/coordinate.ts";
+import { HeldClock } from "../../../net/held_clock.ts";
 import { freeAddress } from "../../../tools/e2e/ports.ts";
 import { until } from "../../../tools/until.ts";
 import {
@@ -15,7 +16,7 @@ import {
   OpenAccess,
   viewMember,
 } from "../../../tools/fake_agent.ts";
-import { FakeViews } from "../../../tools/fake_views.ts";
+import { COLD, FakeViews } from "../../../tools/fake_views.ts";
 import { servePort } from "../../../tools/http_port.ts";
 
 // The types of the library and of the schema are the same.
@@ -28,6 +29,7 @@ const a = viewMember("a", WEB);
 const b = viewMember("b", WEB);
 
 Deno.test("GET /v1/members lists a view", async () => {
+  using clock = new HeldClock();
   const views = new FakeViews([a]);
   const at = (x: number): Coordinate => (
     { vec: [x], error: 0, adjustment: 0, height: 0 }
@@ -63,6 +65,10 @@ Deno.test("GET /v1/members lists a view", async () => {
     }],
   });
   assert.equal(views.openCount, 0);
+  target.coordinate = (name) => at(name === "a" ? 0.003 : 0);
+  clock.pass(5_000);
+  const { members } = await (await fetch(`${port.url}/v1/members`)).json();
+  assert.equal(members[0].rtt_ms, 3);
 });
 
 Deno.test("If-None-Match spares the same list, and can wait", async () => {
@@ -240,6 +246,15 @@ Deno.test("HttpClient.watchMembers() follows members across a restart", async ()
   assert.deepEqual(names(), ["a", "ab", "b"]);
   end.abort();
   await watching;
+});
+
+Deno.test("POST /v1/members/release releases a held list", async () => {
+  const views = new FakeViews();
+  views.set([a], COLD);
+  await using port = await servePort(new FakeTarget({ views }));
+  using client = new HttpClient({ address: port.url });
+  await client.request("POST", "/v1/members/release");
+  assert.deepEqual([views.published.held, views.openCount], [undefined, 0]);
 });
 
 Deno.test("POST /v1/members/NAME/force-leave knows names with any characters", async () => {

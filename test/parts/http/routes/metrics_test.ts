@@ -17,6 +17,9 @@ Deno.test("prometheusText() names metrics as Prometheus wants it", () => {
   assert.deepEqual(seriesOf(text, "serf_memberlist_tcp_sent"), [
     "serf_memberlist_tcp_sent_bytes_total 0",
   ]);
+  assert.match(text, /^# TYPE serf_member_join_total counter$/m);
+  assert.match(text, /^# TYPE serf_runtime_loop_delay_seconds summary$/m);
+  assert.doesNotMatch(text, /events_other|_bytes_bytes/);
   assert.deepEqual(seriesOf(text, "serf_members"), [
     'serf_members{status="alive"} 3',
     'serf_members{status="leaving"} 0',

@@ -5,8 +5,14 @@ import { problemOf } from "../answers.ts";
 import { FakeTarget, member, queryEvent } from "../../../tools/fake_agent.ts";
 import { servePort, type TestPort } from "../../../tools/http_port.ts";
 
-const post = (port: TestPort, path: string, body: unknown) =>
+const post = (
+  port: TestPort,
+  path: string,
+  body: unknown,
+  signal: AbortSignal | null = null,
+) =>
   fetch(port.url + path, {
+    signal,
     method: "POST",
     headers: {
       "Content-Type": "application/json",
@@ -54,12 +60,80 @@ Deno.test("POST /v1/queries streams acks and answers, and who is missing", async
   ]);
 });
 
+Deno.test("a query goes to the members that its conditions select, and expects their acks", async () => {
+  const web = { role: "web" };
+  const target = new FakeTarget({
+    memberList: [
+      member("a", { tags: web }),
+      member("b", { tags: web, status: "failed" }),
+      member("c", { tags: web, status: "left" }),
+      member("d"),
+    ],
+  });
+  await using port = await servePort(target);
+  const takeFilters = () => target.calls.pop()?.match(/filters=(\S*)/)?.[1];
+  let statuses: unknown;
+  target.onQuery = (query, listener) => {
+    statuses = Object(query).byStatus?.statuses;
+    listener.onDone();
+  };
+  const cases: [object, string, string, string[]?][] = [
+    // The body, the filters, the missing members, and the statuses to ask.
+    [{ nodes: [] }, "", "a,d"],
+    [{ nodes: ["a", "x"] }, "a,x", "a,x"],
+    [{ nodes: ["d", "x"], tags: web }, "d,x,role=web", ""],
+    [{ where: { role: "web" } }, "role=^web$", "a"],
+    [{ where: { "name!": "a" }, nodes: [] }, "b,c,d", "d"],
+    [{ where: { name: "a|x" } }, "a,x", "a,x"],
+    [{ where: { name: "a|b", status: "alive" } }, "a,b", "a", ["alive"]],
+    [{ where: { status: "failed" } }, "", "", ["failed"]],
+    [{ where: { name: "x.*" } }, "", "", []],
+  ];
+  for (const [body, filters, missing, wanted] of cases) {
+    const answer = await post(port, "/v1/queries", { name: "q", ...body });
+    const done = Object(lines(await answer.text()).at(-1)?.data);
+    assert.deepEqual([takeFilters(), done.missing.join()], [filters, missing]);
+    assert.deepEqual(statuses, wanted);
+  }
+  const results = async (body: object) => {
+    const answer = await post(port, "/v1/queries/results", {
+      name: "q",
+      ...body,
+    });
+    const { status = 200, warnings } = await answer.json();
+    return [status, takeFilters(), warnings !== undefined];
+  };
+  const [where, nobody] = [{ name: "a" }, { name: "x.*" }];
+  assert.deepEqual(await results({ where }), [200, "a", false]);
+  assert.deepEqual(await results({ nodes: [] }), [200, undefined, false]);
+  assert.deepEqual(await results({ where: nobody }), [200, undefined, true]);
+  assert.deepEqual(await results({ where, tags: { role: "" } }), [
+    400,
+    undefined,
+    false,
+  ]);
+  const targets = await fetch(`${port.url}/v1/queries/targets?role=web`);
+  assert.deepEqual(await targets.json(), { names: ["a", "b"], warnings: [] });
+  assert.equal(port.metrics.streams.value, 0);
+  // Warnings name members.
+  const permissions = { allows: (scope: string) => scope !== "read" };
+  target.access.identify = (_, from) =>
+    Promise.resolve({ name: "ci", from, isLocal: true, permissions });
+  assert.deepEqual(await results({ where: nobody }), [200, undefined, false]);
+});
+
 Deno.test("a query ends when its caller disconnects", async () => {
   const target = new FakeTarget({ onQuery: () => {} });
   await using port = await servePort(target);
   const answer = await post(port, "/v1/queries", { name: "x" });
   await answer.body?.cancel();
   await until("its end", () => target.givenUp === 1);
+  const end = new AbortController();
+  const results = post(port, "/v1/queries/results", { name: "x" }, end.signal);
+  await until("it is sent", () => target.calls.length === 2);
+  end.abort();
+  await assert.rejects(results);
+  await until("its end", () => target.givenUp === 2);
   assert.equal(port.metrics.streams.value, 0);
 });
 
