@@ -297,6 +297,7 @@ testVirtual(
       [["deploy", "-where", "dc="], /^Error: -where dc= has no value/],
       [["deploy", "-where", "status=new"], /^Error: There is no status 'new'/],
       [["deploy", "-batch=1/0"], /^Error: '1\/0' is neither a number/],
+      [["deploy", "-batch=0"], /^Error: '0' is neither a number/],
       [["deploy", "-batch=3/2"], /^Error: '3\/2' is neither a number/],
       [["deploy", "-max-failed=-1"], /^Error: -max-failed cannot be negative/],
       [["-resume", "deploy"], /^No member remembers a rollout of deploy\n/],
@@ -438,5 +439,59 @@ testVirtual(
       assert.match(stdout, /n0 failed after \S+: its check web warns/);
     }
     assert.deepEqual(fleet.log, ["n0 bad", "n0 bad"]);
+  },
+);
+
+testVirtual(
+  "a member gets traffic again, and is not deployed, if the command ends during its drain",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, { n0: {}, n1: BALANCER });
+    // A killed command says nothing, so the member ends the drain after a timeout.
+    for (
+      const [signal, balanceMs, endMs] of [["SIGINT", 0, 2_000], [
+        "SIGKILL",
+        Infinity,
+        35_000,
+      ]] as const
+    ) {
+      fleet.balanceMs = balanceMs;
+      const command = cluster.at("n1").spawn(
+        "rollout",
+        "deploy",
+        "-drain",
+        "-drain-wait=50s",
+      );
+      await cluster.pause(45_000);
+      assert.deepEqual(await fleet.drainsAt("n1"), ["n0"]);
+      command.signal(signal);
+      await cluster.pause(endMs);
+      assert.deepEqual([fleet.log, await fleet.drainsAt("n1")], [[], []]);
+      await cluster.pause(10_000);
+    }
+  },
+);
+
+testVirtual(
+  "serf rollout shows the end of a long output, and -abort kills a handler",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, servers(1));
+    fleet.hung.add("n0");
+    await fleet.rollout("n0", "deploy", "-timeout=1s");
+    const { stdout } = await fleet.rollout(
+      "n0",
+      "-abort",
+      "deploy",
+      "-format=json",
+    );
+    assert.deepEqual(reportOf(stdout)[1], { n0: "failed" });
+    cluster.install(
+      "deploy",
+      () => ({ code: 1, output: `${'"'.repeat(20_000)}end` }),
+    );
+    const failed = await fleet.rollout("n0", "deploy", "-format=json");
+    assert.match(
+      JSON.parse(failed.stdout).results[0].output,
+      /^"{7000,8192}end$/,
+    );
   },
 );

@@ -8,6 +8,7 @@ import type { Agent } from "../../../lib/agent/agent.ts";
 import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
 import { RpcProbe } from "../../tools/e2e/rpc_probe.ts";
 import { until } from "../../tools/until.ts";
+import { testVirtual } from "../../tools/virtual/cluster.ts";
 import { PidFile } from "../../agent/processes.ts";
 import { OPERATOR, sendQuery, TestAgent } from "../../agent/test_agent.ts";
 
@@ -136,3 +137,26 @@ Deno.test({
     assert.deepEqual(output("member-leave").sort(), ["a", "own queue"]);
   },
 });
+
+testVirtual(
+  "a handler that resumes gets its event again after a crash",
+  async (cluster) => {
+    const runs: string[] = [];
+    cluster.install("note", async ({ env, pause }) => {
+      runs.push(`${env.SERF_USER_EVENT} ${env.SERF_EVENT_ID}`);
+      await pause(1_000);
+      return 0;
+    });
+    const [a] = await cluster.start(["a"], {
+      event_log: "/tmp/events",
+      event_handlers: [{ filter: "user", script: "note", resume: "note" }],
+    });
+    for (const name of ["x", "y", "z"]) await a.serf("event", name);
+    await cluster.until("the second run", () => runs.length === 2);
+    await a.restart();
+    // A leave waits for them.
+    await a.stop("SIGINT");
+    assert.deepEqual(runs.map((run) => run[0]), ["x", "y", "y", "z"]);
+    assert.equal(new Set(runs.map((run) => run.slice(2))).size, 3);
+  },
+);

@@ -223,6 +223,52 @@ Deno.test("ResumedHandlers.finish() waits for what is in the log", async () => {
   await finished;
 });
 
+Deno.test("ResumedHandlers.finishRunning() waits for the script that runs, and starts no other", async () => {
+  await using scenario = new Scenario();
+  await scenario.start([handler("a")]);
+  for (const name of ["1", "2"]) scenario.log.addEvent(event(name));
+  await scenario.running("a 1");
+  const runsAtEnd = scenario.resumed.finishRunning().then(() => scenario.runs);
+  await scenario.finish("a 1");
+  assert.deepEqual(await runsAtEnd, []);
+  await scenario.resumed.finish();
+  assert.deepEqual(scenario.runs, []);
+});
+
+Deno.test("a handler whose position is damaged gets no events, and others go on", async () => {
+  await using scenario = new Scenario();
+  await Deno.writeTextFile(`${scenario.folder}/handler-a`, "damaged");
+  await Deno.mkdir(`${scenario.folder}/handler-b`);
+  await scenario.start([handler("a"), handler("b"), handler("c")]);
+  scenario.log.addEvent(event("1"));
+  await scenario.finish("c 1");
+  await scenario.resumed.finish();
+  assert.equal(
+    scenario.lines.filter((line) => /no more events/.test(line)).length,
+    2,
+  );
+});
+
+Deno.test("a handler reports the events that the log has lost, and goes on", async () => {
+  await using scenario = new Scenario();
+  await scenario.start([]);
+  const { log } = scenario;
+  const read = log.read.bind(log);
+  const reads: (typeof read)[] = [
+    () => Promise.reject(new Error("unreadable")),
+    () =>
+      Promise.resolve(
+        { records: ["{}"], next: log.newestId, lost: 5 } as never,
+      ),
+  ];
+  log.read = (query) => (reads.shift() ?? read)(query);
+  scenario.resumed.replace([handler("a")]);
+  await until("the losses", () => scenario.lost === 6);
+  log.addEvent(event("1"));
+  await scenario.finish("a 1");
+  assert.match(scenario.lines.join(), /unreadable.* 5 events/);
+});
+
 Deno.test("a handler continues at its place after a restart, whatever the event holds", async () => {
   const property = fc.asyncProperty(
     fc.nat(3),

@@ -19,6 +19,7 @@ const FILES: Readonly<Record<string, readonly [mode: number, text: string]>> = {
   "env-windows.sh": [0o755, "#!/usr/bin/env bash\r\ntrue\r\n"],
   "mark.sh": [0o755, "\ufeff#!/bin/sh\ntrue\n"],
   "lost.py": [0o755, "#!/opt/none/python3 -u\n"],
+  "binary": [0o711, ""],
   "mine.sh": [0o700, "#!/bin/sh\ntrue\n"],
 };
 
@@ -54,6 +55,8 @@ Deno.test({
     for (const name of ["good.sh", "env.sh", "plain.sh"]) {
       assert.equal(await problemOf(name), undefined, name);
     }
+    // Reading a device or a pipe could hang, so only regular files are judged.
+    assert.equal(await scriptProblem("/dev/null"), undefined);
     if (Deno.uid() === 0) {
       process.seteuid?.(65_534);
       try {
@@ -62,6 +65,7 @@ Deno.test({
           "this user may not run mine.sh",
         );
         assert.equal(await problemOf("good.sh"), undefined);
+        assert.equal(await problemOf("binary"), undefined);
       } finally {
         process.seteuid?.(0);
       }
@@ -93,7 +97,15 @@ Deno.test("handlerWarnings() finds a filter without its equals sign", async () =
     "member-join,/bin/true",
     "query:load",
   ];
-  const right = ["user=true", "user", "member", "*=x", "echo a=b"];
+  const right = [
+    "user=true",
+    "user",
+    "member",
+    "*=x",
+    "echo a=b",
+    "member-list",
+    "user=query:x",
+  ];
   assert.deepEqual(
     await handlerWarnings([...wrong, ...right, { script: "true" }, ...wrong]),
     wrong.map((script) =>
@@ -101,4 +113,12 @@ Deno.test("handlerWarnings() finds a filter without its equals sign", async () =
       "script, so it is a command that runs on every event"
     ),
   );
+});
+
+Deno.test("handlerWarnings() finds a missing script, and a wildcard in a name", async () => {
+  const entries = ["user= ", "user:deploy-*=true", "user:deploy=true"];
+  const [empty = "", wildcard = "", ...others] = await handlerWarnings(entries);
+  assert.match(empty, /no script/);
+  assert.match(wildcard, /'user:deploy-\*'/);
+  assert.deepEqual(others, []);
 });

@@ -71,7 +71,12 @@ Deno.test("handlers run once, however often the requests are repeated", () => {
   assert.equal(member.send(RUN).state, "running");
   member.rollout.ended(true, "done", 5);
   member.send({ ...BEGIN, retries: true });
-  assert.equal(member.send(RUN).state, "ok");
+  assert.deepEqual(member.send(RUN), {
+    id: "r1",
+    state: "ok",
+    text: "done",
+    ms: 5,
+  });
   assert.deepEqual(member.tasks, ["run"]);
 });
 
@@ -79,6 +84,7 @@ Deno.test("with a drain, handlers run only after the drain and a run request", (
   const member = new TestMember(BEGIN_WITH_DRAIN);
   assert.equal(member.send(RUN).state, "waiting");
   assert.equal(member.send(DRAIN).state, "draining");
+  member.send(RENEW);
   assert.deepEqual(member.tasks, ["drain"]);
   for (const request of [DRAIN, RUN, RUN]) member.send(request);
   assert.deepEqual(member.tasks, ["drain", "run"]);
@@ -87,16 +93,19 @@ Deno.test("with a drain, handlers run only after the drain and a run request", (
 
 Deno.test("a failed member runs again only in a retry", () => {
   const member = new TestMember(BEGIN, RUN);
-  member.rollout.ended(false, "exit status 1", 5);
+  member.rollout.ended(false, "exit status 1", 5, { output: "a", stderr: "b" });
   member.send({ ...BEGIN, isResumed: true });
-  assert.equal(member.send(RUN).state, "failed");
+  const { state, hasOutput } = member.send(RUN);
+  assert.deepEqual([state, hasOutput], ["failed", true]);
   member.send({ ...BEGIN, isResumed: true, retries: true });
-  assert.equal(member.send(RUN).state, "running");
+  const again = member.send(RUN);
+  assert.deepEqual([again.state, again.hasOutput], ["running", undefined]);
 });
 
 Deno.test("a member that missed the start of a rollout runs only in a retry", () => {
   const member = new TestMember({ ...BEGIN, isResumed: true });
   assert.equal(member.send(RUN).state, "unknown");
+  assert.match(member.send(RUN).text ?? "", /was away/);
   member.send({ ...BEGIN, isResumed: true, retries: true });
   assert.equal(member.send(RUN).state, "running");
 });
@@ -109,6 +118,7 @@ Deno.test("a lease locks other commands out until it expires", () => {
   member.nowMs += LEASE_MS - 1;
   assert.match(member.send(takeOver).refused ?? "", /^busy/);
   assert.match(member.send({ ...takeOver, id: "r2" }).refused ?? "", /^busy/);
+  assert.ok(member.send({ ...BEGIN, id: "r2" }).refused);
   member.nowMs++;
   assert.equal(member.send(takeOver).refused, undefined);
   assert.match(member.send(RUN).refused ?? "", /taken over/);
@@ -135,11 +145,17 @@ Deno.test("ending a rollout undoes a drain, but after a run request only on dema
     "run",
     "endDrain",
   ]);
+  const deploying = new TestMember(BEGIN_WITH_DRAIN, DRAIN, RUN);
+  deploying.rollout.started();
+  assert.equal(deploying.send({ ...END, givesBack: true }).state, "running");
 });
 
 Deno.test("a drain starts no sooner than 5 s after the previous drain has ended", () => {
   const member = new TestMember(BEGIN_WITH_DRAIN);
   member.machine.drainEnded(0);
+  const plain = new TestMember(BEGIN);
+  plain.machine.drainEnded(0);
+  assert.equal(plain.send(RUN).state, "running");
   member.nowMs = 4_999;
   assert.equal(member.send(DRAIN).state, "waiting");
   member.nowMs++;
@@ -149,7 +165,7 @@ Deno.test("a drain starts no sooner than 5 s after the previous drain has ended"
 Deno.test("an abort kills handlers or undoes the drain, for its rollout name only", () => {
   const running = new TestMember(BEGIN, RUN, { ...ABORT, name: "other" });
   assert.deepEqual(running.tasks, ["run"]);
-  running.send(ABORT);
+  assert.equal(running.send(ABORT).state, "running");
   assert.deepEqual(running.tasks, ["run", "kill"]);
   const drained = new TestMember(BEGIN_WITH_DRAIN, DRAIN);
   assert.deepEqual(drained.send(ABORT), drained.send(ABORT));
@@ -157,16 +173,41 @@ Deno.test("an abort kills handlers or undoes the drain, for its rollout name onl
   assert.deepEqual(drained.tasks, ["drain", "endDrain"]);
 });
 
+Deno.test("an abort reports the rollout whose handlers run, and none that has ended", () => {
+  const [beginNext, abort] = [{ ...BEGIN, id: "r2" }, {
+    ...ABORT,
+    by: "other",
+  }];
+  assert.equal(new TestMember(BEGIN, END).send(abort).id, "");
+  assert.equal(new TestMember(BEGIN, RUN, END, beginNext).send(abort).id, "r1");
+  const member = new TestMember(BEGIN, ABORT, beginNext, { ...RUN, id: "r2" });
+  assert.equal(member.send(ABORT).id, "r2");
+});
+
+Deno.test("a member shows its newest rollout of a name, but none that was cancelled", () => {
+  const other = { id: "r2", name: "other" };
+  const member = new TestMember(BEGIN, END, {
+    ...BEGIN,
+    ...other,
+    plan: { ...PLAN, name: "other" },
+  });
+  assert.equal(member.send({ do: "look", name: "deploy" }).id, "r1");
+  assert.equal(member.send({ do: "look" }).id, "r2");
+  member.send({ ...END, ...other, isCancelled: true });
+  assert.equal(member.send({ do: "look" }).id, "r1");
+});
+
 Deno.test("each recheck runs once, and can fail a member that had succeeded", () => {
   const member = new TestMember(BEGIN, RUN);
   member.rollout.passedChecks("all");
+  assert.equal(member.send(RUN).verified, undefined);
   member.rollout.ended(true, "", 5);
   assert.equal(member.send({ ...RUN, recheck: "1" }).isChecking, true);
   member.rollout.rechecked(undefined);
   assert.equal(member.send({ ...RUN, recheck: "1" }).isChecking, undefined);
   member.send({ ...RUN, recheck: "2" });
   member.rollout.rechecked("its check fails");
-  assert.equal(member.send(RENEW).state, "failed");
+  assert.equal(member.send({ ...RUN, recheck: "3" }).state, "failed");
   assert.deepEqual(member.tasks, ["run", "recheck", "recheck"]);
 });
 
@@ -175,6 +216,9 @@ Deno.test("a resume repeats a staged config that was rolled back", () => {
   member.rollout.ended(true, "", 5);
   member.rollout.rolledBack();
   assert.equal(member.send({ ...BEGIN, isResumed: true }).state, "waiting");
+  member.rollout.ended(false, "rejected", 5);
+  member.rollout.rolledBack();
+  assert.equal(member.send(RENEW).text, "rejected");
 });
 
 Deno.test("a member that cannot be deployed fails without being drained", () => {

@@ -22,6 +22,7 @@ const PLAN: RolloutPlan = {
 
 class Member {
   failing: string[] = [];
+  warning: string[] = [];
   /** What the checks found when they last ran, if the service has changed since. */
   stale: string[] | undefined;
   payload = "";
@@ -39,13 +40,14 @@ class Member {
     isDrainedByOperator: () => this.isDrained,
     checks: () => ({
       failing: () => this.stale ?? this.failing,
-      warning: () => [],
+      warning: () => this.warning,
       runAll: () => Promise.resolve(this.stale = undefined),
-      verify: ({ ignored }) =>
+      verify: ({ ignored, mayWarn }) =>
         Promise.resolve(
           this.isClosed
             ? VERIFICATION_ABORTED
-            : this.failing.find((name) => !ignored.includes(name)),
+            : this.failing.find((name) => !ignored.includes(name)) ??
+              this.warning.find((name) => !mayWarn?.includes(name)),
         ),
     }),
   });
@@ -82,6 +84,21 @@ Deno.test("a check that a failed deploy has broken must pass at the next attempt
   // After a success, a check that breaks by itself says nothing about the next release.
   member.failing = ["disk", "web"];
   assert.equal((await member.deploy("disk", "web")).state, "ok");
+});
+
+Deno.test("a check may warn after a deploy only if it did before the first attempt", async () => {
+  const member = new Member();
+  member.warning = ["disk"];
+  assert.equal((await member.deploy("web")).state, "failed");
+  member.warning = ["disk", "web"];
+  member.failing = [];
+  const second = await member.deploy();
+  assert.equal(second.state, "failed");
+  member.warning = ["disk"];
+  assert.equal((await member.deploy()).state, "ok");
+  // The checks no longer say anything about an earlier deploy.
+  member.failing = ["web"];
+  assert.equal(await member.verifier.recheck(second), undefined);
 });
 
 Deno.test("a member repeats the checks that it has passed, unless it was drained since", async () => {

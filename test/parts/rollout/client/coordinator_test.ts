@@ -104,25 +104,6 @@ testVirtual("a rollout stops when too many have failed", async (cluster) => {
 });
 
 testVirtual(
-  "a canary that fails stops the rollout in any case",
-  async (cluster) => {
-    const fleet = await start(cluster, servers(5));
-    fleet.broken.add("n3");
-    assert.equal(
-      await errorOf(
-        fleet,
-        ...BEGIN,
-        "-canary=n3",
-        "-batch=1/3",
-        "-max-failed=100",
-      ),
-      CANARY_FAILED,
-    );
-    assert.deepEqual(fleet.log, ["n3 v42"]);
-  },
-);
-
-testVirtual(
   "a resumed rollout stops for what has failed before",
   async (cluster) => {
     const fleet = await start(cluster, servers(5));
@@ -179,20 +160,6 @@ testVirtual(
   },
 );
 
-testVirtual(
-  "a rollout whose command was killed is resumed with the pause after its last wave",
-  async (cluster) => {
-    const fleet = await start(cluster, servers(2));
-    const command = spawn(fleet, ...BEGIN, "-settle=200s");
-    await cluster.pause(50_000);
-    assert.deepEqual(fleet.runs, [1, 0]);
-    command.signal("SIGKILL");
-    const { nowMs } = cluster;
-    assert.equal(await errorOf(fleet, ...RESUME), "");
-    assert.ok(cluster.nowMs - nowMs > 200_000);
-  },
-);
-
 Deno.test("a release that fails within the settle time reaches only the first wave", async () => {
   for (const flags of [[], ["-drain"]]) {
     for (const size of [1, 3]) {
@@ -227,27 +194,6 @@ testVirtual(
     assert.equal(fleet.runs.at(-1), 0);
   },
 );
-
-Deno.test("the last wave settles for ten seconds at most, and only if it has checks", async () => {
-  for (
-    const [settings, minMs, maxMs] of [[{}, 0, 8_000], [
-      CHECKED,
-      10_000,
-      19_000,
-    ]] as const
-  ) {
-    await runVirtual(async (cluster) => {
-      const fleet = await start(cluster, servers(2, settings));
-      const startMs = cluster.nowMs;
-      assert.equal(
-        await errorOf(fleet, ...BEGIN, "-batch=1/1", "-settle=500s"),
-        "",
-      );
-      const ms = cluster.nowMs - startMs;
-      assert.ok(ms > minMs && ms < maxMs, `${ms}`);
-    });
-  }
-});
 
 testVirtual(
   "a member may shut down or restart its agent after the last wave",
@@ -418,20 +364,6 @@ testVirtual(
   },
 );
 
-testVirtual(
-  "no handler begins after an interrupt during the wait of a drain",
-  async (cluster) => {
-    const fleet = await start(cluster, servers(3));
-    const command = spawn(fleet, ...DRAINING, "-drain-wait=30s");
-    await cluster.pause(20_000);
-    assert.deepEqual(await fleet.drainsAt("op"), ["n0"]);
-    command.signal("SIGINT");
-    assert.equal((await command.exited).code, 1);
-    await cluster.pause(100_000);
-    assert.deepEqual([fleet.log, await fleet.drainsAt("op")], [[], []]);
-  },
-);
-
 /** Runs `serf rollout -abort`, and returns the members that took part, with their states. */
 async function abort(fleet: Fleet): Promise<Report["states"]> {
   return (await finish(fleet, "-abort", "deploy")).states;
@@ -519,18 +451,5 @@ testVirtual(
     for (const [i, line] of fleet.log.entries()) {
       assert.ok(fleet.drainedAtDeploys[i]?.includes(line.slice(0, 2)), line);
     }
-  },
-);
-
-testVirtual(
-  "a drained member gets traffic again if the command is killed",
-  async (cluster) => {
-    const fleet = await startStuck(cluster);
-    const command = spawn(fleet, ...DRAINING);
-    await cluster.pause(20_000);
-    assert.deepEqual(await fleet.drainsAt("op"), ["n0", "n1"]);
-    command.signal("SIGKILL");
-    await cluster.pause(40_000);
-    assert.deepEqual([fleet.log, await fleet.drainsAt("op")], [[], []]);
   },
 );

@@ -2,7 +2,7 @@
  * A cluster in virtual time: members with real state machines, messages that get lost, and load
  * balancers that follow late.
  *
- * It is for hundreds of servers or seeds, and for members that virtual agents cannot play. Other
+ * It is for hundreds of servers, seeds or cases, and for members that virtual agents cannot play. Other
  * tests use whole agents (`test/parts/rollout/fleet.ts`).
  */
 
@@ -125,6 +125,8 @@ interface FakeMember {
   heardMs: number;
   /** When its last deploy ended, ms. */
   deployedMs?: number;
+  /** Replaces fields of its answer to a request. `null` loses the answer. */
+  says?: (request: RolloutRequest) => Partial<RolloutAnswer> | null | false;
   /** Ends its present work. */
   stop?: () => void;
 }
@@ -149,6 +151,8 @@ export class FakeCluster {
   #busy = 0;
   /** Members that were deployed while a load balancer still used them. */
   readonly inUse: string[] = [];
+  /** All that the commands have sent. */
+  readonly requests: RolloutRequest[] = [];
 
   constructor(seed: number, ours: number, foreign: number) {
     this.random = new Random(seed);
@@ -211,18 +215,18 @@ export class FakeCluster {
     };
   }
 
-  /** Changes the tags or the status of a member. */
-  set(name: string, change: Pick<FakeMember, "tags" | "status">): void {
+  set(name: string, change: Partial<FakeMember>): void {
     Object.assign(this.members.get(name) as FakeMember, change);
   }
 
-  /** @param where `name` selects by name; no tags select the names that begin with "b" */
+  /** @param where `name` and `role` select; no tags select the names that begin with "b" */
   #list(where?: Readonly<Record<string, string>>): ViewMember[] {
     return [...this.members].flatMap(([name, member]) => {
       const { status = "alive", isDraining } = member;
       const tags = new Map(Object.entries(member.tags ?? {}));
       if (isDraining) tags.set("drain", "yes");
       const isSelected = where === undefined || !name.startsWith("b") &&
+          (where.role === undefined || where.role === tags.get("role")) &&
           new RegExp(`^${where.name ?? ".*"}$`, "s").test(name);
       const shown = { name, ip: "", status, tags } as unknown as Member;
       return isSelected ? [viewMember(shown, 0)] : [];
@@ -233,11 +237,12 @@ export class FakeCluster {
     request: RolloutRequest,
     { targets: of, broadcast: toAll }: Parameters<RolloutCluster["ask"]>[1],
   ): ReturnType<RolloutCluster["ask"]> {
+    this.requests.push(request);
     const acks = new Set<string>();
     const answers = new Map<string, RolloutAnswer>();
     const asked = toAll === "always" ? [...this.members.keys()] : of;
     for (const name of asked) {
-      const { stateMachine, status = "alive" } = this.members.get(
+      const { stateMachine, says, status = "alive" } = this.members.get(
         name,
       ) as FakeMember;
       if (status !== "alive" || this.random.chance(this.loss)) continue;
@@ -246,7 +251,9 @@ export class FakeCluster {
       const answer = request.do === "check"
         ? this.#checkPlugins(name, request)
         : this.#handle(name, stateMachine, request);
-      if (!this.random.chance(this.loss)) answers.set(name, answer);
+      const changes = says?.(request);
+      if (changes === null || this.random.chance(this.loss)) continue;
+      answers.set(name, { ...answer, ...changes });
     }
     const isComplete = of.every((name) => answers.has(name));
     await this.clock.pause(isComplete ? 5 : ANSWER_MS);
@@ -280,6 +287,7 @@ export class FakeCluster {
       member?.stop?.();
       this.#setDrain(name, false);
     }
+    if (task?.do === "kill") member?.stop?.();
     if (task?.do === "run") this.#deploy(name, stateMachine, task);
     if (task?.do === "recheck") this.#recheck(name, task.rollout);
     if (request.do === "run" || request.do === "recall") {

@@ -19,6 +19,9 @@ Deno.test("ProgressEvents has each result once, in groups that fit into a reques
   }
   const groups = progressEvents.drain();
   assert.deepEqual(groups.flat().map(({ node }) => node), nodes);
+  assert.ok(groups.length < 30, "results share requests");
+  const texts = groups.flat().filter(({ text }) => text !== undefined);
+  assert.equal(texts.length, 10, "the output of a success is not published");
   const outcome = outcomeOf(undefined, text);
   assert.ok(outcome.error?.isWellFormed());
   for (const results of groups) {
