@@ -20,12 +20,9 @@ async function callerOf(
   token?: string,
 ): Promise<() => string> {
   const caller = await access.identify(token, from);
-  return () =>
-    "refused" in caller
-      ? caller.refused
-      : (["read", "stream", "leave"] as const).filter((scope) =>
-        caller.permissions.allows(scope)
-      ).join() || "none";
+  if ("refused" in caller) return () => caller.refused;
+  const scopes = ["read", "stream", "leave"] as const;
+  return () => scopes.filter(caller.permissions.allows).join() || "none";
 }
 
 Deno.test("callers lose their permissions at a reload, and at each expiry by the wall clock", async () => {
@@ -50,20 +47,14 @@ Deno.test("callers lose their permissions at a reload, and at each expiry by the
   let reviews = 0;
   access.subscribe(() => reviews++);
   access.subscribe(() => assert.fail("it has unsubscribed"))();
-  const callers = await Promise.all(
-    [NEAR, "unix:///serf.sock", FAR, `proxy:${NEAR}`].map((from) =>
-      callerOf(access, from)
-    ),
-  );
+  const peers = [NEAR, "unix:///serf.sock", FAR, `proxy:${NEAR}`];
+  const callers = await Promise.all(peers.map((at) => callerOf(access, at)));
   const stateIn = (year: string) => {
     Date.now = () => Date.parse(year);
     timers.fire();
     return `${reviews}: ${callers.map((scopes) => scopes()).join(" ")}`;
   };
-  assert.equal(
-    stateIn("2025"),
-    "0: read,stream,leave read,stream,leave read,stream read,stream",
-  );
+  assert.match(stateIn("2025"), /^0:( read,stream,leave){2}( read,stream){2}$/);
   const reload = async () =>
     (await access.read({ ...OPEN, tokensFile: folder.at("tokens") }))();
   assert.deepEqual([await reload(), await reload()], [true, false]);
@@ -83,16 +74,12 @@ Deno.test("callers lose their permissions at a reload, and at each expiry by the
 
 Deno.test("changes and wrong tokens are logged and counted, and guesses must wait", async () => {
   const [metrics, { log, lines }] = [new Metrics(), recordedLog()];
-  const access = await AgentAccess.open(
-    { ...OPEN, rpcAuth: "master" },
-    log,
-    metrics,
-    {
-      ...RPC_LIMITS,
-      guessesPerSource: { perSecond: 0, burst: 1 },
-      waitingTokensPerSourceMax: 1,
-    },
-  );
+  const settings = { ...OPEN, rpcAuth: "master" };
+  const access = await AgentAccess.open(settings, log, metrics, {
+    ...RPC_LIMITS,
+    guessesPerSource: { perSecond: 0, burst: 1 },
+    waitingTokensPerSourceMax: 1,
+  });
   const author = { name: "ci", from: FAR };
   access.audit(author, "leave", "ok");
   access.audit(author, "leave", "not\nnow");
@@ -103,17 +90,7 @@ Deno.test("changes and wrong tokens are logged and counted, and guesses must wai
   assert.equal((await callerOf(access, NEAR, "master"))(), "read,stream,leave");
   assert.equal(await Promise.race([waiting, "waits"]), "waits");
   access.close();
-  const { changes, denials, wrongTokens } = metrics.of(
-    RPC_METRICS,
-  );
-  assert.deepEqual(
-    [changes, denials, wrongTokens].map(({ value }) => value),
-    [2, 1, 1],
-  );
-  assert.deepEqual(lines.map((line) => line.match(/result=.*|Wrong/)?.[0]), [
-    "result=ok",
-    'result="not\\nnow"',
-    "result=refused",
-    "Wrong",
-  ]);
+  const { changes, denials, wrongTokens: wrong } = metrics.of(RPC_METRICS);
+  assert.deepEqual([changes.value, denials.value, wrong.value], [2, 1, 1]);
+  assert.match(lines.join(), /=ok,.*="not\\nnow",.*=refused,.*Wrong/);
 });

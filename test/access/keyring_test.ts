@@ -227,31 +227,20 @@ Deno.test("keyringSaver() saves the rotation state, and leaves a locked file to 
   const { keyring } = await open({ keyringFile });
   const { log, lines } = recordedLog();
   let refusal: string | undefined = "it is locked";
-  const claim = () => Promise.resolve(refusal);
-  const { saveKeyring } = keyringSaver({ keyringFile }, keyring, log, {
-    claim,
-  });
+  const locks = { claim: () => Promise.resolve(refusal) };
+  const { saveKeyring } = keyringSaver({ keyringFile }, keyring, log, locks);
   assert.ok(saveKeyring);
   await saveKeyring([KEY], undefined);
   const ticks = setInterval(() => clock.pass(1_000), 1);
-  await assert.rejects(saveKeyring([other], undefined), /it is locked/).finally(
-    () => clearInterval(ticks),
-  );
+  const refused = assert.rejects(saveKeyring([other], undefined), /is locked/);
+  await refused.finally(() => clearInterval(ticks));
   assert.deepEqual(await readKeyringFile(keyringFile), [KEY]);
-  await Promise.all([
-    saveKeyring([other], undefined),
-    writeKeyringFile(keyringFile, [other]),
-  ]);
+  const waiting = saveKeyring([other], undefined);
+  await Promise.all([waiting, writeKeyringFile(keyringFile, [other])]);
 
   refusal = undefined;
-  const record = {
-    revision: 1,
-    to: "0".repeat(16),
-    from: [],
-    startedMs: 1,
-    keepOldMs: 2,
-    isDone: false,
-  };
+  const progress = { startedMs: 1, keepOldMs: 2, isDone: false };
+  const record = { revision: 1, to: "0".repeat(16), from: [], ...progress };
   await saveKeyring([other, KEY], record);
   await saveKeyring([KEY], undefined);
   assert.deepEqual(await readKeyRecord(keyringFile, assert.fail), record);

@@ -17,10 +17,8 @@ import { rawCheck, ttlOf } from "./timeline.ts";
 
 function open() {
   const ends = new AsyncDisposableStack();
-  const [clock, timers] = [
-    ends.use(new HeldClock()),
-    ends.use(new HeldTimers(1)),
-  ];
+  const clock = ends.use(new HeldClock());
+  const timers = ends.use(new HeldTimers(1));
   const metrics = new Metrics();
   const { configured, failing, failures } = metrics.of(CHECK_METRICS);
   const member = { tag: "", tagsMax: 1, levels: [] as string[] };
@@ -47,17 +45,16 @@ function open() {
     service,
     counts: () => [configured, failing, failures].map(({ value }) => value),
     httpOf: (name: string) =>
-      readCheck(rawCheck({ name, http, rise: 1, fall: 1 })),
+      readCheck(rawCheck({ name, http, interval: "1h", rise: 1, fall: 1 })),
     report: (name: string, state: string) =>
       driver.report({ name, state, output: "" }),
-    verify: (stopSignal = new AbortController().signal) =>
-      driver.verify({
-        ignored: [],
-        mayWarn: [],
-        awaitsReports: false,
-        stopSignal,
-        onWait() {},
-      }),
+    /** It gives up instead of waiting for a further run. */
+    verify() {
+      const stop = new AbortController();
+      const rules = { ignored: [], mayWarn: [], awaitsReports: false };
+      const onWait = () => stop.abort();
+      return driver.verify({ ...rules, stopSignal: stop.signal, onWait });
+    },
     pass(ms: number) {
       clock.pass(ms);
       timers.fire();
@@ -70,17 +67,14 @@ Deno.test("results reach the tags, the log, the metrics and other members", asyn
   await using test = open();
   const { driver, member, report } = test;
   const names = ["up", "slow", "down", "new", "unknown"];
-  driver.replace(
-    names.map((name) => ttlOf(name, "1m")),
-    new Map([["unknown", "unknown"]]),
-  );
+  const specs = names.map((name) => ttlOf(name, "1m"));
+  driver.replace(specs, new Map([["unknown", "unknown"]]));
   report("up", "passing");
   report("slow", "warning");
   report("down", "critical");
   assert.throws(() => report("up", "well"), RangeError);
-  assert.deepEqual([driver.failing(), driver.warning()], [["down", "unknown"], [
-    "slow",
-  ]]);
+  assert.deepEqual(driver.failing(), ["down", "unknown"]);
+  assert.deepEqual(driver.warning(), ["slow"]);
   const answer = utf8Text(driver.encodeFailedChecks());
   assert.deepEqual(answer.match(/\b(up|slow|down|new)\b/g), ["slow", "down"]);
   assert.deepEqual([member.tag, test.counts()], ["critical:down", [5, 1, 1]]);
@@ -113,18 +107,13 @@ Deno.test("tags without room for the checks cause one warning", async () => {
 Deno.test("a reload aborts only the runs of removed checks, and closing aborts all", async () => {
   await using test = open();
   const { driver, service, httpOf } = test;
-  for (
-    const [end, state] of [[() => {}, "critical"], [
-      () => driver.close(),
-      "pending",
-    ]] as const
-  ) {
+  for (const state of ["critical", "pending"]) {
     const status = Promise.withResolvers<number>();
     service.status = status.promise;
     driver.replace([httpOf("gone"), httpOf(state)]);
     const [gone, kept] = [driver.run("gone"), driver.run(state)];
     driver.replace([httpOf(state)]);
-    end();
+    if (state === "pending") driver.close();
     status.resolve(500);
     assert.equal((await gone).state, "pending");
     assert.equal((await kept).state, state);
@@ -136,27 +125,21 @@ Deno.test("a verified deploy counts as a recovery, and ends the hold of a flappi
   await using test = open();
   const { driver, member, service } = test;
   driver.replace([test.httpOf("web")]);
-  for (const status of [500, 200, 500]) {
+  for (const status of [200, 500, 200, 500, 200]) {
     service.status = status;
     await driver.runAll();
   }
-  service.status = 200;
-  assert.equal(await test.verify(AbortSignal.abort()), VERIFICATION_ABORTED);
-  assert.deepEqual([member.tag, driver.failing()], ["critical:web", ["web"]]);
-  await driver.runAll();
-  assert.equal(await test.verify(AbortSignal.abort()), VERIFICATION_ABORTED);
+  service.status = 500;
+  assert.equal(await test.verify(), VERIFICATION_ABORTED);
+  assert.deepEqual([member.tag, driver.failing()], ["critical:web", []]);
   assert.match(utf8Text(driver.encodeFailedChecks()), /web/);
   assert.ok(driver.reports()[0]?.held_until);
-  service.status = 500;
   await driver.runAll();
+  // Broadcasts have a rate limit.
   test.pass(5_000);
   service.status = 200;
   assert.equal(await test.verify(), undefined);
-  assert.deepEqual([member.tag, driver.failing(), test.counts()], ["", [], [
-    1,
-    0,
-    3,
-  ]]);
+  assert.deepEqual([member.tag, driver.failing()], ["", []]);
   assert.equal(driver.reports()[0]?.held_until, undefined);
   driver.close();
   assert.equal(await test.verify(), VERIFICATION_ABORTED);

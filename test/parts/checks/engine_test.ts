@@ -141,9 +141,8 @@ Deno.test("an application that never reports is critical after its time", () => 
 Deno.test("an application that was suspended with the agent may report again", () => {
   const time = new Timeline({});
   time.replace(ttlOf("jobs", "30s"));
-  time.report("jobs", "passing");
   time.sleepUntil(600);
-  assert.deepEqual(time.states, ["0 jobs passing"]);
+  assert.deepEqual(time.states, []);
   time.until(629);
   time.report("jobs", "passing");
   time.sleepUntil(1_200);

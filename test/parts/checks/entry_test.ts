@@ -1,7 +1,11 @@
 /** What an entry of `checks` may say, and how its errors are reported. */
 
 import assert from "node:assert/strict";
-import { CHECKS_MAX, readCheck } from "../../../lib/parts/checks/entry.ts";
+import {
+  CHECKS_MAX,
+  readCheck,
+  readChecks,
+} from "../../../lib/parts/checks/entry.ts";
 import { rawCheck, specOf } from "./timeline.ts";
 
 Deno.test("readCheck() fills in what operators expect", () => {
@@ -104,9 +108,10 @@ Deno.test("readCheck() says what is wrong, and what would be right", () => {
 });
 
 Deno.test("readCheck() compares a check with those before it", () => {
-  const web = specOf({ name: "web" });
   const again = rawCheck({ name: "web", tcp: "a:1" });
-  assert.throws(() => readCheck(again, [web]), /two checks have this name/);
+  const errors: Error[] = [];
+  assert.equal(readChecks([again, again], (e) => errors.push(e)).length, 1);
+  assert.match(errors.join(), /two checks have this name/);
   const many = Array.from({ length: CHECKS_MAX }, () => specOf({ name: "x" }));
   assert.throws(() => readCheck(again, many), /at most 64 checks/);
 });

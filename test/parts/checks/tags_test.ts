@@ -46,18 +46,12 @@ Deno.test("tagsOf() leaves out what has no room, the least important first", () 
   assert.deepEqual(within(30), { check: "critical:web+db+queue" });
   assert.deepEqual(within(23), { check: "critical:web+more" });
   assert.deepEqual(within(9), {});
-  const kept = (
-    ...failures: [string | undefined, "warning" | "critical"][]
-  ) => [
-    ...tagsOf(
-      failures.map(([service, level]) => ({ service, level, checks: ["x"] })),
-      ({ size }) => size === 1,
-    ).keys(),
-  ];
-  assert.deepEqual(kept([undefined, "warning"], ["a", "critical"]), [
-    "check.a",
-  ]);
-  assert.deepEqual(kept(["a", "critical"], [undefined, "critical"]), ["check"]);
+  const single = { service: "a", level: "critical", checks: ["x"] } as const;
+  for (const [level, kept] of [["warning", "check.a"], ["critical", "check"]]) {
+    const own = { ...single, service: undefined, level } as FailingChecks;
+    const tags = tagsOf([single, own], ({ size }) => size === 1);
+    assert.deepEqual([...tags.keys()], [kept]);
+  }
 });
 
 Deno.test("a member without results stays critical if the tags have no room for the mark", () => {

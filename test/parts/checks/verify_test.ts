@@ -105,10 +105,9 @@ Deno.test("verifyChecks() judges warnings, missing results and several checks", 
     return check;
   };
   // A run has the level that is the name of its check.
-  const [passing, warning] = [
-    checkOf("passing", "unknown"),
-    checkOf("warning", "passing"),
-  ];
+  const passing = checkOf("passing", "unknown");
+  const warning = checkOf("warning", "passing");
+  const reported = checkOf("job", "unknown", "passing");
   const recovering = checkOf("passing", "passing", "critical");
   const slow = checkOf("critical", "passing", undefined, "1m");
   const cases: [HealthCheck[], RegExp, Partial<Verification>?][] = [
@@ -122,28 +121,21 @@ Deno.test("verifyChecks() judges warnings, missing results and several checks", 
     [[recovering], /^ok after 0,/],
     [[recovering], /^ok after 20,/, { awaitsReports: true }],
     [[passing], /^ok after 0,/, { awaitsReports: true }],
-    [[checkOf("job", "unknown", "passing")], /^ok after 0,/, {
-      awaitsReports: true,
-    }],
+    [[reported], /^ok after 0,/, { awaitsReports: true }],
   ];
+  const rules = { ignored: [], mayWarn: [], awaitsReports: false };
+  const stopSignal = new AbortController().signal;
   for (const [checks, expected, options] of cases) {
     let [nowMs, waits, runs] = [0, 0, 0];
-    const failure = await verifyChecks(
-      checks,
-      (
-        { spec },
-      ) => (runs++,
-        Promise.resolve({ level: spec.name as HealthLevel, output: "" })),
-      {
-        ignored: [],
-        mayWarn: [],
-        awaitsReports: false,
-        stopSignal: new AbortController().signal,
-        onWait: () => waits++,
-        ...options,
-      },
-      { now: () => nowMs, pause: (ms) => Promise.resolve((nowMs += ms) > 0) },
-    );
+    const run = ({ spec }: HealthCheck) => {
+      runs++;
+      return Promise.resolve({ level: spec.name as HealthLevel, output: "" });
+    };
+    const all = { ...rules, stopSignal, onWait: () => waits++, ...options };
+    const failure = await verifyChecks(checks, run, all, {
+      now: () => nowMs,
+      pause: (ms) => Promise.resolve((nowMs += ms) > 0),
+    });
     assert.match(`${failure ?? "ok"} after ${waits}, ${runs} runs`, expected);
   }
 });

@@ -10,10 +10,7 @@ Deno.test("checkWarnings() finds valid checks that will not work", async () => {
     [{ http, text: "ok" }, /^$/],
     [{ http, text: "" }, /empty "text"/],
     [{ http, tls_ca_file: folder.at("none") }, /none: no such file/],
-    [
-      { http, tls_ca_file: folder.at("empty.pem") },
-      /pem is empty/,
-    ],
+    [{ http, tls_ca_file: folder.at("empty.pem") }, /pem is empty/],
     [{ exec: "/no/program -v" }, /cannot pass: \/no\/program /],
     [{ exec: ["/no/such program"] }, /cannot pass: \/no\/such program /],
     [{ ttl: "1m", service: "admin" }, /no tag 'port.admin'/],

@@ -7,29 +7,18 @@ Deno.test("the offers name the missing scopes, and only those who may act cause 
   const target = new FakeTarget({ memberList: [member("n1"), member("n2")] });
   await using port = await servePort(target);
   using client = new HttpClient({ address: port.url });
-  for (
-    const [name, scopes, localScopes, path, expected] of [
-      ["-", "read", "force-leave", "n1/actions", "tags:drain, local only"],
-      ["-", "read", "read", "n2/actions?all=true", "query:serf-drain"],
-      ["ci", "read query:serf-drain", "force-leave", "n2/actions", ""],
-      [
-        "-",
-        "read query:serf-drain force-leave",
-        "force-leave",
-        "n2/actions?all=true",
-        "asked",
-      ],
-    ] as const
-  ) {
+  const [drain, all] = ["query:serf-drain", "n2/actions?all=true"];
+  const cases = [
+    ["-", "read", "force-leave", "n1/actions", "tags:drain, local only"],
+    ["-", "read", "read", all, drain],
+    ["ci", `read ${drain}`, "force-leave", "n2/actions", ""],
+    ["-", `read ${drain} force-leave`, "force-leave", all, "asked"],
+  ] as const;
+  for (const [name, scopes, localScopes, path, expected] of cases) {
     target.access.identify = (_, from) => {
       const allowed = (from.endsWith(":0") ? localScopes : scopes).split(" ");
-      const allows = (scope: string) => allowed.includes(scope);
-      return Promise.resolve({
-        name,
-        from,
-        isLocal: false,
-        permissions: { allows },
-      });
+      const permissions = { allows: (one: string) => allowed.includes(one) };
+      return Promise.resolve({ name, from, isLocal: false, permissions });
     };
     const { actions, local_only } = await client.request<
       { actions: { missing_rights: string[] }[]; local_only: boolean }
@@ -56,10 +45,8 @@ Deno.test("each action does what its name says", async () => {
   await using port = await servePort(target);
   using client = new HttpClient({ address: port.url });
   const tagsAfter = async (name: string, action: string, reason?: string) => {
-    await client.request("POST", `/v1/members/${name}/actions`, {
-      action,
-      reason,
-    });
+    const body = { action, reason };
+    await client.request("POST", `/v1/members/${name}/actions`, body);
     return target.memberList.map(({ tags }) => [...tags.values()].join());
   };
   await assert.rejects(tagsAfter("n1", "undo", "why"), { status: 400 });

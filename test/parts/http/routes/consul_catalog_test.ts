@@ -56,17 +56,16 @@ Deno.test("the index of a service changes only with the service", () => {
 Deno.test("an equal list changes no index, and a swap of members does", () => {
   const catalog = new ConsulCatalog(START);
   const indexesAfter = (...names: string[]) => {
-    catalog.update(
-      names.map((name) =>
-        viewMember(name, name === "x" ? {} : { role: "web" })
-      ),
-    );
+    const tagsOf = (name: string) => name === "x" ? {} : { role: "web" };
+    catalog.update(names.map((name) => viewMember(name, tagsOf(name))));
     return [catalog.nodes.index - START, catalog.service("web").index - START];
   };
   assert.deepEqual(indexesAfter("a", "b"), [1, 1]);
   assert.deepEqual(indexesAfter("a", "b"), [1, 1]);
   assert.deepEqual(indexesAfter("a", "c"), [2, 2]);
   assert.deepEqual(indexesAfter("a", "c", "x"), [3, 2]);
+  assert.deepEqual(indexesAfter("a", "x"), [4, 4]);
+  assert.equal(catalog.indexOf(viewMember("x")), START + 3);
 });
 
 Deno.test("no index goes back, and each change of an answer raises its own", () => {

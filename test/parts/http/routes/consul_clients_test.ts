@@ -30,6 +30,8 @@ GET /v1/health/service/web?index=INDEX&passing=1&stale=&wait=60000ms         | w
 GET /v1/health/service/web?near=_agent&passing=1&stale=&wait=60000ms         |            | web1=passing
 GET /v1/health/service/web?ns=default&partition=default&passing=1&stale=     |            | web1=passing
 GET /v1/catalog/nodes?near=db1&stale=&wait=60000ms                           |            | db1 web2 web1
+GET /v1/catalog/nodes?near=web1&stale=&wait=60000ms                          |            | web1 web2 db1
+GET /v1/catalog/nodes?near=_agent&stale=&wait=60000ms                        |            | db1 web2 web1
 GET /v1/catalog/node/web1?stale=&wait=60000ms                                |            | web1: web
 GET /v1/catalog/node/web9?stale=&wait=60000ms                                |            | null
 GET /v1/catalog/datacenters                                                  |            | dc1

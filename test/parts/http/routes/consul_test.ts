@@ -92,14 +92,9 @@ Deno.test("checks that a member makes itself have their state and output", async
     `login critical admin: ${unknown}`,
     `power critical : ${unknown}`,
   ]);
-  const critical: { ServiceTags: [] }[] =
-    (await ask("health/state/critical")).body;
-  assert.deepEqual(critical.map(({ ServiceTags }) => ServiceTags.length), [
-    1,
-    1,
-    0,
-    0,
-  ]);
+  const critical = (await ask("health/state/critical")).body;
+  const tags = critical.map((each: { ServiceTags: [] }) => each.ServiceTags);
+  assert.deepEqual(tags, [["port=80"], ["port=80"], [], []]);
   assert.deepEqual(asked, [["n1", "n2", "n3"], ["n4"]], "once for each state");
   const passing = await ask("health/service/web?passing");
   assert.deepEqual(nodesOf(passing.body), ["n1", "n3"]);
@@ -128,7 +123,7 @@ Deno.test("a member that should get no traffic has a critical check in each list
     viewMember("portless", { role: "web" }),
     // It flaps, but keeps its traffic as the last server of its role.
     { ...db, actualState: { ...viewMember("retained"), lastFailure: db } },
-    { ...viewMember("unreachable", { ...web, check }), isUnreachable: true },
+    { ...viewMember("silent", { ...web, check }), isUnreachable: true },
     viewMember("well", web),
   ], { answers: { failedChecks } });
   const { ask } = test;
@@ -146,11 +141,7 @@ Deno.test("a member that should get no traffic has a critical check in each list
     "leaving _node_maintenance",
     "portless _service_maintenance:web",
     "retained http",
-    ...[
-      "unreachable serfHealth",
-      "unreachable service:web",
-      "unreachable http",
-    ],
+    ...["silent serfHealth", "silent service:web", "silent http"],
   ]);
   assert.deepEqual(asked, ["retained"], "the others cannot answer");
   assert.deepEqual((await ask("catalog/node/node")).body.Services, {});

@@ -123,13 +123,8 @@ Deno.test("a reader that was away for too long is told of the gap", async () => 
   assert.equal(port.metrics.lostEvents.value, 5);
   const [only, event] = await take(port, "/v1/events?types=user", 2, first?.id);
   assert.deepEqual([only?.event, event?.event], ["gap", "user"]);
-  const both = await take(
-    port,
-    "/v1/events?types=user,member-join",
-    2,
-    first?.id,
-  );
-  assert.equal(both[1]?.event, "snapshot");
+  const both = "/v1/events?types=user,member-join";
+  assert.equal((await take(port, both, 2, first?.id))[1]?.event, "snapshot");
 });
 
 Deno.test("HttpClient.events() continues after a restart of the agent", async () => {

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import type { App } from "../../../../lib/parts/http/app.ts";
 import {
+  addHealth,
   delayCheck,
   type ReadinessCheck,
   readyChecks,
@@ -75,14 +77,23 @@ Deno.test("/healthz fails when the work of the node is late", async () => {
   }
 });
 
+Deno.test("/healthz fails while the process stalls, and recovers", async () => {
+  using clock = new HeldClock();
+  const handlers: (() => Promise<{ status: number }>)[] = [];
+  const add = (...args: never[]) => handlers.push(args[3] as never);
+  addHealth({ add, agent: new FakeTarget() } as unknown as App);
+  for (const [stallMs, status] of [[1_000, 503], [0, 200]] as const) {
+    const answer = handlers[0]?.();
+    clock.pass(stallMs);
+    assert.equal((await answer)?.status, status);
+  }
+});
+
 Deno.test("/readyz says what is missing", async () => {
   const self = viewMember("n1", { drain: "yes" });
   const views = new FakeViews([self]);
-  const memberList = [
-    viewMember("n2"),
-    viewMember("n3", {}, { status: "failed" }),
-    self,
-  ];
+  const failed = viewMember("n3", {}, { status: "failed" });
+  const memberList = [viewMember("n2"), failed, self];
   const target = new FakeTarget({ views, memberList, suspectCount: 1 });
   await using port = await servePort(target);
   const answer = await fetch(`${port.url}/readyz`);
