@@ -1,35 +1,232 @@
-/** The operator of `serf keys -rotate` with members that answer anything. */
+/** The client side of `serf keys`, with members that answer anything. */
 
 import assert from "node:assert/strict";
+import type { RpcClient } from "../../../../lib/api/rpc_client.ts";
+import { KeyError } from "../../../../lib/net/key_error.ts";
+import { surveyStages } from "../../../../lib/parts/keys/client/encryption.ts";
 import {
-  type KeyClient,
-  KeyRotator,
-} from "../../../../lib/parts/keys/client/keys.ts";
+  type KeyTask,
+  planChange,
+} from "../../../../lib/parts/keys/client/key_change.ts";
+import { KeyRotator } from "../../../../lib/parts/keys/client/keys.ts";
+import { fingerprintOf } from "../../../../lib/parts/keys/fingerprint.ts";
 import { NO_KEY_REPORT } from "../../../../lib/serf/query/key_manager.ts";
+import type {
+  KeyCapabilities,
+  RotationRecord,
+} from "../../../../lib/serf/query/key_record.ts";
 
-const KEY = new Uint8Array(16).fill(1).toBase64();
+const keyOf = (byte: number) => new Uint8Array(16).fill(byte).toBase64();
+const idOf = (key: string) => fingerprintOf(Uint8Array.fromBase64(key));
+const [A, B, C] = [keyOf(1), keyOf(2), keyOf(3)];
+const OURS = { savesKeys: true, file: { has: [], trouble: "" } };
+const TO_B: RotationRecord = {
+  revision: 4,
+  to: idOf(B),
+  from: [idOf(A)],
+  startedMs: 0,
+  keepOldMs: 60_000,
+  isDone: false,
+};
 
-Deno.test("survey() names a member whose keys cannot be read", async () => {
-  const members = ["good", "odd"].map((name) => ({
-    name,
-    addr: new Uint8Array(4),
-    port: 1,
-    tags: new Map(),
-    status: "alive",
-  }));
+interface Member {
+  /** Without keys, it answers with an error. */
+  keys?: string[];
+  status?: string;
+  /** HashiCorp's agents have none. */
+  habits?: Partial<KeyCapabilities>;
+  /** Its error after each change, which it makes nevertheless. */
+  error?: string;
+  /** How many of its next lists of keys, and of its next habits, get lost. */
+  lost?: { keys: number; habits: number };
+}
+
+function clusterOf(members: Record<string, Member>) {
+  const all = Object.entries(members);
+  const clock = { nowMs: 0, requests: [] as string[] };
+  const answers = <T>(of: (member: Member) => T | undefined | false) =>
+    new Map(all.flatMap(([name, member]) => {
+      const answer = member.status === undefined && of(member);
+      return answer ? [[name, answer] as const] : [];
+    }));
+  const change =
+    (kind: string, apply: (others: string[], key: string) => string[]) =>
+    (key: string) => {
+      clock.requests.push(`${kind} at ${clock.nowMs}`);
+      for (const [, each] of all) {
+        if (kind === "install" && each.keys?.includes(key)) continue;
+        each.keys &&= apply(each.keys.filter((other) => other !== key), key);
+      }
+      const messages = answers(({ error }) => error);
+      if (messages.size === 0) return;
+      throw new KeyError("failed", { ...NO_KEY_REPORT, messages });
+    };
   const client = {
-    members: () => Promise.resolve(members),
-    keyRings: () =>
-      Promise.resolve({
-        ...NO_KEY_REPORT,
-        rings: new Map([["good", [KEY]], ["odd", ["!"]]]),
+    members: () =>
+      all.map(([name, { status = "alive" }]) => ({ name, status })),
+    keyRings: () => ({
+      rings: answers(({ keys, lost }) => !(lost && lost.keys-- > 0) && keys),
+      messages: answers(({ keys }) => !keys && "Keyring is empty"),
+    }),
+    keyHabits: (record: string) =>
+      answers(({ habits, lost }) => {
+        if (lost && lost.habits-- > 0) return false;
+        if (habits && record) {
+          Object.assign(habits, { record: JSON.parse(record) });
+        }
+        return habits ? JSON.stringify(habits) : "unknown query";
       }),
-    keyHabits: () => Promise.resolve(new Map()),
-  } as unknown as KeyClient;
-  const { keyrings, unknown } = await new KeyRotator(client).survey();
-  assert.deepEqual([...keyrings.keys()], ["good"]);
-  assert.deepEqual([...unknown], [[
-    "odd",
-    "it has reported keys that are not base64",
-  ]]);
+    installKey: change("install", (others, key) => [...others, key]),
+    useKey: change("use", (others, key) => [key, ...others]),
+    removeKey: change("remove", (others) => others),
+    query: () => [],
+  } as unknown as RpcClient;
+  const rotator = new KeyRotator(client, {
+    nowMs: () => clock.nowMs,
+    pause: (ms) => Promise.resolve((clock.nowMs += ms) > 0),
+  });
+  const rotate = async () => {
+    const steps: string[] = [];
+    rotator.learn(B);
+    const { stuck } = await rotator.run(TO_B, ({ kind }) => steps.push(kind));
+    return [steps.join(), ...stuck ? [stuck.step, ...stuck.why] : []];
+  };
+  const plan = async (task: KeyTask) =>
+    await planChange(rotator, task, await rotator.survey());
+  return { client, rotator, clock, rotate, plan };
+}
+
+Deno.test("survey() asks again for lost answers, and says why keys or files are unknown", async () => {
+  const lost = { keys: 4, habits: 0 };
+  const { rotator } = clusterOf({
+    good: { keys: [A], habits: { ...OURS, record: TO_B }, lost },
+    stale: {
+      keys: [A, B],
+      habits: {
+        file: { has: [1], trouble: "full" },
+        record: { ...TO_B, revision: 3 },
+      },
+    },
+    odd: { keys: ["!"] },
+    plain: {},
+    gone: { status: "failed" },
+  });
+  const survey = await rotator.survey();
+  assert.deepEqual([...survey.keyrings.keys()], ["good", "stale"]);
+  assert.match([...survey.unknown].join(), /^odd,.*base64,plain,.*empty$/);
+  assert.deepEqual([...survey.files], [
+    ["stale", { keyring: [idOf(B)], why: "full" }],
+  ]);
+  assert.deepEqual([survey.record, survey.failed], [TO_B, ["gone"]]);
+  lost.habits = 4;
+  assert.deepEqual(await rotator.survey(), survey);
+  lost.habits = 5;
+  assert.equal((await rotator.survey()).files.get("good")?.why, "no answer");
+  lost.keys = 5;
+  assert.equal((await rotator.survey()).unknown.get("good"), "no answer");
+});
+
+Deno.test("run() removes the old key after both waits, and records the end", async () => {
+  const ours = { keys: [A], habits: { ...OURS, record: undefined } };
+  const { rotator, clock, rotate } = clusterOf({
+    ours,
+    theirs: { keys: [A] },
+    gone: { status: "failed" },
+  });
+  assert.deepEqual(await rotate(), ["install,use,settle,keep,remove,done"]);
+  assert.deepEqual(clock.requests, [
+    "install at 0",
+    "use at 0",
+    "remove at 61000",
+  ]);
+  assert.deepEqual(ours.keys, [B]);
+  assert.deepEqual(ours.habits.record, { ...TO_B, revision: 5, isDone: true });
+  assert.equal(await rotator.publishRecord(TO_B), true);
+  assert.equal(await clusterOf({ a: {} }).rotator.publishRecord(TO_B), false);
+});
+
+Deno.test("run() gives up at a member that cannot follow, and says why", async () => {
+  const error = "Failed to write keyring file: full";
+  const habits = { file: { has: [0], trouble: "full" } };
+  for (
+    const [b, end] of [
+      [{ keys: [A, B], error }, ["install", "install", ["b", error]]],
+      [{ keys: [A], habits }, ["install", "install", ["b", "full"]]],
+      [{}, ["", "ask", ["b", "Keyring is empty"]]],
+    ] satisfies [Member, unknown][]
+  ) {
+    const a = { keys: [A], habits: { ...OURS } };
+    const { rotate, clock } = clusterOf({ a, b });
+    assert.deepEqual(await rotate(), end);
+    assert.deepEqual([a.keys[0], clock.nowMs], [A, 7_000]);
+  }
+});
+
+Deno.test("planChange() begins, resumes and undoes a rotation", async () => {
+  const waits = { keepOldMs: 1 };
+  const plan = (
+    kind: KeyTask["kind"],
+    record?: RotationRecord,
+    keys = [A, B],
+    key?: string,
+  ) =>
+    clusterOf({
+      a: { keys: [B, A], habits: { ...OURS, record } },
+      b: { keys },
+      c: { keys },
+    }).plan(
+      kind === "new"
+        ? { kind, key, waits }
+        : { kind, waits: key ? waits : undefined },
+    );
+  const changed = { ...TO_B, ...waits, revision: 5 };
+  const done = { ...TO_B, isDone: true };
+  const [a, b, c] = [A, B, C].map(idOf);
+  assert.deepEqual(await plan("resume", TO_B), TO_B);
+  assert.deepEqual(await plan("resume", TO_B, [A], "with waits"), changed);
+  assert.deepEqual(await plan("abort", TO_B), {
+    ...TO_B,
+    revision: 5,
+    to: a,
+    from: [b],
+  });
+  await assert.rejects(plan("resume", done), /no key rotation/);
+  await assert.rejects(plan("new", TO_B), /under way/);
+  // The most used key comes first, because `-abort` returns to it.
+  const next = { ...await plan("new", done, [A, C], C), startedMs: 0 };
+  assert.deepEqual(next, { ...changed, to: c, from: [a, b] });
+  assert.deepEqual((await plan("new", TO_B, [B, A])).from, [b, a]);
+  const many = Array.from({ length: 16 }, (_, i) => keyOf(i + 1));
+  assert.equal((await plan("new", undefined, many)).revision, 1);
+  await assert.rejects(plan("new", done, [...many, keyOf(0)]), /17 keys/);
+
+  const habits = { record: TO_B };
+  const early = clusterOf({ a: { keys: [A], habits } });
+  await assert.rejects(early.plan({ kind: "resume", waits }), /no member has/);
+  assert.deepEqual(habits.record, { ...done, revision: 5 });
+  await assert.rejects(
+    early.plan({ kind: "new", key: undefined, waits }),
+    /restart: a\./,
+  );
+  assert.equal((await early.plan({ kind: "new", key: C, waits })).to, c);
+});
+
+Deno.test("surveyStages() infers the stages of members that do not tell them", async () => {
+  const { client } = clusterOf({
+    a: { keys: [A] },
+    b: {},
+    c: { keys: [A], habits: { acceptsPlaintext: true } },
+    d: { habits: { acceptsPlaintext: false } },
+    e: { habits: { acceptsPlaintext: true, takesSteps: true } },
+  });
+  const rows = [...(await surveyStages(client)).members.values()].map((
+    { stage, key, problem, remedy },
+  ) => [stage, key, problem ?? remedy?.match(/HashiCorp|earlier/)?.[0]]);
+  assert.deepEqual(rows, [
+    ["encrypted", idOf(A), "HashiCorp"],
+    ["plain", "", "HashiCorp"],
+    ["prepared", idOf(A), "earlier"],
+    ["encrypted", "", "earlier"],
+    ["plain", "", "no answer"],
+  ]);
 });
