@@ -61,8 +61,8 @@ testVirtual(
     giveKey(b, 1);
     await c.stop("SIGKILL");
     await cluster.until("c fails", () => a.log.includes("EventMemberFailed"));
-    const encrypt = async () => {
-      const { code, stdout } = await a.serf(...ENCRYPT);
+    const encrypt = async (...flags: string[]) => {
+      const { code, stdout } = await a.serf(...ENCRYPT, ...flags);
       const { members, to_do = {} } = JSON.parse(stdout);
       const stages = members.map((each: Settings) =>
         `${each.stage} ${each.leftovers}`.trim()
@@ -86,7 +86,7 @@ testVirtual(
     const done = [0, ["encrypted", "encrypted encrypt_verify_incoming"], []];
     assert.deepEqual(await encrypt(), done);
     await b.serf("reload");
-    assert.deepEqual(await encrypt(), done);
+    assert.deepEqual(await encrypt("-dry-run"), done);
 
     // The key is now used as if the agents had started with it.
     giveKey(c, 1);

@@ -1,13 +1,14 @@
-/** Large payloads and configs between agents, with real sockets, files and scripts. */
+/** Large payloads and configs between agents: with real sockets and scripts, and in virtual time. */
 
 import assert from "node:assert/strict";
 import { command as configCommand } from "../../../cmd/config.ts";
 import { command as eventCommand } from "../../../cmd/event.ts";
-import type { PushedFileKeeper } from "../../../lib/parts/pushed_files/pushed_files.ts";
 import { Random } from "../../../lib/kit/random.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { until } from "../../tools/until.ts";
-import { Cluster, hasContent, hasStatus, run } from "./bodies_cluster.ts";
+import { Cluster, hasContent, run } from "./bodies_cluster.ts";
+import { BODIES, CARRIER, FILE, Fleet, USER } from "./fleet.ts";
+import { testVirtual } from "../../tools/virtual/cluster.ts";
 import { TestAgent } from "../../agent/test_agent.ts";
 
 const KEY = "HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8=";
@@ -41,21 +42,97 @@ Deno.test("serf event -file brings a file to the scripts of all members", async 
   }
 });
 
-Deno.test("a push that no other member takes fails, and the next one does not", async () => {
-  await using cluster = await Cluster.start(["a", "b"]);
-  const file = `${cluster.folder}/app.conf`;
-  await Deno.writeTextFile(file, "one\n");
-  const push = () => run(cluster.at(0), configCommand, ["push"], "app", file);
-  const keeper = cluster.at(0).agent.exchange?.pushedFiles as PushedFileKeeper;
-  // As if the clock of the first agent was two days ahead.
-  keeper.pushTime = () => Date.now() + 2 * 86_400_000;
-  const refused = await push();
-  assert.equal(refused.code, 1);
-  assert.match(refused.stdout, /No other member takes it. Is the clock of the/);
-  Reflect.deleteProperty(keeper, "pushTime");
-  assert.equal((await push()).code, 0);
-  await hasStatus(cluster.at(1), 0, /^ {2}a {2}has it\n {2}b {2}has it$/m);
-});
+testVirtual(
+  "a push that no other member takes fails, and the next one does not",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "b");
+    await fleet.push("one\n");
+    fleet.first.machine.clockErrorMs = 2 * 86_400_000;
+    const refused = await fleet.push("two\n");
+    assert.equal(refused.code, 1);
+    assert.match(refused.stdout, /No other member takes it. Is the clock/);
+    await cluster.until("a goes back", () => fleet.fileOf("a") === "one\n");
+    fleet.first.machine.clockErrorMs = 0;
+    assert.equal((await fleet.push("three\n")).code, 0);
+    assert.equal(fleet.loads("b"), "one\nthree\n");
+    // A new member does not ask the same member again and again.
+    cluster.system.network.cut([fleet.first.machine.ip], [7947]);
+    await cluster.start(["c"], USER);
+    await cluster.until("c has it", () => fleet.fileOf("c") === "three\n");
+  },
+);
+
+testVirtual(
+  "a handler runs only with the file, which only live members copy",
+  async (cluster) => {
+    const runs: string[] = [];
+    cluster.install("note", ({ input }, { name }) => {
+      runs.push(name + input);
+      return 0;
+    });
+    const settings = { ...CARRIER, event_handlers: ["user=note"] };
+    const [a, b, c] = await cluster.start(["a", "b", "c"], settings);
+    const send = async (text: string, copies: RegExp) => {
+      a.disk.writeText(FILE, text);
+      const { stdout } = await a.serf("event", `-file=${FILE}`, text);
+      assert.match(stdout, copies);
+      await cluster.spread();
+      return runs.splice(0).sort();
+    };
+    assert.deepEqual(await send("1", /2 other/), ["a1", "b1", "c1"]);
+    assert.doesNotMatch(b.log, /Lost event/);
+    // The copy of b is damaged, and c cannot store one.
+    for (const { name } of b.disk.list(BODIES)) {
+      b.disk.writeText(`${BODIES}/${name}`, "x");
+    }
+    assert.deepEqual(await send("1", /2 other/), ["a1", "c1"]);
+    c.disk.fullDirectory = BODIES;
+    assert.deepEqual(await send("2", /One other/), ["a2", "b2"]);
+    assert.match(b.log, /Lost event "1"/);
+    assert.match(c.log, /Cannot store body .*no space[^]*Lost event "2"/);
+    const push = await a.serf("config", "push", "app", FILE);
+    assert.match(push.stdout, / c .*no space/);
+    assert.deepEqual(runs.splice(0).sort(), ["a2", "b2"]);
+    // A member sends more files than it may send at a time.
+    for (const text of "abcdefghijkl") await send(text, /One other/);
+    // A connection to a member that has left would time out.
+    await c.stop("SIGINT");
+    cluster.system.network.cut([c.machine.ip]);
+    const startMs = cluster.nowMs;
+    assert.deepEqual(await send("3", /One other/), ["a3", "b3"]);
+    assert.ok(cluster.nowMs - startMs < 3_000);
+  },
+);
+
+testVirtual(
+  "an agent refuses a push that would get lost or evict a config",
+  async (cluster) => {
+    const [a] = await cluster.start(["a"], { ...CARRIER, bodies_port: 9_000 });
+    const push = async (...args: string[]) =>
+      (await a.serf("config", "push", ...args, FILE)).stdout;
+    assert.equal((await a.tags()).bodies, "9000");
+    a.disk.writeText(FILE, "one");
+    assert.match(await push("a/b"), /The name of a config/);
+    const table = Array.from(
+      { length: 64 },
+      (_, i) => ({ name: `c${i}`, sha256: "0".repeat(64), size: 1, at: i + 1 }),
+    );
+    a.disk.writeText(`${BODIES}/configs.json`, JSON.stringify(table));
+    await a.restart();
+    assert.match(await push("app"), /add -displace=c0/);
+    assert.match(await push("-displace=c0", "app"), /^Config 'app' pushed/);
+    const shown = await a.serf("config", "show", "c1");
+    assert.match(shown.stdout, /No member has/);
+    await a.restart({ retry_join: ["10.0.0.9"] });
+    assert.match(await push("app"), /Nothing was pushed/);
+    for (const setting of [{ bodies_dir: "/b" }, { bodies_port: 9_001 }]) {
+      await assert.rejects(a.reload(setting), /restart/);
+      await a.restart();
+    }
+    await assert.rejects(a.restart({ bodies_port: 7_946 }));
+    assert.match(a.log, /address already in use/);
+  },
+);
 
 Deno.test("an agent without bodies_dir says so", async () => {
   await using agent = await TestAgent.start("a");

@@ -148,6 +148,7 @@ for (const key of [undefined, 7]) {
     client.peers.set("good", holder.at);
     assert.ok(await fetching);
     assert.deepEqual(await client.store.read(SHA256), BODY);
+    if (key === undefined) assert.match(client.warnings[0] ?? "", /from bad$/);
   });
 }
 
@@ -177,9 +178,14 @@ Deno.test("a broken transfer continues where it ended", async () => {
     return bytes;
   });
   client.peers.set("holder", proxy.at);
+  // All callers share one search, and a stored file needs none.
+  const found = await Promise.all([client.fetch(), client.fetch()]);
+  assert.deepEqual(found, [true, true]);
   assert.ok(await client.fetch());
   assert.deepEqual(await client.store.read(SHA256), BODY);
-  assert.equal(connections, 2);
+  assert.deepEqual([connections, client.counts.fetched.value], [2, 1]);
+  await until("the end", () => !holder.port.isSending(SHA256));
+  assert.ok(holder.counts.sent.value > 0);
   // Parts that were cut are sent again, and each part has a head.
   assert.ok(sent < BODY.length + 2 * 65_536 + 1_000, `${sent} bytes`);
 });
@@ -196,6 +202,11 @@ Deno.test("a body that no member can have is given up, with one warning a second
   const seconds = Math.floor((performance.now() - startMs) / 1_000);
   const { length } = client.warnings;
   assert.ok(length >= 1 && length <= 1 + seconds, `${length} warnings`);
+  // Only a caller that can wait longer than an invited one searches again.
+  const fetch = (isInvited: boolean) =>
+    client.fetcher.fetch({ ...wanted, sha256: SHA256, isInvited });
+  await Promise.all([true, true, false, false].map(fetch));
+  assert.equal(client.counts.wrong.value, digests.length + 2);
 });
 
 Deno.test("a member without the keys gets nothing", async () => {
@@ -204,6 +215,8 @@ Deno.test("a member without the keys gets nothing", async () => {
   await holder.put(BODY);
   unknownPeer.peers.set("holder", holder.at);
   assert.equal(await unknownPeer.fetch(), false);
+  assert.deepEqual([...Deno.readDirSync(unknownPeer.folder)], []);
+  assert.equal(unknownPeer.counts.fetched.value, 0);
   assert.ok(holder.counts.refused.value > 0);
   assert.equal(holder.counts.sent.value, 0);
   assert.match(
@@ -217,7 +230,14 @@ Deno.test("a source has a number of connections, and no more", async () => {
   const { host: hostname, port } = holder.at;
   using open = new DisposableStack();
   const connect = async () => open.use(await Deno.connect({ hostname, port }));
-  for (let i = 0; i < PEERS_PER_SOURCE_MAX; i++) await connect();
+  // A connection that has ended counts neither as open nor as refused.
+  const early = await connect();
+  await early.closeWrite();
+  assert.equal(await early.read(new Uint8Array(1)), null);
+  for (let i = 1; i < PEERS_PER_SOURCE_MAX; i++) await connect();
+  const last = await connect();
+  await last.write(Uint8Array.of(0, 0, 0, 53, 2, ...new Uint8Array(52)));
+  assert.ok(await last.read(new Uint8Array(99)), "it gets the table");
   const refused = await connect();
   assert.equal(await refused.read(new Uint8Array(1)).catch(() => null), null);
   assert.equal(holder.counts.refused.value, 1);

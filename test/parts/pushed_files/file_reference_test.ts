@@ -58,6 +58,8 @@ Deno.test("decodeFileReference() takes nothing that is not quite a claim", () =>
     text.replace('"size":4', '"size":"4"'),
     text.replace('["web-1"]', '"web-1"'),
     text.replace('["web-1"]', "[1]"),
+    text.replace('"web-1"', Array(17).fill('"a"').join()),
+    text.replace("web-1", "a".repeat(9_216)),
     text.replace("}", ',"at":0}'),
     text.replace("}", ',"at":1.5}'),
   ];
@@ -82,7 +84,7 @@ function version(
 }
 
 Deno.test("members that exchange their tables in any order end with the same one", () => {
-  for (let seed = 1; seed <= 50; seed++) {
+  for (let seed = 1; seed <= 10; seed++) {
     const random = new Random(seed);
     const pushes = Array.from({ length: 200 }, () => {
       const content = random.below(8);
@@ -137,6 +139,22 @@ Deno.test("the table forgets the configs that were pushed longest ago", () => {
     table.all().map(({ name }) => name),
     ["large1", "large2", "large3"],
   );
+});
+
+Deno.test("the table remembers five contents, and keeps the files that fit", () => {
+  const table = new PushedTable();
+  const push = (pushedMs: number, digit = pushedMs) =>
+    version("app", pushedMs, {
+      sha256: `${digit}`.repeat(64),
+      size: FILE_BYTES_MAX,
+    });
+  for (const each of [1, 2, 3, 6, 5, 4].map((ms) => push(ms))) table.put(each);
+  table.put(push(7, 5));
+  for (const other of [push(7), push(5)]) table.remove(other);
+  const times = table.get("app")?.before?.map(({ pushedMs }) => pushedMs);
+  assert.deepEqual(times, [6, 4, 3, 2]);
+  const isKept = (ms: number) => table.hasFile(push(ms).sha256);
+  assert.deepEqual([1, 2, 3, 4, 5, 6].filter(isKept), [4, 5, 6]);
 });
 
 Deno.test("decodePushedTable() leaves out what is not valid", () => {

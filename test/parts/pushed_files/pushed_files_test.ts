@@ -164,6 +164,35 @@ Deno.test("a version is in use when all plug-ins say so, and refused when one do
   assert.equal(state(), "used");
 });
 
+Deno.test("a staged version ends with a later push or a rollback, and its file stays", async () => {
+  const { keeper, there } = bench();
+  const [first, staged] = [version("1", 1), version("2", 2)];
+  const later = version("3", 2);
+  const isKept = ({ sha256 }: PushedVersion) => keeper.needsFile(sha256);
+  const stage = (signal = new AbortController().signal) =>
+    keeper.stage(staged, { holders: [] }, signal);
+  const inUse = async () => (await keeper.read("app"))?.sha256;
+  assert.match(await stage() ?? "", /no member/);
+  for (const { sha256 } of [first, staged, later]) there.add(sha256);
+  assert.equal(await stage(AbortSignal.abort()), "aborted");
+  assert.deepEqual([await inUse(), isKept(staged)], [undefined, false]);
+  assert.equal(await stage(), undefined);
+  await keeper.learn(first, []);
+  assert.equal(await inUse(), staged.sha256);
+  assert.ok(keeper.unstage(staged) && !keeper.unstage(staged));
+  assert.equal(await inUse(), first.sha256);
+  assert.deepEqual([first, staged, later].map(isKept), [true, true, false]);
+  assert.equal(keeper.readableVersion("other", staged.sha256), undefined);
+  await stage();
+  // The first push is outdated while it is being fetched.
+  const learned = [version("1", 2), later, first].map((each) =>
+    keeper.learn(each, [])
+  );
+  assert.deepEqual(await Promise.all(learned), ["older", "here", "older"]);
+  assert.equal(await inUse(), later.sha256);
+  assert.match(await stage() ?? "", /pushed later/);
+});
+
 Deno.test("a config that is absent is explained, with the names that are known", async () => {
   const { keeper, there } = bench();
   const waits = "Waits for a first version of 'ap'";

@@ -116,6 +116,16 @@ Deno.test("a body reaches all others after the death of its origin", () => {
   }
 });
 
+Deno.test("an invited member asks the holder, unless that has sent wrong data", () => {
+  const random = new Random(1);
+  const search = { holders: ["a"], members: ["a", "b"], isInvited: true };
+  for (let asked = 0; asked < 20; asked++) {
+    const choose = (names: string) =>
+      chooseHolder({ ...search, asked, avoided: new Set(names) }, random);
+    assert.deepEqual(["", "a", "ab"].map(choose), ["a", "b", "a"]);
+  }
+});
+
 Deno.test("a small wave of a staged push asks the holder again and again, and a large one spares it", () => {
   const members = Array.from({ length: 1_000 }, (_, i) => `n${i}`);
   const random = new Random(1);

@@ -15,4 +15,6 @@ Deno.test("Shelf drops what was not used for longest, but nothing pinned", () =>
   assert.equal(lru.bytes, 10);
   assert.equal(lru.sizeOf("b"), undefined);
   assert.equal(lru.sizeOf("pinned"), 4);
+  // A new file stays, even if it does not fit.
+  assert.deepEqual(lru.add("e", 7), ["d"]);
 });

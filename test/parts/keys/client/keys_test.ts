@@ -98,24 +98,21 @@ function clusterOf(members: Record<string, Member>) {
 
 Deno.test("survey() asks again for lost answers, and says why keys or files are unknown", async () => {
   const lost = { keys: 4, habits: 0 };
+  const file = { has: [1], trouble: "full" };
   const { rotator } = clusterOf({
     good: { keys: [A], habits: { ...OURS, record: TO_B }, lost },
-    stale: {
-      keys: [A, B],
-      habits: {
-        file: { has: [1], trouble: "full" },
-        record: { ...TO_B, revision: 3 },
-      },
-    },
+    stale: { keys: [A, B], habits: { file, record: { ...TO_B, revision: 3 } } },
+    theirs: { keys: [A] },
     odd: { keys: ["!"] },
     plain: {},
     gone: { status: "failed" },
   });
   const survey = await rotator.survey();
-  assert.deepEqual([...survey.keyrings.keys()], ["good", "stale"]);
+  assert.deepEqual([...survey.keyrings.keys()], ["good", "stale", "theirs"]);
   assert.match([...survey.unknown].join(), /^odd,.*base64,plain,.*empty$/);
   assert.deepEqual([...survey.files], [
     ["stale", { keyring: [idOf(B)], why: "full" }],
+    ["theirs", { keyring: [], why: "" }],
   ]);
   assert.deepEqual([survey.record, survey.failed], [TO_B, ["gone"]]);
   lost.habits = 4;
@@ -134,11 +131,7 @@ Deno.test("run() removes the old key after both waits, and records the end", asy
     gone: { status: "failed" },
   });
   assert.deepEqual(await rotate(), ["install,use,settle,keep,remove,done"]);
-  assert.deepEqual(clock.requests, [
-    "install at 0",
-    "use at 0",
-    "remove at 61000",
-  ]);
+  assert.equal(clock.requests.join(), "install at 0,use at 0,remove at 61000");
   assert.deepEqual(ours.keys, [B]);
   assert.deepEqual(ours.habits.record, { ...TO_B, revision: 5, isDone: true });
   assert.equal(await rotator.publishRecord(TO_B), true);
@@ -164,51 +157,39 @@ Deno.test("run() gives up at a member that cannot follow, and says why", async (
 
 Deno.test("planChange() begins, resumes and undoes a rotation", async () => {
   const waits = { keepOldMs: 1 };
-  const plan = (
-    kind: KeyTask["kind"],
-    record?: RotationRecord,
-    keys = [A, B],
-    key?: string,
-  ) =>
-    clusterOf({
-      a: { keys: [B, A], habits: { ...OURS, record } },
-      b: { keys },
-      c: { keys },
-    }).plan(
-      kind === "new"
-        ? { kind, key, waits }
-        : { kind, waits: key ? waits : undefined },
-    );
+  const plan = (task: KeyTask, record?: RotationRecord, keys = [A, B]) => {
+    const a = { keys: [B, A], habits: { ...OURS, record } };
+    return clusterOf({ a, b: { keys }, c: { keys } }).plan(task);
+  };
+  const random = { kind: "new", key: undefined, waits } as const;
+  const resume = { kind: "resume", waits } as const;
   const changed = { ...TO_B, ...waits, revision: 5 };
   const done = { ...TO_B, isDone: true };
   const [a, b, c] = [A, B, C].map(idOf);
-  assert.deepEqual(await plan("resume", TO_B), TO_B);
-  assert.deepEqual(await plan("resume", TO_B, [A], "with waits"), changed);
-  assert.deepEqual(await plan("abort", TO_B), {
-    ...TO_B,
-    revision: 5,
-    to: a,
-    from: [b],
-  });
-  await assert.rejects(plan("resume", done), /no key rotation/);
-  await assert.rejects(plan("new", TO_B), /under way/);
+  assert.deepEqual(await plan({ ...resume, waits: undefined }, TO_B), TO_B);
+  assert.deepEqual(await plan(resume, TO_B), changed);
+  const undone = await plan({ kind: "abort", waits }, TO_B);
+  assert.deepEqual(undone, { ...changed, to: a, from: [b] });
+  await assert.rejects(plan(resume, done), /no key rotation/);
+  await assert.rejects(plan(random, TO_B), /under way/);
   // The most used key comes first, because `-abort` returns to it.
-  const next = { ...await plan("new", done, [A, C], C), startedMs: 0 };
-  assert.deepEqual(next, { ...changed, to: c, from: [a, b] });
-  assert.deepEqual((await plan("new", TO_B, [B, A])).from, [b, a]);
+  const next = await plan({ ...random, key: C }, done, [A, C]);
+  assert.deepEqual({ ...next, startedMs: 0 }, {
+    ...changed,
+    to: c,
+    from: [a, b],
+  });
+  assert.deepEqual((await plan(random, TO_B, [B, A])).from, [b, a]);
   const many = Array.from({ length: 16 }, (_, i) => keyOf(i + 1));
-  assert.equal((await plan("new", undefined, many)).revision, 1);
-  await assert.rejects(plan("new", done, [...many, keyOf(0)]), /17 keys/);
+  assert.equal((await plan(random, undefined, many)).revision, 1);
+  await assert.rejects(plan(random, done, [...many, keyOf(0)]), /17 keys/);
 
   const habits = { record: TO_B };
   const early = clusterOf({ a: { keys: [A], habits } });
-  await assert.rejects(early.plan({ kind: "resume", waits }), /no member has/);
+  await assert.rejects(early.plan(resume), /no member has/);
   assert.deepEqual(habits.record, { ...done, revision: 5 });
-  await assert.rejects(
-    early.plan({ kind: "new", key: undefined, waits }),
-    /restart: a\./,
-  );
-  assert.equal((await early.plan({ kind: "new", key: C, waits })).to, c);
+  await assert.rejects(early.plan(random), /restart: a\./);
+  assert.equal((await early.plan({ ...random, key: C })).to, c);
 });
 
 Deno.test("surveyStages() infers the stages of members that do not tell them", async () => {

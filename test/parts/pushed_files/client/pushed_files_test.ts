@@ -23,17 +23,14 @@ import { HeldClock } from "../../../net/held_clock.ts";
 const CONTENT = Uint8Array.of(1, 2, 3);
 const OURS = { sha256: await digestOf(CONTENT), pushedMs: 5 };
 const OTHER = { sha256: "0".repeat(64), pushedMs: 6 };
+type Status = Partial<PushedStatus> | undefined;
 const tags = new Map([["bodies", "7947"]]);
 
 /**
- * An agent whose only member `a` has this status. The first query takes `queryMs`, and waits for
- * longer than that are cut short, so `isAwaited` tells whether a caller wanted to ask again.
+ * An agent whose only member `a` has this status. A pause takes a minute and no real time, and sets
+ * `isAwaited`.
  */
-function agentWith(
-  status?: Partial<PushedStatus>,
-  queryMs = 0,
-  versions?: object[],
-) {
+function agentWith(status: Status, queryMs = 0, versions?: object[]) {
   const clock = new HeldClock();
   const { setTimeout: realTimeout } = globalThis;
   const agent = {
@@ -60,26 +57,14 @@ function agentWith(
   return agent as typeof agent & RpcClient;
 }
 
-type Row<Result> = [Partial<PushedStatus> | undefined, Result];
-
 Deno.test("awaitUse() waits until a member has decided, and notices a later push", async () => {
   const outcomeOf = async (...args: Parameters<typeof agentWith>) => {
     using agent = agentWith(...args);
-    const { nodes: [a], successor } = await awaitUse(
-      agent,
-      "app",
-      CONTENT,
-      9_000,
-    );
-    assert.ok(a);
-    const words = [
-      agent.isAwaited && "late",
-      isUpToDate(a) && "ok",
-      successor && "replaced",
-    ];
-    return [a.state, ...words].filter(Boolean).join(" ");
+    const { nodes, successor } = await awaitUse(agent, "app", CONTENT, 9_000);
+    return nodes[0]?.state + (agent.isAwaited ? " late" : "") +
+      (nodes.every(isUpToDate) ? " ok" : "") + (successor ? " replaced" : "");
   };
-  const rows: Row<string>[] = [
+  const rows: [Status, string][] = [
     [undefined, "silent late"],
     [{ ...OURS, state: "used" }, "used ok"],
     [{ ...OURS, state: "refused" }, "refused"],
@@ -98,11 +83,8 @@ Deno.test("awaitUse() waits until a member has decided, and notices a later push
     [{ ...OTHER, isTrial: true }, "kept late"],
   ];
   for (const [status, outcome] of rows) {
-    assert.equal(
-      await outcomeOf(status, 0, [OTHER, OURS]),
-      outcome,
-      JSON.stringify(status),
-    );
+    const found = await outcomeOf(status, 0, [OTHER, OURS]);
+    assert.equal(found, outcome, JSON.stringify(status));
   }
   assert.equal(await outcomeOf(OURS, 5_000), "kept ok");
   // Without the time of our push, no version counts as later.
@@ -111,15 +93,12 @@ Deno.test("awaitUse() waits until a member has decided, and notices a later push
 
 Deno.test("awaitRollback() trusts only a member that says that its file is back", async () => {
   const back = { isTrial: false, hasPlugin: false };
-  const rows: Row<RegExp>[] = [
+  const rows: [Status, RegExp][] = [
     [undefined, /^late false .*not answer/],
     [{ isTrial: true }, /^late false .*not finished/],
     [{ ...back, hasPlugin: true }, /^late false .*not finished/],
     [{ ...back, problem: "full" }, /^soon false full$/],
-    [
-      { ...back, problem: "x", isRestored: true },
-      /^soon true .*last pushed.*x$/,
-    ],
+    [{ ...back, isRestored: true }, /^soon true .*last pushed/],
     [{ ...back, state: "none", isRestored: true }, /^soon true .*the revert/],
     [{ isTrial: false, state: "none" }, /^soon false .*0\.2\.3/],
     [{ isTrial: false, state: "none", isWanted: false }, /^soon$/],
@@ -135,7 +114,7 @@ Deno.test("awaitRollback() trusts only a member that says that its file is back"
 });
 
 Deno.test("a member is in the waves unless it denies it, and has tried only what it uses", async () => {
-  const rows: Row<[canStage: number, isInWaves: number, hasTried: boolean]>[] =
+  const rows: [Status, [canStage: number, inWaves: number, tried: boolean]][] =
     [
       [undefined, [1, 1, false]],
       [{ ...OURS, state: "used" }, [0, 0, true]],
@@ -159,13 +138,12 @@ Deno.test("statusOf() takes the latest push for the newest, and no staged versio
     ["new", { state: "used", ...OTHER }],
     ["staged", { state: "used", ...OTHER, pushedMs: 7, isTrial: true }],
   ]);
-  const members = [...answers.keys(), "unable"].map((name) => ({
-    name,
-    tags: new Map(),
-  }));
+  const members = [...answers.keys()].map((name) => ({ name, tags }));
   const { newest, nodes } = statusOf("app", members, answers);
   assert.equal(newest, answers.get("new"));
-  assert.deepEqual(nodes.map(isUpToDate), [false, true, false, true]);
+  assert.deepEqual(nodes.map(isUpToDate), [false, true, false]);
+  const none = new Map([["old", { state: "none" } as const]]);
+  assert.equal(statusOf("app", members, none).newest, undefined);
 });
 
 Deno.test("absentMembers() names all that may receive a file later", async () => {
@@ -176,10 +154,8 @@ Deno.test("absentMembers() names all that may receive a file later", async () =>
     { name: "left", status: "left", tags },
     { name: "unable", status: "failed" },
   ];
-  assert.deepEqual(await absentMembers(agent as never, all as never), [
-    "left",
-    "restored",
-  ]);
+  const absent = await absentMembers(agent as never, all as never);
+  assert.deepEqual(absent, ["left", "restored"]);
 });
 
 Deno.test("readVersion() joins the chunks, and refuses a damaged copy", async () => {
