@@ -18,8 +18,8 @@ Deno.test("mergeLayers() returns the defaults for empty layers", () => {
 /** The rule for each kind, layers, and the merged result. */
 const RULES: readonly (readonly [string, SettingsLayer[], SettingsLayer])[] = [
   ["texts: the last that is not empty, but an empty one closes a port", [
-    { nodeName: "a", bind: "x", httpAddr: "y" },
-    { nodeName: "b", bind: "", httpAddr: "" },
+    { nodeName: "a", bind: "x", httpAddr: "y", bodiesDir: "z" },
+    { nodeName: "b", bind: "", httpAddr: "", bodiesDir: "" },
   ], { nodeName: "b", bind: "x" }],
   ["secrets: the last that is not empty", [
     { encryptKey: "a", keyringFile: "x" },

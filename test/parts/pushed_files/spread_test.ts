@@ -123,7 +123,16 @@ Deno.test("an invited member asks the holder, unless that has sent wrong data", 
     const choose = (names: string) =>
       chooseHolder({ ...search, asked, avoided: new Set(names) }, random);
     assert.deepEqual(["", "a", "ab"].map(choose), ["a", "b", "a"]);
+    // In a small cluster, the first request of any member goes to a holder.
+    const first = { ...search, isInvited: false, avoided: new Set("") };
+    assert.equal(chooseHolder({ ...first, asked: 0 }, random), "a");
   }
+});
+
+Deno.test("a member sends eight files at a time", () => {
+  const limiter = new SendLimiter();
+  const begun = [..."123456789"].filter((file) => limiter.begin(file, 3, 0));
+  assert.equal(begun.length, 8);
 });
 
 Deno.test("a small wave of a staged push asks the holder again and again, and a large one spares it", () => {
