@@ -22,10 +22,16 @@ const USAGE = `Usage: deno task mutations PATH ... [options]
   PATH           a file or directory of the code to change, such as lib/access
   --count N      how many bugs to draw (20)
   --seed N       draws the same bugs again, if the code is the same (random)
-  --tests PATH   only these tests, of both tiers; may be repeated (the short tier)`;
+  --tests PATH   only these tests, of both tiers; may be repeated (the short tier)
+  --quick        leaves the long tier out of these tests
+
+A bug has "survived" if tests ran its code and passed. It is "unreached" if none of
+the chosen tests runs that code in its own process. After you have added assertions,
+draw the same bugs again with --seed.`;
 
 interface Options {
   readonly sources: readonly string[];
+  /** The arguments of `deno task test` that select the tests. */
   readonly tests: readonly string[];
   readonly count: number;
   readonly seed: number;
@@ -39,6 +45,7 @@ function readOptions(args: string[]): Options {
       count: { type: "string", default: "20" },
       seed: { type: "string", default: String(Date.now() % 1_000_000) },
       tests: { type: "string", multiple: true, default: [] },
+      quick: { type: "boolean" },
     },
   });
   if (positionals.length === 0) {
@@ -58,7 +65,7 @@ function readOptions(args: string[]): Options {
   }
   return {
     sources,
-    tests: values.tests,
+    tests: values.quick ? ["--quick", ...values.tests] : values.tests,
     count: wholeNumber("--count", values.count),
     seed: wholeNumber("--seed", values.seed, 0),
   };
@@ -82,10 +89,17 @@ function copyProject(folder: string): void {
   }
 }
 
-function describe({ file, line, original, replacement }: Mutant): string {
+function placeOf({ file, line, column }: Mutant): string {
+  return `${file}:${line}:${column}`;
+}
+
+function describe(mutant: Mutant): string {
+  const { original, replacement } = mutant;
   const short = (code: string) =>
     code.replaceAll(/\s+/g, " ").replace(/(?<=^.{70}).{4,}/, "...");
-  return `${file}:${line}\n    ${short(original)}\n -> ${short(replacement)}`;
+  return `${placeOf(mutant)}\n    ${short(original)}\n -> ${
+    short(replacement)
+  }`;
 }
 
 async function main(
@@ -109,9 +123,8 @@ async function main(
     for (const mutant of waiting) {
       const verdict = await runner.judge(mutant);
       verdicts.set(mutant, verdict);
-      const { file, line } = mutant;
       console.info(
-        `[${verdicts.size}/${mutants.length}] ${verdict} ${file}:${line}`,
+        `[${verdicts.size}/${mutants.length}] ${verdict} ${placeOf(mutant)}`,
       );
     }
   };

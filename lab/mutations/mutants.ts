@@ -53,7 +53,9 @@ export interface Mutant {
   /** The value of the switch that turns it on. */
   readonly id: string;
   readonly file: string;
+  /** Both are counted from 1. */
   readonly line: number;
+  readonly column: number;
   readonly original: string;
   readonly replacement: string;
 }
@@ -94,6 +96,7 @@ export async function drawMutants(
       id,
       file,
       line: start.line + 1,
+      column: start.column + 1,
       original: between(texts.get(file) ?? "", start, end),
       replacement,
     }));

@@ -38,15 +38,15 @@ export class MutationTests implements Disposable {
    * Runs tests without a mutant. Those that fail, for example because they read the source, are not
    * used later.
    *
-   * @param paths of tests; none for the short tier
+   * @param selection arguments of the test command; none for the short tier
    * @throws {Error} if no test has run
    */
   async survey(
     mutants: readonly Mutant[],
-    paths: readonly string[],
+    selection: readonly string[],
   ): Promise<void> {
     const mutantIds = mutants.map(({ id }) => id);
-    const { runs, stdout, stderr } = await this.#test(paths, { mutantIds });
+    const { runs, stdout, stderr } = await this.#test(selection, { mutantIds });
     if (runs.length === 0) throw new Error(`No test ran:\n${stdout}${stderr}`);
     this.#runs = runs.filter(({ reached }) => reached.length > 0);
   }

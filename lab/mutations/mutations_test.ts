@@ -15,11 +15,12 @@ Deno.test({
     const { code, stdout, stderr } = await runTask("mutations", [
       `${EXAMPLE}/fees.ts`,
       `--tests=${EXAMPLE}/checks.ts`,
+      "--quick",
     ]);
     assert.equal(code, 0, stderr);
     assert.deepEqual(stdout.trimEnd().split("\n\n").slice(1), [
-      `survived ${EXAMPLE}/fees.ts:4\n    age < 18\n -> age <= 18`,
-      `unreached ${EXAMPLE}/fees.ts:7\n    { return 1; }\n -> {}`,
+      `survived ${EXAMPLE}/fees.ts:4:10\n    age < 18\n -> age <= 18`,
+      `unreached ${EXAMPLE}/fees.ts:7:36\n    { return 1; }\n -> {}`,
       "4 of 6 caught",
     ]);
   },
