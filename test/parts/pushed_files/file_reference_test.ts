@@ -84,7 +84,7 @@ function version(
 }
 
 Deno.test("members that exchange their tables in any order end with the same one", () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= 50; seed++) {
     const random = new Random(seed);
     const pushes = Array.from({ length: 200 }, () => {
       const content = random.below(8);

@@ -50,7 +50,7 @@ Deno.test("any bytes are a request or a WireError, and so are answers", () => {
     ...REQUESTS.map((request) => encodeRequest(request, session)),
     ...ANSWERS.map(encodeAnswer),
   ];
-  for (let i = 0; i < 2_000; i++) {
+  for (let i = 0; i < 20_000; i++) {
     const [from] = [valid[random.below(valid.length)] ?? bytes(1)];
     const broken = from.slice(0, random.below(from.length + 1));
     if (broken.length > 0) {
