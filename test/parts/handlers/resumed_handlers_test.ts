@@ -232,7 +232,7 @@ Deno.test("ResumedHandlers.finishRunning() waits for the script that runs, and s
   await scenario.finish("a 1");
   assert.deepEqual(await runsAtEnd, []);
   await scenario.resumed.finish();
-  assert.deepEqual(scenario.runs, []);
+  assert.deepEqual([scenario.runs, scenario.lines], [[], []]);
 });
 
 Deno.test("a handler whose position is damaged gets no events, and others go on", async () => {

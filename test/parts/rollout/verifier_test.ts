@@ -30,6 +30,7 @@ class Member {
   drainsInHandler = false;
   isClosed = false;
   canary = "";
+  drainMs: number | undefined;
   #deploys = 0;
   readonly #stateMachine = new RolloutStateMachine({
     inability: () => undefined,
@@ -61,7 +62,9 @@ class Member {
   async deploy(...failing: string[]): Promise<MemberRollout> {
     const from = { id: `${++this.#deploys}`, by: "command" };
     const plan = { ...PLAN, canary: this.canary, payload: this.payload };
+    if (this.drainMs) Object.assign(plan, { drainMs: this.drainMs });
     this.#stateMachine.handle({ do: "begin", ...from, plan }, 0, 0);
+    this.#stateMachine.handle({ do: "drain", ...from }, 0, 0);
     const { task } = this.#stateMachine.handle({ do: "run", ...from }, 0, 0);
     assert.ok(task);
     const attempt = await this.verifier.begin(task.rollout);
@@ -181,11 +184,10 @@ Deno.test("a drained member notices that its service was just stopped or started
   assert.equal((await member.deploy("web")).state, "failed");
 });
 
-Deno.test("a handler may drain its member and stop the service, except at the canary", async () => {
-  for (const [canary, state] of [["", "ok"], ["web1", "failed"]] as const) {
-    const member = new Member();
-    member.canary = canary;
+Deno.test("a handler may drain its member and stop the service, except at the canary or with -drain", async () => {
+  for (const given of [undefined, { canary: "web1" }, { drainMs: 1 }]) {
+    const member = Object.assign(new Member(), given);
     member.drainsInHandler = true;
-    assert.equal((await member.deploy("web")).state, state);
+    assert.equal((await member.deploy("web")).state, given ? "failed" : "ok");
   }
 });

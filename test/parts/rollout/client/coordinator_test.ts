@@ -2,7 +2,7 @@
  * The rules of a rollout, with whole agents in virtual time: failures, checks, members that go
  * away, and commands that are killed, resumed and aborted.
  *
- * @slow it starts about 150 agents
+ * @slow it starts about 120 agents
  */
 
 import assert from "node:assert/strict";
@@ -89,19 +89,6 @@ async function afterDeploys(fleet: Fleet, count: number): Promise<void> {
   await fleet.cluster.until("the deploys", () => fleet.deployed.size >= count);
   await fleet.cluster.pause(3_000);
 }
-
-testVirtual("a rollout stops when too many have failed", async (cluster) => {
-  const fleet = await start(cluster, servers(10));
-  fleet.broken.add("n1").add("n4").add("n7");
-  assert.equal(
-    await errorOf(fleet, ...BEGIN, "-max-failed=1", "-settle=1s"),
-    "Stopped, because 2 failed",
-  );
-  assert.deepEqual(fleet.runs, [1, 1, 1, 1, 1, 0, 0, 0, 0, 0]);
-  fleet.broken.clear();
-  assert.equal(await errorOf(fleet, ...RETRY), "");
-  assert.deepEqual(fleet.runs, [1, 2, 1, 1, 2, 1, 1, 1, 1, 1]);
-});
 
 testVirtual(
   "a resumed rollout stops for what has failed before",
@@ -228,18 +215,6 @@ Deno.test("a server with checks that crashes after the last wave has failed", as
 });
 
 testVirtual(
-  "another member goes first and alone if the canary is gone before any success",
-  async (cluster) => {
-    const fleet = await start(cluster, servers(4, CHECKED));
-    breakAfter(fleet, 8_000);
-    await finish(fleet, ...BEGIN, "-batch=1/1", "-canary=n0");
-    await destroy(cluster, "n0");
-    assert.equal(await errorOf(fleet, ...RETRY), ONE_FAILED);
-    assert.deepEqual(fleet.runs, [1, 1, 0, 0]);
-  },
-);
-
-testVirtual(
   "a rollout warns if it has not required all checks of a member",
   async (cluster) => {
     const fleet = await start(cluster, servers(2, CHECKED));
@@ -302,15 +277,6 @@ testVirtual(
       name: "n2",
       status: "alive",
     }]);
-  },
-);
-
-testVirtual(
-  "checks that still fail at the timeout are no success",
-  async (cluster) => {
-    const fleet = await start(cluster, servers(1, CHECKED));
-    breakAfter(fleet, 5_000);
-    assert.equal(await errorOf(fleet, ...BEGIN, "-timeout=9s"), ONE_FAILED);
   },
 );
 

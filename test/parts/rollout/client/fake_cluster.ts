@@ -127,6 +127,8 @@ interface FakeMember {
   deployedMs?: number;
   /** Replaces fields of its answer to a request. `null` loses the answer. */
   says?: (request: RolloutRequest) => Partial<RolloutAnswer> | null | false;
+  /** Whether no request reaches it, although it counts as alive. */
+  isCutOff?: boolean;
   /** Ends its present work. */
   stop?: () => void;
 }
@@ -242,10 +244,13 @@ export class FakeCluster {
     const answers = new Map<string, RolloutAnswer>();
     const asked = toAll === "always" ? [...this.members.keys()] : of;
     for (const name of asked) {
-      const { stateMachine, says, status = "alive" } = this.members.get(
-        name,
-      ) as FakeMember;
-      if (status !== "alive" || this.random.chance(this.loss)) continue;
+      const { stateMachine, says, isCutOff, status = "alive" } = this.members
+        .get(
+          name,
+        ) as FakeMember;
+      if (isCutOff || status !== "alive" || this.random.chance(this.loss)) {
+        continue;
+      }
       acks.add(name);
       if (stateMachine === undefined) continue;
       const answer = request.do === "check"

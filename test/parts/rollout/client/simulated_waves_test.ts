@@ -62,6 +62,9 @@ interface Case extends Partial<RolloutPlan> {
 const set = (...args: Parameters<FakeCluster["set"]>): Action => (cluster) =>
   cluster.set(...args);
 const crash = (name: string) => set(name, { status: "failed" });
+const leave = (name: string) => set(name, { status: "left" });
+const after = (ms: number, act: Action): Action => (cluster, command) =>
+  cluster.clock.pause(ms).then(() => act(cluster, command));
 const tag = (name: string, key: string) => set(name, { tags: TAGS[key] ?? {} });
 const breaks = (name: string): Action => (cluster) => cluster.broken.add(name);
 const repair: Action = (cluster) => cluster.broken.clear();
@@ -101,7 +104,7 @@ const CASES: Readonly<Record<string, Case>> = {
     { members: "web drained", drainMs,
       story: "n1: waiting ok", says: /n0 is the last server of role web .*; needsForce$/ },
   "the canary is not the last server either":
-    { members: "web drained", drainMs, canary: "n0",
+    { members: "web sick", drainMs, canary: "n0",
       story: ": waiting waiting", says: /n0 is the last server/ },
   "it takes the last server if it is forced":
     { drainMs, isForced: true, batch: "2",
@@ -137,11 +140,11 @@ const CASES: Readonly<Record<string, Case>> = {
 
   // Drains.
   "a drain ends if the other servers go while the load balancer is late":
-    { drainMs, on: { n0: [crash("n1"), says("b1", "check", { plugins: "late" })] },
-      story: "n0: waiting waiting", says: /of role web .* n0 is needed; needsForce$/ },
+    { members: "db db web web", drainMs, batch: "1/1",
+      on: { "n0 n2": [crash("n3"), says("b1", "check", { plugins: "late" })] },
+      story: "n0 n2: waiting waiting waiting waiting", says: /role web .* n2 is needed; needsForce$/ },
   "a drain ends if the other servers go while requests finish":
-    { drainMs: 60_000,
-      on: { n0: (c) => c.clock.pause(30_000).then(() => c.set("n1", { status: "left" })) },
+    { drainMs: 60_000, on: { n0: after(30_000, leave("n1")) },
       story: "n0: waiting waiting", says: /n0 is needed/ },
   "a drain ends if a plug-in needs the member":
     { drainMs, on: { start: needs("n0", true) },
@@ -158,12 +161,15 @@ const CASES: Readonly<Record<string, Case>> = {
   "it stops for a load balancer whose agent is down":
     { drainMs, on: { n0: crash("b1") },
       story: "n0: waiting waiting", says: /b1 has plug-ins, and its agent is down/ },
-  "it only warns of that if it is forced":
+  "it only warns of that load balancer if it is forced":
     { drainMs, isForced: true, on: { n0: crash("b1") },
       story: "n0, n1: ok ok", says: /^a load balancer at b1 [^;]*; unconfirmed b1,failed$/ },
   "it does not warn of an absent agent whose plug-ins keep no list":
     { drainMs, on: { start: says("b1", "check", { hasLists: false }), n0: crash("b1") },
       story: "n0, n1: ok ok" },
+  "it stops for an agent that does not even acknowledge":
+    { drainMs, on: { start: set("b1", { isCutOff: true }) },
+      story: ": waiting waiting", says: /b1 does not answer$/ },
   "an agent that only ever acknowledges has no load balancer":
     { drainMs: 20_000, on: { start: says("b1", "check", null) }, story: "n0, n1: ok ok" },
   "the next wave waits until the load balancer uses the last one again":
@@ -199,21 +205,27 @@ const CASES: Readonly<Record<string, Case>> = {
   "a member that crashes during its deploy is no success":
     { on: { "n0 running": crash("n0") },
       story: "n0: unknown waiting", says: /^n0: the member is gone; Stopped, because 1 failed$/ },
+  "a member that restarts during its deploy is no success":
+    { on: { "n0 running": (c) => c.restart("n0") },
+      story: "n0: unknown waiting", says: /^n0: its agent has restarted since; [^;]*$/ },
   "a deploy that does not end in time is no success":
     { on: { start: says("n0", "run", { state: "running", waitsFor: "web" }) },
       story: "n0: unknown waiting",
       says: /^n0 is not healthy yet: web; n0: not finished .*; late n0$/ },
   "an interrupt in the settle time begins no further wave":
     { settleMs, on: { "30s": interrupt }, story: "n0, 30s: ok waiting", says: /^Interrupted$/ },
+  "it begins although a member is cut off for a while":
+    { on: { start: [set("n1", { isCutOff: true }), after(20_000, set("n1", { isCutOff: false }))] },
+      story: "n0, n1: ok ok" },
   "a refusal stops it":
     { on: { start: says("n1", "run", { refused: "taken over" }) },
       story: "n0, n1: ok waiting", says: /^n1: taken over$/ },
   "members that have left, or no longer match, are passed over":
     { members: "web web web", where: { role: "web" },
-      on: { "n0 ok": [set("n1", { status: "left" }), tag("n2", "db")] },
+      on: { "n0 ok": [leave("n1"), tag("n2", "db")] },
       story: "n0: ok", says: /^n2 no longer matches; missed n1,left,n2,alive$/ },
   "it fails if no member is left":
-    { on: { begun: [set("n0", { status: "left" }), set("n1", { status: "left" })] },
+    { on: { begun: [leave("n0"), leave("n1")] },
       story: ": waiting waiting", says: /^No live member matches any more/ },
 
   // After a wave.
@@ -231,11 +243,13 @@ const CASES: Readonly<Record<string, Case>> = {
   "the last wave settles for ten seconds at most":
     { settleMs, on: { start: works() }, story: "n0, 30s, n1, 10s: ok ok" },
   "a member that leaves in the settle time has failed":
-    { settleMs, on: { "30s": set("n0", { status: "left" }) },
+    { settleMs, on: { "30s": leave("n0") },
       story: "n0, 30s: failed waiting", says: /^n0: the member is gone since/ },
+  "without a settle time, a member may leave after its deploy":
+    { members: "bare bare bare", on: { "n0 ok": leave("n0") }, story: "n0, n1, n2: ok ok ok" },
   "after the last wave a member may leave, but not crash":
     { members: "bare bare", batch: "2", settleMs,
-      on: { start: works(), "10s": [set("n0", { status: "left" }), crash("n1")] },
+      on: { start: works(), "10s": [leave("n0"), crash("n1")] },
       story: "n0 n1, 10s: ok failed", says: /^n1: the member is gone since/ },
   "checks that do not pass again in time are no success":
     { on: { start: [works(), says("n0", "recheck", { isChecking: true, waitsFor: "web" })] },
@@ -253,7 +267,7 @@ const CASES: Readonly<Record<string, Case>> = {
     { members: "sick web web",
       on: { start: [works(), says("n0", "recheck", { isChecking: true })] },
       story: "n0, n1, n2: ok ok ok", says: /^checks fail at n0 [^;]*$/ },
-  "such a member must keep its other checks":
+  "an unhealthy member must keep its other checks":
     { members: "sick web",
       on: { start: [works(), says("n0", "recheck", { isChecking: true, waitsFor: "db" })] },
       story: "n0: unknown waiting", says: /1 failed$/ },
@@ -277,7 +291,7 @@ const CASES: Readonly<Record<string, Case>> = {
 
   // Staged pushes.
   "the only wave of a push settles for the whole time":
-    { ...PUSH, members: "bare", settleMs, on: { start: works() }, story: "n0, 30s: ok" },
+    { ...PUSH, members: "bare", settleMs, on: { start: works() }, story: "n0, 30s, pushed: ok" },
   "a push is reverted if a member has lost the file, and that member first":
     { ...PUSH, members: "web web web web", on: { n2: set("n2", { tags: { ...WEB, file: "1" } }) },
       story: "n0, n1, n2, back n2, back n0, back n1: ok ok failed waiting",
@@ -285,6 +299,12 @@ const CASES: Readonly<Record<string, Case>> = {
   "a push is reverted after an interrupt":
     { ...PUSH, settleMs, on: { "30s": interrupt },
       story: "n0, 30s, back n0: ok waiting", says: /^Interrupted$/ },
+  "an interrupt during the last checks prevents the push to all":
+    { ...PUSH, members: "bare", on: { start: works(),
+      "n0 ok": [says("n0", "recheck", { isChecking: false }), after(3, interrupt)] },
+      story: "n0, back n0: ok", says: /^Interrupted$/ },
+  "an interrupt during the push to all reverts nothing":
+    { ...PUSH, on: { pushed: interrupt }, story: "n0, n1, pushed: ok ok" },
   "a push that a later one has replaced is not reverted":
     { ...PUSH, on: { n1: set("n1", { tags: { file: "3" } }) },
       story: "n0, n1: ok ok", says: /wasAborted$/ },
@@ -295,6 +315,10 @@ const CASES: Readonly<Record<string, Case>> = {
   "a resume includes a deployed member that no longer matches":
     { where: { role: "web" }, members: "web web web", next: "resume", on: { end: tag("n0", "db") },
       story: "n0, n1, n2, resume: ok ok ok" },
+  "a resume keeps the size of the waves":
+    { members: "bare bare bare bare bare", batch: "1/3", maxFailed: 9, settleMs, next: "resume",
+      on: { "30s": kill, end: [crash("n0"), crash("n1")] },
+      story: "n0 n1, 30s, resume, n2 n3, 30s, n4: ok ok ok", says: /2 failed/ },
   "a resume repeats the settle time":
     { settleMs, next: "resume", on: { "30s": kill }, story: "n0, 30s, resume, 30s, n1: ok ok" },
   "a resume does not deploy a silent member like HashiCorp's agent":
@@ -383,6 +407,10 @@ async function play(given: Case): Promise<[FakeCluster, string, string]> {
       kind === "new"
         ? { kind, plan: { ...PLAN, ...given } }
         : { kind: "resume", name: "deploy", retries: kind === "retry" },
+      ({ plan }) =>
+        Promise.resolve(
+          plan.name === PUSH.name ? happen("pushed", steps) : undefined,
+        ),
     ).catch((error) => {
       if (!(error instanceof RolloutError)) throw error;
       said.push(error.message);
@@ -441,6 +469,7 @@ Deno.test("the status has the noted states of HashiCorp's agents, and no stale o
     story: "",
   });
   cluster.restart("n0");
+  cluster.set("b1", { says: () => ({ notes: { n1: "running" } }) });
   const connection = cluster.connect();
   const work = findRollout(connection, "deploy")
     .then(async (found) => (await readRollout(connection, found)).members);
