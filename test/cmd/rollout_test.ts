@@ -163,6 +163,7 @@ testVirtual(
     const { code, stdout, stderr } = await work;
     assert.equal(code, 1);
     assert.match(stdout, /Wave 1: n2\n {2}n2 ok .*\n {2}n2 stays drained\n/);
+    assert.match(stdout, /n1 is not healthy yet: its check web/);
     assert.doesNotMatch(stdout, /-resume/);
     assert.match(stderr, /no server of role web gets traffic while n1 is drai/);
     assert.deepEqual(await drains(), [
@@ -315,6 +316,7 @@ testVirtual(
       assert.match(stdout, complaint);
     }
     assert.deepEqual(fleet.log, []);
+    assert.equal((await fleet.rollout("n1", "deploy", "-batch=2")).code, 0);
   },
 );
 
@@ -467,6 +469,8 @@ testVirtual(
       await cluster.pause(endMs);
       assert.deepEqual([fleet.log, await fleet.drainsAt("n1")], [[], []]);
       await cluster.pause(10_000);
+      const { stdout } = await fleet.rollout("n1", "-status");
+      assert.match(stdout, /: 2 waiting /);
     }
   },
 );
@@ -493,5 +497,36 @@ testVirtual(
       JSON.parse(failed.stdout).results[0].output,
       /^"{7000,8192}end$/,
     );
+  },
+);
+
+testVirtual(
+  "a member whose deploy has begun stays drained unless it succeeds",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, {
+      n0: { snapshot_path: "/tmp/snapshot" },
+    });
+    const n0 = cluster.at("n0");
+    const mishaps = [
+      () => fleet.broken.add("n0"),
+      () => n0.serf("rollout", "-abort", "deploy"),
+      () => n0.restart(),
+    ];
+    for (const mishap of mishaps) {
+      fleet.log.length = 0;
+      const work = fleet.rollout("n0", "deploy", "-drain", "-drain-wait=0s");
+      await cluster.until("the handler", () => fleet.log.length > 0);
+      await mishap();
+      assert.equal((await work).code, 1);
+      assert.deepEqual(await fleet.drainsAt("n0"), ["n0"], `${mishap}`);
+      fleet.broken.clear();
+      await fleet.rollout("n0", "deploy");
+      assert.deepEqual(await fleet.drainsAt("n0"), []);
+    }
+    // The tags of a drain do not fit.
+    await n0.serf("tags", `-set=long=${"x".repeat(490)}`);
+    fleet.log.length = 0;
+    const { code } = await fleet.rollout("n0", "deploy", "-drain");
+    assert.deepEqual([code, fleet.log], [1, []]);
   },
 );

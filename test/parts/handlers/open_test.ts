@@ -139,7 +139,7 @@ Deno.test({
 });
 
 testVirtual(
-  "a handler that resumes gets its event again after a crash",
+  "a handler that resumes gets its event again after a crash or a shutdown",
   async (cluster) => {
     const runs: string[] = [];
     cluster.install("note", async ({ env, pause }) => {
@@ -154,9 +154,12 @@ testVirtual(
     for (const name of ["x", "y", "z"]) await a.serf("event", name);
     await cluster.until("the second run", () => runs.length === 2);
     await a.restart();
+    await cluster.until("the third run", () => runs.length === 3);
+    await a.stop("SIGTERM");
+    await a.restart();
     // A leave waits for them.
     await a.stop("SIGINT");
-    assert.deepEqual(runs.map((run) => run[0]), ["x", "y", "y", "z"]);
+    assert.deepEqual(runs.map((run) => run[0]), ["x", "y", "y", "y", "z"]);
     assert.equal(new Set(runs.map((run) => run.slice(2))).size, 3);
   },
 );

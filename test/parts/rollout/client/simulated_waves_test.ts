@@ -49,7 +49,7 @@ interface Case extends Partial<RolloutPlan> {
   /** Keys of `TAGS` for n0, n1 and so on, or `hashicorp`. The load balancer b1 is always there. */
   readonly members?: string;
   readonly isForced?: boolean;
-  /** What happens at the `start`, at the `end`, or at a line on the screen, such as `n0 running`. */
+  /** What happens at `start`, at `end`, or at a step, such as `n0` (a wave) or `n0 running`. */
   readonly on?: Readonly<Record<string, Action | readonly Action[]>>;
   /** A second command. */
   readonly next?: "resume" | "retry";
@@ -142,7 +142,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "a drain ends if the other servers go while the load balancer is late":
     { members: "db db web web", drainMs, batch: "1/1",
       on: { "n0 n2": [crash("n3"), says("b1", "check", { plugins: "late" })] },
-      story: "n0 n2: waiting waiting waiting waiting", says: /role web .* n2 is needed; needsForce$/ },
+      story: "n0 n2: waiting waiting waiting waiting", says: /web .* n2 is needed; needsForce$/ },
   "a drain ends if the other servers go while requests finish":
     { drainMs: 60_000, on: { n0: after(30_000, leave("n1")) },
       story: "n0: waiting waiting", says: /n0 is needed/ },
