@@ -516,6 +516,7 @@ testVirtual(
       fleet.log.length = 0;
       const work = fleet.rollout("n0", "deploy", "-drain", "-drain-wait=0s");
       await cluster.until("the handler", () => fleet.log.length > 0);
+      assert.match((await n0.serf("rollout", "-status")).stdout, /1 running/);
       await mishap();
       assert.equal((await work).code, 1);
       assert.deepEqual(await fleet.drainsAt("n0"), ["n0"], `${mishap}`);
