@@ -2,7 +2,7 @@
  * The rules of a rollout, with whole agents in virtual time: failures, checks, members that go
  * away, and commands that are killed, resumed and aborted.
  *
- * @slow it starts about 120 agents
+ * @slow it starts about 150 agents
  */
 
 import assert from "node:assert/strict";
@@ -90,6 +90,38 @@ async function afterDeploys(fleet: Fleet, count: number): Promise<void> {
   await fleet.cluster.pause(3_000);
 }
 
+testVirtual("a rollout stops when too many have failed", async (cluster) => {
+  const fleet = await start(cluster, servers(10));
+  fleet.broken.add("n1").add("n4").add("n7");
+  assert.equal(
+    await errorOf(fleet, ...BEGIN, "-max-failed=1", "-settle=1s"),
+    "Stopped, because 2 failed",
+  );
+  assert.deepEqual(fleet.runs, [1, 1, 1, 1, 1, 0, 0, 0, 0, 0]);
+  fleet.broken.clear();
+  assert.equal(await errorOf(fleet, ...RETRY), "");
+  assert.deepEqual(fleet.runs, [1, 2, 1, 1, 2, 1, 1, 1, 1, 1]);
+});
+
+testVirtual(
+  "a canary that fails stops the rollout in any case",
+  async (cluster) => {
+    const fleet = await start(cluster, servers(5));
+    fleet.broken.add("n3");
+    assert.equal(
+      await errorOf(
+        fleet,
+        ...BEGIN,
+        "-canary=n3",
+        "-batch=1/3",
+        "-max-failed=100",
+      ),
+      CANARY_FAILED,
+    );
+    assert.deepEqual(fleet.log, ["n3 v42"]);
+  },
+);
+
 testVirtual(
   "a resumed rollout stops for what has failed before",
   async (cluster) => {
@@ -147,6 +179,20 @@ testVirtual(
   },
 );
 
+testVirtual(
+  "a rollout whose command was killed is resumed with the pause after its last wave",
+  async (cluster) => {
+    const fleet = await start(cluster, servers(2));
+    const command = spawn(fleet, ...BEGIN, "-settle=200s");
+    await cluster.pause(50_000);
+    assert.deepEqual(fleet.runs, [1, 0]);
+    command.signal("SIGKILL");
+    const { nowMs } = cluster;
+    assert.equal(await errorOf(fleet, ...RESUME), "");
+    assert.ok(cluster.nowMs - nowMs > 200_000);
+  },
+);
+
 Deno.test("a release that fails within the settle time reaches only the first wave", async () => {
   for (const flags of [[], ["-drain"]]) {
     for (const size of [1, 3]) {
@@ -182,6 +228,27 @@ testVirtual(
   },
 );
 
+Deno.test("the last wave settles for ten seconds at most, and only if it has checks", async () => {
+  for (
+    const [settings, minMs, maxMs] of [[{}, 0, 8_000], [
+      CHECKED,
+      10_000,
+      19_000,
+    ]] as const
+  ) {
+    await runVirtual(async (cluster) => {
+      const fleet = await start(cluster, servers(2, settings));
+      const startMs = cluster.nowMs;
+      assert.equal(
+        await errorOf(fleet, ...BEGIN, "-batch=1/1", "-settle=500s"),
+        "",
+      );
+      const ms = cluster.nowMs - startMs;
+      assert.ok(ms > minMs && ms < maxMs, `${ms}`);
+    });
+  }
+});
+
 testVirtual(
   "a member may shut down or restart its agent after the last wave",
   async (cluster) => {
@@ -213,6 +280,18 @@ Deno.test("a server with checks that crashes after the last wave has failed", as
     });
   }
 });
+
+testVirtual(
+  "another member goes first and alone if the canary is gone before any success",
+  async (cluster) => {
+    const fleet = await start(cluster, servers(4, CHECKED));
+    breakAfter(fleet, 8_000);
+    await finish(fleet, ...BEGIN, "-batch=1/1", "-canary=n0");
+    await destroy(cluster, "n0");
+    assert.equal(await errorOf(fleet, ...RETRY), ONE_FAILED);
+    assert.deepEqual(fleet.runs, [1, 1, 0, 0]);
+  },
+);
 
 testVirtual(
   "a rollout warns if it has not required all checks of a member",
@@ -277,6 +356,15 @@ testVirtual(
       name: "n2",
       status: "alive",
     }]);
+  },
+);
+
+testVirtual(
+  "checks that still fail at the timeout are no success",
+  async (cluster) => {
+    const fleet = await start(cluster, servers(1, CHECKED));
+    breakAfter(fleet, 5_000);
+    assert.equal(await errorOf(fleet, ...BEGIN, "-timeout=9s"), ONE_FAILED);
   },
 );
 

@@ -2,7 +2,7 @@
  * Which members of a rollout go together, and when it keeps a server, with whole agents in
  * virtual time. `simulated_waves_test.ts` has more cases.
  *
- * @slow it starts about 60 agents
+ * @slow it starts about 80 agents
  */
 
 import assert from "node:assert/strict";
@@ -113,28 +113,68 @@ const CASES: Readonly<Record<string, Case>> = {
     args: [...DRAINING, "-batch=1/2"],
     waves: "n2 n3, n0, n1",
   },
+  "it stops before the last server": {
+    tags: [WEB, DRAINED],
+    args: DRAINING,
+    waves: "n1",
+    error: lastServer("n0"),
+  },
+  "the canary is not the last server either": {
+    tags: [WEB, DRAINED],
+    args: [...DRAINING, "-canary=n0"],
+    waves: "",
+    error: lastServer("n0"),
+  },
   "members with the weight 0 or without a port are no servers": {
     tags: [WEB, { ...WEB, weight: "0" }, { role: "web" }],
     args: DRAINING,
     waves: "n1, n2",
     error: lastServer("n0"),
   },
+  "a backup takes over, but not while it is drained itself": {
+    tags: [WEB, { ...WEB, backup: "yes" }],
+    args: [...DRAINING, "-batch=2"],
+    waves: "n1, n0",
+  },
+  "each role keeps a server": {
+    tags: [DB, DB, WEB, WEB],
+    args: [...DRAINING, "-batch=1/1"],
+    waves: "n0 n2, n1 n3",
+  },
   "servers outside of the rollout count": {
     tags: [WEB, WEB, WEB],
     args: [...DRAINING, "-batch=2", "-where=name=n[01]"],
     waves: "n0 n1",
   },
-  "a rollout to the last server alone causes a warning": {
+  "the only member of a role causes a warning": {
+    tags: [DB, WEB, WEB],
+    args: DRAINING,
+    waves: "n0, n1, n2",
+    warning: /^no server of role db gets traffic while n0 is drained$/,
+  },
+  "so does a rollout to one member": {
     tags: [WEB, DRAINED],
     args: [...DRAINING, "-where=name=n0"],
     waves: "n0",
     warning: /while n0 is drained$/,
+  },
+  "without a drain, all go at once if the operator says so": {
+    tags: [WEB, WEB],
+    args: [...PLAIN, "-batch=1/1"],
+    waves: "n0 n1",
+    warning: /^if the handler stops the service, /,
   },
   "without a drain, waves get smaller": {
     tags: [WEB, WEB, UNHEALTHY, UNHEALTHY],
     args: [...PLAIN, "-batch=2"],
     waves: "n2 n3, n0, n1",
     warning: /^checks fail at n2, n3 .* may be down there$/,
+  },
+  "without a drain, the last server causes a warning": {
+    tags: [WEB, DRAINED],
+    args: PLAIN,
+    waves: "n1, n0",
+    warning: /the wave with n0 leaves no server of role web$/,
   },
   "a config keeps a server, too": {
     tags: [WEB, WEB, DB],
