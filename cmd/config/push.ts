@@ -44,7 +44,10 @@ import {
   RpcErrorText,
 } from "../../lib/control/protocol.ts";
 import { configVersions } from "../../lib/control/requests.ts";
-import { pushedNameOf } from "../../lib/parts/pushed_files/file_reference.ts";
+import {
+  pushedNameOf,
+  pushEventName,
+} from "../../lib/parts/pushed_files/file_reference.ts";
 import { PUSH_NOT_ACCEPTED } from "../../lib/parts/pushed_files/pushed_status.ts";
 import { replaces } from "../../lib/parts/pushed_files/pushed_table.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
@@ -303,6 +306,20 @@ async function refusalText(
 
 // --- Waves --------------------------------------------------------------------------
 
+/** The absent members that may receive the config, and that a rollout would expect back. */
+async function expectedBack(
+  client: RpcClient,
+  name: string,
+): Promise<readonly string[]> {
+  const all = await client.members();
+  const left = all.filter(({ status }) => status === "left")
+    .map((member) => member.name);
+  const recent = await new ClientCluster(client, pushEventName(name))
+    .recentlyLeft(left);
+  return (await absentMembers(client, all))
+    .filter((member) => !left.includes(member) || recent.includes(member));
+}
+
 /**
  * Stages the file on the members wave by wave. If a wave fails, waits until they
  * have rolled back.
@@ -331,12 +348,13 @@ async function pushInWaves(
     call.terminal.err(`Warning: ${oneLine(text)}.\n`);
   if (withPlugin.size === 0) {
     // This agent may be the one that is cut off.
-    const absent = await absentMembers(client, await client.members());
+    const absent = await expectedBack(client, name);
     if (absent.length > 0) {
       return call.fail(
         `Nothing was pushed: no live member has a plug-in for '${name}', and ` +
           `${shortList(absent)} would get it untested. ` +
-          "Try again later, or push it without -canary and -batch",
+          "Try again later, use 'serf force-leave' for a member that will not return, " +
+          "or push it without -canary and -batch",
       );
     }
     warn(

@@ -115,6 +115,22 @@ testVirtual(
   },
 );
 
+for (const signal of ["SIGINT", "SIGKILL"] as const) {
+  testVirtual(
+    `a member that ends with ${signal} blocks a push without waves until it is forced out`,
+    async (cluster) => {
+      const fleet = await Fleet.start(cluster, "a");
+      const [ci] = await cluster.start(["ci"], CARRIER);
+      await fleet.first.stop(signal);
+      await cluster.pause(60_000);
+      const push = () => outcomeOf(fleet.startPushAt(ci, "one\n", "-batch=1"));
+      assert.match((await push()).stdout, /^Nothing was pushed/);
+      await ci.serf("force-leave", "a");
+      assert.equal((await push()).code, 0);
+    },
+  );
+}
+
 testVirtual(
   "the only wave of a push settles fully, because absent members get the file",
   async (cluster) => {

@@ -200,6 +200,7 @@ Deno.test("a config that is absent is explained, with the names that are known",
   there.add(version("1", 1).sha256);
   await keeper.learn(version("1", 1), ["a"]);
   assert.equal(keeper.absenceText("ap"), `${waits}; known configs: app`);
+  assert.match(keeper.absenceText("app"), /Cannot read/);
 });
 
 for (
