@@ -43,7 +43,7 @@ interface Member {
 
 function clusterOf(members: Record<string, Member>) {
   const all = Object.entries(members);
-  const clock = { nowMs: 0, requests: [] as string[] };
+  const clock = { nowMs: 0, lists: 0, requests: [] as string[] };
   const answers = <T>(of: (member: Member) => T | undefined | false) =>
     new Map(all.flatMap(([name, member]) => {
       const answer = member.status === undefined && of(member);
@@ -64,10 +64,13 @@ function clusterOf(members: Record<string, Member>) {
   const client = {
     members: () =>
       all.map(([name, { status = "alive" }]) => ({ name, status })),
-    keyRings: () => ({
-      rings: answers(({ keys, lost }) => !(lost && lost.keys-- > 0) && keys),
-      messages: answers(({ keys }) => !keys && "Keyring is empty"),
-    }),
+    keyRings() {
+      clock.lists++;
+      return {
+        rings: answers(({ keys, lost }) => !(lost && lost.keys-- > 0) && keys),
+        messages: answers(({ keys }) => !keys && "Keyring is empty"),
+      };
+    },
     keyHabits: (record: string) =>
       answers(({ habits, lost }) => {
         if (lost && lost.habits-- > 0) return false;
@@ -121,6 +124,11 @@ Deno.test("survey() asks again for lost answers, and says why keys or files are 
   assert.equal((await rotator.survey()).files.get("good")?.why, "no answer");
   lost.keys = 5;
   assert.equal((await rotator.survey()).unknown.get("good"), "no answer");
+  // An answer or an error ends the wait for a member.
+  const absent = { status: "failed" };
+  const calm = clusterOf({ a: { keys: [A] }, plain: {}, absent });
+  await calm.rotator.survey();
+  assert.equal(calm.clock.lists, 1);
 });
 
 Deno.test("run() removes the old key after both waits, and records the end", async () => {

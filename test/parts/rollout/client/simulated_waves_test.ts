@@ -471,12 +471,14 @@ Deno.test("the status has the noted states of HashiCorp's agents, and no stale o
   cluster.restart("n0");
   cluster.set("b1", { says: () => ({ notes: { n1: "running" } }) });
   const connection = cluster.connect();
+  const startMs = connection.now();
   const work = findRollout(connection, "deploy")
     .then(async (found) => (await readRollout(connection, found)).members);
   assert.equal(
     await statesOf(cluster, work),
     "n0 unknown,n1 ok,n2 unknown,n3 waiting,n4 waiting",
   );
+  assert.ok(connection.now() - startMs < 30_000, "an ack ends the wait");
 });
 
 Deno.test("an abort reports the selected members, also those that cannot abort", async () => {
