@@ -90,6 +90,8 @@ async function main(args: readonly string[]): Promise<number> {
     console.info(USAGE);
     return 0;
   }
+  // Ctrl-C also reaches the test command. This process waits for it, and then cleans up.
+  Deno.addSignalListener("SIGINT", () => {});
   using profiles = tempFolder({});
   const { code } = await new Deno.Command(Deno.execPath(), {
     args: [

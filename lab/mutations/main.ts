@@ -19,7 +19,7 @@ import { MutationTests, type Verdict } from "./mutation_tests.ts";
 
 const USAGE = `Usage: deno task mutations PATH ... [options]
 
-  PATH           a file or directory of the code to change, such as lib/access
+  PATH           a file or directory of the code to change, from the project's root
   --count N      how many bugs to draw (20)
   --seed N       draws the same bugs again, if the code is the same (random)
   --tests PATH   only these tests, of both tiers; may be repeated (the short tier)
@@ -115,7 +115,9 @@ async function main(
   console.info(`Drew ${mutants.length} of ${total} bugs with --seed ${seed}.`);
   console.info("Running the tests once, to see which reach them.");
   using runner = new MutationTests(copy.path, signal);
-  await runner.survey(mutants, tests);
+  for (const test of await runner.survey(mutants, tests)) {
+    console.info(`Left out, because it fails without a bug: ${test}`);
+  }
 
   const verdicts = new Map<Mutant, Verdict>();
   const waiting = mutants.values();
@@ -131,21 +133,22 @@ async function main(
   // Tests wait at times, so there are more of them than processors.
   const length = 2 * Math.min(navigator.hardwareConcurrency, 8);
   const outcomes = await Promise.allSettled(Array.from({ length }, judgeNext));
-  for (const each of outcomes) if ("reason" in each) throw each.reason;
 
-  const missed = mutants.filter((each) => verdicts.get(each) !== "caught");
+  const judged = mutants.filter((each) => verdicts.has(each));
+  const missed = judged.filter((each) => verdicts.get(each) !== "caught");
   for (const mutant of missed) {
     console.info(`\n${verdicts.get(mutant)} ${describe(mutant)}`);
   }
   console.info(
-    `\n${mutants.length - missed.length} of ${mutants.length} caught`,
+    `\n${judged.length - missed.length} of ${judged.length} caught`,
   );
+  for (const each of outcomes) if ("reason" in each) throw each.reason;
 }
 
 const options = readArguments(USAGE, readOptions);
 const stop = new AbortController();
-for (const signal of ["SIGINT", "SIGTERM"] as const) {
-  Deno.addSignalListener(signal, () => stop.abort());
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
+  Deno.addSignalListener(signal, () => stop.abort(new Error("Interrupted")));
 }
 try {
   await main(options, stop.signal);

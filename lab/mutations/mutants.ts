@@ -25,7 +25,7 @@ const EXCLUDED = [
   "UpdateOperator",
 ];
 
-/** Reads the files as JSON, and prints `Instrumented`. The logger does nothing. */
+/** Reads the files as JSON, and prints `Instrumented` or an error's text. The logger does nothing. */
 const INSTRUMENT = `
   import { Instrumenter } from "npm:${STRYKER}";
   const logger = new Proxy({}, { get: () => () => false });
@@ -33,7 +33,8 @@ const INSTRUMENT = `
   const options = { plugins: null, ignorers: [], excludedMutations: ${
   JSON.stringify(EXCLUDED)
 } };
-  console.log(JSON.stringify(await new Instrumenter(logger).instrument(files, options)));`;
+  const result = new Instrumenter(logger).instrument(files, options);
+  console.log(JSON.stringify(await result.catch((error) => error.message)));`;
 
 interface Instrumented {
   readonly files: readonly {
@@ -71,6 +72,7 @@ interface Position {
  *
  * @param files relative to `folder`
  * @returns the mutants in the order of the code, and how many there were to draw from
+ * @throws {SyntaxError} if a file cannot be parsed
  */
 export async function drawMutants(
   folder: string,
@@ -85,9 +87,10 @@ export async function drawMutants(
     content,
     mutate: true,
   }));
-  const instrumented: Instrumented = JSON.parse(
+  const instrumented: Instrumented | string = JSON.parse(
     await evalWithPackage(STRYKER, INSTRUMENT, JSON.stringify(input)),
   );
+  if (typeof instrumented === "string") throw new SyntaxError(instrumented);
   const all = instrumented.mutants.filter(({ status }) => status !== "Ignored");
   new Random(seed).shuffle(all);
   const mutants = all.slice(0, count)

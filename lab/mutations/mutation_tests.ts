@@ -20,6 +20,8 @@ const FIRST_FILES = 3;
 /** A test hangs if it takes this many times its usual time, plus the time for loading. */
 const SLOWDOWN_MAX = 4;
 const LOADING_MS = 30_000;
+/** How Deno names a test that has failed. */
+const FAILED_TEST = /\S.* => \S+\.ts:\d+:\d+$/gm;
 
 export class MutationTests implements Disposable {
   readonly #project: string;
@@ -39,16 +41,18 @@ export class MutationTests implements Disposable {
    * used later.
    *
    * @param selection arguments of the test command; none for the short tier
+   * @returns the names and places of the failed tests
    * @throws {Error} if no test has run
    */
   async survey(
     mutants: readonly Mutant[],
     selection: readonly string[],
-  ): Promise<void> {
+  ): Promise<readonly string[]> {
     const mutantIds = mutants.map(({ id }) => id);
     const { runs, stdout, stderr } = await this.#test(selection, { mutantIds });
     if (runs.length === 0) throw new Error(`No test ran:\n${stdout}${stderr}`);
     this.#runs = runs.filter(({ reached }) => reached.length > 0);
+    return [...new Set((stdout + stderr).match(FAILED_TEST))];
   }
 
   /** Runs the tests that reach a mutant until one fails, the quickest files first. */

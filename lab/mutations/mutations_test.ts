@@ -18,6 +18,7 @@ Deno.test({
       "--quick",
     ]);
     assert.equal(code, 0, stderr);
+    assert.match(stdout, /^Left out.*: a test that always fails /m);
     assert.deepEqual(stdout.trimEnd().split("\n\n").slice(1), [
       `survived ${EXAMPLE}/fees.ts:4:10\n    age < 18\n -> age <= 18`,
       `unreached ${EXAMPLE}/fees.ts:7:36\n    { return 1; }\n -> {}`,
