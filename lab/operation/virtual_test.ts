@@ -1,4 +1,8 @@
-/** A few seeds of `deno task operation --virtual`. */
+/**
+ * A few seeds of `deno task operation --virtual`.
+ *
+ * @slow it plays whole sites of seven agents
+ */
 
 import assert from "node:assert/strict";
 import { differencesOf } from "./compare.ts";

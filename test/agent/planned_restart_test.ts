@@ -1,4 +1,8 @@
-/** Each event runs once across a planned restart, wherever it is at that moment. */
+/**
+ * Each event runs once across a planned restart, wherever it is at that moment.
+ *
+ * @slow it restarts whole agents in many situations
+ */
 
 import assert from "node:assert/strict";
 import {

@@ -4,6 +4,8 @@
  *
  * Goal: within an hour of exchanges after that part is back, none of them returns to the
  * others, and the part forgets each as soon as it finds it failed.
+ *
+ * @slow it simulates an hour with hundreds of members
  */
 
 import assert from "node:assert/strict";

@@ -1,6 +1,8 @@
 /**
  * A cluster that begins formed behaves like one that has formed: the nodes share their tables,
  * but each learns for itself.
+ *
+ * @slow it simulates each cluster in both ways
  */
 
 import assert from "node:assert/strict";

@@ -3,6 +3,8 @@
  *
  * The real kinds run a shell script that notes each start of a service. An agent is a `Cycle`. A kill
  * puts the directories back to how they were at that moment, and a new `Cycle` takes over.
+ *
+ * @slow it runs real scripts for each kind and moment
  */
 
 import assert from "node:assert/strict";
