@@ -2,7 +2,7 @@
  * A cluster that begins formed behaves like one that has formed: the nodes share their tables,
  * but each learns for itself.
  *
- * @slow it simulates each cluster in both ways
+ * @slow it checks every invariant among 40 nodes
  */
 
 import assert from "node:assert/strict";

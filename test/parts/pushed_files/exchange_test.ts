@@ -63,6 +63,19 @@ testVirtual(
 );
 
 testVirtual(
+  "a push stands if the members with a copy stop before they list it",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "b");
+    // The wrong clock keeps b from listing it at once.
+    fleet.first.machine.clockErrorMs = 2 * 86_400_000;
+    const push = fleet.push("one\n");
+    await cluster.pause(1_000);
+    await cluster.at("b").stop("SIGKILL");
+    assert.match((await push).stdout, /^Config 'app' pushed/);
+  },
+);
+
+testVirtual(
   "a handler runs only with the file, which only live members copy",
   async (cluster) => {
     const runs: string[] = [];

@@ -26,3 +26,14 @@ Deno.test("a server that a load balancer has down cannot take over from a draine
   assert.equal(await groupOfW1(["w2"]), " of role web");
   assert.equal(await groupOfW1(["w1"]), undefined);
 });
+
+Deno.test("a critical server is needed only if no other server of its role is alive", async () => {
+  const sick = { ...WEB, check: "critical:web" };
+  const groupBeside = (status: "alive" | "failed") =>
+    groupThatNeeds("w1", [
+      viewMember("w1", sick),
+      viewMember("w2", sick, { status }),
+    ]);
+  assert.equal(await groupBeside("alive"), undefined);
+  assert.equal(await groupBeside("failed"), " of role web");
+});

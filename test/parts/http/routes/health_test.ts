@@ -106,6 +106,8 @@ Deno.test("/readyz says what is missing", async () => {
   assert.match(checks[2].text, /0 of 1 /);
   memberList[2] = viewMember("n1");
   assert.equal((await (await fetch(`${port.url}/readyz`)).json()).ok, true);
+  memberList[1] = viewMember("n3");
+  assert.match(await (await fetch(`${port.url}/readyz`)).text(), /1 of 2 /);
   memberList.pop();
   assert.equal((await (await fetch(`${port.url}/readyz`)).json()).ok, false);
 });
