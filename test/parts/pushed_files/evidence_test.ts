@@ -120,10 +120,14 @@ for (const signal of ["SIGINT", "SIGKILL"] as const) {
     `a member that ends with ${signal} blocks a push without waves until it is forced out`,
     async (cluster) => {
       const fleet = await Fleet.start(cluster, "a");
-      const [ci] = await cluster.start(["ci"], CARRIER);
+      const settings = { ...CARRIER, snapshot_path: "/tmp/snapshot" };
+      const [ci] = await cluster.start(["ci", "other"], settings);
       await fleet.first.stop(signal);
       await cluster.pause(60_000);
       const push = () => outcomeOf(fleet.startPushAt(ci, "one\n", "-batch=1"));
+      assert.match((await push()).stdout, /^Nothing was pushed/);
+      await ci.restart();
+      await cluster.pause(10_000);
       assert.match((await push()).stdout, /^Nothing was pushed/);
       await ci.serf("force-leave", "a");
       assert.equal((await push()).code, 0);
