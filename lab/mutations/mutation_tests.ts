@@ -20,8 +20,8 @@ const FIRST_FILES = 3;
 /** A test hangs if it takes this many times its usual time, plus the time for loading. */
 const SLOWDOWN_MAX = 4;
 const LOADING_MS = 30_000;
-/** How Deno names a test that has failed. */
-const FAILED_TEST = /\S.* => \S+\.ts:\d+:\d+$/gm;
+/** The name of a failed test in Deno's output. The place after it is only that of the probe. */
+const FAILED_TEST = /\S.*(?= => \S+\.ts:\d+:\d+$)/gm;
 
 export class MutationTests implements Disposable {
   readonly #project: string;
@@ -41,7 +41,7 @@ export class MutationTests implements Disposable {
    * used later.
    *
    * @param selection arguments of the test command; none for the short tier
-   * @returns the names and places of the failed tests
+   * @returns the names of the failed tests
    * @throws {Error} if no test has run
    */
   async survey(
