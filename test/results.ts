@@ -1,5 +1,7 @@
 /** Reads the output of `deno test`, and writes the lines of the test command's report. */
 
+import { stripVTControlCharacters } from "node:util";
+
 /** How much of the errors of a job is shown, characters. */
 const ERRORS_LENGTH_MAX = 30_000;
 /** How many of the slowest jobs are listed. */
@@ -35,7 +37,7 @@ export interface TestOutput {
 }
 
 export function resultOf(output: TestOutput, seconds: number): Result {
-  const text = withoutColours(output.stdout);
+  const text = stripVTControlCharacters(output.stdout);
   const counts = countsOf(text);
   // A file that cannot be loaded, or a leak, may leave no failed test in the summary.
   const failed = output.success ? counts.failed : Math.max(1, counts.failed);
@@ -48,7 +50,9 @@ export function resultOf(output: TestOutput, seconds: number): Result {
   return {
     counts: { ...counts, failed },
     failedTests: failures.split("\n").filter((line) => line !== ""),
-    errors: failed > 0 ? errorsIn(text, withoutColours(output.stderr)) : "",
+    errors: failed > 0
+      ? errorsIn(text, stripVTControlCharacters(output.stderr))
+      : "",
     skippedTests: [...text.matchAll(skipped)].map(([, name = ""]) => name),
     hasHung,
     seconds,
@@ -74,11 +78,6 @@ function errorsIn(stdout: string, stderr: string): string {
     [];
   const complaints = stderr.replace(/^error: Test failed$/m, "");
   return `${errors.trim()}\n${complaints}`.trim().slice(0, ERRORS_LENGTH_MAX);
-}
-
-function withoutColours(text: string): string {
-  // deno-lint-ignore no-control-regex -- colours begin with an escape character
-  return text.replaceAll(/\x1b\[[\d;]*m/g, "");
 }
 
 export function sum(all: readonly Counts[]): Counts {

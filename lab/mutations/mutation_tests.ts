@@ -1,5 +1,6 @@
 /** Finds the tests that reach each mutant in a copy of the project, and runs them with it. */
 
+import { stripVTControlCharacters } from "node:util";
 import { tempFolder } from "../../test/tools/folder.ts";
 import { type Outcome, run } from "../../test/tools/run.ts";
 import type { Mutant } from "./mutants.ts";
@@ -52,7 +53,8 @@ export class MutationTests implements Disposable {
     const { runs, stdout, stderr } = await this.#test(selection, { mutantIds });
     if (runs.length === 0) throw new Error(`No test ran:\n${stdout}${stderr}`);
     this.#runs = runs.filter(({ reached }) => reached.length > 0);
-    return [...new Set((stdout + stderr).match(FAILED_TEST))];
+    const output = stripVTControlCharacters(stdout + stderr);
+    return [...new Set(output.match(FAILED_TEST))];
   }
 
   /** Runs the tests that reach a mutant until one fails, the quickest files first. */

@@ -15,10 +15,13 @@ Deno.test({
     const { code, stdout, stderr } = await runTask("mutations", [
       `${EXAMPLE}/fees.ts`,
       `--tests=${EXAMPLE}/checks.ts`,
+      `--tests=${EXAMPLE}/slow_checks.ts`,
       "--quick",
-    ]);
+    ], { env: { FORCE_COLOR: "1" } });
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^Left out.*: a test that always fails /m);
+    assert.deepEqual(stdout.match(/(?<=^Left out.*: ).*/gm), [
+      "a test that always fails catches nothing ... step",
+    ]);
     assert.deepEqual(stdout.trimEnd().split("\n\n").slice(1), [
       `survived ${EXAMPLE}/fees.ts:4:10\n    age < 18\n -> age <= 18`,
       `unreached ${EXAMPLE}/fees.ts:7:36\n    { return 1; }\n -> {}`,
