@@ -51,8 +51,8 @@ interface Case extends Partial<RolloutPlan> {
   readonly isForced?: boolean;
   /** What happens at `start`, at `end`, or at a step, such as `n0` (a wave) or `n0 running`. */
   readonly on?: Readonly<Record<string, Action | readonly Action[]>>;
-  /** A second command. */
-  readonly next?: "resume" | "retry";
+  /** Further commands. */
+  readonly next?: "resume" | "retry" | "resume resume";
   /** The waves and settle times, and after a colon the state of each member. */
   readonly story: string;
   /** The warnings, remarks and errors. There are none by default. */
@@ -324,6 +324,9 @@ const CASES: Readonly<Record<string, Case>> = {
   "a resume does not deploy a silent member like HashiCorp's agent":
     { next: "resume", on: { "1s": kill, end: says("n1", "", null) }, settleMs: 1_000,
       story: "n0, 1s, resume: ok unknown", says: /1 failed$/ },
+  "resumes do not repeat a member that was taken for HashiCorp's agent":
+    { next: "resume resume", on: { start: says("n0", "", null), end: says("n0", "", {}) },
+      story: "n0, n1, resume, resume: ok ok", says: /^deployed without checks, .*: n0$/ },
   "a resume does not repeat HashiCorp's agent where it has failed":
     { members: "hashicorp bare", next: "resume", on: { start: breaks("n0") },
       story: "n0, resume: failed waiting", says: /1 failed; .*1 failed$/ },
@@ -353,7 +356,7 @@ async function play(given: Case): Promise<[FakeCluster, string, string]> {
   const results: string[] = [];
   const due = new Map(Object.entries(on));
   let states = "";
-  for (const kind of next ? ["new", next] : ["new"]) {
+  for (const kind of ["new", ...next?.split(" ") ?? []]) {
     const connection = cluster.connect();
     const killed = Promise.withResolvers<void>();
     const command: Command = {
