@@ -10,6 +10,7 @@
  */
 
 import { existsSync } from "node:fs";
+import { relative } from "node:path";
 import { parseArgs } from "node:util";
 import { tempFolder } from "../../test/tools/folder.ts";
 import { mustRun, ROOT } from "../../test/tools/run.ts";
@@ -63,9 +64,13 @@ function readOptions(args: string[]): Options {
   if (sources.length === 0) {
     throw new RangeError(`There is no code in ${positionals.join(", ")}`);
   }
+  // An absolute path would lead out of the copy, to code without bugs.
+  const tests = values.tests.map((path) =>
+    relative(ROOT, Deno.realPathSync(path)) || "."
+  );
   return {
     sources,
-    tests: values.quick ? ["--quick", ...values.tests] : values.tests,
+    tests: values.quick ? ["--quick", ...tests] : tests,
     count: wholeNumber("--count", values.count),
     seed: wholeNumber("--seed", values.seed, 0),
   };
@@ -154,6 +159,7 @@ try {
   await main(options, stop.signal);
   Deno.exit(0);
 } catch (error) {
-  console.error(`error: ${(error as Error).message}`);
+  // Ctrl-C also ends child processes, whose errors would mislead.
+  console.error(`error: ${(stop.signal.reason ?? error).message}`);
   Deno.exit(1);
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { lacksPackages } from "../../test/tools/fetched.ts";
 import { lacks } from "../../test/tools/programs.ts";
-import { runTask } from "../../test/tools/run.ts";
+import { ROOT, runTask } from "../../test/tools/run.ts";
 import { STRYKER } from "./mutants.ts";
 
 const EXAMPLE = "lab/mutations/example";
@@ -14,7 +14,7 @@ Deno.test({
   fn: async () => {
     const { code, stdout, stderr } = await runTask("mutations", [
       `${EXAMPLE}/fees.ts`,
-      `--tests=${EXAMPLE}/checks.ts`,
+      `--tests=${ROOT}/${EXAMPLE}/checks.ts`,
       `--tests=${EXAMPLE}/slow_checks.ts`,
       "--quick",
     ], { env: { FORCE_COLOR: "1" } });
