@@ -255,7 +255,8 @@ async function main(args: readonly string[]): Promise<number> {
     return await runTests(call, stop.signal) ? 0 : 1;
   } catch (error) {
     if (!(error instanceof PreparationError)) throw error;
-    console.error(`error: no test was run: ${error.message}`);
+    const cause = stop.signal.aborted ? "it was interrupted" : error.message;
+    console.error(`error: no test was run: ${cause}`);
     write(`${lastLine({ passed: 0, failed: 1, skipped: 0 })}\n`);
     return 1;
   }
