@@ -19,8 +19,8 @@ which include files with only types, and the scripts of the dashboard.`;
 const USAGE = `Usage: deno task coverage [PATH ...] [FLAG ...]
 
 Runs deno task test with these arguments (by default the short tier), and prints
-the coverage of lib and cmd by folder. ${REPORT} has each line. A failed
-test fails the command; low coverage does not.
+the coverage of each folder of lib and cmd that the tests load. ${REPORT}
+has each line. A failed test fails the command; low coverage does not.
 
 ${LIMITS}`;
 
@@ -76,6 +76,7 @@ function tableOf(lcov: string): string {
   const records = recordsOf(lcov);
   const paths = [...sourcesIn("cmd"), ...sourcesIn("lib")];
   const folders = [...Map.groupBy(paths, folderOf)]
+    .filter(([, paths]) => paths.some((path) => records.has(path)))
     .sort(([a], [b]) => a.localeCompare(b));
   return tableText([
     ["folder", "lines", "branches", "files loaded"],
