@@ -25,11 +25,15 @@ async function requiredTexts(): Promise<Map<string, string>> {
   const sources: string[] = [];
   await bundle({ into: into.path, onSource: (path) => sources.push(path) });
   const texts = new Map([["serf", read("LICENSE")], ["Deno", "Deno authors"]]);
+  const project = `${Deno.realPathSync(ROOT)}/`;
   for (const path of sources) {
     // The bundler's own helpers have no file.
-    if (!isAbsolute(path) || path.startsWith(Deno.realPathSync(ROOT))) continue;
+    if (!isAbsolute(path)) continue;
     const [folder] = PACKAGE_FOLDER.exec(path) ?? [];
-    assert.ok(folder !== undefined, `${path} is not from a package`);
+    if (folder === undefined) {
+      assert.ok(path.startsWith(project), `${path} is not from a package`);
+      continue;
+    }
     const file = [...Deno.readDirSync(folder)]
       .find(({ name }) => /^licen[cs]e/i.test(name));
     assert.ok(file !== undefined, `${folder} has no licence`);
