@@ -449,13 +449,8 @@ testVirtual(
   async (cluster) => {
     const fleet = await Fleet.start(cluster, { n0: {}, n1: BALANCER });
     // A killed command says nothing, so the member ends the drain after a timeout.
-    for (
-      const [signal, balanceMs, endMs] of [["SIGINT", 0, 2_000], [
-        "SIGKILL",
-        Infinity,
-        35_000,
-      ]] as const
-    ) {
+    const ends = [["SIGINT", 0, 2_000], ["SIGKILL", Infinity, 35_000]] as const;
+    for (const [signal, balanceMs, endMs] of ends) {
       fleet.balanceMs = balanceMs;
       const command = cluster.at("n1").spawn(
         "rollout",
@@ -468,6 +463,7 @@ testVirtual(
       command.signal(signal);
       await cluster.pause(endMs);
       assert.deepEqual([fleet.log, await fleet.drainsAt("n1")], [[], []]);
+      if (signal === "SIGINT") assert.equal((await command.exited).code, 1);
       await cluster.pause(10_000);
       const { stdout } = await fleet.rollout("n1", "-status");
       assert.match(stdout, /: 2 waiting /);
