@@ -146,14 +146,15 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
     const results = await client.queryResults("wait", {
       signal: stop.signal,
       onProgress: (waiting) => {
-        if (waiting.size === 1 && waiting.has("node")) stop.abort();
+        if (waiting.size !== 1 || !waiting.has("node")) return;
+        // After an abort, the query might never reach the node.
+        void arrived.promise.then(() => stop.abort());
       },
     });
     assert.deepEqual(results.map(({ state }) => state), [
       "no-handler",
       "unknown",
     ]);
-    await arrived.promise;
     release.resolve(undefined);
   });
 });
