@@ -406,6 +406,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "10dfaf4",
       "12b2982",
       "fc65753",
+      "981f77a",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

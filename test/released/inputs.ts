@@ -16,7 +16,8 @@ export type Release =
   | "0.2.1"
   | "0.2.2"
   | "0.2.3"
-  | "0.2.4";
+  | "0.2.4"
+  | "0.2.5";
 
 export interface Input {
   readonly what: string;

@@ -32,6 +32,7 @@ const PROGRAMS = {
   "10dfaf4": ["http", "control"],
   "12b2982": ["http", "control"],
   fc65753: ["http", "control"],
+  "981f77a": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

@@ -39,6 +39,7 @@ const RELEASES = [
   "10dfaf4",
   "12b2982",
   "fc65753",
+  "981f77a",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));

@@ -1,0 +1,17 @@
+/** Reads the counters of user events that this release added. */
+
+import assert from "node:assert/strict";
+import { PROFILES, Random, serfConfig, SerfEngine } from "@serf/serf/engine";
+
+const swim = {
+  name: "a",
+  profile: PROFILES.lan,
+  advertiseAddr: Uint8Array.of(10, 0, 0, 1),
+  advertisePort: 7946,
+};
+const engine = new SerfEngine(serfConfig({ swim }), {
+  random: new Random(1),
+  nextNonce: () => new Uint8Array(12),
+});
+engine.start(0);
+assert.deepEqual([engine.lostEvents, engine.unsentEvents], [0, 0]);
