@@ -15,10 +15,12 @@ export function wallMs(): number {
 
 /** If a timer fires later than this, our own process was stalled, ms. */
 const LATE_MS = 50;
+/** The most that a timeout is extended after a stall, ms. A limit of an hour must not become two. */
+const EXTENSION_MS_MAX = 5_000;
 
 /**
  * Sets a timeout for a peer or a child process. If the timer fires late because our own process
- * was stalled, the timeout starts once more, since the answer may be waiting unread.
+ * was stalled, the answer may be waiting unread. The timeout then starts once more, for at most 5 s.
  *
  * @returns a function that cancels the timeout
  */
@@ -29,9 +31,23 @@ export function setPeerTimeout(
   const dueMs = monotonicMs() + limitMs;
   let timer = setTimeout(() => {
     if (monotonicMs() - dueMs < LATE_MS) onTimeout();
-    else timer = setTimeout(onTimeout, limitMs);
+    else timer = setTimeout(onTimeout, Math.min(limitMs, EXTENSION_MS_MAX));
   }, limitMs);
   return () => clearTimeout(timer);
+}
+
+export interface PeerTimeout extends Disposable {
+  readonly signal: AbortSignal;
+}
+
+/** `setPeerTimeout` as a signal like that of `AbortSignal.timeout`. Disposing of it cancels it. */
+export function peerTimeout(limitMs: number): PeerTimeout {
+  const late = new AbortController();
+  const cancel = setPeerTimeout(
+    limitMs,
+    () => late.abort(new DOMException("Signal timed out.", "TimeoutError")),
+  );
+  return { signal: late.signal, [Symbol.dispose]: cancel };
 }
 
 /**
@@ -59,15 +75,21 @@ export function pause(ms: number, signal?: AbortSignal): Promise<boolean> {
   });
 }
 
-/** Waits for a promise, but no longer than `limitMs`, and leaves no timer behind. */
+/**
+ * Waits for a promise, but no longer than `setPeerTimeout` would, and leaves no timer behind.
+ *
+ * @returns whether it was fulfilled in time
+ */
 export async function waitAtMost(
   limitMs: number,
   promise: unknown,
-): Promise<void> {
-  const isOver = new AbortController();
+): Promise<boolean> {
+  const late = Promise.withResolvers<boolean>();
+  const cancel = setPeerTimeout(limitMs, () => late.resolve(false));
   try {
-    await Promise.race([promise, pause(limitMs, isOver.signal)]);
+    const isDone = Promise.resolve(promise).then(() => true);
+    return await Promise.race([isDone, late.promise]);
   } finally {
-    isOver.abort();
+    cancel();
   }
 }

@@ -12,7 +12,7 @@
 import { connectTcp as connectOnce } from "../platform/mod.ts";
 import { formatEndpoint, type HostPort } from "../kit/address.ts";
 import type { TcpConn } from "../platform/contract.ts";
-import { monotonicMs, pause } from "./clock.ts";
+import { monotonicMs, pause, peerTimeout } from "./clock.ts";
 import { dialErrorText } from "./system_error.ts";
 
 /** Shortest time for one address, if that much is left, ms. */
@@ -81,13 +81,13 @@ async function connectInOrder(
     const leftMs = endMs - monotonicMs();
     if (leftMs <= 0) throw firstError ?? new Error(timeoutText);
     const shareMs = leftMs / (addresses.length - index);
-    const timeout = AbortSignal.timeout(
+    using timeout = peerTimeout(
       Math.ceil(Math.min(leftMs, Math.max(shareMs, ADDRESS_MS_MIN))),
     );
     try {
-      return await connect(to, AbortSignal.any([signal, timeout]));
+      return await connect(to, AbortSignal.any([signal, timeout.signal]));
     } catch (cause) {
-      const text = timeout.aborted
+      const text = timeout.signal.aborted
         ? timeoutText
         : dialErrorText(address, cause);
       firstError ??= new Error(text, { cause });

@@ -11,6 +11,7 @@
  */
 
 import { connectUnix } from "../platform/mod.ts";
+import { peerTimeout } from "./clock.ts";
 import {
   formatEndpoint,
   type HostPort,
@@ -122,11 +123,11 @@ async function secured(
   const unused = [conn];
   const dial = async (): Promise<TcpConn> =>
     unused.pop() ?? await connectTcp([{ host, port }], { timeoutMs });
-  const timeout = AbortSignal.timeout(timeoutMs);
+  using timeout = peerTimeout(timeoutMs);
   try {
-    return await connectTls({ host, port, name, ca }, dial, timeout);
+    return await connectTls({ host, port, name, ca }, dial, timeout.signal);
   } catch (cause) {
-    const why = timeout.aborted
+    const why = timeout.signal.aborted
       ? "TLS handshake timed out"
       : systemErrorText(cause);
     throw new Error(`dial tls ${address}: ${why}`, { cause });

@@ -13,7 +13,7 @@ import {
 } from "../wire/dns/response.ts";
 import { formatEndpoint, type HostPort } from "../kit/address.ts";
 import { connectTcp, reportError } from "../platform/mod.ts";
-import { pause } from "./clock.ts";
+import { pause, peerTimeout } from "./clock.ts";
 import { closeQuietly } from "./conn.ts";
 import { readPacket, writePacket } from "./dns_stream.ts";
 import { UdpSocket } from "./udp.ts";
@@ -79,7 +79,8 @@ async function queryOverTcp(
   { host, port }: HostPort,
   question: DnsQuestion,
 ): Promise<DnsResponse | undefined> {
-  const signal = AbortSignal.timeout(TCP_MS);
+  using timeout = peerTimeout(TCP_MS);
+  const { signal } = timeout;
   try {
     const conn = await connectTcp({ hostname: host, port }, signal);
     signal.addEventListener("abort", () => closeQuietly(conn));

@@ -1,7 +1,7 @@
 /** Opens the TCP connections of a port probe (`port_probes.ts`). Nothing is sent or read. */
 
 import type { HostPort } from "../kit/address.ts";
-import { pause } from "../net/clock.ts";
+import { pause, setPeerTimeout } from "../net/clock.ts";
 import { closeQuietly } from "../net/conn.ts";
 import { isShortage, isSystemError } from "../net/system_error.ts";
 import { connectTcp } from "../platform/mod.ts";
@@ -17,7 +17,7 @@ const HEAD_START_MS = 200;
 /** The reason for aborting a probe. Without one, each abort creates an error with a stack trace. */
 const ENDED = new Error("The dial has ended");
 
-/** Ends within `PORT_PROBE_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */
+/** Ends after `PORT_PROBE_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */
 export async function probePorts(
   { service, gossip }: PortProbe,
   closed: AbortSignal,
@@ -26,7 +26,7 @@ export async function probePorts(
   const { signal } = ended;
   const end = () => ended.abort(ENDED);
   closed.addEventListener("abort", end);
-  const timer = setTimeout(end, PORT_PROBE_TIMEOUT_MS);
+  const cancelLimit = setPeerTimeout(PORT_PROBE_TIMEOUT_MS, end);
   const dialService = async (to: HostPort): Promise<PortReply> => {
     const reply = await replyOf(to, signal);
     if (reply !== "none") end();
@@ -40,7 +40,7 @@ export async function probePorts(
     service && dialService(service),
     gossip && dialGossip(gossip),
   ]);
-  clearTimeout(timer);
+  cancelLimit();
   closed.removeEventListener("abort", end);
   return { service: ofService, gossip: ofGossip };
 }

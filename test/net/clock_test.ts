@@ -14,6 +14,23 @@ Deno.test("setPeerTimeout() does not count the time in which this process stood 
   await until("the end of the time", () => isOver);
 });
 
+Deno.test("setPeerTimeout() does not double a long timeout after a stall", () => {
+  const [{ setTimeout: set }, { now }] = [globalThis, performance];
+  const timers: { run(): void; ms: number }[] = [];
+  const hold = (run: () => void, ms: number) => timers.push({ run, ms });
+  try {
+    Object.assign(globalThis, { setTimeout: hold });
+    performance.now = () => 0;
+    setPeerTimeout(3_600_000, assert.fail);
+    performance.now = () => 3_600_100;
+    timers[0]?.run();
+  } finally {
+    globalThis.setTimeout = set;
+    performance.now = now;
+  }
+  assert.deepEqual(timers.map(({ ms }) => ms), [3_600_000, 5_000]);
+});
+
 Deno.test("setPeerTimeout() can be cancelled", async () => {
   let isOver = false;
   setPeerTimeout(1, () => isOver = true)();
@@ -51,9 +68,9 @@ Deno.test("pause() longer than the largest timer does not end immediately", asyn
 });
 
 Deno.test("waitAtMost() ends with the promise or the limit, and leaves no timer", async () => {
-  await waitAtMost(1, new Promise(() => {}));
+  assert.equal(await waitAtMost(1, new Promise(() => {})), false);
   // The check for leaks would find these timers.
-  await waitAtMost(3_600_000, Promise.resolve());
+  assert.equal(await waitAtMost(3_600_000, Promise.resolve()), true);
   await assert.rejects(waitAtMost(3_600_000, Promise.reject(new Error("no"))), {
     message: "no",
   });

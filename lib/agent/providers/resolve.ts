@@ -4,6 +4,7 @@
  */
 
 import { TextSyntaxError } from "../../kit/text_file.ts";
+import { peerTimeout } from "../../net/clock.ts";
 import {
   parseProvider,
   type ProviderOptions,
@@ -24,8 +25,8 @@ export async function resolveProviderSeed(
   options: ProviderOptions,
 ): Promise<readonly string[]> {
   const spec = parseProvider(seed);
-  const late = AbortSignal.timeout(PROVIDER_TIMEOUT_MS);
-  const signal = AbortSignal.any([options.signal, late]);
+  using late = peerTimeout(PROVIDER_TIMEOUT_MS);
+  const signal = AbortSignal.any([options.signal, late.signal]);
   try {
     return await orAborted(queryProvider(spec, { ...options, signal }), signal);
   } catch (error) {
@@ -33,7 +34,7 @@ export async function resolveProviderSeed(
       const text = `${error.message} (${error.position})`;
       throw new SyntaxError(text, { cause: error });
     }
-    if (!late.aborted) throw error;
+    if (!late.signal.aborted) throw error;
     throw new Error(`no answer within ${PROVIDER_TIMEOUT_MS / 1_000}s`, {
       cause: error,
     });

@@ -13,7 +13,7 @@ import { EMPTY_BYTES, utf8Text } from "../../kit/bytes.ts";
 import { formatDuration } from "../../kit/duration.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { visibleText } from "../../kit/visible.ts";
-import { setPeerTimeout } from "../../net/clock.ts";
+import { peerTimeout } from "../../net/clock.ts";
 import { commandLine, failureText, runProgram } from "../../net/program.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import { runScript } from "../handlers/invoke.ts";
@@ -36,8 +36,7 @@ export async function runCheck(
   if (target.kind === "exec") {
     return printable(await checkProgram(target.command, timeoutMs, end));
   }
-  const late = new AbortController();
-  const cancel = setPeerTimeout(timeoutMs, () => late.abort());
+  using late = peerTimeout(timeoutMs);
   const stop = AbortSignal.any([end, late.signal]);
   try {
     switch (target.kind) {
@@ -60,8 +59,6 @@ export async function runCheck(
       : systemErrorText(error);
     const output = `${targetText(target)}: ${reason}`;
     return printable({ level: "critical", output });
-  } finally {
-    cancel();
   }
 }
 

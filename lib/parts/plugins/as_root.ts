@@ -14,6 +14,7 @@
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
+import { setPeerTimeout } from "../../net/clock.ts";
 import { closeQuietly, writeAll } from "../../net/conn.ts";
 
 /** The file that lists the allowed commands, one per line. */
@@ -127,7 +128,7 @@ export async function runAsRoot(
     // Most machines have no such socket.
     return ROOT_UNAVAILABLE;
   }
-  const timer = setTimeout(() => closeQuietly(conn), timeoutMs);
+  const cancelLimit = setPeerTimeout(timeoutMs, () => closeQuietly(conn));
   let text = "";
   let isCut = false;
   try {
@@ -151,7 +152,7 @@ export async function runAsRoot(
   } catch {
     // Our timer or the other side closed the connection. What has arrived so far still counts.
   }
-  clearTimeout(timer);
+  cancelLimit();
   closeQuietly(conn);
   const [end = "", code = KILLED] = END.exec(text) ?? [];
   // The beginning may have been cut in the middle of a character.

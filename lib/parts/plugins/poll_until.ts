@@ -12,9 +12,11 @@ export async function pollUntil(
   { msMax, everyMs }: { readonly msMax: number; readonly everyMs: number },
 ): Promise<boolean> {
   const endMs = monotonicMs() + msMax;
-  while (!await isMet()) {
-    if (monotonicMs() > endMs) return false;
+  while (true) {
+    // The last test begins after the deadline. An earlier result is stale if this process has stalled.
+    const isLast = monotonicMs() > endMs;
+    if (await isMet()) return true;
+    if (isLast) return false;
     await pause(everyMs);
   }
-  return true;
 }

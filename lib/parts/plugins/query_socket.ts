@@ -1,7 +1,7 @@
 /** Sends one request to the control or statistics socket of another program. */
 
 import { concatBytes, utf8Bytes, utf8Text } from "../../kit/bytes.ts";
-import { monotonicMs, pause } from "../../net/clock.ts";
+import { monotonicMs, pause, setPeerTimeout } from "../../net/clock.ts";
 import { closeQuietly, writeAll } from "../../net/conn.ts";
 import { isSystemError } from "../../net/system_error.ts";
 
@@ -26,10 +26,10 @@ export async function querySocket(
 ): Promise<string> {
   const conn = await connect(at as Deno.ConnectOptions);
   let isLate = false;
-  const timer = setTimeout(() => {
+  const cancelLimit = setPeerTimeout(ANSWER_MS_MAX, () => {
     isLate = true;
     closeQuietly(conn);
-  }, ANSWER_MS_MAX);
+  });
   try {
     await writeAll(conn, utf8Bytes(question));
     const parts: Uint8Array[] = [];
@@ -43,7 +43,7 @@ export async function querySocket(
   } catch (error) {
     throw isLate ? new ResponseTimeoutError("no answer") : error;
   } finally {
-    clearTimeout(timer);
+    cancelLimit();
     closeQuietly(conn);
   }
 }

@@ -6,6 +6,7 @@ import {
   type FrameSealer,
   LENGTH_BYTES,
 } from "./frames.ts";
+import { setPeerTimeout } from "../../net/clock.ts";
 import type { TcpConn } from "../../platform/contract.ts";
 import { WireError } from "../../wire/wire_error.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
@@ -18,7 +19,7 @@ export class FrameConn implements Disposable {
   readonly #codec: FrameCodec;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = (): void => this.close();
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #cancelLimit: (() => void) | undefined;
 
   /** @param signal closes the connection when it is aborted */
   constructor(conn: TcpConn, sealer: FrameSealer, signal?: AbortSignal) {
@@ -73,7 +74,7 @@ export class FrameConn implements Disposable {
 
   close(): void {
     this.#signal?.removeEventListener("abort", this.#onAbort);
-    clearTimeout(this.#timer);
+    this.#cancelLimit?.();
     closeQuietly(this.#conn);
   }
 
@@ -83,11 +84,11 @@ export class FrameConn implements Disposable {
 
   /** Runs a read or write, and closes the connection if it takes longer than `ms`. */
   async #withTimeout<T>(ms: number, work: () => Promise<T>): Promise<T> {
-    this.#timer = setTimeout(() => closeQuietly(this.#conn), ms);
+    this.#cancelLimit = setPeerTimeout(ms, () => closeQuietly(this.#conn));
     try {
       return await work();
     } finally {
-      clearTimeout(this.#timer);
+      this.#cancelLimit();
     }
   }
 

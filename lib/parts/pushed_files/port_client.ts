@@ -13,7 +13,6 @@ import {
 } from "./frames.ts";
 import { INVITED_MS_MAX } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
-import { monotonicMs } from "../../net/clock.ts";
 import { connectTcp } from "../../net/connect.ts";
 import { FrameConn } from "./frame_conn.ts";
 import { decodePushedTable, type PushedVersion } from "./pushed_table.ts";
@@ -74,10 +73,11 @@ export async function inviteToFetch(
   },
 ): Promise<boolean> {
   const quiet = new AbortController();
-  let endMs = monotonicMs() + quietMs;
+  // Polls are counted instead of time, so that a stall of this process counts as one poll.
+  let quietPolls = 0;
   const watch = setInterval(() => {
-    if (isSending()) endMs = monotonicMs() + quietMs;
-    else if (monotonicMs() >= endMs) quiet.abort();
+    quietPolls = isSending() ? 0 : quietPolls + 1;
+    if (quietPolls >= POLLS_PER_TIMEOUT) quiet.abort();
   }, quietMs / POLLS_PER_TIMEOUT);
   const { answer, conn } = await sendRequest(
     to,

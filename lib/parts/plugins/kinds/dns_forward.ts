@@ -8,6 +8,7 @@
  */
 
 import { type HostPort, parseIp, splitHostPort } from "../../../kit/address.ts";
+import { peerTimeout } from "../../../net/clock.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { type OptionsOf, textOption } from "../../../kit/options.ts";
 import type { PluginKind } from "../plugin.ts";
@@ -123,9 +124,10 @@ function findServer(domain: string, server?: HostPort): Promise<boolean> {
 async function resolves(name: string, server?: HostPort): Promise<boolean> {
   const nameServer = server && { ipAddr: server.host, port: server.port };
   const ask = async (type: "A" | "AAAA") => {
+    using timeout = peerTimeout(ANSWER_MS);
     const found = await Deno.resolveDns(`${name}.`, type, {
       ...(nameServer && { nameServer }),
-      signal: AbortSignal.timeout(ANSWER_MS),
+      signal: timeout.signal,
     });
     if (found.length === 0) throw new Error("no address");
   };

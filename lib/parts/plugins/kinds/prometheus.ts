@@ -13,6 +13,7 @@
  */
 
 import { fileNameOf } from "../../../net/disk/paths.ts";
+import { peerTimeout } from "../../../net/clock.ts";
 import { targetsOf } from "../../../views/prometheus_targets.ts";
 import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
@@ -116,8 +117,9 @@ async function verifyFileIsRead(
 ): Promise<VerifyResult> {
   let metrics: string;
   try {
+    using timeout = peerTimeout(ANSWER_MS);
     const { status, body, end } = await httpGet(`${url}/metrics`, {
-      signal: AbortSignal.timeout(ANSWER_MS),
+      signal: timeout.signal,
       bytesMax: METRICS_BYTES_MAX,
     });
     if (status !== 200 || end !== "whole") throw new Error(`status ${status}`);
