@@ -33,6 +33,7 @@ import {
 import {
   agentFlags,
   connect,
+  CONNECT_MS_MAX,
   type ConnectionValues,
   explainFailure,
   issuerAdvice,
@@ -120,9 +121,6 @@ export function failUsage(
   terminal.out(`${errorText}\n\n${usageText(command.help(terminal))}`);
   return 1;
 }
-
-/** The timeout of `RpcClient.connect`, repeated here for the countdown. */
-const CONNECT_MS_MAX = 10_000;
 
 /** The definition from which `agentCommand` builds a command. */
 export interface AgentCommand<Table extends FlagTable> extends HelpText {

@@ -11,6 +11,8 @@ import type { HelpText } from "./help_text.ts";
 import type { Environment, Terminal } from "./terminal.ts";
 
 const ADDRESS_DEFAULT = "127.0.0.1:7373";
+/** The limit of the handshake, ms. `RpcClient.connect` has the same for the dial. */
+export const CONNECT_MS_MAX = 10_000;
 
 /**
  * Matches local addresses, where the calling script may have just started an
@@ -26,6 +28,10 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
     NOT_LISTENING,
     "No agent accepts commands at this address. Is it running, and with which\n" +
     "-rpc-addr? `serf agent` starts one.",
+  ],
+  [
+    /does not answer within \w+$/,
+    "The agent is stopped (SIGSTOP, Ctrl-Z) or overloaded, or another program has this port.",
   ],
   [
     /client closed$/,
@@ -125,6 +131,7 @@ export async function connect(
   const options = {
     address,
     authKey,
+    handshakeMsMax: CONNECT_MS_MAX,
     ...(caFile !== "" && { ca: await readAuthority(caFile) }),
   };
   const reach = () => RpcClient.connect(options);

@@ -6,6 +6,8 @@
  */
 
 import { withCode } from "../net/system_error.ts";
+import { formatDuration } from "../kit/duration.ts";
+import { waitAtMost } from "../net/clock.ts";
 import { dialRpc } from "../net/endpoint.ts";
 import {
   RPC_ADDRESS_DEFAULT,
@@ -74,6 +76,12 @@ export interface RpcClientOptions {
    * @default {""}
    */
   readonly authKey?: string;
+  /**
+   * How long the agent may take to answer the handshake, ms; without a limit by default.
+   *
+   * @internal for commands
+   */
+  readonly handshakeMsMax?: number;
 }
 
 /**
@@ -131,8 +139,16 @@ export class RpcClient {
       .catch((error) => Promise.reject(withCode(error)));
     const client = new this(new RpcCaller(conn));
     try {
-      await client.call(requests.handshake, { version: RPC_VERSION });
-      const { authKey: key = "" } = options;
+      const { authKey: key = "", handshakeMsMax: limitMs } = options;
+      const hello = client.call(requests.handshake, { version: RPC_VERSION });
+      // The system accepts connections even for an agent that is stopped.
+      if (limitMs !== undefined && !await waitAtMost(limitMs, hello)) {
+        throw new Error(
+          `${address} has accepted the connection, but does not answer within ` +
+            formatDuration(limitMs),
+        );
+      }
+      await hello;
       if (key !== "") await client.call(requests.auth, { key });
     } catch (error) {
       client.close();
