@@ -152,8 +152,8 @@ export function refusalText(
   }
   const refused = isWindows
     ? "network paths and devices"
-    : "files in /dev, /proc and /sys";
-  return `this program cannot open ${refused}. Use a copy`;
+    : "files in /dev (also /dev/shm), /proc and /sys";
+  return `this program cannot open ${refused}. Use a file elsewhere`;
 }
 
 /**

@@ -18,7 +18,7 @@ Deno.test({
       }
     });
     const special =
-      "this program cannot open files in /dev, /proc and /sys. Use a copy";
+      "this program cannot open files in /dev (also /dev/shm), /proc and /sys. Use a file elsewhere";
     const lost = "this program has dropped the required permission. Restart it";
     assert.deepEqual(texts, [
       [special, `open /dev/stdin: ${special}`],
