@@ -13,10 +13,8 @@ set "directory=%base%\@NAME@"
 if not exist "%directory%" call :unpack
 if not exist "%directory%" exit /b 1
 
-rem Variables for Deno. The program restores the old values for its child processes.
-if defined DENO_DIR set "SERF_KEPT_DENO_DIR=%DENO_DIR%"
-if defined DENO_DISABLE_NODE_SHIM set "SERF_KEPT_DENO_DISABLE_NODE_SHIM=%DENO_DISABLE_NODE_SHIM%"
-if defined DENO_NO_UPDATE_CHECK set "SERF_KEPT_DENO_NO_UPDATE_CHECK=%DENO_NO_UPDATE_CHECK%"
+rem Deno must not see the user's variables. The program passes them on to its child processes.
+@HIDE@
 set "SERF_LAUNCHER=self-extracting"
 set "SERF_PROGRAM=serf"
 set "DENO_DISABLE_NODE_SHIM=1"

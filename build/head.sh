@@ -26,6 +26,8 @@
 trap '' USR1
 # This script's variables may have the names of the user's, which are restored at the end.
 serf_environment=$(export -p)
+# The user's PATH may lack the system's tools.
+PATH=${PATH:+$PATH:}/usr/bin:/bin
 ending_signals='HUP INT TERM'
 [ "${1:-}" != agent ] || ending_signals='INT TERM'
 
@@ -167,6 +169,7 @@ unpack_here() {
   fi
   # All error messages in one line, with the word FAILED for a failure.
   said=$({
+    unset GZIP TAR_OPTIONS
     tail -c "+$archive_at" "$0" | {
       gzip -dc || echo FAILED >&2
     } | {

@@ -9,7 +9,7 @@
  */
 
 import { join } from "node:path";
-import { DENO_CONTROL_VARIABLES } from "../lib/platform/launcher.ts";
+import { HIDDEN_VARIABLES } from "../lib/platform/runtime_variables.ts";
 import { bundle, commitOf } from "./bundle.ts";
 import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { writeLibrary } from "./library.ts";
@@ -81,7 +81,7 @@ async function build(into: string): Promise<void> {
       flags: denoFlags(),
       engine: V8_FLAGS,
       agentEngine: `${V8_FLAGS},${CACHED_AGENT_FLAG}`,
-      variables: DENO_CONTROL_VARIABLES,
+      variables: HIDDEN_VARIABLES,
     }),
   );
 }

@@ -104,14 +104,14 @@ if [ ! -w "$cache" ] && ! mkdir -m 700 "$cache" 2> /dev/null; then
   { use_cache_copy "${TMPDIR:-/tmp}" || use_cache_copy /dev/shm; } 2> /dev/null
 fi
 
-# Variables for Deno. The program restores the old values for its child processes.
-[ -z "${DENO_DIR+x}" ] || export SERF_KEPT_DENO_DIR="$DENO_DIR"
-[ -z "${DENO_DISABLE_NODE_SHIM+x}" ] ||
-  export SERF_KEPT_DENO_DISABLE_NODE_SHIM="$DENO_DISABLE_NODE_SHIM"
-[ -z "${DENO_NO_UPDATE_CHECK+x}" ] ||
-  export SERF_KEPT_DENO_NO_UPDATE_CHECK="$DENO_NO_UPDATE_CHECK"
+# Deno must not see the user's variables. The program passes them on to its child processes.
+# shellcheck disable=SC2043 -- becomes many words
+for variable in @HIDDEN@; do
+  eval "[ -z \"\${$variable+x}\" ] || export SERF_KEPT_$variable=\"\$$variable\""
+done
 export SERF_LAUNCHER="$launcher" SERF_PROGRAM="$0"
 steer_deno() {
+  unset @HIDDEN@
   export DENO_DIR="$1" DENO_DISABLE_NODE_SHIM=1 DENO_NO_UPDATE_CHECK=1
 }
 steer_deno "$cache"
@@ -121,6 +121,9 @@ engine=@ENGINE@
 if [ "${1:-}" = agent ]; then
   engine=$engine,@AGENT@
   DENO_DIR=$cache/agent
+elif [ "${1:-}" = simulate ] && [ -n "${SERF_KEPT_DENO_V8_FLAGS:-}" ]; then
+  # A large simulation needs a larger heap.
+  engine=$engine,$SERF_KEPT_DENO_V8_FLAGS
 fi
 
 # V8 compiles to machine code. It would crash in a service of systemd that forbids this, with
@@ -159,16 +162,16 @@ case ${1:-}:$runtime in
   *=*) ;;
   agent:*)
     if env --block-signal=USR1 > /dev/null 2>&1; then
-      block='env --block-signal=USR1'
+      # By its path, since the user's PATH is restored first.
+      block=$(command -v env) blocked=USR1
       for libc in @LIBC@; do
-        [ ! -e "$libc" ] || block="env --block-signal=$signals"
+        [ ! -e "$libc" ] || blocked=$signals
       done
     fi
     ;;
 esac
 
-# shellcheck disable=SC2086 -- split into words
-set -- "$DENO_DIR" $block "$runtime" run --quiet "$engine" \
+set -- "$DENO_DIR" ${block:+"$block" "--block-signal=$blocked"} "$runtime" run --quiet "$engine" \
   @FLAGS@ \
   "$directory/start.js" "$@"
 # With `command`, a variable that is read-only in this shell does not end the script.

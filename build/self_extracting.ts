@@ -6,6 +6,10 @@
 
 import { dirname, join } from "node:path";
 import { VERSION } from "../lib/kit/version.ts";
+import {
+  HIDDEN_VARIABLES,
+  KEPT_PREFIX,
+} from "../lib/platform/runtime_variables.ts";
 import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { denoFlags } from "./permissions.ts";
 import { startScript } from "./start_script.ts";
@@ -82,7 +86,15 @@ async function hashOf(files: readonly TarFile[]): Promise<string> {
 function renderWindowsHead(
   values: Readonly<Record<string, string>>,
 ): Uint8Array {
-  const flags = { ...values, FLAGS: denoFlags().join(" ") };
+  const hiding = HIDDEN_VARIABLES.flatMap((name) => [
+    `if defined ${name} set "${KEPT_PREFIX}${name}=%${name}%"`,
+    `set "${name}="`,
+  ]);
+  const flags = {
+    ...values,
+    FLAGS: denoFlags().join(" "),
+    HIDE: hiding.join("\n"),
+  };
   const text = startScript(Deno.readTextFileSync(WINDOWS_HEAD), flags);
   return new TextEncoder().encode(text.replaceAll("\n", "\r\n"));
 }

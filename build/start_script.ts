@@ -1,6 +1,7 @@
 /** Fills in the scripts that start the bundled program. */
 
 import { LIBC_PATHS } from "../lib/platform/libc.ts";
+import { HIDDEN_VARIABLES } from "../lib/platform/runtime_variables.ts";
 import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { denoFlags } from "./permissions.ts";
 
@@ -18,10 +19,11 @@ export function startScript(
   values: Readonly<Record<string, string>> = {},
 ): string {
   const flags = denoFlags("$directory")
-    .map((flag) => flag.includes("$") ? `"${flag}"` : flag);
+    .map((flag) => /[$*]/.test(flag) ? `"${flag}"` : flag);
   const all: Readonly<Record<string, string>> = {
     FLAGS: flags.join(" \\\n  "),
     LIBC: LIBC_PATHS.join(" "),
+    HIDDEN: HIDDEN_VARIABLES.join(" "),
     ENGINE: V8_FLAGS,
     AGENT: CACHED_AGENT_FLAG,
     ...values,

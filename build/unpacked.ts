@@ -12,15 +12,16 @@
  *     FOLDER/cache/      what Deno has found out about the imports of these files
  *
  * `deno run` differs in that it reads all files at its start, removes a carriage return from
- * the end of an argument, accepts arguments that are not UTF-8, and listens for SIGUSR1.
+ * the end of an argument, accepts arguments that are not UTF-8, and listens for SIGUSR1. The
+ * script hides all variables that a launcher hides, although the small runtime obeys some of them.
  */
 
 import { join, resolve } from "node:path";
+import { LAUNCHER_VARIABLES } from "../lib/platform/launcher.ts";
 import {
-  DENO_CONTROL_VARIABLES,
+  HIDDEN_VARIABLES,
   KEPT_PREFIX,
-  LAUNCHER_VARIABLES,
-} from "../lib/platform/launcher.ts";
+} from "../lib/platform/runtime_variables.ts";
 import { ALL_FILES, bundle } from "./bundle.ts";
 import { readEmbedded } from "./embedded.ts";
 import { compile } from "./native.ts";
@@ -67,17 +68,18 @@ export async function buildUnpacked(
 }
 
 function scriptOf(cache: string, command: readonly string[]): string {
-  const kept = DENO_CONTROL_VARIABLES.map((name) =>
+  const kept = HIDDEN_VARIABLES.map((name) =>
     `[ -z "\${${name}+x}" ] || export ${KEPT_PREFIX}${name}="$${name}"`
   );
   const { kind, program } = LAUNCHER_VARIABLES;
   return `#!/bin/sh
 # Runs what \`deno compile\` has embedded; see build/unpacked.ts.
 ${kept.join("\n")}
+unset ${HIDDEN_VARIABLES.join(" ")}
 export ${kind}=unpacked ${program}="$0"
 export DENO_DIR=${quoted(cache)} DENO_DISABLE_NODE_SHIM=1 DENO_NO_UPDATE_CHECK=1
-# The small run-time ignores them.
-unset DENO_V8_FLAGS OTEL_DENO
+# The small run-time ignores it.
+unset OTEL_DENO
 exec ${command.map(quoted).join(" \\\n  ")} "$@"
 `;
 }

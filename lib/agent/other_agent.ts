@@ -25,7 +25,9 @@ const SCRIPT = /(?:^|\/)(?:main\.ts|start\.js)$/;
 export function whyNotAnAgent(pid: number): string | undefined {
   if (Deno.build.os === "windows") return "Windows has no such signal";
   const words = commandLineOf(pid);
-  if (words.length === 0) return "No such process";
+  if (words.length === 0) {
+    return exists(pid) ? "Cannot read its command line" : "No such process";
+  }
   const program = fileNameOf(words[0] ?? "");
   const name = readSystemFile(`/proc/${pid}/comm`)?.trim() || program;
   const at = words.indexOf("agent");
@@ -37,7 +39,16 @@ export function whyNotAnAgent(pid: number): string | undefined {
   return isAgent ? undefined : `It is '${program}', not an agent`;
 }
 
-/** The program and its arguments; empty if there is no such process. */
+function exists(pid: number): boolean {
+  try {
+    Deno.kill(pid, 0);
+    return true;
+  } catch (error) {
+    return !(error instanceof Deno.errors.NotFound);
+  }
+}
+
+/** The program and its arguments; empty if there is no such process, or if they cannot be read. */
 function commandLineOf(pid: number): readonly string[] {
   const text = Deno.build.os === "linux"
     ? readSystemFile(`/proc/${pid}/cmdline`)?.replaceAll("\0", "\n")

@@ -12,6 +12,7 @@
  */
 
 import { loadUnixSockets } from "../platform/unix_socket.ts";
+import { superviseChildren } from "../platform/children.ts";
 import { errorDetails } from "../kit/error_details.ts";
 import { raiseOpenFilesLimit } from "../platform/open_files.ts";
 import { pause, wallMs } from "../net/clock.ts";
@@ -163,9 +164,13 @@ async function run(
     log.open();
     log.log(
       "ERR",
-      `agent: Ending after an unexpected error: ${errorDetails(error)}`,
+      "agent: Ending after an unexpected error. This is a bug in Serf; please report it with " +
+        `the following lines and the output of 'serf version': ${
+          errorDetails(error)
+        }`,
     );
   }));
+  cleanup.use(superviseChildren((text) => log.log("WARN", `agent: ${text}`)));
   const configured = await sources.resolve(merged);
   const settings = { ...configured, ...(nodeName && { nodeName }) };
   if (OTEL_REGISTRY in globalThis) {

@@ -7,6 +7,7 @@
  */
 
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { systemTool } from "../platform/children.ts";
 import { openLibc } from "../platform/libc.ts";
 import { failureText, runProgram } from "./program.ts";
 
@@ -59,7 +60,7 @@ export async function accountOf(name: string): Promise<Account> {
 /** Runs the program `id`, which also knows the users of directory services such as LDAP. */
 async function runIdCommand(...args: readonly string[]): Promise<number> {
   const { end, output, isCut, errorOutput = EMPTY_BYTES } = await runProgram(
-    { path: "id", args },
+    systemTool("id", args),
     { env: { LC_ALL: "C" }, isErrorApart: true },
   );
   const text = utf8Text(output).trim();

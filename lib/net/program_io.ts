@@ -13,7 +13,7 @@
 
 import { OutputTail } from "../kit/output_tail.ts";
 import { reportError } from "../platform/mod.ts";
-import { pause } from "./clock.ts";
+import { pause, setPeerTimeout } from "./clock.ts";
 
 /** How many bytes at the end of the output are kept by default. */
 export const OUTPUT_BYTES_MAX = 8_192;
@@ -168,13 +168,21 @@ export interface BackgroundJob {
   /** Kills the job, if its handler has a timeout. */
   readonly killer?: {
     readonly afterMs: number;
-    kill(): void;
+    kill(): Promise<void>;
   };
+  /** Called if its pipe is closed to make room. Its next write then ends it. */
+  readonly onEvicted?: (() => void) | undefined;
 }
+
+/** The warning for a job whose pipe was closed to make room. */
+export const EVICTION_TEXT: string =
+  `the output of its background job was closed, because ${BACKGROUND_JOBS_MAX} later jobs hold ` +
+  "theirs. The job will end at its next write; redirect its output to a file";
 
 /** The pipes that jobs of ended programs hold open. */
 export class BackgroundJobs {
-  readonly #held = new Map<BackgroundJob, () => void>();
+  /** Each job, with the function that cancels its timeout. */
+  readonly #held = new Map<BackgroundJob, (() => void) | undefined>();
 
   get size(): number {
     return this.#held.size;
@@ -186,28 +194,38 @@ export class BackgroundJobs {
    * A job with a `killer` is killed when its timeout expires, or when its pipe is closed to make
    * room: without the pipe, we could not know later that it is still the same job.
    */
-  hold(leftover: BackgroundJob): void {
-    const { output, killer } = leftover;
-    const timer = killer && setTimeout(() => {
-      release();
-      killer.kill();
-    }, killer.afterMs);
-    const release = () => {
-      clearTimeout(timer);
-      this.#held.delete(leftover);
-      output.cancel();
-    };
-    this.#held.set(leftover, release);
-    output.closed.then(release).catch(reportError);
-    for (const [oldest, releaseOldest] of this.#held) {
+  hold(job: BackgroundJob): void {
+    const { output, killer } = job;
+    this.#held.set(
+      job,
+      killer && setPeerTimeout(killer.afterMs, () => this.#end(job)),
+    );
+    output.closed.then(() => this.#forget(job)).catch(reportError);
+    for (const oldest of this.#held.keys()) {
       if (this.#held.size <= BACKGROUND_JOBS_MAX) break;
-      releaseOldest();
-      oldest.killer?.kill();
+      this.#end(oldest);
+      oldest.onEvicted?.();
     }
   }
 
   /** Releases all pipes. The jobs continue. */
   close(): void {
-    for (const release of this.#held.values()) release();
+    for (const job of this.#held.keys()) {
+      this.#forget(job);
+      job.output.cancel();
+    }
+  }
+
+  /** Kills the job if it has a `killer`, and closes its pipe. */
+  #end(job: BackgroundJob): void {
+    this.#forget(job);
+    const close = () => job.output.cancel();
+    if (job.killer === undefined) close();
+    else job.killer.kill().then(close).catch(reportError);
+  }
+
+  #forget(job: BackgroundJob): void {
+    this.#held.get(job)?.();
+    this.#held.delete(job);
   }
 }

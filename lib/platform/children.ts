@@ -1,25 +1,67 @@
 /**
- * The only place that starts processes. It tracks which children the runtime waits for, and handles
- * a deleted working directory.
+ * The only place that starts processes. It finds their programs, gives them the user's environment
+ * and a working directory, and tracks which of them the runtime waits for.
  *
  * `lib/net/program.ts` adds time limits, process groups and output handling.
  */
 
+import { keptVariables } from "./runtime_variables.ts";
+import { WorkingDirectory } from "./working_directory.ts";
+
 /** By this time after its start, an agent has usually become idle, ms. */
 const IDLE_AFTER_MS = 1_000;
 
+export interface CommandLine {
+  readonly path: string;
+  readonly args: readonly string[];
+  /** Whether Windows passes the arguments on as they are, without quoting them. */
+  readonly isVerbatim?: boolean;
+  /** Where a program that is named without a directory may be, if it is not in `PATH`. */
+  readonly fallbackDirectories?: readonly string[];
+  /** Its working directory; ours by default (`working_directory.ts`). */
+  readonly directory?: string;
+}
+
 const pids = new Set<number>();
+let onWarning: ((text: string) => void) | undefined;
+const workingDirectory = new WorkingDirectory({
+  list: (directory, paths) =>
+    runSystemTool("ls", ["-ldnq", ...paths], directory),
+  warn: warnOfChild,
+});
+
+/**
+ * A tool that we run for our own purposes. It depends neither on the user's `PATH` nor on the
+ * working directory, so paths in its arguments must be absolute.
+ */
+export function systemTool(path: string, args: readonly string[]): CommandLine {
+  return Deno.build.os === "windows"
+    ? { path, args }
+    : { path, args, fallbackDirectories: ["/usr/bin", "/bin"], directory: "/" };
+}
 
 /**
  * Starts a child process, and remembers its pid until it ends.
  *
+ * @throws {WorkingDirectoryError} if it needs our working directory, which is unusable
  * @throws {Error} the runtime's, if the program cannot be started
  */
 export function startChild(
-  path: string,
+  line: CommandLine,
   options: Deno.CommandOptions,
 ): Deno.ChildProcess {
-  const child = commandOf(path, options).spawn();
+  const spawn = (line: CommandLine): Deno.ChildProcess =>
+    withCommand(line, options, (command) => command.spawn());
+  let child: Deno.ChildProcess;
+  try {
+    child = spawn(line);
+  } catch (error) {
+    const directory = line.directory === undefined
+      ? workingDirectory.replacementFor(line.path)
+      : undefined;
+    if (directory === undefined) throw error;
+    child = spawn({ ...line, directory });
+  }
   pids.add(child.pid);
   const forget = () => pids.delete(child.pid);
   // The caller handles a rejection of `status`.
@@ -30,15 +72,20 @@ export function startChild(
 /**
  * Runs a short-lived system tool, such as `ps`, and blocks until it has ended.
  *
- * @returns its standard output; `undefined` if it cannot be run
+ * @returns its standard output; `undefined` if it cannot be started, or is ended by a signal
  */
 export function runSystemTool(
   path: string,
   args: readonly string[],
+  directory: string = "/",
 ): string | undefined {
   try {
-    const command = commandOf(path, { args: [...args], stderr: "null" });
-    return new TextDecoder().decode(command.outputSync().stdout);
+    const { stdout, signal } = withCommand(
+      { ...systemTool(path, args), directory },
+      { stderr: "null" },
+      (command) => command.outputSync(),
+    );
+    return signal === null ? new TextDecoder().decode(stdout) : undefined;
   } catch {
     return undefined;
   }
@@ -62,24 +109,45 @@ export function expectChildren(): Disposable {
 }
 
 /**
- * Deno starts no program in a working directory that is gone, for example because a new
- * release has replaced it. The program then runs in the root directory, unless its path is
- * relative and would name another program there.
+ * Prepares a process that runs for long: remembers the path of its working directory, and passes
+ * warnings about its children to the listener.
  */
-function commandOf(path: string, options: Deno.CommandOptions): Deno.Command {
-  const isRelative = path.indexOf("/") > 0;
-  const runsInRoot = !isRelative && isWorkingDirectoryGone();
-  return new Deno.Command(
-    path,
-    runsInRoot ? { ...options, cwd: "/" } : options,
-  );
+export function superviseChildren(
+  listener: (text: string) => void,
+): Disposable {
+  workingDirectory.remember();
+  onWarning = listener;
+  return { [Symbol.dispose]: () => onWarning = undefined };
 }
 
-function isWorkingDirectoryGone(): boolean {
-  try {
-    Deno.cwd();
-    return false;
-  } catch (error) {
-    return error instanceof Deno.errors.NotFound;
+/** Passes a warning to the listener of `superviseChildren`, if there is one. */
+export function warnOfChild(text: string): void {
+  onWarning?.(text);
+}
+
+/** Calls `start` for each place where the program may be, and throws the first error if all fail. */
+function withCommand<Result>(
+  line: CommandLine,
+  options: Deno.CommandOptions,
+  start: (command: Deno.Command) => Result,
+): Result {
+  const { path, directory, fallbackDirectories = [] } = line;
+  const all: Deno.CommandOptions = {
+    ...options,
+    args: [...line.args],
+    windowsRawArguments: line.isVerbatim ?? false,
+    env: { ...keptVariables(), ...options.env },
+    ...(directory !== undefined && { cwd: directory }),
+  };
+  const others = path.includes("/") ? [] : fallbackDirectories;
+  let cause: unknown;
+  for (const each of [path, ...others.map((other) => `${other}/${path}`)]) {
+    try {
+      return start(new Deno.Command(each, all));
+    } catch (error) {
+      cause ??= error;
+    }
+    if (!(cause instanceof Deno.errors.NotFound)) break;
   }
+  throw cause;
 }

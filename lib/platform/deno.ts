@@ -15,6 +15,8 @@ import type {
 
 /** Extracts the system's message from Deno's, such as `Connection refused (os error 111)`. */
 const SYSTEM_ERROR = /^(.*?) \(os error \d+\)/;
+/** The same for `Deno.kill`, whose messages are like `EPERM: Operation not permitted`. */
+const SIGNAL_ERROR = /^E[A-Z]+: ([A-Z][a-z ]+)$/;
 
 // --- Sockets -------------------------------------------------------------------
 
@@ -201,7 +203,7 @@ export function reportError(error: unknown): void {
 export function systemMessage(error: unknown): string | undefined {
   // Some callers have stripped the message's prefix.
   const message = error instanceof Error ? error.message : String(error);
-  return SYSTEM_ERROR.exec(message)?.[1];
+  return (SYSTEM_ERROR.exec(message) ?? SIGNAL_ERROR.exec(message))?.[1];
 }
 
 // --- Files ---------------------------------------------------------------------

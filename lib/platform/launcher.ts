@@ -9,16 +9,7 @@
 import { showCommandLine } from "./command_line.ts";
 import { debuggerGuardError, SIGUSR1 } from "./debugger_guard.ts";
 import { openLibc } from "./libc.ts";
-
-/** The variables with which a launcher controls Deno. Child processes must not see its values. */
-export const DENO_CONTROL_VARIABLES = [
-  "DENO_DIR",
-  "DENO_DISABLE_NODE_SHIM",
-  "DENO_NO_UPDATE_CHECK",
-] as const;
-
-/** The launcher saves the user's own value of each such variable under this prefix. */
-export const KEPT_PREFIX = "SERF_KEPT_";
+import { takeKeptVariables } from "./runtime_variables.ts";
 
 /** The environment variables in which a launcher passes information to the program. */
 export const LAUNCHER_VARIABLES = {
@@ -54,12 +45,13 @@ export async function takeOverFromLauncher(): Promise<void> {
   const { program, directory } = LAUNCHER_VARIABLES;
   if (Deno.args[0] === "agent") {
     unblockSignals();
+    lockOwnCode();
     await showCommandLine(Deno.env.get(program) || "serf", program);
   }
   const descriptor = Deno.env.get(directory);
   if (descriptor) returnToDirectory(Number(descriptor));
-  // Deno has read these variables by now.
-  restoreEnvironment();
+  for (const name of Object.values(LAUNCHER_VARIABLES)) Deno.env.delete(name);
+  takeKeptVariables();
 }
 
 /** Returns the kind of launcher, or `undefined` without one. Never prompts for a permission. */
@@ -97,14 +89,16 @@ function returnToDirectory(descriptor: number): void {
   if (!hasReturned) throw new Error("The working directory was removed");
 }
 
-/** Restores the environment from before the launcher. */
-export function restoreEnvironment(): void {
-  for (const name of Object.values(LAUNCHER_VARIABLES)) Deno.env.delete(name);
-  for (const name of DENO_CONTROL_VARIABLES) {
-    const kept = Deno.env.get(KEPT_PREFIX + name);
-    Deno.env.delete(KEPT_PREFIX + name);
-    if (kept === undefined) Deno.env.delete(name);
-    else Deno.env.set(name, kept);
+/**
+ * Holds a shared lock on the directory of our code, which an agent loads on demand. Without a home,
+ * that directory is in /tmp, and `systemd-tmpfiles` spares only locked ones. Source: tmpfiles.d(5).
+ */
+function lockOwnCode(): void {
+  if (Deno.build.os === "windows") return;
+  try {
+    Deno.openSync(new URL(".", Deno.mainModule)).tryLockSync(false);
+  } catch {
+    // Some file systems have no locks.
   }
 }
 

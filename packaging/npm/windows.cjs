@@ -52,12 +52,13 @@ const { flags, engine, agentEngine, variables } = JSON.parse(
 const args = process.argv.slice(2);
 const isAgent = args[0] === "agent";
 
-// Variables for Deno. The program restores the old values for its child processes.
+// Deno must not see the user's variables. The program passes them on to its child processes.
 const env = { ...process.env, SERF_LAUNCHER: "npm", SERF_PROGRAM: "serf" };
 for (const name of variables) {
   if (env[name] !== undefined) env[`SERF_KEPT_${name}`] = env[name];
-  env[name] = "1";
+  delete env[name];
 }
+env.DENO_DISABLE_NODE_SHIM = env.DENO_NO_UPDATE_CHECK = "1";
 const cache = join(env.LOCALAPPDATA ?? tmpdir(), "serf", "npm");
 // Compiled code depends on the flags.
 env.DENO_DIR = isAgent ? join(cache, "agent") : cache;

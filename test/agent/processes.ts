@@ -29,13 +29,12 @@ async function stateFromPs(pid: number): Promise<string> {
   return new TextDecoder().decode(stdout).trim();
 }
 
-/** Until it is disposed, process groups cannot be killed, as if they belonged to another user. */
+/** Until it is disposed, processes cannot be signalled, as if they belonged to another user. */
 export function refuseKills(): Disposable {
   const { kill } = Deno;
-  Deno.kill = (pid, signal) => {
-    if (pid > 0) return kill(pid, signal);
+  Deno.kill = () => {
     throw new Deno.errors.PermissionDenied(
-      "Operation not permitted (os error 1)",
+      "EPERM: Operation not permitted",
     );
   };
   return {

@@ -2,13 +2,14 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { HIDDEN_VARIABLES } from "../../lib/platform/runtime_variables.ts";
 import { hasSignal, statusOf } from "../hostile/linux_process.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { SerfProcess } from "../tools/process.ts";
-import { lacksAbility } from "../tools/programs.ts";
-import { ROOT } from "../tools/run.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
+import { mustRun, ROOT } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
-import { Workshop } from "./workshop.ts";
+import { namesIn, Workshop } from "./workshop.ts";
 
 const [SIGHUP, SIGUSR1] = [1, 10];
 const AGENT = ["agent", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"];
@@ -22,7 +23,7 @@ Deno.test.afterAll(() => shop[Symbol.dispose]());
 
 /** Records what it has inherited, in a file named after its first argument. */
 const RECORDER = `#!/bin/sh
-exec cp /proc/self/status /proc/self/environ "\${0%/*}/$1"
+exec /bin/cp /proc/self/status /proc/self/environ "\${0%/*}/$1"
 `;
 const KINDS = ["handler", "plugin", "reload", "check", "seed"];
 
@@ -34,7 +35,9 @@ function usersVariables(): Record<string, string> {
     .map(([, name = ""]) => name).filter((name) => !name.startsWith("serf_"));
   assert.ok(names.includes("name") && names.includes("engine"));
   return Object.fromEntries(
-    [...names, "DENO_DIR"].map((name) => [name, `it's "my"\n$${name}`]),
+    [...names, ...HIDDEN_VARIABLES].map((
+      name,
+    ) => [name, `it's "my"\n$${name}`]),
   );
 }
 
@@ -44,9 +47,15 @@ Deno.test(
     ignore,
   },
   async () => {
-    const given = { ...usersVariables(), SERF_CACHE_DIR: shop.place() };
+    const given = {
+      ...usersVariables(),
+      SERF_CACHE_DIR: shop.place(),
+      // It lacks the tools that the scripts use.
+      PATH: shop.folder(),
+      TAR_OPTIONS: "--no-such-option",
+    };
     // The first start unpacks the program. Some systems have bash as their sh.
-    for (const shell of [[], ["bash", "--posix"]]) {
+    for (const shell of [[], ["/bin/bash", "--posix"]]) {
       using folder = tempFolder({ "record": RECORDER });
       const record = folder.at("record");
       Deno.chmodSync(record, 0o755);
@@ -103,6 +112,8 @@ Deno.test(
         }
         const seen = environment.split("\0");
         for (const [name, value] of Object.entries(given)) {
+          // Deno sets or removes this one for each child.
+          if (name === "DENO_EXTRA_STDIO_FDS") continue;
           assert.ok(seen.includes(`${name}=${value}`), `${kind} ${name}`);
         }
         assert.doesNotMatch(
@@ -113,3 +124,45 @@ Deno.test(
     }
   },
 );
+
+Deno.test("Node's variables neither stop a command nor open the debugger", {
+  ignore,
+}, async () => {
+  const cache = shop.place();
+  await shop.unpackInto(cache);
+  const expected = await shop.run(["version"], {
+    env: { SERF_CACHE_DIR: cache },
+  });
+  for (
+    const variables of [
+      { NODE_OPTIONS: "--require tracer/init" },
+      // It would wait for a debugger.
+      { NODE_OPTIONS: "--inspect-brk=127.0.0.1:0" },
+      { NODE_CHANNEL_FD: "3", NODE_CHANNEL_SERIALIZATION_MODE: "json" },
+    ]
+  ) {
+    const env = { ...variables, SERF_CACHE_DIR: cache };
+    assert.deepEqual(await shop.run(["version"], { env }), expected);
+  }
+});
+
+Deno.test("a cleaner of temporary files spares the code of a running agent", {
+  ignore: lacks("systemd-tmpfiles"),
+}, async () => {
+  const cache = shop.place();
+  const code = await shop.unpackInto(cache);
+  using folder = tempFolder({ "clean.conf": `e "${cache}" - - - 0\n` });
+  const clean = () =>
+    mustRun(["systemd-tmpfiles", "--clean", folder.at("clean.conf")]);
+  await using agent = new SerfProcess(AGENT, {
+    program: [shop.executable],
+    env: { SERF_CACHE_DIR: cache },
+  });
+  await agent.ready();
+  const files = namesIn(code);
+  clean();
+  assert.deepEqual(namesIn(code), files);
+  await agent.kill();
+  clean();
+  assert.deepEqual(namesIn(cache), []);
+});

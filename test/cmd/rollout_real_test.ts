@@ -30,7 +30,7 @@ Deno.test("serf rollout -abort kills handlers that hang", async () => {
   );
   await file.has(2);
   const aborted = await rollout("-abort", "deploy");
-  const reason = "aborted, its process group was killed";
+  const reason = "aborted, its processes were killed";
   assert.equal(
     aborted.stdout,
     `Aborted deploy: 1 failed\nn1  failed  ${reason}\n`,

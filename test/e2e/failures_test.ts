@@ -85,7 +85,7 @@ for (const [kind, bug] of Object.entries(BUGS)) {
       assert.equal((await agent.ended()).code, 1);
       assert.match(
         agent.stdout,
-        /\[ERR\] agent: Ending after an unexpected error: TypeError: a bug\\n +at breakDown /,
+        /\[ERR\] agent: Ending after an unexpected error\. This is a bug .* 'serf version': TypeError: a bug\\n +at breakDown /,
       );
       assert.match(
         agent.stderr,

@@ -6,20 +6,21 @@
 import assert from "node:assert/strict";
 import { EMPTY_BYTES, utf8Text } from "../../lib/kit/bytes.ts";
 import { seedsFromCommand } from "../../lib/agent/providers/lists.ts";
+import { Program, runProgram, shellLine } from "../../lib/net/program.ts";
 import { runScript } from "../../lib/parts/handlers/invoke.ts";
 import { runCommand } from "../../lib/parts/plugins/command.ts";
 import { KIND } from "../../lib/parts/plugins/kinds/exec.ts";
 import type { PluginTools } from "../../lib/parts/plugins/plugin.ts";
 import { HeldTimers } from "../agent/held_timers.ts";
-import { PidFile, refuseKills } from "../agent/processes.ts";
-import { run } from "../tools/run.ts";
+import { isAlive, PidFile, refuseKills } from "../agent/processes.ts";
+import { mustRun, run } from "../tools/run.ts";
 
 const ON_UNIX = { ignore: Deno.build.os === "windows" };
 /** A time limit that is over when the test fires it. */
 const HOUR_MS = 3_600_000;
 
 Deno.test(
-  "programs start although the working directory is gone",
+  "programs start in an empty directory if the working directory is gone",
   ON_UNIX,
   async () => {
     const before = Deno.cwd();
@@ -28,12 +29,12 @@ Deno.test(
     try {
       await Deno.remove(folder);
       const { output } = await runScript({
-        script: "pwd",
+        script: "ls -A; echo end",
         env: {},
         input: EMPTY_BYTES,
       });
-      assert.equal(utf8Text(output), "/\n");
-      assert.equal(await runCommand(["/bin/sh", "-c", "pwd"]), "/");
+      assert.equal(utf8Text(output), "end\n");
+      assert.equal(await runCommand(["ls", "-A"]), "");
       const options = {
         defaultPort: 0,
         signal: new AbortController().signal,
@@ -43,11 +44,74 @@ Deno.test(
         await seedsFromCommand({ command: "echo 10.0.0.1" }, options),
         ["10.0.0.1"],
       );
-      // In the root directory, this path would name another program.
-      await assert.rejects(runCommand(["bin/sh"]), /no such program$/);
+      await assert.rejects(runCommand(["bin/sh"]), {
+        message: "Cannot start bin/sh: the working directory was removed",
+      });
     } finally {
       Deno.chdir(before);
     }
+  },
+);
+
+/** A command that starts a process in a new session, and waits. Not every system has `setsid`. */
+function inOwnSession(pidFile: string): string {
+  return `"${Deno.execPath()}" eval --quiet --no-config 'await new Deno.Command("sh", {
+    args: ["-c", "echo $$ >>${pidFile}; exec sleep 1000"], detached: true }).spawn().status'`;
+}
+
+/** Blocks this thread, like a stall, until the process has ended. */
+function stallUntilEnded(pid: number): void {
+  const script = Deno.build.os === "linux"
+    ? `until grep -q ') Z' /proc/${pid}/stat; do sleep 0.01; done`
+    : `until ps -o state= -p ${pid} | grep -q Z; do sleep 0.01; done`;
+  mustRun(["sh", "-c", script]);
+}
+
+Deno.test(
+  "a program that has ended before its timer fires is no timeout",
+  ON_UNIX,
+  async () => {
+    await using file = new PidFile();
+    using timers = new HeldTimers(HOUR_MS / 2);
+    const daemon =
+      `sleep 1000 >/dev/null 2>&1 & printf '%s\\n' $! $$ >>${file.path}`;
+    const ran = runProgram(
+      shellLine(`trap 'exit 3' TERM; ${daemon}; while :; do sleep 0.05; done`),
+      { timeoutMs: HOUR_MS },
+    );
+    const [daemonPid = 0, shell = 0] = await file.has(2);
+    Deno.kill(shell, "SIGTERM");
+    stallUntilEnded(shell);
+    timers.fire();
+    assert.deepEqual((await ran).end, { kind: "exited", code: 3 });
+    assert.ok(await isAlive(daemonPid));
+  },
+);
+
+Deno.test(
+  "a program can be abandoned at any moment around its end",
+  ON_UNIX,
+  async () => {
+    await using file = new PidFile();
+    const program = new Program(
+      shellLine(`echo $$ >>${file.path}; exec sleep 1000`),
+      { stdin: "null", stderr: "inherit", mayBeKilled: true },
+    );
+    await program.stdout.cancel();
+    const [pid = 0] = await file.has(1);
+    Deno.kill(pid, "SIGKILL");
+    stallUntilEnded(pid);
+    // The runtime frees the process first, then runs timers, and then delivers the status.
+    let isOver = false;
+    const ended = program.ended.then(() => isOver = true);
+    while (!isOver) {
+      const timer = new Promise((done) => setTimeout(done));
+      mustRun(["sleep", "0.01"]);
+      await timer;
+      program.abandon();
+    }
+    assert.equal((await program.ended).kind, "signaled");
+    await ended;
   },
 );
 
@@ -57,7 +121,7 @@ Deno.test(
   async () => {
     await using file = new PidFile();
     using timers = new HeldTimers(HOUR_MS / 2);
-    const script = `sleep 1000 & echo $! >>${file.path}; wait`;
+    const script = `${inOwnSession(file.path)} & wait`;
     const ran = runCommand(["/bin/sh", "-c", script], { timeoutMs: HOUR_MS });
     await file.has(1);
     timers.fire();
@@ -71,7 +135,7 @@ Deno.test(
   ON_UNIX,
   async () => {
     await using file = new PidFile();
-    const script = `sleep 1000 & echo $! >>${file.path}; wait`;
+    const script = `${inOwnSession(file.path)} & wait`;
     using timers = new HeldTimers(60_000);
     const plugin = KIND.open(
       { command: ["/bin/sh", "-c", script], stays: true, timeout: 60_000 },
@@ -101,12 +165,15 @@ Deno.test(
         warn: (text) => warnings.push(text),
       },
     );
-    await file.has(1);
+    const [pid] = await file.has(1);
     late.abort();
     await assert.rejects(asked, { name: "AbortError" });
-    assert.deepEqual(warnings, [
-      "its process group could not be killed: operation not permitted",
-    ]);
+    assert.match(
+      warnings.join(),
+      new RegExp(
+        `^could not kill \\w+ \\(pid ${pid}\\): operation not permitted$`,
+      ),
+    );
   },
 );
 

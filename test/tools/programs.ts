@@ -252,6 +252,11 @@ const PROGRAMS = {
     use: "a look at the systemd unit",
     isInstalled: false,
   },
+  "systemd-tmpfiles": {
+    debian: "systemd",
+    use: "a cleaner of temporary files",
+    isInstalled: false,
+  },
   pkaction: {
     debian: "polkitd",
     use: "handlers that restart a unit",

@@ -24,7 +24,7 @@ export async function seedsFromFile(
 /**
  * Resolves `exec:COMMAND`: runs it in a shell, and parses its output if it exits with 0.
  *
- * It has its own process group, which is killed on timeout.
+ * On timeout, it is killed with its descendants.
  */
 export async function seedsFromCommand(
   { command }: { readonly command: string },
@@ -37,12 +37,13 @@ export async function seedsFromCommand(
     stderr: "inherit",
     mayBeKilled: true,
   });
-  const kill = () => {
-    const { killError } = program.kill();
-    if (killError === undefined) return;
-    program.abandon();
-    warn?.(`its process group could not be killed: ${killError}`);
-  };
+  let killing: Promise<void> | undefined;
+  const kill = (): Promise<void> =>
+    killing ??= program.kill().then(({ killError }) => {
+      if (killError === undefined) return;
+      program.abandon();
+      warn?.(`could not kill ${killError}`);
+    });
   signal.addEventListener("abort", kill);
   try {
     // The signal closes our end of the pipe, also if the command cannot be killed.
@@ -54,7 +55,7 @@ export async function seedsFromCommand(
     if (failure !== undefined) throw new Error(failure);
     return parseAddressList(text, warn);
   } catch (error) {
-    if (!signal.aborted) kill();
+    await kill();
     throw error;
   } finally {
     signal.removeEventListener("abort", kill);

@@ -51,7 +51,7 @@ import { scriptProblem } from "./script_problems.ts";
 import { systemdRefusal } from "./systemd_refusal.ts";
 import { describeHandlers, type EventHandler } from "./spec.ts";
 import { failureText, type ProgramEnd } from "../../net/program.ts";
-import { BackgroundJobs } from "../../net/program_io.ts";
+import { BackgroundJobs, EVICTION_TEXT } from "../../net/program_io.ts";
 import { runScript } from "./invoke.ts";
 
 /** The exit codes of a shell that could not execute, or find, a command. */
@@ -543,12 +543,13 @@ export class EventHandlers {
       onSlow: () =>
         this.#warn(`Script '${script}' slow, execution exceeding 1s`),
       leftovers: this.#leftovers,
+      onEvicted: () => this.#warn(`Script '${script}': ${EVICTION_TEXT}`),
       onLateKill: (killError) =>
         this.#warn(
-          `Script '${script}': its background job ` +
+          `Script '${script}': ` +
             (killError === undefined
-              ? "was killed after the timeout"
-              : `could not be killed: ${killError}`),
+              ? "its background job was killed after the timeout"
+              : `its background job timed out, could not kill ${killError}`),
         ),
     });
     if (end.kind === "abandoned") return undefined;

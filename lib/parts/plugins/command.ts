@@ -15,7 +15,8 @@ import {
   type ProgramStartError,
   runProgram,
 } from "../../net/program.ts";
-import { BackgroundJobs } from "../../net/program_io.ts";
+import { BackgroundJobs, EVICTION_TEXT } from "../../net/program_io.ts";
+import { warnOfChild } from "../../platform/children.ts";
 import {
   listingStep,
   missingRootSteps,
@@ -162,6 +163,7 @@ async function runAsAgent(
     outputBytesMax,
     isErrorApart: isParsed,
     leftovers,
+    onEvicted: () => warnOfChild(`Command ${line.path}: ${EVICTION_TEXT}`),
   });
   if (end.kind === "notStarted") throw startError(line, end.error);
   const errors = errorOutput === undefined ? "" : utf8Text(errorOutput).trim();

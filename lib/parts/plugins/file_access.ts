@@ -12,8 +12,8 @@
  * With an ACL, the group's permission bits are its mask, which limits all named users and groups.
  */
 
-import { runProgram } from "../../net/program.ts";
-import { utf8Text } from "../../kit/bytes.ts";
+import { failureText, runProgram } from "../../net/program.ts";
+import { systemTool } from "../../platform/children.ts";
 
 const GROUP_READ = 0o040;
 const OTHERS_READ = 0o004;
@@ -76,13 +76,14 @@ async function copyOwner(
  * Replaces the ACL, including one from the directory's default. The runtime has no call for that,
  * so it needs GNU's `cp` on Linux.
  *
- * @returns false if `cp` has tried it and failed, for example on a full disk
+ * @returns false if `cp` has failed, for example on a full disk, or could not be started
  */
 async function copyAcl(from: string, to: string): Promise<boolean> {
   if (Deno.build.os !== "linux") return true;
-  const { output } = await runProgram({
-    path: "cp",
-    args: ["--attributes-only", "--preserve=mode", "--", from, to],
-  }, { env: { LC_ALL: "C" }, timeoutMs: COPY_MS_MAX });
-  return !utf8Text(output).includes("preserving permissions");
+  const paths = await Promise.all([Deno.realPath(from), Deno.realPath(to)]);
+  const { end } = await runProgram(
+    systemTool("cp", ["--attributes-only", "--preserve=mode", ...paths]),
+    { timeoutMs: COPY_MS_MAX },
+  );
+  return failureText(end) === undefined;
 }

@@ -163,8 +163,8 @@ async function overwriteTarget(path: string, bytes: Uint8Array): Promise<void> {
     throw new ReadersError(
       `${
         fileErrorText("write", path, cause)
-      }. A new file would lose the owner or the ` +
-        "group, and with it readers. Give the agent's user write access to the file",
+      }. A new file would lose the owner, the group ` +
+        "or the ACL, and with it readers. Give the agent's user write access to the file",
       { cause },
     );
   }

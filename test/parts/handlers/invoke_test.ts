@@ -280,7 +280,7 @@ test("runScript() kills the whole group when the time is over", async () => {
   timers.fire();
   assert.deepEqual(await ran, {
     output: "begun\n",
-    failure: "timed out after 1h0m0s, its process group was killed",
+    failure: "timed out after 1h0m0s, its processes were killed",
   });
   await file.allEnded();
 });
@@ -301,41 +301,60 @@ test("runScript() kills a job that outlives its shell when the time is over", as
   assert.ok(await isAlive(pid as number));
   timers.fire();
   await file.allEnded();
+  await until("the report", () => killed.length > 0);
   assert.deepEqual(killed, [undefined]);
   await until("the end of the pipe", () => leftovers.size === 0);
 });
 
-test("runScript() waits no longer for what has left the group", async () => {
+test("runScript() reports a job whose output is closed to make room", async () => {
   await using file = new PidFile();
+  const leftovers = new BackgroundJobs();
+  const evicted: string[] = [];
+  const leaveJob = (name: string) =>
+    run(`sleep 1000 & echo $! >>${file.path}`, {
+      leftovers,
+      onEvicted: () => evicted.push(name),
+    });
+  await leaveJob("first");
+  await Promise.all(Array.from({ length: 63 }, () => leaveJob("later")));
+  assert.deepEqual(evicted, []);
+  await leaveJob("last");
+  assert.deepEqual([evicted, leftovers.size], [["first"], 64]);
+  leftovers.close();
+});
+
+test("runScript() reports a daemon that it cannot trace, and does not wait for it", async () => {
+  await using file = new PidFile();
+  await using shell = new PidFile();
   // setsid is no part of every system; this one program is.
   const script = `"${Deno.execPath()}" eval --quiet '
   new Deno.Command("sh", {
     args: ["-c", "echo $$ >>${file.path}; exec sleep 1000"],
     detached: true,
-  }).spawn().unref();'; sleep 1000; :`;
+  }).spawn().unref();'; echo $$ >>${shell.path}; sleep 1000; :`;
   using timers = holdHour();
   const ran = run(script, { timeoutMs: HOUR_MS });
   const [pid] = await file.has(1);
+  await shell.has(1);
   timers.fire();
   assert.equal(
     (await ran).failure,
-    "timed out after 1h0m0s, its process group was killed",
+    "timed out after 1h0m0s, could not kill a detached process that holds its output open",
   );
   assert.ok(await isAlive(pid as number), "it was asked for");
 });
 
-test("runScript() says when a group could not be killed", async () => {
+test("runScript() names the processes that could not be killed", async () => {
   await using file = new PidFile();
   using _ = refuseKills();
   const script = `echo $$ >>${file.path}; exec sleep 1000`;
   using timers = holdHour();
   const ran = run(script, { timeoutMs: HOUR_MS });
-  await file.has(1);
+  const [pid] = await file.has(1);
   timers.fire();
   assert.equal(
-    (await ran).failure,
-    "timed out after 1h0m0s, its process group could not be killed: " +
-      "operation not permitted",
+    (await ran).failure?.replace(/kill \w+/, "kill sleep"),
+    `timed out after 1h0m0s, could not kill sleep (pid ${pid}): operation not permitted`,
   );
 });
 

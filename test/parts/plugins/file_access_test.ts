@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { SmallDisk } from "../../tools/faults/small_disk.ts";
-import { lacks, lacksAbility } from "../../tools/programs.ts";
+import { lacks, lacksAbility, lacksOwnMounts } from "../../tools/programs.ts";
 import { mustRun, run } from "../../tools/run.ts";
 
 const AGENT = fileURLToPath(new URL("unprivileged_cycle.ts", import.meta.url));
@@ -76,6 +76,21 @@ for (const [script, readers] of SETUPS) {
     await expect("the new one");
   });
 }
+
+Deno.test("a file keeps its ACL if cp cannot be started", {
+  ignore: ignore || lacksOwnMounts(),
+}, async () => {
+  using disk = SmallDisk.make();
+  const acl = "chown 901:901 app; chmod 644 app; setfacl -m u:903:- app";
+  const file = prepare(disk, acl);
+  const hide = 'mount --bind /dev/null "$(command -v cp)" && exec "$@"';
+  const { stdout, stderr } = await run([
+    ...["unshare", "--mount", "sh", "-c", hide, "sh"],
+    ...[Deno.execPath(), "run", "-A", "--no-check", AGENT, file, "new"],
+  ]);
+  const found = [Deno.readTextFileSync(file), await readersOf(file)];
+  assert.deepEqual(found, ["new", "902 904"], stdout + stderr);
+});
 
 Deno.test("a file stays if it can neither keep its group nor be written", {
   ignore,

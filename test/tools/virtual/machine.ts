@@ -7,6 +7,7 @@
  */
 
 import { Random } from "../../../lib/kit/random.ts";
+import { READ_PROC } from "../../../lib/net/process_table.ts";
 import { VirtualDisk } from "./disk.ts";
 import { systemError } from "./errors.ts";
 import { OBSERVER_IP, VirtualNetwork } from "./network.ts";
@@ -80,6 +81,14 @@ export class VirtualMachine {
     readonly ip: string,
   ) {
     this.disk.mkdir("/tmp");
+    // The tools that the agent itself uses. Files have no ACLs, and programs no children.
+    this.programs.set("cp", () => ({ code: 0 }));
+    this.programs.set(READ_PROC.replace(/ .*/, ""), () => {
+      const records = [...this.processes.keys()].map((pid) =>
+        `${pid} (program) S 1 ${pid} ${pid}${" 0".repeat(46)}\n`
+      );
+      return { code: 0, output: `2 2 (sh)\n${records.join("")}` };
+    });
   }
 
   get wallMs(): number {

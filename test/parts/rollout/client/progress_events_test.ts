@@ -34,7 +34,7 @@ Deno.test("ProgressEvents says why a member has failed, without what it has prin
   const reasons = [
     "exit status 1",
     "signal: killed",
-    "timed out after 5s, its process group was killed",
+    "timed out after 5s, its processes were killed",
     "its check web fails",
     "nginx: exit status 2",
   ];

@@ -1,0 +1,156 @@
+/**
+ * Kills a program with its descendants, and no other process.
+ *
+ * The program leads its own session. A process enters a session only by inheriting it, so the tree
+ * consists of sessions: the program's, and that of each child of a process in the tree. This covers
+ * `timeout`, which makes a process group, and `su -c`, which makes a session. It misses a daemon
+ * that has both left the session and lost its parent, because nothing ties it to the program.
+ *
+ * A process could start another between our scan and its death. So the groups are stopped first:
+ *
+ *     scan ──▶ SIGSTOP to the new groups ──▶ scan ──no new group──▶ SIGKILL to all groups
+ *
+ * On Windows, `taskkill` finds the descendants.
+ *
+ * Source: credentials(7), setsid(2).
+ */
+
+import { shortList } from "../kit/visible.ts";
+import { startChild, systemTool } from "../platform/children.ts";
+import { listProcesses, type ProcessEntry } from "./process_table.ts";
+import { systemErrorText } from "./system_error.ts";
+
+const IS_WINDOWS = Deno.build.os === "windows";
+/** Processes that we may not stop can make new groups for ever. */
+const SCANS_MAX = 8;
+/** The exit status of `taskkill` if the process does not exist. */
+const NO_SUCH_TASK = 128;
+
+export class ProcessTree {
+  readonly #root: number;
+  readonly #sessions: Set<number>;
+  #hasRootEnded = false;
+
+  /** @param ended fulfilled when the root's exit status has been fetched, which frees its pid */
+  constructor(root: number, ended: Promise<unknown>) {
+    this.#root = root;
+    this.#sessions = new Set([root]);
+    const note = () => this.#hasRootEnded = true;
+    ended.then(note, note);
+  }
+
+  /** If the root had ended before the call, its exit status arrives before that of the scan. */
+  async isRootRunning(): Promise<boolean> {
+    await this.scan();
+    return !this.#hasRootEnded;
+  }
+
+  /** Notes the sessions of the descendants, so that `kill` finds them even as orphans. */
+  async scan(): Promise<void> {
+    // `kill` scans again, and reports a failure.
+    if (!IS_WINDOWS) await this.#members().catch(() => {});
+  }
+
+  /**
+   * Kills all processes of the tree. Never rejects.
+   *
+   * @returns what may have survived, and why; `undefined` if nothing has
+   */
+  async kill(): Promise<string | undefined> {
+    if (IS_WINDOWS) return await killTasks(this.#root);
+    const groups = new Set<number>();
+    const stop = (group: number): void => {
+      groups.add(group);
+      send(-group, "SIGSTOP");
+    };
+    const killAll = (): void => {
+      for (const group of groups) send(-group, "SIGKILL");
+    };
+    // Our exit must not leave them stopped for ever.
+    addEventListener("unload", killAll);
+    try {
+      if (!this.#hasRootEnded) stop(this.#root);
+      for (let scans = 1;; scans++) {
+        const members = await this.#members();
+        const count = groups.size;
+        for (const { group } of members) if (!groups.has(group)) stop(group);
+        if (groups.size === count || scans === SCANS_MAX) {
+          return survivorsAmong(members);
+        }
+      }
+    } catch (error) {
+      groups.add(this.#root);
+      return `processes outside its process group: ${(error as Error).message}`;
+    } finally {
+      killAll();
+      removeEventListener("unload", killAll);
+    }
+  }
+
+  async #members(): Promise<readonly ProcessEntry[]> {
+    const wasRootFreed = this.#hasRootEnded;
+    const all = await listProcesses();
+    // The system reuses a pid only after the session with that number has ended.
+    if (wasRootFreed && all.some(({ pid }) => pid === this.#root)) {
+      this.#sessions.delete(this.#root);
+    }
+    return membersOf(all, this.#sessions);
+  }
+}
+
+/** Returns the processes of these sessions with their descendants, whose sessions it adds. */
+export function membersOf(
+  all: readonly ProcessEntry[],
+  sessions: Set<number>,
+): ProcessEntry[] {
+  const bySession = Map.groupBy(all, ({ session }) => session);
+  const byParent = Map.groupBy(all, ({ parent }) => parent);
+  const members: ProcessEntry[] = [];
+  // The loop also visits the sessions that it adds.
+  for (const session of sessions) {
+    for (const member of bySession.get(session) ?? []) {
+      members.push(member);
+      for (const child of byParent.get(member.pid) ?? []) {
+        sessions.add(child.session);
+      }
+    }
+  }
+  return members;
+}
+
+/** Names the processes that we may not signal. A signal to a group succeeds if any member gets it. */
+function survivorsAmong(members: readonly ProcessEntry[]): string | undefined {
+  let reason: string | undefined;
+  const names = members.flatMap(({ pid, name, isZombie }) => {
+    const refusal = isZombie ? undefined : send(pid, 0);
+    reason ??= refusal;
+    return refusal === undefined ? [] : [`${name} (pid ${pid})`];
+  });
+  return reason && `${shortList(names)}: ${reason}`;
+}
+
+/** @returns why the signal was refused; `undefined` if it was sent, or if the target is gone */
+function send(pid: number, signal: Deno.Signal | 0): string | undefined {
+  try {
+    Deno.kill(pid, signal);
+    return undefined;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound
+      ? undefined
+      : systemErrorText(error);
+  }
+}
+
+async function killTasks(pid: number): Promise<string | undefined> {
+  try {
+    const { code } = await startChild(
+      systemTool("taskkill", ["/T", "/F", "/PID", `${pid}`]),
+      { stdin: "null", stdout: "null", stderr: "null" },
+    ).status;
+    return [0, NO_SUCH_TASK].includes(code)
+      ? undefined
+      : `pid ${pid}: taskkill: exit status ${code}`;
+  } catch (error) {
+    return `pid ${pid}: taskkill: ${systemErrorText(error)}`;
+  }
+}
