@@ -75,8 +75,8 @@ Deno.test(
     await using file = new PidFile();
     const script =
       `nohup sleep 1000 >/dev/null 2>&1 & printf '%s\\n' $! $$ >>${file.path}; ` +
-      "kill -STOP $PPID";
-    const handler = { filter: "query:deploy", script, timeout: "3s" };
+      "sleep 1; kill -STOP $PPID";
+    const handler = { filter: "query:deploy", script, timeout: "10s" };
     using folder = tempFolder({
       "a.json": JSON.stringify({ event_handlers: [handler] }),
     });
@@ -85,7 +85,7 @@ Deno.test(
     });
     const asked = agent.ask("deploy");
     const [daemon = 0, shell = 0] = await file.has(2);
-    const endMs = performance.now() + 3_000;
+    const endMs = performance.now() + 11_000;
     await until(
       "the script has ended, and its timeout is over",
       async () => !await isAlive(shell) && performance.now() > endMs,
