@@ -64,7 +64,8 @@ export class ProcessTree {
       send(-group, "SIGSTOP");
     };
     const killAll = (): void => {
-      for (const group of groups) send(-group, "SIGKILL");
+      // Children first, because the kernel resumes a stopped group that loses its parent.
+      for (const group of [...groups].reverse()) send(-group, "SIGKILL");
     };
     // Our exit must not leave them stopped for ever.
     addEventListener("unload", killAll);
