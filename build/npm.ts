@@ -9,7 +9,7 @@
  */
 
 import { join } from "node:path";
-import { HIDDEN_VARIABLES } from "../lib/platform/runtime_variables.ts";
+import { HIDDEN_VARIABLES } from "../lib/platform/launcher.ts";
 import { bundle, commitOf } from "./bundle.ts";
 import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { writeLibrary } from "./library.ts";

@@ -14,11 +14,11 @@ import { LIBC_PATHS } from "../lib/platform/libc.ts";
 import { LOCAL_CONFIG } from "../lib/agent/config/local_config.ts";
 import { POD_VARIABLES } from "../lib/agent/providers/kubernetes.ts";
 import { SERVICE_VARIABLES } from "../lib/agent/service_notify.ts";
-import { LAUNCHER_VARIABLES } from "../lib/platform/launcher.ts";
 import {
   DENO_CONTROL_VARIABLES,
   KEPT_PREFIX,
-} from "../lib/platform/runtime_variables.ts";
+  LAUNCHER_VARIABLES,
+} from "../lib/platform/launcher.ts";
 
 /** Variables that the commands read. Some are also removed, and TZ may be set. */
 const READ_VARIABLES = [

@@ -6,10 +6,7 @@
 
 import { dirname, join } from "node:path";
 import { VERSION } from "../lib/kit/version.ts";
-import {
-  HIDDEN_VARIABLES,
-  KEPT_PREFIX,
-} from "../lib/platform/runtime_variables.ts";
+import { HIDDEN_VARIABLES, KEPT_PREFIX } from "../lib/platform/launcher.ts";
 import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { denoFlags } from "./permissions.ts";
 import { startScript } from "./start_script.ts";

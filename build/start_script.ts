@@ -1,7 +1,7 @@
 /** Fills in the scripts that start the bundled program. */
 
 import { LIBC_PATHS } from "../lib/platform/libc.ts";
-import { HIDDEN_VARIABLES } from "../lib/platform/runtime_variables.ts";
+import { HIDDEN_VARIABLES } from "../lib/platform/launcher.ts";
 import { CACHED_AGENT_FLAG, V8_FLAGS } from "./v8_flags.ts";
 import { denoFlags } from "./permissions.ts";
 

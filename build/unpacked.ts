@@ -17,11 +17,11 @@
  */
 
 import { join, resolve } from "node:path";
-import { LAUNCHER_VARIABLES } from "../lib/platform/launcher.ts";
 import {
   HIDDEN_VARIABLES,
   KEPT_PREFIX,
-} from "../lib/platform/runtime_variables.ts";
+  LAUNCHER_VARIABLES,
+} from "../lib/platform/launcher.ts";
 import { ALL_FILES, bundle } from "./bundle.ts";
 import { readEmbedded } from "./embedded.ts";
 import { compile } from "./native.ts";

@@ -12,7 +12,8 @@
  */
 
 import { loadUnixSockets } from "../platform/unix_socket.ts";
-import { superviseChildren } from "../platform/children.ts";
+import { onChildWarning } from "../platform/children.ts";
+import { rememberWorkingDirectory } from "../net/working_directory.ts";
 import { errorDetails } from "../kit/error_details.ts";
 import { raiseOpenFilesLimit } from "../platform/open_files.ts";
 import { pause, wallMs } from "../net/clock.ts";
@@ -96,6 +97,7 @@ interface ProcessResources {
 /** Runs agents until one ends without a restart, and returns the exit code. */
 export async function runProcess(options: ProcessOptions): Promise<number> {
   const { sources, console } = options;
+  rememberWorkingDirectory();
   const openFilesMax = raiseOpenFilesLimit() ?? Infinity;
   CONNECTIONS.setLimit(openFilesMax);
   const resources: ProcessResources = { openFilesMax };
@@ -170,7 +172,7 @@ async function run(
         }`,
     );
   }));
-  cleanup.use(superviseChildren((text) => log.log("WARN", `agent: ${text}`)));
+  cleanup.use(onChildWarning((text) => log.log("WARN", `agent: ${text}`)));
   const configured = await sources.resolve(merged);
   const settings = { ...configured, ...(nodeName && { nodeName }) };
   if (OTEL_REGISTRY in globalThis) {

@@ -1,12 +1,12 @@
 /**
- * The only place that starts processes. It finds their programs, gives them the user's environment
- * and a working directory, and tracks which of them the runtime waits for.
+ * The only place that starts processes. It finds their programs, gives them the user's environment,
+ * and tracks which of them the runtime waits for.
  *
- * `lib/net/program.ts` adds time limits, process groups and output handling.
+ * `lib/net/program.ts` adds time limits, output handling, and a substitute for a working directory
+ * that is gone.
  */
 
-import { keptVariables } from "./runtime_variables.ts";
-import { WorkingDirectory } from "./working_directory.ts";
+import { keptVariables } from "./launcher.ts";
 
 /** By this time after its start, an agent has usually become idle, ms. */
 const IDLE_AFTER_MS = 1_000;
@@ -18,17 +18,12 @@ export interface CommandLine {
   readonly isVerbatim?: boolean;
   /** Where a program that is named without a directory may be, if it is not in `PATH`. */
   readonly fallbackDirectories?: readonly string[];
-  /** Its working directory; ours by default (`working_directory.ts`). */
+  /** Its working directory; ours by default. */
   readonly directory?: string;
 }
 
 const pids = new Set<number>();
 let onWarning: ((text: string) => void) | undefined;
-const workingDirectory = new WorkingDirectory({
-  list: (directory, paths) =>
-    runSystemTool("ls", ["-ldnq", ...paths], directory),
-  warn: warnOfChild,
-});
 
 /**
  * A tool that we run for our own purposes. It depends neither on the user's `PATH` nor on the
@@ -43,25 +38,13 @@ export function systemTool(path: string, args: readonly string[]): CommandLine {
 /**
  * Starts a child process, and remembers its pid until it ends.
  *
- * @throws {WorkingDirectoryError} if it needs our working directory, which is unusable
  * @throws {Error} the runtime's, if the program cannot be started
  */
 export function startChild(
   line: CommandLine,
   options: Deno.CommandOptions,
 ): Deno.ChildProcess {
-  const spawn = (line: CommandLine): Deno.ChildProcess =>
-    withCommand(line, options, (command) => command.spawn());
-  let child: Deno.ChildProcess;
-  try {
-    child = spawn(line);
-  } catch (error) {
-    const directory = line.directory === undefined
-      ? workingDirectory.replacementFor(line.path)
-      : undefined;
-    if (directory === undefined) throw error;
-    child = spawn({ ...line, directory });
-  }
+  const child = withCommand(line, options, (command) => command.spawn());
   pids.add(child.pid);
   const forget = () => pids.delete(child.pid);
   // The caller handles a rejection of `status`.
@@ -108,19 +91,13 @@ export function expectChildren(): Disposable {
   return { [Symbol.dispose]: () => clearTimeout(timer) };
 }
 
-/**
- * Prepares a process that runs for long: remembers the path of its working directory, and passes
- * warnings about its children to the listener.
- */
-export function superviseChildren(
-  listener: (text: string) => void,
-): Disposable {
-  workingDirectory.remember();
+/** Receives the warnings about child processes that concern no single caller. */
+export function onChildWarning(listener: (text: string) => void): Disposable {
   onWarning = listener;
   return { [Symbol.dispose]: () => onWarning = undefined };
 }
 
-/** Passes a warning to the listener of `superviseChildren`, if there is one. */
+/** Passes a warning to the listener of `onChildWarning`, if there is one. */
 export function warnOfChild(text: string): void {
   onWarning?.(text);
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { HIDDEN_VARIABLES } from "../../lib/platform/runtime_variables.ts";
+import { HIDDEN_VARIABLES } from "../../lib/platform/launcher.ts";
 import { hasSignal, statusOf } from "../hostile/linux_process.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { SerfProcess } from "../tools/process.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { HIDDEN_VARIABLES } from "../../lib/platform/runtime_variables.ts";
+import { HIDDEN_VARIABLES } from "../../lib/platform/launcher.ts";
 
 Deno.test("the internals describe each variable that a launcher hides", () => {
   const page = Deno.readTextFileSync(
