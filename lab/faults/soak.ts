@@ -7,7 +7,7 @@
  * HashiCorp's. Half of them run all the time and are measured. They are ours and have all commonly
  * used features enabled: the HTTP port with clients, checks, a plug-in, an event handler and the
  * event log (`soak_features.ts`). They also have HTTPS checks that pass, hang and are refused, and
- * plug-ins that hang (`soak_failures.ts`). The others are killed, told to leave, or ended by a
+ * plug-ins that hang (`failing_workload.ts`). The others are killed, told to leave, or ended by a
  * signal, and started again, one every two seconds. Meanwhile there are two user events and one
  * query a second, and every 15 seconds a check changes between passing and failing.
  *
@@ -31,9 +31,9 @@ import {
 } from "../../test/tools/e2e/harness.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { comesTrue, pause } from "../../test/tools/until.ts";
-import { childrenOf, markOf } from "./soak_children.ts";
+import { childrenOf, markOf } from "./children.ts";
 import { Features } from "./soak_features.ts";
-import { FailingWorkload } from "./soak_failures.ts";
+import { FailingWorkload } from "./failing_workload.ts";
 import { positiveNumber, readArguments, wholeNumber } from "../arguments.ts";
 
 const EVENT_EVERY_MS = 500;

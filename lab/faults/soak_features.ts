@@ -12,7 +12,7 @@ import type { CheckReport } from "../../lib/parts/checks/report.ts";
 import type { HttpMemberList } from "../../lib/views/member_json.ts";
 import { type Cluster } from "../../test/tools/e2e/harness.ts";
 import { untilTrue } from "../../test/tools/until.ts";
-import type { FailingWorkload } from "./soak_failures.ts";
+import type { FailingWorkload } from "./failing_workload.ts";
 
 const METRICS_EVERY_MS = 5_000;
 const CHECK_INTERVAL = "5s";

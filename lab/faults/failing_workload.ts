@@ -1,15 +1,15 @@
 /**
- * A soak test workload that fails repeatedly: HTTPS checks of servers that hang or are refused,
+ * A workload that fails repeatedly: HTTPS checks of servers that hang or are refused,
  * alongside some that pass, and plug-ins that hang in a child process.
  *
  * An agent that leaks a socket or a process on one of these paths has more of them after each run.
- * The servers are in the process of the soak test.
+ * The servers are in this process.
  */
 
 import { closeQuietly } from "../../lib/net/conn.ts";
 import { ROOT } from "../../test/tools/run.ts";
 
-const CERTIFICATES = `${ROOT}/test/access/certificates`;
+export const CERTIFICATES = `${ROOT}/test/access/certificates`;
 const LOOPBACK = { hostname: "127.0.0.1", port: 0 };
 /** No member offers this service, so its checks take no member out. */
 const SERVICE = "troubles";
@@ -87,7 +87,7 @@ export class FailingWorkload implements AsyncDisposable {
   }
 }
 
-function keyPair(name: string): Deno.TlsCertifiedKeyPem {
+export function keyPair(name: string): Deno.TlsCertifiedKeyPem {
   return {
     cert: Deno.readTextFileSync(`${CERTIFICATES}/${name}.pem`),
     key: Deno.readTextFileSync(`${CERTIFICATES}/${name}.key`),

@@ -1,11 +1,11 @@
 /**
- * Finds the processes that an agent of the soak test has started, also through others.
+ * Finds the processes that an agent has started, also through others.
  *
  * A process whose parent was killed has another parent, so the tree of processes does not
  * show it. But it still has the environment of the agent, in which we put a mark. Linux only.
  */
 
-const VARIABLE = "SOAK_STARTED_BY";
+const VARIABLE = "LAB_STARTED_BY";
 
 /** The variable that marks an agent of this run and all that it starts. */
 export function markOf(agent: string): Record<string, string> {
