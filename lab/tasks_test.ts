@@ -61,6 +61,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "faults:troubles": ["nonsense"],
   "floods": ["--only nonsense", "--rounds 0"],
   "soak": ["--minute=1"],
+  "stutter": ["--seconds 0", "--program nonsense"],
   "operation": ["--seeds 0", "--virtual --traffic"],
   "mutations": ["nonsense", "lib --count 0"],
   "record": ["-only=nonsense"],

@@ -27,7 +27,7 @@ export function childrenOf(agent: string, agentPid: number): number[] {
 }
 
 /** Empty if the process has ended, or belongs to another user. */
-function procText(pid: number, name: string): string {
+export function procText(pid: number, name: string): string {
   try {
     return Deno.readTextFileSync(`/proc/${pid}/${name}`);
   } catch {
