@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Each search has a count and no time limit of its own. A limit could end it while it
+        # A search has a count and no time limit of its own. A limit could end it while it
         # shrinks a failing plan, and the job would pass.
         include:
           - name: gossip and restarts
@@ -35,6 +35,11 @@ jobs:
             run: deno task fuzz:work "$SEED" 200
           - name: properties
             run: git grep -l '/properties.ts"' '*_test.ts' | PROPERTY_SEED="$SEED" xargs deno task test
+          # This one shrinks nothing, so it runs for a time. It makes namespaces, which needs root.
+          - name: pauses and races
+            run: |
+              sudo sh test/install_packages.sh iproute2 nftables
+              sudo env "PATH=$PATH" deno task stutter --seed "$SEED" --seconds 1800
     runs-on: ubuntu-24.04
     # A search takes about half an hour at most. The rest is for shrinking a failing plan.
     timeout-minutes: 150
