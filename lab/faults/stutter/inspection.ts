@@ -17,6 +17,8 @@ import type { SyslogDaemon } from "./syslog_daemon.ts";
 
 /** The pause between two attempts. Each starts processes. */
 const RETRY_MS = 1_000;
+/** An attempt may take half a minute, so the time is limited instead of the attempts. */
+const DEADLINE_MS = 180_000;
 const ANSWER_MS_MAX = 10_000;
 
 export class Inspection {
@@ -139,7 +141,7 @@ export class Inspection {
 }
 
 function eventually(what: string, ask: () => unknown): Promise<void> {
-  return untilTrue(what, ask, { everyMs: RETRY_MS });
+  return untilTrue(what, ask, { everyMs: RETRY_MS, withinMs: DEADLINE_MS });
 }
 
 /** @throws {Error} unless the port answers its first request */
