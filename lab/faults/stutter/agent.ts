@@ -10,6 +10,8 @@ import { INTERNAL_ERROR, type Run } from "./run.ts";
 import { stopOnAnswer } from "./stop_on_answer.ts";
 
 const AS_PROCESS_1 = ["unshare", "--pid", "--kill-child", "--mount-proc"];
+/** Matches what an agent logs when a handler, a check or a plug-in runs out of time. */
+const TIMED_OUT = /(timed out|killed) after/;
 /** A failure shows so many lines from the end of the log. */
 const SHOWN_LINES = 15;
 
@@ -152,7 +154,7 @@ export class Agent {
   #onLine(line: string): void {
     this.#log.writeSync(utf8Bytes(`${line}\n`));
     if (this.#lastLines.push(line) > SHOWN_LINES) this.#lastLines.shift();
-    if (line.includes("timed out after")) this.#run.count("logged timeouts");
+    if (TIMED_OUT.test(line)) this.#run.count("logged timeouts");
     if (this.#hasLoggedInternalError || !INTERNAL_ERROR.test(line)) return;
     this.#hasLoggedInternalError = true;
     this.#run.fail(`${this.name} has logged an internal error:\n${line}`);

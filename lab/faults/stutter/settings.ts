@@ -33,7 +33,9 @@ export function writePrograms(): void {
     Deno.writeTextFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   // The process id spreads the times. The start of the program adds a few milliseconds.
   const ms = `$((${TIMEOUT_MS - 35} + $$ * 7 % 40))`;
-  write(NAP, `[ ! -e ${SLOW_FILE} ] || exec sleep 0.${ms}`);
+  // Some naps are long, so that even a slow agent finds a program to kill.
+  const sleep = `[ $(($$ % 11)) = 0 ] && exec sleep 2 || exec sleep 0.${ms}`;
+  write(NAP, `[ -e ${SLOW_FILE} ] || exit 0\n${sleep}`);
   write(STAYS, `while read -r line; do ${NAP}; echo '{"ok": true}'; done`);
   Deno.writeTextFileSync(
     TEMPLATE,
