@@ -23,13 +23,19 @@ const BUFFER_BYTES = 16_384;
  *
  * @param outer is closed when the result is closed, or the signal is aborted
  * @returns a connection to the same peer; `outer` itself if loopback cannot be used
+ * @throws the signal's reason, if it is aborted before the relay is set up
  */
 export async function relayed(
   outer: TcpConn,
   signal: AbortSignal,
 ): Promise<TcpConn> {
   const pair = await loopbackPair(signal).catch(() => undefined);
-  if (pair === undefined) return outer;
+  if (pair === undefined) {
+    if (!signal.aborted) return outer;
+    // A handshake on `outer` itself would keep it open.
+    closeQuietly(outer);
+    throw signal.reason;
+  }
   const { inner, near } = pair;
   const close = (): void => {
     signal.removeEventListener("abort", close);
