@@ -14,10 +14,12 @@ import { systemErrorText } from "./system_error.ts";
 /** Reading takes milliseconds, but can hang behind a process that is stuck in the kernel. */
 const READ_MS_MAX = 5_000;
 
-/** The first record is the reader's own. `command -p` does not depend on the user's `PATH`. */
-export const READ_PROC =
-  "read -r own < /proc/self/stat && echo $$ $own && command -p cat /proc/[0-9]*/stat";
-const RUN_PS = "command -p ps -A -o pid= -o ppid= -o pgid= -o state= -o ucomm=";
+/** The user's `PATH` may lack the system's tools. */
+export const SET_PATH = "PATH=/usr/bin:/bin:$PATH";
+/** The first line has the reader's pid, and its own record. */
+const READ_PROC =
+  "read -r own < /proc/self/stat && echo $$ $own && exec cat /proc/[0-9]*/stat";
+const RUN_PS = "exec ps -A -o pid= -o ppid= -o pgid= -o state= -o ucomm=";
 
 /**
  * A record of /proc/PID/stat. A process chooses its own name, even with parentheses and line breaks,
@@ -95,7 +97,7 @@ export function parsePs(text: string): ProcessEntry[] {
 async function outputOf(script: string): Promise<string> {
   const line: CommandLine = {
     path: "/bin/sh",
-    args: ["-c", script],
+    args: ["-c", `${SET_PATH}; ${script}`],
     directory: "/",
   };
   let child: Deno.ChildProcess;

@@ -45,10 +45,15 @@ export class ProcessTree {
     return !this.#hasRootEnded;
   }
 
-  /** Notes the sessions of the descendants, so that `kill` finds them even as orphans. */
-  async scan(): Promise<void> {
-    // `kill` scans again, and reports a failure.
-    if (!IS_WINDOWS) await this.#members().catch(() => {});
+  /**
+   * Notes the sessions of the descendants, so that `kill` finds them even as orphans.
+   *
+   * @returns whether it has found a live process
+   */
+  async scan(): Promise<boolean> {
+    // `kill` scans too, and reports a failure.
+    const members = IS_WINDOWS ? [] : await this.#members().catch(() => []);
+    return members.some(({ isZombie }) => !isZombie);
   }
 
   /**

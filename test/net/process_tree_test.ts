@@ -8,6 +8,7 @@ import {
 import { membersOf, ProcessTree } from "../../lib/net/process_tree.ts";
 import { Program, shellLine } from "../../lib/net/program.ts";
 import { isAlive, PidFile } from "../agent/processes.ts";
+import { run } from "../tools/run.ts";
 
 const ON_UNIX = { ignore: Deno.build.os === "windows" };
 
@@ -66,6 +67,25 @@ Deno.test(
     assert.equal(first, second);
     assert.equal(first.find(({ pid }) => pid === Deno.pid)?.parent, Deno.ppid);
     assert.notEqual(await listProcesses(), first);
+  },
+);
+
+Deno.test(
+  "an exit in the middle of a kill leaves no process stopped",
+  ON_UNIX,
+  async () => {
+    await using file = new PidFile();
+    const module = import.meta.resolve("../../lib/net/program.ts");
+    const script = `import { Program, shellLine } from "${module}";
+    const line = shellLine(Deno.args[0]);
+    const program = new Program(line, { stdin: "null", stderr: "piped", mayBeKilled: true });
+    await program.stdout.getReader().read();
+    program.kill();
+    Deno.exit();`;
+    const job = `sleep 1000 & echo $! >>${file.path}; echo begun; wait`;
+    await run([Deno.execPath(), "eval", "--no-check", script, job]);
+    await file.has(1);
+    await file.allEnded();
   },
 );
 

@@ -7,7 +7,7 @@
  */
 
 import { Random } from "../../../lib/kit/random.ts";
-import { READ_PROC } from "../../../lib/net/process_table.ts";
+import { SET_PATH } from "../../../lib/net/process_table.ts";
 import { VirtualDisk } from "./disk.ts";
 import { systemError } from "./errors.ts";
 import { OBSERVER_IP, VirtualNetwork } from "./network.ts";
@@ -83,7 +83,8 @@ export class VirtualMachine {
     this.disk.mkdir("/tmp");
     // The tools that the agent itself uses. Files have no ACLs, and programs no children.
     this.programs.set("cp", () => ({ code: 0 }));
-    this.programs.set(READ_PROC.replace(/ .*/, ""), () => {
+    // The script that lists the processes is known by its first word.
+    this.programs.set(`${SET_PATH};`, () => {
       const records = [...this.processes.keys()].map((pid) =>
         `${pid} (program) S 1 ${pid} ${pid}${" 0".repeat(46)}\n`
       );
