@@ -25,6 +25,7 @@ import type { LogLevel } from "../kit/log.ts";
 import { monotonicMs, pause as sleep } from "./clock.ts";
 import { closeQuietly } from "./conn.ts";
 import { CONNECTIONS } from "./connection_budget.ts";
+import { socketsPolled } from "./cooperative_scheduler.ts";
 import { isShortage, isSystemError, systemErrorText } from "./system_error.ts";
 import { RateLimitedLog } from "./rate_limited_log.ts";
 
@@ -84,10 +85,7 @@ export async function acceptAll<Conn>(
   let shortagePauseMs = SHORTAGE_PAUSE_MIN_MS;
   for (let accepts = 0; !options.isClosed(); accepts++) {
     if (accepts % acceptsPerYield === acceptsPerYield - 1) {
-      // Yield twice, because the first timer may fire before the runtime has polled the
-      // sockets.
-      await pause(0);
-      await pause(0);
+      await socketsPolled();
       // It may have been closed meanwhile.
       if (options.isClosed()) return;
     }

@@ -37,8 +37,17 @@ let turnEndMs = 0;
  */
 export async function yieldToSockets(): Promise<void> {
   if (polled !== undefined && monotonicMs() < turnEndMs) return;
-  await (polled ??= pollSockets());
+  await socketsPolled();
   await takeTurn("");
+}
+
+/**
+ * Resolves when the runtime has polled the sockets, even if the turn lasts. All callers wait for
+ * the same timer. With a timer for each, one is always due on a slow machine. The runtime may then
+ * call dozens of timers before it ends any read.
+ */
+export function socketsPolled(): Promise<void> {
+  return polled ??= pollSockets();
 }
 
 /**

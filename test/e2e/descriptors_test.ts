@@ -85,7 +85,7 @@ for (const limit of [256, 1_024]) {
       }
       const handled = () => folder.read("handled").trim().split("\n").sort();
       await until("five events are handled", () => {
-        assert.doesNotMatch(agent.stdout, /too many open files/i);
+        assert.deepEqual(agent.stdout.match(/.*too many open files.*/gi), null);
         return handled().length === EVENTS.length;
       });
       assert.deepEqual(handled(), EVENTS);

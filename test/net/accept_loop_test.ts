@@ -123,3 +123,34 @@ Deno.test("acceptAll() lets a connection be read before it accepts many more", a
   await accepting;
   for (const conn of conns) conn.close();
 });
+
+Deno.test("acceptAll() waits for one timer, however many ports are flooded", async () => {
+  const { setTimeout } = globalThis;
+  let timers = 0;
+  let timersMax = 0;
+  const flood = (): Promise<void> => {
+    let accepts = 0;
+    return acceptAll({
+      accept: () => Promise.resolve(accepts++),
+      isClosed: () => accepts > 200,
+      onConnection: () => {},
+      onAborted: () => {},
+      onFailed: () => {},
+    });
+  };
+  const countedTimeout = (callback: () => void, ms: number): unknown => {
+    timersMax = Math.max(timersMax, ++timers);
+    return setTimeout(() => {
+      timers--;
+      callback();
+    }, ms);
+  };
+  try {
+    Object.assign(globalThis, { setTimeout: countedTimeout });
+    await Promise.all([flood(), flood(), flood()]);
+  } finally {
+    Object.assign(globalThis, { setTimeout });
+  }
+  // While a timer is due, the runtime may end no read, so evicted connections stay open.
+  assert.equal(timersMax, 1);
+});
