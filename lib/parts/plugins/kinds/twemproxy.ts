@@ -115,6 +115,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const statistics = new TwemproxyStatistics(options);
     /** Whether the file was written since the last restart. */
     let isNew = false;
+    /**
+     * Whether a twemproxy that had statistics was restarted, and has not come back. The command
+     * does not show that: systemd reports success before the process has read its file.
+     */
+    let isMissing = false;
     /** The lines of our block in the last `render`. */
     let lines: readonly string[] = [];
     /** The hand-written servers in the last `render`, and their addresses after the last cycle. */
@@ -179,18 +184,22 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         }
         // A restart breaks connections, so it happens only if something has changed.
         const before = await verify();
-        if (!isNew && before.is !== "different") return;
+        if (before.is === "same") isMissing = false;
+        if (!isNew && !isMissing && before.is !== "different") return;
         await statistics.beforeRestart();
+        isMissing ||= before.is !== "unknown";
         await runCommand(restart);
         isNew = false;
         // The command may return before the old process has ended.
         const isDone = async () => {
           const { is } = await verify();
-          return is === "same" || is === before.is && is === "unknown";
+          return is === "same" || is === "unknown" && !isMissing;
         };
-        if (await pollUntil(isDone, PROCESS_WAIT)) return;
-        const text = `twemproxy has not read ${file} after its restart`;
-        throw new PluginError(text);
+        if (!await pollUntil(isDone, PROCESS_WAIT)) {
+          const text = `twemproxy has not read ${file} after its restart`;
+          throw new PluginError(text);
+        }
+        isMissing = false;
       },
       verify,
       async afterCycle() {

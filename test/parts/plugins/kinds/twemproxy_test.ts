@@ -201,6 +201,7 @@ Deno.test(
   rm -f ${caches.pidFile}
 fi
 echo restarted >>${stage.folder}/restarts
+if rm ${stage.folder}/fails 2>/dev/null; then exit 0; fi
 ${pathOf("nutcracker")} -d -a 127.0.0.1 -s ${caches.statsPort} \\
   -c ${caches.file} -p ${caches.pidFile} -o ${stage.folder}/log || exit
 until [ -s ${caches.pidFile} ]; do sleep 0.1; done
@@ -247,6 +248,12 @@ until [ -s ${caches.pidFile} ]; do sleep 0.1; done
       4,
       1,
     ]);
+    // systemd reports success, although the new process exits at once.
+    stage.write("fails", "");
+    plugin.set([cacheAt(other.port, "c")]);
+    assert.match(await plugin.failure(), /after its restart$/);
+    await plugin.verified();
+    assert.equal(await restarts(), 6);
   },
 );
 
