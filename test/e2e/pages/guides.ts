@@ -36,10 +36,14 @@ export function on(machine: string, commands: string): string {
   return `\n[ $? = 0 ] && if [ $(hostname) = ${machine} ]; then ${commands}; fi`;
 }
 
-/** Repeats a command until it succeeds. After a minute it fails, with the plug-ins and the journal. */
+/** Prints the plug-ins, the units that have failed, and the journal without the test's own polling. */
+const FAILURE_REPORT = `serf plugin status; systemctl status --state=failed;
+  journalctl -o short-precise | grep -v 'Accepted client' | tail -n 40`;
+
+/** Repeats a command until it succeeds. After a minute it fails, with a report. */
 export function eventually(command: string): string {
   return `(end=$((SECONDS + 60)); until ${command}; do
-    [ $SECONDS -lt $end ] || { serf plugin status; journalctl -n 40; exit 1; }; sleep 0.2; done)`;
+    [ $SECONDS -lt $end ] || { ${FAILURE_REPORT}; exit 1; }; sleep 0.2; done)`;
 }
 
 /** Waits until the status of the plug-ins has this text. */
@@ -74,9 +78,9 @@ const SYSTEMD_RUNS_TWEMPROXY = `
     -set restart='systemctl restart nutcracker' -set restart_every=1s |
     grep -x '  systemctl restart nutcracker' &&
   echo systemctl restart nutcracker >> /etc/serf/root-commands && serf reload &&
-  ${
-  statusSays("twemproxy: in step, 2 members")
-} && systemctl is-active nutcracker &&
+  { ${statusSays("twemproxy: in step, 2 members")} ||
+    { tail /var/log/nutcracker/nutcracker.log; false; }; } &&
+  systemctl is-active nutcracker &&
   ${askCache("get key$n", "^VALUE", "TCP:127.0.0.1:22121")}`;
 
 /** Waits until Nagios' status file has a block with this output for a host. */
@@ -306,8 +310,9 @@ export const GUIDES: Readonly<Record<string, Page>> = {
     ...CONTINUES,
     continuesGuide: "docs/guides/nagios.md",
     needs: ["memcached", "nutcracker", "socat"],
-    // As Debian's package leaves it.
-    before: "systemctl enable nutcracker",
+    // As Debian's package leaves it. If root has ever run twemproxy on the host, the log is root's,
+    // and the service exits at once.
+    before: "rm -f /var/log/nutcracker/* && systemctl enable nutcracker",
     notes: {
       "systemctl disable": {
         // Without the guide, the messages lead to the same steps.
