@@ -123,7 +123,7 @@ export async function billOfMaterials(): Promise<string> {
     $schema: "http://cyclonedx.org/schema/bom-1.6.schema.json",
     bomFormat: "CycloneDX",
     specVersion: "1.6",
-    // The format does not demand it, but actions/attest-sbom refuses a file without it.
+    // The format does not demand it, but actions/attest refuses a file without it.
     serialNumber: `urn:uuid:${uuidOfName(JSON.stringify(contents))}`,
     version: 1,
     ...contents,

@@ -117,7 +117,7 @@ Deno.test({
     const list = JSON.parse(
       Deno.readTextFileSync(`${folder.path}/serf_${VERSION}.cdx.json`),
     );
-    // actions/attest-sbom demands these three. The pattern is that of CycloneDX's schema.
+    // actions/attest demands these three. The pattern is that of CycloneDX's schema.
     assert.deepEqual([list.bomFormat, list.specVersion], ["CycloneDX", "1.6"]);
     assert.match(
       list.serialNumber ?? "",

@@ -116,7 +116,7 @@ Deno.test("a release publishes the files that have passed, and signs them", () =
     "attestations": "write",
   });
   const signed = publish.steps?.flatMap(({ uses, with: inputs }) =>
-    uses?.startsWith("actions/attest-") ? [inputs?.["subject-path"]] : []
+    uses?.startsWith("actions/attest@") ? [inputs?.["subject-path"]] : []
   );
   assert.deepEqual(signed, [
     "dist/release/*",
