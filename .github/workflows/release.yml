@@ -39,12 +39,15 @@ jobs:
           command -v rpmbuild || { sudo apt-get update && sudo apt-get install --yes rpm; }
           deno task release -executables=dist/executables -tag="$GITHUB_REF_NAME"
           cp dist/release/*.cdx.json dist/sbom.cdx.json
+      # A private repository has attestations only with GitHub Enterprise Cloud.
       - name: Sign where each file comes from, the sums among them
+        if: ${{ !github.event.repository.private }}
         id: provenance
         uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
         with:
           subject-path: dist/release/*
       - name: Sign what the archives consist of
+        if: ${{ !github.event.repository.private }}
         uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
         with:
           subject-path: |
@@ -53,10 +56,12 @@ jobs:
             dist/release/*.deb
             dist/release/*.rpm
           sbom-path: dist/sbom.cdx.json
+      - name: Add the signature, for verification offline
+        if: ${{ !github.event.repository.private }}
+        run: cp "$PROVENANCE" dist/release/provenance.sigstore.jsonl
+        env:
+          PROVENANCE: ${{ steps.provenance.outputs.bundle-path }}
       - name: Publish
-        run: |
-          cp "$PROVENANCE" "dist/release/provenance.sigstore.jsonl"
-          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/release/*
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/release/*
         env:
           GH_TOKEN: ${{ github.token }}
-          PROVENANCE: ${{ steps.provenance.outputs.bundle-path }}

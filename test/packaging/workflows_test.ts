@@ -19,6 +19,7 @@ interface Workflow {
     readonly env?: Record<string, string>;
     readonly container?: { readonly options: string };
     readonly steps?: {
+      readonly if?: string;
       readonly uses?: string;
       readonly run?: string;
       readonly with?: Record<string, string>;
@@ -123,6 +124,17 @@ Deno.test("a release publishes the files that have passed, and signs them", () =
     ["tar.gz", "zip", "deb", "rpm"].map((kind) => `dist/release/*.${kind}\n`)
       .join(""),
   ]);
+});
+
+Deno.test("a private repository publishes without attestations", () => {
+  const { publish: { steps = [] } = {} } = workflowOf("release.yml").jobs;
+  assert.match(steps.at(-1)?.run ?? "", /^gh release create /);
+  for (const { if: condition, ...step } of steps) {
+    const text = JSON.stringify(step);
+    const isSigning = /actions\/attest|steps\.provenance/.test(text);
+    const ifPublic = "${{ !github.event.repository.private }}";
+    assert.equal(condition, isSigning ? ifPublic : undefined, text);
+  }
 });
 
 Deno.test("hashes pin the Deno that checks and builds, from any registry", () => {
