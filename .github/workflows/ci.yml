@@ -77,4 +77,5 @@ jobs:
           name: serf-${{ matrix.target }}
           path: ${{ env.EXECUTABLE }}
           if-no-files-found: error
-          retention-days: 1
+          # A release can be finished this long after one of its jobs has failed.
+          retention-days: 7
