@@ -79,8 +79,10 @@ function joinedFiles(): CodeSplittingGroup[] {
     {
       name: "http_port",
       // This group includes the endpoints of parts. The code for Consul's API
-      // is loaded on its first request.
-      test: /\/lib\/parts\/(http\/(\w+|routes\/[a-z]+)|\w+\/endpoints)\.ts$/,
+      // is loaded on its first request. On Windows, an id has backslashes.
+      test: (id) =>
+        /\/lib\/parts\/(http\/(\w+|routes\/[a-z]+)|\w+\/endpoints)\.ts$/
+          .test(id.replaceAll("\\", "/")),
       // Other ports need some of it, too.
       includeDependenciesRecursively: false,
     },
