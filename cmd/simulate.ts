@@ -202,7 +202,8 @@ function gigabytes(bytes: number): string {
 
 /**
  * Returns an error message if the simulation would exceed the heap limit.
- * Without this check, the process would crash only after a long time.
+ * Without this check, the process would crash only after a long time. The
+ * executable ignores `DENO_V8_FLAGS`, so the message names the source.
  */
 export function memoryError(
   nodes: number,
@@ -212,6 +213,6 @@ export function memoryError(
   if (needs.heapBytes <= heapBytesMax) return undefined;
   const mb = 1_000 * Math.ceil(needs.heapBytes / 1e9);
   return `${needsText(nodes, needs)} This process may use only ` +
-    `${gigabytes(heapBytesMax)}. To allow more, set ` +
-    `DENO_V8_FLAGS=--max-old-space-size=${mb} in the environment.`;
+    `${gigabytes(heapBytesMax)}. To allow more, run it in a checkout: ` +
+    `DENO_V8_FLAGS=--max-old-space-size=${mb} deno task start simulate ...`;
 }

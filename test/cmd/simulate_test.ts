@@ -106,7 +106,7 @@ Deno.test("simulate says what a large cluster needs, and how to allow it", async
   assert.equal(memoryError(10_000, needs, 8e9), undefined);
   const complaint =
     `${text} This process may use only 4.4 GB. To allow more, ` +
-    "set DENO_V8_FLAGS=--max-old-space-size=7000 in the environment.";
+    "run it in a checkout: DENO_V8_FLAGS=--max-old-space-size=7000 deno task start simulate ...";
   assert.equal(memoryError(10_000, needs, 4.4e9), complaint);
   // Each crash is reported to every node.
   assert.ok(curveNeeds(10_000, 0.5).heapBytes > 3 * needs.heapBytes);
