@@ -170,6 +170,11 @@ Deno.test({
     const textOf = (path: string) =>
       Deno.readTextFileSync(`${folder.path}/${path}`);
     for (const page of listed.filter((path) => path.endsWith(".md"))) {
+      assert.doesNotMatch(
+        textOf(page).replaceAll(/\s+/g, " "),
+        /nothing to download|not published yet|no public repository/,
+        page,
+      );
       for (
         const [link, path = "", anchor] of textOf(page)
           .matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)
