@@ -63,6 +63,22 @@ Deno.test("an agent logs what clients ask for in the words of HashiCorp's Serf",
   for (const line of lines) await a.logged(line);
 });
 
+Deno.test("serf join merges another cluster at a former member's address, and a seed does not", async () => {
+  await using other = await TestAgent.start("other");
+  const address = other.gossipAddress;
+  using folder = tempFolder({ snapshot: `alive: former ${address}\n` });
+  await using a = await TestAgent.start("a", {
+    clusterName: "production",
+    snapshotPath: folder.at("snapshot"),
+  });
+  await assert.rejects(
+    a.agent.join([address], false, { areSeeds: true }),
+    /If they belong together, run 'serf join /,
+  );
+  using client = await a.connect();
+  assert.equal(await client.join([address]), 1);
+});
+
 Deno.test("events with one name reach listeners as one", async () => {
   await using a = await TestAgent.start("a");
   const heard: string[] = [];

@@ -257,6 +257,7 @@ Deno.test("suspicionsOf() has no doubts that a success has ended", () => {
     for (let i = 0; i < accusations; i++) {
       ring.add(FactKind.refuted, nowMs - agoMs, "a", "b");
       ring.add(FactKind.refuted, nowMs - agoMs, "a", "a");
+      ring.add(FactKind.late, nowMs - agoMs, "a");
     }
     return suspicionsOf(ring, "a", nowMs, String, () => undefined).accusers;
   };
