@@ -82,10 +82,11 @@ export async function acceptAll<Conn>(
   const { pause = sleep } = options;
   const unknown = new Budget(UNKNOWN_RATE);
   const acceptsPerYield = CONNECTIONS.fitGossip(ACCEPTS_PER_YIELD);
+  const hasFewFiles = acceptsPerYield < ACCEPTS_PER_YIELD;
   let shortagePauseMs = SHORTAGE_PAUSE_MIN_MS;
   for (let accepts = 0; !options.isClosed(); accepts++) {
     if (accepts % acceptsPerYield === acceptsPerYield - 1) {
-      await socketsPolled();
+      await (hasFewFiles ? descriptorsReleased() : socketsPolled());
       // It may have been closed meanwhile.
       if (options.isClosed()) return;
     }
@@ -113,6 +114,24 @@ export async function acceptAll<Conn>(
     shortagePauseMs = SHORTAGE_PAUSE_MIN_MS;
     options.onConnection(conn);
   }
+}
+
+/**
+ * Like `socketsPolled`, but also waits until the reads of closed connections have ended.
+ *
+ * No timer shows that: on a slow machine, Deno may call thirty timers before it ends a read. But it
+ * ends reads and delivers messages through one queue. Channels cost memory, so an agent with enough
+ * files does without.
+ */
+async function descriptorsReleased(): Promise<void> {
+  const { port1, port2 } = new MessageChannel();
+  const delivered = new Promise((resolve) => port1.onmessage = resolve);
+  // A message that is there before its receiver waits would bypass the queue.
+  await socketsPolled();
+  port2.postMessage(0);
+  await delivered;
+  port1.close();
+  port2.close();
 }
 
 /** Accepts the clients of a port of the agent, and logs what goes wrong. */

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { acceptAll } from "../../lib/net/accept_loop.ts";
+import { CONNECTIONS } from "../../lib/net/connection_budget.ts";
+import { work } from "./busy.ts";
 import { HeldClock } from "./held_clock.ts";
 
 function failure(code: string): Error {
@@ -153,4 +155,57 @@ Deno.test("acceptAll() waits for one timer, however many ports are flooded", asy
   }
   // While a timer is due, the runtime may end no read, so evicted connections stay open.
   assert.equal(timersMax, 1);
+});
+
+Deno.test("with few files, acceptAll() waits until closed connections are released", async () => {
+  const { setTimeout } = globalThis;
+  /** The closed sockets whose read has not ended. Each still has its descriptor. */
+  let held = 0;
+  let heldMax = 0;
+  const reads: Promise<unknown>[] = [];
+  const evict = (): void => {
+    const at = { transport: "udp", hostname: "127.0.0.1", port: 0 } as const;
+    const socket = Deno.listenDatagram(at);
+    reads.push(socket.receive().catch(() => held--));
+    socket.close();
+    heldMax = Math.max(heldMax, ++held);
+  };
+  const flood = (): Promise<void> => {
+    let accepts = 0;
+    return acceptAll({
+      accept: () => Promise.resolve(accepts++),
+      isClosed: () => accepts > 200 || heldMax > 100,
+      onConnection: evict,
+      onAborted: () => {},
+      onFailed: () => {},
+    });
+  };
+  // Reads end late if another thread finishes some work, as for a log line, while timers are due.
+  let isOver = false;
+  const hashAll = async (bytes: number): Promise<void> => {
+    const data = new Uint8Array(bytes);
+    while (!isOver) await crypto.subtle.digest("SHA-256", data);
+  };
+  const dueTimeout = (callback: () => void, ms: number): unknown => {
+    const timer = setTimeout(callback, ms);
+    work(2);
+    return timer;
+  };
+  const hashing = [100_000, 500_000, 2_000_000].map(hashAll);
+  // Background tasks of V8 keep the event loop turning in the same way.
+  const turning = (async () => {
+    while (!isOver) await new Promise((resolve) => setImmediate(resolve));
+  })();
+  try {
+    CONNECTIONS.setLimit(256);
+    Object.assign(globalThis, { setTimeout: dueTimeout });
+    await Promise.all([flood(), flood(), flood()]);
+  } finally {
+    Object.assign(globalThis, { setTimeout });
+    CONNECTIONS.setLimit(Infinity);
+    isOver = true;
+  }
+  await Promise.all([turning, ...hashing, ...reads]);
+  // Each loop accepts eight connections at a time.
+  assert.ok(heldMax <= 3 * 8, `${heldMax} descriptors were held`);
 });
