@@ -179,6 +179,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "agent/providers/address_list.ts ADDRESSES_MAX",
     "agent/providers/lists.ts RESPONSE_BYTES_MAX",
   ],
+  "Background jobs that hold": ["net/program_io.ts BACKGROUND_JOBS_MAX"],
   "Targets of SRV records": ["agent/providers/dns.ts TARGETS_MAX"],
   "Transfers of the DNS zone": ["parts/dns/secondaries.ts TRANSFERS_MAX"],
   "Rollouts that a member": [
