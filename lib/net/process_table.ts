@@ -7,7 +7,7 @@
  * Source: proc_pid_stat(5); ps(1).
  */
 
-import { type CommandLine, startChild } from "../platform/children.ts";
+import { runSystemTool, startChild, systemTool } from "../platform/children.ts";
 import { waitAtMost } from "./clock.ts";
 import { systemErrorText } from "./system_error.ts";
 
@@ -20,6 +20,11 @@ export const SET_PATH = "PATH=/usr/bin:/bin:$PATH";
 const READ_PROC =
   "read -r own < /proc/self/stat && echo $$ $own && exec cat /proc/[0-9]*/stat";
 const RUN_PS = "exec ps -A -o pid= -o ppid= -o pgid= -o state= -o ucomm=";
+const IS_LINUX = Deno.build.os === "linux";
+const READER = systemTool("/bin/sh", [
+  "-c",
+  `${SET_PATH}; ${IS_LINUX ? READ_PROC : RUN_PS}`,
+]);
 
 /**
  * A record of /proc/PID/stat. A process chooses its own name, even with parentheses and line breaks,
@@ -58,12 +63,19 @@ export function listProcesses(): Promise<readonly ProcessEntry[]> {
   return result;
 }
 
+/** Like `listProcesses`, for a process that is about to exit: it blocks, and is empty after a failure. */
+export function listProcessesNow(): readonly ProcessEntry[] {
+  return parse(runSystemTool(READER.path, READER.args) ?? "");
+}
+
 async function readProcesses(): Promise<readonly ProcessEntry[]> {
-  const isLinux = Deno.build.os === "linux";
-  const text = await outputOf(isLinux ? READ_PROC : RUN_PS);
-  const entries = isLinux ? parseProc(text) : parsePs(text);
+  const entries = parse(await readerOutput());
   if (entries.length === 0) throw new Error("the system lists no processes");
   return entries;
+}
+
+function parse(text: string): ProcessEntry[] {
+  return IS_LINUX ? parseProc(text) : parsePs(text);
 }
 
 /** Parses the output of `READ_PROC`. It is empty if /proc belongs to another PID namespace. */
@@ -94,15 +106,10 @@ export function parsePs(text: string): ProcessEntry[] {
 }
 
 /** The exit status is ignored, because `cat` fails for each process that ends meanwhile. */
-async function outputOf(script: string): Promise<string> {
-  const line: CommandLine = {
-    path: "/bin/sh",
-    args: ["-c", `${SET_PATH}; ${script}`],
-    directory: "/",
-  };
+async function readerOutput(): Promise<string> {
   let child: Deno.ChildProcess;
   try {
-    child = startChild(line, {
+    child = startChild(READER, {
       stdin: "null",
       stdout: "piped",
       stderr: "null",

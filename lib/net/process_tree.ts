@@ -17,7 +17,11 @@
 
 import { shortList } from "../kit/visible.ts";
 import { startChild, systemTool } from "../platform/children.ts";
-import { listProcesses, type ProcessEntry } from "./process_table.ts";
+import {
+  listProcesses,
+  listProcessesNow,
+  type ProcessEntry,
+} from "./process_table.ts";
 import { systemErrorText } from "./system_error.ts";
 
 const IS_WINDOWS = Deno.build.os === "windows";
@@ -56,6 +60,12 @@ export class ProcessTree {
     return members.some(({ isZombie }) => !isZombie);
   }
 
+  /** Kills only the root's own process group. `kill` can still find the other descendants. */
+  async killRootGroup(): Promise<void> {
+    const isThere = await this.scan() && this.#sessions.has(this.#root);
+    if (isThere) send(-this.#root, "SIGKILL");
+  }
+
   /**
    * Kills all processes of the tree. Never rejects.
    *
@@ -72,8 +82,13 @@ export class ProcessTree {
       // Children first, because the kernel resumes a stopped group that loses its parent.
       for (const group of [...groups].reverse()) send(-group, "SIGKILL");
     };
-    // Our exit must not leave them stopped for ever.
-    addEventListener("unload", killAll);
+    // If we exit meanwhile, no process may go on, or stay stopped for ever.
+    const finishNow = (): void => {
+      const members = this.#select(listProcessesNow(), this.#hasRootEnded);
+      for (const { group } of members) groups.add(group);
+      killAll();
+    };
+    addEventListener("unload", finishNow);
     try {
       if (!this.#hasRootEnded) stop(this.#root);
       for (let scans = 1;; scans++) {
@@ -89,13 +104,20 @@ export class ProcessTree {
       return `processes outside its process group: ${(error as Error).message}`;
     } finally {
       killAll();
-      removeEventListener("unload", killAll);
+      removeEventListener("unload", finishNow);
     }
   }
 
   async #members(): Promise<readonly ProcessEntry[]> {
     const wasRootFreed = this.#hasRootEnded;
-    const all = await listProcesses();
+    return this.#select(await listProcesses(), wasRootFreed);
+  }
+
+  /** @param wasRootFreed whether the root had ended before the processes were listed */
+  #select(
+    all: readonly ProcessEntry[],
+    wasRootFreed: boolean,
+  ): readonly ProcessEntry[] {
     // The system reuses a pid only after the session with that number has ended.
     if (wasRootFreed && all.some(({ pid }) => pid === this.#root)) {
       this.#sessions.delete(this.#root);

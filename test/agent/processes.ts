@@ -29,6 +29,12 @@ async function stateFromPs(pid: number): Promise<string> {
   return new TextDecoder().decode(stdout).trim();
 }
 
+/** A command that starts a process in a new session, and waits. Not every system has `setsid`. */
+export function inOwnSession(pidFile: string): string {
+  return `"${Deno.execPath()}" eval --quiet --no-config 'await new Deno.Command("sh", {
+    args: ["-c", "echo $$ >>${pidFile}; exec sleep 1000"], detached: true }).spawn().status'`;
+}
+
 /** Until it is disposed, processes cannot be signalled, as if they belonged to another user. */
 export function refuseKills(): Disposable {
   const { kill } = Deno;

@@ -7,7 +7,7 @@ import {
 } from "../../lib/net/process_table.ts";
 import { membersOf, ProcessTree } from "../../lib/net/process_tree.ts";
 import { Program, shellLine } from "../../lib/net/program.ts";
-import { isAlive, PidFile } from "../agent/processes.ts";
+import { inOwnSession, isAlive, PidFile } from "../agent/processes.ts";
 import { run } from "../tools/run.ts";
 
 const ON_UNIX = { ignore: Deno.build.os === "windows" };
@@ -71,7 +71,7 @@ Deno.test(
 );
 
 Deno.test(
-  "an exit in the middle of a kill leaves no process stopped",
+  "an exit in the middle of a kill neither spares a process nor leaves it stopped",
   ON_UNIX,
   async () => {
     await using file = new PidFile();
@@ -82,9 +82,12 @@ Deno.test(
     await program.stdout.getReader().read();
     program.kill();
     Deno.exit();`;
-    const job = `sleep 1000 & echo $! >>${file.path}; echo begun; wait`;
+    const job = `sleep 1000 & echo $! >>${file.path}; ${
+      inOwnSession(file.path)
+    } &
+      until [ $(wc -l <${file.path}) = 2 ]; do sleep 0.05; done; echo begun; wait`;
     await run([Deno.execPath(), "eval", "--no-check", script, job]);
-    await file.has(1);
+    await file.has(2);
     await file.allEnded();
   },
 );

@@ -12,7 +12,12 @@ import { runCommand } from "../../lib/parts/plugins/command.ts";
 import { KIND } from "../../lib/parts/plugins/kinds/exec.ts";
 import type { PluginTools } from "../../lib/parts/plugins/plugin.ts";
 import { HeldTimers } from "../agent/held_timers.ts";
-import { isAlive, PidFile, refuseKills } from "../agent/processes.ts";
+import {
+  inOwnSession,
+  isAlive,
+  PidFile,
+  refuseKills,
+} from "../agent/processes.ts";
 import { mustRun, run } from "../tools/run.ts";
 
 const ON_UNIX = { ignore: Deno.build.os === "windows" };
@@ -52,12 +57,6 @@ Deno.test(
     }
   },
 );
-
-/** A command that starts a process in a new session, and waits. Not every system has `setsid`. */
-function inOwnSession(pidFile: string): string {
-  return `"${Deno.execPath()}" eval --quiet --no-config 'await new Deno.Command("sh", {
-    args: ["-c", "echo $$ >>${pidFile}; exec sleep 1000"], detached: true }).spawn().status'`;
-}
 
 /** Blocks this thread, like a stall, until the process has ended. */
 function stallUntilEnded(pid: number): void {

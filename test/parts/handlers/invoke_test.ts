@@ -18,7 +18,12 @@ import {
 import { run as runTool } from "../../tools/run.ts";
 import { until } from "../../tools/until.ts";
 import { HeldTimers } from "../../agent/held_timers.ts";
-import { isAlive, PidFile, refuseKills } from "../../agent/processes.ts";
+import {
+  inOwnSession,
+  isAlive,
+  PidFile,
+  refuseKills,
+} from "../../agent/processes.ts";
 
 const isWindows = Deno.build.os === "windows";
 
@@ -304,6 +309,29 @@ test("runScript() kills a job that outlives its shell when the time is over", as
   await until("the report", () => killed.length > 0);
   assert.deepEqual(killed, [undefined]);
   await until("the end of the pipe", () => leftovers.size === 0);
+});
+
+test("runScript() kills beyond the group of a finished script only if its output stays open", async () => {
+  for (const isRedirected of [true, false]) {
+    await using file = new PidFile();
+    const script = `${inOwnSession(file.path)} ${
+      isRedirected ? ">/dev/null 2>&1" : ""
+    } &
+      sleep 1000 & until [ -s ${file.path} ]; do sleep 0.05; done`;
+    const killed = Promise.withResolvers<string | undefined>();
+    using timers = holdHour();
+    const leftovers = new BackgroundJobs();
+    await run(script, {
+      timeoutMs: HOUR_MS,
+      leftovers,
+      onLateKill: killed.resolve,
+    });
+    timers.fire();
+    assert.equal(await killed.promise, undefined);
+    const [pid = 0] = await file.has(1);
+    if (isRedirected) assert.ok(await isAlive(pid));
+    else await file.allEnded();
+  }
 });
 
 test("runScript() reports a job whose output is closed to make room", async () => {
