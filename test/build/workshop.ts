@@ -6,9 +6,9 @@
  */
 
 import { join } from "node:path";
-import { isSelfExtracting } from "../../build/self_extracting.ts";
 import { type Outcome, ROOT, run } from "../tools/run.ts";
 import { SERF_FILE } from "../tools/serf.ts";
+import { unpacksItself } from "../tools/single_file.ts";
 
 /** Nobody in particular, as everywhere on Linux. */
 export const NOBODY = 65_534;
@@ -47,7 +47,7 @@ export class Workshop implements Disposable {
     const folder = Deno.makeTempDirSync({ prefix: "serf_build_test_" });
     Deno.chmodSync(folder, 0o755);
     const shop = new Workshop(folder);
-    if (SERF_FILE[0].includes("/") && isSelfExtracting(SERF_FILE[0])) {
+    if (unpacksItself()) {
       Deno.mkdirSync(join(folder, "bin"));
       Deno.copyFileSync(SERF_FILE[0], shop.executable);
       return shop;

@@ -9,6 +9,7 @@ import { lacks, lacksAbility } from "../tools/programs.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { SERF, SERF_FILE } from "../tools/serf.ts";
+import { lacksSingleFile, unpacksItself } from "../tools/single_file.ts";
 import { until } from "../tools/until.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { runCli } from "../tools/e2e/programs.ts";
@@ -106,16 +107,17 @@ Deno.test({
 
 Deno.test({
   name: "SIGTERM ends an agent that is still starting as process 1",
-  ignore: ignore ||
-    lacksAbility("an executable in a single file", SERF_FILE.length === 1),
+  ignore: ignore || lacksSingleFile(),
   async fn() {
     using cache = tempFolder();
     // It never answers, so the agent keeps starting.
     using seed = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     const moments: Record<string, (pid: number, output: string) => boolean> = {
-      "while it unpacks": () => [...Deno.readDirSync(cache.path)].length > 0,
-      "when the runtime begins": (pid) =>
-        Deno.readLinkSync(`/proc/${pid}/exe`).startsWith(cache.path),
+      ...unpacksItself() && {
+        "while it unpacks": () => [...Deno.readDirSync(cache.path)].length > 0,
+        "when the runtime begins": (pid: number) =>
+          Deno.readLinkSync(`/proc/${pid}/exe`).startsWith(cache.path),
+      },
       "while it joins": (_, output) => output.includes("Joining cluster"),
     };
     for (const [moment, hasCome] of Object.entries(moments)) {

@@ -16,7 +16,7 @@ import "./interrupts.ts";
 import { lacks, lacksAbility, lacksOwnMounts } from "./programs.ts";
 import { type Outcome, run } from "./run.ts";
 import { SERF_FILE } from "./serf.ts";
-import { unpackedModel } from "./unpacked_model.ts";
+import { unpackedModel } from "./single_file.ts";
 import { until } from "./until.ts";
 
 const TARGET = Deno.build.arch === "aarch64" ? "linux-arm64" : "linux-x64";

@@ -14,7 +14,7 @@ if (!Deno.env.get("SERF_UNDER_TEST")) {
 }
 const { addressOf, DebianCluster } = await import("./debian_cluster.ts");
 const { lacksBootedMachine } = await import("./debian_machine.ts");
-const { SERF_FILE } = await import("./serf.ts");
+const { IS_SINGLE_FILE } = await import("./single_file.ts");
 
 function fail(message: string): never {
   console.error(message);
@@ -24,7 +24,7 @@ function fail(message: string): never {
 if (Deno.args.length === 0 || Deno.args[0]?.startsWith("-")) {
   fail("Usage: deno task machines NAME ...");
 }
-if (SERF_FILE.length > 1 || !SERF_FILE[0].startsWith("/")) {
+if (!IS_SINGLE_FILE) {
   fail("There is no executable for the package. Run deno task compile");
 }
 if (lacksBootedMachine()) {

@@ -21,7 +21,7 @@ import { fileURLToPath } from "node:url";
 import { lacks, lacksAbility } from "../../tools/programs.ts";
 import { DebianMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
-import { unpackedModel } from "../../tools/unpacked_model.ts";
+import { unpackedModel } from "../../tools/single_file.ts";
 import { comesTrue } from "../../tools/until.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url)).replace(
