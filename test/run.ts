@@ -21,6 +21,7 @@ import { allowedSkips, forbiddenSkips } from "./skips.ts";
 import { isWithin } from "./tiers.ts";
 import { TIMES, timesAfter, writeTimes } from "./times.ts";
 import { Executable } from "./tools/executable.ts";
+import { HOST_VARIABLES } from "./tools/process.ts";
 import {
   addFoldersOfRoot,
   listOfSkipped,
@@ -247,6 +248,7 @@ async function main(args: readonly string[]): Promise<number> {
   }
   warnOfOldDeno("build");
   addFoldersOfRoot();
+  for (const name of HOST_VARIABLES) Deno.env.delete(name);
   const stop = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     Deno.addSignalListener(signal, () => stop.abort());

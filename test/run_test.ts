@@ -20,6 +20,13 @@ import { tempFolder } from "./tools/folder.ts";
 import { type Outcome, run } from "./tools/run.ts";
 
 const TOOLS = new URL("tools", import.meta.url);
+const TEST_COMMAND = [
+  Deno.execPath(),
+  "run",
+  "-A",
+  "test/run.ts",
+  "--no-check",
+];
 
 function resultOfText(stdout: string, success = true, stderr = ""): Result {
   return resultOf({ success, hasHung: false, stdout, stderr }, 0);
@@ -30,8 +37,7 @@ function filesOf({ jobs }: Plan): string[] {
 }
 
 function runTests(...args: readonly string[]): Promise<Outcome> {
-  const command = [Deno.execPath(), "run", "-A", "test/run.ts", "--no-check"];
-  return run([...command, ...args]);
+  return run([...TEST_COMMAND, ...args]);
 }
 
 Deno.test("resultOf() reads the last summary of Deno", () => {
@@ -177,6 +183,19 @@ Deno.test("the short tier leaves no temporary file, and refuses a hidden need", 
     () => Deno.statSync(folder.read("litter")),
     Deno.errors.NotFound,
   );
+});
+
+Deno.test("a test does not get the variables that would steer the program", async () => {
+  const env = { SERF_RPC_AUTH: "mine", KUBERNETES_SERVICE_PORT: "443" };
+  using folder = tempFolder({
+    "a_test.ts": `Deno.test("it", () => {
+      for (const name of ${JSON.stringify(Object.keys(env))}) {
+        if (Deno.env.has(name)) throw new Error(name);
+      }
+    });`,
+  });
+  const { stdout } = await run([...TEST_COMMAND, folder.path], { env });
+  assert.match(stdout, /\n1 passed, 0 failed\n$/);
 });
 
 Deno.test("a job that hangs is named and fails the run, in both tiers", async () => {

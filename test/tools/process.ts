@@ -4,6 +4,8 @@
  * A process that is still running is killed when this program ends, even after a failure.
  */
 
+import { POD_VARIABLES } from "../../lib/agent/providers/kubernetes.ts";
+import { SERVICE_VARIABLES } from "../../lib/agent/service_notify.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { untangled } from "./e2e/console_text.ts";
 import { commandOf, type Program } from "./serf.ts";
@@ -16,11 +18,10 @@ export const READY = "Log data will now stream in as it occurs:\n\n";
 const LOOK_INTERVAL_MS = 50;
 /** Of the output, this much of the end is shown in a failure. */
 const SHOWN_CHARS = 20_000;
-/** Variables of the person at the keyboard, which must not steer a test. */
-const PERSONAL_VARIABLES = [
-  "SERF_RPC_ADDR",
-  "SERF_RPC_AUTH",
-  "SERF_LOCAL_CONFIG",
+/** Variables of the person at the keyboard, or of a service or pod, which must not steer a test. */
+export const HOST_VARIABLES: readonly string[] = [
+  ...["SERF_RPC_ADDR", "SERF_RPC_AUTH", "SERF_RPC_CA", "SERF_LOCAL_CONFIG"],
+  ...["RUNTIME_DIRECTORY", ...SERVICE_VARIABLES, ...POD_VARIABLES],
 ];
 /**
  * Starts HashiCorp's agent with SIGHUP ignored, as nohup does. The agent changes that when
@@ -70,7 +71,7 @@ export class Process implements AsyncDisposable {
     const logging = logFile === undefined ? [] : [...APPEND_OUTPUT_TO, logFile];
     const [program = "", ...args] = [...through, ...logging, ...command];
     const inherited = Deno.env.toObject();
-    for (const name of PERSONAL_VARIABLES) delete inherited[name];
+    for (const name of HOST_VARIABLES) delete inherited[name];
     this.#child = new Deno.Command(program, {
       args,
       clearEnv: true,
