@@ -8,13 +8,24 @@ import assert from "node:assert/strict";
 import { VERSION } from "../../lib/kit/version.ts";
 import { until } from "../tools/until.ts";
 import { noteSkipped } from "../tools/programs.ts";
-import { SERF } from "../tools/serf.ts";
 import { DebianMachine, lacksDebianMachine } from "../tools/debian_machine.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 const WITNESS = "-rpc-addr=127.0.0.1:7374";
 const INSTALL = "apt-get install --yes --quiet --allow-downgrades";
+
+/** Makes /srv, which has Debian's package, the machine's only source of packages. */
+const MIRROR = `
+cd /srv
+{
+  dpkg-deb --field serf.deb
+  echo Filename: ./serf.deb
+  echo Size: $(stat -c %s serf.deb)
+  echo SHA256: $(sha256sum < serf.deb | cut -d ' ' -f 1)
+} > Packages
+echo 'deb [trusted=yes] file:/srv ./' > /etc/apt/sources.list
+apt-get update`;
 
 /** A cluster of two, whose keys were changed at run time, and no setting that joins them. */
 const CLUSTER = `
@@ -26,8 +37,8 @@ echo '{ "node_name": "here", "bind": "127.0.0.2", "profile": "local",
   "keyring_file": "/var/lib/serf/keys" }' > /etc/serf/serf.json
 setsid /opt/witness agent -node=witness -bind=127.0.0.3 ${WITNESS} -profile=local \\
   -keyring-file=/opt/keys > /opt/log 2>&1 &
-# The package of this machine may have been installed without its service.
-update-rc.d serf enable
+update-rc.d -f serf remove
+update-rc.d serf defaults
 service serf start
 until serf info && serf info ${WITNESS}; do sleep 0.1; done > /dev/null 2>&1
 serf join 127.0.0.3
@@ -38,7 +49,7 @@ serf keys -use="$key"`;
 Deno.test({
   name:
     "the Debian package takes over the cluster of HashiCorp's, and gives it back",
-  ignore: SERF.length > 1 || lacksDebianMachine(),
+  ignore: lacksDebianMachine(),
   fn: async (t) => {
     using folder = tempFolder();
     const { stdout: theirs } = await run([
@@ -50,13 +61,10 @@ Deno.test({
     if (download.code !== 0) return noteSkipped("Debian's package serf");
 
     await using machine = await DebianMachine.boot();
-    // From here apt takes it without a network.
     for (const { name } of Deno.readDirSync(folder.path)) {
-      Deno.copyFileSync(
-        `${folder.path}/${name}`,
-        machine.path(`/var/cache/apt/archives/${name}`),
-      );
+      Deno.copyFileSync(folder.at(name), machine.path("/srv/serf.deb"));
     }
+    await machine.call(MIRROR);
     await machine.addPackages();
     await machine.call(CLUSTER);
     const keys = await machine.call("cat /var/lib/serf/keys");

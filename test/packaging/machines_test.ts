@@ -8,7 +8,7 @@ import { SERF_FILE } from "../tools/serf.ts";
 Deno.test(
   "deno task machines boots a machine, and removes it at an interrupt",
   {
-    ignore: SERF_FILE.length > 1 || lacksBootedMachine(),
+    ignore: lacksBootedMachine(),
   },
   async () => {
     const task = [Deno.execPath(), "run", "-A", "test/tools/machines.ts", "lb"];

@@ -22,7 +22,7 @@ systemctl restart systemd-resolved`;
 
 Deno.test({
   name: "systemd-resolved asks the agent about members, and nobody else",
-  ignore: SERF_FILE.length > 1 || lacksDebianMachine() ||
+  ignore: lacksDebianMachine() ||
     lacks("systemd-analyze", "dnsmasq", "dig"),
   async fn() {
     using folder = tempFolder();
@@ -42,7 +42,7 @@ Deno.test({
     for (const { name } of Deno.readDirSync(folder.path)) {
       Deno.copyFileSync(`${folder.path}/${name}`, machine.path(`/opt/${name}`));
     }
-    Deno.copyFileSync(SERF_FILE[0] as string, machine.path("/opt/serf"));
+    Deno.copyFileSync(SERF_FILE[0], machine.path("/opt/serf"));
     await machine.call(MACHINE);
     // Some small kernels lack this kind of link.
     const kind = await machine.run("ip link add x type dummy && ip link del x");

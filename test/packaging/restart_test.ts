@@ -6,7 +6,6 @@
 import assert from "node:assert/strict";
 import { DebianCluster } from "../tools/debian_cluster.ts";
 import { lacksBootedMachine } from "../tools/debian_machine.ts";
-import { SERF_FILE } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";
 
 const SETTINGS = { profile: "wan", retry_join: ["10.0.0.1"] };
@@ -14,7 +13,7 @@ const SETTINGS = { profile: "wan", retry_join: ["10.0.0.1"] };
 Deno.test(
   "under systemd, a restart or an upgrade is no leave, but a reboot is",
   {
-    ignore: SERF_FILE.length > 1 || lacksBootedMachine(),
+    ignore: lacksBootedMachine(),
   },
   async (t) => {
     await using cluster = await DebianCluster.boot(["lb", "web"]);

@@ -6,7 +6,6 @@
 import assert from "node:assert/strict";
 import { until } from "../tools/until.ts";
 import { lacks } from "../tools/programs.ts";
-import { SERF } from "../tools/serf.ts";
 import { DebianMachine, lacksDebianMachine } from "../tools/debian_machine.ts";
 
 /** The agent of the package, and two members with tags. */
@@ -27,7 +26,7 @@ until serf members | grep -c 'web. .* alive' | grep -q 2; do sleep 0.1; done`;
 
 Deno.test({
   name: "root lets plug-ins of the user serf change servers, and nothing else",
-  ignore: SERF.length > 1 || lacksDebianMachine() ||
+  ignore: lacksDebianMachine() ||
     lacks("systemd-analyze", "nginx", "dnsmasq", "curl", "socat"),
   async fn(t) {
     await using machine = await DebianMachine.boot({ hasSystemd: true });

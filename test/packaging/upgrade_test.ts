@@ -14,7 +14,6 @@ import { Workshop } from "../build/workshop.ts";
 import { DebianCluster } from "../tools/debian_cluster.ts";
 import { lacksBootedMachine } from "../tools/debian_machine.ts";
 import { lacks } from "../tools/programs.ts";
-import { SERF_FILE } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";
 
 const KINDS = {
@@ -74,7 +73,7 @@ async function addPackages(cluster: DebianCluster): Promise<void> {
 
 Deno.test({
   name: "both packages check, unpack, restart and clean up at an upgrade",
-  ignore: SERF_FILE.length > 1 || lacksBootedMachine() || lacks("rpmbuild"),
+  ignore: lacksBootedMachine() || lacks("rpmbuild"),
   fn: async (t) => {
     await using cluster = await DebianCluster.boot(Object.keys(KINDS));
     await addPackages(cluster);

@@ -3,8 +3,7 @@
  * 10.0.0.2 and so on, know each other's names, and reach nothing else.
  *
  * Each is as a new user finds it: no `serf` is installed, and our package lies in /root under
- * its name in a release. A test that uses them has `ignore: lacksBootedMachine()`, and needs a
- * program under test that is a single file.
+ * its name in a release. A test that uses them has `ignore: lacksBootedMachine()`.
  */
 
 import assert from "node:assert/strict";
@@ -52,11 +51,8 @@ export class DebianCluster implements AsyncDisposable {
       await machine.call(`
         hostname ${name}
         echo ${name} > /etc/hostname
-        echo '127.0.0.1 localhost\n${hosts}' > /etc/hosts
-        rm -rf /etc/serf/*.json /var/lib/serf /usr/local/bin/serf`);
-      if (!hasDebiansSerf) {
-        await machine.call("dpkg --purge serf; rm -rf /etc/serf");
-      }
+        echo '127.0.0.1 localhost\n${hosts}' > /etc/hosts`);
+      if (!hasDebiansSerf) await machine.call("dpkg --purge serf");
       await machine.addPackage(PACKAGE);
       machines.set(name, machine);
     }

@@ -1,7 +1,7 @@
 /**
- * A Debian machine to install packages on: this one, as far as its files go, with a layer
- * on top that takes all changes. It has a loopback of its own and no other network, only
- * its own processes, and an init that only buries the dead, or systemd.
+ * A Debian machine to install packages on, with a copy of this machine's files (`host_copy.ts`).
+ * It has a loopback of its own and no other network, only its own processes, and as its init
+ * either systemd or a shell that only reaps orphans.
  * With systemd it can reboot: its processes, mounts and /run are new, and its files and
  * its network stay. `debian_cluster.ts` connects several of them.
  *
@@ -12,30 +12,24 @@ import assert from "node:assert/strict";
 import { linuxPackages } from "../../build/linux_packages.ts";
 import { commonFiles } from "../../build/package.ts";
 import { VERSION } from "../../lib/kit/version.ts";
+import { copyScript } from "./host_copy.ts";
 import "./interrupts.ts";
 import { lacks, lacksAbility, lacksOwnMounts } from "./programs.ts";
 import { type Outcome, run } from "./run.ts";
 import { SERF_FILE } from "./serf.ts";
-import { unpackedModel } from "./single_file.ts";
+import { lacksSingleFile, unpackedModel } from "./single_file.ts";
 import { until } from "./until.ts";
 
 const TARGET = Deno.build.arch === "aarch64" ? "linux-arm64" : "linux-x64";
 
 /** Makes the layer, in a directory that it gets. */
-const LAYER = `
-mount -t tmpfs none "$1"
-cd "$1"
-mkdir upper work root
-mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
-ip link set lo up
-# What this machine may be installing at the moment.
-rm -rf root/var/lib/dpkg/updates
-mkdir root/var/lib/dpkg/updates
-# Indexes of the manual and of packages would take most of the time.
+const LAYER = `${copyScript()}
+# The index of the manual would take most of the time of an installation.
 rm -f root/var/lib/man-db/auto-update
-echo 'Dir::Cache::pkgcache "pkgcache.bin";' > root/etc/apt/apt.conf.d/zz-cache
 # Packages may start services, as on a machine that has booted.
-rm -f root/usr/sbin/policy-rc.d root/sbin/runlevel
+rm -f root/sbin/runlevel
+# The installation of Debian's serf has made this directory.
+mkdir root/etc/serf
 `;
 
 /** The mounts that each boot makes anew. */
@@ -101,12 +95,11 @@ while [ -d "$1/\${1##*/}" ]; do
 done`;
 
 /**
- * Makes a layer that starts no service of this machine, and boots it until it is powered off.
+ * Makes the layer, and boots it until it is powered off.
  * $2 is `OWN_GROUP`, $3 `SYSTEMD` and $4 `REMOVE_GROUP`. In a PID namespace, the kernel turns a
  * reboot into a SIGHUP that kills the init; see reboot(2).
  */
 const BOOTS = `${LAYER}
-find root/etc/systemd/system -name '*.wants' -exec rm -rf {} +
 for unit in systemd-udevd systemd-logind console-getty getty@tty1 ssh cron docker; do
   ln -sf /dev/null "root/etc/systemd/system/$unit.service"
 done
@@ -315,19 +308,13 @@ export class DebianMachine implements AsyncDisposable {
   }
 }
 
-/** Whether this machine cannot be the lower layer of such a machine, which is noted. */
+/** Whether a test cannot have such a machine with our package here, which is noted. */
 export function lacksDebianMachine(): boolean {
-  if (lacks("serf", "dpkg-deb", "ip", "unshare") || lacksOwnMounts()) {
-    return true;
-  }
-  const script = `
-    mount -t tmpfs none /tmp
-    cd /tmp
-    mkdir upper work root
-    mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
-    chroot root dpkg-query -W serf`;
+  if (lacks("serf", "dpkg-deb", "ip", "unshare")) return true;
+  if (lacksOwnMounts() || lacksSingleFile()) return true;
+  const script = `${copyScript()}chroot root dpkg-query -W serf`;
   const { success } = new Deno.Command("unshare", {
-    args: ["-m", "-n", "sh", "-ec", script],
+    args: ["-m", "-n", "-u", "sh", "-ec", script, "sh", "/tmp"],
     stdout: "null",
     stderr: "null",
   }).outputSync();

@@ -12,11 +12,9 @@ export interface Page {
   readonly needs?: readonly ProgramName[];
   /** Whether the reader has the files of a release. */
   readonly needsRelease?: boolean;
-  /** Whether the commands need a machine that has booted with systemd. */
-  readonly hasSystemd?: boolean;
   /**
-   * The host names of several such machines, see `tools/debian_cluster.ts`. Each has our
-   * package in the reader's directory. The page says which commands run on which.
+   * The host names of machines that have booted with systemd, see `tools/debian_cluster.ts`. Each
+   * has our package in the reader's directory. The page says which commands run on which.
    */
   readonly machines?: readonly string[];
   /** Whether those machines are the cluster of `docs/start.md`. */

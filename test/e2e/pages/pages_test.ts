@@ -4,16 +4,16 @@
  */
 
 import assert from "node:assert/strict";
-import { resolve } from "node:path";
 import { VERSION } from "../../../lib/kit/version.ts";
 import { lacks } from "../../tools/programs.ts";
-import { ROOT, run } from "../../tools/run.ts";
+import { run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { testAtOnce } from "../../tools/steps.ts";
 import { filesBelow, read } from "../../packaging/tools.ts";
 import { DebianCluster } from "../../tools/debian_cluster.ts";
 import { lacksBootedMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
+import { lacksSingleFile } from "../../tools/single_file.ts";
 import { comesTrue } from "../../tools/until.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import type { Note, Page } from "./notes.ts";
@@ -63,8 +63,8 @@ function cannotRun(page: Page): boolean {
   const needs = [page, ...guidesBefore(page).map((path) => PAGES[path])]
     .flatMap((each) => each?.needs ?? []);
   return lacksMachine || lacks(...needs) ||
-    (page.hasSystemd === true || page.machines !== undefined) &&
-      (SERF_FILE.length > 1 || lacksBootedMachine());
+    page.needsRelease === true && lacksSingleFile() ||
+    page.machines !== undefined && lacksBootedMachine();
 }
 
 testAtOnce(
@@ -82,7 +82,7 @@ testAtOnce(
       async fn() {
         if (page.machines) return await followOnMachines(page, blocks);
         if (page.needsRelease) await (isPacked ??= packRelease(shared.path));
-        await using sandbox = await Sandbox.open(shared.path, page);
+        await using sandbox = await Sandbox.open(shared.path);
         await follow(page, blocks, new Map([["", new Reader(() => sandbox)]]));
       },
     }];
@@ -106,12 +106,10 @@ Deno.test("each note is about a block of a page", () => {
 
 /** Packs the program under test as the only executable of a release. */
 async function packRelease(folder: string): Promise<void> {
-  const [program = "", ...more] = SERF_FILE;
-  assert.deepEqual(more, [], "a release has an executable");
   using executables = tempFolder();
   const name = `serf-${Deno.build.os}-${Deno.build.arch}`
     .replace("x86_64", "x64").replace("aarch64", "arm64");
-  Deno.symlinkSync(resolve(ROOT, program), `${executables.path}/${name}`);
+  Deno.symlinkSync(SERF_FILE[0], `${executables.path}/${name}`);
   // No page installs the npm archive, which is slow to build.
   Deno.writeTextFileSync(executables.at(`serf-serf-${VERSION}.tgz`), "");
   const { stderr } = await run([

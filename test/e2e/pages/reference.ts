@@ -8,6 +8,7 @@ import {
   statusSays,
 } from "./guides.ts";
 import type { Page } from "./notes.ts";
+import { DENO } from "./sandbox.ts";
 
 /** What `docs/reference/install.md` does. */
 const INSTALLED = `
@@ -53,8 +54,9 @@ const RECIPES_WORK = `! serf plugin status | grep any-content` +
 
 export const REFERENCE: Readonly<Record<string, Page>> = {
   "README.md": {
-    // In the place of the one that would download Deno.
+    // This npx is in the place of the one that would download Deno.
     before: `cd serf
+      ln -s ${DENO} /usr/local/bin/deno
       install -m 755 /dev/stdin /usr/local/bin/npx << 'END'
 #!/bin/sh
 shift 2

@@ -3,57 +3,77 @@
  * machine's files, its own processes and its own network. Nothing that runs in it can
  * change or reach anything outside, and all of it is gone at the end.
  *
- * The copy is an overlay in memory. The machine is 10.0.0.1. A second network
+ * To the copy (`tools/host_copy.ts`) it adds the program under test, the checkout without its
+ * builds, and the running Deno with its downloads. The machine is 10.0.0.1. A second network
  * namespace has the addresses 10.0.0.2 to 10.0.0.9, where further machines can be:
  *
  *     machine web2 2 -tag role=web      starts an agent there, and waits for it
  *     machine web1 1                    the same on this machine
  *
- * With systemd, the machine is a `DebianMachine`, which has booted. `Sandbox.on` opens a
- * terminal on a machine of a `DebianCluster` instead, and sets nothing up.
+ * `Sandbox.on` opens a terminal on a machine of a `DebianCluster` instead, and sets nothing up.
  *
  * Needs Linux and the right to make namespaces: `lacksSandbox()`.
  */
 
 import assert from "node:assert/strict";
-import { resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { lacks, lacksAbility } from "../../tools/programs.ts";
-import { DebianMachine } from "../../tools/debian_machine.ts";
+import type { DebianMachine } from "../../tools/debian_machine.ts";
+import { copyScript } from "../../tools/host_copy.ts";
+import { mustRun, ROOT } from "../../tools/run.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
-import { unpackedModel } from "../../tools/single_file.ts";
+import { IS_SINGLE_FILE, unpackedModel } from "../../tools/single_file.ts";
 import { comesTrue } from "../../tools/until.ts";
 
-const ROOT = fileURLToPath(new URL("../../..", import.meta.url)).replace(
-  /\/$/,
-  "",
-);
+/** Where the machine has Deno. It is not on the PATH, because most readers do not have it. */
+export const DENO = "/opt/deno";
+const CHECKOUT = "/root/serf";
+const SERF = "/usr/local/bin/serf";
 /** What an agent prints when it runs, and has joined what `-join` names. */
 const RUNS = "Log data will now stream in";
 const DEADLINE_MS = 300_000;
 const POLL_MS = 30;
 
-/** Makes the copy in $1, with the checkout $2 as /root/serf and $3 as /mnt. */
-const SET_UP = `
-set -e
-mount -t tmpfs none "$1"
-cd "$1"
-mkdir upper work checkout checkout-work root
-mount -t overlay none -o lowerdir=/,upperdir=upper,workdir=work root
-mkdir -p root/root/serf
+/** Makes the machine's files in the directory $1. `commandFor` sets its variables. */
+const SET_UP = `${copyScript()}
 mount -t tmpfs none root/tmp
 mount -t tmpfs none root/run
 mount -t proc none root/proc
 mount --rbind /dev root/dev
-mount --bind "$3" root/mnt
-mount -t overlay none \
-  -o "lowerdir=$2,upperdir=checkout,workdir=checkout-work" root/root/serf
-chmod 1777 root/tmp
-rm -rf root/etc/serf root/var/lib/serf
-[ -z "$4" ] || { mkdir -p root/root/.cache/serf && cp -a "$4/." root/root/.cache/serf; }
-hostname web1
-ip link set lo up
+mount --bind "$shared" root/mnt
+overlay "$checkout" root${CHECKOUT} dist
+touch root${DENO}
+mount --bind -o ro "$deno" root${DENO}
+# Packages, and the runtime for executables.
+for part in npm dl; do
+  [ ! -d "$deno_cache/$part" ] || overlay "$deno_cache/$part" root/root/.cache/deno/$part
+done
+[ -z "$file" ] || install -m 755 "$file" root${SERF}
+[ -z "$unpacked" ] || { mkdir -p root/root/.cache/serf && cp -a "$unpacked/." root/root/.cache/serf; }
 `;
+
+interface Parts {
+  /** An empty directory, for the mounts. */
+  readonly folder: string;
+  /** A directory whose files the machine has in /mnt. */
+  readonly shared: string;
+  /** What a self-extracting file has unpacked. */
+  readonly unpacked?: string | undefined;
+}
+
+/** The command that makes a machine, and then runs a script beside its `root`. */
+function commandFor(
+  { folder, shared, unpacked }: Parts,
+  script = "",
+): string[] {
+  const { denoDir } = JSON.parse(mustRun([Deno.execPath(), "info", "--json"]));
+  return [
+    ...["env", `checkout=${ROOT}`, `shared=${shared}`],
+    ...[`deno=${Deno.execPath()}`, `deno_cache=${denoDir}`],
+    `file=${IS_SINGLE_FILE ? SERF_FILE[0] : ""}`,
+    `unpacked=${unpacked ?? ""}`,
+    ...["unshare", ...NAMESPACES, "sh", "-ec", SET_UP + script, "sh", folder],
+  ];
+}
 
 /**
  * Runs inside, where /proc has only the processes of the new machine. Outside, the
@@ -100,8 +120,9 @@ export function lacksSandbox(): boolean {
 function canCopy(): boolean {
   const folder = Deno.makeTempDirSync({ prefix: "serf_pages_" });
   try {
-    return new Deno.Command("unshare", {
-      args: [...NAMESPACES, "sh", "-c", SET_UP, "sh", folder, ROOT, folder],
+    const [program = "", ...args] = commandFor({ folder, shared: folder });
+    return new Deno.Command(program, {
+      args,
       stdin: "null",
       stdout: "null",
       stderr: "null",
@@ -142,14 +163,20 @@ export class Sandbox implements AsyncDisposable {
   #count = 0;
 
   /** @param shared a directory whose files the machine has in /mnt */
-  static async open(
-    shared: string,
-    { hasSystemd = false } = {},
-  ): Promise<Sandbox> {
-    const sandbox = hasSystemd
-      ? await Sandbox.#boot(shared)
-      : Sandbox.#copy(shared, await unpackedModel());
-    const { code, text } = await sandbox.run(`${NETWORK} && ${installation()}`);
+  static async open(shared: string): Promise<Sandbox> {
+    const unpacked = await unpackedModel();
+    const folder = Deno.makeTempDirSync({ prefix: "serf_pages_" });
+    const shell = `
+      exec chroot root env -i HOME=/root LANG=C.UTF-8 TERM=dumb \
+        PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+        bash -c '${SHELL}'`;
+    const sandbox = new Sandbox(
+      commandFor({ folder, shared, unpacked }, shell),
+      () => Deno.remove(folder),
+    );
+    const { code, text } = await sandbox.run(
+      IS_SINGLE_FILE ? NETWORK : `${NETWORK} && ${installCommand()}`,
+    );
     if (code === 0) return sandbox;
     await sandbox[Symbol.asyncDispose]();
     throw new Error(`Cannot set up the machine: ${text}`);
@@ -158,37 +185,6 @@ export class Sandbox implements AsyncDisposable {
   /** A terminal of root on a machine, which stays when the terminal is disposed of. */
   static on(machine: DebianMachine): Sandbox {
     return new Sandbox(shellOn(machine), () => Promise.resolve());
-  }
-
-  static #copy(shared: string, unpacked = ""): Sandbox {
-    const folder = Deno.makeTempDirSync({ prefix: "serf_pages_" });
-    const shell = `${SET_UP}
-      cd root
-      exec chroot . env -i HOME=/root LANG=C.UTF-8 TERM=dumb \
-        PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-        bash -c '${SHELL}'`;
-    const command = [
-      ...["unshare", ...NAMESPACES, "sh", "-c", shell],
-      ...["sh", folder, ROOT, shared, unpacked],
-    ];
-    return new Sandbox(command, () => Deno.remove(folder));
-  }
-
-  static async #boot(shared: string): Promise<Sandbox> {
-    const machine = await DebianMachine.boot({ hasSystemd: true });
-    await machine.call("dpkg --purge serf; mkdir -p /root/serf/dist");
-    for (const { name } of Deno.readDirSync(shared)) {
-      Deno.copyFileSync(`${shared}/${name}`, machine.path(`/mnt/${name}`));
-    }
-    const [program = ""] = SERF_FILE;
-    Deno.copyFileSync(
-      resolve(ROOT, program),
-      machine.path("/root/serf/dist/serf"),
-    );
-    return new Sandbox(
-      shellOn(machine),
-      () => machine[Symbol.asyncDispose](),
-    );
   }
 
   private constructor(command: readonly string[], end: () => Promise<void>) {
@@ -309,26 +305,15 @@ function shellOn({ enter }: DebianMachine): string[] {
   return [...enter, "LANG=C.UTF-8", "TERM=dumb", "bash", "-c", SHELL];
 }
 
-/** Puts our program on the PATH. */
-function installation(): string {
-  const words = SERF_FILE.map((word) => {
-    const path = resolve(ROOT, word);
-    return isFile(path) ? path.replace(ROOT, "/root/serf") : word;
-  });
-  const serf = "/usr/local/bin/serf";
-  // Other users, too, must be able to read it.
-  return words.length === 1
-    ? `install -m 755 ${words[0]} ${serf}`
-    : `printf '#!/bin/sh\\nexec ${words.join(" ")} "$@"\\n' > ${serf}; ` +
-      `chmod 755 ${serf}`;
-}
-
-function isFile(path: string): boolean {
-  try {
-    return Deno.statSync(path).isFile;
-  } catch {
-    return false;
-  }
+/** Puts a script on the PATH that runs the command under test, such as `deno run main.ts`. */
+function installCommand(): string {
+  const words = SERF_FILE.map((word) =>
+    [Deno.execPath(), "deno"].includes(word)
+      ? DENO
+      : word.replace(ROOT, CHECKOUT)
+  );
+  return `printf '#!/bin/sh\\nexec ${words.join(" ")} "$@"\\n' > ${SERF}; ` +
+    `chmod 755 ${SERF}`;
 }
 
 /** A word for a shell, without line breaks. */
