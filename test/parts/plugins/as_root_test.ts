@@ -103,7 +103,8 @@ Deno.test("a signal reaches a program of another user", {
   ignore: lacksRootSide(),
 }, async () => {
   await using root = await RootSide.start();
-  const other = new Deno.Command("sleep", { args: ["100"], uid: 1 }).spawn();
+  const other = new Deno.Command("sleep", { args: ["100"], uid: 1, cwd: "/" })
+    .spawn();
   const file = await Deno.makeTempFile();
   await Deno.writeTextFile(file, `${other.pid}\n`);
   await Deno.chmod(file, 0o644);
