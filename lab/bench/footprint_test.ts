@@ -5,10 +5,11 @@ import { type Table, tablesOf } from "../../build/markdown.ts";
 import { has, lacksAbility } from "../../test/tools/programs.ts";
 import { runTask } from "../../test/tools/run.ts";
 import { SERF_FILE } from "../../test/tools/serf.ts";
+import { lacksSingleFile } from "../../test/tools/single_file.ts";
 import { PARTS } from "../record/parts.ts";
 
 const ignore = lacksAbility("/proc of Linux", Deno.build.os === "linux") ||
-  lacksAbility("the program as a single file", SERF_FILE.length === 1);
+  lacksSingleFile();
 const FIGURE = /^[1-9]\d*(\.\d)? (ms|MB)$/;
 
 async function measure(task: string, ...flags: string[]): Promise<Table[]> {

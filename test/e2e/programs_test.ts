@@ -11,6 +11,7 @@ import { type ProcessOptions, SerfProcess } from "../tools/process.ts";
 import { lacks, lacksAbility } from "../tools/programs.ts";
 import { mustRun, type Outcome, run } from "../tools/run.ts";
 import { SERF, SERF_FILE } from "../tools/serf.ts";
+import { lacksSingleFile } from "../tools/single_file.ts";
 import { until } from "../tools/until.ts";
 
 const IS_LINUX = Deno.build.os === "linux";
@@ -233,7 +234,7 @@ Deno.test(
 
 Deno.test(
   "programs run if the agent's user may not enter the working directory",
-  AS_ROOT,
+  { ignore: AS_ROOT.ignore || lacksSingleFile() },
   async () => {
     const settings = {
       event_handlers: ["query:hello=echo hi"],
