@@ -6,7 +6,8 @@
 # Since 0.2.1 a second agent, which has no tags file, adds a drain and the servers of a list.
 # Since 0.2.3 a proxy adds its pool file and its snapshot, with a live, a failed and a left cache.
 set -euo pipefail
-release=$1
+# The name that `record.ts` gives the directory.
+release=$(git -C "$(dirname "$0")" rev-parse --short=7 "$1^{commit}")
 here=$(cd "$(dirname "$0")" && pwd)/$release/stored
 if [ "${2:-}" != inside ]; then exec unshare -n "$0" "$release" inside; fi
 mkdir -p "$here"
