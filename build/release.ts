@@ -125,6 +125,9 @@ async function pack(
   Deno.writeTextFileSync(join(output, SUMS), sums.join(""));
   if (missing.length === 0) return;
   console.error(`Not in this release: ${missing.join(", ")}`);
+  if (reasons.size > 0 && !wantsSelfExtracting) {
+    console.error("-self-extracting builds files without deno compile");
+  }
   Deno.exitCode = 1;
 }
 
