@@ -30,7 +30,7 @@ const READER = systemTool("/bin/sh", [
  * A record of /proc/PID/stat. A process chooses its own name, even with parentheses and line breaks,
  * but a name is too short for the twenty numbers that must follow it.
  */
-const STAT = /(\d+) \((.*?)\) (\S) (\d+) (\d+) (\d+)(?: -?\d+){20,}\n/gs;
+const STAT = /(\d+) \((.*?)\) (\S) (\d+) (-?\d+) (-?\d+)(?: -?\d+){20,}\n/gs;
 const PS_LINE = /^ *(\d+) +(\d+) +(\d+) +(\S)\S* +(.*?) *$/gm;
 
 export interface ProcessEntry {
@@ -90,7 +90,9 @@ export function parseProc(text: string): ProcessEntry[] {
     session: Number(numbers[2]),
     name,
     isZombie: state === "Z",
-  }));
+  }))
+    // A dying process has -1, and a session outside our namespace is 0. Neither may get a signal.
+    .filter(({ group, session }) => group > 0 && session > 0);
 }
 
 export function parsePs(text: string): ProcessEntry[] {

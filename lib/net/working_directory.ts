@@ -23,6 +23,8 @@ import { runSystemTool, warnOfChild } from "../platform/children.ts";
  * and not even root can write there. macOS has the second.
  */
 const EMPTY_DIRECTORIES = ["/proc/tty/ldisc", "/var/empty", "/usr/share/empty"];
+/** By its path, because a `PATH` with "." would find a stranger's program in the tested directory. */
+const LS = "/bin/ls";
 
 /** A program was not started, because the working directory is unusable. */
 export class WorkingDirectoryError extends Error {
@@ -83,7 +85,7 @@ export function otherDirectoryFor(program: string): string | undefined {
 function whyUnusable(path: string | undefined): string | undefined {
   if (!isRemoved()) return "is not accessible to this user";
   // The path may now be a symbolic link, which has an owner too.
-  const listing = path && runSystemTool("ls", ["-ldnq", ".", path], path);
+  const listing = path && runSystemTool(LS, ["-ldnq", ".", path], path);
   if (!listing) return "was removed";
   const stranger = listing.trimEnd().split("\n")
     .map((line) => Number(line.split(/ +/)[2]))
@@ -94,7 +96,7 @@ function whyUnusable(path: string | undefined): string | undefined {
 }
 
 function canEnter(directory: string): boolean {
-  return runSystemTool("ls", ["-d"], directory) !== undefined;
+  return runSystemTool(LS, ["-d"], directory) !== undefined;
 }
 
 function isRemoved(): boolean {

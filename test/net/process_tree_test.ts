@@ -41,6 +41,12 @@ Deno.test("parseProc() is not misled by the name of a process", () => {
   ]);
 });
 
+Deno.test("parseProc() leaves out processes without a session, and keeps their neighbours", () => {
+  const text = "4 4 (sh) R\n" + record(1, "outside", "S 0 0 0") +
+    record(2, "dying", "X 0 -1 -1") + record(5, "sh", "S 1 5 5");
+  assert.deepEqual(parseProc(text), [entry(5, 1, 5)]);
+});
+
 Deno.test("parseProc() ignores the /proc of another PID namespace", () => {
   assert.deepEqual(
     parseProc("4 412 (sh) R\n" + record(5, "sh", "S 1 5 5")),
@@ -57,15 +63,19 @@ Deno.test("parsePs() takes the group for the session", () => {
 });
 
 Deno.test(
-  "listProcesses() lists this process, and shares a reader",
+  "listProcesses() lists a child, and shares a reader",
   ON_UNIX,
   async () => {
+    await using child = new Deno.Command("sleep", {
+      args: ["1000"],
+      detached: true,
+    }).spawn();
     const [first, second] = await Promise.all([
       listProcesses(),
       listProcesses(),
     ]);
     assert.equal(first, second);
-    assert.equal(first.find(({ pid }) => pid === Deno.pid)?.parent, Deno.ppid);
+    assert.equal(first.find(({ pid }) => pid === child.pid)?.parent, Deno.pid);
     assert.notEqual(await listProcesses(), first);
   },
 );
