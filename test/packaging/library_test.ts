@@ -57,6 +57,9 @@ async function pack(folder: string): Promise<string> {
     Deno.mkdirSync(dirname(join(folder, path)), { recursive: true });
     await run(["cp", "-r", join(ROOT, path), join(folder, path)]);
   }
+  // npm 10 runs the script `prepare` despite --ignore-scripts.
+  Deno.mkdirSync(join(folder, "build"));
+  Deno.writeTextFileSync(join(folder, "build/prepare.mjs"), "");
   const { code, stdout, stderr } = await run(
     ["npm", "pack", "--ignore-scripts", "--silent"],
     { cwd: folder },
