@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { lacks, lacksAbility, lacksOwnMounts } from "../tools/programs.ts";
 import {
@@ -35,6 +36,7 @@ let copyName: string;
 Deno.test.beforeAll(async () => {
   if (ignore) return;
   shop = await Workshop.open();
+  allowDenoLog(shop.executable);
   image = shop.folder(0o750);
   Deno.chownSync(image, NOBODY, NOBODY);
   for (const args of [AGENT, ["version"]]) {
@@ -43,6 +45,16 @@ Deno.test.beforeAll(async () => {
   copyName = `code-${basename(unpackedIn(image))}`;
 });
 Deno.test.afterAll(() => shop?.[Symbol.dispose]());
+
+/** Makes the script hide another variable instead of DENO_LOG. Its length must not change. */
+function allowDenoLog(executable: string): void {
+  const text = readFileSync(executable, "latin1");
+  writeFileSync(
+    executable,
+    text.replaceAll(" DENO_LOG ", " NOT_USED "),
+    "latin1",
+  );
+}
 
 interface Places {
   /** By default, the user cannot write to either. */
