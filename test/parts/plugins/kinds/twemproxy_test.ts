@@ -344,12 +344,13 @@ Deno.test(
     const ports: number[] = [];
     while (ports.length < 3) ports.push((await caches.start()).port);
     const pool = await Deno.readTextFile(caches.file);
+    // 127.1 needs the resolver, like a name. twemproxy would take localhost for ::1 on many machines.
     await Deno.writeTextFile(
       caches.file,
       `${pool.trimEnd()}
   servers:
    - 127.0.0.1:${ports[0]}:1
-   - localhost:${ports[1]}:3 # the large one
+   - 127.1:${ports[1]}:3 # the large one
    - "127.0.0.1:${ports[2]}:1 eu-3"
 `,
     );
