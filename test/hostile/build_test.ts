@@ -90,14 +90,25 @@ Deno.test("a build by root does not trust the repository of another user", {
 }, async () => {
   using repository = new TrappedRepository();
   repository.give(NOBODY);
-  const before = Deno.env.get("SUDO_UID");
-  Deno.env.set("SUDO_UID", String(NOBODY));
+  // The machine's own settings of git may trust every repository, as those of CI do.
+  const variables = {
+    SUDO_UID: String(NOBODY),
+    GIT_CONFIG_SYSTEM: "/dev/null",
+    GIT_CONFIG_GLOBAL: "/dev/null",
+  };
+  const before = Deno.env.toObject();
+  for (const [name, value] of Object.entries(variables)) {
+    Deno.env.set(name, value);
+  }
   try {
     assert.equal(await commitOf(repository.path), undefined);
     assert.equal(await commitOf(`${repository.path}/inner`), undefined);
   } finally {
-    if (before === undefined) Deno.env.delete("SUDO_UID");
-    else Deno.env.set("SUDO_UID", before);
+    for (const name of Object.keys(variables)) {
+      const value = before[name];
+      if (value === undefined) Deno.env.delete(name);
+      else Deno.env.set(name, value);
+    }
   }
   assert.ok(!repository.isSprung);
 });

@@ -135,9 +135,10 @@ Deno.test("a public file keeps its group if it cannot keep its owner", {
   );
   const script = `import { writeTarget } from "${module}";
       await writeTarget("${file}", "new", {});`;
-  // Root without its permissions, but in the group of the file.
+  // Root without its permissions, but in the group of the file. It may still read the checkout,
+  // which can belong to another user.
   const { code, stderr } = await run([
-    ...["setpriv", "--bounding-set=-all", "--inh-caps=-all"],
+    ...["setpriv", "--bounding-set=-all,+dac_read_search", "--inh-caps=-all"],
     ...[`--groups=0,${group}`, Deno.execPath(), "eval", "--no-check", script],
   ]);
   assert.equal(code, 0, stderr);
