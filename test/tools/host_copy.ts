@@ -28,7 +28,7 @@ const LEFT_OUT: readonly string[] = [
   // What the host may be installing at the moment.
   "var/lib/dpkg/updates/",
   // Enabled, masked and changed services, and what they have logged.
-  ...["etc/systemd/system/", "etc/rc[2-5S].d/S*", "var/log/journal"],
+  ...["etc/systemd/system/", "var/log/journal"],
   // Disks and names.
   ...["etc/fstab", "etc/hostname", "etc/hosts", "etc/resolv.conf"],
 ];
@@ -65,6 +65,11 @@ overlay '${host}' root ${LEFT_OUT.map((path) => `'${path}'`).join(" ")}
   mkdir usr/local/bin usr/local/etc usr/local/lib usr/local/sbin usr/local/share
   chmod 700 root
   chmod 1777 var/tmp
+  # Disables SysV services. Without any link, they could not be enabled again.
+  for link in etc/rc[2-5S].d/S*; do
+    [ -e "$link" ] || [ -L "$link" ] || continue
+    mv "$link" "\${link%/*}/K\${link##*/S}"
+  done
   touch etc/fstab etc/resolv.conf
   echo 127.0.0.1 localhost > etc/hosts
   echo web1 > etc/hostname

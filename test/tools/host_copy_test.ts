@@ -46,7 +46,11 @@ Deno.test({
       ...["sh", folder.path],
     ]);
     assert.equal(code, 0, stderr);
-    assert.deepEqual(stdout.trimEnd().split("\n").sort(), OF_PACKAGES);
+    const disabled = "etc/rc2.d/K01serf";
+    assert.deepEqual(
+      stdout.trimEnd().split("\n").sort(),
+      [...OF_PACKAGES, disabled].sort(),
+    );
     for (const path of paths) assert.equal(host.read(path), "inherited");
   },
 });
