@@ -362,11 +362,24 @@ export interface RpcPlugin {
     readonly text: string;
   } | null;
   /** Why it is not in sync; `null` if there is no error. */
-  readonly error: { readonly text: string; readonly since: string } | null;
+  readonly error: {
+    readonly text: string;
+    readonly since: string;
+    /** A sentence that says what happens next; absent if the agent is too old. */
+    readonly next?: string;
+  } | null;
   /** The lines that have changed, as `-old` and `+new`. */
   readonly last_change:
     | { readonly at: string; readonly diff: readonly string[] }
     | null;
+}
+
+/** The names of the plug-ins whose files were rolled back. */
+export interface RpcRetryReport {
+  /** They try their files now. */
+  readonly retried: readonly string[];
+  /** They do not, because the command of a plug-in is running. */
+  readonly skipped: readonly string[];
 }
 
 /** One address that a seed resolves to. */

@@ -41,6 +41,7 @@ import type {
   RpcMetricTally,
   RpcPlugin,
   RpcReloadReport,
+  RpcRetryReport,
   RpcSeedsReport,
   RpcStats,
 } from "./protocol.ts";
@@ -515,6 +516,13 @@ export const releasePlugin = request("release-plugin", {
   args: struct({ name: ["Name", str] }),
   scope: "admin",
   change: ({ name }) => `plugin release ${name}`,
+});
+
+/** Makes the plug-ins try the files that they have rolled back. */
+export const retryPlugins = request("retry-plugins", {
+  answer: document<RpcRetryReport>(),
+  scope: "admin",
+  change: () => "plugin retry",
 });
 
 /** Reads the configuration again, as SIGHUP does. */

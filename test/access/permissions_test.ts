@@ -152,6 +152,7 @@ RPC    monitor                           | {"LogLevel": "INFO"}            |
 RPC    release-plugin                    | {"Name": "x"}                   |
 RPC    reload                            |                                 |
 RPC    reload-report                     |                                 |
+RPC    retry-plugins                     |                                 |
 `;
 
 const SCOPES = [

@@ -190,6 +190,7 @@ function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
   const plugins = {
     report: () => agent.pluginsReport().plugins,
     release: (name: string) => agent.releasePlugin(name),
+    retry: () => ({ retried: [], skipped: [] }),
   };
   const whole = Object.defineProperties(
     Object.create(agent),

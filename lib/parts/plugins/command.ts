@@ -32,7 +32,7 @@ const PARSED_BYTES_MAX = 16 * 1_024 * 1_024;
 /** The maximum number of characters of such output that an error quotes. */
 export const QUOTED_OUTPUT_MAX = 4_096;
 /** The default time limit of a command, ms. */
-const TIMEOUT_MS = 30_000;
+export const COMMAND_TIMEOUT_MS = 30_000;
 /** Debian installs HAProxy, nginx and others here, outside the `PATH` of ordinary users. */
 const SBIN_DIRECTORIES = ["/usr/sbin", "/sbin"];
 /** Matches what programs print if they lack a permission. */
@@ -96,7 +96,8 @@ export async function tryCommand(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
-  const { input, isParsed = false, env = {}, timeoutMs = TIMEOUT_MS } = options;
+  const { input, isParsed = false, env = {} } = options;
+  const { timeoutMs = COMMAND_TIMEOUT_MS } = options;
   const outputBytesMax = isParsed ? PARSED_BYTES_MAX : OUTPUT_BYTES_MAX;
   const limits = { timeoutMs, outputBytesMax };
   const end = await runAsAgent(command, { input, isParsed, env, ...limits });

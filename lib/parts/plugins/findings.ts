@@ -94,7 +94,11 @@ export function lastingDown<T extends { readonly returning?: boolean }>(
 export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
   const { in_step: isInSync, held, error, warnings: [warning] = [] } = status;
   if (!isInSync && error !== null && held?.by !== "cold") {
-    return { level: "fail", text: error.text.replace(/\s*\n\s*/g, " ") };
+    const text = error.text.replace(/\s*\n\s*/g, " ");
+    return {
+      level: "fail",
+      text: error.next ? `${text}. ${error.next}` : text,
+    };
   }
   const { level, text } = worstFinding(status) ?? {};
   if (level !== undefined && text !== undefined) return { level, text };

@@ -9,7 +9,7 @@
  * for that long. A program that is reloaded meanwhile reads the old members. The next cycle
  * corrects that, as after any other reload.
  *
- * `cycle.ts` decides what is written, and when a failed write is retried.
+ * `live_cycle.ts` decides what is written, and when a failed write is retried.
  */
 
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";

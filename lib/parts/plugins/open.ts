@@ -18,7 +18,7 @@ interface StatePaths {
 type Timeouts = ReturnType<ClusterFacts["timeouts"]>;
 
 interface HostingAgent
-  extends Pick<PartAgent, "log" | "metrics" | "node" | "views"> {
+  extends Pick<PartAgent, "log" | "metrics" | "name" | "node" | "views"> {
   readonly exchange: Pick<AgentPluginsOptions, "pushedFiles"> | undefined;
   readonly process: { readonly configPaths: readonly string[] };
 }
@@ -31,6 +31,7 @@ export const part: LoadedPart<
   open(agent, settings) {
     let timeouts: Timeouts = settings;
     const plugins = new AgentPlugins({
+      node: agent.name,
       views: agent.views,
       cluster: {
         member: (name) => agent.node.engine.metMember(name),
@@ -67,9 +68,9 @@ export const part: LoadedPart<
 
 /** A function for each request about plug-ins. */
 export function answersOf(
-  plugins: Pick<AgentPlugins, "release" | "report">,
+  plugins: Pick<AgentPlugins, "release" | "report" | "retry">,
   { process }: Pick<HostingAgent, "process">,
-): Pick<RpcHandlers, "plugins" | "releasePlugin"> {
+): Pick<RpcHandlers, "plugins" | "releasePlugin" | "retryPlugins"> {
   return {
     plugins() {
       const report = {
@@ -80,6 +81,7 @@ export function answersOf(
       return uid === null || gid === null ? report : { ...report, uid, gid };
     },
     releasePlugin: ({ name }) => plugins.release(name),
+    retryPlugins: () => plugins.retry(),
   };
 }
 

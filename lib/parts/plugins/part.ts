@@ -28,6 +28,7 @@ export const plugins = {
   requests: {
     plugins: requests.plugins,
     releasePlugin: requests.releasePlugin,
+    retryPlugins: requests.retryPlugins,
   },
   load: () => import("./open.ts"),
 } as const satisfies Part;

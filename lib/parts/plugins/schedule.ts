@@ -3,12 +3,14 @@
  *
  *     the members change ──────────────▶ at once
  *     the last cycle failed ───────────▶ after `backoffMs`, or `pollMs` if that is shorter
+ *     a file was rolled back ──────────▶ the same, and at the times that the cycle names
  *     the last cycle succeeded ────────▶ after `pollMs`, or a minute: the file may be gone
  *
  * After a failure, a change waits until a second has passed. After an `apply`, all
  * cycles wait for `applyEveryMs`, so a storm of changes costs one reload.
  */
 
+import type { CycleOutcome } from "./cycle_outcome.ts";
 import type { Plugin } from "./plugin.ts";
 
 /** The time between two cycles while nothing changes, unless the plug-in sets `pollMs`. */
@@ -62,13 +64,11 @@ export class Schedule {
 
   /** Notes that a cycle has ended, and plans the next one. */
   end(
-    { isDone, hasApplied, lacksAccess }: {
-      readonly isDone: boolean;
-      readonly hasApplied: boolean;
-      readonly lacksAccess?: boolean;
-    },
+    outcome: CycleOutcome,
     nowMs: number,
   ): void {
+    const { isDone, hasApplied, lacksAccess } = outcome;
+    const { retryAtMs = Infinity, reloadAtMs = Infinity } = outcome;
     this.#failures = isDone ? 0 : this.#failures + 1;
     let waitMs = this.#pollMs;
     let gapMs = hasApplied ? this.#applyEveryMs : -Infinity;
@@ -78,7 +78,7 @@ export class Schedule {
       waitMs = Math.max(leastMs, Math.min(retryMs, waitMs));
       gapMs = Math.max(leastMs, gapMs);
     }
-    this.requestCycle(nowMs + waitMs);
+    this.requestCycle(Math.min(nowMs + waitMs, retryAtMs, reloadAtMs));
     this.#earliestMs = Math.max(this.#earliestMs, nowMs + gapMs);
   }
 }

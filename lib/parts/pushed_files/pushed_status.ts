@@ -40,6 +40,8 @@ export interface PushedStatus {
    * `none` state, what went wrong when a staged version was reverted.
    */
   readonly problem?: string;
+  /** What happens next after a refusal. Releases up to 0.2.5 leave it out. */
+  readonly next?: string;
   /**
    * Set if the plug-ins' files have their last good content despite the problem. Releases up to
    * 0.2.3 leave it out.
@@ -87,7 +89,7 @@ export function decodePushedStatus(
   } catch {
     return undefined;
   }
-  const { sha256, at, problem, restored, trial, plugin, wanted } = fields;
+  const { sha256, at, problem, next, restored, trial, plugin, wanted } = fields;
   const state = STATES.find((each) => each === fields.state);
   if (state === undefined) return undefined;
   return {
@@ -95,6 +97,7 @@ export function decodePushedStatus(
     ...(isSha256(sha256) && { sha256 }),
     ...(isPushTime(at) && { pushedMs: at }),
     ...(typeof problem === "string" && { problem }),
+    ...(typeof next === "string" && { next }),
     ...(restored === true && { isRestored: true }),
     ...(typeof trial === "boolean" && { isTrial: trial }),
     ...(typeof plugin === "boolean" && { hasPlugin: plugin }),

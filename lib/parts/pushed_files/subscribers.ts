@@ -6,12 +6,12 @@
  * soon as one of them refuses it.
  */
 
-import type { PushedSubscription } from "../plugins/plugin.ts";
+import type { PushedProblem, PushedSubscription } from "../plugins/plugin.ts";
 
 /** The combined outcome of a version. `unwanted` means that no plug-in uses the config. */
 export type ConfigUse =
   | { readonly is: "unwanted" | "pending" | "used" }
-  | { readonly is: "refused"; readonly problem: string };
+  | { readonly is: "refused"; readonly problem: PushedProblem };
 
 interface Subscriber {
   readonly name: string;
@@ -20,7 +20,7 @@ interface Subscriber {
   outcome?:
     | {
       readonly sha256: string | undefined;
-      readonly problem: string | undefined;
+      readonly problem: PushedProblem | undefined;
       readonly hasGoodFile: boolean;
     }
     | undefined;

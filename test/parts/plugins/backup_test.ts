@@ -49,7 +49,7 @@ class PickyProgram implements OwnFilePlugin {
 }
 
 function refusal(): PluginError {
-  return new PluginError("no", { isRefusal: true });
+  return new PluginError("no", { failure: "refused" });
 }
 
 /** Leaves the files as an agent does that is killed during the config check. */

@@ -32,7 +32,9 @@ const cycle = new Cycle({
   async apply() {
     const text = await Deno.readTextFile(file);
     if (text === "kill") Deno.kill(Deno.pid, "SIGKILL");
-    if (text === "bad") throw new PluginError("refused", { isRefusal: true });
+    if (text === "bad") {
+      throw new PluginError("refused", { failure: "refused" });
+    }
   },
   onCycleEnd() {},
 });

@@ -109,7 +109,7 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   // Without waves, the others keep it.
   const toAll = await fleet.push("not b\n");
   const status =
-    /\n {2}a {2}in use\n {2}b {2}refused it: sh: exit status 1: not b\n {2}c {2}in use\n$/;
+    /\n {2}a {2}in use\n {2}b {2}refused it: sh: exit status 1: not b\n {5}It is tried again only after 'serf reload'.*\n {2}c {2}in use\n$/;
   assert.equal(toAll.code, 1);
   assert.match(
     toAll.stdout.split("It is still the current version")[0] ?? "",

@@ -252,7 +252,12 @@ until [ -s ${caches.pidFile} ]; do sleep 0.1; done
     stage.write("fails", "");
     plugin.set([cacheAt(other.port, "c")]);
     assert.match(await plugin.failure(), /after its restart$/);
+    // It may be running with another statistics port, so the next restart waits.
+    const [, time = ""] =
+      /^It is tried again at (\S+)$/.exec(plugin.status.error?.next ?? "") ??
+        [];
     await plugin.verified();
+    assert.ok(Date.now() >= Date.parse(time), time);
     assert.equal(await restarts(), 6);
   },
 );

@@ -1,0 +1,323 @@
+/** What follows a failed `reload` or `verify`, with whole agents in virtual time. */
+
+import assert from "node:assert/strict";
+import { digestOf } from "../../../lib/parts/plugins/side_files.ts";
+import {
+  testVirtual,
+  type VirtualCluster,
+  type VirtualMember,
+} from "../../tools/virtual/cluster.ts";
+
+const FILE = "/srv/app";
+const REFUSALS = `/bodies/.app.${
+  (await digestOf(FILE)).slice(0, 16)
+}.serf.refused`;
+const MINUTE_MS = 60_000;
+const PUSHED = {
+  use: "config-sync",
+  config: "app",
+  file: FILE,
+  check: ["check", "{file}"],
+  reload: ["reload"],
+  verify: ["verify"],
+};
+const LIST = {
+  use: "template",
+  template: "/in",
+  file: FILE,
+  reload: ["reload"],
+};
+
+/** A member with a service that `reload` gives the file to. */
+class Site {
+  /** Whether the command fails with this content. */
+  fails: (command: string, content: string) => boolean = () => false;
+  #reloads: string[] = [];
+
+  private constructor(
+    readonly cluster: VirtualCluster,
+    readonly member: VirtualMember,
+  ) {
+    cluster.install("check", () => 0);
+    cluster.install("verify", () => Number(this.fails("verify", this.file)));
+    cluster.install("reload", () => {
+      this.#reloads.push(this.file);
+      return Number(this.fails("reload", this.file));
+    });
+  }
+
+  /** @param content what the service runs with; by default it has no file yet */
+  static async start(
+    cluster: VirtualCluster,
+    plugin: object,
+    content?: string,
+  ): Promise<Site> {
+    const [member] = await cluster.start(["a"], {
+      bodies_dir: "/bodies",
+      profile: "wan",
+      tags: { v: content ?? "" },
+    });
+    const site = new Site(cluster, member);
+    member.disk.mkdir("/srv");
+    member.disk.writeText("/in", "{{ members[0].tags.v }}");
+    await member.reload({ plugins: [plugin] });
+    if (content !== undefined && "config" in plugin) await site.push(content);
+    await site.reloadsWithin(10_000);
+    assert.equal(site.file, content ?? "none");
+    return site;
+  }
+
+  get file(): string {
+    return this.member.disk.readText(FILE) ?? "none";
+  }
+
+  async push(content: string): Promise<string> {
+    this.member.disk.writeText("/pushed", content);
+    return (await this.member.serf("config", "push", "app", "/pushed")).stdout;
+  }
+
+  async output(...args: string[]): Promise<string> {
+    return (await this.member.serf(...args)).stdout;
+  }
+
+  /** Waits, and returns the files of all reloads since the last call. */
+  async reloadsWithin(ms: number): Promise<string> {
+    await this.cluster.pause(ms);
+    return this.#reloads.splice(0).join(" ");
+  }
+
+  /** Changes the file in which the agent stores its refusals, and restarts the agent. */
+  async editRefusals(
+    edit: (stored: { refusals: unknown[][] }) => object,
+  ): Promise<void> {
+    const { disk } = this.member;
+    await this.member.stop("SIGKILL");
+    disk.writeText(
+      REFUSALS,
+      JSON.stringify(edit(JSON.parse(disk.readText(REFUSALS) ?? ""))),
+    );
+    await this.member.restart();
+  }
+}
+
+testVirtual(
+  "a pushed file whose reload fails once is in use soon afterwards",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    let failures = 1;
+    site.fails = (command) => command === "reload" && failures-- > 0;
+    assert.match(
+      await site.push("new"),
+      /refused it: reload: exit status 1\n +It is tried again at 20\S+Z, or at once after 'serf reload'/,
+    );
+    assert.equal(await site.reloadsWithin(11_000), "new old new");
+    assert.match(await site.output("config", "status"), /a +in use\n$/);
+  },
+);
+
+testVirtual(
+  "a first file whose verify fails during a slow boot is in use without help",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED);
+    const readyMs = cluster.nowMs + 20_000;
+    site.fails = (command) => command === "verify" && cluster.nowMs < readyMs;
+    await site.push("new");
+    assert.equal(await site.reloadsWithin(90_000), "new none new");
+    assert.equal(site.file, "new");
+  },
+);
+
+testVirtual(
+  "a pushed file gets one retry, also across a restart of the agent, and then waits for the operator",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED);
+    site.fails = (command) => command === "verify";
+    await site.push("new");
+    assert.equal(await site.reloadsWithin(0), "new none");
+    await site.member.restart();
+    assert.equal(await site.reloadsWithin(30_000), "");
+    assert.equal(await site.reloadsWithin(20 * MINUTE_MS), "new none");
+    await site.member.restart();
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "");
+    for (const command of ["plugin status", "config status", "doctor"]) {
+      const text = (await site.output(...command.split(" "))).replace(
+        /\s+/g,
+        " ",
+      );
+      assert.match(
+        text,
+        /tried again only after 'serf reload' on this member, or another push/,
+        command,
+      );
+    }
+    site.fails = () => false;
+    assert.match(
+      await site.output("reload"),
+      /^Plug-in config-sync tries its file again/m,
+    );
+    assert.equal(await site.reloadsWithin(2_000), "new");
+  },
+);
+
+testVirtual(
+  "a file that broke a working service is tried again by 'serf reload', and by nothing else",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    const { member } = site;
+    site.fails = (command, content) =>
+      command === "verify" && content === "bad";
+    await site.push("bad");
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "bad old");
+    member.agent.signal("SIGHUP");
+    await member.serf("reload", `-pid=${member.agent.pid}`);
+    await member.restart();
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "");
+    await member.serf("reload");
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "bad old");
+  },
+);
+
+testVirtual(
+  "a file is not retried if the old one works as soon as the service may start again",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    const limitEndMs = cluster.nowMs + 10_000;
+    site.fails = (command, content) =>
+      command === "verify"
+        ? content === "bad"
+        : content === "old" && cluster.nowMs < limitEndMs;
+    await site.push("bad");
+    assert.match(await site.reloadsWithin(10 * MINUTE_MS), /^bad( old){2,}$/);
+  },
+);
+
+testVirtual(
+  "a list is retried ever more rarely, until it is in use",
+  async (cluster) => {
+    const site = await Site.start(cluster, LIST, "old");
+    site.fails = (_, content) => content === "new";
+    await site.member.serf("tags", "-set", "v=new");
+    // The waits are 5 to 10 s, 10 to 20 s, and so on.
+    assert.match(await site.reloadsWithin(5 * MINUTE_MS), /^(new old ?){5,6}$/);
+    site.fails = () => false;
+    assert.equal(await site.reloadsWithin(11 * MINUTE_MS), "new");
+  },
+);
+
+testVirtual(
+  "a list is in use within a minute after its program was stopped for long",
+  async (cluster) => {
+    const site = await Site.start(cluster, LIST, "old");
+    site.fails = () => true;
+    await site.member.serf("tags", "-set", "v=new");
+    await site.reloadsWithin(25 * MINUTE_MS);
+    site.fails = () => false;
+    assert.match(await site.reloadsWithin(MINUTE_MS), /new$/);
+  },
+);
+
+testVirtual(
+  "a reload command that is 'serf reload' does not cause its own next attempt",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    let runs = 0;
+    cluster.install(
+      "reload",
+      async (_, member) => (runs++, (await member.serf("reload")).code),
+    );
+    site.fails = (_, content) => content === "bad";
+    await site.push("bad");
+    await cluster.pause(MINUTE_MS);
+    await site.member.serf("reload");
+    await cluster.pause(5 * MINUTE_MS);
+    assert.equal(runs, 4);
+  },
+);
+
+for (const plugin of [PUSHED, LIST]) {
+  const refuse = async (cluster: VirtualCluster): Promise<Site> => {
+    const site = await Site.start(cluster, plugin, "old");
+    site.fails = (_, content) => content === "new";
+    if (plugin === PUSHED) await site.push("new");
+    else await site.member.reload({ tags: { v: "new" } });
+    await site.reloadsWithin(25_000);
+    site.fails = () => false;
+    return site;
+  };
+
+  testVirtual(
+    `${plugin.use}: an upgrade does not retry a refusal of 0.2.5`,
+    async (cluster) => {
+      const site = await refuse(cluster);
+      await site.editRefusals(({ refusals }) => ({
+        refusals: refusals.map((each) => each.slice(0, 2)),
+      }));
+      assert.equal(await site.reloadsWithin(20 * MINUTE_MS), "");
+      assert.match(
+        await site.output("plugin", "status"),
+        /only after 'serf reload'/,
+      );
+      await site.member.serf("reload");
+      assert.equal(await site.reloadsWithin(2_000), "new");
+    },
+  );
+
+  testVirtual(
+    `${plugin.use}: a clone tries what the builder of its image has refused`,
+    async (cluster) => {
+      const site = await refuse(cluster);
+      await site.editRefusals((stored) => ({ ...stored, node: "builder" }));
+      assert.equal(await site.reloadsWithin(4_000), "new");
+    },
+  );
+
+  testVirtual(
+    `${plugin.use}: a new reload command runs once, after a reload or a restart`,
+    async (cluster) => {
+      const site = await Site.start(
+        cluster,
+        { ...plugin, reload: undefined },
+        "old",
+      );
+      await site.member.reload({ plugins: [plugin] });
+      assert.equal(await site.reloadsWithin(10_000), "old");
+      await site.member.restart({
+        plugins: [{ ...plugin, reload: ["reload", "-x"] }],
+      });
+      assert.equal(await site.reloadsWithin(10_000), "old");
+      await site.member.restart();
+      await site.member.reload({
+        plugins: [{ ...plugin, reload: ["reload", "-x"], name: "renamed" }],
+      });
+      assert.equal(await site.reloadsWithin(2 * MINUTE_MS), "");
+    },
+  );
+}
+
+testVirtual(
+  "without a directory, the agent notices a new reload command at a reload",
+  async (cluster) => {
+    const site = await Site.start(cluster, LIST, "old");
+    await site.member.restart({ bodies_dir: "" });
+    assert.equal(await site.reloadsWithin(10_000), "");
+    await site.member.reload({
+      plugins: [{ ...LIST, reload: ["reload", "-x"] }],
+    });
+    assert.equal(await site.reloadsWithin(10_000), "old");
+  },
+);
+
+testVirtual(
+  "after a kill during a retry, the next agent restores the old list",
+  async (cluster) => {
+    const site = await Site.start(cluster, LIST, "old");
+    site.fails = (_, content) => content === "new";
+    await site.member.reload({ tags: { v: "new" } });
+    await site.reloadsWithin(2_000);
+    site.fails = () => (site.member.agent.signal("SIGKILL"), true);
+    await site.member.agent.exited;
+    site.fails = () => false;
+    await site.member.restart();
+    assert.equal(await site.reloadsWithin(4_000), "new old");
+  },
+);
