@@ -51,6 +51,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "bench:overhead": ["--nonsense"],
   "sim": ["--seeds 0", "--scenario extensions --only nonsense"],
   "sim:queries": ["--seeds 1", "0"],
+  "sim:reloads": ["--only nonsense", "--compare nonsense"],
   "sim:restarts": ["--seeds ten"],
   "sim:traffic": ["--runs ten"],
   "campaign": ["--runs 0", "--first 0"],
