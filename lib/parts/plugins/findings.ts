@@ -95,10 +95,8 @@ export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
   const { in_step: isInSync, held, error, warnings: [warning] = [] } = status;
   if (!isInSync && error !== null && held?.by !== "cold") {
     const text = error.text.replace(/\s*\n\s*/g, " ");
-    return {
-      level: "fail",
-      text: error.next ? `${text}. ${error.next}` : text,
-    };
+    if (error.next === undefined) return { level: "fail", text };
+    return { level: "fail", text: `${text.replace(/\.$/, "")}. ${error.next}` };
   }
   const { level, text } = worstFinding(status) ?? {};
   if (level !== undefined && text !== undefined) return { level, text };
