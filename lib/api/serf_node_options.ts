@@ -163,7 +163,7 @@ export interface SnapshotOptions {
   /**
    * A file that no other node uses. It is created if missing, but its directory is
    * not. Files of HashiCorp's agent work, too. `PATH.compact` is a temporary file
-   * next to it.
+   * next to it. If a node of another name has written the file, only its addresses are used.
    */
   readonly path: string;
   /**

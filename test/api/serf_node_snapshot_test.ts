@@ -36,7 +36,7 @@ Deno.test("SerfNode rejoins from its snapshot after a crash, and after a leave o
   await first.shutdown();
   assert.match(
     Deno.readTextFileSync(path),
-    /^alive: us .*\n# details: .*\nalive: peer /,
+    /^alive: us .*\n# details: .*\n# owner: "us"\nalive: peer /,
   );
 
   const again = await start();

@@ -62,7 +62,7 @@ Deno.test("NodeDriver keeps gossiping while the disk stalls", async () => {
   await b.driver.shutdown();
   assert.match(
     text,
-    /^alive: b .*\n# details: .*\nalive: a .*\n(.*\n)*leave\nclock: \d+\n$/,
+    /^alive: b .*\n# details: .*\n# owner: "b"\nalive: a .*\n(.*\n)*leave\nclock: \d+\n$/,
   );
 });
 

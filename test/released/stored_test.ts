@@ -23,6 +23,8 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import { Random } from "../../lib/kit/random.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
+import { claimEventLog } from "../../lib/parts/journal/owner.ts";
+import { historyOf } from "../../lib/serf/snapshot/file.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
 import { ServerStore } from "../../lib/views/server_store.ts";
@@ -289,6 +291,7 @@ class Folder implements AsyncDisposable {
         bytesMax: 1_048_576,
         log,
       });
+      await claimEventLog(directory, "n1", (text) => this.said.push(text));
       events = new Journal({ now: () => nowMs, disk });
       return "";
     });
@@ -357,7 +360,7 @@ for (const release of RELEASES) {
         rejoinAfterLeave: false,
       });
       disk.close();
-      assert.deepEqual([...restored.members.keys()], ["n1"]);
+      assert.deepEqual([...historyOf(restored, "n1").members.keys()], ["n1"]);
       // The files now have the form of this release. The handler is done.
       assert.deepEqual(await directory.open(), {
         ...WHOLE,
@@ -397,6 +400,7 @@ for (const release of SINCE_0_2_1) {
     assert.deepEqual([operator, rollout], [{ reason: "new disk" }, "deploy"]);
     const servers = await new ServerStore({
       path: `${snapshot}.servers`,
+      node: "n1",
       rules: DEFAULT_SETTINGS,
       members: () => [],
       wallMs: (nowMs) => nowMs,

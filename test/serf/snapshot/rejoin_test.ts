@@ -9,7 +9,8 @@ import { PING_QUERY } from "../../../lib/serf/query/member_queries.ts";
 import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 import { readText } from "../../tools/serf/snapshots.ts";
 
-const ALIVE_A = 'alive: a 10.0.0.1:7946\n# details: {"tags":{}}\n';
+const ALIVE_A =
+  'alive: a 10.0.0.1:7946\n# details: {"tags":{}}\n# owner: "a"\n';
 
 const EMPTY = { snapshot: { restored: readText("") } };
 
