@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import fc from "../../properties.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
-import { LINE_BYTES_MAX } from "../../../lib/serf/snapshot/file.ts";
+import {
+  LEFT_MEMBERS_MAX,
+  LINE_BYTES_MAX,
+} from "../../../lib/serf/snapshot/file.ts";
 import {
   FILES,
   Life,
@@ -278,4 +281,32 @@ Deno.test("Snapshot writes files that readSnapshot() understands", () => {
     ),
     { numRuns: 300 },
   );
+});
+
+Deno.test("Snapshot holds no tags of reaped members, however many had left", async () => {
+  const url = (path: string) => JSON.stringify(import.meta.resolve(path));
+  const program = `
+    import { Life } from ${url("../../tools/serf/snapshots.ts")};
+    const life = new Life("");
+    life.parts.core.dependencies.wallMs = () => 1;
+    const record = (type, name, tags) => {
+      const member = { name, ip: "10.0.0.1", port: 1, tags };
+      life.snapshot.record({ type, members: [member] });
+      return new WeakRef(tags);
+    };
+    const names = Array.from({ length: ${
+    2 * LEFT_MEMBERS_MAX
+  } }, (_, i) => "m" + i);
+    const tags = names.map((name) => record("member-leave", name, new Map()));
+    for (const name of names) record("member-reap", name, new Map());
+    await new Promise((done) => setTimeout(done));
+    gc();
+    console.log(tags.filter((each) => each.deref()).length, life.snapshot.names().length);
+  `;
+  const { stdout } = await new Deno.Command(Deno.execPath(), {
+    args: ["eval", "--v8-flags=--expose-gc", program],
+    env: { NO_COLOR: "1" },
+    stderr: "inherit",
+  }).output();
+  assert.equal(new TextDecoder().decode(stdout), "0 0\n");
 });
