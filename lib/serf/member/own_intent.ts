@@ -72,9 +72,11 @@ export class OwnIntents {
     if (clock.time === 0n) clock.increment();
     const intent = { kind: "leave", ltime: clock.time, node, prune } as const;
     clock.increment();
+    // Asked first, because the only other member must get the intent too, or it cannot refute it.
+    const hasReceivers = this.#core.memberTable.hasOthersAlive();
     const decision = this.#core.memberTable.leaveIntent(intent);
     if (decision === "refute") this.announceJoin();
-    if (!this.#core.memberTable.hasOthersAlive()) return undefined;
+    if (!hasReceivers) return undefined;
     const message = userMessage(encodeSerfMessage(intent));
     this.#core.queues.putLeave("own", message, onSpread);
     return message;

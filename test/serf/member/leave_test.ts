@@ -293,6 +293,33 @@ Deno.test("Departures: a member that is alive refutes a forced leave", () => {
   }
 });
 
+Deno.test("Departures: the only other member refutes a forced leave too", () => {
+  for (const prune of [false, true]) {
+    const { cluster, nodes } = joined(["a", "b"]);
+    const [a] = nodes as [Node, Node];
+    cluster.finish(a, forceLeave(cluster, a, "b", prune));
+    cluster.run(1_000);
+    assert.deepEqual(a.statuses(), ["a: alive", "b: alive"]);
+    cluster.run(60_000);
+    assert.deepEqual(a.events, []);
+  }
+});
+
+Deno.test("Departures: a forced leave of the only other member succeeds right after its crash", () => {
+  for (const prune of [false, true]) {
+    for (const afterMs of [0, 2_000, 4_000, 5_000, 6_000, 7_000]) {
+      const { cluster, nodes } = joined(["a", "b"]);
+      const [a, b] = nodes as [Node, Node];
+      cluster.crash(b);
+      cluster.run(afterMs);
+      const { error } = cluster.finish(a, forceLeave(cluster, a, "b", prune));
+      assert.equal(error, undefined);
+      cluster.run(60_000);
+      assert.deepEqual(a.statuses().slice(1), prune ? [] : ["b: left"]);
+    }
+  }
+});
+
 Deno.test("Departures: a member that is ended while its leave is forced does not refute", () => {
   const { cluster, nodes } = joined(["a", "b", "c"]);
   const [a, b, c] = nodes as [Node, Node, Node];
