@@ -135,6 +135,7 @@ export class Joins {
         continue;
       }
       if (join.ignoreOld) this.#core.oldEventFilter.joinStarted();
+      else this.#core.oldEventFilter.replayRequested();
       this.#running = join;
       this.#join(join.targets, (outcome) => this.#ended(join, outcome));
     }

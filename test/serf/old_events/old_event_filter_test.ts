@@ -12,6 +12,7 @@ import { mergeState, Parts } from "../../tools/serf/parts.ts";
 const NO_BYTES = new Uint8Array(0);
 /** Time in which each member exchanges its state with others, ms. */
 const EXCHANGES_MS = 180_000;
+const HOUR_MS = 3_600_000;
 
 function say(cluster: Cluster, node: Node, name: string): void {
   cluster.call(node, (engine, nowMs) => {
@@ -332,3 +333,71 @@ Deno.test("a member invents no age for an event that came without one", () => {
 function restoredNothing() {
   return readSnapshot(NO_BYTES, { rejoinAfterLeave: false });
 }
+
+/** How a node comes back, and whether it has asked for all past events. */
+const RETURNS: Readonly<
+  Record<string, readonly [boolean, (all: Returning) => Node]>
+> = {
+  "rejoins by its snapshot": [false, ({ cluster, old }) => cluster.revive(old)],
+  "is found by a member": [false, ({ cluster, old, peer }) => {
+    const node = cluster.revive(old);
+    cluster.join(peer, node, true);
+    return node;
+  }],
+  "starts with replay": [
+    true,
+    ({ cluster, old }) => cluster.revive(old, { serf: { replaysPast: true } }),
+  ],
+  "joins with replay": [true, ({ cluster, old, peer }) => {
+    const disk = new TextEncoder().encode("event-clock: 1\n");
+    const node = cluster.revive(old, { disk });
+    cluster.join(node, peer, false);
+    return node;
+  }],
+};
+
+interface Returning {
+  readonly cluster: Cluster;
+  readonly old: Node;
+  readonly peer: Node;
+}
+
+for (const [way, [wantsAll, comeBack]] of Object.entries(RETURNS)) {
+  const what = wantsAll ? "all missed events" : "no event older than a day";
+  Deno.test(`a node that ${way} runs ${what}`, () => {
+    const snapshot = { restored: restoredNothing() };
+    const { cluster, nodes } = joined(["peer", "old"], { snapshot });
+    const [peer, old] = nodes as [Node, Node];
+    say(cluster, peer, "first");
+    cluster.run(1_000);
+    cluster.crash(old);
+    cluster.run(60_000);
+    say(cluster, peer, "reboot");
+    cluster.run(2 * HOUR_MS);
+    say(cluster, peer, "deploy");
+    cluster.run(23 * HOUR_MS);
+    const node = comeBack({ cluster, old, peer });
+    cluster.run(EXCHANGES_MS);
+    say(cluster, peer, "new");
+    cluster.run(1_000);
+    const missed = wantsAll ? ["reboot", "deploy"] : ["deploy"];
+    assert.deepEqual(namesHeard(node), [...missed, "new"]);
+    assert.equal(node.engine.lostEvents, 0);
+  });
+}
+
+Deno.test("an event older than a day is logged once, and stays old without its age", () => {
+  const restored = readSnapshot(new TextEncoder().encode("alive: a b\n"), {
+    rejoinAfterLeave: false,
+  });
+  const parts = new Parts({ snapshot: { restored } });
+  parts.core.oldEventFilter.met();
+  // The largest age that a state can have, 49 days.
+  for (const ageMs of [0xffff_ffff, 0xffff_ffff, undefined]) {
+    mergeState(parts, stateWith("reboot", ageMs), undefined);
+  }
+  assert.deepEqual(parts.takeEvents(), []);
+  assert.deepEqual(parts.takeLog(), [
+    '[WARN] serf: Skipping the missed user event "reboot": it is older than a day',
+  ]);
+});
