@@ -31,6 +31,8 @@ const JOIN_MS_MAX = 10_000;
 const ALONE_TEXT =
   "Only this agent itself has answered, so it has not joined any other.\n" +
   "An address without a port means the agent's own gossip port.\n";
+/** The same, if the other agent has this agent's name. */
+const CONFLICT_ALONE_TEXT = "This agent has not joined any other.\n";
 
 export const command: Command = agentCommand({
   help: `join [options] address ...
@@ -73,9 +75,11 @@ export const command: Command = agentCommand({
       const targets = [...addresses, ...others];
       const contacted = await client.join(targets, { replay });
       const alone = await liveCount(client) === 1;
+      const conflict = await nameConflictText(client);
+      if (conflict !== undefined) call.terminal.err(conflict);
       return call.print({
         text: alone
-          ? ALONE_TEXT
+          ? conflict === undefined ? ALONE_TEXT : CONFLICT_ALONE_TEXT
           : `Successfully joined cluster by contacting ${contacted} nodes.\n`,
         json: { contacted, alone },
       });
@@ -84,6 +88,21 @@ export const command: Command = agentCommand({
     return code;
   },
 });
+
+/**
+ * Describes the other agent that the join has found with this agent's name. `undefined` if there is
+ * none, or if the request fails, as with a restricted token.
+ */
+async function nameConflictText(
+  client: RpcClient,
+): Promise<string | undefined> {
+  const stats = await client.stats().catch(() => undefined);
+  const address = stats?.get("serf")?.get("name_conflict");
+  if (address === undefined) return undefined;
+  const name = quoteText(stats?.get("agent")?.get("name") ?? "");
+  return `The agent at ${address} is called ${name}, like this one. ` +
+    "Give one of them another name, with -node or node_name.\n";
+}
 
 /**
  * Resolves the seeds that name a provider, and returns their addresses without

@@ -26,3 +26,21 @@ Deno.test("serf join says if only the agent itself has answered", async () => {
     "Successfully joined cluster by contacting 2 nodes.\n",
   ]);
 });
+
+Deno.test("serf join names a conflict of names, until it is solved", async () => {
+  await using own = await TestAgent.start("web");
+  await using twin = await TestAgent.start("web");
+  await using other = await TestAgent.start("db");
+  const join = ({ gossipAddress }: TestAgent, ...flags: string[]) =>
+    serf(["join", ...flags, gossipAddress], { agent: own });
+  const warning =
+    `The agent at ${twin.gossipAddress} is called "web", like this one. ` +
+    "Give one of them another name, with -node or node_name.\n";
+  const text = await join(twin);
+  assert.deepEqual(
+    [text.code, text.stdout, text.stderr],
+    [0, "This agent has not joined any other.\n", warning],
+  );
+  assert.equal((await join(twin, "-format=json")).stderr, warning);
+  assert.equal((await join(other)).stderr, "");
+});

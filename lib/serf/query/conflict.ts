@@ -63,6 +63,10 @@ export class NameConflicts {
     return this.#namesake;
   }
 
+  forgetNamesake(): void {
+    this.#namesake = undefined;
+  }
+
   /** Another node claims the name of a member, from another address. */
   handleConflict(existing: SwimMember, other: NodeDescriptor): void {
     const { core } = this.#parts;

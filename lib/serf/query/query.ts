@@ -162,6 +162,11 @@ export class Queries {
     return this.#conflicts.namesake;
   }
 
+  /** Call this when a join is requested, so that `namesake` then tells what that join has found. */
+  forgetNamesake(): void {
+    this.#conflicts.forgetNamesake();
+  }
+
   // --- Inputs -----------------------------------------------------------------
 
   /** Call this before each packet, because the work for filters is limited per packet. */
