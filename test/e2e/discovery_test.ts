@@ -124,3 +124,36 @@ Deno.test({
     assert.doesNotMatch(other.stdout + other.stderr, /join: 10\.79/);
   },
 });
+
+for (const shared of ["bound", "default"]) {
+  Deno.test({
+    name:
+      `agents that are bound to a second interface discover each other over the ${shared} one`,
+    ignore: lacksNamespaces() || lacks("serf"),
+    async fn() {
+      await using network = new Network({ subnet: "10.79.3" });
+      const machines = ["a", "b"].map((name, i) =>
+        network.add(name, { host: i + 1 })
+      );
+      for (const [i, machine] of machines.entries()) {
+        const second = `10.79.4.${i + 1}`;
+        // The other machine gets no multicast from this interface, as with a VPN.
+        machine.ip(
+          "link add name eth1 up type veth peer name end",
+          "link set dev end up",
+          `addr add ${second}/32 dev eth1`,
+          `route add 10.79.4.${2 - i} via ${network.ipOf(2 - i)}`,
+          `route replace 224.0.0.0/4 dev ${
+            shared === "bound" ? "eth1" : "eth0"
+          }`,
+        );
+        machine.start([
+          ...["agent", `-node=${machine.name}`, "-discover=web"],
+          `-bind=${shared === "bound" ? network.ipOf(i + 1) : second}`,
+          "-mdns-disable-ipv6",
+        ]);
+        await sees(network, machine, ["a", "b"].slice(0, i + 1));
+      }
+    },
+  });
+}

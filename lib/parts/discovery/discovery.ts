@@ -6,13 +6,14 @@
  * Source: serf, `mdns.go`.
  */
 
+import type { HostPort } from "../../kit/address.ts";
 import type { LogLevel } from "../../kit/log.ts";
-import { interfaceAddresses } from "../../net/interfaces.ts";
+import { interfaceAddresses, interfaceFacts } from "../../net/interfaces.ts";
 import { pause } from "../../net/clock.ts";
 import { answerMdns, type MdnsOptions, pollMdns } from "./mdns/socket.ts";
 import type { DiscoveredService } from "./mdns/message.ts";
 import { MDNS_METRICS } from "../../net/metrics.ts";
-import { reportError } from "../../platform/mod.ts";
+import { localAddresses, reportError } from "../../platform/mod.ts";
 import {
   type LoadedPart,
   nothingToReload,
@@ -86,6 +87,9 @@ async function discoverFor(
       },
     },
     ...network,
+    secondIface: network.iface === ""
+      ? secondInterfaceOf(agent.node.bound)
+      : undefined,
     onFound: (address) => agent.discovered(address),
     log: (level, text) => agent.log(level, text),
     onRefused: () => agent.metrics.of(MDNS_METRICS).refused.add(),
@@ -102,6 +106,17 @@ function networkOf(settings: Settings): MdnsOptions {
     usesIpv4: !settings.mdnsDisableIpv4,
     usesIpv6: !settings.mdnsDisableIpv6,
   };
+}
+
+/**
+ * The interface of the gossip address, unless the system chooses it anyway. It does not replace the
+ * system's choice, because it may be a VPN without multicast.
+ */
+function secondInterfaceOf({ host }: HostPort): string | undefined {
+  if (host.startsWith("127.") || host === "::1") return undefined;
+  const name = localAddresses().find(({ address }) => address === host)?.name;
+  if (name === undefined) return undefined;
+  return name === interfaceFacts().defaultRouteInterface ? undefined : name;
 }
 
 /**

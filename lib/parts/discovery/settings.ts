@@ -19,7 +19,7 @@ export const SETTINGS = {
     flag: "mdns-iface=NAME",
     takes: 'the name of a network interface, such as "eth0"',
     effect:
-      "Network interface for discovery; by default that of '-iface', or the system's choice",
+      "Network interface for discovery; by default that of '-iface', or else the system's choice and that of '-bind'",
     appliedBy: "reopening",
   },
   mdnsDisableIpv4: {

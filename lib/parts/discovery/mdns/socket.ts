@@ -30,6 +30,8 @@ import { systemErrorText } from "../../../net/system_error.ts";
 export interface MdnsOptions {
   /** The name of the interface; empty to let the system choose. */
   readonly iface: string;
+  /** An interface that is used in addition. It is enough that one of the two works. */
+  readonly secondIface?: string | undefined;
   readonly usesIpv4: boolean;
   readonly usesIpv6: boolean;
   /** The default is 5353. Only tests use other ports. */
@@ -85,7 +87,7 @@ export async function answerMdns(
 ): Promise<MdnsSockets> {
   const { port = MDNS_PORT } = options;
   const budget = new MdnsBudget();
-  return await openAll(options, port, (socket, group, at) => {
+  return await openAll(options, port, (socket, group) => {
     socket.on("message", (bytes, from) => {
       if (bytes.length > PACKET_BYTES_MAX) return;
       const answer = answerTo(bytes, service, from.port);
@@ -94,7 +96,7 @@ export async function answerMdns(
         socket.send(answer, from.port, from.address);
       } else onRefused();
     });
-    socket.addMembership(group, at);
+    return (at) => socket.addMembership(group, at);
   });
 }
 
@@ -117,7 +119,7 @@ export async function pollMdns(
   const question = encodeServiceQuestion(cluster, id);
   const found = new Set<string>();
   const { port = MDNS_PORT } = options;
-  const sockets = await openAll(options, 0, async (socket, group, from) => {
+  const sockets = await openAll(options, 0, (socket, group) => {
     socket.on("message", (bytes) => {
       if (bytes.length > PACKET_BYTES_MAX) return;
       for (const endpoint of endpointsIn(bytes, cluster)) {
@@ -128,11 +130,13 @@ export async function pollMdns(
     });
     // Agents on this machine should receive it, too.
     socket.setMulticastLoopback(true);
-    if (from !== undefined) socket.setMulticastInterface(from);
-    const error = await new Promise<Error | null>((done) =>
-      socket.send(question, port, group, done)
-    );
-    if (error) throw error;
+    return async (from) => {
+      if (from !== undefined) socket.setMulticastInterface(from);
+      const error = await new Promise<Error | null>((done) =>
+        socket.send(question, port, group, done)
+      );
+      if (error) throw error;
+    };
   });
   await pause(options.waitMs, options.signal);
   sockets.close();
@@ -144,22 +148,44 @@ export interface MdnsSockets {
   close(): void;
 }
 
+/** Gets the address of an interface; `undefined` lets the system choose. */
+type InterfaceAction = (address: string | undefined) => void | Promise<void>;
+
+/**
+ * Runs an action on each interface.
+ *
+ * @throws {Error} the first error, if it has failed on all of them
+ */
+async function onInterfaces(
+  { iface, secondIface }: MdnsOptions,
+  family: Family,
+  action: InterfaceAction,
+): Promise<void> {
+  const names = secondIface === undefined ? [iface] : [iface, secondIface];
+  const errors: unknown[] = [];
+  for (const name of names) {
+    try {
+      await action(addressOf(name, family));
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length === names.length) throw errors[0];
+}
+
 /**
  * Opens a socket for each family, skipping those that do not work.
  *
  * @param port a port that is shared with other programs, or 0 for a private one
- * @param prepare sets up each socket; it gets the address of the interface, if one was chosen
+ * @param prepare sets up each socket, and returns what to do with it on each interface
  * @throws {Error} if no family works
  */
 async function openAll(
-  { iface, usesIpv4, usesIpv6 }: MdnsOptions,
+  options: MdnsOptions,
   port: number,
-  prepare: (
-    socket: dgram.Socket,
-    group: string,
-    address: string | undefined,
-  ) => void | Promise<void>,
+  prepare: (socket: dgram.Socket, group: string) => InterfaceAction,
 ): Promise<MdnsSockets> {
+  const { usesIpv4, usesIpv6 } = options;
   const isShared = port !== 0;
   const sockets: dgram.Socket[] = [];
   const missing: (readonly [LogLevel, string])[] = [];
@@ -177,7 +203,7 @@ async function openAll(
     try {
       socket.bind(port);
       await once(socket, "listening");
-      await prepare(socket, family.group, addressOf(iface, family));
+      await onInterfaces(options, family, prepare(socket, family.group));
       sockets.push(socket);
     } catch (error) {
       socket.close();
