@@ -189,6 +189,7 @@ export class Observer {
       selector,
       poolPort: purpose === "pool" ? "" : undefined,
       path: `${this.#path}.${purpose}`,
+      node: engine.localMember().name,
       wallMs,
       warn(text) {
         throw new Error(text);

@@ -426,6 +426,7 @@ for (const release of SINCE_0_2_3) {
       ),
       poolPort: "port",
       path,
+      node: "n1",
       wallMs: () => since + 60_000,
       warn: assert.fail,
     });
