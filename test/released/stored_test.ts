@@ -312,7 +312,7 @@ class Folder implements AsyncDisposable {
     });
     const before = this.said.length;
     const spec = { filter: "user", script: "x", resume: "deploy" };
-    handlers.replace([parseHandler(spec)]);
+    handlers.replace([{ spec: parseHandler(spec), isRemoved: false }]);
     events.addEvent({
       type: "user",
       name: "last",

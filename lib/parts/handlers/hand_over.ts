@@ -8,15 +8,16 @@
  * `lib/agent/planned_restart.ts` writes and reads the note.
  */
 
-import type { SerfEvent } from "../../serf/event.ts";
 import type { UnhandledEvent } from "../part.ts";
-import { filterOf, type HandlerGroup, type Job } from "./handler_group.ts";
-import type { EventHandler } from "./spec.ts";
+import {
+  filterOf,
+  type HandlerGroup,
+  type Job,
+  runsOf,
+} from "./handler_group.ts";
 
 export interface HandOverOptions {
   groups(): readonly HandlerGroup[];
-  /** Returns one entry for each run that the event causes in this queue. */
-  runsOf(group: HandlerGroup, event: SerfEvent): EventHandler[];
   enqueue(group: HandlerGroup, job: Job): void;
   warn(text: string): void;
   /** Called for each run that the new process cannot take over. */
@@ -46,26 +47,25 @@ export class HandOver {
 
   /** Removes the runs that have not started, and returns them for the next process. */
   collect(): UnhandledEvent[] {
-    const { groups, runsOf } = this.#options;
-    return groups().flatMap((group) => {
+    return this.#options.groups().flatMap((group) => {
       const jobs = [...group.jobs];
       group.jobs.clear();
-      return jobs.flatMap(({ event, due = runsOf(group, event) }) =>
+      return jobs.flatMap(({ event, due }) =>
         event.type === "query" || due.length === 0
           ? []
-          : [{ event, scripts: due.map(({ script }) => script) }]
+          : [{ event, scripts: due.map(({ spec }) => spec.script) }]
       );
     });
   }
 
   /** Queues the runs that the previous process has handed over. */
   takeOver(unhandled: readonly UnhandledEvent[]): void {
-    const { groups, runsOf, enqueue, warn, onLost } = this.#options;
+    const { groups, enqueue, warn, onLost } = this.#options;
     for (const { event, scripts } of unhandled) {
       const missing = [...scripts];
       for (const group of groups()) {
-        const due = runsOf(group, event).filter(({ script }) => {
-          const index = missing.indexOf(script);
+        const due = runsOf(group.handlers, event).filter(({ spec }) => {
+          const index = missing.indexOf(spec.script);
           if (index >= 0) missing.splice(index, 1);
           return index >= 0;
         });

@@ -40,6 +40,11 @@ export class PendingResult implements Handling {
     return this.#isOver;
   }
 
+  /** Records that a reload has moved a handler of the query to this queue. */
+  addQueue(queue: ResultQueue): void {
+    this.#queues.set(queue, undefined);
+  }
+
   begin(queue: ResultQueue, printed: Printed): void {
     this.#hasBegun = true;
     this.#queues.set(queue, printed);
