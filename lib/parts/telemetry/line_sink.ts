@@ -12,6 +12,9 @@
  * lines are counted and reported later, never within `push`, because reporting changes a metric,
  * which would call `push` again.
  *
+ * A receiver that is replaced causes no error over UDP, and over TCP only after many minutes. So
+ * the sink regularly asks whether the receiver's name has another address, and then reconnects.
+ *
  * We use no statsd package: the format is a single line (`metric_name.ts`), and the remainder is
  * these rules for a slow receiver.
  *
@@ -28,6 +31,8 @@ const FLUSH_INTERVAL_MS = 100;
 const FLUSH_AT_LINES = 256;
 export const LINES_WAITING_MAX = 4_096;
 const BACKOFF_MS = 5_000;
+/** How often the receiver's name is looked up again, ms. */
+const LOOKUP_INTERVAL_MS = 30_000;
 /** How long `close` waits for the last lines to be sent, ms. */
 const CLOSE_LIMIT_MS = 200;
 
@@ -35,6 +40,8 @@ export interface LineConnection {
   write(bytes: Uint8Array): Promise<unknown>;
   /** Settles when the other side ends the connection; absent for datagrams. */
   readonly ended?: Promise<unknown>;
+  /** Resolves with whether the receiver's name no longer has the address in use. It never rejects. */
+  hasMoved(): Promise<boolean>;
   close(): void;
 }
 
@@ -64,6 +71,8 @@ export class LineSink {
   #connection: LineConnection | undefined;
   /** The timer of the next flush, or of the end of the backoff. */
   #timer: ReturnType<typeof setTimeout> | undefined;
+  /** The timer of the next lookup. It runs while there is a connection. */
+  #lookupTimer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
   /** The last logged error, which is not logged again; absent while sending works. */
   #lastError: string | undefined;
@@ -99,8 +108,7 @@ export class LineSink {
     this.#stopTimer();
     this.#state = "closed";
     this.#lines = [];
-    this.#connection?.close();
-    this.#connection = undefined;
+    this.#disconnect();
   }
 
   // --- Inside ---------------------------------------------------------------
@@ -143,11 +151,36 @@ export class LineSink {
     connection.ended?.then(() => {
       if (this.#connection === connection) this.#fail("connection closed");
     }).catch(reportError);
+    this.#scheduleLookup(connection);
     if (this.#lastError !== undefined) {
       log("INFO", `agent: Sending metrics to ${target} again`);
       this.#lastError = undefined;
     }
     return connection;
+  }
+
+  #scheduleLookup(connection: LineConnection): void {
+    this.#lookupTimer = setTimeout(
+      () => this.#followName(connection).catch(reportError),
+      LOOKUP_INTERVAL_MS,
+    );
+  }
+
+  async #followName(connection: LineConnection): Promise<void> {
+    const hasMoved = await connection.hasMoved();
+    if (this.#connection !== connection) return;
+    if (!hasMoved) return this.#scheduleLookup(connection);
+    // A write may hang at the old address. Otherwise the next lines open a new connection.
+    if (this.#isSending) return this.#fail("its name has a new address");
+    this.#disconnect();
+    const { log, target } = this.#options;
+    log("INFO", `agent: Following ${target} to its new address`);
+  }
+
+  #disconnect(): void {
+    clearTimeout(this.#lookupTimer);
+    this.#connection?.close();
+    this.#connection = undefined;
   }
 
   /** Removes as many waiting lines as fit into one write. */
@@ -162,8 +195,7 @@ export class LineSink {
   #fail(why: string): void {
     if (this.#state === "closed") return;
     this.#state = "backoff";
-    this.#connection?.close();
-    this.#connection = undefined;
+    this.#disconnect();
     this.#dropped += this.#lines.length;
     this.#lines = [];
     this.#stopTimer();

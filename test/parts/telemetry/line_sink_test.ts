@@ -21,6 +21,8 @@ class Stage implements Disposable {
   /** Holds writes up until it is settled. */
   gate: Promise<void> = Promise.resolve();
   hangUp = () => {};
+  /** The address that the receiver's name has. */
+  address = "old";
   readonly #timers = new Map<number, { call: () => void; atMs: number }>();
   #lastTimer = 0;
   readonly #real = { setTimeout, clearTimeout };
@@ -75,6 +77,7 @@ class Stage implements Disposable {
     if (this.connectError !== undefined) throw new Error(this.connectError);
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     this.hangUp = resolve;
+    const { address } = this;
     return {
       write: async (bytes) => {
         await this.gate;
@@ -82,6 +85,7 @@ class Stage implements Disposable {
         this.packets.push(utf8Text(bytes));
       },
       ended,
+      hasMoved: () => Promise.resolve(address !== this.address),
       close: () => this.closes++,
     };
   }
@@ -110,7 +114,7 @@ Deno.test("LineSink collects lines for 100 ms, then waits for the next", async (
   assert.equal(stage.connects, 0);
   await stage.pass(1);
   assert.deepEqual(stage.packets, ["a\nb\n"]);
-  assert.equal(stage.timerCount, 0);
+  assert.equal(stage.timerCount, 1, "only that of the next lookup");
   stage.sink.push("c\n");
   await stage.pass(100);
   assert.deepEqual(stage.packets, ["a\nb\n", "c\n"]);
@@ -240,4 +244,38 @@ Deno.test("LineSink.close() sends the last lines for at most 200 ms", async () =
   await stuck.pass(200);
   await closed;
   assert.deepEqual([stuck.packets, stuck.closes], [[], 1]);
+});
+
+Deno.test("LineSink follows its receiver's name within 30 s, and loses no line", async () => {
+  using stage = new Stage();
+  stage.sink.push("a\n");
+  await stage.pass(100_000);
+  assert.equal(stage.closes, 0);
+  stage.address = "new";
+  await stage.pass(30_000);
+  stage.sink.push("b\n");
+  await stage.pass(100_000);
+  assert.deepEqual([stage.packets, stage.connects, stage.closes], [
+    ["a\n", "b\n"],
+    2,
+    1,
+  ]);
+  assert.deepEqual(stage.log, [
+    "[INFO] agent: Following statsd at there:1 to its new address",
+  ]);
+  await stage.sink.close();
+  assert.equal(stage.timerCount, 0);
+});
+
+Deno.test("LineSink gives up a write that hangs at a former address", async () => {
+  using stage = new Stage();
+  stage.gate = new Promise(() => {});
+  stage.sink.push("a\n");
+  await stage.pass(100);
+  stage.address = "new";
+  stage.gate = Promise.resolve();
+  await stage.pass(35_000);
+  stage.sink.push("b\n");
+  await stage.pass(100);
+  assert.deepEqual(stage.packets, ["b\n"]);
 });
