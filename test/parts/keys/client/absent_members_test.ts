@@ -17,12 +17,52 @@ Deno.test("findAbsences() believes any member that misses another one, unless th
     failed: ["lost"],
     left: new Map([["off", 40], ["going", 100]]),
     unreached: ["going", "lost", "off", "out"],
+    crowdedOut: new Set(),
   });
 });
 
 Deno.test("findAbsences() counts a leave from its first sight if no member tells its time", () => {
   const members = listed({ off: "left" });
-  const { left } = findAbsences(members, [], 100);
+  const before = findAbsences(members, [], 100);
+  const { left } = before;
   assert.deepEqual(left, new Map([["off", 100]]));
-  assert.deepEqual(findAbsences(members, [], 200, left).left, left);
+  assert.deepEqual(findAbsences(members, [], 200, before).left, left);
+});
+
+/** A report of these members, which have all left at the time 0. */
+function report(names: string, nowMs: number, failed: string[] = []) {
+  return [{ failed, left: [...names].map((name) => ({ name, ageMs: nowMs })) }];
+}
+
+Deno.test("findAbsences() keeps the time of a leave, although its reports vary", () => {
+  const before = findAbsences([], report("a", 1_000), 1_000);
+  assert.equal(
+    findAbsences([], report("a", 6_000), 6_250, before).left.get("a"),
+    0,
+  );
+  assert.equal(
+    findAbsences([], report("a", 0), 90_000, before).left.get("a"),
+    90_000,
+  );
+});
+
+Deno.test("findAbsences() remembers a member that later departures push out of the reports", () => {
+  const first = findAbsences([], report("cba", 0, ["x"]), 0);
+  const pushed = findAbsences([], report("edcb", 5), 5, first);
+  const later = findAbsences([], report("edcb", 9), 9, pushed);
+  assert.deepEqual([later.left.get("a"), later.failed], [0, ["x"]]);
+  const back = findAbsences(
+    listed({ a: "alive" }),
+    report("edcb", 9),
+    9,
+    later,
+  );
+  assert.ok(!back.left.has("a"));
+});
+
+Deno.test("findAbsences() drops a member that was forced to leave", () => {
+  for (const [before, after] of [["edcba", "edcb"], ["a", "b"]] as const) {
+    const first = findAbsences([], report(before, 0), 0);
+    assert.ok(!findAbsences([], report(after, 5), 5, first).left.has("a"));
+  }
 });

@@ -1,0 +1,118 @@
+/**
+ * `serf keys -rotate` in a cluster whose members come and go, in virtual time.
+ *
+ * @slow it runs whole agents for many virtual minutes
+ */
+
+import assert from "node:assert/strict";
+import {
+  testVirtual,
+  type VirtualCluster,
+  VirtualMember,
+} from "../../tools/virtual/cluster.ts";
+import { VirtualMachine } from "../../tools/virtual/machine.ts";
+
+const MINUTE_MS = 60_000;
+const KEYRING = "/var/lib/serf/keyring";
+const OLD_KEYS = '["qf27hOROlYKW2yYE5FgCIPVpNZRxcjtBbSb6qbEBC5s="]';
+
+async function start(
+  cluster: VirtualCluster,
+  number: number,
+  keys: string,
+): Promise<VirtualMember> {
+  const machine = new VirtualMachine(
+    cluster.system,
+    `n${number}`,
+    `10.0.0.${number}`,
+  );
+  machine.disk.writeText(KEYRING, keys, 0o600);
+  const member = new VirtualMember(cluster, machine, {
+    keyring_file: KEYRING,
+    start_join: number === 1 ? [] : ["10.0.0.1"],
+  });
+  await member.ready();
+  return member;
+}
+
+/** Starts a rotation at n1 that waits for n2, which has left. */
+async function waitingRotation(cluster: VirtualCluster, ...flags: string[]) {
+  const first = await start(cluster, 1, OLD_KEYS);
+  const second = await start(cluster, 2, OLD_KEYS);
+  await second.stop("SIGINT");
+  const command = first.spawn("keys", "-rotate", ...flags);
+  const output = () => command.stdout + command.stderr;
+  const deadlines = () =>
+    output().match(/(?<=Keeping the old key until )\S+/g) ?? [];
+  await cluster.until("it waits", () => deadlines().length > 0);
+  const keys = first.disk.readText(KEYRING) as string;
+  return { first, command, output, deadlines, keys };
+}
+
+for (const signal of ["SIGINT", "SIGKILL"] as const) {
+  testVirtual(
+    `a rotation does not wait for a member that has the new key, and ends by ${signal}`,
+    async (cluster) => {
+      const { first, command, output, deadlines, keys } = await waitingRotation(
+        cluster,
+      );
+      const third = await start(cluster, 3, keys);
+      await cluster.pause(MINUTE_MS / 2);
+      await third.stop(signal);
+      await cluster.pause(MINUTE_MS);
+      await first.serf("force-leave", "n2");
+      await cluster.until("it ends", () => command.status !== undefined);
+      assert.equal(command.status?.code, 0);
+      assert.equal(deadlines().length, 1);
+      assert.match(output(), /were not reached.*:\nn2\n/);
+      assert.match(output(), /with both keys.*:\nn3\n/);
+
+      await third.restart({ start_join: [first.machine.ip] });
+      await cluster.pause(MINUTE_MS / 2);
+      assert.match((await first.serf("members", "-name=n3")).stdout, /alive/);
+      await first.serf("keys", "-rotate");
+      assert.equal(
+        JSON.parse(third.disk.readText(KEYRING) as string).length,
+        1,
+      );
+    },
+  );
+}
+
+testVirtual(
+  "a rotation waits quietly, and ends at its deadline",
+  async (cluster) => {
+    const { first, command, deadlines } = await waitingRotation(
+      cluster,
+      "-keep-old=10m",
+    );
+    const { length } = first.log;
+    await cluster.pause(9 * MINUTE_MS);
+    assert.equal(first.log.slice(length).match(/list-keys/g)?.length, 1);
+    const exitCode = () => command.status?.code;
+    assert.equal(exitCode(), undefined);
+    await cluster.pause(1.5 * MINUTE_MS);
+    assert.deepEqual([exitCode(), deadlines().length], [0, 1]);
+  },
+);
+
+testVirtual(
+  "a rotation waits for a member that cannot save the new key, and prints the new deadline",
+  async (cluster) => {
+    const { first, deadlines, keys, output } = await waitingRotation(cluster);
+    const machine = new VirtualMachine(cluster.system, "n3", "10.0.0.3");
+    const third = new VirtualMember(cluster, machine, {
+      encrypt_key: JSON.parse(keys)[0],
+      start_join: ["10.0.0.1"],
+    });
+    await third.ready();
+    await cluster.pause(MINUTE_MS / 2);
+    await third.stop("SIGINT");
+    await cluster.pause(MINUTE_MS);
+    assert.equal(new Set(deadlines()).size, 2);
+    assert.match(output(), /are back: n2, n3\n/);
+    await first.serf("force-leave", "n3");
+    await cluster.pause(MINUTE_MS);
+    assert.equal(deadlines().at(-1), deadlines()[0]);
+  },
+);
