@@ -199,6 +199,24 @@ testVirtual("a start that fails reports the events it got", async (cluster) => {
   assert.match(b.agent.stderr, /Lost 1 event\(s\) that waited for the restart/);
 });
 
+testVirtual(
+  "an agent that cannot write the note runs the waiting events itself",
+  async (cluster) => {
+    const { members: [a, b], runsOf } = await startSite(
+      cluster,
+      SNAPSHOT,
+      1_500,
+    );
+    b.disk.fullDirectory = b.env.RUNTIME_DIRECTORY;
+    const names = ["first", "second", "third"];
+    for (const name of names) await a.serf("event", "-coalesce=false", name);
+    await restart(b);
+    await cluster.pause(10_000);
+    assert.deepEqual(runsOf(b), names);
+    assert.match(b.log, /The restart may be noticed: /);
+  },
+);
+
 testVirtual("a leave reports the events that still wait", async (cluster) => {
   const { members: [a, b] } = await startSite(cluster, SNAPSHOT, 20_000);
   for (const name of ["first", "second"]) await a.serf("event", name);
