@@ -26,6 +26,7 @@ import { DRAIN_REASON_TAG, failedRolloutIn } from "../kit/drain_tags.ts";
 import {
   isLeaving,
   ownHealthOf,
+  portStateOf,
   roleOfMember,
   type ViewMember,
 } from "./member.ts";
@@ -201,7 +202,7 @@ export function overdueIn({ current }: Published, nowMs: number): string[] {
 
 /**
  * Summarizes each role of a view of all members, the worst first. A role whose members have all
- * left is included until `views.hold` has passed.
+ * left, or are forgotten, is included until `views.hold` has passed.
  *
  * @param down the members that a load balancer of this agent has taken out
  * @param damped the members whose critical checks all pass again
@@ -267,7 +268,8 @@ function roleSummary(
       : each
   );
   const isRetired = traffic.every(({ member }) =>
-    isLeaving(member) && !hasRecentOutage(member)
+    isLeaving(member) && !hasRecentOutage(member) ||
+    currentOf(member) === undefined && isLongDead(member)
   );
   if (isRetired || servers.length === 0) return undefined;
   const summary = summarize(servers);
@@ -345,6 +347,11 @@ function currentIn(
 
 function hasRecentOutage({ outage }: ViewMember): boolean {
   return outage !== undefined && !outage.isExpired;
+}
+
+/** Whether the member has been down for `views.hold`, and no probe shows that its service runs. */
+function isLongDead(member: ViewMember): boolean {
+  return member.outage?.isExpired === true && portStateOf(member) !== "answers";
 }
 
 /**

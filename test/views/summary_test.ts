@@ -238,3 +238,40 @@ Deno.test("a backup is counted when the load balancer has all others down", () =
     "warn 1 of 3 gets traffic; w1 and w2 are DOWN at the balancer",
   );
 });
+
+Deno.test("a role ends when its last member is forgotten, but its lists keep their last resort", () => {
+  const levelsAfter = (
+    port: "accepted" | "refused",
+    ...steps: readonly (readonly [string, number])[]
+  ) => {
+    const cluster = new FakeCluster();
+    cluster.replies = () => ({ service: port });
+    cluster.set("alive", "lb1 lb2", { role: "lb" });
+    cluster.set("alive", "w1 w2", WEB);
+    const all = cluster.open();
+    const web = cluster.open({ tags: new Map([["role", "web"]]) });
+    cluster.advance(60_000);
+    cluster.set("failed", "w1 w2");
+    for (const [forgotten, ms] of steps) {
+      if (forgotten !== "") cluster.set("forgotten", forgotten);
+      cluster.advance(ms);
+    }
+    const role = roleSummaries(all.published, new Set()).find(({ role }) =>
+      role === "web"
+    );
+    const { level, kept } = listSummary(web.published, "", new Set());
+    assert.deepEqual([level, kept], ["fail", 2], "the list of a load balancer");
+    return role?.level;
+  };
+  const HOUR_MS = 3_600_000;
+  assert.equal(
+    levelsAfter("refused", ["", HOUR_MS], ["w1 w2", 10_000]),
+    undefined,
+  );
+  assert.equal(levelsAfter("refused", ["", HOUR_MS], ["w1", 10_000]), "fail");
+  // A short `reconnect_timeout` does not shorten the alarm.
+  assert.equal(levelsAfter("refused", ["w1 w2", 300_000]), "fail");
+  assert.equal(levelsAfter("refused", ["w1 w2", HOUR_MS]), undefined);
+  // The service still runs, and gets traffic, without an agent.
+  assert.equal(levelsAfter("accepted", ["w1 w2", HOUR_MS]), "fail");
+});
