@@ -9,6 +9,10 @@ import {
 } from "../net/certificate.ts";
 import { type PemKind, readPem } from "../net/pem.ts";
 import { runStartupStep, SettingError, setupText } from "../net/start_error.ts";
+import {
+  type CertificateProblem,
+  validityProblem,
+} from "./certificate_validity.ts";
 
 const CERTIFICATES =
   /^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/gm;
@@ -106,9 +110,12 @@ async function checkKey(
   );
 }
 
-/** Formats the subject on one line, such as `C=FR, O=Example, CN=n1.example.com`. */
-function nameOf({ subject }: X509Certificate): string {
-  return subject.replaceAll("\n", ", ");
+/**
+ * Formats the subject on one line, such as `C=FR, O=Example, CN=n1.example.com`. A certificate
+ * without a subject is named by its hosts.
+ */
+function nameOf({ subject, subjectAltName }: X509Certificate): string {
+  return (subject || subjectAltName || "no name").replaceAll("\n", ", ");
 }
 
 async function certificatesIn(pem: string): Promise<X509Certificate[]> {
@@ -118,34 +125,54 @@ async function certificatesIn(pem: string): Promise<X509Certificate[]> {
 }
 
 /**
- * Warns of certificates that are expired or not yet valid. The agent starts, but clients refuse
- * them.
+ * Judges the dates of each certificate in a chain.
+ *
+ * @param where follows the name of a certificate
  */
+async function problemsIn(
+  pem: string,
+  where = "",
+): Promise<CertificateProblem[]> {
+  return (await certificatesIn(pem)).flatMap((each, index) => {
+    const what = `The certificate of ${nameOf(each)}${where}`;
+    const problem = validityProblem(what, each, wallMs());
+    if (problem === undefined) return [];
+    // A client may trust the agent's own certificate by another path than this chain.
+    return index === 0 ? problem : { ...problem, level: "warn" };
+  });
+}
+
+/** Warns of certificates that clients refuse, or soon will. The agent starts all the same. */
 export async function certificateWarnings(
   { tlsCertFile }: CertificateFiles,
 ): Promise<string[]> {
   try {
-    const chain = await certificatesIn(
-      await readPem(tlsCertFile, "certificate"),
-    );
-    return chain.flatMap((each) => {
-      const { validFrom, validTo } = each;
-      const what = `The certificate of ${nameOf(each)} in ${tlsCertFile}`;
-      if (Date.parse(validTo) < wallMs()) {
-        return `${what} has expired, on ${validTo}; clients refuse it`;
-      }
-      return Date.parse(validFrom) > wallMs()
-        ? `${what} is not valid before ${validFrom}; clients refuse it until then`
-        : [];
-    });
+    const pem = await readPem(tlsCertFile, "certificate");
+    const problems = await problemsIn(pem, ` in ${tlsCertFile}`);
+    return problems.map(({ text }) => text);
   } catch {
     // The part's validators report a file that cannot be read.
     return [];
   }
 }
 
+/** The certificate with which one of the agent's ports currently answers. */
+export interface CertificateInUse {
+  problems(): Promise<CertificateProblem[]>;
+}
+
+/** Returns the problems of all ports. Two ports may have the same certificate. */
+export async function certificateProblemsOf(
+  certificates: Iterable<CertificateInUse>,
+): Promise<CertificateProblem[]> {
+  const all = await Promise.all(
+    [...certificates].map((each) => each.problems()),
+  );
+  return [...new Map(all.flat().map((each) => [each.text, each])).values()];
+}
+
 /** The certificate of a TLS port, which a reload can replace while the port stays open. */
-export class AgentCertificate implements CertificateSource {
+export class AgentCertificate implements CertificateSource, CertificateInUse {
   #current: Certificate;
   readonly #listeners = new Set<(next: Certificate) => void>();
 
@@ -165,6 +192,12 @@ export class AgentCertificate implements CertificateSource {
 
   get current(): Certificate {
     return this.#current;
+  }
+
+  /** Judges the certificate in use. A newer one in the file does not count before a reload. */
+  problems(): Promise<CertificateProblem[]> {
+    // TLS has accepted the certificate, even if the runtime's other parser does not.
+    return problemsIn(this.#current.cert).catch(() => []);
   }
 
   /**

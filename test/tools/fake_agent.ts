@@ -57,6 +57,7 @@ import type { KeyReport } from "../../lib/serf/output.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import type { CoordinateRecord } from "../../lib/wire/serf_messages.ts";
+import type { CertificateInUse } from "../../lib/parts/certificate.ts";
 
 /** A query without a deadline. */
 export function queryEvent(given: Partial<QueryEvent> = {}): QueryEvent {
@@ -318,6 +319,8 @@ export class FakeTarget implements RpcTarget, HttpPortAgent {
   say(line: string): void {
     for (const listener of this.#logListeners) listener(line);
   }
+
+  readonly certificates: Set<CertificateInUse> = new Set();
 
   describe(): void {
     // The statistics are prepared.

@@ -103,6 +103,7 @@ export async function openHttpPort(
   const value = (isTls(settings) ? HTTPS_SCHEME : "") +
     formatRpcEndpoint(listener.endpoint);
   agent.describe("http_addr", value);
+  if (certificate) agent.certificates.add(certificate);
   return {
     startUpRow: { label: "HTTP addr", value, isQuoted: true },
     async reload(next) {
@@ -118,6 +119,7 @@ export async function openHttpPort(
     /** Closes the port, and the connections after their responses. */
     async close() {
       agent.describe("http_addr");
+      if (certificate) agent.certificates.delete(certificate);
       isClosed = true;
       const closing = listener.close();
       await admission.close();

@@ -35,6 +35,7 @@ export const part: LoadedPart<Settings, PartAgent & RpcTarget> = {
     const certificates = await AgentCertificate.open(settings);
     const at = await resolveListenAddress(settings.rpcTlsAddr);
     const server = new RpcServer({ target: agent, at, certificates });
+    agent.certificates.add(certificates);
     agent.log(
       "INFO",
       `agent.ipc: Listening with TLS on ${formatRpcEndpoint(server.endpoint)}`,
@@ -43,7 +44,10 @@ export const part: LoadedPart<Settings, PartAgent & RpcTarget> = {
       // If the new settings disable the port, the open port keeps its current certificate.
       reload: async (next) =>
         next.rpcTlsAddr === "" ? () => [] : await certificates.read(next),
-      close: () => server.shutdown(),
+      close() {
+        agent.certificates.delete(certificates);
+        return server.shutdown();
+      },
     };
   },
 };

@@ -19,6 +19,10 @@
 import { shownMetricName } from "../../../access/command_line.ts";
 import type { Metric, Reading } from "../../../kit/metrics.ts";
 import { VERSION } from "../../../kit/version.ts";
+import {
+  type CertificateInUse,
+  certificateProblemsOf,
+} from "../../certificate.ts";
 import * as requests from "../../why/requests.ts";
 import type { RolesReport } from "../../why/roles.ts";
 import type { App } from "../app.ts";
@@ -47,6 +51,7 @@ export function addMetrics(app: App): void {
       [
         BUILD,
         ...roleReadings(await ask(requests.roles, undefined)),
+        ...await certificateReadings(app.agent.certificates),
         ...app.agent.metrics.read(),
       ],
       (name) => shownMetricName(name, caller.permissions),
@@ -98,6 +103,24 @@ function roleReadings({ roles, plugins }: RolesReport): Reading[] {
       )
     ),
   ];
+}
+
+/** Returns one gauge, or none for an agent without a TLS port. */
+async function certificateReadings(
+  certificates: ReadonlySet<CertificateInUse>,
+): Promise<Reading[]> {
+  if (certificates.size === 0) return [];
+  const problems = await certificateProblemsOf(certificates);
+  return [{
+    metric: {
+      kind: "gauge",
+      name: "serf.certificate.severity",
+      unit: "",
+      meaning:
+        "1 if the agent's TLS certificate expires soon, 2 if clients refuse it for its dates, else 0",
+    },
+    value: Math.max(0, ...problems.map(({ level }) => SEVERITIES[level])),
+  }];
 }
 
 type Labels = Readonly<Record<string, string>>;
