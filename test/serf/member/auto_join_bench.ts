@@ -26,7 +26,7 @@ export class AutoJoinerBench {
         this.tries.push([this.parts.core.nowMs, address]);
         this.#joins.push(onEnd);
       },
-    }, { forget: (name) => this.givenUp.push(name) });
+    }, { isInherited: false, forget: (name) => this.givenUp.push(name) });
     this.finder.start();
   }
 
