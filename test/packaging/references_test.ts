@@ -271,6 +271,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "A payload sent with": ["parts/pushed_files/limits.ts FILE_BYTES_MAX"],
   "File payloads that an agent": [
     "parts/pushed_files/limits.ts STORED_BYTES_MAX",
+    "parts/pushed_files/limits.ts STORED_FILES_MAX",
   ],
   "Pushed files, and their": [
     "parts/pushed_files/limits.ts PUSHED_FILES_MAX",

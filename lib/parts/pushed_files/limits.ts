@@ -9,6 +9,11 @@ export const FILE_BYTES_MAX = 16 * 1_048_576;
  */
 export const STORED_BYTES_MAX = 64 * 1_048_576;
 /**
+ * The number of stored files. Beyond it, the least recently used file is evicted. It leaves room
+ * for all remembered versions of all configs, and for the files of several full queues of handlers.
+ */
+export const STORED_FILES_MAX = 4_096;
+/**
  * The total size of all configs, bytes. Other files never evict a config, and the largest file
  * still fits alongside them. Earlier versions get the space that the newest versions leave.
  */

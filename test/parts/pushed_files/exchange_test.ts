@@ -1,6 +1,7 @@
 /** Large payloads and configs between agents: with real sockets and scripts, and in virtual time. */
 
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { command as configCommand } from "../../../cmd/config.ts";
 import { command as eventCommand } from "../../../cmd/event.ts";
 import { Random } from "../../../lib/kit/random.ts";
@@ -161,3 +162,35 @@ Deno.test("an agent without bodies_dir says so", async () => {
     stdout: "This agent does not accept configs; see bodies_dir\n",
   });
 });
+
+testVirtual(
+  "a start with too many small files deletes the oldest, and keeps all that a rollback can reach",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a");
+    const { disk } = fleet.first;
+    const versions = ["1\n", "2\n", "3\n", "4\n", "5\n", "6\n"];
+    for (const text of versions) await fleet.push(text);
+    await fleet.first.stop("SIGINT");
+    const later = Array.from({ length: 5_000 }, (_, i) => `event ${i}`);
+    for (const text of later) disk.writeText(`${BODIES}/${hash(text)}`, text);
+    await fleet.first.restart();
+    const stored = () =>
+      new Set(
+        disk.list(BODIES).map(({ name }) => name)
+          .filter((name) => name.length === 64),
+      );
+    await cluster.until("files are deleted", () => stored().size <= 4_096);
+    await cluster.spread();
+    const kept = [...versions.slice(1), ...later.slice(5 - 4_096)];
+    assert.deepEqual(stored(), new Set(kept.map(hash)));
+    // The limit also holds for a running agent.
+    await fleet.first.serf("config", "rollback", "-version=5", "app");
+    assert.equal(fleet.fileOf("a"), "2\n");
+    await fleet.push("7\n");
+    assert.equal(stored().size, 4_096);
+  },
+);
+
+function hash(text: string): string {
+  return createHash("sha256").update(text).digest("hex");
+}

@@ -54,6 +54,7 @@ Deno.test("the store deletes its oldest files beyond the limits, and no others",
   }
   const counts = new Metrics().of(FILE_METRICS);
   const store = await FileStore.open(folder.path, () => false, counts);
+  await store.trim();
   const kept = names.filter((name) => !/^5|new/.test(name));
   assert.deepEqual(namesIn(folder.path), kept.sort());
   assert.equal(counts.kept.value, 2 ** 26);
@@ -66,6 +67,26 @@ Deno.test("the store deletes its oldest files beyond the limits, and no others",
   const gone = kept.filter((name) => !namesIn(folder.path).includes(name));
   assert.deepEqual(gone, ["3".repeat(64)]);
   assert.equal(counts.kept.value, 3 * 2 ** 24 + 1);
+});
+
+Deno.test("a file that arrives again while evicted files are being deleted stays", async () => {
+  using folder = tempFolder();
+  const abc = digestOf("abc");
+  const others = Array.from({ length: 300 }, (_, i) => digestOf(`${i}`));
+  const newest = digestOf("newest");
+  for (const [second, name] of [...others, abc, newest].entries()) {
+    Deno.utimeSync(folder.write(name, "abc"), second, second);
+  }
+  Deno.truncateSync(folder.at(newest), 2 ** 26);
+  const counts = new Metrics().of(FILE_METRICS);
+  const store = await FileStore.open(folder.path, () => false, counts);
+  using partial = await store.continue(abc, 3);
+  await partial.append(utf8Bytes("abc"));
+  const trimmed = store.trim();
+  assert.equal(store.has(abc), false);
+  assert.ok(await partial.finish());
+  await trimmed;
+  assert.deepEqual(namesIn(folder.path), [abc]);
 });
 
 Deno.test("a body is not deleted because too many files are open", {
