@@ -118,9 +118,11 @@ export async function differencesOf(
   job: Pick<VirtualJob, "plan" | "seed" | "release"> & { older: string },
   play: (job: VirtualJob) => Promise<VirtualRun>,
 ): Promise<string[]> {
+  // Two releases may start different numbers of processes, and would then get different uptimes.
+  const calm = { ...job, aftermathMs: AFTERMATH_MS, isYoung: true };
   const effectsIn = async (variant: Partial<VirtualJob>) =>
     effectsOf(
-      (await play({ ...job, aftermathMs: AFTERMATH_MS, ...variant })).history,
+      (await play({ ...calm, ...variant })).history,
     );
   const before = await effectsIn({ release: job.older });
   const mixesByLine = new Map<string, string[]>();

@@ -1,5 +1,6 @@
 /** Plays plans in virtual time. This file is also a worker that does so, to use more processors. */
 
+import { randomUptimes } from "../../test/tools/virtual/machine.ts";
 import { loadRelease } from "../../test/tools/virtual/release.ts";
 import type { History } from "./history.ts";
 import type { Plan } from "./plan.ts";
@@ -19,6 +20,8 @@ export interface VirtualJob extends PlayOptions {
   readonly release?: string | undefined;
   /** The commit of the old release; by default the same as the new one. */
   readonly older?: string | undefined;
+  /** Whether all processes begin with an uptime of 0. By default the seed decides their uptimes. */
+  readonly isYoung?: boolean;
 }
 
 export interface VirtualRun {
@@ -33,6 +36,7 @@ export async function playVirtually(job: VirtualJob): Promise<VirtualRun> {
     new: await loadRelease(job.release),
     old: await loadRelease(job.older ?? job.release),
   });
+  if (!job.isYoung) world.system.nextUptimeMs = randomUptimes(job.seed);
   const playing = play(world, job.plan, job);
   const history = await world.system.scheduler.run(playing, RUN_MS_MAX)
     .catch((cause) => {

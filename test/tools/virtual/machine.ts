@@ -42,6 +42,25 @@ export type Program = (
   call: ProgramCall,
 ) => ProgramResult | Promise<ProgramResult>;
 
+/** The uptimes at which a count of milliseconds no longer fits into 32 bits: 25 and 50 days. */
+const OVERFLOWS_MS = [2 ** 31, 2 ** 32];
+/** An old process reaches its overflow within this time. */
+const OVERFLOW_WITHIN_MS = 90_000;
+
+/**
+ * Returns a source for `nextUptimeMs`. A third of the processes are new, and the others are about
+ * to reach an overflow. It has its own random numbers, so those of the system stay the same.
+ */
+export function randomUptimes(seed: number): () => number {
+  const random = new Random(seed);
+  return () => {
+    const index = Math.floor(random.fraction() * (OVERFLOWS_MS.length + 1));
+    const overflowMs = OVERFLOWS_MS[index];
+    if (overflowMs === undefined) return 0;
+    return overflowMs - Math.ceil(random.fraction() * OVERFLOW_WITHIN_MS);
+  };
+}
+
 /** Machines on one network, with one clock. */
 export class VirtualSystem {
   readonly scheduler: Scheduler = new Scheduler();
@@ -49,6 +68,8 @@ export class VirtualSystem {
   readonly network: VirtualNetwork;
   /** Sockets for the test itself, which no cut affects. */
   readonly observer: ReturnType<typeof socketsOf>;
+  /** Returns the value with which the monotonic clock of a new process begins. */
+  nextUptimeMs: () => number = () => 0;
   #pid = 100;
 
   constructor(seed: number) {

@@ -77,7 +77,7 @@ export function globalsOf(
 
 function clocksOf(machine: VirtualMachine, process: VirtualProcess) {
   const { scheduler } = process;
-  const startMs = scheduler.nowMs;
+  const startMs = scheduler.nowMs - machine.system.nextUptimeMs();
   const timerOf =
     (isRepeated: boolean) =>
     (call: (...args: unknown[]) => void, ms = 0, ...args: unknown[]) => {

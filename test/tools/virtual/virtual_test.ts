@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
 import { VirtualDisk } from "./disk.ts";
-import { VirtualMachine, VirtualSystem } from "./machine.ts";
+import { randomUptimes, VirtualMachine, VirtualSystem } from "./machine.ts";
+import { globalsOf } from "./runtime.ts";
 import { Scheduler } from "./scheduler.ts";
 
 const MINUTE_MS = 60_000;
@@ -37,6 +38,22 @@ Deno.test("a suspended process stands still, and a killed one never runs again",
   await scheduler.run(scheduler.pause(100), MINUTE_MS);
   assert.deepEqual(log, [50]);
   assert.deepEqual(killed.status, { code: 143, signal: "SIGTERM" });
+});
+
+Deno.test("with random uptimes, the clocks of processes begin at 0, or cross 2^31 or 2^32 ms", async () => {
+  const system = new VirtualSystem(1);
+  system.nextUptimeMs = randomUptimes(1);
+  const machine = new VirtualMachine(system, "a", "10.0.0.1");
+  const clocks = Array.from({ length: 20 }, () => {
+    const invocation = { args: [], env: {} };
+    const globals = globalsOf(machine, machine.newProcess(), invocation);
+    return globals.performance as Performance;
+  });
+  const bits = () =>
+    new Set(clocks.map((clock) => Math.floor(clock.now()).toString(2).length));
+  assert.deepEqual(bits(), new Set([1, 31, 32]));
+  await system.scheduler.run(system.scheduler.pause(90_000), 2 * MINUTE_MS);
+  assert.deepEqual(bits(), new Set([17, 32, 33]));
 });
 
 Deno.test("TCP delivers after a cut has healed, and ends with its process", async () => {
