@@ -277,6 +277,17 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "parts/pushed_files/limits.ts PUSHED_FILES_MAX",
     "parts/pushed_files/limits.ts PUSHED_BYTES_MAX",
   ],
+  "In the snapshot:": [
+    "serf/snapshot/file.ts MEMBERS_MAX",
+    "serf/snapshot/file.ts FAILED_MEMBERS_MAX",
+    "serf/snapshot/file.ts LEFT_MEMBERS_MAX",
+  ],
+  "Servers in": ["views/member_states.ts FORGOTTEN_MAX"],
+  "Refused contents": ["parts/plugins/refusals.ts REFUSALS_MAX"],
+  "Unfinished uploads": [
+    "parts/pushed_files/uploads.ts UNFINISHED_MAX",
+    "parts/pushed_files/limits.ts FETCHES_MAX",
+  ],
   "Tokens in the file": ["access/access_file.ts TOKENS_MAX"],
   "Plug-ins of an agent; checks": [
     "parts/plugins/entry.ts ENTRIES_MAX",
