@@ -58,6 +58,10 @@ export type MemberCommand =
   }
   /** That share of them fails, as fast as gossip could tell it. */
   | { readonly do: "fail"; readonly share: number }
+  /** The oldest are replaced by members with new names and addresses. Half leave, and half fail. */
+  | { readonly do: "replace"; readonly count: number }
+  /** These say again that they are alive or, if they were replaced, are declared dead again. */
+  | { readonly do: "correct"; readonly names: readonly string[] }
   /** All that have failed are back. */
   | { readonly do: "return" }
   /** One sends events, so many a second. */
@@ -79,6 +83,8 @@ export const CONFIG: CodecConfig = {
   nextNonce: () => new Uint8Array(12),
 };
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5);
+/** Higher than the incarnation that any member reaches. */
+const INCARNATION_OF_GONE = 10_000;
 const PACKET_BYTES = 1_400;
 /** Time between packets, ms. Gossip brings each member about fifteen a second. */
 const PACKET_INTERVAL_MS = 5;
@@ -96,7 +102,11 @@ export class FakeMembers implements Disposable {
    * busy machine must slow down both sides alike.
    */
   waitsForAgent = false;
+  /** Further agents that get all gossip. */
+  otherAgents: readonly Deno.NetAddr[] = [];
   readonly #states: NodeState[];
+  /** Returns the state of a new member. Numbers count all members that there ever were. */
+  readonly #newMember: (number: number) => NodeState;
   readonly #codec = new PacketCodec(CONFIG);
   readonly #socket: Deno.DatagramConn;
   readonly #listener: Deno.Listener;
@@ -107,6 +117,7 @@ export class FakeMembers implements Disposable {
   readonly #roles: number;
   #onAck = () => {};
   #changes = 0;
+  #replaced = 0;
   #ltime = 1n;
 
   /**
@@ -123,18 +134,19 @@ export class FakeMembers implements Disposable {
     const shared = at.hostname === undefined ? undefined : parseIp(hostname);
     this.#roles = roles;
     this.#agent = agent;
-    this.#states = Array.from({ length: count }, (_, i) => ({
+    this.#newMember = (i) => ({
       node: {
         name: `member-${i}.example.internal`,
         addr: shared ??
           Uint8Array.of(127, 1 + (i >> 16), (i >> 8) & 255, i & 255),
         port,
-        meta: metaOf(i, roles, 0),
+        meta: metaOf(i % count, roles, 0),
         vsn: VERSIONS,
       },
       incarnation: 1,
       state: "alive",
-    }));
+    });
+    this.#states = Array.from({ length: count }, (_, i) => this.#newMember(i));
     this.#socket = Deno.listenDatagram({ transport: "udp", hostname, port });
     this.#listener = Deno.listen({ hostname, port });
     this.#answerPackets();
@@ -146,10 +158,13 @@ export class FakeMembers implements Disposable {
     this.#listener.close();
   }
 
+  get names(): string[] {
+    return this.#states.map(({ node }) => node.name);
+  }
+
   /** Sends a message of the Serf layer to the agent. */
   async send(message: SerfMessage): Promise<void> {
-    const body = encodeSerfMessage(message);
-    await this.#gossip([encodeMessage({ kind: "user", body })]);
+    await this.#gossip([encodeUserMessage(message)]);
   }
 
   async obey(order: MemberCommand): Promise<void> {
@@ -165,6 +180,12 @@ export class FakeMembers implements Disposable {
         );
       case "fail":
         return await this.#fail(Math.round(order.share * this.#states.length));
+      case "replace":
+        return await this.#replace(order.count);
+      case "correct":
+        return await this.#gossip(
+          order.names.map((name) => this.#truthAbout(name)),
+        );
       case "return":
         return await this.#return();
       case "event":
@@ -231,6 +252,41 @@ export class FakeMembers implements Disposable {
     return encodeMessage({ kind: "dead", incarnation, node: node.name, from });
   }
 
+  async #replace(count: number): Promise<void> {
+    const messages: Uint8Array[] = [];
+    for (let done = 0; done < count; done++) {
+      const i = this.#replaced % this.#states.length;
+      const next = this.#newMember(this.#states.length + this.#replaced++);
+      const ltime = ++this.#ltime;
+      messages.push(
+        encodeMessage({ ...next, kind: "alive" }),
+        encodeUserMessage({ kind: "join", ltime, node: next.node.name }),
+        ...(this.#random.fraction() < 0.5 ? this.#leave(i) : [this.#kill(i)]),
+      );
+      this.#states[i] = next;
+    }
+    await this.#gossip(messages);
+  }
+
+  /** @returns the messages in which the member says that it leaves */
+  #leave(i: number): Uint8Array[] {
+    const { node: { name: node }, incarnation } = this.#states[i] as NodeState;
+    const ltime = ++this.#ltime;
+    return [
+      encodeUserMessage({ kind: "leave", ltime, node, prune: false }),
+      encodeMessage({ kind: "dead", incarnation, node, from: node }),
+    ];
+  }
+
+  #truthAbout(name: string): Uint8Array {
+    const i = this.names.indexOf(name);
+    const state = this.#states[i];
+    if (state !== undefined) return this.#revive(i, state.node.meta);
+    const [from = ""] = this.names;
+    const incarnation = INCARNATION_OF_GONE;
+    return encodeMessage({ kind: "dead", incarnation, node: name, from });
+  }
+
   async #return(): Promise<void> {
     const messages: Uint8Array[] = [];
     for (const [i, { node, state }] of this.#states.entries()) {
@@ -270,7 +326,9 @@ export class FakeMembers implements Disposable {
         packet.length === COMPOUND_PARTS_MAX;
       if (isFull && packet.length > 0) {
         const sealed = this.#codec.seal(encodeCompound(packet), { crc: false });
-        await this.#socket.send(sealed, { ...this.#agent, transport: "udp" });
+        for (const agent of [this.#agent, ...this.otherAgents]) {
+          await this.#socket.send(sealed, { ...agent, transport: "udp" });
+        }
         packet = [];
         length = 0;
       }
@@ -314,8 +372,7 @@ export class FakeMembers implements Disposable {
     const bytes = Number(new TextDecoder().decode(query.payload));
     const packetOf = (from: string, flags: number, payload: Uint8Array) => {
       const reply = { ltime, id, from, flags, payload };
-      const body = encodeSerfMessage({ kind: "queryResponse", ...reply });
-      const message = encodeMessage({ kind: "user", body });
+      const message = encodeUserMessage({ kind: "queryResponse", ...reply });
       return this.#codec.seal(message, { crc: false });
     };
     const spreadMs = windowMs(replyPackets(query, this.#states.length), bytes);
@@ -374,6 +431,10 @@ export class FakeMembers implements Disposable {
       return;
     }
   }
+}
+
+function encodeUserMessage(message: SerfMessage): Uint8Array {
+  return encodeMessage({ kind: "user", body: encodeSerfMessage(message) });
 }
 
 function stepOf({ afterMs }: { readonly afterMs: number }): number {
