@@ -61,7 +61,7 @@ const WRONG: Readonly<Record<string, readonly string[]>> = {
   "faults:compare": ["--far --seconds ten"],
   "faults:troubles": ["nonsense"],
   "floods": ["--only nonsense", "--rounds 0"],
-  "soak": ["--minute=1"],
+  "soak": ["--minute=1", "--age --only=nonsense", "--age --scale=0"],
   "stutter": ["--seconds 0", "--program nonsense"],
   "operation": ["--seeds 0", "--virtual --traffic"],
   "mutations": ["nonsense", "lib --count 0"],

@@ -1,5 +1,6 @@
 # The suite plays the same seeds on each push. This workflow searches with new seeds each week,
-# and looks for newer and for vulnerable libraries. The log of a failed search has the seed.
+# tests agents of great age, and looks for newer and for vulnerable libraries. The log of a failed
+# search has the seed.
 name: weekly
 
 on:
@@ -52,6 +53,19 @@ jobs:
         with:
           deno-version: 2.9.6
       - run: ${{ matrix.run }}
+
+  age:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+        with:
+          deno-version: 2.9.6
+      - run: sudo sh test/install_packages.sh iproute2 nftables nginx-light nagios4-core nutcracker
+      # Its namespaces have no route to a registry, so the libraries are fetched first.
+      - run: sudo env "PATH=$PATH" deno install --entrypoint main.ts
+      - run: sudo env "PATH=$PATH" deno task soak --age
 
   libraries:
     runs-on: ubuntu-24.04

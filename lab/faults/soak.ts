@@ -20,6 +20,8 @@
  * It exits with 1 if the rise exceeds the bound, if an agent ends by itself, if
  * not all agents are alive for all others at the end, or if a feature does not
  * work then.
+ *
+ * With `--age`, it counts operations instead of minutes (`age/main.ts`).
  */
 
 import { parseArgs } from "node:util";
@@ -34,7 +36,22 @@ import { comesTrue, pause } from "../../test/tools/until.ts";
 import { childrenOf, markOf } from "./children.ts";
 import { Features } from "./soak_features.ts";
 import { FailingWorkload } from "./failing_workload.ts";
-import { positiveNumber, readArguments, wholeNumber } from "../arguments.ts";
+import { testAge } from "./age/main.ts";
+import { OPERATIONS } from "./age/operations.ts";
+import {
+  filterByName,
+  positiveNumber,
+  readArguments,
+  wholeNumber,
+} from "../arguments.ts";
+
+const USAGE = `Usage: deno task soak [--agents=20] [--minutes=120]
+       deno task soak --age [--only=WORD] [--scale=1]
+
+  --age        repeat each operation N and 2N times, and compare the agent's costs.
+               It needs Linux, root, ip, nft, nginx, Nagios and twemproxy
+  --only WORD  only the operations with this word in their names
+  --scale X    the factor for N; below 1, tables have not reached their limits yet`;
 
 const EVENT_EVERY_MS = 500;
 const QUERY_EVERY_MS = 1_000;
@@ -382,21 +399,8 @@ function printRow({ minutes, values }: Sample): void {
   );
 }
 
-if (import.meta.main) {
-  const usage = "Usage: deno task soak [--agents=20] [--minutes=120]";
-  const { agents, minutes } = readArguments(usage, (args) => {
-    const { values } = parseArgs({
-      args,
-      options: {
-        agents: { type: "string", default: "20" },
-        minutes: { type: "string", default: "120" },
-      },
-    });
-    return {
-      agents: wholeNumber("--agents", values.agents),
-      minutes: positiveNumber("--minutes", values.minutes),
-    };
-  });
+/** @returns what has grown or does not work */
+async function testTime(agents: number, minutes: number): Promise<string[]> {
   await using troubles = new FailingWorkload();
   await using cluster = new Cluster();
   await using soak = new Soak(cluster);
@@ -404,7 +408,42 @@ if (import.meta.main) {
   await soak.start(agents, troubles);
   console.log(`\n${tableText([CURVE]).trimEnd()}`);
   await soak.run(minutes);
-  const wrong = [...soak.trends(), ...await soak.faults()];
+  return [...soak.trends(), ...await soak.faults()];
+}
+
+/**
+ * Returns the test that the arguments ask for.
+ *
+ * @throws {Error} when an option makes no sense
+ */
+function readTest(args: string[]): () => Promise<string[]> {
+  if (args.includes("--age")) {
+    const { values } = parseArgs({
+      args,
+      options: {
+        age: { type: "boolean" },
+        only: { type: "string", default: "" },
+        scale: { type: "string", default: "1" },
+      },
+    });
+    const operations = filterByName(OPERATIONS, values.only);
+    const scale = positiveNumber("--scale", values.scale);
+    return () => testAge(operations, scale);
+  }
+  const { values } = parseArgs({
+    args,
+    options: {
+      agents: { type: "string", default: "20" },
+      minutes: { type: "string", default: "120" },
+    },
+  });
+  const agents = wholeNumber("--agents", values.agents);
+  const minutes = positiveNumber("--minutes", values.minutes);
+  return () => testTime(agents, minutes);
+}
+
+if (import.meta.main) {
+  const wrong = await readArguments(USAGE, readTest)();
   console.log(
     wrong.length === 0 ? "nothing grows, everything works" : wrong.join("\n"),
   );

@@ -104,6 +104,12 @@ Deno.test("each week, every search gets new seeds, and the libraries are audited
   assert.equal(libraries.steps?.at(-1)?.run, "deno audit");
 });
 
+Deno.test("each week, the test of age runs with its full counts", () => {
+  const { jobs: { age = {} } } = workflowOf("weekly.yml");
+  assert.deepEqual(tasksOf(age), ["soak"]);
+  assert.match(age.steps?.at(-1)?.run ?? "", /soak --age$/);
+});
+
 Deno.test("a release publishes the files that have passed, and signs them", () => {
   const { on, jobs: { ci, publish = {} } } = workflowOf("release.yml");
   assert.deepEqual(on["push"]?.tags, ["v*"]);
