@@ -56,7 +56,7 @@ export const OPERATIONS: readonly Operation[] = [
     await (await senderOf(site, i).query(`query-${i}`, options)).collect();
   }),
   {
-    ...repeated("pushes of a small file", 600, async (site, i) => {
+    ...repeated("pushes of a small file", 1_200, async (site, i) => {
       const content = String(i).padStart(SMALL_FILE_BYTES);
       await senderOf(site, i).pushConfig("app", content);
     }),
