@@ -9,9 +9,14 @@ import { backoffMs } from "./schedule.ts";
 
 /** Returns a sentence without a full stop. */
 export function nextStepText(
-  { error, retryAtMs }: CycleOutcome,
+  { error, retryAtMs, reloadAtMs }: CycleOutcome,
   { mode, applyEveryMs = 0 }: Plugin,
 ): string {
+  const backoff = formatDuration(Math.max(backoffMs(Infinity), applyEveryMs));
+  // The result of that reload may change the time of the next attempt.
+  if (retryAtMs !== undefined && reloadAtMs !== undefined) {
+    return `The old file is reloaded again within ${backoff}; 'serf reload' on this member tries the new one at once`;
+  }
   if (retryAtMs === Infinity) {
     const change = mode === "pushedFile" ? "another push" : "the next change";
     return `It is tried again only after 'serf reload' on this member, or ${change}`;
@@ -22,8 +27,7 @@ export function nextStepText(
     }, or at once after 'serf reload' on this member`;
   }
   if (error instanceof PluginError && error.next) return error.next;
-  const waitMs = Math.max(backoffMs(Infinity), applyEveryMs);
-  return `It is tried again within ${formatDuration(waitMs)}`;
+  return `It is tried again within ${backoff}`;
 }
 
 /** @param atMs on the monotonic clock */

@@ -192,6 +192,56 @@ testVirtual(
 );
 
 testVirtual(
+  "a staged push that fails does not cancel the retry of the current file",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    site.fails = (command) => command === "verify";
+    await site.push("new");
+    site.fails = (command, content) =>
+      command === "verify" && content === "bad";
+    site.member.disk.writeText("/bad", "bad");
+    await site.member.serf("config", "push", "-canary=a", "app", "/bad");
+    assert.equal(
+      await site.reloadsWithin(2 * MINUTE_MS),
+      "new old bad old new",
+    );
+  },
+);
+
+testVirtual(
+  "while the old file's reload is repeated, the status promises nothing else",
+  async (cluster) => {
+    const site = await Site.start(
+      cluster,
+      { ...PUSHED, check: undefined },
+      "old",
+    );
+    site.fails = () => true;
+    assert.match(
+      await site.push("new"),
+      /The old file is reloaded again within 30s/,
+    );
+    await cluster.pause(5 * MINUTE_MS);
+    assert.match(
+      await site.output("plugin", "status"),
+      /tried again only after 'serf reload'/,
+    );
+  },
+);
+
+testVirtual(
+  "a reload command that is changed back runs again",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    cluster.install("wrong", () => 1);
+    await site.member.reload({ plugins: [{ ...PUSHED, reload: ["wrong"] }] });
+    await cluster.pause(10_000);
+    await site.member.restart({ plugins: [PUSHED] });
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "old");
+  },
+);
+
+testVirtual(
   "a list is retried ever more rarely, until it is in use",
   async (cluster) => {
     const site = await Site.start(cluster, LIST, "old");
@@ -257,8 +307,11 @@ for (const plugin of [PUSHED, LIST]) {
         await site.output("plugin", "status"),
         /only after 'serf reload'/,
       );
+      // From its first attempt on, the usual rule applies.
+      let failures = 1;
+      site.fails = () => failures-- > 0;
       await site.member.serf("reload");
-      assert.equal(await site.reloadsWithin(2_000), "new");
+      assert.equal(await site.reloadsWithin(12_000), "new old new");
     },
   );
 
