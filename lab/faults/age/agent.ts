@@ -26,6 +26,8 @@ const IN_EMPTY_NETWORK = [
 const SEED = "127.0.0.1:7010";
 /** The time of a restart is the lowest of so many, because other work only adds to it. */
 const RESTARTS = 3;
+/** On a fast machine, members come and go faster than gossip, so the queues may be full. */
+const DRAIN_MS_MAX = 600_000;
 /** The directory of all that the agent stores, and those in there. */
 const STATE = "state";
 const EVENT_LOG = "events";
@@ -96,7 +98,7 @@ export class AgingAgent implements AsyncDisposable {
       const depths = ["intent_queue", "event_queue", "query_queue"]
         .map((name) => serf?.get(name));
       return depths.every((depth) => depth === "0") || depths;
-    }, { everyMs: 50 });
+    }, { everyMs: 50, withinMs: DRAIN_MS_MAX });
   }
 
   /** The size of its heap without garbage. */
