@@ -22,6 +22,8 @@ const RESUME_AFTER_MS = 10_000;
 
 /** Matches the id that a rollout, a staged push and their resumes print. */
 const ROLLOUT_ID = /(?<=^Rollout )\w+/m;
+/** Matches the payload in the first line of a resume. */
+const RESUMED_PAYLOAD = /(?<=^Rollout .*\(payload ")\w+/m;
 
 type DeployKind = "rollout" | "push";
 /** What is known of a command before it runs. */
@@ -135,9 +137,12 @@ export class Operator {
       SERVERS.map((name) => [name as Name, this.#valuesAt(name, kind)]),
     );
     const id = ROLLOUT_ID.exec(run.output)?.[0];
+    // A rollout that has lost the race with its own resume never prints its id.
+    const payload = RESUMED_PAYLOAD.exec(run.output)?.[0];
     const findFirst = () =>
       this.commands.find(({ output, value }) =>
-        value !== "" && id !== undefined && ROLLOUT_ID.exec(output)?.[0] === id
+        value !== "" && id !== undefined &&
+        (ROLLOUT_ID.exec(output)?.[0] === id || value === payload)
       );
     // The first command may still be suspended, and we see its output only at its end.
     await comesTrue(

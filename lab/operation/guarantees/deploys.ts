@@ -254,7 +254,9 @@ export function checkFinalFiles(history: History, findings: Findings): void {
       );
     const newer = successes.findLast((push) =>
       push.value !== config && !isOvertaken(push) &&
-      (!pushed || isReplacedBy([pushed, ...resumes], push))
+      (!pushed ||
+        isReplacedBy([pushed, ...resumes], push) &&
+          !doClocksDecide(history, pushed, push))
     );
     if (successes.length > 0) {
       const text = newer !== undefined && `${has}, not "${newer.value}"`;
@@ -277,6 +279,20 @@ export function checkFinalFiles(history: History, findings: Findings): void {
       );
     }
   }
+}
+
+/** "If its agent could not know the one before, as during a partition, their clocks decide." */
+function doClocksDecide(
+  history: History,
+  earlier: Command,
+  later: Command,
+): boolean {
+  return listsAsAbsent(earlier, later.at) &&
+    [earlier, later].some((push) =>
+      troublesOf(history, push.at, ["clock"]).some((clock) =>
+        overlap(clock, push)
+      )
+    );
 }
 
 /**
