@@ -80,6 +80,17 @@ for (const signal of ["SIGINT", "SIGKILL"] as const) {
 }
 
 testVirtual(
+  "a rotation names the member that the cluster forgets meanwhile",
+  async (cluster) => {
+    const { first, command, output } = await waitingRotation(cluster);
+    assert.match(output(), /also ends when the cluster forgets them/);
+    await first.reload({ tombstone_timeout: "30s" });
+    await cluster.until("it ends", () => command.status !== undefined);
+    assert.match(output(), /were not reached.*:\nn2\n/);
+  },
+);
+
+testVirtual(
   "a rotation waits quietly, and ends at its deadline",
   async (cluster) => {
     const { first, command, deadlines } = await waitingRotation(
