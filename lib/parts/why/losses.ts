@@ -18,8 +18,8 @@ export const LOSS_COUNTERS: readonly LossCounter[] = [
   {
     name: "agent.handlers.lost",
     what:
-      "Events that scripts never saw, because too many were waiting for them",
-    cause: "a script is too slow, or hangs",
+      "Events that scripts never saw, because too many were waiting for them or their handler was removed",
+    cause: "a script is too slow or hangs, or a reload has removed it",
   },
   {
     name: "serf.snapshot.failed",
