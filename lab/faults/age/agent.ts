@@ -1,12 +1,12 @@
 /** An agent that grows old: its process, its files, and what they cost. */
 
 import { createHash } from "node:crypto";
-import { readdirSync } from "node:fs";
+import { cpSync, readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { V8_FLAGS } from "../../../build/v8_flags.ts";
 import type { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { STORED_FILES_MAX } from "../../../lib/parts/pushed_files/limits.ts";
-import { tempFolder } from "../../../test/tools/folder.ts";
+import { type Folder, tempFolder } from "../../../test/tools/folder.ts";
 import { connectTo, SerfProcess } from "../../../test/tools/process.ts";
 import { ROOT } from "../../../test/tools/run.ts";
 import { until, untilTrue } from "../../../test/tools/until.ts";
@@ -121,23 +121,35 @@ export class AgingAgent implements AsyncDisposable {
     return stored;
   }
 
+  /** Copies the files that it has now. */
+  copyFiles(): Folder {
+    const copy = tempFolder();
+    this.#forEachFile((path) => {
+      Deno.mkdirSync(dirname(copy.at(path)), { recursive: true });
+      Deno.copyFileSync(this.#folder.at(path), copy.at(path));
+    });
+    return copy;
+  }
+
   /**
-   * The processor time of a start with its files, ms. A twin starts from a copy of them, in a
-   * network of its own, so the agent itself keeps its heap.
+   * The processor time of a start with each set of files, ms. The sets take turns, so that they meet
+   * the same load. A twin starts in a network of its own, so the agent itself keeps its heap.
    */
-  async restartCpuMs(): Promise<number> {
-    const times: number[] = [];
-    while (times.length < RESTARTS) {
-      using copy = tempFolder();
-      this.#forEachFile((path) => {
-        Deno.mkdirSync(dirname(copy.at(path)), { recursive: true });
-        Deno.copyFileSync(this.#folder.at(path), copy.at(path));
-      });
-      await using twin = this.#spawn(copy.path, [], IN_EMPTY_NETWORK);
-      await twin.ready();
-      times.push(1_000 * cpuSecondsOf(twin.pid));
+  async restartCpuMs(sets: readonly Folder[]): Promise<number[]> {
+    const lowest = sets.map(() => Infinity);
+    for (let round = 0; round < RESTARTS; round++) {
+      for (const [i, files] of sets.entries()) {
+        using copy = tempFolder();
+        cpSync(files.path, copy.path, { recursive: true });
+        await using twin = this.#spawn(copy.path, [], IN_EMPTY_NETWORK);
+        await twin.ready();
+        lowest[i] = Math.min(
+          lowest[i] ?? Infinity,
+          1_000 * cpuSecondsOf(twin.pid),
+        );
+      }
     }
-    return Math.min(...times);
+    return lowest;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -31,6 +31,8 @@ const CROWD_PORT = 7_946;
  */
 const HEAP_SAMPLES = 80;
 
+type RunningCosts = Omit<Costs, "restartCpuMs">;
+
 export interface Job {
   /** The name of the operation. */
   readonly operation: string;
@@ -105,15 +107,32 @@ async function age(
 ): Promise<Report> {
   const count = batch * Math.ceil(scale * fullCount / batch);
   const samples = Math.ceil(Math.min(1, scale) * HEAP_SAMPLES);
-  const repeat = async (first: number): Promise<Costs> => {
+  const repeat = async (first: number): Promise<RunningCosts> => {
     for (let i = first; i < first + count; i += batch) await perform(site, i);
     return await costsOf(site.agent, samples);
   };
-  return { count, costs: [await repeat(0), await repeat(count)] };
+  const young = await repeat(0);
+  using youngFiles = site.agent.copyFiles();
+  const old = await repeat(count);
+  using oldFiles = site.agent.copyFiles();
+  const [youngMs = NaN, oldMs = NaN] = await site.agent.restartCpuMs([
+    youngFiles,
+    oldFiles,
+  ]);
+  return {
+    count,
+    costs: [{ ...young, restartCpuMs: youngMs }, {
+      ...old,
+      restartCpuMs: oldMs,
+    }],
+  };
 }
 
 /** Lets the agent finish its work, and measures it. */
-async function costsOf(agent: AgingAgent, samples: number): Promise<Costs> {
+async function costsOf(
+  agent: AgingAgent,
+  samples: number,
+): Promise<RunningCosts> {
   await agent.sendsAll();
   await meetsPeer(agent);
   // An agent whose plug-ins have stopped working would not grow either.
@@ -127,8 +146,7 @@ async function costsOf(agent: AgingAgent, samples: number): Promise<Costs> {
     await pause(1_000);
     heapBytes = Math.min(heapBytes, await agent.heapBytes());
   }
-  const stored = agent.stored();
-  return { heapBytes, ...stored, restartCpuMs: await agent.restartCpuMs() };
+  return { heapBytes, ...agent.stored() };
 }
 
 if (import.meta.main) await serveJob(perform);
