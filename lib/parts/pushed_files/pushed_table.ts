@@ -68,7 +68,7 @@ export class PushedTable {
 
   /**
    * Whether a file belongs to a version in the table, and must be kept. Files of earlier versions
-   * count, the latest first, while the total stays within `PUSHED_BYTES_MAX`.
+   * count, the latest first, if they still fit into `PUSHED_BYTES_MAX`.
    */
   hasFile(sha256: string): boolean {
     const newest = [...this.#versions.values()];
@@ -76,8 +76,8 @@ export class PushedTable {
       .sort((a, b) => b.pushedMs - a.pushedMs);
     let bytes = 0;
     for (const each of [...newest, ...earlier]) {
+      if (bytes + each.size > PUSHED_BYTES_MAX) continue;
       bytes += each.size;
-      if (bytes > PUSHED_BYTES_MAX) return false;
       if (each.sha256 === sha256) return true;
     }
     return false;

@@ -157,6 +157,17 @@ Deno.test("the table remembers five contents, and keeps the files that fit", () 
   assert.deepEqual([1, 2, 3, 4, 5, 6].filter(isKept), [4, 5, 6]);
 });
 
+Deno.test("a large version that does not fit costs a small config none of its versions", () => {
+  const table = new PushedTable();
+  const digestAt = (pushedMs: number) => `${pushedMs}`.repeat(64);
+  for (const ms of [1, 2, 3, 4, 5, 6]) {
+    const [name, size] = ms <= 2 ? ["small", 12] : ["large", 15_000_000];
+    table.put(version(name, ms, { sha256: digestAt(ms), size }));
+  }
+  const isKept = (ms: number) => table.hasFile(digestAt(ms));
+  assert.deepEqual([1, 2, 3, 4, 5, 6].filter(isKept), [1, 2, 4, 5, 6]);
+});
+
 Deno.test("decodePushedTable() leaves out what is not valid", () => {
   const good = version("app", 1);
   const [entry] = JSON.parse(encodePushedTable([good]));
