@@ -3,7 +3,7 @@
  * has done before, what the page tells in prose, and why a command cannot run here.
  *
  * A command without a note runs as it is, and must succeed. So a new one in a page needs
- * a note only if it cannot. The notes are in `guides.ts` and `reference.ts`.
+ * a note only if it cannot. The notes are in the files beside this one, by subject.
  */
 
 import type { ProgramName } from "../../tools/programs.ts";
@@ -53,3 +53,13 @@ export interface Note {
   /** It runs in a terminal of its own, and says this. */
   readonly stays?: RegExp;
 }
+
+/** What `docs/reference/install.md` does. */
+export const INSTALLED = `
+  useradd --system --home-dir /var/lib/serf --shell /usr/sbin/nologin serf
+  install -d -o serf -g serf -m 711 /var/lib/serf
+  install -D -m 644 serf/packaging/config/service.json /etc/serf/00-service.json`;
+
+// Reasons to skip a command.
+export const SIMULATED = "test/cmd/operations_test.ts makes these faults";
+export const SYSTEMD = "needs systemd as process 1";

@@ -17,11 +17,20 @@ import { lacksSingleFile } from "../../tools/single_file.ts";
 import { comesTrue } from "../../tools/until.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import type { Note, Page } from "./notes.ts";
+import { COMMANDS } from "./commands.ts";
 import { GUIDES, SET_UP } from "./guides.ts";
+import { INTRODUCTION } from "./introduction.ts";
 import { REFERENCE } from "./reference.ts";
+import { SERVICES } from "./services.ts";
 import { lacksSandbox, Sandbox } from "./sandbox.ts";
 
-const PAGES = { ...GUIDES, ...REFERENCE };
+const PAGES = {
+  ...INTRODUCTION,
+  ...GUIDES,
+  ...COMMANDS,
+  ...SERVICES,
+  ...REFERENCE,
+};
 /** With SERF_PAGE=docs/start.md, only that page. */
 const PATHS = Deno.env.get("SERF_PAGE")?.split(",") ?? [
   "README.md",

@@ -1,0 +1,44 @@
+/** The notes for the reference pages about commands, handlers and settings; see `notes.ts`. */
+
+import type { Page } from "./notes.ts";
+
+export const COMMANDS: Readonly<Record<string, Page>> = {
+  "docs/reference/diagnosis.md": {
+    notes: {
+      "serf timeline": {
+        // An agent logs joins together that it sees within three seconds.
+        first: `
+          until_told() { until serf timeline | grep "$1"; do sleep 0.1; done; }
+          machine n1 1 -event-log=/tmp/events
+          until_told 'n1 joined'
+          machine n2 2 -join=10.0.0.1
+          until_told 'n2 joined'
+          serf event deploy v42
+          until_told 'deploy v42'
+          pkill -9 -f node=n2`,
+      },
+    },
+  },
+  "docs/reference/queries.md": {
+    needs: ["jq"],
+    before: `
+      install -m 755 /dev/stdin /usr/local/bin/systemctl << 'END'
+#!/bin/sh
+[ "$SERF_SELF_NAME" != web2 ] || { echo Unit web.service not found >&2; exit 5; }
+END
+      mkdir -p /etc/serf /opt/app
+      echo 1.4 > /opt/app/VERSION`,
+    notes: {
+      '{\n  "event_handlers"': { file: "/etc/serf/handlers.json" },
+      "serf query -results disk": {
+        // The members share one disk, so web1 reads its version from a file of its own.
+        first: `
+          echo 1.5 > /opt/app/NEWER
+          sed s/VERSION/NEWER/ /etc/serf/handlers.json > web1.json
+          machine web1 1 -config-file=web1.json -tag role=web
+          machine web2 2 -config-dir=/etc/serf -tag role=web -join=10.0.0.1
+          machine db1 3 -config-dir=/etc/serf -tag role=db -join=10.0.0.1`,
+      },
+    },
+  },
+};

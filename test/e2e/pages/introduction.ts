@@ -1,0 +1,33 @@
+/** The notes for the README and the other pages that a new user reads; see `notes.ts`. */
+
+import { type Page, SIMULATED } from "./notes.ts";
+import { DENO } from "./sandbox.ts";
+
+export const INTRODUCTION: Readonly<Record<string, Page>> = {
+  "README.md": {
+    // This npx is in the place of the one that would download Deno.
+    before: `cd serf
+      ln -s ${DENO} /usr/local/bin/deno
+      install -m 755 /dev/stdin /usr/local/bin/npx << 'END'
+#!/bin/sh
+shift 2
+exec deno "$@"
+END`,
+    notes: {
+      "npx -y deno@2.9.6 task demo": { stays: /n5 sees n1, n2, n3, n4, n5/ },
+      "npx -y deno@2.9.6 task test": { skipped: "this is one of the tests" },
+      "deno task compile --all": {
+        skipped: "downloads a Deno for each system",
+      },
+      "deno task compile": { first: "rm -rf dist" },
+      // The last terminal that was opened is that of web2.
+      "dist/serf why web2": { first: "kill -9 -- -$!" },
+    },
+  },
+  "docs/troubleshooting.md": {
+    notes: {
+      "serf why": { skipped: SIMULATED },
+      "serf doctor": { skipped: SIMULATED },
+    },
+  },
+};

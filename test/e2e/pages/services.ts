@@ -1,0 +1,151 @@
+/** The notes for the reference pages about rollouts, traffic and plug-ins; see `notes.ts`. */
+
+import {
+  CONTINUES,
+  eventually,
+  on,
+  RESTART_AGENT,
+  statusSays,
+} from "./guides.ts";
+import { INSTALLED, type Page, SYSTEMD } from "./notes.ts";
+
+/** The effect of each recipe for a kind of plug-in, on the machine that has it. */
+const RECIPES_WORK = `! serf plugin status | grep any-content` +
+  on("lb", eventually("getent hosts web2 | grep ^10.0.0.3")) +
+  on(
+    "lb",
+    eventually(
+      `promtool query instant http://127.0.0.1:9090 'count(up{job="serf"})' | grep '=> 3 '`,
+    ),
+  ) +
+  on(
+    "web1",
+    eventually("dig +short @127.0.0.1 web2.serf.example | grep -x 10.0.0.3"),
+  ) +
+  on(
+    "web2",
+    eventually("dig +short @127.0.0.1 web1.serf.example | grep -x 10.0.0.2"),
+  ) +
+  ` && ${
+    eventually(
+      "! serf plugin status | grep -E '^(hosts|dnsmasq|zone|prometheus): NOT'",
+    )
+  }`;
+
+export const SERVICES: Readonly<Record<string, Page>> = {
+  "docs/reference/checks.md": {
+    needs: ["curl"],
+    before: `
+      echo '{"checks": [{"name": "jobs", "ttl": "30s"}]}' > jobs.json
+      machine web1 1 -config-file=jobs.json -http-addr=127.0.0.1:7380`,
+  },
+  "docs/reference/pushed-files.md": {
+    notes: {
+      "serf config rollback nginx": {
+        first: `
+          for n in 1 2 3 4; do
+            echo $n | serf config push nginx -
+          done`,
+      },
+    },
+  },
+  "docs/reference/plugins.md": {
+    before: "machine web1 1 -tag role=web -tag port=8080",
+  },
+  "docs/reference/plugin-kinds.md": {
+    ...CONTINUES,
+    continuesGuide: "docs/guides/twemproxy.md",
+    needs: ["dig", "dnsmasq.service", "named", "prometheus", "promtool"],
+    before: "true" + on("lb", "sed -i /web/d /etc/hosts") +
+      on("web2", "systemctl start named"),
+    notes: {
+      "systemctl enable --now serf-root": {
+        on: "lb",
+        first: `serf plugin install hosts &&
+          ${statusSays("root-commands: test -s /etc/.hosts.serf.new")} &&
+          rm /etc/serf/plugin-hosts.json && serf reload`,
+      },
+      "serf plugin install dnsmasq": { on: "web1" },
+      "usermod -aG bind": {
+        on: "web2",
+        first: `serf plugin install zone -set=zone=serf.example &&
+          ${
+          statusSays("usermod -aG bind serf")
+        } && rm /etc/serf/plugin-zone.json`,
+      },
+      "serf plugin install prometheus": { on: "lb" },
+      "scrape_configs:": { file: "jobs.yml" },
+    },
+    after: [
+      "true" + on(
+        "lb",
+        `{ echo 'global: { scrape_interval: 1s }'; cat jobs.yml; } > /etc/prometheus/prometheus.yml &&
+         systemctl restart prometheus`,
+      ),
+      RECIPES_WORK,
+      RESTART_AGENT,
+      RECIPES_WORK,
+    ],
+  },
+  "docs/reference/root-commands.md": {
+    before: "cd serf",
+    notes: { "systemctl": { skipped: SYSTEMD } },
+  },
+  "docs/reference/rollouts.md": {
+    before: `
+      install -m 755 /dev/stdin /usr/local/bin/install-release << 'END'
+#!/bin/sh
+[ "$SERF_SELF_NAME" != web3 ] || { echo no space left; exit 1; }
+echo "$1 runs"
+END
+      mkdir /etc/serf
+      echo '{ "tags": { "role": "web" }, "event_handlers":
+        ["query:deploy=read release; install-release $release"] }' > /etc/serf/web.json`,
+    notes: {
+      "serf rollout -resume -retry": {
+        // The cause is repaired.
+        first: "sed -i '/no space left/d' /usr/local/bin/install-release",
+      },
+      // Without the pauses of ten seconds.
+      "serf rollout deploy v41": { fill: { v41: "v41 -settle 0s" } },
+      "serf rollout -abort": {
+        skipped: "test/cmd/rollout_real_test.ts has a handler that hangs",
+      },
+      "serf rollout -resume deploy": {
+        skipped:
+          "test/parts/rollout/client/coordinator_test.ts kills the command in the middle",
+      },
+      "serf rollout deploy v42": {
+        first: `
+          machine web1 1 -config-dir=/etc/serf
+          for n in 2 3 4; do
+            machine web$n $n -config-dir=/etc/serf -join=10.0.0.1
+          done`,
+      },
+    },
+  },
+  "docs/reference/templates.md": {
+    needs: ["jq"],
+    before: `${INSTALLED}
+      ln -s /bin/true /usr/local/bin/systemctl
+      ln -s /bin/true /usr/local/bin/poolctl
+      machine web1 1 -config-dir=/etc/serf -tag role=web -tag port=8080
+      machine web2 2 -tag role=web -tag port=8080 -tag weight=3 -join=10.0.0.1`,
+    notes: {
+      "# Written by serf. Changes are lost.\n{%-": { file: "pool.liquid" },
+    },
+  },
+  "docs/reference/drains.md": {
+    before: `
+      echo '{"allow_drain": true}' > drain.json
+      machine web1 1
+      machine web2 2 -join=10.0.0.1 -config-file=drain.json`,
+    // This machine's files are an overlay, on which only the second snapshot is mounted alone.
+    after: `
+      touch mounted /tmp/mounted && mount --bind /tmp/mounted mounted
+      machine web3 3 -snapshot=plain
+      machine web4 4 -snapshot=mounted
+      ! serf drain -rpc-addr=10.0.0.3:7373 2>&1 | grep 'single file' &&
+        serf drain -rpc-addr=10.0.0.4:7373 2>&1 | grep 'single file'`,
+  },
+};
