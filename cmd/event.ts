@@ -42,6 +42,7 @@ export const command: Command = agentCommand({
       configuration; HashiCorp's get its digest instead.`),
   },
   takesArguments: true,
+  takesPayload: true,
   refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {

@@ -74,6 +74,7 @@ export const command: Command = agentCommand({
   },
   checksFormatLate: true,
   takesArguments: true,
+  takesPayload: true,
   refusesLate: [...AGENT_FLAG_NAMES, "where", "node", "tag", "results"],
   refusesAllLate: (values) => values.results,
 

@@ -122,6 +122,7 @@ export const command: Command = agentCommand({
     $ serf rollout -status deploy`,
   flags: FLAGS,
   takesFlagsAnywhere: true,
+  takesPayload: true,
 
   async run(call) {
     const { positionals, terminal, values } = call;

@@ -164,6 +164,19 @@ export function argumentAdvice(
 }
 
 /**
+ * Warns about the payload `-`, for a command whose arguments are a name and a payload. Many
+ * programs read standard input for a dash; HashiCorp's Serf sends the dash.
+ */
+export function payloadAdvice(
+  args: readonly string[],
+  { positionals }: Parsed,
+): string[] {
+  return positionals[1] === "-" && !args.includes("--")
+    ? ['The payload is a dash, not standard input; for that, write "$(cat)"']
+    : [];
+}
+
+/**
  * Returns warnings about suspicious `key=value` flags and trailing carriage
  * returns. As in HashiCorp's Serf, pairs are taken literally, so `a=1,b=2` is a
  * single pair.

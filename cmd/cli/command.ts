@@ -12,6 +12,7 @@ import type { JsonValue } from "../../lib/kit/json_writer.ts";
 import {
   argumentAdvice,
   ignoredAdvice,
+  payloadAdvice,
   suspiciousValueAdvice,
 } from "./advice.ts";
 import {
@@ -132,6 +133,8 @@ export interface AgentCommand<Table extends FlagTable> extends HelpText {
    */
   readonly checksFormatLate?: boolean;
   readonly takesArguments?: boolean;
+  /** Whether the second argument is a payload. */
+  readonly takesPayload?: boolean;
   /**
    * Whether flags may follow the arguments without a warning. HashiCorp's
    * commands do not allow that.
@@ -210,6 +213,7 @@ export function agentCommand<Table extends FlagTable>(
         ...takesArguments || isAnywhere
           ? argumentAdvice(table, args, flags)
           : ignoredAdvice(table, args, flags, definition.advice),
+        ...definition.takesPayload ? payloadAdvice(args, flags) : [],
         ...suspiciousValueAdvice(table, args, flags.given),
       ];
       for (const sentence of advice) terminal.err(`${sentence}.\n`);

@@ -12,6 +12,8 @@ import { FakeTerminal } from "../tools/fake_terminal.ts";
 const IGNORES = "This command takes only flags and ignores argument";
 const OBEYED = "follows an argument. It is applied, but HashiCorp's serf " +
   "reads flags only before the arguments.\n";
+const DASH =
+  'The payload is a dash, not standard input; for that, write "$(cat)".\n';
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [
@@ -104,6 +106,10 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
     `Warning: -prune ${OBEYED}'web1' is alive, so it will come back.\n`,
   ],
   [["event", "deploy", "-x"], ""],
+  [["event", "deploy", "-"], DASH],
+  [["query", "load", "-"], DASH],
+  [["event", "--", "deploy", "-"], ""],
+  [["event", "-"], ""],
   [["event", "--", "deploy", "-coalesce"], ""],
   [
     ["join", "10.0.0.1", "tcp://10.0.0.2:7946"],
