@@ -19,6 +19,7 @@ import {
 } from "../lib/access/access_file.ts";
 import { parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
+import { oneLine } from "../lib/kit/visible.ts";
 import { wallMs } from "../lib/net/clock.ts";
 import { lockPathOfFile } from "../lib/net/disk/file_lock.ts";
 import { runByName } from "./cli/actions.ts";
@@ -67,7 +68,16 @@ export const command: Command = agentCommand({
       words: [1, 1],
       takes: "one name",
       flags: ["tokens-file", "allow", "expires"],
-      run: (call, name) => change(call, create, name),
+      async run(call, name) {
+        const code = await change(call, create, name);
+        // Also in a script: the default file may be one that no agent reads.
+        call.terminal.err(
+          `Added to ${
+            oneLine(call.values["tokens-file"])
+          }. Agents with "tokens_file" set to this path use it after \`serf reload\`.\n`,
+        );
+        return code;
+      },
     },
     list: {
       takes: "no name",
@@ -79,7 +89,11 @@ export const command: Command = agentCommand({
       words: [1, 1],
       takes: "one name",
       flags: ["tokens-file"],
-      run: (call, name) => change(call, revoke, name),
+      async run(call, name) {
+        const code = await change(call, revoke, name);
+        if (call.terminal.isTerminal) call.terminal.err(RELOAD_HINT);
+        return code;
+      },
     },
   }),
 });
@@ -101,7 +115,6 @@ async function change(
       `Warning: another 'serf token' at the same time could undo this: ${lock.failure}\n`,
     );
   }
-  if (call.terminal.isTerminal) call.terminal.err(RELOAD_HINT);
   return code;
 }
 
