@@ -37,7 +37,8 @@ sudo install -m 755 serf /usr/local/bin/
 
 On Windows, copy \`serf.exe\` to a directory of the \`PATH\`.
 [Install](docs/reference/install.md) has the packages for Debian and RPM, the manual pages
-and the completions. [Get started](docs/start.md) leads to three machines.
+and the completions. [The quick start](docs/quick-start.md) connects two machines, and needs
+neither root nor an installation.
 
 `,
 };

@@ -1,5 +1,6 @@
 /** The notes for the README and the other pages that a new user reads; see `notes.ts`. */
 
+import { eventually, on } from "./guides.ts";
 import { type Page, SIMULATED } from "./notes.ts";
 import { DENO } from "./sandbox.ts";
 
@@ -23,6 +24,28 @@ END`,
       // The last terminal that was opened is that of web2.
       "dist/serf why web2": { first: "kill -9 -- -$!" },
     },
+  },
+  "docs/quick-start.md": {
+    machines: ["web1", "web2"],
+    isOrdinaryUser: true,
+    needs: ["jq"],
+    before: "[ $(id -u) != 0 ] && ! command -v serf",
+    notes: {
+      "./serf keygen": { copied: ["keyring.json"] },
+      "scp ": {
+        skipped: "the machines have no SSH; the test copies the files",
+      },
+    },
+    after: [
+      // The last terminal that was opened is that of the agent.
+      "true" + on("web2", "kill -9 -- -$!"),
+      "true" +
+      on(
+        "web1",
+        `${eventually("grep -x 'web2 has failed' members.log")} &&
+        ./disks.sh | grep -E '^web1: [0-9]+ % full$'`,
+      ),
+    ],
   },
   "docs/troubleshooting.md": {
     notes: {

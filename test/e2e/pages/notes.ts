@@ -17,6 +17,11 @@ export interface Page {
    * has our package in the reader's directory. The page says which commands run on which.
    */
   readonly machines?: readonly string[];
+  /**
+   * Whether the reader is an ordinary user of those machines, whose home directory has only the
+   * executable. Otherwise the reader is root.
+   */
+  readonly isOrdinaryUser?: boolean;
   /** Whether those machines are the cluster of `docs/start.md`. */
   readonly continuesStart?: boolean;
   /**

@@ -39,8 +39,8 @@ const PATHS = Deno.env.get("SERF_PAGE")?.split(",") ?? [
 ];
 /** May be repeated until they show what has just happened elsewhere. */
 const ONLY_READS = new RegExp(
-  "^(cat /|dig |getent |grep |journalctl |promtool query |curl( -fs)?( -H \\S+)? '?http|" +
-    "((dist/)?serf|deno task start) (config status|keys -status|members|plugin status|" +
+  "^(cat /|tail |dig |getent |grep |journalctl |promtool query |curl( -fs)?( -H \\S+)? '?http|" +
+    "((dist/|\\./)?serf|deno task start) (config status|keys -status|members|plugin status|" +
     "rollout -status|rtt|seeds|timeline|why)\\b)",
 );
 /** An agent in the foreground, or in the background of the reader's terminal. */
@@ -98,8 +98,14 @@ testAtOnce(
   }),
 );
 
-Deno.test("Get started and each guide run on machines with systemd", () => {
-  for (const path of ["docs/start.md", ...filesBelow("docs/guides")]) {
+Deno.test("the first steps and each guide run on machines with systemd", () => {
+  for (
+    const path of [
+      "docs/quick-start.md",
+      "docs/start.md",
+      ...filesBelow("docs/guides"),
+    ]
+  ) {
     assert.ok(PAGES[path]?.machines, path);
   }
 });
@@ -142,6 +148,9 @@ async function followOnMachines(
   for (const [name, machine] of cluster.machines) {
     // A reboot ends the terminal, and the reader opens another.
     const byBoot = new Map<number, Sandbox>();
+    if (page.isOrdinaryUser) {
+      byBoot.set(machine.pid, terminals.use(await Sandbox.ofUser(machine)));
+    }
     const terminal = () => {
       const { pid } = machine;
       const open = byBoot.get(pid) ?? terminals.use(Sandbox.on(machine));

@@ -28,6 +28,7 @@ import { comesTrue } from "../../tools/until.ts";
 export const DENO = "/opt/deno";
 const CHECKOUT = "/root/serf";
 const SERF = "/usr/local/bin/serf";
+const USER = "reader";
 /** What an agent prints when it runs, and has joined what `-join` names. */
 const RUNS = "Log data will now stream in";
 const DEADLINE_MS = 300_000;
@@ -155,6 +156,7 @@ const SHELL = 'cd; while IFS= read -r line; do eval "$line"; done';
 
 export class Sandbox implements AsyncDisposable {
   readonly #end: () => Promise<void>;
+  readonly #outputs: string;
   readonly #shell: Deno.ChildProcess;
   readonly #input: WritableStreamDefaultWriter<Uint8Array>;
   readonly #output: ReadableStreamDefaultReader<string>;
@@ -187,9 +189,32 @@ export class Sandbox implements AsyncDisposable {
     return new Sandbox(shellOn(machine), () => Promise.resolve());
   }
 
-  private constructor(command: readonly string[], end: () => Promise<void>) {
+  /** The same for a new ordinary user, who has our package's executable in the home directory. */
+  static async ofUser(machine: DebianMachine): Promise<Sandbox> {
+    await machine.call(`
+      useradd --create-home ${USER}
+      dpkg-deb --extract /root/serf_*.deb /root/package
+      install -o ${USER} /root/package/usr/bin/serf /home/${USER}/`);
+    const asUser = [
+      ...["setpriv", `--reuid=${USER}`, `--regid=${USER}`, "--init-groups"],
+      ...["env", `HOME=/home/${USER}`, "PATH=/usr/local/bin:/usr/bin:/bin"],
+    ];
+    return new Sandbox(
+      shellOn(machine, asUser),
+      () => Promise.resolve(),
+      "/tmp",
+    );
+  }
+
+  /** @param outputs a directory for the output of commands, in which the reader may write */
+  private constructor(
+    command: readonly string[],
+    end: () => Promise<void>,
+    outputs = "/run",
+  ) {
     const [program = "", ...args] = command;
     this.#end = end;
+    this.#outputs = outputs;
     this.#shell = new Deno.Command(program, {
       args,
       stdin: "piped",
@@ -262,7 +287,7 @@ export class Sandbox implements AsyncDisposable {
   }
 
   #newFile(): string {
-    return `/run/terminal.${this.#count++}`;
+    return `${this.#outputs}/terminal.${this.#count++}`;
   }
 
   async #write(line: string): Promise<void> {
@@ -301,8 +326,20 @@ export class Sandbox implements AsyncDisposable {
   }
 }
 
-function shellOn({ enter }: DebianMachine): string[] {
-  return [...enter, "LANG=C.UTF-8", "TERM=dumb", "bash", "-c", SHELL];
+/** @param wrapper a command that runs the shell */
+function shellOn(
+  { enter }: DebianMachine,
+  wrapper: readonly string[] = [],
+): string[] {
+  return [
+    ...enter,
+    "LANG=C.UTF-8",
+    "TERM=dumb",
+    ...wrapper,
+    "bash",
+    "-c",
+    SHELL,
+  ];
 }
 
 /** Puts a script on the PATH that runs the command under test, such as `deno run main.ts`. */
