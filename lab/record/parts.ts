@@ -80,6 +80,17 @@ const HUNDRED_ROWS = {
   "live agents called failed": "Healthy members declared failed",
 } as const;
 
+const OVERHEAD_ROWS = {
+  "serf event": "`serf event`",
+  "start of an agent": "Start of a lone agent",
+  "start of an agent: CPU time": "CPU time of that start",
+  "start of a production agent": "Start of a lone production agent",
+  "start of a production agent: CPU time": "CPU time of that start",
+  "idle agent: resident memory": "Resident memory of a lone agent",
+  "idle production agent: resident memory":
+    "Resident memory of a lone production agent",
+} as const;
+
 /** The title of a row in the tables of the part `cluster`. */
 export type ClusterRow =
   | typeof CLUSTER_TIMES[keyof typeof CLUSTER_TIMES]
@@ -218,7 +229,8 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
     minutes: 0.5,
     isTimed: true,
     show: ([costs = []]) => [
-      columns(costs, {
+      // The part `executable` has the times of the other commands.
+      columns(rows(costs, OVERHEAD_ROWS), {
         "": "",
         "ours": "Ours",
         "empty program": "An empty program needs",
