@@ -203,7 +203,7 @@ function renderingOf(rows: readonly CheckReport[]): Rendering {
     { name, service, state, held_until: held, since, output },
   ) => [
     service === undefined ? name : `${name} (${service})`,
-    held === undefined ? state : `${state}, held until ${shortTime(held)}`,
+    held === undefined ? state : `${state}, flapping until ${shortTime(held)}`,
     `since ${shortTime(since)}`,
     output.split("\n", 1).join().replace(/\s+/g, " "),
   ]);

@@ -19,7 +19,7 @@ export const command: Command = agentCommand({
   help: `drain [options] [node]
     Takes a member out of the load balancers, for example before maintenance:
     its tag drain=yes tells the programs that follow the cluster to send it no
-    new traffic. A cache pool keeps it until a successor takes its slot. If its
+    new traffic. A cache pool retains it until a successor takes its slot. If its
     agent has a snapshot, the drain survives restarts until -undo. The default
     node is the agent itself. Any other node must allow this with
     "allow_drain": true in its configuration.

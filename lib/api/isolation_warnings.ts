@@ -56,5 +56,5 @@ export function watchIsolation(parts: {
 
 export function nameConflictText(name: string, address: string): string {
   return `The node at ${address} is called "${name}" as well. ` +
-    "Give each node a name of its own";
+    "Give each member a name of its own";
 }

@@ -330,7 +330,7 @@ export class StableList {
 }
 
 /** It names no members, because `/readyz` shows it to unauthenticated clients. */
-const ISOLATED_TEXT = `keeps all its servers ${ISOLATED_REASON}`;
+const ISOLATED_TEXT = `retains all its servers ${ISOLATED_REASON}`;
 
 /** Whether a member's outage has begun or expired, or it was evicted, since it was published. */
 function isWorse(

@@ -107,7 +107,7 @@ const DAMPED_ADVICE =
   "Nothing to repair now. Find out why the check kept failing; `serf timeline` shows when it did.";
 const PENDING_ADVICE =
   "Its agent has just started. Wait for the first result; for a `ttl` check, the application has to report it.";
-const MAYBE_HELD =
+const MAYBE_RETAINED =
   "agents that have seen it healthy may still retain it in their server lists";
 
 /**
@@ -151,7 +151,7 @@ export function explainTraffic({ check, traffic }: {
     if (traffic?.retained !== undefined) {
       return verdict(
         "held",
-        `${text}. It stays in the server lists ${traffic.retained}`,
+        `${text}. The server lists retain it ${traffic.retained}`,
       );
     }
     const what = check.service ? ` for ${check.service}` : "";
@@ -160,7 +160,7 @@ export function explainTraffic({ check, traffic }: {
       return verdict("checkFails", `${detail}; it ${flapping}`);
     }
     return traffic?.isUnseen && !check.isPending
-      ? verdict("checkFails", `${detail}; ${MAYBE_HELD}`, false)
+      ? verdict("checkFails", `${detail}; ${MAYBE_RETAINED}`, false)
       : verdict("checkFails", detail);
   }
   if (
@@ -194,8 +194,8 @@ export function trafficReport(
     retained === undefined && unusedText(traffic) === undefined &&
       traffic.obstacle !== "unreachable" && cause !== "remembered";
   const listText = lists.length === 1
-    ? `plug-in ${lists[0]} has it in its list`
-    : `plug-ins ${lists.join(", ")} have it in their lists`;
+    ? `plug-in ${lists[0]} has it in its server list`
+    : `plug-ins ${lists.join(", ")} have it in their server lists`;
   const text = [
     ...(isInVerdict ? [] : [trafficText(traffic)]),
     ...(lists.length === 0 ? [] : [listText]),
@@ -269,7 +269,7 @@ function stateText({ member, need, obstacle, port }: TrafficDecision): string {
 }
 
 /**
- * Names the retained servers with their reasons: `keeps "a", "b" because ...`. Servers in the same
+ * Names the retained servers with their reasons: `retains "a", "b" because ...`. Servers in the same
  * state share the reason of the server that is retained longest.
  */
 export function retainedText(
@@ -285,7 +285,7 @@ export function retainedText(
       (retainedUntilMs(b) ?? 0) > (retainedUntilMs(a) ?? 0) ? b : a
     );
     const names = group.map(({ member }) => member.name);
-    return `keeps ${namesText(names)} ${retentionReason(last, wallMs)}`;
+    return `retains ${namesText(names)} ${retentionReason(last, wallMs)}`;
   }).sort().join("; ");
 }
 
@@ -365,10 +365,10 @@ export function checkText(
 ): string {
   if (isPending) return `its check ${name} has no result yet`;
   if (heldUntil !== undefined) {
-    const [as, retained] = isCritical
+    const [as, activity] = isCritical
       ? ["failed", "failing"]
       : ["a warning", "warning"];
-    return `its check ${name}, which passes now, counts as ${as} until ${heldUntil}, because it kept ${retained}`;
+    return `its check ${name}, which passes now, counts as ${as} until ${heldUntil}, because it kept ${activity}`;
   }
   const firstLine = cutText(output.split("\n")[0] ?? "", OUTPUT_CHARS);
   return `its check ${name} has ${isCritical ? "failed" : "warned"}` +

@@ -548,7 +548,10 @@ export class ViewDriver implements ViewSource {
     if (!isLogged) return;
     const name = `agent: View of ${label}`;
     if (held === undefined) {
-      log("INFO", `${name} ${retainedText || "is no longer held"}`);
+      log(
+        "INFO",
+        `${name} ${retainedText || "shows the current members again"}`,
+      );
     } else if (isHolding) {
       log("WARN", `${name} ${held.text}`);
     } else {

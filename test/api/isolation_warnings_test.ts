@@ -52,7 +52,7 @@ Deno.test("each node with our name is named once", () => {
     lines,
     ["10.0.0.2:1", "10.0.0.3:1"].map((address) =>
       `The node at ${address} is called "web" as well. ` +
-      "Give each node a name of its own"
+      "Give each member a name of its own"
     ),
   );
 });
@@ -66,7 +66,7 @@ Deno.test("a program hears of a name that another node has, without reading the 
     const [a, b] = [await nodes.start("twin"), await nodes.start("twin")];
     const about = (address: string) =>
       `The node at ${address} is called "twin" as well. ` +
-      "Give each node a name of its own";
+      "Give each member a name of its own";
     await assert.rejects(b.join(a.address), {
       name: "JoinError",
       errors: [about(a.address)],

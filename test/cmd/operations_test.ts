@@ -102,7 +102,7 @@ const INCIDENTS: Readonly<
   }],
   held: ["All services are down", {
     detail:
-      "its check web has failed. It stays in the server lists because no server is healthy (check critical, port answers), until enough are healthy",
+      "its check web has failed. The server lists retain it because no server is healthy (check critical, port answers), until enough are healthy",
   }],
   flaps: ["A service or member flaps", {
     detail: "failed 3 times within 10 min",

@@ -225,7 +225,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await press("Drain");
     await dialog.getByText("cache is drained, but still gets traffic")
       .waitFor();
-    await dialog.getByText("The cache pool keeps it").waitFor();
+    await dialog.getByText("The cache pool retains it").waitFor();
     assert.equal(await tagOf(cache), "yes");
     await audited("local", "drain cache", "ok");
   });
@@ -284,7 +284,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
       await cluster.eventually(
         "the pool has it",
         async () =>
-          /cache pool keeps it/.test(
+          /cache pool retains it/.test(
             (await cache.command("ours", "why", ["c2"])).stdout,
           ),
       );

@@ -47,7 +47,7 @@ testCluster("an outage never looks fine", async (cluster, step) => {
         await lb.succeed("ours", "why", ["lb"]),
         /The agent of lb answers, but /,
       );
-      assert.doesNotMatch(why, /has it in its list/);
+      assert.doesNotMatch(why, /has it in its server list/);
     },
   );
   await step("so is a role whose checks all fail", async () => {

@@ -225,7 +225,7 @@ testCluster(
       assert.equal(await balancer.address("a.node.serf"), "127.0.0.1");
       assert.match(
         await lb.succeed("ours", "plugin", ["status"]).catch(String),
-        /keeps "a", "b"/,
+        /retains "a", "b"/,
       );
     });
 

@@ -56,7 +56,7 @@ Deno.test("if the checks of most members fail together, the list stays", () => {
   assert.equal(current(list), "a! b! c! d! e! f!");
   assert.equal(
     list.published.held?.text,
-    'keeps "a", "b", "c", "d", "e" and 1 more because no server is healthy ' +
+    'retains "a", "b", "c", "d", "e" and 1 more because no server is healthy ' +
       "(check critical), until enough are healthy",
   );
   cluster.set("alive", "a b c", WEB);

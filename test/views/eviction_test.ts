@@ -83,7 +83,7 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
   });
   assert.match(
     lastingProblemOf(site.all.published) ?? "",
-    /^keeps "a", "b", "c", "d" because/,
+    /^retains "a", "b", "c", "d" because/,
   );
   site.cluster.set("alive", "b", UNHEALTHY);
   site.expect("a c d");

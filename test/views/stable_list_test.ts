@@ -72,7 +72,7 @@ Deno.test("shrink: if more than half of the members fail, all are shown as they 
     by: "shrink",
     sinceMs,
     untilMs: sinceMs + 600_000,
-    text: 'keeps "a", "b", "c" because too few servers are healthy ' +
+    text: 'retains "a", "b", "c" because too few servers are healthy ' +
       "(agent down), until 00:11:10 UTC at the latest",
   });
 });
@@ -90,7 +90,7 @@ Deno.test("a held list has the members as they are beside it, and current number
   assert.equal(current(list), "a:failed b:failed c:failed d:failed e");
   assert.equal(shown(failed), "| shrink");
   assert.equal(current(failed), "a:failed b:failed c:failed d:failed");
-  assert.match(list.published.held?.text ?? "", /^keeps "a", "b", "c", "d" /);
+  assert.match(list.published.held?.text ?? "", /^retains "a", "b", "c", "d" /);
   assert.equal(list.published.held?.sinceMs, sinceMs);
   cluster.set("alive", "a b c");
   cluster.advance(250);

@@ -72,8 +72,8 @@ Deno.test("the view, its hold and the status of a member give the same reason", 
   const reason = "because too few servers are healthy (agent down), " +
     "until 00:12:00 UTC at the latest";
   assert.equal(list.trafficStatusOf("a", cluster.nowMs)?.retained, reason);
-  assert.equal(list.published.held?.text, `keeps "a", "b", "c" ${reason}`);
-  assert.equal(list.published.retainedText, `keeps "a", "b", "c" ${reason}`);
+  assert.equal(list.published.held?.text, `retains "a", "b", "c" ${reason}`);
+  assert.equal(list.published.retainedText, `retains "a", "b", "c" ${reason}`);
 });
 
 Deno.test("a member that drains or has failed gets no traffic", () => {

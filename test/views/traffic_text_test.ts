@@ -79,7 +79,7 @@ Deno.test("serf why says whether a member whose check fails gets traffic", () =>
   );
   assert.equal(
     verdictOf({ ...check, getsTraffic: true, retained: KEPT }, WEB),
-    `held: x still gets traffic, although ${failed}. It stays in the server lists ${KEPT}`,
+    `held: x still gets traffic, although ${failed}. The server lists retain it ${KEPT}`,
   );
   assert.equal(
     verdictOf(WORKS, { ...WEB, name: "login", service: "admin", output: "" }),
@@ -155,11 +155,11 @@ Deno.test("the report has what the verdict does not say", () => {
     text: `It still gets traffic ${KEPT}`,
   });
   const one = trafficReport({ ...WORKS, lists: ["haproxy"] }, "healthy");
-  assert.equal(one.text, "Plug-in haproxy has it in its list");
+  assert.equal(one.text, "Plug-in haproxy has it in its server list");
   const lists = ["haproxy", "nginx"];
   assert.equal(
     trafficReport({ ...crashed, lists }, "held").text,
-    "Plug-ins haproxy, nginx have it in their lists",
+    "Plug-ins haproxy, nginx have it in their server lists",
   );
   assert.equal(trafficReport(WORKS, "healthy").text, "");
 });
@@ -184,6 +184,6 @@ Deno.test("serf why knows a server that only a list remembers", () => {
   );
   assert.equal(
     work?.text,
-    `It still gets traffic ${KEPT}; plug-in web has it in its list`,
+    `It still gets traffic ${KEPT}; plug-in web has it in its server list`,
   );
 });

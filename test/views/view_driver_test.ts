@@ -145,7 +145,7 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
   assert.equal(shown(view), "b:alive shrink");
   assert.equal(view.published.members[0]?.isHeld, true);
   await a.logged(
-    '[WARN] agent: View of members with "name=b" keeps "b" because no server is healthy ' +
+    '[WARN] agent: View of members with "name=b" retains "b" because no server is healthy ' +
       "(agent down), until enough are healthy",
   );
   assert.equal(held.value, 1);
@@ -156,7 +156,7 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
     '[INFO] agent: Released "b": removed from all server lists of this agent until healthy again',
   );
   await a.logged(
-    '[INFO] agent: View of members with "name=b" is no longer held',
+    '[INFO] agent: View of members with "name=b" shows the current members again',
   );
 });
 
@@ -175,7 +175,7 @@ Deno.test("the first view of an agent knows what has happened before", async () 
   const { published } = await a.agent.views.open({});
   assert.match(
     published.held?.text ?? "",
-    /^keeps "b", "c" because no server is healthy/,
+    /^retains "b", "c" because no server is healthy/,
   );
   assert.deepEqual(published.members.map(({ isHeld }) => isHeld), [
     undefined,

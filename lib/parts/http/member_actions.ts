@@ -93,7 +93,7 @@ function forgetWarnings({ node, work, balancers = [] }: WhyReport): string[] {
   if (!work?.gets_work || work.lists.length + balancers.length === 0) return [];
   return balancers.some(({ text }) => text === KEPT_IN_POOL)
     ? [
-      `a cache pool keeps ${node}. Forgetting it moves its keys to other servers`,
+      `a cache pool retains ${node}. Forgetting it moves its keys to other servers`,
     ]
     : [
       `${node} still gets traffic. Forgetting it removes it from ` +

@@ -61,7 +61,10 @@ export const MEMBER = object({
 });
 
 export const HELD = nullable(object({
-  by: oneOf(["shrink", "alone", "cold"], "Why the list is held"),
+  by: oneOf(
+    ["shrink", "alone", "cold"],
+    "Why the list retains servers, or is still empty",
+  ),
   since: text("When the hold began"),
   until: optional(
     text("When the hold ends, unless the members recover earlier"),

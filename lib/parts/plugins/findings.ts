@@ -23,7 +23,7 @@ export const NO_MEMBER_SELECTED =
 
 /** The finding about a member of a cache pool. */
 export const KEPT_IN_POOL =
-  "the cache pool keeps it, with its share of the keys";
+  "the cache pool retains it, with its share of the keys";
 
 /** The maximum number of servers that one finding names. */
 const SHOWN_MAX = 3;
@@ -66,10 +66,10 @@ export function worstFinding(
   const { level, healthy, serving } = status.traffic ?? {};
   if (level === "fail") {
     const text = healthy !== 0
-      ? "its list keeps servers that are not healthy"
+      ? "its server list retains servers that are not healthy"
       : serving === 0
-      ? "its list has no server"
-      : "its list has no healthy server";
+      ? "its server list has no server"
+      : "its server list has no healthy server";
     return { plugin, level, text };
   }
   // One broken server among healthy ones is a problem of its role, not of the plug-in.

@@ -95,7 +95,7 @@ export function poolWarnings({ members, displaced }: Pool): string[] {
     const names = members.filter(test).map(({ name }) => name);
     return names.length === 0
       ? []
-      : [`The pool keeps ${namesText(names)} ${text}`];
+      : [`The pool retains ${namesText(names)} ${text}`];
   };
   return [
     ...warning(

@@ -195,7 +195,7 @@ function directoryListing(published: Published): Listing {
     count: alive.length + retained.length,
     held: holdWhileIsolated(published),
     warnings: retained.length === 0 ? [] : [
-      `Keeps the names of ${namesText(retained)}: their agents are down, ` +
+      `Retains the names of ${namesText(retained)}: their agents are down, ` +
       `but too few other members are healthy. ${FORCE_LEAVE_ADVICE}`,
     ],
   };

@@ -80,8 +80,9 @@ export interface ExaminedAgent extends PartAgent {
 export async function whyOf(
   agent: ExaminedAgent,
   node: string,
-  { all, others, surveys }: {
+  { all, servesDns, others, surveys }: {
     readonly all: boolean;
+    readonly servesDns: boolean;
     readonly others: FailedChecks;
     readonly surveys: MemberSurveys;
   },
@@ -145,6 +146,7 @@ export async function whyOf(
     testResults,
     checks,
     traffic,
+    hasLists: servesDns || agent.services.plugins.lists().length > 0,
     balancers,
     isLeaving,
     restoredText: restoredText(agent, node),

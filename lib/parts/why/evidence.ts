@@ -47,6 +47,8 @@ export interface DiagnosisInput {
   /** The subject's health checks that fail now, critical ones first. */
   readonly checks?: readonly FailingCheck[];
   readonly traffic?: ListedTraffic | undefined;
+  /** Whether the originator has a server list, in a plug-in or in its DNS server. */
+  readonly hasLists?: boolean;
   /** Whether the originator lists the subject as leaving. */
   readonly isLeaving?: boolean;
   /** The status with which the originator lists the subject, if that is a restored member. */

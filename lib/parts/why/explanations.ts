@@ -22,7 +22,13 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
     const surveys = new MemberSurveys(agent.node);
     return {
       answers: {
-        why: ({ node, all }) => whyOf(agent, node, { all, others, surveys }),
+        why: ({ node, all }) =>
+          whyOf(agent, node, {
+            all,
+            servesDns: current.dnsAddr !== "",
+            others,
+            surveys,
+          }),
         roles: () => rolesOf(agent),
         examinedRoles: async () =>
           await rolesOf(

@@ -25,7 +25,7 @@ export const LOSS_COUNTERS: readonly LossCounter[] = [
     name: "serf.snapshot.failed",
     what: "Failed writes of the snapshot",
     cause:
-      "the disk is full or broken, and this node would forget the members at a restart",
+      "the disk is full or broken, and this agent would forget the members at a restart",
   },
   {
     name: "serf.queue_dropped.Event",

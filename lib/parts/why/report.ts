@@ -117,7 +117,7 @@ export function reportOf(given: DiagnosisInput): WhyReport {
  */
 function correctedTraffic(
   traffic: ListedTraffic,
-  { originator, balancers = [] }: DiagnosisInput,
+  { originator, balancers = [], hasLists }: DiagnosisInput,
   verdicts: readonly [Verdict, ...Verdict[]],
 ): WorkReport {
   if (isInPool(balancers)) {
@@ -152,8 +152,9 @@ function correctedTraffic(
     traffic.retained !== undefined && cause !== "held" &&
     traffic.lists.length + balancers.length === 0
   ) {
-    const text =
-      `No plug-in at ${originator} has it in a server list. A server list for its role would retain it ${traffic.retained}`;
+    const text = hasLists || cause === "remembered"
+      ? `No plug-in at ${originator} has it in a server list. A server list for its role would retain it ${traffic.retained}`
+      : "";
     return { ...report, text };
   }
   // Only some of the lists that retain the member still send it requests.

@@ -114,7 +114,7 @@ function causes(
   if (level === "ok" || isGraver || isStuck) return false;
   const broken = role.members.filter(isBroken).map(({ name }) => name);
   if (worstFinding(status) === undefined) {
-    return text.startsWith("The list keeps ") &&
+    return text.startsWith("The list retains ") &&
       broken.some((name) => text.includes(quoteText(name)));
   }
   const { roles = [] } = status.traffic ?? status.pool ?? {};

@@ -163,7 +163,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (_, { detail, blamed }) =>
       detail === ""
         ? `${blamed} has other encryption keys than the others`
-        : `${blamed} (${detail}) has other encryption keys than we do`,
+        : `${blamed} (${detail}) has other encryption keys than this agent`,
     advice: "Compare the keyrings; `serf keys -list` shows who has which.",
   },
   labelDiffers: {
@@ -176,7 +176,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   claimed: {
     says: (who, { detail }) =>
-      `Two nodes claim the name ${who}: the one that we know, and ${detail}`,
+      `Two agents claim the name ${who}: the one that this agent knows, and ${detail}`,
     advice:
       "Names must be unique. Rename one; if the old one is dead, force it out with -prune.",
   },
@@ -297,7 +297,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   balancerDown: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
     advice:
-      "Try the service from the machine of the balancer. Look at firewalls, the port tag, and the address that the service listens on.",
+      "Try the service from the machine of the load balancer. Look at firewalls, the port tag, and the address that the service listens on.",
   },
   notInStep: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,

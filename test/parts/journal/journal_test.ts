@@ -561,7 +561,7 @@ Deno.test("only the agent's own log lines about changes are recorded", async () 
   log.log("INFO", `agent.access: ${change}`);
   // A member can have any name.
   log.log("INFO", `serf: EventMemberJoin: x agent.access: ${change} 10.0.0.8`);
-  log.log("INFO", "agent: View of all members is no longer held");
+  log.log("INFO", "agent: View of all members shows the current members again");
   await events.close();
   const again = await scenario.open();
   const { records } = await again.read(all);

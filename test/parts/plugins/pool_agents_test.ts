@@ -145,7 +145,8 @@ async function keepsWrites(kind: CacheKind): Promise<void> {
     (await serf(args, { agent: agents.at("p1") })).stdout;
   await until(
     "the drain",
-    async () => /keeps "c2" \(drained\)/.test(await asked("plugin", "status")),
+    async () =>
+      /retains "c2" \(drained\)/.test(await asked("plugin", "status")),
   );
   assert.doesNotMatch(await asked("plugin", "status"), /gets? traffic/);
   assert.match(

@@ -64,7 +64,7 @@ Deno.test("a pool keeps a member that left for views.hold, drained or not", asyn
   cluster.set("alive", "b", { ...CACHE, drain: "yes" });
   assert.match(
     `${listing().warnings}`,
-    /^The pool keeps "b" \(drained\) with a full share/,
+    /^The pool retains "b" \(drained\) with a full share/,
   );
   cluster.set("left", "a b");
   cluster.set("failed", "c");
@@ -244,7 +244,7 @@ Deno.test("only a plug-in that keeps a lost member says so", async () => {
   cluster.set("left", "a");
   assert.match(
     `${listing().warnings}`,
-    /^Keeps the names of "a": their agents are down/,
+    /^Retains the names of "a": their agents are down/,
   );
 });
 
@@ -267,11 +267,11 @@ Deno.test("a list is held if it keeps servers only at its own port.NAME", () => 
   assert.equal(heldAt(""), undefined);
   assert.match(
     heldAt("admin")?.text ?? "",
-    /^keeps "a", "b" because too few servers are healthy/,
+    /^retains "a", "b" because too few servers are healthy/,
   );
   // The main service of other members is held meanwhile.
   cluster.set("alive", "a", { ...critical, check: "critical:web" });
   cluster.set("alive", "c", { ...tags, check: "critical:web" });
-  assert.match(heldAt("")?.text ?? "", /^keeps "a", "c" because/);
+  assert.match(heldAt("")?.text ?? "", /^retains "a", "c" because/);
   assert.match(heldAt("admin")?.text ?? "", /"b"/);
 });

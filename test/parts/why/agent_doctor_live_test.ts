@@ -68,6 +68,28 @@ Deno.test("serf why gives a restored member the status that serf members shows",
   assert.match(stdout, /b is listed as failed since/);
 });
 
+for (const dnsAddr of ["", "127.0.0.1:0"]) {
+  const hasList = dnsAddr !== "";
+  Deno.test(`serf why speaks of server lists only if the agent has one (DNS: ${hasList})`, async () => {
+    await using a = await TestAgent.start("a", { dnsAddr });
+    const why = async () => (await serf(["why", "b"], { agent: a })).stdout;
+    {
+      await using b = await TestAgent.start("b", {
+        tags: new Map([["role", "web"]]),
+      });
+      await a.agent.join([b.gossipAddress], false);
+      await until("b is healthy", async () => /b is healthy/.test(await why()));
+    }
+    await until("b has failed", async () => {
+      const { stdout } = await serf(["members", "-name=b"], { agent: a });
+      return stdout.includes("failed");
+    });
+    const { stdout } = await serf(["why", "-format=json", "b"], { agent: a });
+    assert.equal(JSON.parse(stdout).work.gets_work, true);
+    assert.equal(/would retain it/.test(await why()), hasList);
+  });
+}
+
 Deno.test("senderAt() gives a sender one name, whatever port it uses", () => {
   const members = [
     member("self", { ip: "10.0.0.1", port: 7946 }),

@@ -216,8 +216,8 @@ Deno.test("a finding that stands alone begins a sentence", () => {
   assert.equal(work?.text, "The list is not in step (plug-in web at lb)");
 });
 
-Deno.test("a member of a cache pool keeps its traffic in spite of a drain", () => {
-  const text = "the cache pool keeps it";
+Deno.test("a member of a cache pool retains its traffic in spite of a drain", () => {
+  const text = "the cache pool retains it";
   const { cause, verdict, advice, work } = reportWith({
     traffic: { getsTraffic: false, obstacle: "drain", lists: [] },
     balancers: [{ ...UP, text, isPool: true }],
@@ -228,6 +228,6 @@ Deno.test("a member of a cache pool keeps its traffic in spite of a drain", () =
   assert.deepEqual(work, {
     gets_work: true,
     lists: [],
-    text: "The cache pool keeps it (plug-in web at lb2)",
+    text: "The cache pool retains it (plug-in web at lb2)",
   });
 });

@@ -252,8 +252,9 @@ Deno.test("a planned or an old restart needs no action", () => {
 });
 
 Deno.test("a dead member gets no traffic from a list that nobody has", () => {
-  const textWith = (lists: readonly string[]) =>
+  const textWith = (lists: readonly string[], hasLists = true) =>
     ask({ x: REFUSED }, {}, {
+      hasLists,
       traffic: {
         getsTraffic: true,
         retained: "because no server is healthy",
@@ -265,6 +266,7 @@ Deno.test("a dead member gets no traffic from a list that nobody has", () => {
     /^No plug-in at a has it in a server list\. A server list for its role would retain it/,
   );
   assert.match(textWith(["web"]), /^It still gets traffic/);
+  assert.equal(textWith([], false), "");
 });
 
 Deno.test("a lost member is gone if a live member has its address", () => {

@@ -69,7 +69,7 @@ Deno.test("a plug-in's problem is its role's only if it has no error of its own"
   const { plugins } = rolesReport(list.published, [
     { ...well, name: "balancer", traffic },
     { ...well, name: "stuck", traffic, in_step: false, error },
-    { ...well, name: "keeps", warnings: ['The list keeps "w1" because'] },
+    { ...well, name: "keeps", warnings: ['The list retains "w1" because'] },
     { ...well, name: "warns", warnings: ['"w1" has no address'] },
     { ...well, name: "fine" },
   ]);

@@ -99,7 +99,7 @@ export function addMembers(app: App): void {
       ...SELECTION,
       current: optional(
         flag(
-          "Whether to show the current member states, even while the list is held",
+          "Whether to show the current member states, also of the servers that the list retains",
         ),
       ),
     },

@@ -34,7 +34,7 @@ function outage(): FakeTarget {
     ]),
     ...numbers(30).map((i) => viewMember(`ok${i}`, { role: `fine${i}` })),
   ].sort(byName);
-  const warnings = ['The list keeps "web1". Run `serf force-leave NAME`'];
+  const warnings = ['The list retains "web1". Run `serf force-leave NAME`'];
   const plugins = [
     plugin("hosts", { warnings }),
     plugin("dns", { warnings }),
@@ -96,11 +96,11 @@ Deno.test("the dashboard shows an outage at a glance", {
     assert.ok(lines && lines.height < 11 * 40, `${lines?.height}`);
   });
   await step("what a role does to plug-ins opens on demand", async () => {
-    assert.equal(await timesShown("The list keeps"), 0);
+    assert.equal(await timesShown("The list retains"), 0);
     assert.equal(await timesShown("no healthy server"), 0);
     await problems.getByText("cache", { exact: true }).click();
     assert.deepEqual(await problems.locator("[open] > p").allInnerTexts(), [
-      'Plug-ins hosts and dns: The list keeps "web1". Run serf force-leave NAME',
+      'Plug-ins hosts and dns: The list retains "web1". Run serf force-leave NAME',
       "Plug-in twemproxy: its pool has no healthy server",
     ]);
   });
