@@ -13,6 +13,16 @@ import { bold, codeLines, literal, page, plain, renderBlocks } from "./roff.ts";
 
 const DOCS = new URL("../docs/reference/", import.meta.url);
 
+/** The sections of `handlers.md` that serf-config(5) repeats. */
+const HANDLER_SECTIONS = [
+  "Event handlers",
+  "What a script receives",
+  "Responding to a query",
+  "Background jobs",
+  "Options",
+  "When the agent exits",
+];
+
 /** Gives flags the defaults that they have when no variable is set. */
 export const NO_ENVIRONMENT = { env: () => undefined };
 
@@ -158,8 +168,8 @@ function configPage(configuration: readonly Section[]): string {
     { title: "Description", lines: renderBlocks(intro.blocks) },
     ...["From the environment", ...settingGroups().keys(), "Values"]
       .map((title) => asPart(sectionOf(configuration, title))),
-    asPart(sectionOf(read("handlers.md"), "Event handlers")),
-    asPart(sectionOf(read("handlers.md"), "Options")),
+    ...HANDLER_SECTIONS
+      .map((title) => asPart(sectionOf(read("handlers.md"), title))),
     seeAlso("serf-agent(1)"),
   ]);
 }
