@@ -3,6 +3,27 @@
 import type { Page } from "./notes.ts";
 
 export const COMMANDS: Readonly<Record<string, Page>> = {
+  "docs/reference/commands.md": {
+    notes: {
+      "serf members -where role=web": {
+        first: `
+          machine web1 1 -tag role=web
+          machine web2 2 -tag role=web -join=10.0.0.1
+          machine db1 3 -tag role=db -join=10.0.0.1`,
+      },
+    },
+  },
+  "docs/reference/handlers.md": {
+    notes: {
+      "#!/bin/sh": { file: "/usr/local/bin/log-web-servers" },
+      "cat /tmp/joins": {
+        first: `
+          machine web1 2 -tag role=web -tag dc=eu -join=10.0.0.1
+          until grep web1 /tmp/joins; do sleep 0.1; done
+          kill -9 $!`,
+      },
+    },
+  },
   "docs/reference/diagnosis.md": {
     notes: {
       "serf timeline": {
