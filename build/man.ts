@@ -90,6 +90,10 @@ function asPart({ title, blocks }: Section): Part {
   return { title, lines: renderBlocks(blocks) };
 }
 
+function subheading(title: string): string[] {
+  return [".SS", plain(title.replaceAll("`", ""))];
+}
+
 function seeAlso(...pages: readonly string[]): Part {
   const lines = pages.map((reference, i) => {
     const [, name = "", section] = /^(.*)(\(\d\))$/.exec(reference) ?? [];
@@ -123,7 +127,10 @@ function overviewPage(commands: readonly CommandHelp[]): string {
     asPart(sectionOf(read("install.md"), "Files")),
     {
       title: "Output in JSON",
-      lines: read("json.md").flatMap(({ blocks }) => renderBlocks(blocks)),
+      lines: read("json.md").flatMap(({ title, blocks }, i) => [
+        ...i === 0 ? [] : subheading(title),
+        ...renderBlocks(blocks),
+      ]),
     },
     seeAlso("serf-agent(1)", "serf-members(1)", "serf-config(5)"),
   ]);
@@ -166,7 +173,12 @@ function configPage(configuration: readonly Section[]): string {
   const intro = configuration[0] as Section;
   return page("serf-config", 5, "configuration files of the Serf agent", [
     { title: "Description", lines: renderBlocks(intro.blocks) },
-    ...["From the environment", ...settingGroups().keys(), "Values"]
+    ...[
+      "Validate a configuration",
+      "From the environment",
+      ...settingGroups().keys(),
+      "Values",
+    ]
       .map((title) => asPart(sectionOf(configuration, title))),
     ...HANDLER_SECTIONS
       .map((title) => asPart(sectionOf(read("handlers.md"), title))),

@@ -71,8 +71,7 @@ Deno.test("docs/reference/json.md describes the document of each command that pr
   const page = read("docs/reference/json.md");
   for (const { name, flags } of await allHelp()) {
     if (!flags.some(({ shown }) => shown.startsWith("format="))) continue;
-    const place = name === "agent" ? "`serf agent -check" : `\n- \`${name}\`: `;
-    assert.ok(page.includes(place), name);
+    assert.ok(page.includes(`\n### \`${name}\`\n`), name);
   }
 });
 

@@ -20,15 +20,51 @@ export const COMMANDS: Readonly<Record<string, Page>> = {
         first: `
           machine web1 2 -tag role=web -tag dc=eu -join=10.0.0.1
           until grep web1 /tmp/joins; do sleep 0.1; done
-          kill -9 $!`,
+          # The agent is the child of the job.
+          kill -9 $(pgrep -P $!)`,
       },
+    },
+  },
+  "docs/reference/json.md": {
+    needs: ["jq"],
+    before: `
+      cat > web1.json << 'END'
+{
+  "event_handlers": ["query:version=echo 1.4", "query:deploy=echo deployed"],
+  "checks": [{ "name": "app", "exec": "echo fine" }],
+  "plugins": [{ "use": "hosts", "file": "/etc/hosts.serf" }]
+}
+END
+      touch /etc/hosts.serf
+      echo '{"role": "web"}' > tags.json
+      serf keygen -keyring-file=web1.keys
+      cp web1.keys db1.keys
+      machine web1 1 -config-file=web1.json -tags-file=tags.json -keyring-file=web1.keys -bodies-dir=bodies
+      # The plug-in's last change must be the join of db1 alone.
+      until grep web1 /etc/hosts.serf; do sleep 0.1; done
+      machine db1 2 -tag role=db -keyring-file=db1.keys -join=10.0.0.1
+      until serf check list | grep passing; do sleep 0.1; done
+      echo hello > motd
+      serf config push motd motd`,
+    notes: {
+      "serf tags": { first: "serf tags -set canary=yes" },
     },
   },
   "docs/reference/diagnosis.md": {
     notes: {
+      "serf why web2": {
+        first: `
+          machine web1 1
+          first=$!
+          machine web2 2 -join=10.0.0.1
+          # The agent is the child of the job.
+          kill -9 $(pgrep -P $!)
+          until serf members | grep failed; do sleep 0.1; done`,
+      },
       "serf timeline": {
         // An agent logs joins together that it sees within three seconds.
         first: `
+          kill $first; wait $first
           until_told() { until serf timeline | grep "$1"; do sleep 0.1; done; }
           machine n1 1 -event-log=/tmp/events
           until_told 'n1 joined'

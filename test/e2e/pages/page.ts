@@ -116,6 +116,8 @@ function generalized(text: string): string {
     .replaceAll(/\b[\da-f]{8,64}\b/g, "HASH")
     .replaceAll(/:[3-6]\d{4}\b/g, ":PORT")
     .replaceAll(/\b\d+(\.\d+)?m?s\b/g, "TIME")
+    // JSON has the unit of a duration in the name of its field.
+    .replaceAll(/("(?:\w+_ms|ms|seconds)": )[\d.]+/g, "$1TIME")
     .replaceAll(/[ \r]+(?=\n|$)/g, "")
     // Columns of times are aligned at the right.
     .replaceAll(/ +TIME/g, " TIME");
