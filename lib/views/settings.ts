@@ -24,13 +24,13 @@ export const VIEW_SETTINGS = {
     key: "expect",
     takes: "a whole number, such as 5",
     effect:
-      "Number of members, including this one, that must be alive after a start before views (the member lists behind plug-ins and DNS) list any. An alarm is raised if fewer are alive for a minute. With 0, there is no alarm, and the number is 2 if the agent has seeds or knows members from its snapshot, otherwise 1",
+      "Number of members, including this one, that should be alive. After a start, plug-ins and DNS get no members until so many are alive. If fewer are alive for a minute, the agent raises an alarm. 0 turns the alarm off; an agent that has seeds, or members in its snapshot, then waits for one other member",
     appliedBy: "reload",
   },
   viewWaitMinMs: time(
     "views.wait_min",
     250,
-    "Views add a new member once nothing has changed for this long",
+    "Views (the member lists behind plug-ins and DNS) add a new member once nothing has changed for this long",
   ),
   viewWaitMaxMs: time(
     "views.wait_max",
@@ -46,13 +46,13 @@ export const VIEW_SETTINGS = {
   viewShrinkWindowMs: time(
     "views.shrink_window",
     30_000,
-    "If no server is healthy, a server list can fall back to the server that went down last, and to servers that went down at most this long before it",
+    "If no server is healthy, a server list can fall back to the servers that became unhealthy last. Servers count as last if they became unhealthy within this time of the very last server",
   ),
   viewAlonePercent: {
     ...PERCENT,
     key: "views.alone_percent",
     effect:
-      "Acts as a switch: with any value below 100, an isolated agent keeps failed members in its views; with 100, it removes them",
+      "With any value below 100, an agent that is cut off from all other members retains the failed members in its views; with 100, it removes them",
   },
   viewHoldMs: time(
     "views.hold",

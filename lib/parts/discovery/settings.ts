@@ -19,7 +19,7 @@ export const SETTINGS = {
     flag: "mdns-iface=NAME",
     takes: 'the name of a network interface, such as "eth0"',
     effect:
-      "Network interface for discovery; by default that of '-iface', or else the system's choice and that of '-bind'",
+      "Network interface for discovery; by default the interface of '-iface'. Without either, discovery uses both the system's default interface and the interface of the '-bind' address",
     appliedBy: "reopening",
   },
   mdnsDisableIpv4: {
