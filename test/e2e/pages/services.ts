@@ -8,6 +8,7 @@ import {
   statusSays,
 } from "./guides.ts";
 import { INSTALLED, type Page, SYSTEMD } from "./notes.ts";
+import { DENO } from "./sandbox.ts";
 
 /** The effect of each recipe for a kind of plug-in, on the machine that has it. */
 const RECIPES_WORK = `! serf plugin status | grep any-content` +
@@ -51,6 +52,21 @@ export const SERVICES: Readonly<Record<string, Page>> = {
   },
   "docs/reference/plugins.md": {
     before: "machine web1 1 -tag role=web -tag port=8080",
+  },
+  "docs/reference/traffic.md": {
+    // The agents of four servers crash, while their port still responds.
+    before: `
+      mkdir -p /var/lib/serf
+      echo '{"plugins": [{"use": "servers-file", "where": {"role": "web"},
+        "file": "/var/lib/serf/web.json"}]}' > lb.json
+      others ${DENO} eval 'Deno.serve({ port: 8080 }, () => new Response())' &
+      machine lb 1 -config-file=lb.json
+      for n in 1 2 3 4 5 6; do
+        machine web$n $((n + 1)) -tag role=web -tag port=8080 -join=10.0.0.1
+        [ $n -le 2 ] || crashing="$crashing $(cat /proc/$!/task/$!/children)"
+      done
+      ${statusSays("6 of 6 get traffic")}
+      kill -KILL $crashing`,
   },
   "docs/reference/plugin-kinds.md": {
     ...CONTINUES,
