@@ -163,8 +163,100 @@ Deno.test("CHANGELOG.md begins with this version, and names each release", () =>
 
 /** Rows of the tables of limits, and the constants behind their numbers, in order. */
 const LIMITS: Readonly<Record<string, readonly string[]>> = {
-  "Members in the table": ["swim/config.ts membersMax"],
+  // docs/reference/limits.md
+  "Members that an agent": ["swim/config.ts membersMax"],
   "Name of a member": ["swim/config.ts NAME_LENGTH_MAX"],
+  "The reason for a drain": ["kit/drain_tags.ts DRAIN_REASON_BYTES_MAX"],
+  "Addresses from one": [
+    "agent/providers/address_list.ts ADDRESSES_MAX",
+  ],
+  "Response of a source": ["agent/providers/lists.ts RESPONSE_BYTES_MAX"],
+  "Targets of SRV": ["agent/providers/dns.ts TARGETS_MAX"],
+  "Age of a missed": ["serf/old_events/old_event_filter.ts EVENT_AGE_MS_MAX"],
+  "Events in the shared": ["parts/handlers/handler_queue.ts WAITING_HARD_MAX"],
+  "Events in a queue": ["parts/handlers/handler_queue.ts WAITING_MAX"],
+  "How often a handler": ["parts/handlers/resumed_handlers.ts TRIES_MAX"],
+  "Background jobs that hold": ["net/program_io.ts BACKGROUND_JOBS_MAX"],
+  "Output of a handler,": ["net/program_io.ts OUTPUT_BYTES_MAX"],
+  "Tag filters in a query": ["serf/query/filter.ts TAG_FILTERS_MAX"],
+  "Total size of the tag": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
+  "Queries that an agent": ["serf/query/running_query.ts QUERIES_MAX"],
+  "Replies that a member": ["serf/query/reply_spreader.ts WAITING_MAX"],
+  "Received queries that wait": ["serf/query/lease.ts PENDING_MAX"],
+  "Standard output of one member": [
+    "wire/query_results.ts RESULT_OUTPUT_BYTES_MAX",
+  ],
+  "Standard error of one member": [
+    "wire/query_results.ts RESULT_STDERR_BYTES_MAX",
+  ],
+  "Output of all members": ["serf/query/result_collector.ts QUERY_BYTES_MAX"],
+  "Output that the sender": ["serf/query/output_fetcher.ts HELD_BYTES_MAX"],
+  "Results that a member": ["serf/query/result_store.ts QUERIES_MAX"],
+  "Output in the results": ["serf/query/result_store.ts BYTES_MAX"],
+  "Rollouts of which": ["parts/rollout/state_machine.ts RECORDS_MAX"],
+  "HashiCorp's agents whose": ["parts/rollout/state_machine.ts NOTES_MAX"],
+  "Unread events in a stream": ["api/requests.ts EVENTS_WAITING_MAX"],
+  "`respondTo` callbacks in progress": ["api/responders.ts RUNNING_MAX"],
+  "Clients of the RPC": ["control/limits.ts clientsMax"],
+  "Refused clients that are": ["control/port/connection.ts REFUSALS_MAX"],
+  "A request on": ["control/protocol.ts bytesMax"],
+  "Streams of one client": ["control/protocol.ts STREAMS_MAX"],
+  "Unread records in one stream": ["control/protocol.ts WAITING_RECORDS_MAX"],
+  "Running queries of one client": ["control/protocol.ts QUERIES_MAX"],
+  "Running queries with `-results`,": [
+    "control/protocol.ts RESULT_QUERIES_MAX",
+  ],
+  "Unread replies to all queries": ["control/protocol.ts WAITING_REPLIES_MAX"],
+  "Transfers of the DNS": ["parts/dns/secondaries.ts TRANSFERS_MAX"],
+  "A regular expression": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
+  "All expressions in one filter": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
+  "Cost of applying": ["kit/selection.ts WORK_MAX"],
+  "A configuration file": ["agent/config/files.ts CONFIG_BYTES_MAX"],
+  "Plug-ins of an agent": ["parts/plugins/entry.ts ENTRIES_MAX"],
+  "Health checks of an agent": ["parts/checks/entry.ts CHECKS_MAX"],
+  "A keyring file": ["access/keyring_file.ts FILE_BYTES_MAX"],
+  "A tags file": ["agent/tags/tags_file.ts FILE_BYTES_MAX"],
+  "A tokens file": ["access/access_file.ts FILE_BYTES_MAX"],
+  "Tokens in the tokens": ["access/access_file.ts TOKENS_MAX"],
+  "A snapshot, which": ["net/disk/snapshot_disk.ts FILE_BYTES_MAX"],
+  "A template of a plug-in": ["parts/plugins/kinds/template.ts TEMPLATE_MAX"],
+  "The file that a plug-in": ["parts/plugins/target_file.ts FILE_BYTES_MAX"],
+  "Output of `nginx": ["parts/plugins/command.ts PARSED_BYTES_MAX"],
+  "One pushed file,": ["parts/pushed_files/limits.ts FILE_BYTES_MAX"],
+  "Number of pushed": ["parts/pushed_files/limits.ts PUSHED_FILES_MAX"],
+  "Total size of the pushed": ["parts/pushed_files/limits.ts PUSHED_BYTES_MAX"],
+  "Number of all files": ["parts/pushed_files/limits.ts STORED_FILES_MAX"],
+  "Total size of all files": ["parts/pushed_files/limits.ts STORED_BYTES_MAX"],
+  "Live members in the snapshot": ["serf/snapshot/file.ts MEMBERS_MAX"],
+  "Failed members in the snapshot": [
+    "serf/snapshot/file.ts FAILED_MEMBERS_MAX",
+  ],
+  "Members that have": ["serf/snapshot/file.ts LEFT_MEMBERS_MAX"],
+  "Servers in `SNAPSHOT.servers`": ["views/member_states.ts FORGOTTEN_MAX"],
+  "Versions of its": ["parts/plugins/refusals.ts REFUSALS_MAX"],
+  "Unfinished uploads in `bodies_dir`": [
+    "parts/pushed_files/uploads.ts UNFINISHED_MAX",
+  ],
+  "Unfinished downloads in `bodies_dir`,": [
+    "parts/pushed_files/limits.ts FETCHES_MAX",
+  ],
+  "The event log": ["parts/journal/settings.ts default"],
+  "Records that wait": ["parts/journal/disk.ts WAITING_MAX"],
+  "Starts of the agent": ["parts/journal/runs.ts RUNS_MAX"],
+  "Recent event history,": [
+    "parts/journal/journal.ts RECENT_MAX",
+    "parts/journal/journal.ts RECENT_LENGTH_MAX",
+  ],
+  "An entry of the agent's": ["log/log.ts ENTRY_LENGTH_MAX"],
+  "Lines that wait": ["parts/syslog/syslog.ts QUEUE_BYTES_MAX"],
+  "A line to syslog": [
+    "parts/syslog/syslog.ts LINE_BYTES_MAX",
+    "parts/syslog/syslog.ts MAC_LINE_BYTES_MAX",
+  ],
+  "Output of the agent": ["../cmd/cli/output_queue.ts WAITING_CHARACTERS_MAX"],
+  "Separate counters of one metric": ["kit/metrics.ts FAMILY_NAMES_MAX"],
+  "Length of a name": ["kit/metrics.ts FAMILY_NAME_LENGTH_MAX"],
+  // docs/internals/protocol/differences.md
   "Streams open to us": [
     "swim/transport/inbound_streams.ts INBOUND_STREAMS_MAX",
     "swim/transport/inbound_streams.ts SILENT_STREAMS_MAX",
@@ -174,17 +266,6 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "Bytes of all unfinished": [
     "swim/transport/inbound_streams.ts INBOUND_BYTES_MAX",
-  ],
-  "Addresses of one provider": [
-    "agent/providers/address_list.ts ADDRESSES_MAX",
-    "agent/providers/lists.ts RESPONSE_BYTES_MAX",
-  ],
-  "Background jobs that hold": ["net/program_io.ts BACKGROUND_JOBS_MAX"],
-  "Targets of SRV records": ["agent/providers/dns.ts TARGETS_MAX"],
-  "Transfers of the DNS zone": ["parts/dns/secondaries.ts TRANSFERS_MAX"],
-  "Rollouts that a member": [
-    "parts/rollout/state_machine.ts RECORDS_MAX",
-    "parts/rollout/state_machine.ts NOTES_MAX",
   ],
   "Pings relayed": ["swim/protocol/relays.ts RELAYS_MAX"],
   "Broadcasts queued": ["serf/config.ts queueDepthMax"],
@@ -213,124 +294,21 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/query/arrival.ts QUERIES_PER_LTIME_MAX",
     "serf/query/arrival.ts QUERIES_MAX",
   ],
-  "This agent's own queries": ["serf/query/running_query.ts QUERIES_MAX"],
   "Acks, and answers": ["serf/query/running_query.ts SPARE_REPLIES"],
-  "Filters for tags": [
-    "serf/query/filter.ts TAG_FILTERS_MAX",
-    "kit/expression.ts EXPRESSION_SIZE_MAX",
-  ],
   "Expressions of one packet": ["serf/limits.ts expressionsPerPacket"],
   "Compiled expressions": [
     "serf/query/expressions.ts COMPILED_MAX",
     "serf/query/expressions.ts COMPILED_SIZE_MAX",
   ],
-  "Work of a filter": [
-    "kit/selection.ts WORK_MAX",
-    "kit/expression.ts EXPRESSION_SIZE_MAX",
-  ],
   "Queries that wait": ["serf/query/arrival.ts WAITING_MAX"],
   "Records in a coalescing": ["serf/coalesce.ts HELD_MAX"],
   "Joins that wait": ["serf/member/join.ts WAITING_MAX"],
   "Packets handed": ["net/udp.ts SENDS_PENDING_MAX"],
-  "Output of the agent": ["../cmd/cli/output_queue.ts WAITING_CHARACTERS_MAX"],
-  "Clients of the RPC": ["control/limits.ts clientsMax"],
-  "An entry of the": ["log/log.ts ENTRY_LENGTH_MAX"],
-  "Streams of one client": [
-    "control/protocol.ts STREAMS_MAX",
-    "control/protocol.ts WAITING_RECORDS_MAX",
-  ],
-  "Running queries of one client": [
-    "control/protocol.ts QUERIES_MAX",
-    "control/protocol.ts WAITING_REPLIES_MAX",
-  ],
-  "A request on the RPC port ": ["control/protocol.ts bytesMax"],
-  "A regular expression": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
-  "A keyring file": ["access/keyring_file.ts FILE_BYTES_MAX"],
-  "Events that wait for handlers": [
-    "parts/handlers/handler_queue.ts WAITING_HARD_MAX",
-  ],
-  "Events that wait for a handler": [
-    "parts/handlers/handler_queue.ts WAITING_MAX",
-  ],
-  "Output of a handler": ["net/program_io.ts OUTPUT_BYTES_MAX"],
-  "Of these, queries for": ["control/protocol.ts RESULT_QUERIES_MAX"],
-  "Output of one member": [
-    "wire/query_results.ts RESULT_OUTPUT_BYTES_MAX",
-    "wire/query_results.ts RESULT_STDERR_BYTES_MAX",
-  ],
-  "Total output of one `-results` query;": [
-    "serf/query/result_collector.ts QUERY_BYTES_MAX",
-    "serf/query/output_fetcher.ts HELD_BYTES_MAX",
-  ],
-  "Replies that": ["serf/query/reply_spreader.ts WAITING_MAX"],
-  "Queries whose sender": ["serf/query/lease.ts PENDING_MAX"],
-  "Results that a member keeps": [
-    "serf/query/result_store.ts QUERIES_MAX",
-    "serf/query/result_store.ts BYTES_MAX",
-  ],
-  "A payload sent with": ["parts/pushed_files/limits.ts FILE_BYTES_MAX"],
-  "File payloads that an agent": [
-    "parts/pushed_files/limits.ts STORED_BYTES_MAX",
-    "parts/pushed_files/limits.ts STORED_FILES_MAX",
-  ],
-  "Pushed files, and their": [
-    "parts/pushed_files/limits.ts PUSHED_FILES_MAX",
-    "parts/pushed_files/limits.ts PUSHED_BYTES_MAX",
-  ],
-  "In the snapshot:": [
-    "serf/snapshot/file.ts MEMBERS_MAX",
-    "serf/snapshot/file.ts FAILED_MEMBERS_MAX",
-    "serf/snapshot/file.ts LEFT_MEMBERS_MAX",
-  ],
-  "Servers in": ["views/member_states.ts FORGOTTEN_MAX"],
-  "Refused contents": ["parts/plugins/refusals.ts REFUSALS_MAX"],
-  "Unfinished uploads": [
-    "parts/pushed_files/uploads.ts UNFINISHED_MAX",
-    "parts/pushed_files/limits.ts FETCHES_MAX",
-  ],
-  "Tokens in the file": ["access/access_file.ts TOKENS_MAX"],
-  "Plug-ins of an agent; checks": [
-    "parts/plugins/entry.ts ENTRIES_MAX",
-    "parts/checks/entry.ts CHECKS_MAX",
-  ],
-  "A configuration file": ["agent/config/files.ts CONFIG_BYTES_MAX"],
-  "A tags file": ["agent/tags/tags_file.ts FILE_BYTES_MAX"],
-  "A tokens file": ["access/access_file.ts FILE_BYTES_MAX"],
-  "A snapshot,": ["net/disk/snapshot_disk.ts FILE_BYTES_MAX"],
-  "Output of `nginx -T`": ["parts/plugins/command.ts PARSED_BYTES_MAX"],
-  "A template;": [
-    "parts/plugins/kinds/template.ts TEMPLATE_MAX",
-    "parts/plugins/target_file.ts FILE_BYTES_MAX",
-  ],
-  "The reason for a drain": ["kit/drain_tags.ts DRAIN_REASON_BYTES_MAX"],
   "Pings that wait": ["swim/protocol/acks.ts AWAITED_MAX"],
-  "Metrics named by": [
-    "kit/metrics.ts FAMILY_NAMES_MAX",
-    "kit/metrics.ts FAMILY_NAME_LENGTH_MAX",
-  ],
   "Members that were pruned": [
     "serf/member/pruned.ts PRUNED_MAX",
   ],
   "Peers that use another key": ["swim/transport/other_keys.ts PEERS_MAX"],
-  "Lines that wait for syslog": ["parts/syslog/syslog.ts QUEUE_BYTES_MAX"],
-  "A line to syslog": [
-    "parts/syslog/syslog.ts LINE_BYTES_MAX",
-    "parts/syslog/syslog.ts MAC_LINE_BYTES_MAX",
-  ],
-  "Recent event history": [
-    "parts/journal/journal.ts RECENT_MAX",
-    "parts/journal/journal.ts RECENT_LENGTH_MAX",
-  ],
-  "The event log on disk": [
-    "parts/journal/settings.ts default",
-    "parts/journal/disk.ts WAITING_MAX",
-    "parts/journal/runs.ts RUNS_MAX",
-  ],
-  "How often a handler with": ["parts/handlers/resumed_handlers.ts TRIES_MAX"],
-  "In the library": [
-    "api/requests.ts EVENTS_WAITING_MAX",
-    "api/responders.ts RUNNING_MAX",
-  ],
 };
 /** Rows whose numbers have no constant of their own, or share one with others. */
 const OTHER_LIMITS = [
@@ -338,7 +316,6 @@ const OTHER_LIMITS = [
   "A response from an agent",
   "A response without",
   "Name, payload and filters",
-  "User events that arrive whole",
   "Work for the filters",
 ];
 
@@ -355,12 +332,19 @@ function constantOf(where: string): number {
   return shift === undefined ? base : base * 2 ** shift;
 }
 
+/** The factor from a unit in a page to the unit of the code: bytes or ms. */
+const UNITS: Readonly<Record<string, number>> = {
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  hours: 3_600_000,
+};
+
 /** The numbers of a cell: `20 MiB, 65,536 bytes` are two. */
 function numbersOf(cell: string): number[] {
-  return [...cell.matchAll(/(\d[\d,]*\d|\d)( MiB| KiB)?/g)].map(
-    ([, digits = "", unit]) =>
+  return [...cell.matchAll(/(\d[\d,]*\d|\d)(?: (KiB|MiB|hours))?/g)].map(
+    ([, digits = "", unit = ""]) =>
       Number(digits.replaceAll(",", "")) *
-      (unit === " MiB" ? 2 ** 20 : unit === " KiB" ? 2 ** 10 : 1),
+      (UNITS[unit] ?? 1),
   );
 }
 
