@@ -2,27 +2,27 @@
 
 import { timeText } from "../history.ts";
 
-/** The ways to break a guarantee, by the guarantee of `RELIABILITY.md`. */
+/** The ways to break a guarantee, by its heading in `RELIABILITY.md`. */
 const GUARANTEES = {
-  "a list has a healthy server": [
+  "a server list has a healthy server": [
     "empty list",
     "no healthy server",
     "failed request",
   ],
-  "a success has taken effect": [
+  "a successful command has taken effect": [
     "not done",
     "deploy under traffic",
     "drain not followed",
     "left drained",
   ],
-  "a change lasts": ["drain ended", "push lost"],
-  "a member is not locked out": ["locked out", "agent ended"],
-  "a bad server leaves the lists": [
+  "an operator's change lasts": ["drain ended", "push lost"],
+  "a restarted member is not locked out": ["locked out", "agent ended"],
+  "a bad server leaves the server lists": [
     "gone server listed",
     "wrong service listed",
     "sick server listed",
   ],
-  "a deploy does no harm": [
+  "a deploy detects a bad release": [
     "success with broken servers",
     "bad release spread",
     "bad file stays",

@@ -10,7 +10,7 @@ import type {
   Trouble,
 } from "../history.ts";
 import { MACHINES, type Name, SERVERS } from "../names.ts";
-import type { Rule } from "./findings.ts";
+import { guaranteeOf, type Rule, RULES } from "./findings.ts";
 import { judge } from "./mod.ts";
 
 /** Asserts which rules are broken by a run of 200 s in which only this has happened. */
@@ -397,4 +397,12 @@ Deno.test("on a broken site, only a fix that works succeeds", () => {
   assertBreaks(fix(false, 1));
   assertBreaks(fix(true, 0));
   assertBreaks(fix(true, 1), "good fix refused");
+});
+
+Deno.test("each guarantee is a heading of RELIABILITY.md", () => {
+  const url = new URL("../../../RELIABILITY.md", import.meta.url);
+  const page = Deno.readTextFileSync(url).toLowerCase();
+  for (const guarantee of RULES.map(guaranteeOf)) {
+    assert.ok(page.includes(`\n### ${guarantee}\n`), guarantee);
+  }
 });
