@@ -114,7 +114,7 @@ const SCOPE_TEXTS = [
   ["keys", "listing and changing the encryption keys"],
   [
     "rollout:NAME",
-    "[rollouts](rollouts.md) that run handlers of this query",
+    "[rollouts](rollouts.md) with this name, which run the handlers of the query NAME",
     "`query`",
   ],
   ["admin", "everything, including the log, which shows what others do"],
