@@ -69,7 +69,7 @@ export const command: Command = agentCommand({
       show KIND        its options, and what the other program needs
       install KIND     configures one and reloads the agent
       remove NAME      removes one; the other program keeps its last state
-      status [NAME]    whether each is in sync, its last change and error
+      status [NAME]    whether each is in step, its last change and error
       render NAME      what it would write now, or KIND with -set
       release NAME     ends the hold on a list after many members failed
       new NAME         writes a starter template or script

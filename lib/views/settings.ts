@@ -24,7 +24,7 @@ export const VIEW_SETTINGS = {
     key: "expect",
     takes: "a whole number, such as 5",
     effect:
-      "Number of members, including this one, that should be alive. After a start, plug-ins and DNS get no members until so many are alive. If fewer are alive for a minute, the agent raises an alarm. 0 turns the alarm off; an agent that has seeds, or members in its snapshot, then waits for one other member",
+      "Number of members, including this one, that should be alive. After a start, plug-ins and DNS get no members until so many are alive. If fewer are alive for a minute, the agent raises an alarm. With 0, there is no alarm, and plug-ins and DNS wait for one other member if the agent has seeds or members in its snapshot",
     appliedBy: "reload",
   },
   viewWaitMinMs: time(
@@ -46,7 +46,7 @@ export const VIEW_SETTINGS = {
   viewShrinkWindowMs: time(
     "views.shrink_window",
     30_000,
-    "If no server is healthy, a server list can fall back to the servers that became unhealthy last. Servers count as last if they became unhealthy within this time of the very last server",
+    "If all servers are down, a server list retains the server that went down last, and those that went down at most this long before it",
   ),
   viewAlonePercent: {
     ...PERCENT,

@@ -10,7 +10,7 @@ export const SETTINGS = {
     flag: "snapshot=FILE",
     takes: PATH,
     effect:
-      "File that stores members and clocks, so that the agent rejoins after a restart",
+      "File that stores the members and the counters of events, so that the agent rejoins after a restart",
     needs: ["read", "write"],
     lock: { kind: "file" },
     appliedBy: "restart",

@@ -80,7 +80,7 @@ export function addHealth(app: App): void {
     query: {
       plugins: optional(
         text(
-          "Comma-separated names of plug-ins that must be in sync, and must not have all servers down",
+          "Comma-separated names of plug-ins that must be in step, and must not have all servers down",
         ),
       ),
     },
