@@ -24,7 +24,7 @@ export const VIEW_SETTINGS = {
     key: "expect",
     takes: "a whole number, such as 5",
     effect:
-      "Number of members, including this one, that should be alive. After a start, plug-ins and DNS get no members until so many are alive. If fewer are alive for a minute, the agent raises an alarm. With 0, there is no alarm, and plug-ins and DNS wait for one other member if the agent has seeds or members in its snapshot",
+      "Number of members, including this one, that should be alive. After a start, plug-ins and DNS get no members until so many are alive. If fewer are alive for a minute, the agent [reports a split cluster](seeds.md#detecting-a-split-cluster). With 0, it reports nothing, and waits for one other member if it has an address to join",
     appliedBy: "reload",
   },
   viewWaitMinMs: time(
@@ -52,7 +52,7 @@ export const VIEW_SETTINGS = {
     ...PERCENT,
     key: "views.alone_percent",
     effect:
-      "With any value below 100, an agent that is cut off from all other members retains the failed members in its views; with 100, it removes them",
+      "Acts as a switch, despite its name. With any value below 100, an agent that is cut off from all other members retains the failed members in its views; with 100, it removes them",
   },
   viewHoldMs: time(
     "views.hold",
@@ -85,7 +85,7 @@ export const VIEW_SETTINGS = {
   viewFlapWaitMinMs: time(
     "views.flap_wait_min",
     60_000,
-    "How long a flapping member must stay healthy; the time doubles with each repetition",
+    "How long a flapping member must stay healthy before it gets traffic again; the time doubles with each further failure",
   ),
   viewFlapWaitMaxMs: time(
     "views.flap_wait_max",

@@ -176,7 +176,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Events in the shared": ["parts/handlers/handler_queue.ts WAITING_HARD_MAX"],
   "Events in a queue": ["parts/handlers/handler_queue.ts WAITING_MAX"],
   "How often a handler": ["parts/handlers/resumed_handlers.ts TRIES_MAX"],
-  "Background jobs that hold": ["net/program_io.ts BACKGROUND_JOBS_MAX"],
+  "Background jobs that can": ["net/program_io.ts BACKGROUND_JOBS_MAX"],
   "Output of a handler,": ["net/program_io.ts OUTPUT_BYTES_MAX"],
   "Tag filters in a query": ["serf/query/filter.ts TAG_FILTERS_MAX"],
   "Total size of the tag": ["kit/expression.ts EXPRESSION_SIZE_MAX"],

@@ -271,7 +271,7 @@ export const AGENT_SETTINGS = {
     kind: "boolean",
     key: "enable_compression",
     effect:
-      "Has no effect, as in HashiCorp's Serf; use the flag `-disable-compression`",
+      "Has no effect, as in HashiCorp's Serf. Compression is on, unless you give the flag `-disable-compression`",
     isIgnored: true,
     appliedBy: "restart",
   },
