@@ -68,16 +68,7 @@ export const command: Command = agentCommand({
       words: [1, 1],
       takes: "one name",
       flags: ["tokens-file", "allow", "expires"],
-      async run(call, name) {
-        const code = await change(call, create, name);
-        // Also in a script: the default file may be one that no agent reads.
-        call.terminal.err(
-          `Added to ${
-            oneLine(call.values["tokens-file"])
-          }. Agents with "tokens_file" set to this path use it after \`serf reload\`.\n`,
-        );
-        return code;
-      },
+      run: (call, name) => change(call, create, name, addedText),
     },
     list: {
       takes: "no name",
@@ -89,23 +80,27 @@ export const command: Command = agentCommand({
       words: [1, 1],
       takes: "one name",
       flags: ["tokens-file"],
-      async run(call, name) {
-        const code = await change(call, revoke, name);
-        if (call.terminal.isTerminal) call.terminal.err(RELOAD_HINT);
-        return code;
-      },
+      run: (call, name) => change(call, revoke, name, removedText),
     },
   }),
 });
 
-const RELOAD_HINT =
-  "Running agents notice it after a `serf reload`, and not before.\n";
+const addedText = (path: string): string =>
+  `Added to ${path}. Agents with "tokens_file" set to this path use it after \`serf reload\`.\n`;
+const removedText = (path: string): string =>
+  `Removed from ${path}. Running agents accept it until \`serf reload\`.\n`;
 
-/** Edits the tokens file while holding its lock, and prints the result. */
+/**
+ * Edits the tokens file while holding its lock, and prints the result.
+ *
+ * @param nextStep goes to standard error, also in a script: the change has no effect yet, and the
+ *   default file may be one that no agent reads
+ */
 async function change(
   call: Call,
   edit: (name: string, values: Values) => Promise<Rendering>,
   name: string,
+  nextStep: (path: string) => string,
 ): Promise<number> {
   const path = call.values["tokens-file"];
   await using lock = await lockForCommand(await lockPathOfFile(path), path);
@@ -115,6 +110,7 @@ async function change(
       `Warning: another 'serf token' at the same time could undo this: ${lock.failure}\n`,
     );
   }
+  call.terminal.err(nextStep(oneLine(path)));
   return code;
 }
 
