@@ -4,7 +4,11 @@ import { formatEndpoint, formatIp } from "../lib/kit/address.ts";
 import { compareText, type JsonValue } from "../lib/kit/json_writer.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { RpcMember } from "../lib/control/protocol.ts";
-import { conditionsOf, STATUSES } from "../lib/kit/selection.ts";
+import {
+  type Condition,
+  conditionsOf,
+  STATUSES,
+} from "../lib/kit/selection.ts";
 import { agentCommand, type Command } from "./cli/command.ts";
 import { checkExpressions, wildcardAdvice } from "./cli/expressions.ts";
 import { checkFormat, renderColumns, trimmed } from "./cli/format.ts";
@@ -81,7 +85,8 @@ export const command: Command = agentCommand({
         }
         // `-name`, `-status` and `-tag` filter out members that the advice would need.
         if (!values.watch && conditionsOf(filter).length === 0) {
-          await adviseOnSelection(conditions, all, terminal);
+          const others = conditions.filter((each) => !namesStatuses(each));
+          await adviseOnSelection(others, all, terminal);
         }
         return {
           text: trimmed(membersText(members, { isDetailed })),
@@ -163,4 +168,10 @@ function membersJson(members: readonly RpcMember[]): JsonValue {
 function endpointOf(member: RpcMember): string {
   const ip = member.addr.length === 0 ? "" : formatIp(member.addr);
   return formatEndpoint(ip, member.port);
+}
+
+/** Whether a condition is like `status=failed`. That no member fulfils it is then an answer, not a mistake. */
+function namesStatuses({ key, expression }: Condition): boolean {
+  return key === "status" &&
+    expression.split("|").every((word) => STATUSES.includes(word));
 }

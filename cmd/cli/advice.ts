@@ -172,7 +172,10 @@ export function payloadAdvice(
   { positionals }: Parsed,
 ): string[] {
   return positionals[1] === "-" && !args.includes("--")
-    ? ['The payload is a dash, not standard input; for that, write "$(cat)"']
+    ? [
+      "The payload is a dash, not standard input. To send a file's text, " +
+      'write "$(cat FILE)"',
+    ]
     : [];
 }
 

@@ -13,7 +13,8 @@ const IGNORES = "This command takes only flags and ignores argument";
 const OBEYED = "follows an argument. It is applied, but HashiCorp's serf " +
   "reads flags only before the arguments.\n";
 const DASH =
-  'The payload is a dash, not standard input; for that, write "$(cat)".\n';
+  "The payload is a dash, not standard input. To send a file's text, " +
+  'write "$(cat FILE)".\n';
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [
@@ -94,6 +95,13 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
     "For several statuses: -status='left|failed'\n",
   ],
   [["members", "-status=alive"], ""],
+  // A script that alerts on failed members must be quiet while all is well.
+  [["members", "-where=status=failed"], ""],
+  [["members", "-where=role=web", "-where=status=failed|left"], ""],
+  [
+    ["members", "-where=role=db", "-where=status=failed"],
+    "No member has 'role=db'. The whole value must match, and the values are: web.\n",
+  ],
   [["members", "-status=alive|f.*"], ""],
   [["members", "-status="], ""],
   [
