@@ -71,7 +71,7 @@ export const command: Command = agentCommand({
       remove NAME      removes one; the other program keeps its last state
       status [NAME]    whether each is in step, its last change and error
       render NAME      what it would write now, or KIND with -set
-      release NAME     ends the hold on a list after many members failed
+      release NAME     takes out the unhealthy servers that it retains
       new NAME         writes a starter template or script
     $ serf plugin show haproxy
     $ serf plugin install haproxy -where=role=web -set=backend=web`,

@@ -65,9 +65,9 @@ export const HELD = nullable(object({
     ["shrink", "alone", "cold"],
     "Why the list retains servers, or is still empty",
   ),
-  since: text("When the hold began"),
+  since: text("Since when the list retains servers, or is empty"),
   until: optional(
-    text("When the hold ends, unless the members recover earlier"),
+    text("When it stops retaining them, unless the members recover earlier"),
   ),
   text: text("The human-readable reason"),
 }, "Why `members` is an older list; null if it is current"));

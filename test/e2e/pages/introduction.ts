@@ -43,7 +43,8 @@ END`,
       on(
         "web1",
         `${eventually("grep -x 'web2 has failed' members.log")} &&
-        ./disks.sh | grep -E '^web1: [0-9]+ % full$'`,
+        ! ./disks.sh > report && grep -E '^web1: [0-9]+ % full$' report &&
+ grep -E '^web2: [a-z]' report`,
       ),
     ],
   },

@@ -58,7 +58,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   purpose: "balancer",
   instructions: ({ file }) =>
     `Let your application read ${file}. The file is replaced as a whole, so it\n` +
-    "is complete at any moment. It lists the members that should get requests\n" +
+    "is complete at any moment. It lists the members that should get traffic\n" +
     "now, and have a port: `serf tags -set port=8080`.",
 
   open({ file, format, port, reload, pid_file: pidFile, signal }) {
