@@ -13,6 +13,9 @@
  * cannot be removed. An unreadable file is renamed. It still shows that there
  * was a drain, so the member starts drained.
  *
+ * The path is made absolute at the start. If the working directory is replaced, the file goes to
+ * the new directory, where the next agent is likely to start.
+ *
  * A failed write does not prevent the drain. It is logged and retried.
  */
 
