@@ -192,7 +192,10 @@ Deno.test({
     }
     const readme = Deno.readTextFileSync(`${folder.path}/${LINUX}/README.md`);
     assert.equal(/^## .*$/m.exec(readme)?.[0], "## Install");
-    assert.match(readme, /\[Get started\]\(docs\/start\.md\) leads/);
+    assert.match(
+      readme,
+      /\[The quick start\]\(docs\/quick-start\.md\) connects/,
+    );
     assert.match(readme, /install\.md#tested-platforms/);
     assert.doesNotMatch(readme, /^npx |deno task|dist\//m);
     const { stdout: said } = await run([`${folder.path}/${LINUX}/serf`]);
