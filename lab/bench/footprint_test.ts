@@ -57,6 +57,6 @@ Deno.test("bench:overhead compares ours with an empty program", {
     assert.match(value, FIGURE);
     assert.match(reference, FIGURE);
   }
-  // The record finds its columns.
-  assert.equal(PARTS.overhead?.show?.([costs])[0]?.length, costs.length);
+  // The record finds its columns, and all rows but `serf version` and `serf members`.
+  assert.equal(PARTS.overhead?.show?.([costs])[0]?.length, costs.length - 2);
 });
