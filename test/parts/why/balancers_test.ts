@@ -216,7 +216,7 @@ Deno.test("a finding that stands alone begins a sentence", () => {
   assert.equal(work?.text, "The list is not in step (plug-in web at lb)");
 });
 
-Deno.test("a member of a cache pool retains its traffic in spite of a drain", () => {
+Deno.test("a member of a cache pool keeps its traffic in spite of a drain", () => {
   const text = "the cache pool retains it";
   const { cause, verdict, advice, work } = reportWith({
     traffic: { getsTraffic: false, obstacle: "drain", lists: [] },
