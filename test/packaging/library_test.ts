@@ -410,6 +410,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "12b2982",
       "fc65753",
       "981f77a",
+      "e94782d",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

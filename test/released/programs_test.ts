@@ -33,6 +33,7 @@ const PROGRAMS = {
   "12b2982": ["http", "control"],
   fc65753: ["http", "control"],
   "981f77a": ["http", "control"],
+  e94782d: ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 
