@@ -189,7 +189,6 @@ export class Observer {
       selector,
       poolPort: purpose === "pool" ? "" : undefined,
       path: `${this.#path}.${purpose}`,
-      node: engine.localMember().name,
       wallMs,
       warn(text) {
         throw new Error(text);

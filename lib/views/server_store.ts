@@ -7,14 +7,11 @@
  *
  *     {"members": [{"name": "web1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "web"]],
  *                   "stopped": 1767225600000, "failed": true, "broken": true}],
- *      "saved": 1767225660000, "node": "lb", "format": 1, ...}
+ *      "saved": 1767225660000, "format": 1, ...}
  *
  * Times are milliseconds of the wall clock. A member without `stopped` was healthy when the file
  * was written. `failed` says that its agent went down without leaving, and `broken` that its port
  * failed three consecutive probes (`port_probes.ts`). `broken_ports` lists its other ports that did so.
- *
- * The file belongs to the member named in `node`, so a machine made from an image ignores it. A
- * file without a name belongs to its reader.
  */
 
 import { parseIp } from "../kit/address.ts";
@@ -63,8 +60,6 @@ interface StoredMember {
 
 export interface ServerStoreOptions {
   readonly path: string;
-  /** The name of this member. Without it, the file gets no owner, and any file is read. */
-  readonly node?: string | undefined;
   readonly rules: Outage["rules"];
   /** Returns all members that the views know, including forgotten ones. */
   members(): readonly ViewMember[];
@@ -140,13 +135,14 @@ export class ServerStore {
   }
 
   async #write(members: readonly StoredMember[]): Promise<void> {
-    const { path, node, warn } = this.#options;
+    const { path, warn } = this.#options;
     const text = JSON.stringify(members);
     if (text === this.#saved) return;
     this.#writes.take(1, monotonicMs());
     try {
-      const contents = encodeServers(members, wallMs(), node);
-      await replaceFile(path, utf8Bytes(contents), { mode: 0o600 });
+      await replaceFile(path, utf8Bytes(encodeServers(members, wallMs())), {
+        mode: 0o600,
+      });
       this.#saved = text;
       this.#hasFailed = false;
     } catch (error) {
@@ -166,9 +162,8 @@ export class ServerStore {
 export function encodeServers(
   members: readonly StoredMember[],
   savedMs: number,
-  node?: string,
 ): string {
-  const file = { members, saved: Math.round(savedMs), node, ...FORMAT_FIELDS };
+  const file = { members, saved: Math.round(savedMs), ...FORMAT_FIELDS };
   return `${JSON.stringify(file)}\n`;
 }
 
@@ -208,14 +203,11 @@ function brokenPortsOf(
   return ports.length === 0 ? {} : { broken_ports: ports };
 }
 
-/** Parses the file; `undefined` if it is damaged. Another member's file has no servers. */
+/** Parses the file; `undefined` if it is damaged. */
 export function decodeServers(
   text: string,
   startedMs: number,
-  { wallMs, rules, node }: Pick<
-    ServerStoreOptions,
-    "wallMs" | "rules" | "node"
-  >,
+  { wallMs, rules }: Pick<ServerStoreOptions, "wallMs" | "rules">,
 ): ViewMember[] | undefined {
   let file: unknown;
   try {
@@ -223,11 +215,10 @@ export function decodeServers(
   } catch {
     return undefined;
   }
-  const { members, saved, node: owner = node } = Object(file);
+  const { members, saved } = Object(file);
   const isValid = Array.isArray(members) && members.every(isStoredMember) &&
     Number.isFinite(saved);
   if (!isValid) return undefined;
-  if (node !== undefined && owner !== node) return [];
   const byName = new Map(members.map((each) => [each.name, each]));
   return [...byName.values()].map(
     ({ name, addr, port, tags, stopped, failed, broken, broken_ports }) => {

@@ -132,8 +132,6 @@ export interface ViewDriverOptions {
    * no snapshot.
    */
   readonly serversPath?: string | undefined;
-  /** The name of this member, which owns that file. */
-  readonly nodeName?: string;
   /** Replaces `PORT_LINGER_MS`. */
   readonly portLingerMs?: number;
   /** Has the events from before the first view was opened. */
@@ -202,10 +200,9 @@ export class ViewDriver implements ViewSource {
       isPruned: (name) => options.engine.isPruned(name),
       departureOf: (name) => options.engine.departureOf(name),
     });
-    const { serversPath: path, nodeName: node, log } = options;
+    const { serversPath: path, log } = options;
     this.#store = path === undefined ? undefined : new ServerStore({
       path,
-      node,
       members: () => this.#engine.memberStates.all(),
       rules: options.rules,
       wallMs: this.#wallMs,

@@ -161,41 +161,46 @@ testVirtual(
   },
 );
 
-testVirtual("a clone's server list lacks the builder", async (cluster) => {
-  const hosts = {
-    tags: { role: "web" },
-    plugins: [{ use: "hosts", file: `${STATE}/hosts` }],
-  };
-  const builder = await boot(cluster, "builder", undefined, hosts);
+testVirtual("a renamed balancer keeps its stored servers", async (cluster) => {
+  const web = { tags: { role: "web" } };
+  const web1 = await boot(cluster, "web1", undefined, web);
+  const joining = { ...web, ...seed(web1) };
+  const others = [
+    await boot(cluster, "web2", undefined, joining),
+    await boot(cluster, "web3", undefined, joining),
+  ];
+  const lb = await boot(cluster, "3f1c9a", undefined, {
+    ...seed(web1),
+    plugins: [{ use: "hosts", where: web.tags, file: `${STATE}/hosts` }],
+  });
   await cluster.pause(EXCHANGES_MS);
-  const image = imageOf(builder);
-  assert.match(image.get(`${SNAPSHOT}.servers`) ?? "", /builder/);
-  await builder.stop("SIGKILL");
-  const web1 = await boot(cluster, "web1", image, hosts);
-  await cluster.pause(10_000);
-  for (const path of [`${STATE}/hosts`, `${SNAPSHOT}.servers`]) {
-    assert.match(web1.disk.readText(path) ?? "", /web1/);
-    assert.doesNotMatch(web1.disk.readText(path) ?? "", /builder/);
-  }
+  for (const each of others) await each.stop("SIGKILL");
+  await cluster.pause(30_000);
+  await lb.stop("SIGINT");
+  await lb.restart({ node_name: "77b0e2" });
+  await cluster.pause(30_000);
+  const hosts = lb.disk.readText(`${STATE}/hosts`) ?? "";
+  assert.deepEqual(hosts.match(/web\d/g), ["web1", "web2", "web3"]);
 });
 
 testVirtual(
-  "a clone does not resume the events of its image",
+  "a renamed member resumes the events that were waiting",
   async (cluster) => {
     const resuming = {
       event_log: `${STATE}/events`,
       event_handlers: [{ filter: "user", script: "note", resume: "ops" }],
     };
-    const web1 = await boot(cluster, "web1", undefined, resuming);
-    web1.install("note", () => cluster.pause(EXCHANGES_MS).then(() => 0));
-    await send(web1, "reboot");
+    const first = await boot(cluster, "3f1c9a", undefined, resuming);
+    first.install("note", () => cluster.pause(EXCHANGES_MS).then(() => 0));
+    for (const name of ["one", "two"]) await send(first, name);
     await cluster.spread();
-    const image = imageOf(web1, `${STATE}/events`);
-    await web1.stop("SIGKILL");
-    const clone = await boot(cluster, "web2", image, resuming);
-    const restored = await boot(cluster, "web1", image, resuming);
-    await send(clone, "new");
+    const volume = new Map(imageOf(first, `${STATE}/events`))
+      // Release 0.2.6 has left this file.
+      .set(`${STATE}/events/owner`, '"3f1c9a"\n');
+    await first.stop("SIGKILL");
+    const second = await boot(cluster, "77b0e2", volume, resuming);
+    await send(second, "new");
     await cluster.spread();
-    assert.deepEqual([ranAt(clone), ranAt(restored)], [["new"], ["reboot"]]);
+    assert.deepEqual(ranAt(second), ["one", "two", "new"]);
   },
 );

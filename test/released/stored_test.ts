@@ -23,7 +23,6 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import { Random } from "../../lib/kit/random.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
-import { claimEventLog } from "../../lib/parts/journal/owner.ts";
 import { historyOf } from "../../lib/serf/snapshot/file.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
@@ -292,7 +291,6 @@ class Folder implements AsyncDisposable {
         bytesMax: 1_048_576,
         log,
       });
-      await claimEventLog(directory, "n1", (text) => this.said.push(text));
       events = new Journal({ now: () => nowMs, disk });
       return "";
     });
@@ -401,7 +399,6 @@ for (const release of SINCE_0_2_1) {
     assert.deepEqual([operator, rollout], [{ reason: "new disk" }, "deploy"]);
     const servers = await new ServerStore({
       path: `${snapshot}.servers`,
-      node: "n1",
       rules: DEFAULT_SETTINGS,
       members: () => [],
       wallMs: (nowMs) => nowMs,
@@ -427,7 +424,6 @@ for (const release of SINCE_0_2_3) {
       ),
       poolPort: "port",
       path,
-      node: "n1",
       wallMs: () => since + 60_000,
       warn: assert.fail,
     });

@@ -19,9 +19,7 @@ import type { EventLogSettings } from "./settings.ts";
 const RECORDED_LINE =
   /^\S+ \S+ \[\w+\] agent(?:\.(access))?: ((?:token=|View of ).*)$/;
 
-type Settings = EventLogSettings & { readonly nodeName: string };
-
-export const part: LoadedPart<Settings, ProcessContext, Journal> = {
+export const part: LoadedPart<EventLogSettings, ProcessContext, Journal> = {
   failure: "Error opening the event log: ",
   validators: {
     async eventLog({ eventLog }) {
@@ -32,12 +30,6 @@ export const part: LoadedPart<Settings, ProcessContext, Journal> = {
 
   async open({ log }, settings) {
     const journal = await openJournal(settings, log);
-    const { eventLog, nodeName } = settings;
-    if (eventLog !== "") {
-      const { claimEventLog } = await import("./owner.ts");
-      const warn = (text: string) => log.log("WARN", `agent.events: ${text}`);
-      await claimEventLog(eventLog, nodeName, warn);
-    }
     return {
       service: journal,
       answers: answersOf(journal),

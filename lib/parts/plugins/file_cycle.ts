@@ -53,8 +53,6 @@ export interface FileCycleOptions {
   readonly stateDirectory?: string | undefined;
   /** The plug-in's options. Content that was refused with other options is tried again. */
   readonly options?: PluginOptions;
-  /** The name of this member. */
-  readonly node?: string;
 }
 
 /** The content of the file after and before a change. `undefined` means that there is no file. */
@@ -99,7 +97,7 @@ export class FileCycle {
   constructor(
     plugin: Exclude<FilePlugin, LivePlugin>,
     applier: Applier,
-    { stateDirectory, options = {}, node = "" }: FileCycleOptions,
+    { stateDirectory, options = {} }: FileCycleOptions,
   ) {
     const places = { file: plugin.file, stateDirectory };
     this.#plugin = plugin;
@@ -111,7 +109,7 @@ export class FileCycle {
     if (plugin.apply === undefined) return;
     this.#backup = new Backup(places);
     this.#mark = new PendingMark(places);
-    if (plugin.mayRestart) this.#refusals = new Refusals(places, node);
+    if (plugin.mayRestart) this.#refusals = new Refusals(places);
   }
 
   get hasGoodFile(): boolean {

@@ -19,9 +19,7 @@
  *   so it reports them as failed only after `RETURN_MS`.
  *
  *     {"members": [{"name": "c1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "cache"]],
- *                   "status": "left", "since": 1767225600000}], "node": "lb", "format": 1, ...}
- *
- * A member of another name than `node` ignores the file: the servers of an image may be long gone.
+ *                   "status": "left", "since": 1767225600000}], "format": 1, ...}
  */
 
 import { parseIp } from "../../kit/address.ts";
@@ -63,8 +61,6 @@ export interface MemberStoreOptions {
   readonly poolPort: string | undefined;
   /** The file; `undefined` if the agent has no directory that survives a restart. */
   readonly path: string | undefined;
-  /** The name of this member. */
-  readonly node: string;
   wallMs(): number;
   warn(text: string): void;
 }
@@ -98,14 +94,10 @@ export class MemberStore {
 
   /** Reads the members of the previous run. An unreadable file causes a warning. */
   async load(): Promise<void> {
-    const { path, node, warn } = this.#options;
+    const { path, warn } = this.#options;
     if (path === undefined) return;
     try {
-      this.#members = await readReplicated(
-        path,
-        (text) => decodeMembers(text, node),
-        warn,
-      );
+      this.#members = await readReplicated(path, decodeMembers, warn);
     } catch (error) {
       warn(fileErrorText("open", path, error));
     }
@@ -243,8 +235,7 @@ export class MemberStore {
     const members = (this.#members ?? []).map(storedOf);
     const text = JSON.stringify(members);
     if (text === this.#saved) return;
-    const { node } = this.#options;
-    const file = `${JSON.stringify({ members, node, ...FORMAT_FIELDS })}\n`;
+    const file = `${JSON.stringify({ members, ...FORMAT_FIELDS })}\n`;
     try {
       await replaceFile(path, utf8Bytes(file), { mode: 0o600 });
       this.#saved = text;
@@ -266,19 +257,18 @@ function storedOf(member: ViewMember): StoredMember {
   return { name, addr, port, tags: [...tags], status, since };
 }
 
-/** Parses the file; `undefined` if it is damaged. Another member's file has no members. */
-function decodeMembers(text: string, node: string): ViewMember[] | undefined {
+/** Parses the file; `undefined` if it is damaged. */
+function decodeMembers(text: string): ViewMember[] | undefined {
   let file: unknown;
   try {
     file = JSON.parse(text);
   } catch {
     return undefined;
   }
-  const { members, node: owner = node } = Object(file);
+  const { members } = Object(file);
   if (!Array.isArray(members) || !members.every(isStoredMember)) {
     return undefined;
   }
-  if (owner !== node) return [];
   return members.map(({ addr, tags, since, ...rest }) =>
     viewMemberOf(
       { ...rest, addr: parseIp(addr) as Uint8Array, tags: new Map(tags) },

@@ -18,7 +18,7 @@ interface StatePaths {
 type Timeouts = ReturnType<ClusterFacts["timeouts"]>;
 
 interface HostingAgent
-  extends Pick<PartAgent, "log" | "metrics" | "name" | "node" | "views"> {
+  extends Pick<PartAgent, "log" | "metrics" | "node" | "views"> {
   readonly exchange: Pick<AgentPluginsOptions, "pushedFiles"> | undefined;
   readonly process: { readonly configPaths: readonly string[] };
 }
@@ -31,7 +31,6 @@ export const part: LoadedPart<
   open(agent, settings) {
     let timeouts: Timeouts = settings;
     const plugins = new AgentPlugins({
-      node: agent.name,
       views: agent.views,
       cluster: {
         member: (name) => agent.node.engine.metMember(name),

@@ -20,11 +20,7 @@ const SELECTION = { tags: new Map([["role", "cache.*"]]) };
 async function agentWith(
   purpose: Purpose,
   caches: string,
-  { path, nowMs = 0, node = "self" }: {
-    readonly path?: string;
-    readonly nowMs?: number;
-    readonly node?: string;
-  } = {},
+  { path, nowMs = 0 }: { readonly path?: string; readonly nowMs?: number } = {},
 ) {
   const cluster = new FakeCluster();
   cluster.nowMs = nowMs;
@@ -43,7 +39,6 @@ async function agentWith(
     selector,
     poolPort: purpose === "pool" ? "" : undefined,
     path,
-    node,
     wallMs: () => cluster.nowMs,
     warn: (text) => warnings.push(text),
   });
@@ -216,20 +211,6 @@ Deno.test("a restarted monitor still has the members that are down", async () =>
   assert.equal(shown(), "c");
   await memory.close();
 });
-
-for (const purpose of ["pool", "monitor"] as const) {
-  Deno.test(`the ${purpose} of a clone lacks the members of its image`, async () => {
-    using folder = tempFolder();
-    const path = folder.at("members");
-    const builder = await agentWith(purpose, "a b", { path, node: "builder" });
-    builder.cluster.set("failed", "a");
-    assert.equal(builder.shown(), "a:failed b");
-    await builder.memory.close();
-    const { memory, shown, warnings } = await agentWith(purpose, "c", { path });
-    assert.deepEqual([shown(), warnings], ["c", []]);
-    await memory.close();
-  });
-}
 
 Deno.test("only a plug-in that keeps a lost member says so", async () => {
   for (const purpose of ["list", "directory", "monitor"] as const) {

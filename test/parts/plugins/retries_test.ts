@@ -316,11 +316,11 @@ for (const plugin of [PUSHED, LIST]) {
   );
 
   testVirtual(
-    `${plugin.use}: a clone tries what the builder of its image has refused`,
+    `${plugin.use}: a renamed member keeps its refusals, also those of 0.2.6`,
     async (cluster) => {
       const site = await refuse(cluster);
-      await site.editRefusals((stored) => ({ ...stored, node: "builder" }));
-      assert.equal(await site.reloadsWithin(4_000), "new");
+      await site.editRefusals((stored) => ({ ...stored, node: "former" }));
+      assert.equal(await site.reloadsWithin(4_000), "");
     },
   );
 

@@ -75,7 +75,6 @@ export class PluginBench implements AsyncDisposable {
   ) {
     this.#views = new FakeViews(members);
     this.host = new AgentPlugins({
-      node: "self",
       views: this.#views,
       cluster: NO_OTHERS,
       metrics: this.metrics,
