@@ -173,12 +173,19 @@ testVirtual(
     await fleet.first.stop("SIGINT");
     const later = Array.from({ length: 5_000 }, (_, i) => `event ${i}`);
     for (const text of later) disk.writeText(`${BODIES}/${hash(text)}`, text);
-    await fleet.first.restart();
     const stored = () =>
       new Set(
         disk.list(BODIES).map(({ name }) => name)
           .filter((name) => name.length === 64),
       );
+    // A start with a damaged table cannot know which files matter.
+    const table = disk.readText(`${BODIES}/configs.json`) ?? "";
+    disk.writeText(`${BODIES}/configs.json`, table.slice(0, 20));
+    await fleet.first.restart();
+    await cluster.pause(60_000);
+    assert.equal(stored().size, 5_006);
+    disk.writeText(`${BODIES}/configs.json`, table);
+    await fleet.first.restart();
     await cluster.until("files are deleted", () => stored().size <= 4_096);
     await cluster.spread();
     const kept = [...versions.slice(1), ...later.slice(5 - 4_096)];
