@@ -1,6 +1,7 @@
 /** The plug-in for twemproxy against a real one, with real caches. */
 
 import assert from "node:assert/strict";
+import { PLUGIN_METRICS } from "../../../../lib/parts/plugins/metrics.ts";
 import { lacks } from "../../../tools/programs.ts";
 import { type CacheKind, Caches } from "../../../../demo/caches.ts";
 import { DemoSandbox, pathOf } from "../../../../demo/sandbox.ts";
@@ -191,6 +192,7 @@ Deno.test(
   async () => {
     await using stage = new DemoSandbox();
     await using caches = new Caches(stage, "memcached");
+    const statsPort = stage.write("stats_port", `${caches.statsPort}`);
     // Like a service manager, it waits for the old process to exit and for the new PID file.
     // The first wait is limited, because `kill` also succeeds for a zombie.
     const script = stage.write(
@@ -202,7 +204,7 @@ Deno.test(
 fi
 echo restarted >>${stage.folder}/restarts
 if rm ${stage.folder}/fails 2>/dev/null; then exit 0; fi
-${pathOf("nutcracker")} -d -a 127.0.0.1 -s ${caches.statsPort} \\
+${pathOf("nutcracker")} -d -a 127.0.0.1 -s $(cat ${statsPort}) \\
   -c ${caches.file} -p ${caches.pidFile} -o ${stage.folder}/log || exit
 until [ -s ${caches.pidFile} ]; do sleep 0.1; done
 `,
@@ -252,13 +254,20 @@ until [ -s ${caches.pidFile} ]; do sleep 0.1; done
     stage.write("fails", "");
     plugin.set([cacheAt(other.port, "c")]);
     assert.match(await plugin.failure(), /after its restart$/);
-    // It may be running with another statistics port, so the next restart waits.
     const [, time = ""] =
       /^It is tried again at (\S+)$/.exec(plugin.status.error?.next ?? "") ??
         [];
     await plugin.verified();
     assert.ok(Date.now() >= Date.parse(time), time);
     assert.equal(await restarts(), 6);
+    // It runs, but with another statistics port. Several more cycles do not restart it.
+    stage.write("stats_port", `${caches.statsPort + 1}`);
+    plugin.set([cacheAt(other.port, "d")]);
+    assert.match(await plugin.failure(), /^A program listens at .* no statis/);
+    const { failures } = plugin.metrics.of(PLUGIN_METRICS);
+    const before = failures.value;
+    await until("more cycles", () => failures.value >= before + 3);
+    assert.equal(await restarts(), 7);
   },
 );
 

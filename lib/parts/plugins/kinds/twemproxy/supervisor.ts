@@ -119,9 +119,7 @@ export class TwemproxySupervisor {
     this.#identified = new Set();
     const [old, ...older] = await this.#running();
     for (const each of older) endProcess(each);
-    /** Where the pools listen: paths of Unix sockets, or `IP:PORT`. */
-    const listeners = [...configuration.matchAll(LISTEN)]
-      .map(([, , at = ""]) => at);
+    const listeners = listenersIn(configuration);
     const isOnPaths = listeners.every(isPath);
     if (old !== undefined && !isOnPaths) {
       endProcess(old);
@@ -197,6 +195,11 @@ const NEXT = ".next";
 /** Matches the address of a pool, as in `listen: /run/cache.sock 0666`. */
 const LISTEN = /^(\s+listen:\s*["']?)([^\s"'#]+)/gm;
 
+/** Where the pools listen: paths of Unix sockets, or `IP:PORT`. */
+export function listenersIn(configuration: string): string[] {
+  return [...configuration.matchAll(LISTEN)].map(([, , at = ""]) => at);
+}
+
 function withNextPaths(configuration: string): string {
   return configuration.replace(
     LISTEN,
@@ -231,7 +234,7 @@ async function untilListening(
   if (!await pollUntil(isReady, PROCESS_WAIT)) throw new PluginError(problem());
 }
 
-async function isListening(listener: string): Promise<boolean> {
+export async function isListening(listener: string): Promise<boolean> {
   try {
     if (isPath(listener)) {
       (await Deno.connect({ transport: "unix", path: listener })).close();
