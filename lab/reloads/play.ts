@@ -195,8 +195,9 @@ class Game {
     if (between === "nothing") return;
     await this.#cluster.pause(BETWEEN_MS);
     this.#note(`(${between})`);
-    if (between === "SIGHUP") {
-      member.agent.signal("SIGHUP");
+    if (between === "SIGHUP" || between === "serf reload") {
+      if (between === "SIGHUP") member.agent.signal("SIGHUP");
+      else await member.serf("reload");
       if (this.#nowMs + 2 * BETWEEN_MS < LENGTH_MS) await this.#disturb();
       return;
     }

@@ -28,8 +28,8 @@ const AXES = {
     // The command does its work, but always exits with 1.
     ...["wrong-reload", "wrong-verify"],
   ],
-  /** What happens two minutes after the change. A SIGHUP is repeated every two minutes. */
-  between: ["nothing", "agent restart", "reboot", "SIGHUP"],
+  /** What happens two minutes after the change. A SIGHUP or a `serf reload` is repeated every two minutes. */
+  between: ["nothing", "agent restart", "reboot", "SIGHUP", "serf reload"],
 } as const;
 
 export type Situation = {
@@ -43,7 +43,11 @@ function allSituations(): Situation[] {
   for (const [axis, values] of Object.entries(AXES)) {
     all = all.flatMap((each) => values.map((v) => ({ ...each, [axis]: v })));
   }
-  return (all as Situation[]).filter(isWorthPlaying);
+  // A situation's index is its seed. New ones come last, so that earlier totals stay comparable.
+  const rank = ({ between }: Situation): number =>
+    Number(between === "serf reload");
+  return (all as Situation[]).filter(isWorthPlaying)
+    .sort((a, b) => rank(a) - rank(b));
 }
 
 export function nameOf(situation: Situation): string {
@@ -70,6 +74,9 @@ function isWorthPlaying(each: Situation): boolean {
     return between === "nothing" && guards === "check+verify";
   }
   if (between === "nothing") return true;
+  if (between === "serf reload") {
+    return content !== "good" && trouble === "none" && old !== "needs";
+  }
   if (between === "SIGHUP" && trouble !== "none") return false;
   return old === "good" && /none|5m/.test(trouble) && guards !== "verify";
 }

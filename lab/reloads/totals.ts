@@ -12,7 +12,12 @@ export type Totals = Readonly<Record<string, number>>;
 /** More restarts than these in half an hour are a loop. */
 const LOOP_RESTARTS = 30;
 
-export function totalsOf(all: readonly Result[]): Totals {
+export function totalsOf(results: readonly Result[]): Totals {
+  const isReloaded = ({ between }: Result): boolean =>
+    between === "serf reload";
+  const all = results.filter((each) => !isReloaded(each));
+  const reloadedOf = (kind: Result["kind"]): Result[] =>
+    results.filter((each) => isReloaded(each) && each.kind === kind);
   const hasWrongSetUp = ({ trouble }: Result): boolean =>
     /slow|wrong/.test(trouble);
   const good = all.filter((each) =>
@@ -59,6 +64,14 @@ export function totalsOf(all: readonly Result[]): Totals {
     "bad staged file, most restarts": most(badOf("staged"), "restarts"),
     "bad file and a SIGHUP every two minutes, most restarts": most(
       bad.filter(({ between }) => between === "SIGHUP"),
+      "restarts",
+    ),
+    "bad list and a `serf reload` every two minutes, most restarts": most(
+      reloadedOf("template"),
+      "restarts",
+    ),
+    "bad pushed file and the same, most restarts": most(
+      reloadedOf("push"),
       "restarts",
     ),
     "slow start or wrong command, restart loops":

@@ -27,6 +27,8 @@ const LIMITS: Totals = {
   "the same if it replaced a working file and fails `verify`": 7,
   "bad staged file, most restarts": 1,
   "bad file and a SIGHUP every two minutes, most restarts": 10,
+  "bad list and a `serf reload` every two minutes, most restarts": 11,
+  "bad pushed file and the same, most restarts": 3,
   "slow start or wrong command, restart loops": 5,
   "slow start, most seconds down": 430,
   "restarts at an agent's start": 0,

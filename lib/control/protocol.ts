@@ -380,6 +380,8 @@ export interface RpcRetryReport {
   readonly retried: readonly string[];
   /** They do not, because the command of a plug-in is running. */
   readonly skipped: readonly string[];
+  /** They do not, because an earlier reload has had its attempt. Absent from 0.2.6. */
+  readonly exhausted?: readonly string[];
 }
 
 /** One address that a seed resolves to. */

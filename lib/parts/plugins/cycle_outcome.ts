@@ -1,6 +1,7 @@
 /** What a cycle is asked to do, and what it reports (`cycle.ts`). */
 
 import type { VerifyResult } from "./plugin.ts";
+import type { Refusal } from "./refusals.ts";
 
 export interface CycleRequest {
   /**
@@ -8,8 +9,8 @@ export interface CycleRequest {
    * without waiting for the backoff.
    */
   readonly isWoken?: boolean;
-  /** Whether an operator asked for it. Content that was rolled back is then tried at once too. */
-  readonly isForced?: boolean;
+  /** The key of a refusal whose content `serf reload` wants tried, although that is not due. */
+  readonly forcedKey?: string | undefined;
 }
 
 export interface CycleOutcome {
@@ -23,12 +24,9 @@ export interface CycleOutcome {
    * Why the cycle failed. It is absent after a success, and while a background write is running.
    */
   error?: unknown;
-  /**
-   * Set if the wanted content was rolled back, and waits: the time of its next attempt on the
-   * monotonic clock, ms, or `Infinity`.
-   */
-  retryAtMs?: number | undefined;
-  /** Set if the reload of a restored file has failed: when to repeat it, on the same clock. */
+  /** Set if the wanted content was rolled back, and waits for its next attempt. */
+  refusal?: Refusal | undefined;
+  /** Set if the reload of a restored file has failed: when to repeat it, on the monotonic clock. */
   reloadAtMs?: number | undefined;
   /** Set if the cycle failed because the file may not be written. */
   lacksAccess?: true;

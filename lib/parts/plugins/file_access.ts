@@ -85,5 +85,19 @@ async function copyAcl(from: string, to: string): Promise<boolean> {
     systemTool("cp", ["--attributes-only", "--preserve=mode", ...paths]),
     { timeoutMs: COPY_MS_MAX },
   );
-  return failureText(end) === undefined;
+  const failure = failureText(end);
+  copyFailure ??= failure;
+  return failure === undefined;
+}
+
+/** How `cp` has failed for the first time. That concerns all plug-ins, and is reported once. */
+let copyFailure: string | undefined;
+let isCopyFailureReported = false;
+
+/** Returns a warning if `cp` has failed, but only to the first caller. */
+export function takeCopyWarning(): string | undefined {
+  if (copyFailure === undefined || isCopyFailureReported) return undefined;
+  isCopyFailureReported = true;
+  return `Cannot copy a file's ACL with GNU's cp: ${copyFailure}. While that fails, ` +
+    "plug-ins overwrite their files in place, so a program may read half a file";
 }

@@ -121,14 +121,14 @@ export class FileCycle {
     outcome: CycleOutcome,
     request: CycleRequest,
   ): Promise<void> {
-    if (request.isWoken || request.isForced) this.#writer.failure = undefined;
+    if (request.isWoken || request.forcedKey) this.#writer.failure = undefined;
     this.#wanted = undefined;
     try {
       if (!this.#hasRecovered) await this.#recover();
       await this.#install(members, outcome, request);
     } catch (error) {
       const reason = await this.#afterFailure(error as Error, members, outcome);
-      outcome.retryAtMs = (await this.#refusalOfWanted())?.dueMs;
+      outcome.refusal = await this.#refusalOfWanted();
       throw reason;
     }
   }
@@ -192,7 +192,7 @@ export class FileCycle {
   async #write(
     members: readonly ViewMember[],
     outcome: CycleOutcome,
-    { isForced }: CycleRequest,
+    { forcedKey }: CycleRequest,
   ): Promise<FileVersions> {
     const [plugin, writer] = [this.#plugin, this.#writer];
     let before: FileContent | undefined;
@@ -207,10 +207,9 @@ export class FileCycle {
     this.#wanted = text;
     // Refused content may be in use by now: it was restored, or installed by hand.
     const isInUse = isSame(text, before) && this.#applier.phase === "applied";
-    const refusal = isInUse || isForced
-      ? undefined
-      : await this.#refusalOfWanted();
-    if (refusal !== undefined) {
+    const refusal = isInUse ? undefined : await this.#refusalOfWanted();
+    const isForced = refusal?.isForcible && refusal.key === forcedKey;
+    if (refusal !== undefined && !isForced) {
       // The previous agent may have been killed during an attempt.
       await this.#noteUnacceptedFile();
       throw new PluginError(refusal.reason);
@@ -227,7 +226,8 @@ export class FileCycle {
     // An existing backup stays, because the current file has not been accepted either.
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
-      await backup?.save(this.#good?.text ?? before);
+      // The file may have been repaired by hand. If it was deleted, the program still has the last one.
+      await backup?.save(before ?? this.#good?.text);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
       return { text, before };
     } catch (error) {
@@ -321,6 +321,11 @@ export class FileCycle {
     await this.#reloadOld(members, outcome);
     if (failure === undefined || !await this.#wantedStaysInPlace()) {
       outcome.diff = undefined;
+      // An edit by hand is back, and is reported when a later change replaces it.
+      if (outcome.hasUndoneEdit && isSame(old, before)) {
+        outcome.hasUndoneEdit = false;
+        this.#writer.lastWritten = this.#good?.text ?? text;
+      }
       return error;
     }
     await this.#backup?.save(old);
@@ -333,7 +338,7 @@ export class FileCycle {
   }
 
   /**
-   * The last content that the other program has accepted; `undefined` if there was no file.
+   * The content to go back to; `undefined` if there was no file.
    *
    * @param before the content before the refused change
    */
@@ -370,7 +375,8 @@ export class FileCycle {
     const fallback = members === undefined
       ? "stopped"
       : await this.#applyOld(members);
-    await this.#refusals?.noteRollback(fallback);
+    const works = this.#applier.phase === "applied";
+    await this.#refusals?.noteRollback(fallback, works);
     const failures = (this.#failedReloads ?? 0) + 1;
     const isRepeated = fallback === "stopped" && mayRestart &&
       (mode !== "pushedFile" || failures < RELOADS_MAX);

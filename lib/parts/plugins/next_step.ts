@@ -9,25 +9,28 @@ import { backoffMs } from "./schedule.ts";
 
 /** Returns a sentence without a full stop. */
 export function nextStepText(
-  { error, retryAtMs, reloadAtMs }: CycleOutcome,
+  { error, refusal, reloadAtMs }: CycleOutcome,
   { mode, applyEveryMs = 0 }: Plugin,
 ): string {
   const backoff = formatDuration(Math.max(backoffMs(Infinity), applyEveryMs));
+  if (refusal === undefined) {
+    return error instanceof PluginError && error.next ||
+      `It is tried again within ${backoff}`;
+  }
+  const { dueMs, isForcible } = refusal;
+  const change = mode === "pushedFile"
+    ? "another push"
+    : "a change of the file's content";
+  const trigger = isForcible ? "'serf reload' on this member" : change;
   // The result of that reload may change the time of the next attempt.
-  if (retryAtMs !== undefined && reloadAtMs !== undefined) {
-    return `The old file is reloaded again within ${backoff}; 'serf reload' on this member tries the new one at once`;
+  if (reloadAtMs !== undefined) {
+    return `The old file is reloaded again within ${backoff}; ${trigger} tries the new one at once`;
   }
-  if (retryAtMs === Infinity) {
-    const change = mode === "pushedFile" ? "another push" : "the next change";
-    return `It is tried again only after 'serf reload' on this member, or ${change}`;
+  if (dueMs < Infinity) {
+    return `${retryText(dueMs)}, or at once after ${trigger}`;
   }
-  if (retryAtMs !== undefined) {
-    return `${
-      retryText(retryAtMs)
-    }, or at once after 'serf reload' on this member`;
-  }
-  if (error instanceof PluginError && error.next) return error.next;
-  return `It is tried again within ${backoff}`;
+  const others = isForcible ? `, or ${change}` : "";
+  return `It is tried again only after ${trigger}${others}`;
 }
 
 /** @param atMs on the monotonic clock */

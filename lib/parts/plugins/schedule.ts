@@ -68,7 +68,8 @@ export class Schedule {
     nowMs: number,
   ): void {
     const { isDone, hasApplied, lacksAccess } = outcome;
-    const { retryAtMs = Infinity, reloadAtMs = Infinity } = outcome;
+    const { refusal, reloadAtMs = Infinity } = outcome;
+    const retryAtMs = refusal?.dueMs ?? Infinity;
     this.#failures = isDone ? 0 : this.#failures + 1;
     let waitMs = this.#pollMs;
     let gapMs = hasApplied ? this.#applyEveryMs : -Infinity;

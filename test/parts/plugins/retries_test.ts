@@ -160,7 +160,7 @@ testVirtual(
 );
 
 testVirtual(
-  "a file that broke a working service is tried again by 'serf reload', and by nothing else",
+  "a file that broke a working service is tried again by one 'serf reload', and by nothing else",
   async (cluster) => {
     const site = await Site.start(cluster, PUSHED, "old");
     const { member } = site;
@@ -174,6 +174,126 @@ testVirtual(
     assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "");
     await member.serf("reload");
     assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "bad old");
+
+    await member.restart();
+    await cluster.spread();
+    assert.match(await site.output("reload"), /^Warning: .* Push the file/m);
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "");
+    for (const command of ["plugin status", "config status", "doctor"]) {
+      const text = await site.output(...command.split(" "));
+      assert.match(text.replace(/\s+/g, " "), /only after another push/);
+      assert.doesNotMatch(text, /'serf reload'/, command);
+    }
+    // Each push has its own attempt, even with the same content.
+    await site.push("bad");
+    site.fails = () => false;
+    await member.serf("reload");
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "bad old bad");
+  },
+);
+
+testVirtual(
+  "'serf reload' gets one attempt with a first file that breaks a working service",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED);
+    site.fails = (command, content) =>
+      command === "verify" && content === "bad";
+    await site.push("bad");
+    await site.reloadsWithin(10 * MINUTE_MS);
+    for (const expected of ["bad none", ""]) {
+      await site.member.serf("reload");
+      assert.equal(await site.reloadsWithin(MINUTE_MS), expected);
+    }
+  },
+);
+
+testVirtual(
+  "'serf reload' keeps its attempt while the old file fails too",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    site.fails = (command) => command === "verify";
+    await site.push("new");
+    await site.reloadsWithin(10 * MINUTE_MS);
+    for (let i = 0; i < 3; i++) {
+      await site.member.serf("reload");
+      assert.equal(await site.reloadsWithin(MINUTE_MS), "new old");
+    }
+    site.fails = () => false;
+    await site.member.serf("reload");
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "new");
+  },
+);
+
+testVirtual(
+  "'serf reload' gets one attempt with a list, whose automatic retries go on",
+  async (cluster) => {
+    const site = await Site.start(cluster, LIST, "old");
+    site.fails = (_, content) => content === "new";
+    await site.member.reload({ tags: { v: "new" } });
+    await site.reloadsWithin(2 * MINUTE_MS);
+    for (const expected of ["new old", "", ""]) {
+      await site.member.serf("reload");
+      assert.equal(await site.reloadsWithin(5_000), expected);
+    }
+    site.fails = () => false;
+    assert.equal(await site.reloadsWithin(6 * MINUTE_MS), "new");
+  },
+);
+
+testVirtual(
+  "'serf reload' tries an edited template only once",
+  async (cluster) => {
+    const site = await Site.start(cluster, LIST, "old");
+    site.fails = (_, content) => content !== "old";
+    await site.member.reload({ tags: { v: "new" } });
+    await site.reloadsWithin(2_000);
+    site.member.disk.writeText("/in", "edited");
+    await site.member.serf("reload");
+    assert.equal(await site.reloadsWithin(4_000), "edited old");
+  },
+);
+
+testVirtual(
+  "a command that 'serf reload' has started does not prevent its retry",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    const { member } = site;
+    cluster.install("slow", ({ pause }) => pause(10_000).then(() => 0));
+    const other = { ...LIST, file: "/srv/other", reload: ["slow"] };
+    await member.reload({ plugins: [PUSHED, other] });
+    site.fails = (command, content) =>
+      command === "verify" && content === "new";
+    await site.push("new");
+    await site.reloadsWithin(MINUTE_MS);
+    site.fails = () => false;
+    member.disk.writeText("/in", "edited");
+    assert.match(await site.output("reload"), /tries its file again/);
+    assert.equal(await site.reloadsWithin(5_000), "new");
+  },
+);
+
+testVirtual(
+  "a retry that fails restores the operator's repair",
+  async (cluster) => {
+    const site = await Site.start(cluster, LIST, "old");
+    const { member } = site;
+    site.fails = (_, content) => content === "new";
+    await member.reload({ tags: { v: "new" } });
+    await site.reloadsWithin(2_000);
+    member.disk.writeText(FILE, "repaired");
+    assert.match(await site.reloadsWithin(MINUTE_MS), /^(new repaired ?)+$/);
+    assert.doesNotMatch(member.log, /Undid/);
+    // A file that was deleted has nothing to keep.
+    member.disk.remove(FILE);
+    assert.match(await site.reloadsWithin(3 * MINUTE_MS), /^(new old ?)+$/);
+    member.disk.writeText(FILE, "repaired");
+    assert.match(
+      await site.reloadsWithin(7 * MINUTE_MS),
+      /^(new repaired ?)+$/,
+    );
+    site.fails = () => false;
+    assert.equal(await site.reloadsWithin(30 * MINUTE_MS), "new");
+    assert.match(member.log, /Undid a local change/);
   },
 );
 
@@ -228,6 +348,27 @@ testVirtual(
     );
   },
 );
+
+testVirtual(
+  "'serf reload' says if it cannot ask for the retry",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    const { member } = site;
+    site.fails = (command, content) =>
+      command === "verify" && content === "bad";
+    await site.push("bad");
+    member.configure({ rpc_auth: "secret" });
+    assert.match(await site.output("reload"), /^Warning: Cannot ask the plug/m);
+  },
+);
+
+testVirtual("a cp that fails causes one warning", async (cluster) => {
+  const site = await Site.start(cluster, PUSHED, "old");
+  cluster.install("cp", () => 1);
+  for (const content of ["one", "two"]) await site.push(content);
+  assert.equal(site.file, "two");
+  assert.equal(site.member.log.match(/WARN.* in place/g)?.length, 1);
+});
 
 testVirtual(
   "a reload command that is changed back runs again",
@@ -307,11 +448,14 @@ for (const plugin of [PUSHED, LIST]) {
         await site.output("plugin", "status"),
         /only after 'serf reload'/,
       );
-      // From its first attempt on, the usual rule applies.
+      // From its first attempt on, a list gets the usual retries.
       let failures = 1;
       site.fails = () => failures-- > 0;
       await site.member.serf("reload");
-      assert.equal(await site.reloadsWithin(12_000), "new old new");
+      assert.equal(
+        await site.reloadsWithin(12_000),
+        plugin === LIST ? "new old new" : "new old",
+      );
     },
   );
 

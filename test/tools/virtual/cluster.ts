@@ -163,7 +163,7 @@ export class VirtualMember {
     this.name = machine.name;
     this.disk = machine.disk;
     for (const path of ["/run", RUNTIME_DIRECTORY]) this.disk.mkdir(path);
-    this.#configure(settings);
+    this.configure(settings);
     this.agent = this.#spawnAgent();
   }
 
@@ -197,7 +197,7 @@ export class VirtualMember {
 
   /** Replaces these settings in its file, and runs `serf reload`. */
   async reload(settings: Settings): Promise<void> {
-    this.#configure(settings);
+    this.configure(settings);
     const { code, stdout, stderr } = await this.serf("reload");
     assert.equal(code, 0, stdout + stderr);
   }
@@ -213,7 +213,7 @@ export class VirtualMember {
     await this.stop("SIGKILL");
     const others = this.cluster.members.filter(({ agent }) => !agent.status);
     const start_join = others.map(({ machine }) => machine.ip);
-    this.#configure({ start_join, ...settings });
+    this.configure({ start_join, ...settings });
     this.#earlierLog = this.log;
     this.agent = this.#spawnAgent();
     await this.ready();
@@ -227,7 +227,8 @@ export class VirtualMember {
     });
   }
 
-  #configure(settings: Settings): void {
+  /** Replaces these settings in its file. */
+  configure(settings: Settings): void {
     this.#settings = { ...this.#settings, ...settings };
     this.disk.writeText(CONFIG_FILE, JSON.stringify(this.#settings), 0o600);
   }
