@@ -208,8 +208,7 @@ export class FileCycle {
     // Refused content may be in use by now: it was restored, or installed by hand.
     const isInUse = isSame(text, before) && this.#applier.phase === "applied";
     const refusal = isInUse ? undefined : await this.#refusalOfWanted();
-    const isForced = refusal?.isForcible && refusal.key === forcedKey;
-    if (refusal !== undefined && !isForced) {
+    if (refusal !== undefined && refusal.key !== forcedKey) {
       // The previous agent may have been killed during an attempt.
       await this.#noteUnacceptedFile();
       throw new PluginError(refusal.reason);

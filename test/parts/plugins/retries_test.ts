@@ -76,6 +76,14 @@ class Site {
     return (await this.member.serf("config", "push", "app", "/pushed")).stdout;
   }
 
+  /** Edits the template. `serf reload` waits for gossip too, so the cycles begin before it ends. */
+  async editAndReload(): Promise<string> {
+    await this.cluster.start(["b"], { profile: "wan" });
+    this.member.configure({ tags: { ...await this.member.tags(), x: "1" } });
+    this.member.disk.writeText("/in", "edited");
+    return await this.output("reload");
+  }
+
   async output(...args: string[]): Promise<string> {
     return (await this.member.serf(...args)).stdout;
   }
@@ -208,6 +216,22 @@ testVirtual(
 );
 
 testVirtual(
+  "two reloads during a slow check share one attempt",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    site.fails = (command, content) =>
+      command === "verify" && content === "bad";
+    await site.push("bad");
+    await site.reloadsWithin(MINUTE_MS);
+    cluster.install("check", ({ pause }) => pause(5_000).then(() => 0));
+    await site.member.serf("reload");
+    await cluster.pause(2_000);
+    await site.member.serf("reload");
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "bad old");
+  },
+);
+
+testVirtual(
   "'serf reload' keeps its attempt while the old file fails too",
   async (cluster) => {
     const site = await Site.start(cluster, PUSHED, "old");
@@ -247,8 +271,7 @@ testVirtual(
     site.fails = (_, content) => content !== "old";
     await site.member.reload({ tags: { v: "new" } });
     await site.reloadsWithin(2_000);
-    site.member.disk.writeText("/in", "edited");
-    await site.member.serf("reload");
+    await site.editAndReload();
     assert.equal(await site.reloadsWithin(4_000), "edited old");
   },
 );
@@ -266,8 +289,7 @@ testVirtual(
     await site.push("new");
     await site.reloadsWithin(MINUTE_MS);
     site.fails = () => false;
-    member.disk.writeText("/in", "edited");
-    assert.match(await site.output("reload"), /tries its file again/);
+    assert.match(await site.editAndReload(), /tries its file again/);
     assert.equal(await site.reloadsWithin(5_000), "new");
   },
 );
