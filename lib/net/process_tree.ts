@@ -10,6 +10,8 @@
  *
  *     scan ──▶ SIGSTOP to the new groups ──▶ scan ──no new group──▶ SIGKILL to all groups
  *
+ * If we die in between, a guard process kills the stopped groups.
+ *
  * On Windows, `taskkill` finds the descendants.
  *
  * Source: credentials(7), setsid(2).
@@ -43,27 +45,25 @@ export class ProcessTree {
     ended.then(note, note);
   }
 
-  /** If the root had ended before the call, its exit status arrives before that of the scan. */
+  /** If the root had ended before the call, its exit status arrives before that of a new child. */
   async isRootRunning(): Promise<boolean> {
-    await this.scan();
+    if (!IS_WINDOWS) await startGuard([])();
     return !this.#hasRootEnded;
   }
 
-  /**
-   * Notes the sessions of the descendants, so that `kill` finds them even as orphans.
-   *
-   * @returns whether it has found a live process
-   */
-  async scan(): Promise<boolean> {
-    // `kill` scans too, and reports a failure.
+  async hasProcesses(): Promise<boolean> {
     const members = IS_WINDOWS ? [] : await this.#members().catch(() => []);
     return members.some(({ isZombie }) => !isZombie);
   }
 
-  /** Kills only the root's own process group. `kill` can still find the other descendants. */
-  async killRootGroup(): Promise<void> {
-    const isThere = await this.scan() && this.#sessions.has(this.#root);
-    if (isThere) send(-this.#root, "SIGKILL");
+  /** Like `kill`, for the root's own process group only. `kill` can still find the others. */
+  async killRootGroup(): Promise<string | undefined> {
+    if (IS_WINDOWS) return await killTasks(this.#root);
+    if (!this.#hasRootEnded) send(-this.#root, "SIGKILL");
+    // After the root's end, only a scan can tell whether the group's number is still ours.
+    const members = await this.#members().catch(() => []);
+    if (this.#sessions.has(this.#root)) send(-this.#root, "SIGKILL");
+    return survivorsAmong(members.filter(({ group }) => group === this.#root));
   }
 
   /**
@@ -74,15 +74,19 @@ export class ProcessTree {
   async kill(): Promise<string | undefined> {
     if (IS_WINDOWS) return await killTasks(this.#root);
     const groups = new Set<number>();
-    const stop = (group: number): void => {
-      groups.add(group);
-      send(-group, "SIGSTOP");
+    const guards: (() => Promise<void>)[] = [];
+    const stop = (found: readonly number[]): void => {
+      guards.push(startGuard(found));
+      for (const group of found) {
+        groups.add(group);
+        send(-group, "SIGSTOP");
+      }
     };
     const killAll = (): void => {
       // Children first, because the kernel resumes a stopped group that loses its parent.
       for (const group of [...groups].reverse()) send(-group, "SIGKILL");
     };
-    // If we exit meanwhile, no process may go on, or stay stopped for ever.
+    // If we exit meanwhile, the groups that we have not found yet must not go on.
     const finishNow = (): void => {
       const members = this.#select(listProcessesNow(), this.#hasRootEnded);
       for (const { group } of members) groups.add(group);
@@ -90,12 +94,13 @@ export class ProcessTree {
     };
     addEventListener("unload", finishNow);
     try {
-      if (!this.#hasRootEnded) stop(this.#root);
+      if (!this.#hasRootEnded) stop([this.#root]);
       for (let scans = 1;; scans++) {
         const members = await this.#members();
-        const count = groups.size;
-        for (const { group } of members) if (!groups.has(group)) stop(group);
-        if (groups.size === count || scans === SCANS_MAX) {
+        const found = new Set(members.map(({ group }) => group))
+          .difference(groups);
+        if (found.size > 0) stop([...found]);
+        if (found.size === 0 || scans === SCANS_MAX) {
           return survivorsAmong(members);
         }
       }
@@ -105,6 +110,7 @@ export class ProcessTree {
     } finally {
       killAll();
       removeEventListener("unload", finishNow);
+      await Promise.all(guards.map((dismiss) => dismiss()));
     }
   }
 
@@ -144,6 +150,29 @@ export function membersOf(
     }
   }
   return members;
+}
+
+/**
+ * Starts a shell that kills these groups if we die, which closes its input. Failures are ignored,
+ * because a kill must also work on a machine that can start no more processes.
+ *
+ * @returns a function that dismisses the shell, and waits for its end
+ */
+function startGuard(groups: readonly number[]): () => Promise<void> {
+  const targets = groups.map((group) => -group).join(" ");
+  try {
+    const { stdin, status } = startChild(
+      systemTool("/bin/sh", ["-c", `read -r line || kill -9 ${targets}`]),
+      { stdin: "piped", stdout: "null", stderr: "null", detached: true },
+    );
+    const ended = status.catch(() => {});
+    return async () => {
+      await new Blob(["\n"]).stream().pipeTo(stdin).catch(() => {});
+      await ended;
+    };
+  } catch {
+    return () => Promise.resolve();
+  }
 }
 
 /** Names the processes that we may not signal. A signal to a group succeeds if any member gets it. */

@@ -80,26 +80,39 @@ Deno.test(
   },
 );
 
-Deno.test(
-  "an exit in the middle of a kill neither spares a process nor leaves it stopped",
-  ON_UNIX,
-  async () => {
-    await using file = new PidFile();
-    const module = import.meta.resolve("../../lib/net/program.ts");
-    const script = `import { Program, shellLine } from "${module}";
+/** Starts a program with two sessions in another process, which then runs `ending`. */
+async function assertKillIsFinished(ending: string): Promise<void> {
+  await using file = new PidFile();
+  const module = import.meta.resolve("../../lib/net/program.ts");
+  const script = `import { Program, shellLine } from "${module}";
     const line = shellLine(Deno.args[0]);
     const program = new Program(line, { stdin: "null", stderr: "piped", mayBeKilled: true });
     await program.stdout.getReader().read();
-    program.kill();
-    Deno.exit();`;
-    const job = `sleep 1000 & echo $! >>${file.path}; ${
-      inOwnSession(file.path)
-    } &
+    ${ending}`;
+  const job = `sleep 1000 & echo $! >>${file.path}; ${inOwnSession(file.path)} &
       until [ $(wc -l <${file.path}) = 2 ]; do sleep 0.05; done; echo begun; wait`;
-    await run([Deno.execPath(), "eval", "--no-check", script, job]);
-    await file.has(2);
-    await file.allEnded();
-  },
+  await run([Deno.execPath(), "eval", "--no-check", script, job]);
+  await file.has(2);
+  await file.allEnded();
+}
+
+Deno.test(
+  "an exit in the middle of a kill neither spares a process nor leaves it stopped",
+  ON_UNIX,
+  () => assertKillIsFinished("program.kill(); Deno.exit();"),
+);
+
+Deno.test(
+  "our own death in the middle of a kill leaves no process stopped",
+  ON_UNIX,
+  () =>
+    assertKillIsFinished(`const { kill } = Deno;
+    let stops = 0;
+    Deno.kill = (pid, signal) => {
+      kill(pid, signal);
+      if (signal === "SIGSTOP" && ++stops === 2) kill(Deno.pid, "SIGKILL");
+    };
+    await program.kill();`),
 );
 
 Deno.test(
@@ -116,9 +129,10 @@ Deno.test(
     const ended = Promise.resolve();
     const tree = new ProcessTree(pid, ended);
     await ended;
+    assert.equal(await tree.killRootGroup(), undefined);
     assert.equal(await tree.kill(), undefined);
     assert.ok(await isAlive(pid));
-    await stranger.terminate();
+    stranger.terminate();
     assert.deepEqual(await stranger.ended, {
       kind: "signaled",
       signal: "SIGTERM",

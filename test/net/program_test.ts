@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { EMPTY_BYTES, utf8Text } from "../../lib/kit/bytes.ts";
 import { seedsFromCommand } from "../../lib/agent/providers/lists.ts";
+import { listProcesses } from "../../lib/net/process_table.ts";
 import { Program, runProgram, shellLine } from "../../lib/net/program.ts";
 import { runScript } from "../../lib/parts/handlers/invoke.ts";
 import { runCommand } from "../../lib/parts/plugins/command.ts";
@@ -130,11 +131,13 @@ Deno.test(
 );
 
 Deno.test(
-  "a plug-in that stays and does not answer is killed with its children",
+  "a plug-in that stays and does not answer loses only its process group",
   ON_UNIX,
   async () => {
     await using file = new PidFile();
-    const script = `${inOwnSession(file.path)} & wait`;
+    await using tunnel = new PidFile();
+    const script = `${inOwnSession(tunnel.path)} &
+      sleep 1000 & echo $! >>${file.path}; wait`;
     using timers = new HeldTimers(60_000);
     const plugin = KIND.open(
       { command: ["/bin/sh", "-c", script], stays: true, timeout: 60_000 },
@@ -142,8 +145,36 @@ Deno.test(
     );
     const applied = Promise.resolve(plugin.apply?.([]));
     await file.has(1);
+    const [pid = 0] = await tunnel.has(1);
     timers.fire();
     await assert.rejects(applied, { message: "No answer within 1m0s" });
+    await file.allEnded();
+    const found = (await listProcesses()).find((each) => each.pid === pid);
+    assert.equal(found?.isZombie, false);
+  },
+);
+
+Deno.test(
+  "a timeout reads the process table once, if the program has one process group",
+  ON_UNIX,
+  async () => {
+    await using file = new PidFile();
+    using timers = new HeldTimers(HOUR_MS / 2);
+    const script = `sleep 1000 & echo $! >>${file.path}; wait`;
+    const ran = runProgram(shellLine(script), { timeoutMs: HOUR_MS });
+    await file.has(1);
+    const { Command } = Deno;
+    let reads = 0;
+    const Counting = class extends Command {
+      constructor(path: string | URL, options?: Deno.CommandOptions) {
+        super(path, options);
+        if (/exec (cat|ps) /.test(`${options?.args}`)) reads++;
+      }
+    };
+    Object.assign(Deno, { Command: Counting });
+    timers.fire();
+    const { end } = await ran.finally(() => Object.assign(Deno, { Command }));
+    assert.deepEqual([end.kind, reads], ["timedOut", 1]);
     await file.allEnded();
   },
 );
