@@ -78,6 +78,8 @@ check() {
     ls -ldn . "$@" 2> /dev/null || :
   ) || refuse "cannot look into $directory"
   check_listing "$listing"
+  # Without even the line for ".", the listing says nothing about the files.
+  [ "$listing" != "$uid" ] || fail "cannot check $directory: ls has failed"
   [ -z "$trouble" ] || refuse "will not use $directory: $trouble"
   [ "$files $bytes" != "$file_count $byte_count" ] || state=whole
 }

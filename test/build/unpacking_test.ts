@@ -127,6 +127,23 @@ testUnpacking("a damaged directory is unpacked again", async (shop, cache) => {
   }
 });
 
+testUnpacking("a directory stays if `ls` fails", async (shop, cache) => {
+  const unpacked = await shop.unpackInto(cache);
+  // Unpacking again would remove it.
+  const mark = join(unpacked, "cache", "mark");
+  Deno.writeTextFileSync(mark, "");
+  const programs = shop.folder();
+  Deno.writeTextFileSync(join(programs, "ls"), "#!/bin/sh\nexit 2\n", {
+    mode: 0o755,
+  });
+  const { code, stderr } = await shop.run(["version"], {
+    env: { SERF_CACHE_DIR: cache, PATH: `${programs}:/usr/bin:/bin` },
+  });
+  assert.ok(exists(mark));
+  assert.equal(stderr, `serf: cannot check ${unpacked}: ls has failed\n`);
+  assert.equal(code, 1);
+});
+
 testUnpacking(
   "leftovers of a start that died do no harm",
   async (shop, cache) => {
