@@ -1,13 +1,11 @@
 /** Judges the dates of a certificate, for the log, `serf doctor` and the metrics. */
 
 const DAY_MS = 86_400_000;
-/** How long before its expiry a certificate causes a warning, ms. */
-const NOTICE_MS = 14 * DAY_MS;
 /**
- * A certificate that lives at most this long is renewed by a program, typically after two thirds of
- * its life. Two weeks' notice would be a permanent warning, so it gets the last quarter.
+ * How long before its expiry a certificate causes a warning, ms, but at most a quarter of its life.
+ * Programs renew short-lived certificates, typically after two thirds of their life.
  */
-const SHORT_LIFE_MS = 7 * DAY_MS;
+const NOTICE_MS = 14 * DAY_MS;
 
 /** A certificate that clients refuse (`fail`), or soon will (`warn`). */
 export interface CertificateProblem {
@@ -44,8 +42,7 @@ export function validityProblem(
         `${what} is not valid before ${validFrom}; clients refuse it until then`,
     };
   }
-  const lifeMs = toMs - fromMs;
-  const noticeMs = lifeMs <= SHORT_LIFE_MS ? lifeMs / 4 : NOTICE_MS;
+  const noticeMs = Math.min(NOTICE_MS, (toMs - fromMs) / 4);
   return toMs - nowMs <= noticeMs
     ? { level: "warn", text: `${what} expires on ${validTo}` }
     : undefined;

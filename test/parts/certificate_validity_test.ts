@@ -26,7 +26,9 @@ Deno.test("validityProblem() warns two weeks ahead, or later for a short-lived c
       [90, 76, "warn"],
       [90, 90, "warn"],
       [90, 90.1, "fail"],
-      [10, 0, "warn"],
+      [14, 0, undefined],
+      [10, 7.4, undefined],
+      [10, 7.5, "warn"],
       [1, 0.7, undefined],
       [1, 0.75, "warn"],
     ] as const
