@@ -20,7 +20,7 @@ export const FLAGS = {
     With -rotate: how long the old key remains while members
     are away, so that they can come back; 0 to remove it at
     once. Without this flag, a member that has left is waited
-    for during the first hour after its leave.`,
+    for during one hour at most.`,
     DAY_MS,
   ),
   "dry-run": booleanFlag(`

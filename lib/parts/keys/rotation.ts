@@ -13,8 +13,8 @@
  * - The old keys stay installed while a member is temporarily absent, so that it can return with
  *   them (`lib/swim/transport/other_keys.ts`). The steps then start again for that member. A member
  *   is absent if it has failed or has left recently, because a service leaves at every restart.
- *   `keepOldMs` limits the wait. A member that has saved the new key as its primary key can return
- *   without the old keys, so it causes no wait. Otherwise each departure would renew the wait.
+ *   `keepOldMs` limits the wait. A member that has the new key is no exception, because it would
+ *   return with the old keys and go on accepting them.
  *
  * At the end the members have only the new key. Keys that the record does not name are removed,
  * too, because the other side of a partition may have made its own key.
@@ -54,8 +54,6 @@ export interface ClusterKeys {
   readonly failed: readonly string[];
   /** For members that have left and may come back, when they left, on the same clock as the record. */
   readonly left?: ReadonlyMap<string, number>;
-  /** The members that had saved the new key as their primary key when they were last seen. */
-  readonly ready?: Pick<ReadonlySet<string>, "has">;
 }
 
 /**
@@ -121,16 +119,13 @@ export function nextStep(
 /** Returns the wait for members that are absent, or `undefined` if the old keys may be removed. */
 export function keepStep(
   { startedMs, keepOldMs, keepLeftMs = RECENTLY_LEFT_MS }: RotationRecord,
-  { failed, left = new Map(), ready }: Pick<
-    ClusterKeys,
-    "failed" | "left" | "ready"
-  >,
+  { failed, left = new Map() }: Pick<ClusterKeys, "failed" | "left">,
   nowMs: number,
 ): Extract<RotationStep, { kind: "keep" }> | undefined {
-  const members = failed.filter((name) => !ready?.has(name));
-  let absentUntilMs = members.length > 0 ? Infinity : -Infinity;
+  const members = [...failed];
+  let absentUntilMs = failed.length > 0 ? Infinity : -Infinity;
   for (const [name, leftMs] of left) {
-    if (nowMs >= leftMs + keepLeftMs || ready?.has(name)) continue;
+    if (nowMs >= leftMs + keepLeftMs) continue;
     members.push(name);
     absentUntilMs = Math.max(absentUntilMs, leftMs + keepLeftMs);
   }

@@ -51,33 +51,38 @@ async function waitingRotation(cluster: VirtualCluster, ...flags: string[]) {
 
 for (const signal of ["SIGINT", "SIGKILL"] as const) {
   testVirtual(
-    `a rotation does not wait for a member that has the new key, and ends by ${signal}`,
+    `a rotation removes the old key from a member that restarts by ${signal} after it has got the new key`,
     async (cluster) => {
-      const { first, command, output, deadlines, keys } = await waitingRotation(
-        cluster,
+      const first = await start(cluster, 1, OLD_KEYS);
+      await start(cluster, 2, OLD_KEYS);
+      const third = await start(cluster, 3, OLD_KEYS);
+      const command = first.spawn("keys", "-rotate");
+      await cluster.until(
+        "all use the new key",
+        () => (command.stdout + command.stderr).includes("Waiting 10s"),
       );
-      const third = await start(cluster, 3, keys);
-      await cluster.pause(MINUTE_MS / 2);
       await third.stop(signal);
       await cluster.pause(MINUTE_MS);
-      await first.serf("force-leave", "n2");
-      await cluster.until("it ends", () => command.status !== undefined);
-      assert.equal(command.status?.code, 0);
-      assert.equal(deadlines().length, 1);
-      assert.match(output(), /were not reached.*:\nn2\n/);
-      assert.match(output(), /with both keys.*:\nn3\n/);
-
       await third.restart({ start_join: [first.machine.ip] });
-      await cluster.pause(MINUTE_MS / 2);
-      assert.match((await first.serf("members", "-name=n3")).stdout, /alive/);
-      await first.serf("keys", "-rotate");
-      assert.equal(
-        JSON.parse(third.disk.readText(KEYRING) as string).length,
-        1,
-      );
+      assert.equal((await command.exited).code, 0);
+      assert.equal(third.disk.readText(KEYRING), first.disk.readText(KEYRING));
     },
   );
 }
+
+testVirtual(
+  "a rotation whose wait is ended says which absent members have both keys",
+  async (cluster) => {
+    const { first, command, output, keys } = await waitingRotation(cluster);
+    const third = await start(cluster, 3, keys);
+    await cluster.pause(MINUTE_MS / 2);
+    await third.stop("SIGINT");
+    for (const name of ["n2", "n3"]) await first.serf("force-leave", name);
+    assert.equal((await command.exited).code, 0);
+    assert.match(output(), /were not reached.*:\nn2\n/);
+    assert.match(output(), /with both keys.*:\nn3\n/);
+  },
+);
 
 testVirtual(
   "a rotation names the member that the cluster forgets meanwhile",

@@ -146,6 +146,35 @@ Deno.test("run() removes the old key after both waits, and records the end", asy
   assert.equal(await clusterOf({ a: {} }).rotator.publishRecord(TO_B), false);
 });
 
+Deno.test("run() waits for members that leave until an hour after its own start, and names them", async () => {
+  const hourMs = 3_600_000;
+  const record = { ...TO_B, keepOldMs: 24 * hourMs };
+  // The second run resumes a rotation that began long ago.
+  for (const beganMs of [0, 5 * hourMs]) {
+    // From the start on, another member leaves every 25 minutes.
+    const away = {
+      failed: [],
+      get left() {
+        const sinceMs = clock.nowMs - beganMs;
+        const name = `n${Math.floor(sinceMs / 1_500_000)}`;
+        return [{ name, ageMs: sinceMs % 1_500_000 }];
+      },
+    };
+    const { rotator, clock } = clusterOf({
+      a: { keys: [A], habits: { ...OURS, away } },
+    });
+    clock.nowMs = beganMs;
+    rotator.learn(B);
+    const waits: unknown[] = [];
+    await rotator.run(record, (step) => {
+      if (step.kind === "keep") waits.push([step.untilMs, ...step.members]);
+    });
+    const untilMs = beganMs + hourMs;
+    assert.deepEqual(waits, ["n0", "n1", "n2"].map((name) => [untilMs, name]));
+    assert.equal(clock.requests.at(-1), `remove at ${untilMs + 1_000}`);
+  }
+});
+
 Deno.test("run() gives up at a member that cannot follow, and says why", async () => {
   const error = "Failed to write keyring file: full";
   const habits = { file: { has: [0], trouble: "full" } };
