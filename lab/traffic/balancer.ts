@@ -18,7 +18,7 @@ import type { Published } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
 import { RULES } from "../../test/tools/views/cluster.ts";
 import { BALANCER, type Gossip, type Report } from "./gossip.ts";
-import type { World } from "./world.ts";
+import { SERVICE_PORT, type World } from "./world.ts";
 
 export type Views =
   & typeof import("../../lib/views/agent_views.ts")
@@ -173,7 +173,11 @@ export class Balancer {
     }
     const engine = new ViewEngine({ rules, startedMs: nowMs, wallMs });
     if (this.#aliveBefore > 0) engine.restore(await memory.read(nowMs));
-    engine.handleMembers([[BALANCER.name, this.#memberOf(BALANCER)]], nowMs);
+    const tags = new Map([["role", "web"], ["port", `${SERVICE_PORT}`]]);
+    const own = this.#world.balancer.isServer
+      ? { ...BALANCER, tags }
+      : BALANCER;
+    engine.handleMembers([[own.name, this.#memberOf(own)]], nowMs);
     this.#agent = { engine, list: engine.open(WEB, "run", nowMs) };
   }
 
@@ -182,7 +186,12 @@ export class Balancer {
     if (this.#agent === undefined) return;
     const { engine, list } = this.#agent;
     const canProbe = engine.takeProbes !== undefined;
-    if (canProbe) engine.handleSilence(this.#gossip.hearsNobody(nowMs), nowMs);
+    // Releases up to 0.2.6 also take the time.
+    const listener: { handleSilence(isSilent: boolean, nowMs: number): void } =
+      engine;
+    if (canProbe) {
+      listener.handleSilence(this.#gossip.hearsNobody(nowMs), nowMs);
+    }
     if (reports.length > 0) {
       engine.handleMembers(
         reports.map((each) => [each.name, this.#memberOf(each)]),

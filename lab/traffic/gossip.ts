@@ -6,6 +6,7 @@
 import { parseIp } from "../../lib/kit/address.ts";
 import type { ListedMember } from "../../lib/views/member.ts";
 import {
+  BALANCER_IP,
   GOSSIP_PORT,
   type Machine,
   SERVICE_PORT,
@@ -21,7 +22,7 @@ export interface Report extends ListedMember {
 
 export const BALANCER: Report = {
   name: "lb",
-  addr: Uint8Array.of(10, 0, 0, 1),
+  addr: parseIp(BALANCER_IP) as Uint8Array,
   port: GOSSIP_PORT,
   status: "alive",
   tags: new Map([["role", "lb"]]),
@@ -64,6 +65,7 @@ export class Gossip {
       ).length;
   }
 
+  /** Models `SwimView.hearsNobody`. `test/views/isolation_test.ts` runs the real one. */
   hearsNobody(nowMs: number): boolean {
     return nowMs >= this.#quietSinceMs + QUIET_MS && this.aliveCount > 1;
   }

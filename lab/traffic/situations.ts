@@ -122,6 +122,39 @@ export const SITUATIONS: readonly Situation[] = [
     right: FOUR,
     story: (world) => world.cutBalancer(10, END_S, "gossip"),
   },
+  // Rule 3 retains the servers of a dedicated balancer too, so only these situations need rule 4.
+  {
+    title: "the balancer is a server, and its gossip is dropped",
+    servers: 4,
+    atS: 1_400,
+    right: `lb ${FOUR}`,
+    story(world) {
+      world.balancer.isServer = true;
+      world.cutBalancer(10, END_S, "gossip");
+    },
+  },
+  {
+    title: "the balancer is a server, and all other machines lose power",
+    servers: 4,
+    atS: 200,
+    right: "lb",
+    wrong: `lb ${FOUR}`,
+    story(world, w, others) {
+      world.balancer.isServer = true;
+      world.terminate(10, [...w(), ...others]);
+    },
+  },
+  {
+    title: "the balancer's gossip is dropped, and then a service dies",
+    servers: 4,
+    atS: 400,
+    right: "w2 w3 w4",
+    wrong: FOUR,
+    story(world, w) {
+      world.cutBalancer(10, END_S, "gossip");
+      world.set(200, w(1), DEAD);
+    },
+  },
   {
     title: "a partition, three of four beyond",
     servers: 4,

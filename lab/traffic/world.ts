@@ -10,6 +10,7 @@ import type { PortReply } from "../../lib/views/port_probes.ts";
 
 export const GOSSIP_PORT = 7946;
 export const SERVICE_PORT = 8080;
+export const BALANCER_IP = "10.0.0.1";
 /** The length of a run, s. */
 export const END_S = 1_500;
 export const DAY_S = 86_400;
@@ -61,9 +62,10 @@ export type Outcome = "works" | "dead" | "sick" | "wrong";
 export class World {
   readonly machines: Machine[] = [];
   readonly random: Random;
-  /** The agent of the balancer. */
-  readonly balancer: { isDown: boolean; cut: Cut } = {
+  /** The agent of the balancer. With `isServer`, its machine is also a web server that always works. */
+  readonly balancer: { isDown: boolean; isServer: boolean; cut: Cut } = {
     isDown: false,
+    isServer: false,
     cut: "none",
   };
   kind: ServiceKind;
@@ -253,6 +255,7 @@ export class World {
   }
 
   outcomeAt(ip: string): Outcome {
+    if (ip === BALANCER_IP) return "works";
     const owner = this.#owners.get(ip);
     if (
       owner === undefined || this.hasCut(owner, "all") ||
@@ -268,7 +271,8 @@ export class World {
       this.outcomeAt(each.ip) === "works" && !each.isDrained &&
       each.duty === "serves"
     );
-    const regular = working.filter(({ isBackup }) => !isBackup);
-    return (regular.length > 0 ? regular : working).map(({ ip }) => ip);
+    const regular = working.flatMap(({ isBackup, ip }) => isBackup ? [] : ip);
+    if (this.balancer.isServer) regular.push(BALANCER_IP);
+    return regular.length > 0 ? regular : working.map(({ ip }) => ip);
   }
 }

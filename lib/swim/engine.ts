@@ -73,8 +73,6 @@ type SpreadListener = (error: string | undefined) => void;
 const QUIET_PROBES = 3;
 
 export class SwimEngine implements Engine<SwimOutput>, SwimView {
-  /** When a packet last had a message from our cluster, ms. */
-  #lastReceivedMs = -Infinity;
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #gossiper: Gossiper;
@@ -414,8 +412,8 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   hearsNobody(nowMs: number): boolean {
     const { probeIntervalMs } = this.#core.config.profile;
-    return this.suspectCount > 0 &&
-      nowMs - this.#lastReceivedMs > QUIET_PROBES * probeIntervalMs;
+    return this.liveCount > 1 &&
+      nowMs - this.#core.lastReceivedMs > QUIET_PROBES * probeIntervalMs;
   }
 
   get encryptionRules(): Readonly<EncryptionRules> {
@@ -493,7 +491,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       }
       return;
     }
-    this.#lastReceivedMs = this.#core.nowMs;
+    this.#core.lastReceivedMs = this.#core.nowMs;
     if (this.#isFarAhead(message)) return;
     switch (message.kind) {
       case "ping":

@@ -19,7 +19,7 @@ export interface SwimView {
   /** Whether the member that we have pinged last has answered us directly. */
   readonly isAnswered: boolean;
   /**
-   * Whether this node seems isolated: there are suspects, and no member has sent us a packet for
+   * Whether this node seems isolated: other members are live, but none has sent us a message for
    * several probe intervals.
    */
   hearsNobody(nowMs: number): boolean;

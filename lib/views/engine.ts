@@ -211,11 +211,12 @@ export class ViewEngine implements Timed {
     return this.#isSilent || this.memberStates.isolatedSinceMs !== undefined;
   }
 
-  /** Records whether the node has received no message from any member for a while. */
-  handleSilence(isSilent: boolean, nowMs: number): void {
+  /**
+   * Records the node's `hearsNobody`; `handleMembers` and `handleTimeout` act on it. This call cannot
+   * end an isolation, because the silence also ends with the last failure, which is passed after it.
+   */
+  handleSilence(isSilent: boolean): void {
     this.#isSilent = isSilent && this.#detectsIsolation;
-    this.#endIsolationIfReconnected(nowMs);
-    this.#update(nowMs);
   }
 
   get #detectsIsolation(): boolean {
@@ -426,6 +427,7 @@ export class ViewEngine implements Timed {
   }
 
   handleTimeout(nowMs: number): void {
+    this.#endIsolationIfReconnected(nowMs);
     this.#followDepartures();
     if (nowMs >= this.#coldUntilMs) {
       this.#update(nowMs);

@@ -430,10 +430,7 @@ export class ViewDriver implements ViewSource {
     if (!this.#hasReadFile) return;
     this.#followClock();
     const nowMs = monotonicMs();
-    this.#engine.handleSilence(
-      this.#options.hearsNobody?.(nowMs) ?? false,
-      nowMs,
-    );
+    this.#engine.handleSilence(this.#options.hearsNobody?.(nowMs) ?? false);
     if (this.#changed.size > 0) {
       const changes = [...this.#changed].map(([name, read]) =>
         read ?? this.#changeOf(name)
@@ -442,7 +439,7 @@ export class ViewDriver implements ViewSource {
       for (const change of changes) this.#noteLooseTags(change, nowMs);
       if (this.#refreshedMs === -Infinity) {
         // The agent may be isolated now, but that must not apply to the replayed failures.
-        this.#engine.handleSilence(false, nowMs);
+        this.#engine.handleSilence(false);
         replayEvents(this.#engine, changes, this.#pastEvents(nowMs));
       }
       this.#refreshedMs = nowMs;

@@ -161,13 +161,15 @@ Deno.test("alone: an agent that hears nobody believes no failure, and probes nob
   const cluster = formed("a b c d me");
   cluster.replies = () => assert.fail("no dial is expected");
   const [all, others] = [cluster.open(), cluster.open({ name: "d|me" })];
-  cluster.engine.handleSilence(true, cluster.nowMs);
+  cluster.engine.handleSilence(true);
   cluster.set("failed", "a");
   assert.equal(shown(all), "a* b c d me | alone");
   assert.equal(current(all), "a:failed b c d me");
   assert.equal(shown(others), "d me");
-  cluster.set("failed", "b c d");
-  cluster.engine.handleSilence(false, cluster.nowMs);
+  cluster.set("failed", "b c");
+  // The node's silence ends with its last live member, before the engine gets that failure.
+  cluster.engine.handleSilence(false);
+  cluster.set("failed", "d");
   cluster.advance(86_400_000);
   assert.equal(shown(all), "a* b* c* d* me | alone");
   assert.equal(all.published.held?.untilMs, undefined);
@@ -196,10 +198,11 @@ Deno.test("alone: it ends when a member is heard, and is off for two members or 
   ) {
     const cluster = formed(names, { viewAlonePercent });
     const list = cluster.open();
-    cluster.engine.handleSilence(true, cluster.nowMs);
+    cluster.engine.handleSilence(true);
     cluster.set("failed", "a");
     assert.equal(shown(list), wanted);
-    cluster.engine.handleSilence(false, cluster.nowMs);
+    cluster.engine.handleSilence(false);
+    cluster.engine.handleTimeout(cluster.nowMs);
     cluster.advance(250);
     assert.equal(shown(list), names.replace("a", "a:failed"));
   }

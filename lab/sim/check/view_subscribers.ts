@@ -147,7 +147,7 @@ export class ViewSubscribers implements ClusterObserver {
       ? agent.members.map(({ name }) => name)
       : changed;
     const changes = changesOf(names, agent);
-    engine.handleSilence(node.engine.swim.hearsNobody?.(nowMs) ?? false, nowMs);
+    engine.handleSilence(node.engine.swim.hearsNobody?.(nowMs) ?? false);
     this.counts.flapping += engine.handleMembers(changes, nowMs).length;
     engine.handleTimeout(nowMs);
     this.#read(node, agent, nowMs);

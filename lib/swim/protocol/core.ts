@@ -152,6 +152,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   mapsIpv4: boolean;
   /** Until this time, claims about us are expected, because they concern our previous process. */
   restartEndMs = Number.NEGATIVE_INFINITY;
+  /** When a message last arrived, ms. Streams count, because members stay alive without UDP. */
+  lastReceivedMs = Number.NEGATIVE_INFINITY;
 
   /** Set once, by the engine that attaches extensions. */
   hooks: Hooks = PLAIN_SWIM;

@@ -236,6 +236,8 @@ export class Streams {
   }
 
   #messageArrived(stream: Stream, message: StreamMessage): void {
+    // A peer that refuses our key or our cluster still sends an error.
+    if (message.kind !== "error") this.#core.lastReceivedMs = this.#core.nowMs;
     if (message.kind === "pushPull") {
       this.#core.metrics.sizeRemote.record(stream.receivedBytes);
     }
