@@ -37,6 +37,13 @@ END`,
       },
     },
     after: [
+      // No handler of the page may answer a misspelled name.
+      "true" +
+      on(
+        "web1",
+        `! ./serf query -results dsik > report && grep '^web1 *no-handler' report &&
+ ! ./serf rollout -where name=web1 deplyo v2`,
+      ),
       // The last terminal that was opened is that of the agent.
       "true" + on("web2", "kill -9 -- -$!"),
       "true" +
