@@ -1,25 +1,11 @@
 /** `serf event`: sends a custom event through the cluster. */
 
-import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
+import { warnIfAlone } from "./cli/alone.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 import { booleanFlag, textFlag } from "./cli/flags.ts";
 import { AGENT_FLAG_NAMES } from "./cli/late_flags.ts";
 
-export const ALONE_WARNING =
-  "Warning: the agent knows no other live member, so only it has received the event so far.\n";
-
-/**
- * Warns if the agent is the only live member. The check is skipped when a token
- * is used: the token may allow only the event, and the agent would log a
- * refused request.
- */
-async function warnIfAlone(call: AgentCall, client: RpcClient): Promise<void> {
-  if (call.values["rpc-auth"] !== "") return;
-  const stats = await client.stats().catch(() => undefined);
-  const count = (name: string) => Number(stats?.get("serf")?.get(name));
-  const liveCount = count("members") - count("failed") - count("left");
-  if (liveCount <= 1) call.terminal.err(ALONE_WARNING);
-}
+const IF_ALONE = "only it has received the event so far";
 
 export const command: Command = agentCommand({
   help: `event [options] name payload
@@ -61,7 +47,7 @@ export const command: Command = agentCommand({
     if (file === "") {
       return await call.withClient(errorText, async (client) => {
         await client.userEvent(name, payload, { coalesce });
-        await warnIfAlone(call, client);
+        await warnIfAlone(call, client, IF_ALONE);
         return call.print({ text: `${said}\n`, json: { name, coalesce } });
       });
     }
@@ -75,7 +61,7 @@ export const command: Command = agentCommand({
     if (content === undefined) return 1;
     return await call.withClient(errorText, async (client) => {
       const copies = await client.largeEvent(name, content, { coalesce });
-      await warnIfAlone(call, client);
+      await warnIfAlone(call, client, IF_ALONE);
       return call.print({
         text: `${said}. ${copiesText(copies)}\n`,
         json: { name, coalesce, size: content.length, copies },

@@ -7,7 +7,7 @@ import { withFilters } from "../lib/api/requests.ts";
 import type { QueryFilters } from "../lib/kit/query_filters.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { QueryReply } from "../lib/control/records.ts";
-import { agentCommand, type Command } from "./cli/command.ts";
+import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
 import {
   booleanFlag,
   durationFlag,
@@ -17,7 +17,7 @@ import {
   parsePairs,
 } from "./cli/flags.ts";
 import { formatFlag } from "./cli/format.ts";
-import { AGENT_FLAG_NAMES } from "./cli/late_flags.ts";
+import { AGENT_FLAG_NAMES, SELECTION_FLAG_NAMES } from "./cli/late_flags.ts";
 import { queryLimitMs } from "./cli/progress.ts";
 import type { Terminal } from "./cli/terminal.ts";
 import { untilInterrupted } from "./cli/watch.ts";
@@ -75,15 +75,16 @@ export const command: Command = agentCommand({
   checksFormatLate: true,
   takesArguments: true,
   takesPayload: true,
-  refusesLate: [...AGENT_FLAG_NAMES, "where", "node", "tag", "results"],
+  refusesLate: [...AGENT_FLAG_NAMES, ...SELECTION_FLAG_NAMES, "results"],
   refusesAllLate: (values) => values.results,
 
   async run(call) {
     const { terminal, values } = call;
     if (values.results) call.errorFields = { sent: false };
-    const { filtersOf, printNoMatchReason, readTargets } = await import(
-      "./query/targets.ts"
-    );
+    const { filtersOf, printNoMatchReason, readTargets, warnOfUnknownTargets } =
+      await import(
+        "./query/targets.ts"
+      );
     const wanted = await readTargets(values, terminal);
     const relayFactor = values["relay-factor"];
     if (relayFactor < 0 || relayFactor > RELAY_FACTOR_MAX) {
@@ -128,6 +129,7 @@ export const command: Command = agentCommand({
       const timeoutMs = values.timeout;
       const options = withFilters({ payload, relayFactor, timeoutMs }, targets);
       if (values.results) {
+        await warnOfUnknownTargets(wanted, call, client);
         const { runResultsQuery } = await import(
           "./query/results.ts"
         );
@@ -160,10 +162,27 @@ export const command: Command = agentCommand({
       if (end === "interrupted") return 1;
       answers.end(acks);
       if (answers.isEmpty) await explain();
+      if (!answers.hasResponses) await suggestResults(call, client);
       return 0;
     }, { unsupportedText: NO_RESULTS });
   },
 });
+
+/** Tells a person how to see why no member has responded, unless the agent lacks `-results`. */
+async function suggestResults(
+  { terminal, values }: Pick<AgentCall, "terminal" | "values">,
+  client: RpcClient,
+): Promise<void> {
+  if (!terminal.isTerminal || values.format !== "text") return;
+  // As in `warnIfAlone`, a token may allow only the query.
+  const stats = values["rpc-auth"] === ""
+    ? await client.stats().catch(() => undefined)
+    : undefined;
+  if (stats?.get("runtime")?.get("version")?.startsWith("go")) return;
+  terminal.err(
+    "No member has responded. To see why, run the query again with -results.\n",
+  );
+}
 
 /** Whether the name and status filters match no member. An ordinary query would not report that. */
 async function matchesNoMember(
@@ -197,6 +216,10 @@ export class ReplyPrinter {
   /** Whether no member has replied. */
   get isEmpty(): boolean {
     return this.#acks.length === 0 && this.#count === 0;
+  }
+
+  get hasResponses(): boolean {
+    return this.#count > 0;
   }
 
   /** Prints a string, unless the format is JSON. */

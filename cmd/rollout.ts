@@ -8,9 +8,12 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { pushedNameOf } from "../lib/parts/pushed_files/file_reference.ts";
+import { listedNames } from "../lib/kit/query_filters.ts";
+import { conditionsOfPlan } from "../lib/client_side/members.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
 import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import { batchSize } from "../lib/parts/rollout/waves.ts";
+import { warnIfAlone } from "./cli/alone.ts";
 import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
 import type { PushOutcome } from "./config/push.ts";
 import {
@@ -196,6 +199,9 @@ export const command: Command = agentCommand({
     return await call.withClient("Error in the rollout", async (client) => {
       const where = await readPlanWhere(values.where, terminal, client);
       await checkPlanWhere(where, terminal, client);
+      if (listedNames(conditionsOfPlan(where)) === undefined) {
+        await warnIfAlone(call, client);
+      }
       return await deploy(call, client, name, {
         kind: "new",
         plan: { ...plan, where },

@@ -15,6 +15,7 @@
 import { nearest } from "../../lib/kit/nearest.ts";
 import { quoteText } from "../../lib/kit/quote.ts";
 import type { FlagTable, ParsedFlags } from "./flags.ts";
+import { flagNameOf, SELECTION_FLAG_NAMES } from "./late_flags.ts";
 import { dashlessFlag, meantFlag, pastedQuote, pastedSpace } from "./pasted.ts";
 
 type Parsed = Omit<ParsedFlags<FlagTable>, "values">;
@@ -164,14 +165,25 @@ export function argumentAdvice(
 }
 
 /**
- * Warns about the payload `-`, for a command whose arguments are a name and a payload. Many
- * programs read standard input for a dash; HashiCorp's Serf sends the dash.
+ * Warns about two payloads, for a command whose arguments are a name and a payload:
+ *
+ * - A flag that selects members. Only `serf event` gets this far with one; the other commands apply
+ *   or refuse it.
+ * - `-`. Many programs read standard input for a dash; HashiCorp's Serf sends the dash.
  */
 export function payloadAdvice(
   args: readonly string[],
   { positionals }: Parsed,
 ): string[] {
-  return positionals[1] === "-" && !args.includes("--")
+  if (args.includes("--")) return [];
+  const flag = flagNameOf(positionals[1] ?? "") ?? "";
+  if (SELECTION_FLAG_NAMES.includes(flag) && positionals.length === 2) {
+    return [
+      `Warning: -${flag} becomes the payload, and all members get the event. ` +
+      `An event cannot select members; 'serf query -results -${flag} ...' can`,
+    ];
+  }
+  return positionals[1] === "-"
     ? [
       "The payload is a dash, not standard input. To send a file's text, " +
       'write "$(cat FILE)"',

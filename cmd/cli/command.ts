@@ -428,6 +428,8 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
       if (reason === "Authentication required") {
         explainFailure(reason, values, terminal);
       }
+      const { explainRefusal } = await import("./refusals.ts");
+      explainRefusal(reason, terminal);
       return 1;
     } finally {
       client.close();

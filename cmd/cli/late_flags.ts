@@ -19,6 +19,9 @@ type Arguments = Pick<ParsedFlags<FlagTable>, "positionals" | "at">;
  */
 export const AGENT_FLAG_NAMES: readonly string[] = ["rpc-addr", "rpc-auth"];
 
+/** The flags with which `serf query` selects members. */
+export const SELECTION_FLAG_NAMES: readonly string[] = ["where", "node", "tag"];
+
 /**
  * Matches what may follow the name of a flag: nothing, or one value. Several
  * words are a payload.
@@ -71,7 +74,8 @@ export function withoutSeparator(
     : positionals.toSpliced(end, 1);
 }
 
-function flagNameOf(word: string): string | undefined {
+/** Returns the name of the flag that a word is, or `undefined` for an ordinary payload. */
+export function flagNameOf(word: string): string | undefined {
   const name = meantFlag(word);
   if (name === undefined) return undefined;
   const rest = word.slice(word.indexOf(name) + name.length);

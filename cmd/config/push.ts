@@ -53,6 +53,7 @@ import { replaces } from "../../lib/parts/pushed_files/pushed_table.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { stagedConfigIn } from "../../lib/parts/rollout/staged_config.ts";
 import { batchSize } from "../../lib/parts/rollout/waves.ts";
+import { warnIfAlone } from "../cli/alone.ts";
 import type { AgentCall } from "../cli/command.ts";
 import { copiesText, SENDING } from "../cli/large_payload.ts";
 import { type ResultJson, rolloutResults } from "../cli/results_json.ts";
@@ -93,6 +94,7 @@ export async function pushFile(
   } catch (error) {
     return call.fail((error as Error).message);
   }
+  await warnIfAlone(call, client);
   const push = async () => {
     const timeoutMs = wait ? timeout : undefined;
     const { text, json, results, error } = await pushToAll(

@@ -6,10 +6,13 @@ import {
   hasEmptyAlternative,
   resolveTargets,
 } from "../../lib/control/where.ts";
-import type {
-  QueryFilters,
-  QueryTargets,
+import {
+  listedNames,
+  type QueryFilters,
+  type QueryTargets,
 } from "../../lib/kit/query_filters.ts";
+import { warnIfAlone } from "../cli/alone.ts";
+import type { AgentCall } from "../cli/command.ts";
 import { checkExpressions } from "../cli/expressions.ts";
 import { FlagError, parsePairs } from "../cli/flags.ts";
 import type { Terminal } from "../cli/terminal.ts";
@@ -75,5 +78,19 @@ export async function printNoMatchReason(
     const text of await explainEmptySelection(where, () => client.members())
   ) {
     terminal.err(`${text}\n`);
+  }
+}
+
+/**
+ * Warns if the agent is alone, unless the targets are names. A named member gets a result even if
+ * the agent does not know it.
+ */
+export async function warnOfUnknownTargets(
+  { nodes, where = [] }: QueryTargets,
+  call: Pick<AgentCall, "terminal" | "values">,
+  client: RpcClient,
+): Promise<void> {
+  if ((nodes ?? listedNames(where)) === undefined) {
+    await warnIfAlone(call, client);
   }
 }

@@ -15,6 +15,9 @@ const OBEYED = "follows an argument. It is applied, but HashiCorp's serf " +
 const DASH =
   "The payload is a dash, not standard input. To send a file's text, " +
   'write "$(cat FILE)".\n';
+const selection = (flag: string): string =>
+  `Warning: -${flag} becomes the payload, and all members get the event. ` +
+  `An event cannot select members; 'serf query -results -${flag} ...' can.\n`;
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [
@@ -118,6 +121,14 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [["query", "load", "-"], DASH],
   [["event", "--", "deploy", "-"], ""],
   [["event", "-"], ""],
+  [["event", "restart", "-node=web2"], selection("node")],
+  [["event", "restart", "--tag=role=web"], selection("tag")],
+  [["event", "restart", "-where role=web"], selection("where")],
+  [["event", "restart", "--", "-node=web2"], ""],
+  [["event", "--", "restart", "-node=web2"], ""],
+  [["event", "note", "-node web2 is slow"], ""],
+  [["event", "note", "-5"], ""],
+  [["event", "note", "node=web2"], ""],
   [["event", "--", "deploy", "-coalesce"], ""],
   [
     ["join", "10.0.0.1", "tcp://10.0.0.2:7946"],
@@ -147,7 +158,10 @@ Deno.test("a command line that says something in vain is advised, at a terminal 
     const terminal = new FakeTerminal();
     terminal.isTerminal = true;
     const seen = await serf(args, { agent, terminal });
-    assert.equal(seen.stderr.replace("No member matches.\n", ""), hint);
+    assert.equal(
+      seen.stderr.replace(/No member (matches|has responded)\..*\n/, ""),
+      hint,
+    );
     const read = await serf(args, { agent });
     assert.equal(read.stderr, hint, args.join(" "));
     // `reachability` and the version have more lines at a terminal.
@@ -165,4 +179,34 @@ Deno.test("serf leave with a name changes nothing", async () => {
     /^This command stops the agent that it connects to.*force-leave/,
   );
   assert.deepEqual(agent.calls, []);
+});
+
+Deno.test("a refused request names the next step, but only at a terminal", async () => {
+  const denied = "Permission denied: the token does not allow 'event:a'";
+  const otherKey = joinErrorText([
+    "Failed to join 10.0.0.1: No installed keys could decrypt the message",
+  ]);
+  const cases: readonly (readonly [string, error: string, hint: RegExp])[] = [
+    ["event", denied, /serf token create/],
+    [
+      "event",
+      "user event exceeds configured limit of 512 bytes before encoding",
+      /serf event -file=/,
+    ],
+    ["query", "query exceeds limit of 1024 bytes", /serf config push/],
+    ["join", otherKey, /the same encryption key/],
+    ["join", joinErrorText(["encrypt.example: connection refused"]), /^$/],
+  ];
+  for (const [command, error, hint] of cases) {
+    const agent = new FakeTarget({
+      eventError: error,
+      queryError: error,
+      onJoin: () => Promise.reject(new Error(error)),
+    });
+    const terminal = new FakeTerminal();
+    terminal.isTerminal = true;
+    const seen = await serf([command, "a"], { agent, terminal });
+    assert.match(seen.stderr, hint);
+    assert.equal((await serf([command, "a"], { agent })).stderr, "");
+  }
 });

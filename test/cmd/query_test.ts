@@ -91,3 +91,39 @@ Deno.test("ReplyPrinter keeps the last one of a node for JSON, and replaces inva
     '{\n  "Acks": null,\n  "Responses": {\n    "a": "\\u003c\ufffd",\n    "b": "2"\n  }\n}\n',
   );
 });
+
+Deno.test("a plain query without a response mentions -results to a person", async () => {
+  const isHinted = async (
+    {
+      flags = [] as string[],
+      isTerminal = true,
+      responds = false,
+      runtime = "deno2",
+    },
+  ): Promise<boolean> => {
+    const agent = new FakeTarget({
+      statistics: new Map([["runtime", new Map([["version", runtime]])]]),
+      onQuery: (_, listener) => {
+        listener.onReply({ kind: "ack", from: "a" });
+        if (responds) {
+          listener.onReply({
+            kind: "response",
+            from: "a",
+            payload: Uint8Array.of(65),
+          });
+        }
+        listener.onDone();
+      },
+    });
+    const terminal = new FakeTerminal();
+    terminal.isTerminal = isTerminal;
+    const seen = await serf(["query", ...flags, "big"], { agent, terminal });
+    assert.equal(seen.code, 0);
+    return seen.stderr.includes("-results");
+  };
+  assert.ok(await isHinted({}));
+  assert.ok(!await isHinted({ responds: true }));
+  assert.ok(!await isHinted({ isTerminal: false }));
+  assert.ok(!await isHinted({ flags: ["-format=json"] }));
+  assert.ok(!await isHinted({ runtime: "go1.19" }), "HashiCorp's agent");
+});

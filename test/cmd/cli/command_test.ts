@@ -25,7 +25,11 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
       /^Something answers here, but not the RPC port/,
     ],
     [here, /^The token is the agent's rpc_auth; give it with -rpc-auth/],
-    [here, /^The token is the agent's rpc_auth/, "-rpc-auth=wrong"],
+    [
+      here,
+      /^The token is the agent's rpc_auth.*serf token/s,
+      "-rpc-auth=wrong",
+    ],
   ];
   for (const [address, hint, ...flags] of cases) {
     const args = ["members", `-rpc-addr=${address}`, ...flags];

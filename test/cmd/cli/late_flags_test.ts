@@ -141,7 +141,8 @@ Deno.test("serf query says at a terminal when -tag matches a part of a value", a
     const terminal = new FakeTerminal();
     terminal.isTerminal = isTerminal;
     const args = ["query", "-timeout=1ms", ...flags, "load"];
-    return (await serf(args, { agent, terminal })).stderr;
+    const { stderr } = await serf(args, { agent, terminal });
+    return stderr.replace(/No member has responded.*\n/, "");
   };
   assert.equal(
     await stderrOf(["-tag=role=web"]),

@@ -8,7 +8,6 @@
  * the failure shows the output of every agent.
  */
 
-import { ALONE_WARNING } from "../../../cmd/event.ts";
 import { dirname } from "node:path";
 import { SerfProcess } from "../process.ts";
 import { lacks, type ProgramName } from "../programs.ts";
@@ -184,8 +183,9 @@ export class Agent {
     args: readonly string[] = [],
   ): Promise<string> {
     const result = await this.command(kind, command, args);
-    // Many tests send events to a single agent.
-    const complaints = result.stderr.replace(ALONE_WARNING, "");
+    // Many tests send commands to a single agent.
+    const complaints = result.stderr
+      .replace(/^Warning: the agent knows no other live member.*\n/m, "");
     if (result.code !== 0 || complaints !== "") {
       throw new Error(
         `${kind} 'serf ${command} ${

@@ -1,0 +1,26 @@
+/**
+ * Warns that a command for the whole cluster reaches only its own agent. An agent that was
+ * restarted without a snapshot or seeds takes itself for the whole cluster, so the command succeeds.
+ */
+
+import type { RpcClient } from "../../lib/api/rpc_client.ts";
+import type { AgentCall } from "./command.ts";
+import { liveCount } from "./progress.ts";
+
+/**
+ * Warns if the agent is the only live member. The check is skipped when a token
+ * is used: the token may allow only the command, and the agent would log a
+ * refused request.
+ *
+ * @param consequence the end of the sentence
+ */
+export async function warnIfAlone(
+  call: Pick<AgentCall, "terminal" | "values">,
+  client: RpcClient,
+  consequence: string = "this command reaches only the agent itself",
+): Promise<void> {
+  if (call.values["rpc-auth"] !== "" || await liveCount(client) !== 1) return;
+  call.terminal.err(
+    `Warning: the agent knows no other live member, so ${consequence}.\n`,
+  );
+}

@@ -1,0 +1,29 @@
+/** Names the next step after an agent has refused a request. It is loaded only then. */
+
+import { OTHER_KEY, OTHER_KEY_ADVICE } from "../../lib/kit/key_advice.ts";
+import type { Terminal } from "./terminal.ts";
+
+/** Hints for the errors with which an agent refuses a request. */
+const REFUSAL_HINTS: readonly (readonly [RegExp, string])[] = [
+  [
+    /^Permission denied: the token does not allow/,
+    "Give a token that allows this with -rpc-auth or SERF_RPC_AUTH. On the agent's\n" +
+    "machine, `serf token create NAME -allow=SCOPE` makes one, which works after a reload.",
+  ],
+  [
+    /user event exceeds .*limit/,
+    "Send a large payload with `serf event -file=FILE NAME`, or send only its URL.",
+  ],
+  [
+    /^query exceeds limit of \d+ bytes$/,
+    "Name, payload and filters must fit into that. Send large data first, with\n" +
+    "`serf config push`, or send only its URL.",
+  ],
+  [OTHER_KEY, `${OTHER_KEY_ADVICE}.`],
+];
+
+/** Prints a hint for a refused request. Scripts get none, as from HashiCorp's Serf. */
+export function explainRefusal(reason: string, terminal: Terminal): void {
+  const [, text] = REFUSAL_HINTS.find(([error]) => error.test(reason)) ?? [];
+  if (text !== undefined && terminal.isTerminal) terminal.err(`${text}\n`);
+}

@@ -1,0 +1,9 @@
+/** Advice for a join that has failed because of the encryption key, for the agent and `serf join`. */
+
+/** Matches the errors for another key, and for a key on only one side. They are memberlist's. */
+export const OTHER_KEY =
+  /No installed keys could decrypt|remote state is (not )?encrypted/i;
+
+export const OTHER_KEY_ADVICE: string =
+  "Both agents need the same encryption key. Copy the cluster's keyring file or " +
+  "encrypt_key to the agent that lacks it, and restart that agent";
