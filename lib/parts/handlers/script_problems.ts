@@ -2,18 +2,25 @@
  * Diagnoses why the script of a handler cannot run, both at the start of the agent and after a
  * failed run.
  *
- * A script is a command line for a shell. We examine only its first word, and only if that is an
- * absolute path, because the meaning of anything else depends on the shell.
+ * A script is a command line for a shell. We examine only its first word, and only if that is a
+ * path with a slash, because the meaning of anything else depends on the shell.
+ *
+ * A relative path that we cannot find is not reported. `serf agent -check` may run in another
+ * directory than the agent, and scripts may too (`net/working_directory.ts`).
  */
 
 import { parseEventFilters } from "../../control/event_filter.ts";
+import { pause } from "../../net/clock.ts";
+import { isAbsolute } from "../../net/disk/paths.ts";
 import { type HandlerEntry, handlerObject } from "./spec.ts";
 
-/** Matches a leading absolute path, bare or quoted, in which a shell would expand nothing. */
+/** Matches a leading path, bare or quoted, in which a shell would expand nothing. */
 const FIRST_PATH =
-  /^\s*(?:"(\/[^"$`\\]+)"|'(\/[^']+)'|(\/[\w@%+=:,./-]+))(?=[\s;&|<>]|$)/;
+  /^\s*(?:"([^"$`\\/]*\/[^"$`\\]*)"|'([^'/]*\/[^']*)'|([\w.-]*\/[\w@%+=:,./-]*))(?=[\s;&|<>]|$)/;
 /** How much of a script is read to find its `#!` line, bytes. Linux itself reads 256. */
 const HEAD_BYTES = 512;
+/** The longest wait for a script's file, ms. A hung mount must not block a start or a reload. */
+const EXAMINE_MS_MAX = 5_000;
 const BYTE_ORDER_MARK = "\ufeff";
 
 /** Returns warnings about handlers that will not work, each a sentence without its period. */
@@ -37,6 +44,11 @@ export async function handlerWarnings(
     }
     scripts.add(script);
     for (const { type, name } of parseEventFilters(filter) ?? []) {
+      if (name !== name.trim()) {
+        warnings.add(
+          `The event handler '${type}:${name}' matches only a name with this space; remove the space`,
+        );
+      }
       if (!name.includes("*")) continue;
       warnings.add(
         `The event handler '${type}:${name}' matches only events with exactly this name, ` +
@@ -62,11 +74,22 @@ function isFilter(script: string): boolean {
 /** Returns why a script cannot run; `undefined` if it can, or if we cannot be sure. */
 export async function scriptProblem(
   script: string,
+  limitMs: number = EXAMINE_MS_MAX,
 ): Promise<string | undefined> {
   const path = FIRST_PATH.exec(script)?.slice(1).find((each) => each);
   if (path === undefined || Deno.build.os === "windows") return undefined;
+  const examined = new AbortController();
+  return await Promise.race([
+    fileProblem(path),
+    pause(limitMs, examined.signal).then(() => undefined),
+  ]).finally(() => examined.abort());
+}
+
+async function fileProblem(path: string): Promise<string | undefined> {
+  let isLocated = isAbsolute(path);
   try {
     const { isDirectory, isFile, mode } = await Deno.stat(path);
+    isLocated = true;
     if (isDirectory) return `${path} is a directory`;
     if (!isFile) return undefined;
     if (((mode ?? 0) & 0o111) === 0) {
@@ -79,6 +102,7 @@ export async function scriptProblem(
       throw error;
     });
   } catch (error) {
+    if (!isLocated) return undefined;
     if (error instanceof Deno.errors.NotFound) return `${path} does not exist`;
     if (error instanceof Deno.errors.PermissionDenied) {
       return `this user may not run ${path}`;

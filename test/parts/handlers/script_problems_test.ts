@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { relative } from "node:path";
 import process from "node:process";
 import {
   handlerWarnings,
@@ -52,6 +53,18 @@ Deno.test({
     for (const [name, problem] of Object.entries(cases)) {
       assert.equal(await problemOf(name), `${name} ${problem}`);
     }
+    // A relative script that is missing may exist where and when the agent runs it.
+    const near = relative(Deno.cwd(), folder);
+    for (const [name, problem] of Object.entries(cases)) {
+      assert.equal(
+        await scriptProblem(`'${near}/${name}' --flag`),
+        name === "missing.sh" ? undefined : `${near}/${name} ${problem}`,
+      );
+    }
+    assert.equal(await scriptProblem(`'${near}/good.sh'`), undefined);
+    assert.equal(await scriptProblem(`cd /; '${near}/still.sh'`), undefined);
+    assert.equal(await scriptProblem(`sh '${near}/still.sh'`), undefined);
+    assert.equal(await scriptProblem("./ x"), "./ is a directory");
     for (const name of ["good.sh", "env.sh", "plain.sh"]) {
       assert.equal(await problemOf(name), undefined, name);
     }
@@ -77,6 +90,9 @@ Deno.test("scriptProblem() judges no command line that only a shell understands"
   const scripts = [
     "deploy.sh",
     "./none.sh",
+    "README.md",
+    "A=./ true",
+    "~/",
     "$HOME/none.sh",
     "/none/$NAME",
     "/none/*.sh",
@@ -121,4 +137,21 @@ Deno.test("handlerWarnings() finds a missing script, and a wildcard in a name", 
   assert.match(empty, /no script/);
   assert.match(wildcard, /'user:deploy-\*'/);
   assert.deepEqual(others, []);
+});
+
+Deno.test("handlerWarnings() finds a space at the end of a name", async () => {
+  const entries = ["query:a = true", "user:a b=true", "user:a= true"];
+  assert.deepEqual(await handlerWarnings(entries), [
+    "The event handler 'query:a ' matches only a name with this space; remove the space",
+  ]);
+});
+
+Deno.test("scriptProblem() gives up on a file system that hangs", async () => {
+  const { stat } = Deno;
+  Deno.stat = () => new Promise(() => {});
+  try {
+    assert.equal(await scriptProblem("./share/a.sh", 1), undefined);
+  } finally {
+    Deno.stat = stat;
+  }
 });
