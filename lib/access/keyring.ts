@@ -27,6 +27,7 @@ import {
 } from "./keyring_file.ts";
 import type { AgentLog } from "../log/log.ts";
 import {
+  AgentStartError,
   runStartupStep,
   SettingError,
   setupText,
@@ -65,7 +66,7 @@ export async function openKeyring(
     );
   }
   const keys = await runStartupStep("keyringFile", setupText(""), () => {
-    if (encryptKey === undefined) return readKeyringFile(keyringFile);
+    if (encryptKey === undefined) return readKeys(keyringFile);
     throw new SettingError(
       "Encryption key not allowed while using a keyring",
       {
@@ -84,6 +85,22 @@ export async function openKeyring(
     `agent: Restored keyring with ${keys.length} keys from ${keyringFile}`,
   );
   return keyring;
+}
+
+/** Reads the keyring file, and says how to get one if it is missing. */
+async function readKeys(path: string): Promise<Uint8Array[]> {
+  try {
+    return await readKeyringFile(path);
+  } catch (error) {
+    const { cause, message } = error as Error;
+    if (!(cause instanceof Deno.errors.NotFound)) throw error;
+    throw new AgentStartError(setupText(message), {
+      cause: error,
+      setting: "keyringFile",
+      remedy: "must name an existing file; copy it from a member, or for a " +
+        `new cluster run 'serf keygen -keyring-file=${path}'`,
+    });
+  }
 }
 
 /** Imports the ciphers only now, so that an agent without encryption never loads them. */

@@ -23,6 +23,7 @@
 
 import { formatEndpoint } from "../kit/address.ts";
 import { formatDuration } from "../kit/duration.ts";
+import { OTHER_KEY, OTHER_KEY_ADVICE } from "../kit/key_advice.ts";
 import { monotonicMs, type Pause, pause } from "../net/clock.ts";
 import { JoinError } from "../net/driver_options.ts";
 import { retryWhileRefused } from "../net/retry_refused.ts";
@@ -167,7 +168,9 @@ export class Joining {
       console.sayDetail(await this.#joinSeeds(addresses, console));
       return true;
     } catch (error) {
-      console.sayError((error as Error).message);
+      const { message } = error as Error;
+      console.sayError(message);
+      if (OTHER_KEY.test(message)) console.sayDetail(OTHER_KEY_ADVICE);
       return false;
     }
   }
@@ -279,6 +282,9 @@ export class Joining {
         const reason = (error as Error).message;
         const wait = formatDuration(retryIntervalMs);
         agent.log("WARN", `agent: Join failed: ${reason}, retrying in ${wait}`);
+        if (OTHER_KEY.test(reason)) {
+          agent.log("WARN", `agent: ${OTHER_KEY_ADVICE}`);
+        }
       }
       await this.#waitForRetry();
     }

@@ -13,6 +13,7 @@ import type { AgentLog } from "../log/log.ts";
 import type { PartServices } from "../parts/context.ts";
 import type { AgentProcess, HandedOverEvents } from "./agent_process.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
+import { overriddenChanges } from "./config/layers.ts";
 import type { SettingsSources } from "./config/settings.ts";
 import type { MergedSettings } from "./config/table.ts";
 import { allWarnings } from "./warnings.ts";
@@ -97,6 +98,7 @@ export class RunningProcess implements AgentProcess {
     const { log, service, sources } = this.#options;
     service?.reloading();
     let failure = "";
+    const before = sources.layers;
     try {
       const report = await reloader.reload((prepare) =>
         sources.mergeAgain(prepare)
@@ -104,7 +106,9 @@ export class RunningProcess implements AgentProcess {
       failure = report.problems.join(". ");
       await logPorts(reloader.current, sources, log);
       this.#warnings = await logWarnings(reloader.current, sources, log);
-      return { ...report, warnings: this.#warnings };
+      const overridden = overriddenChanges(before, sources.layers);
+      for (const warning of overridden) log.log("WARN", `agent: ${warning}`);
+      return { ...report, warnings: [...this.#warnings, ...overridden] };
     } catch (error) {
       failure = (error as Error).message;
       throw error;

@@ -208,3 +208,30 @@ Deno.test("-join tries again for a moment if the seeds refuse, which may just be
   assert.equal(await start([[refusal, "i/o timeout"]]), false);
   assert.equal(await start(Array(100).fill([refusal])), false);
 });
+
+Deno.test("a join that fails because of the key says what to do", async () => {
+  for (
+    const [reason, isKey] of [
+      ["No installed keys could decrypt the message", true],
+      ["remote state is encrypted and encryption is not configured", true],
+      ["encryption is configured but remote state is not encrypted", true],
+      ["i/o timeout", false],
+    ] as const
+  ) {
+    const agent = new FakeAgent();
+    agent.join = () => Promise.reject(new JoinError([reason]));
+    const joining = await joiningOf(agent, {
+      startJoin: ["10.0.0.1"],
+      retryJoin: ["10.0.0.1"],
+      retryMaxAttempts: 1,
+    });
+    const terminal = new FakeTerminal();
+    const console = new AgentConsole(terminal);
+    console.open(false);
+    await joining.atStart(console);
+    await joining.retryJoin();
+    for (const text of [terminal.stdout, agent.lines.join()]) {
+      assert.equal(text.includes("the same encryption key"), isKey, text);
+    }
+  }
+});

@@ -207,3 +207,36 @@ testCluster(
     );
   },
 );
+
+testCluster(
+  "a reload names a change that a flag overrides",
+  async (cluster) => {
+    const write = (config: unknown): string =>
+      cluster.writeFile("overridden.json", JSON.stringify(config));
+    const file = write({ tags: { role: "old" }, log_level: "warn" });
+    const agent = await cluster.start({
+      kind: "ours",
+      name: "n1",
+      logLevel: "info",
+      extraArgs: [`-config-file=${file}`, "-tag=role=web"],
+    });
+    const warnings = async (): Promise<string[]> =>
+      (await agent.succeed("ours", "reload")).match(/^Warning: .*/gm) ?? [];
+    // An override that has existed since the start is deliberate.
+    assert.deepEqual(await warnings(), []);
+    write({ tags: { role: "db", dc: "east" }, log_level: "err" });
+    const remedy = "has no effect, because the flag %s overrides it; " +
+      "restart the agent without that flag";
+    assert.deepEqual(await warnings(), [
+      `Warning: The new value of the tag 'role' ${
+        remedy.replace("%s", "-tag")
+      }`,
+      `Warning: The new value of 'log_level' ${
+        remedy.replace("%s", "-log-level")
+      }`,
+    ]);
+    assert.deepEqual(await warnings(), []);
+    write({ tags: { role: "web" } });
+    assert.deepEqual(await warnings(), []);
+  },
+);

@@ -85,6 +85,37 @@ export function emptyValueWarnings(layers: readonly SettingsLayer[]): string[] {
   });
 }
 
+/**
+ * Warns about each value that has changed in the files, but that a flag overrides. An override
+ * that existed before is deliberate, and gets no warning.
+ *
+ * @returns one sentence for each, without a final period or the value, which may be a secret
+ */
+export function overriddenChanges(
+  before: readonly SettingsLayer[],
+  now: readonly SettingsLayer[],
+): string[] {
+  const [oldFiles, files] = [before.slice(0, -1), now.slice(0, -1)];
+  const [old, wanted] = [mergeLayers(oldFiles), mergeLayers(files)];
+  const used = mergeLayers(now);
+  return SETTINGS.flatMap(({ name, kind, label, flagName }) => {
+    const warning = (what: string): string =>
+      `The new value of ${what} has no effect, because the flag -${flagName} ` +
+      "overrides it; restart the agent without that flag";
+    if (name === "tags") {
+      return [...wanted.tags]
+        .filter(([key, value]) =>
+          value !== old.tags.get(key) && value !== used.tags.get(key)
+        )
+        .map(([key]) => warning(`the tag '${key}'`));
+    }
+    const isOverridden = !isCollected(kind) &&
+      files.some((file) => isSetIn(file, name)) &&
+      wanted[name] !== old[name] && wanted[name] !== used[name];
+    return isOverridden ? warning(`'${label}'`) : [];
+  });
+}
+
 function combine(kind: SettingKind, before: unknown, value: unknown): unknown {
   if (!isCollected(kind)) return value;
   const both = [...before as Iterable<unknown>, ...value as Iterable<unknown>];
