@@ -1,6 +1,8 @@
 /** `serf drain`: tells load balancers to send a member no new traffic. */
 
+import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { checkDrainReason } from "../lib/kit/drain_tags.ts";
+import { oneLine } from "../lib/kit/visible.ts";
 import {
   drain,
   DRAIN_MS_MAX,
@@ -57,12 +59,16 @@ export const command: Command = agentCommand({
     } catch (error) {
       return call.fail(`Error: ${(error as Error).message}`);
     }
-    return await call.withClient("Error draining", async (client) => {
+    let advice = "";
+    const code = await call.withClient("Error draining", async (client) => {
       const order = { node, isDraining: !undo, reason };
       const work = wait
         ? drainAndWait(client, order, force)
         : drain(client, order);
-      const outcome = await work.catch((error) => {
+      const outcome = await work.catch(async (error) => {
+        if (error instanceof DrainError && error.kind === "silent") {
+          advice = await deadMemberAdvice(client, node ?? "");
+        }
         throw withRemedy(error, undo);
       });
       for (const warning of outcome.warnings) {
@@ -81,8 +87,25 @@ export const command: Command = agentCommand({
         ? { what: "Waiting for the load balancers", limitMs: WAIT_MS_MAX }
         : { what: "Telling the cluster", limitMs: DRAIN_MS_MAX },
     });
+    if (advice !== "") call.terminal.err(advice);
+    return code;
   },
 });
+
+/** Says what to do about a member that has failed or left. It is empty for any other member. */
+async function deadMemberAdvice(
+  client: RpcClient,
+  node: string,
+): Promise<string> {
+  const members = await client.members().catch(() => []);
+  const status = members.find(({ name }) => name === node)?.status;
+  if (status !== "failed" && status !== "left") return "";
+  const name = oneLine(node);
+  const removal = status === "failed"
+    ? ` If it will not return, run 'serf force-leave ${name}'.`
+    : "";
+  return `${name} has ${status}. Try again when its agent runs.${removal}\n`;
+}
 
 /** Adds to a member's refusal what the operator can do instead. */
 function withRemedy(error: unknown, undo: boolean): unknown {

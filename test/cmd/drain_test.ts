@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";
+import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 
 async function drain(
@@ -133,4 +134,13 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   assert.equal((await drain(a, "un\nwilling"))[0], 0);
   await willing.reload({});
   assert.match((await drain(a, "willing"))[1], /does not allow it/);
+});
+
+Deno.test("serf drain of a dead member names the next step", async () => {
+  for (const status of ["failed", "alive"] as const) {
+    const agent = new FakeTarget({ memberList: [member("b", { status })] });
+    const { code, stdout, stderr } = await serf(["drain", "b"], { agent });
+    assert.deepEqual([code, stdout], [1, "Error draining: b did not answer\n"]);
+    assert.equal(stderr.includes("serf force-leave b"), status === "failed");
+  }
 });
