@@ -68,3 +68,17 @@ Deno.test("serf doctor finds what is wrong, and says of failed members what serf
   await a.agent.shutdown();
   assert.equal((await doctor(a)).code, 2, "it does not answer");
 });
+
+Deno.test("serf doctor accepts an agent whose peers have left", async () => {
+  await using a = await TestAgent.start("a");
+  await using b = await TestAgent.start("b");
+  await b.agent.join([a.gossipAddress], false);
+  await until("two members", () => a.agent.members().length === 2);
+  await serf(["leave"], { agent: b });
+  await until(
+    "b has left",
+    () => a.agent.members().some(({ status }) => status === "left"),
+  );
+  const { level, text } = (await checksOf(a)).get("members") ?? {};
+  assert.deepEqual([level, text], ["ok", "All other members have left"]);
+});
