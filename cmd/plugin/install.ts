@@ -109,8 +109,8 @@ async function rootAdvice(allLines: readonly string[]): Promise<string[]> {
   );
   if (missing.every((steps) => steps === undefined)) return [];
   return [
-    `Unless the agent is root, run '${ENABLE_ROOT_SOCKET}' once,`,
-    `and add to ${ROOT_COMMANDS}:`,
+    "Only if the agent's user may not write the file or run these commands,",
+    `run '${ENABLE_ROOT_SOCKET}' once, and add to ${ROOT_COMMANDS}:`,
     ...lines.map((line) => `  ${line}`),
   ];
 }

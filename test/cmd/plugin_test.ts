@@ -169,3 +169,16 @@ nginx: written, not verified, 9 members
 `,
   );
 });
+
+Deno.test("serf plugin install looks in the file that nginx is given with -c", async () => {
+  using folder = tempFolder({ "nginx.conf": "include /x/servers;\n" });
+  const conf = folder.at("nginx.conf");
+  const [, text] = await plugin(
+    "install",
+    "nginx",
+    "-dry-run",
+    "-set=file=/x/servers",
+    `-set=nginx=${JSON.stringify(["false", "-c", conf])}`,
+  );
+  assert.ok(text.includes(`ok  ${conf} has include /x/servers`), text);
+});
