@@ -35,6 +35,8 @@ const FILES_MAX = 100;
 /** Matches backup copies, samples and files left by package managers. */
 const BACKUP_COPY =
   /~$|\.(bak|backup|old|orig|save|disabled|off|example|sample|template|dist|rpm\w+|dpkg-\w+|ucf-\w+)$/i;
+/** Matches what Emacs, RCS and `sed -i` leave behind. It may hold the only copy of a key. */
+const LEFTOVER = /^#.*#$|,v$|^sed[a-z\d]{6}$/i;
 /** Matches a file that was renamed to disable it, such as `web.json.removed`. */
 const DISABLED = /\.json[._-]/i;
 /**
@@ -95,6 +97,8 @@ export async function unreadFiles(
     const better = readableName(name);
     const remedy = json === undefined
       ? "write them in JSON"
+      : LEFTOVER.test(name)
+      ? "if an editor has left it, move those that you need into a .json file, and delete it"
       : read.includes(better)
       ? `move them into ${better}`
       : `rename it to ${better}`;

@@ -96,6 +96,9 @@ Deno.test("a guard that is only in a file that is not read is refused", async ()
     await beside("auth.jsonc", commented),
     /rename it to auth\.json/,
   );
+  for (const name of ["#auth.json#", "auth.json,v", "sedAb12Cd"]) {
+    assert.match(await beside(name, settings), /an editor has left it.*delete/);
+  }
   for (
     const [name, text] of [
       ["b.conf", harmless],
