@@ -48,6 +48,11 @@ export function rememberWorkingDirectory(): void {
   }
 }
 
+/** Whether this process is an agent that still has the directory in which it was started. */
+export function hasOriginalDirectory(): boolean {
+  return originalPath !== undefined && !isRemoved();
+}
+
 /**
  * Finds another directory for a program that has failed to start in ours.
  *

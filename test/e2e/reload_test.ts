@@ -240,3 +240,18 @@ testCluster(
     assert.deepEqual(await warnings(), []);
   },
 );
+
+testCluster(
+  "a reload names a missing script with a relative path",
+  async (cluster) => {
+    const agent = await cluster.start({
+      kind: "ours",
+      name: "n1",
+      extraArgs: ["-event-handler=user:deploy=./no-such-script.sh"],
+    });
+    assert.match(
+      await agent.succeed("ours", "reload"),
+      /^Warning: .* cannot run: \.\/no-such-script\.sh does not exist$/m,
+    );
+  },
+);

@@ -5,13 +5,14 @@
  * A script is a command line for a shell. We examine only its first word, and only if that is a
  * path with a slash, because the meaning of anything else depends on the shell.
  *
- * A relative path that we cannot find is not reported. `serf agent -check` may run in another
- * directory than the agent, and scripts may too (`net/working_directory.ts`).
+ * A missing relative path is reported only where it has the meaning that it has for scripts. That
+ * excludes `serf agent -check`, and an agent whose working directory was removed.
  */
 
 import { parseEventFilters } from "../../control/event_filter.ts";
 import { pause } from "../../net/clock.ts";
 import { isAbsolute } from "../../net/disk/paths.ts";
+import { hasOriginalDirectory } from "../../net/working_directory.ts";
 import { type HandlerEntry, handlerObject } from "./spec.ts";
 
 /** Matches a leading path, bare or quoted, in which a shell would expand nothing. */
@@ -86,7 +87,7 @@ export async function scriptProblem(
 }
 
 async function fileProblem(path: string): Promise<string | undefined> {
-  let isLocated = isAbsolute(path);
+  let isLocated = isAbsolute(path) || hasOriginalDirectory();
   try {
     const { isDirectory, isFile, mode } = await Deno.stat(path);
     isLocated = true;

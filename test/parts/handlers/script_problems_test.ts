@@ -53,7 +53,7 @@ Deno.test({
     for (const [name, problem] of Object.entries(cases)) {
       assert.equal(await problemOf(name), `${name} ${problem}`);
     }
-    // A relative script that is missing may exist where and when the agent runs it.
+    // This process is no agent, so a relative script that is missing may exist where that runs.
     const near = relative(Deno.cwd(), folder);
     for (const [name, problem] of Object.entries(cases)) {
       assert.equal(
