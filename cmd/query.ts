@@ -7,7 +7,7 @@ import { withFilters } from "../lib/api/requests.ts";
 import type { QueryFilters } from "../lib/kit/query_filters.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { QueryReply } from "../lib/control/records.ts";
-import { type AgentCall, agentCommand, type Command } from "./cli/command.ts";
+import { agentCommand, type Command } from "./cli/command.ts";
 import {
   booleanFlag,
   durationFlag,
@@ -26,6 +26,10 @@ import { whereFlag } from "./cli/where.ts";
 const RELAY_FACTOR_MAX = 255;
 const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
   "HashiCorp's. No query was sent. Choose another agent with -rpc-addr";
+
+/** It must not advise a repeat, because a handler that succeeds without output does not respond. */
+const NO_RESPONSE_HINT =
+  "No member has responded, but handlers may have run. A query with -results shows why.\n";
 
 export const command: Command = agentCommand({
   help: `query [options] name payload
@@ -129,7 +133,6 @@ export const command: Command = agentCommand({
       const timeoutMs = values.timeout;
       const options = withFilters({ payload, relayFactor, timeoutMs }, targets);
       if (values.results) {
-        await warnOfUnknownTargets(wanted, call, client);
         const { runResultsQuery } = await import(
           "./query/results.ts"
         );
@@ -141,7 +144,11 @@ export const command: Command = agentCommand({
           name,
           options,
           layout,
-          explain,
+          async (count) => {
+            if (count === 0) await explain();
+            // More results show that the agent is not alone, without a request that it might refuse.
+            if (count <= 1) await warnOfUnknownTargets(wanted, call, client);
+          },
         );
       }
       if (await matchesNoMember(targets, client)) {
@@ -161,28 +168,15 @@ export const command: Command = agentCommand({
       );
       if (end === "interrupted") return 1;
       answers.end(acks);
-      if (answers.isEmpty) await explain();
-      if (!answers.hasResponses) await suggestResults(call, client);
+      const isExplained = answers.isEmpty && await explain();
+      const isForPerson = terminal.isTerminal && values.format === "text";
+      if (isForPerson && !answers.hasResponses && !isExplained) {
+        terminal.err(NO_RESPONSE_HINT);
+      }
       return 0;
     }, { unsupportedText: NO_RESULTS });
   },
 });
-
-/** Tells a person how to see why no member has responded, unless the agent lacks `-results`. */
-async function suggestResults(
-  { terminal, values }: Pick<AgentCall, "terminal" | "values">,
-  client: RpcClient,
-): Promise<void> {
-  if (!terminal.isTerminal || values.format !== "text") return;
-  // As in `warnIfAlone`, a token may allow only the query.
-  const stats = values["rpc-auth"] === ""
-    ? await client.stats().catch(() => undefined)
-    : undefined;
-  if (stats?.get("runtime")?.get("version")?.startsWith("go")) return;
-  terminal.err(
-    "No member has responded. To see why, run the query again with -results.\n",
-  );
-}
 
 /** Whether the name and status filters match no member. An ordinary query would not report that. */
 async function matchesNoMember(

@@ -17,7 +17,7 @@ import { liveCount } from "./progress.ts";
 export async function warnIfAlone(
   call: Pick<AgentCall, "terminal" | "values">,
   client: RpcClient,
-  consequence: string = "this command reaches only the agent itself",
+  consequence: string = "this command can reach only the agent itself",
 ): Promise<void> {
   if (call.values["rpc-auth"] !== "" || await liveCount(client) !== 1) return;
   call.terminal.err(

@@ -36,7 +36,7 @@ const DAY_MS = 86_400_000;
  *
  * @param layout `rows` shows each result as it arrives, if a person reads the output. `groups`
  *   shows equal results once, and `json` prints one JSON document.
- * @param onNoMatch called if the query has no target members
+ * @param onTargets gets the number of target members, before the summary is printed
  */
 export async function runResultsQuery(
   call: Pick<AgentCall, "conclude" | "countDown" | "errorFields" | "terminal">,
@@ -44,7 +44,7 @@ export async function runResultsQuery(
   name: string,
   options: QueryResultsOptions,
   layout: "rows" | "groups" | "json",
-  onNoMatch: () => Promise<void>,
+  onTargets: (count: number) => Promise<void>,
 ): Promise<number> {
   const finalCollection = new AbortController();
   const giveUp = new AbortController();
@@ -80,7 +80,7 @@ export async function runResultsQuery(
     if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
       throw new Error("the agent has not reported the target members");
     }
-    if (results.length === 0) await onNoMatch();
+    await onTargets(results.length);
     const render = layout === "groups" ? renderGroups : renderResults;
     return call.conclude({
       text: live?.rest(results, list.away) ??

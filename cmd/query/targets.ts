@@ -68,17 +68,15 @@ export function filtersOf(
   return resolveTargets(targets, () => client.members(), warn);
 }
 
-/** If `-where` selects no member, prints the reason. */
+/** If `-where` selects no member, prints the reason, and returns true. */
 export async function printNoMatchReason(
   { where }: QueryTargets,
   client: RpcClient,
   terminal: Pick<Terminal, "err">,
-): Promise<void> {
-  for (
-    const text of await explainEmptySelection(where, () => client.members())
-  ) {
-    terminal.err(`${text}\n`);
-  }
+): Promise<boolean> {
+  const reasons = await explainEmptySelection(where, () => client.members());
+  for (const text of reasons) terminal.err(`${text}\n`);
+  return reasons.length > 0;
 }
 
 /**

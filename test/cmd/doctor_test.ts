@@ -81,4 +81,5 @@ Deno.test("serf doctor accepts an agent whose peers have left", async () => {
   );
   const { level, text } = (await checksOf(a)).get("members") ?? {};
   assert.deepEqual([level, text], ["ok", "All other members have left"]);
+  assert.match((await doctor(a)).stdout, /NOTE .*All other members have/);
 });

@@ -159,7 +159,7 @@ Deno.test("a command line that says something in vain is advised, at a terminal 
     terminal.isTerminal = true;
     const seen = await serf(args, { agent, terminal });
     assert.equal(
-      seen.stderr.replace(/No member (matches|has responded)\..*\n/, ""),
+      seen.stderr.replace(/No member (matches\.|has responded,).*\n/, ""),
       hint,
     );
     const read = await serf(args, { agent });

@@ -98,13 +98,12 @@ Deno.test("a plain query without a response mentions -results to a person", asyn
       flags = [] as string[],
       isTerminal = true,
       responds = false,
-      runtime = "deno2",
+      isAcked = true,
     },
   ): Promise<boolean> => {
     const agent = new FakeTarget({
-      statistics: new Map([["runtime", new Map([["version", runtime]])]]),
       onQuery: (_, listener) => {
-        listener.onReply({ kind: "ack", from: "a" });
+        if (isAcked) listener.onReply({ kind: "ack", from: "a" });
         if (responds) {
           listener.onReply({
             kind: "response",
@@ -125,5 +124,7 @@ Deno.test("a plain query without a response mentions -results to a person", asyn
   assert.ok(!await isHinted({ responds: true }));
   assert.ok(!await isHinted({ isTerminal: false }));
   assert.ok(!await isHinted({ flags: ["-format=json"] }));
-  assert.ok(!await isHinted({ runtime: "go1.19" }), "HashiCorp's agent");
+  assert.ok(await isHinted({ isAcked: false }));
+  // Another message has given the reason.
+  assert.ok(!await isHinted({ isAcked: false, flags: ["-where=role=wbe"] }));
 });

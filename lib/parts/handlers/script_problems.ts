@@ -5,7 +5,7 @@
  * A script is a command line for a shell. We examine only its first word, and only if that is a
  * path with a slash, because the meaning of anything else depends on the shell.
  *
- * A missing relative path is reported only where it has the meaning that it has for scripts. That
+ * A relative path is examined only where it has the meaning that it has for scripts. That
  * excludes `serf agent -check`, and an agent whose working directory was removed.
  */
 
@@ -87,10 +87,9 @@ export async function scriptProblem(
 }
 
 async function fileProblem(path: string): Promise<string | undefined> {
-  let isLocated = isAbsolute(path) || hasOriginalDirectory();
+  if (!isAbsolute(path) && !hasOriginalDirectory()) return undefined;
   try {
     const { isDirectory, isFile, mode } = await Deno.stat(path);
-    isLocated = true;
     if (isDirectory) return `${path} is a directory`;
     if (!isFile) return undefined;
     if (((mode ?? 0) & 0o111) === 0) {
@@ -103,7 +102,6 @@ async function fileProblem(path: string): Promise<string | undefined> {
       throw error;
     });
   } catch (error) {
-    if (!isLocated) return undefined;
     if (error instanceof Deno.errors.NotFound) return `${path} does not exist`;
     if (error instanceof Deno.errors.PermissionDenied) {
       return `this user may not run ${path}`;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { relative } from "node:path";
 import process from "node:process";
+import { rememberWorkingDirectory } from "../../../lib/net/working_directory.ts";
 import {
   handlerWarnings,
   scriptProblem,
@@ -53,12 +54,14 @@ Deno.test({
     for (const [name, problem] of Object.entries(cases)) {
       assert.equal(await problemOf(name), `${name} ${problem}`);
     }
-    // This process is no agent, so a relative script that is missing may exist where that runs.
     const near = relative(Deno.cwd(), folder);
+    // Only an agent knows where its scripts run.
+    assert.equal(await scriptProblem(`'${near}/still.sh'`), undefined);
+    rememberWorkingDirectory();
     for (const [name, problem] of Object.entries(cases)) {
       assert.equal(
         await scriptProblem(`'${near}/${name}' --flag`),
-        name === "missing.sh" ? undefined : `${near}/${name} ${problem}`,
+        `${near}/${name} ${problem}`,
       );
     }
     assert.equal(await scriptProblem(`'${near}/good.sh'`), undefined);
@@ -89,7 +92,6 @@ Deno.test({
 Deno.test("scriptProblem() judges no command line that only a shell understands", async () => {
   const scripts = [
     "deploy.sh",
-    "./none.sh",
     "README.md",
     "A=./ true",
     "~/",
@@ -150,7 +152,7 @@ Deno.test("scriptProblem() gives up on a file system that hangs", async () => {
   const { stat } = Deno;
   Deno.stat = () => new Promise(() => {});
   try {
-    assert.equal(await scriptProblem("./share/a.sh", 1), undefined);
+    assert.equal(await scriptProblem("/share/a.sh", 1), undefined);
   } finally {
     Deno.stat = stat;
   }
