@@ -225,8 +225,9 @@ export class FileCycle {
     // An existing backup stays, because the current file has not been accepted either.
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
-      // The file may have been repaired by hand. If it was deleted, the program still has the last one.
-      await backup?.save(before ?? this.#good?.text);
+      // The file may have been repaired by hand. That cannot be if this cycle only undoes an edit.
+      const good = this.#good?.text;
+      await backup?.save(isSame(text, good) ? good : before ?? good);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
       return { text, before };
     } catch (error) {
@@ -317,13 +318,18 @@ export class FileCycle {
       await this.#wantedStaysInPlace();
     if (isKeptFirstFile) return error;
     await this.#restore(old);
-    await this.#reloadOld(members, outcome);
+    const good = this.#backup && this.#good?.text;
+    await this.#reloadOld(
+      members,
+      outcome,
+      isSame(old, good) ? undefined : good,
+    );
     if (failure === undefined || !await this.#wantedStaysInPlace()) {
       outcome.diff = undefined;
       // An edit by hand is back, and is reported when a later change replaces it.
-      if (outcome.hasUndoneEdit && isSame(old, before)) {
+      if (outcome.hasUndoneEdit && isSame(this.#writer.lastWritten, before)) {
         outcome.hasUndoneEdit = false;
-        this.#writer.lastWritten = this.#good?.text ?? text;
+        this.#writer.lastWritten = good ?? text;
       }
       return error;
     }
@@ -363,10 +369,15 @@ export class FileCycle {
     await this.#backup?.discard();
   }
 
-  /** Calls `apply` for a restored file, because the refused content may have stopped the program. */
+  /**
+   * Calls `apply` for a restored file, because the refused content may have stopped the program.
+   *
+   * @param beforeEdit if the file is an edit by hand, which may be broken: the content that has worked
+   */
   async #reloadOld(
     current: readonly ViewMember[],
     outcome: CycleOutcome,
+    beforeEdit?: FileContent,
   ): Promise<void> {
     // The user's commands do not need the members of the old file.
     const { mayRestart = false, mode } = this.#plugin;
@@ -375,6 +386,10 @@ export class FileCycle {
       ? "stopped"
       : await this.#applyOld(members);
     const works = this.#applier.phase === "applied";
+    if (!works && beforeEdit !== undefined) {
+      await this.#restore(beforeEdit);
+      return await this.#reloadOld(current, outcome);
+    }
     await this.#refusals?.noteRollback(fallback, works);
     const failures = (this.#failedReloads ?? 0) + 1;
     const isRepeated = fallback === "stopped" && mayRestart &&

@@ -320,6 +320,32 @@ testVirtual(
 );
 
 testVirtual(
+  "a rollback does not keep an edit that fails too",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    site.fails = (command, content) =>
+      command === "verify" && content !== "old";
+    await site.push("bad");
+    await site.reloadsWithin(MINUTE_MS);
+    site.member.disk.writeText(FILE, "typo");
+    await site.push("worse");
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "worse typo old");
+    assert.match(site.member.log, /Undid a local change/);
+  },
+);
+
+testVirtual(
+  "an edit that is being undone is no fallback",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    let failures = 1;
+    site.fails = () => failures-- > 0;
+    site.member.disk.writeText(FILE, "edit");
+    assert.equal(await site.reloadsWithin(5 * MINUTE_MS), "old old");
+  },
+);
+
+testVirtual(
   "a file is not retried if the old one works as soon as the service may start again",
   async (cluster) => {
     const site = await Site.start(cluster, PUSHED, "old");
