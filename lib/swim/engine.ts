@@ -413,7 +413,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   hearsNobody(nowMs: number): boolean {
     const { probeIntervalMs } = this.#core.config.profile;
     return this.liveCount > 1 &&
-      nowMs - this.#core.lastReceivedMs > QUIET_PROBES * probeIntervalMs;
+      nowMs - this.#core.silentSinceMs > QUIET_PROBES * probeIntervalMs;
   }
 
   get encryptionRules(): Readonly<EncryptionRules> {
@@ -491,7 +491,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       }
       return;
     }
-    this.#core.lastReceivedMs = this.#core.nowMs;
+    this.#core.silentSinceMs = this.#core.nowMs;
     if (this.#isFarAhead(message)) return;
     switch (message.kind) {
       case "ping":

@@ -20,7 +20,7 @@ export interface SwimView {
   readonly isAnswered: boolean;
   /**
    * Whether this node seems isolated: other members are live, but none has sent us a message for
-   * several probe intervals.
+   * several probe intervals, or has crashed.
    */
   hearsNobody(nowMs: number): boolean;
   /** Our keys; `undefined` if there never were any. */

@@ -95,6 +95,36 @@ for (const end of ["SIGINT", "SIGKILL", "cut"] as const) {
   );
 }
 
+Deno.test("the last agent drops the others if they crash on machines that stay", async () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    await runVirtual(async (cluster) => {
+      await startServers(cluster, 3);
+      await cluster.pause(15_000 + seed * 330);
+      await cluster.at("w2").stop("SIGKILL");
+      await cluster.pause(200);
+      await cluster.at("w3").stop("SIGKILL");
+      await untilListed(cluster, "w1");
+    }, seed);
+  }
+});
+
+Deno.test("an isolated agent that joins itself stays isolated", async () => {
+  for (let seed = 1; seed <= 3; seed++) {
+    await runVirtual(async (cluster) => {
+      await startServers(cluster, 5, { retry_interval: "5s" });
+      const first = cluster.at("w1");
+      const all = listed(first);
+      await first.reload({ retry_join: ["127.0.0.1"] });
+      cluster.system.network.cut([first.machine.ip]);
+      const endMs = cluster.nowMs + 2 * MINUTE_MS;
+      await cluster.until("two minutes have passed", () => {
+        assert.equal(listed(first), all);
+        return cluster.nowMs >= endMs;
+      });
+    }, seed);
+  }
+});
+
 testVirtual(
   "an agent that was paused drops the server that has died meanwhile",
   async (cluster) => {

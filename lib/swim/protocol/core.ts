@@ -152,8 +152,11 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   mapsIpv4: boolean;
   /** Until this time, claims about us are expected, because they concern our previous process. */
   restartEndMs = Number.NEGATIVE_INFINITY;
-  /** When a message last arrived, ms. Streams count, because members stay alive without UDP. */
-  lastReceivedMs = Number.NEGATIVE_INFINITY;
+  /**
+   * When a message from a member last arrived, ms. Streams count, because members stay alive without
+   * UDP. It is `Infinity` if a member has crashed since, which shows that our network works.
+   */
+  silentSinceMs = Number.NEGATIVE_INFINITY;
 
   /** Set once, by the engine that attaches extensions. */
   hooks: Hooks = PLAIN_SWIM;

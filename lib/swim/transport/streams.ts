@@ -236,8 +236,10 @@ export class Streams {
   }
 
   #messageArrived(stream: Stream, message: StreamMessage): void {
-    // A peer that refuses our key or our cluster still sends an error.
-    if (message.kind !== "error") this.#core.lastReceivedMs = this.#core.nowMs;
+    // A peer that refuses our key still sends an error, and a seed may be this node itself.
+    const isContact = message.kind !== "error" &&
+      (message.kind !== "pushPull" || this.#core.members.liveCount === 1);
+    if (isContact) this.#core.silentSinceMs = this.#core.nowMs;
     if (message.kind === "pushPull") {
       this.#core.metrics.sizeRemote.record(stream.receivedBytes);
     }
