@@ -14,7 +14,7 @@
 import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
 import { viewMember } from "../../../lib/views/member.ts";
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
-import type { Held, Published } from "../../../lib/views/published.ts";
+import type { Published } from "../../../lib/views/published.ts";
 import { metMembers } from "../../../lib/sim/sim_engine.ts";
 import { viewRules } from "../../../lib/views/agent_views.ts";
 import {
@@ -219,7 +219,7 @@ export class ViewSubscribers implements ClusterObserver {
     for (const view of agent.views) {
       const { published } = view.list;
       if (published !== view.published) {
-        this.#count(view.published.held, published.held, nowMs);
+        this.#count(view.published, published, nowMs);
         const isFirst = view.published.held?.by === "cold" &&
           published.held?.by !== "cold";
         if (isFirst && view === agent.views[0]) {
@@ -249,8 +249,8 @@ export class ViewSubscribers implements ClusterObserver {
   }
 
   #count(
-    before: Held | undefined,
-    held: Held | undefined,
+    { held: before, members }: Published,
+    { held }: Published,
     nowMs: number,
   ): void {
     const { counts } = this;
@@ -259,7 +259,13 @@ export class ViewSubscribers implements ClusterObserver {
     if (held?.sinceMs === before?.sinceMs) return;
     if (held !== undefined) counts[held.by]++;
     if (before === undefined || before.by === "cold") return;
-    if (nowMs >= (before.untilMs ?? Infinity)) counts.expired++;
+    // Members fail one by one, so a hold runs out before the time of the last one does.
+    const { viewHoldMs } = this.#options.rules;
+    const hasExpired = before.by === "shrink" &&
+      members.some(({ isHeld, actualState }) =>
+        isHeld && nowMs >= (actualState?.outage?.atMs ?? Infinity) + viewHoldMs
+      );
+    if (hasExpired) counts.expired++;
     const heldMs = nowMs - before.sinceMs;
     counts.longestHoldMs = Math.max(counts.longestHoldMs, heldMs);
   }

@@ -48,6 +48,8 @@ interface Past {
   readonly lossesMs: number[];
   /** Since when it is healthy, ms; `Infinity` if it is lost. */
   wellMs: number;
+  /** What `wellMs` was before the last loss. */
+  formerWellMs?: number;
 }
 
 export class ViewChecker {
@@ -117,6 +119,7 @@ export class ViewChecker {
       if (!isLost(member)) past.wellMs = Math.min(past.wellMs, nowMs);
       else if (past.wasLive) {
         past.lossesMs.push(nowMs);
+        past.formerWellMs = past.wellMs;
         past.wellMs = Infinity;
       }
       past.wasLive = isLive(member);
@@ -139,7 +142,7 @@ export class ViewChecker {
       100 * steady.length < (100 - viewShrinkPercent) * watched.length;
     if (isShort || steady.length === 0) return;
     for (const name of shown.live) {
-      const { wellMs = 0, lossesMs = [] } = this.#pasts.get(name) ?? {};
+      const { wellMs, lossesMs } = this.#pastInView(name);
       const first = lossesMs.at(-viewFlapFailures);
       if (last.live.has(name) || first === undefined) continue;
       const spanMs = (lossesMs.at(-1) ?? 0) - first;
@@ -150,6 +153,15 @@ export class ViewChecker {
       const waitedMs = shown.atMs - wellMs;
       report("flapping", `${name} is back after ${waitedMs} ms`);
     }
+  }
+
+  /** A member's past, without a loss that the agent ignores because it is isolated. */
+  #pastInView(name: string): Pick<Past, "wellMs" | "lossesMs"> {
+    const { wellMs = 0, lossesMs = [], formerWellMs = 0 } =
+      this.#pasts.get(name) ?? {};
+    return wellMs === Infinity && this.#published?.held?.by === "alone"
+      ? { wellMs: formerWellMs, lossesMs: lossesMs.slice(0, -1) }
+      : { wellMs, lossesMs };
   }
 
   /** Whether a member may stay out because it flaps. */
