@@ -244,10 +244,12 @@ testCluster(
 testCluster(
   "a reload names a missing script with a relative path",
   async (cluster) => {
+    const config = { event_handlers: ["user:deploy=./no-such-script.sh"] };
+    const file = cluster.writeFile("missing.json", JSON.stringify(config));
     const agent = await cluster.start({
       kind: "ours",
       name: "n1",
-      extraArgs: ["-event-handler=user:deploy=./no-such-script.sh"],
+      extraArgs: [`-config-file=${file}`],
     });
     assert.match(
       await agent.succeed("ours", "reload"),

@@ -12,7 +12,6 @@
 import { parseEventFilters } from "../../control/event_filter.ts";
 import { pause } from "../../net/clock.ts";
 import { isAbsolute } from "../../net/disk/paths.ts";
-import { hasOriginalDirectory } from "../../net/working_directory.ts";
 import { type HandlerEntry, handlerObject } from "./spec.ts";
 
 /** Matches a leading path, bare or quoted, in which a shell would expand nothing. */
@@ -87,7 +86,13 @@ export async function scriptProblem(
 }
 
 async function fileProblem(path: string): Promise<string | undefined> {
-  if (!isAbsolute(path) && !hasOriginalDirectory()) return undefined;
+  if (!isAbsolute(path)) {
+    // The list of parts imports this file, and must not load the code that starts programs.
+    const { hasOriginalDirectory } = await import(
+      "../../net/working_directory.ts"
+    );
+    if (!hasOriginalDirectory()) return undefined;
+  }
   try {
     const { isDirectory, isFile, mode } = await Deno.stat(path);
     if (isDirectory) return `${path} is a directory`;
