@@ -1,5 +1,5 @@
 /**
- * Keeps the old content of a plug-in's file until the other program has accepted the new one.
+ * Keeps the last good content of a plug-in's file until the other program has accepted the new one.
  *
  *     .NAME.serf.backup    the content, with the access of the file, or else private
  *     .NAME.serf.absent    an empty file, which says that there was no file

@@ -93,6 +93,11 @@ export class FileCycle {
   #unwanted: FileVersions | undefined;
   /** How often the reload of a restored file has failed; absent unless that reload is owed. */
   #failedReloads: number | undefined;
+  /**
+   * An edit by hand that the pending change has replaced. It may be a repair or a mistake, so a
+   * rollback tries it first, and the backup has the content that is known to work.
+   */
+  #edit: FileContent | undefined;
 
   constructor(
     plugin: Exclude<FilePlugin, LivePlugin>,
@@ -184,6 +189,7 @@ export class FileCycle {
     outcome.isDone = true;
     if (this.#kind === "staged") return;
     this.#good = { text, members };
+    this.#edit = undefined;
     await this.#backup?.discard();
     await this.#refusals?.clear();
   }
@@ -225,10 +231,12 @@ export class FileCycle {
     // An existing backup stays, because the current file has not been accepted either.
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
-      // The file may have been repaired by hand. That cannot be if this cycle only undoes an edit.
-      const good = this.#good?.text;
-      await backup?.save(isSame(text, good) ? good : before ?? good);
+      const good = this.#good?.text ?? before;
+      await backup?.save(good);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
+      // A cycle that only undoes an edit must not put it back.
+      const isEdit = !isSame(before, good) && !isSame(text, good);
+      if (backup !== undefined) this.#edit = isEdit ? before : undefined;
       return { text, before };
     } catch (error) {
       if (this.#applier.phase !== "changed") await this.#mark?.clear();
@@ -317,20 +325,13 @@ export class FileCycle {
     const isKeptFirstFile = old === undefined && outcome.diff === undefined &&
       await this.#wantedStaysInPlace();
     if (isKeptFirstFile) return error;
-    await this.#restore(old);
-    const good = this.#backup && this.#good?.text;
-    await this.#reloadOld(
-      members,
-      outcome,
-      isSame(old, good) ? undefined : good,
-    );
+    if (await this.#worksWithEdit()) outcome.hasUndoneEdit = false;
+    else {
+      await this.#restore(old);
+      await this.#reloadOld(members, outcome);
+    }
     if (failure === undefined || !await this.#wantedStaysInPlace()) {
       outcome.diff = undefined;
-      // An edit by hand is back, and is reported when a later change replaces it.
-      if (outcome.hasUndoneEdit && isSame(this.#writer.lastWritten, before)) {
-        outcome.hasUndoneEdit = false;
-        this.#writer.lastWritten = good ?? text;
-      }
       return error;
     }
     await this.#backup?.save(old);
@@ -343,7 +344,7 @@ export class FileCycle {
   }
 
   /**
-   * The content to go back to; `undefined` if there was no file.
+   * The last content that the other program has accepted; `undefined` if there was no file.
    *
    * @param before the content before the refused change
    */
@@ -359,6 +360,26 @@ export class FileCycle {
     return plugin.render(this.#good.members, await readTarget(plugin.file));
   }
 
+  /** Puts back the edit by hand, if there is one. That ends the rollback if the program accepts it. */
+  async #worksWithEdit(): Promise<boolean> {
+    const [edit, good] = [this.#edit, this.#good];
+    this.#edit = undefined;
+    if (edit === undefined || good === undefined) return false;
+    try {
+      await this.#writer.replace(edit);
+    } catch {
+      // The backup can be restored even on a full disk.
+      return false;
+    }
+    if (await this.#applyOld(good.members) !== "works") return false;
+    // So the change that replaces the edit for good logs a warning.
+    this.#writer.lastWritten = good.text;
+    await this.#backup?.discard();
+    await this.#refusals?.noteRollback("works", true);
+    await this.#noteLoaded();
+    return true;
+  }
+
   async #restore(old: FileContent | undefined): Promise<void> {
     await this.#mark?.set();
     if (old === undefined) await removeTarget(this.#plugin.file);
@@ -369,15 +390,10 @@ export class FileCycle {
     await this.#backup?.discard();
   }
 
-  /**
-   * Calls `apply` for a restored file, because the refused content may have stopped the program.
-   *
-   * @param beforeEdit if the file is an edit by hand, which may be broken: the content that has worked
-   */
+  /** Calls `apply` for a restored file, because the refused content may have stopped the program. */
   async #reloadOld(
     current: readonly ViewMember[],
     outcome: CycleOutcome,
-    beforeEdit?: FileContent,
   ): Promise<void> {
     // The user's commands do not need the members of the old file.
     const { mayRestart = false, mode } = this.#plugin;
@@ -386,10 +402,6 @@ export class FileCycle {
       ? "stopped"
       : await this.#applyOld(members);
     const works = this.#applier.phase === "applied";
-    if (!works && beforeEdit !== undefined) {
-      await this.#restore(beforeEdit);
-      return await this.#reloadOld(current, outcome);
-    }
     await this.#refusals?.noteRollback(fallback, works);
     const failures = (this.#failedReloads ?? 0) + 1;
     const isRepeated = fallback === "stopped" && mayRestart &&

@@ -335,6 +335,26 @@ testVirtual(
 );
 
 testVirtual(
+  "after a kill during a push, the next agent restores the good file, not an edit",
+  async (cluster) => {
+    const site = await Site.start(cluster, PUSHED, "old");
+    const { member } = site;
+    site.fails = (command, content) =>
+      command === "verify" && content !== "old";
+    await site.push("bad");
+    await site.reloadsWithin(MINUTE_MS);
+    const { fails } = site;
+    member.disk.writeText(FILE, "typo");
+    site.fails = () => (member.agent.signal("SIGKILL"), true);
+    await site.push("worse");
+    site.fails = fails;
+    await member.restart();
+    await site.reloadsWithin(10 * MINUTE_MS);
+    assert.equal(site.file, "old");
+  },
+);
+
+testVirtual(
   "an edit that is being undone is no fallback",
   async (cluster) => {
     const site = await Site.start(cluster, PUSHED, "old");
