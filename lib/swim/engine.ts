@@ -69,9 +69,6 @@ const ADDRESS_HELPERS = 3;
 /** @param error why an announcement was not gossiped as often as it should be */
 type SpreadListener = (error: string | undefined) => void;
 
-/** A node that receives no message for this many probe intervals is considered isolated. */
-const QUIET_PROBES = 3;
-
 export class SwimEngine implements Engine<SwimOutput>, SwimView {
   readonly #core: SwimCore;
   readonly #claims: Claims;
@@ -411,9 +408,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   hearsNobody(nowMs: number): boolean {
-    const { probeIntervalMs } = this.#core.config.profile;
-    return this.liveCount > 1 &&
-      nowMs - this.#core.silentSinceMs > QUIET_PROBES * probeIntervalMs;
+    return this.liveCount > 1 && this.#core.isSilentAt(nowMs);
   }
 
   get encryptionRules(): Readonly<EncryptionRules> {

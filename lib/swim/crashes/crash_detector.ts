@@ -315,7 +315,8 @@ export class CrashDetector {
     if (state.refusals++ === 0) state.firstMs = nowMs;
     state.latestMs = nowMs;
     const { refusals, hasLostWatch } = state;
-    if (hasLostWatch) core.silentSinceMs = Infinity;
+    // Members also close their watch connections to a node that has been cut off for a while.
+    if (hasLostWatch && !core.isSilentAt(nowMs)) core.silentSinceMs = Infinity;
     const mayAccuse = hasLostWatch || member.state === "suspect";
     if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(state);
     if (hasLostWatch && REFUSALS_TO_ASK.includes(refusals)) {

@@ -49,6 +49,9 @@ import { OtherKeys } from "../transport/other_keys.ts";
 import type { SwimOutput } from "../output.ts";
 import { ReplyLimiter } from "../transport/replies.ts";
 
+/** A node that receives no message for this many probe intervals is considered isolated. */
+const QUIET_PROBES = 3;
+
 /**
  * The dependencies of an engine, mainly its randomness. Apart from them, an engine is a pure
  * function of its inputs.
@@ -243,6 +246,12 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** Ends a leave that only served to change our address. */
   endLeave(): void {
     this.#isLeaving = false;
+  }
+
+  /** Whether no member has been heard for so long that this node may be cut off. */
+  isSilentAt(nowMs: number): boolean {
+    const quietMs = QUIET_PROBES * this.config.profile.probeIntervalMs;
+    return nowMs - this.silentSinceMs > quietMs;
   }
 
   isSelf(name: string): boolean {

@@ -236,8 +236,8 @@ export class Streams {
   }
 
   #messageArrived(stream: Stream, message: StreamMessage): void {
-    // A peer that refuses our key still sends an error, and a seed may be this node itself.
-    const isContact = message.kind !== "error" &&
+    // A peer that refuses our key or gives us up still says so, and a seed may be this node itself.
+    const isContact = message.kind !== "error" && message.kind !== "released" &&
       (message.kind !== "pushPull" || this.#core.members.liveCount === 1);
     if (isContact) this.#core.silentSinceMs = this.#core.nowMs;
     if (message.kind === "pushPull") {

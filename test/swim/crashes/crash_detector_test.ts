@@ -230,3 +230,19 @@ Deno.test("a member that never was there is not knocked at without end", () => {
   );
   assert.equal(late.length, 0);
 });
+
+Deno.test("a node behind a firewall that rejects new connections hears nobody until it is alone", () => {
+  const arena = new Arena();
+  const [node, ...others] = quietCluster(arena, 5);
+  const isCut = ({ from, to }: { from: string; to: string }) =>
+    from === node.address || to === node.address;
+  arena.refuse = isCut;
+  arena.block = (link) => link.kind === "packet" && isCut(link);
+  arena.advance(3_500);
+  // The others give it up, and close their watch connections. That is no crash.
+  arena.runUntil(() => {
+    if (others.every(({ name }) => node.stateOf(name) === "dead")) return true;
+    assert.ok(node.engine.hearsNobody(arena.nowMs));
+    return false;
+  }, 300_000);
+});
