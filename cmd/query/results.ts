@@ -80,7 +80,8 @@ export async function runResultsQuery(
     if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
       throw new Error("the agent has not reported the target members");
     }
-    await onTargets(results.length);
+    // After an interrupt, the agent may be hanging, and would not answer another request.
+    if (!finalCollection.signal.aborted) await onTargets(results.length);
     const render = layout === "groups" ? renderGroups : renderResults;
     return call.conclude({
       text: live?.rest(results, list.away) ??

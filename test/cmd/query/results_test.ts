@@ -480,3 +480,16 @@ Deno.test("a rollout shows and keeps the output of a failed member", async () =>
   assert.equal(member.stderr, "checksum mismatch\n");
   assert.match(member.output, /^1\n.*\n2000\ncleaning up\n$/s);
 });
+
+Deno.test("an interrupted query asks nothing more of its agent, which may hang", async () => {
+  await using fleet = await withSlowHandler();
+  const { agent } = fleet.a;
+  const interrupt = interruptible(fleet.a, "-where=name=b.*", "slow");
+  await until("it runs", () => fleet.log() === "slow\n");
+  let requests = 0;
+  const stats = agent.stats.bind(agent);
+  agent.stats = () => (requests++, stats());
+  assert.match((await interrupt()).stdout, /^b +timeout/);
+  assert.equal(requests, 0);
+  fleet.release();
+});
