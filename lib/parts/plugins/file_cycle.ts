@@ -366,9 +366,12 @@ export class FileCycle {
     this.#edit = undefined;
     if (edit === undefined || good === undefined) return false;
     try {
-      await this.#writer.replace(edit);
+      await this.#writer.replace(
+        edit,
+        async (path) => await this.#plugin.check?.(path),
+      );
     } catch {
-      // The backup can be restored even on a full disk.
+      // The check has refused it, or the disk is full. The backup can still be restored.
       return false;
     }
     if (await this.#applyOld(good.members) !== "works") return false;

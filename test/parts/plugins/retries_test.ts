@@ -331,6 +331,16 @@ testVirtual(
     await site.push("worse");
     assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "worse typo old");
     assert.match(site.member.log, /Undid a local change/);
+    // A reload that is only a signal succeeds with any file, so the check must judge the edit.
+    site.fails = (command, content) =>
+      command === "verify" && content === "worst";
+    cluster.install(
+      "check",
+      (_, { disk }) => Number(disk.readText("/srv/.app.serf.new") === "typo"),
+    );
+    site.member.disk.writeText(FILE, "typo");
+    await site.push("worst");
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "worst old");
   },
 );
 
