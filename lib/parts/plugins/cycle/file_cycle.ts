@@ -96,9 +96,11 @@ export class FileCycle {
   #failedReloads: number | undefined;
   /**
    * An edit by hand that the pending change has replaced. It may be a repair or a mistake, so a
-   * rollback tries it first, and the backup has the content that is known to work.
+   * rollback tries it, but the backup has the content that is known to work.
    */
   #edit: FileContent | undefined;
+  /** The edit that the last rollback has kept. It needs no further check. */
+  #keptEdit: FileContent | undefined;
 
   constructor(
     plugin: Exclude<FilePlugin, LivePlugin>,
@@ -190,7 +192,7 @@ export class FileCycle {
     outcome.isDone = true;
     if (this.#kind === "staged") return;
     this.#good = { text, members };
-    this.#edit = undefined;
+    this.#edit = this.#keptEdit = undefined;
     await this.#backup?.discard();
     await this.#refusals?.clear();
   }
@@ -236,11 +238,8 @@ export class FileCycle {
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
       const good = this.#good?.text ?? before;
-      // A cycle that only undoes an edit must not put it back. The edit is checked now, because
-      // during a rollback the service may be down.
-      const keepsEdit = backup !== undefined && before !== undefined &&
-        !isSame(before, good) && !isSame(text, good) &&
-        !await writer.isRefused(before);
+      // A cycle that only undoes an edit must not put it back.
+      const keepsEdit = !isSame(before, good) && !isSame(text, good);
       await backup?.save(good);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
@@ -332,11 +331,7 @@ export class FileCycle {
     const isKeptFirstFile = old === undefined && outcome.diff === undefined &&
       await this.#wantedStaysInPlace();
     if (isKeptFirstFile) return error;
-    if (await this.#worksWithEdit()) outcome.hasUndoneEdit = false;
-    else {
-      await this.#restore(old);
-      await this.#reloadOld(members, outcome);
-    }
+    await this.#goBack(old, members, outcome);
     if (failure === undefined || !await this.#wantedStaysInPlace()) {
       outcome.diff = undefined;
       return error;
@@ -367,24 +362,56 @@ export class FileCycle {
     return plugin.render(this.#good.members, await readTarget(plugin.file));
   }
 
-  /** Puts back the edit by hand, if there is one. That ends the rollback if the program accepts it. */
-  async #worksWithEdit(): Promise<boolean> {
-    const [edit, good] = [this.#edit, this.#good];
-    this.#edit = undefined;
-    if (edit === undefined || good === undefined) return false;
-    try {
-      await this.#writer.replace(edit);
-    } catch {
+  /** Gives the program the old content, or the edit by hand if it accepts that. */
+  async #goBack(
+    old: FileContent | undefined,
+    members: readonly ViewMember[],
+    outcome: CycleOutcome,
+  ): Promise<void> {
+    const [plugin, edit, good] = [this.#plugin, this.#edit, this.#good];
+    const needsCheck = plugin.check !== undefined &&
+      !isSame(edit, this.#keptEdit);
+    this.#edit = this.#keptEdit = undefined;
+    const useOld = async (): Promise<void> => {
+      await this.#restore(old);
+      await this.#reloadOld(members, outcome);
+    };
+    if (edit === undefined || good === undefined) return await useOld();
+    if (needsCheck) {
+      // The service may be down, and must not wait for the check.
+      await useOld();
+      if (!await this.#replaceOld(old, edit)) return;
+    } else {
       // The disk may be full. The backup can still be restored.
-      return false;
+      const isBack = await this.#writer.replace(edit)
+        .then(() => true, () => false);
+      if (!isBack) return await useOld();
     }
-    if (await this.#applyOld(good.members) !== "works") return false;
-    // So the change that replaces the edit for good logs a warning.
+    if (await this.#applyOld(good.members) !== "works") return await useOld();
+    this.#keptEdit = edit;
+    this.#failedReloads = outcome.reloadAtMs = undefined;
+    // The change that replaces the edit for good logs the warning.
+    outcome.hasUndoneEdit = false;
     this.#writer.lastWritten = good.text;
     await this.#backup?.discard();
     await this.#refusals?.noteRollback("works", true);
     await this.#noteLoaded();
-    return true;
+  }
+
+  /** Replaces the restored file by an edit, and returns whether the check and the disk allowed it. */
+  async #replaceOld(
+    old: FileContent | undefined,
+    edit: FileContent,
+  ): Promise<boolean> {
+    try {
+      await this.#backup?.save(old);
+      await this.#writer.replaceChecked(edit, old);
+      return true;
+    } catch {
+      if (this.#failedReloads === undefined) await this.#mark?.clear();
+      await this.#backup?.discard();
+      return false;
+    }
   }
 
   async #restore(old: FileContent | undefined): Promise<void> {
