@@ -33,18 +33,19 @@ const NAMED = [
   new RegExp(`((?:^|\\s)(?=-)${NAME}\\s+)(?:${VALUE})`, "gi"),
 ];
 
+/** The start of a value that only says where the secret is: a variable, a command or a path. */
+const REFERENCE = `["']?(?:[$%\`]|[.~]*/)`;
+/** A whole value that may be a setting, as in USE_TOKEN=off. */
+const SETTING = `["']?(?:[a-z]{0,8}|\\d{1,5})["']?(?:[\\s;]|$)`;
 /**
  * The password in a URL, PGPASSWORD=..., --api-key=... and --token ... It leaves alone what may be
- * no secret: the word after --skip-password, a value such as `true`, and a variable.
+ * no secret, such as the word after --skip-password, or the tag of an image before its digest.
  */
 const CREDENTIALS = [
-  /(:\/\/[^\s/?#"':]*:)(?!\$)[^\s/?#"']+(?=@)/g,
+  /(:\/\/[^\s/?#"':]*:)(?![$`])[^\s/?#"']+(?=@(?!sha\d+:))/g,
+  new RegExp(`(${CREDENTIAL}=)(?!${SETTING}|${REFERENCE})(?:${VALUE})`, "gi"),
   new RegExp(
-    `(${CREDENTIAL}=)(?!(?:true|false|yes|no|0|1)?(?:\\s|$)|"?\\$)(?:${VALUE})`,
-    "gi",
-  ),
-  new RegExp(
-    `((?:^|\\s)--?${CREDENTIAL}\\s+)(?![-<>|&;]|"?\\$)(?:${VALUE})`,
+    `((?:^|\\s)--?${CREDENTIAL}\\s+)(?![-<>|&;]|${REFERENCE})(?:${VALUE})`,
     "gi",
   ),
 ];

@@ -78,6 +78,13 @@ Deno.test("MetricNames.line() changes a handler's name only if it has credential
     "dump --no-password=true": "dump_--no-password=true",
     "TOKEN=$A run --token $B http://me:$C@b":
       "TOKEN=$A_run_--token_$B_http_//me_$C_b",
+    "USE_TOKEN=off ASK_PASSWORD='never' run":
+      "USE_TOKEN=off_ASK_PASSWORD='never'_run",
+    "run --max-token=4096": "run_--max-token=4096",
+    "TOKEN=`cat f` run --token `cat f`": "TOKEN=`cat_f`_run_--token_`cat_f`",
+    "TOKEN=/run/t run --token ./t": "TOKEN=/run/t_run_--token_./t",
+    "run --token '$A' --password %B%": "run_--token_'$A'_--password_%B%",
+    "pull docker://img:1.2@sha256:ab": "pull_docker_//img_1.2_sha256_ab",
     "/opt/rotate-token web": "/opt/rotate-token_web",
   };
   for (const [script, sent] of Object.entries(cases)) {
