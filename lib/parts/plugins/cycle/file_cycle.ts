@@ -94,13 +94,14 @@ export class FileCycle {
   #unwanted: FileVersions | undefined;
   /** How often the reload of a restored file has failed; absent unless that reload is owed. */
   #failedReloads: number | undefined;
+  /** Whether a cycle has failed since the last successful one. */
+  #isStuck = false;
   /**
-   * An edit by hand that the pending change has replaced. It may be a repair or a mistake, so a
-   * rollback tries it, but the backup has the content that is known to work.
+   * An edit by hand that was made while the plug-in was stuck, and that the pending change has
+   * replaced. It is probably a repair, so a rollback tries it first, and the backup has the content
+   * that is known to work. Any other edit may be a draft, which the next cycle would undo anyway.
    */
   #edit: FileContent | undefined;
-  /** The edit that the last rollback has kept. It needs no further check. */
-  #keptEdit: FileContent | undefined;
 
   constructor(
     plugin: Exclude<FilePlugin, LivePlugin>,
@@ -135,6 +136,7 @@ export class FileCycle {
       if (!this.#hasRecovered) await this.#recover();
       await this.#install(members, outcome, request);
     } catch (error) {
+      this.#isStuck = true;
       const reason = await this.#afterFailure(error as Error, members, outcome);
       outcome.refusal = await this.#refusalOfWanted();
       throw reason;
@@ -192,7 +194,8 @@ export class FileCycle {
     outcome.isDone = true;
     if (this.#kind === "staged") return;
     this.#good = { text, members };
-    this.#edit = this.#keptEdit = undefined;
+    this.#isStuck = false;
+    this.#edit = undefined;
     await this.#backup?.discard();
     await this.#refusals?.clear();
   }
@@ -238,8 +241,12 @@ export class FileCycle {
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
       const good = this.#good?.text ?? before;
-      // A cycle that only undoes an edit must not put it back.
-      const keepsEdit = !isSame(before, good) && !isSame(text, good);
+      // A cycle that only undoes an edit must not put it back. The edit is checked now, because
+      // during a rollback the service may be down.
+      const keepsEdit = this.#isStuck && backup !== undefined &&
+        before !== undefined &&
+        !isSame(before, good) && !isSame(text, good) &&
+        !await writer.isRefused(before);
       await backup?.save(good);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
@@ -331,7 +338,11 @@ export class FileCycle {
     const isKeptFirstFile = old === undefined && outcome.diff === undefined &&
       await this.#wantedStaysInPlace();
     if (isKeptFirstFile) return error;
-    await this.#goBack(old, members, outcome);
+    if (await this.#worksWithEdit()) outcome.hasUndoneEdit = false;
+    else {
+      await this.#restore(old);
+      await this.#reloadOld(members, outcome);
+    }
     if (failure === undefined || !await this.#wantedStaysInPlace()) {
       outcome.diff = undefined;
       return error;
@@ -362,56 +373,24 @@ export class FileCycle {
     return plugin.render(this.#good.members, await readTarget(plugin.file));
   }
 
-  /** Gives the program the old content, or the edit by hand if it accepts that. */
-  async #goBack(
-    old: FileContent | undefined,
-    members: readonly ViewMember[],
-    outcome: CycleOutcome,
-  ): Promise<void> {
-    const [plugin, edit, good] = [this.#plugin, this.#edit, this.#good];
-    const needsCheck = plugin.check !== undefined &&
-      !isSame(edit, this.#keptEdit);
-    this.#edit = this.#keptEdit = undefined;
-    const useOld = async (): Promise<void> => {
-      await this.#restore(old);
-      await this.#reloadOld(members, outcome);
-    };
-    if (edit === undefined || good === undefined) return await useOld();
-    if (needsCheck) {
-      // The service may be down, and must not wait for the check.
-      await useOld();
-      if (!await this.#replaceOld(old, edit)) return;
-    } else {
+  /** Puts back the edit by hand, if there is one. That ends the rollback if the program accepts it. */
+  async #worksWithEdit(): Promise<boolean> {
+    const [edit, good] = [this.#edit, this.#good];
+    this.#edit = undefined;
+    if (edit === undefined || good === undefined) return false;
+    try {
+      await this.#writer.replace(edit);
+    } catch {
       // The disk may be full. The backup can still be restored.
-      const isBack = await this.#writer.replace(edit)
-        .then(() => true, () => false);
-      if (!isBack) return await useOld();
+      return false;
     }
-    if (await this.#applyOld(good.members) !== "works") return await useOld();
-    this.#keptEdit = edit;
-    this.#failedReloads = outcome.reloadAtMs = undefined;
-    // The change that replaces the edit for good logs the warning.
-    outcome.hasUndoneEdit = false;
+    if (await this.#applyOld(good.members) !== "works") return false;
+    // So the change that replaces the edit for good logs a warning.
     this.#writer.lastWritten = good.text;
     await this.#backup?.discard();
     await this.#refusals?.noteRollback("works", true);
     await this.#noteLoaded();
-  }
-
-  /** Replaces the restored file by an edit, and returns whether the check and the disk allowed it. */
-  async #replaceOld(
-    old: FileContent | undefined,
-    edit: FileContent,
-  ): Promise<boolean> {
-    try {
-      await this.#backup?.save(old);
-      await this.#writer.replaceChecked(edit, old);
-      return true;
-    } catch {
-      if (this.#failedReloads === undefined) await this.#mark?.clear();
-      await this.#backup?.discard();
-      return false;
-    }
+    return true;
   }
 
   async #restore(old: FileContent | undefined): Promise<void> {

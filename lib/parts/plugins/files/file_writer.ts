@@ -14,6 +14,7 @@ import {
   type FileContent,
   readTarget,
   type TargetOptions,
+  writeTarget,
 } from "./target_file.ts";
 
 /**
@@ -83,6 +84,21 @@ export class FileWriter {
     this.failure = undefined;
     this.isOwnFile = true;
     return undoesEdit;
+  }
+
+  /**
+   * Whether the check refuses this content. The file does not change. If only root can write the
+   * file, the answer is no, because root runs the check with each write.
+   */
+  async isRefused(content: FileContent): Promise<boolean> {
+    let isRefused = false;
+    await writeTarget(this.#plugin.file, content, {
+      check: async (candidate) => {
+        await this.#plugin.check?.(candidate).catch(() => isRefused = true);
+        throw new PluginError("The candidate was only to be checked");
+      },
+    }).catch(() => {});
+    return isRefused;
   }
 
   /** @throws {PluginError} if it fails; the old file is then unchanged */

@@ -45,16 +45,20 @@ export function checkWarnings(check: Command | undefined): string[] {
 }
 
 /**
- * Runs the check command on the candidate. A validator that rejects its name gets
+ * Runs the check command, if there is one, on the candidate. A validator that rejects its name gets
  * a copy with the name of the file. That copy is in a hidden directory, because the other program
  * might load it if it were next to the file.
  *
  * @throws {PluginError} with the program's output if it refuses the file
  */
 export async function checkCandidate(
-  { check, file }: { readonly check: Command; readonly file: string },
+  { check, file }: {
+    readonly check: Command | undefined;
+    readonly file: string;
+  },
   candidate: string,
 ): Promise<void> {
+  if (check === undefined) return;
   try {
     await runCommand(commandFor(check, candidate));
     return;

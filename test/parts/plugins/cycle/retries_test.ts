@@ -320,6 +320,25 @@ testVirtual(
 );
 
 testVirtual(
+  "a rollback does not load an edit that was made while the plug-in was in step",
+  async (cluster) => {
+    const site = await RetrySite.start(cluster, PUSHED, "old");
+    site.fails = (command, content) =>
+      command === "verify" && content.startsWith("bad");
+    await site.push("bad");
+    await site.push("good");
+    await site.reloadsWithin(10_000);
+    let checks = 0;
+    cluster.install("check", () => (checks++, 0));
+    site.member.disk.writeText(FILE, "draft");
+    await site.push("bad too");
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "bad too good");
+    assert.equal(checks, 1);
+    assert.match(site.member.log, /Undid a local change/);
+  },
+);
+
+testVirtual(
   "a rollback does not keep an edit that fails too",
   async (cluster) => {
     const site = await RetrySite.start(cluster, PUSHED, "old");
@@ -329,10 +348,7 @@ testVirtual(
     await site.reloadsWithin(MINUTE_MS);
     site.member.disk.writeText(FILE, "typo");
     await site.push("worse");
-    assert.equal(
-      await site.reloadsWithin(10 * MINUTE_MS),
-      "worse old typo old",
-    );
+    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "worse typo old");
     assert.match(site.member.log, /Undid a local change/);
     // A reload that is only a signal succeeds with any file, so the check must judge the edit.
     site.fails = (command, content) =>
@@ -348,59 +364,23 @@ testVirtual(
 );
 
 testVirtual(
-  "a check of an edit delays neither a change nor a rollback",
+  "a slow check of an edit does not delay the rollback",
   async (cluster) => {
     const site = await RetrySite.start(cluster, PUSHED, "old");
     site.fails = (command, content) =>
       command === "verify" && content.startsWith("bad");
     await site.push("bad");
     await site.reloadsWithin(MINUTE_MS);
-    const checks: string[] = [];
-    cluster.install("check", async ({ pause }, { disk }) => {
-      checks.push(`${disk.readText("/srv/.app.serf.new")} beside ${site.file}`);
+    site.member.disk.writeText(FILE, "repaired");
+    const checkedBeside: string[] = [];
+    cluster.install("check", async ({ pause }) => {
+      checkedBeside.push(site.file);
       await pause(10_000);
       return 0;
     });
-    const outcomeOf = async (content: string): Promise<string[]> => {
-      await site.push(content);
-      return [await site.reloadsWithin(MINUTE_MS), ...checks.splice(0)];
-    };
-    site.member.disk.writeText(FILE, "repaired");
-    assert.deepEqual(await outcomeOf("bad 2"), [
-      "bad 2 old repaired",
-      "bad 2 beside repaired",
-      "repaired beside old",
-    ]);
-    // The edit is now known to work.
-    assert.deepEqual(await outcomeOf("bad 3"), [
-      "bad 3 repaired",
-      "bad 3 beside repaired",
-    ]);
-    assert.doesNotMatch(site.member.log, /Undid/);
-    site.member.disk.writeText(FILE, "other");
-    assert.deepEqual(await outcomeOf("good"), ["good", "good beside other"]);
-  },
-);
-
-testVirtual(
-  "a rollback keeps an edit that works, although the old file no longer does",
-  async (cluster) => {
-    const site = await RetrySite.start(cluster, PUSHED, "old");
-    site.fails = (command, content) =>
-      command === "verify" && content === "bad";
-    await site.push("bad");
-    await site.reloadsWithin(MINUTE_MS);
-    site.fails = (_, content) => content !== "repaired";
-    site.member.disk.writeText(FILE, "repaired");
-    await site.push("new");
-    assert.equal(
-      await site.reloadsWithin(10 * MINUTE_MS),
-      "new old repaired new repaired",
-    );
-    await site.member.stop("SIGKILL");
-    await site.member.restart();
-    assert.equal(await site.reloadsWithin(10 * MINUTE_MS), "");
-    assert.equal(site.file, "repaired");
+    await site.push("bad too");
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "bad too repaired");
+    assert.deepEqual(checkedBeside, ["repaired", "repaired"]);
   },
 );
 
