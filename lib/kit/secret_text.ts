@@ -33,21 +33,20 @@ const NAMED = [
   new RegExp(`((?:^|\\s)(?=-)${NAME}\\s+)(?:${VALUE})`, "gi"),
 ];
 
-/** The start of a value that only says where the secret is: a variable, a command or a path. */
-const REFERENCE = `["']?(?:[$%\`]|[.~]*/)`;
-/** A whole value that may be a setting, as in USE_TOKEN=off. */
-const SETTING = `["']?(?:[a-z]{0,8}|\\d{1,5})["']?(?:[\\s;]|$)`;
+const CHAR = "[\\w+=!@#*^-]";
+/** A whole value of one word, bare or after its quote. It is no flag, path, variable or command. */
+const WORD =
+  `(?:(?<=["'])\\w${CHAR}*(?=["'])|(?<!["'])\\w${CHAR}*(?=[\\s"';&]|$))`;
+/** Looks ahead at a word that is hardly a setting, unlike `off` or `4096`. */
+const IS_RANDOM = `(?=${CHAR}{12}|(?=${CHAR}*\\d)${CHAR}*[a-z])`;
 /**
  * The password in a URL, PGPASSWORD=..., --api-key=... and --token ... It leaves alone what may be
  * no secret, such as the word after --skip-password, or the tag of an image before its digest.
  */
 const CREDENTIALS = [
-  /(:\/\/[^\s/?#"':]*:)(?![$`])[^\s/?#"']+(?=@(?!sha\d+:))/g,
-  new RegExp(`(${CREDENTIAL}=)(?!${SETTING}|${REFERENCE})(?:${VALUE})`, "gi"),
-  new RegExp(
-    `((?:^|\\s)--?${CREDENTIAL}\\s+)(?![-<>|&;]|${REFERENCE})(?:${VALUE})`,
-    "gi",
-  ),
+  /(:\/\/[^\s/?#"':]*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:))/g,
+  new RegExp(`(${CREDENTIAL}=["']?)${IS_RANDOM}${WORD}`, "gi"),
+  new RegExp(`((?:^|\\s)--?${CREDENTIAL}\\s+["']?)${WORD}`, "gi"),
 ];
 
 /** Splits a command line into the program, if it begins with one, and the remainder. */

@@ -85,6 +85,17 @@ Deno.test("MetricNames.line() changes a handler's name only if it has credential
     "TOKEN=/run/t run --token ./t": "TOKEN=/run/t_run_--token_./t",
     "run --token '$A' --password %B%": "run_--token_'$A'_--password_%B%",
     "pull docker://img:1.2@sha256:ab": "pull_docker_//img_1.2_sha256_ab",
+    "TOKEN=keys/t1.txt run --api-key k1.txt":
+      "TOKEN=keys/t1.txt_run_--api-key_k1.txt",
+    'run --token "Bearer $T" http://me:%PW%@b':
+      'run_--token_"Bearer_$T"_http_//me_%PW%_b',
+    "USE_TOKEN=automatic run --password=env:PW":
+      "USE_TOKEN=automatic_run_--password=env_PW",
+    "get 'http://b/?token=true&env=a'": "get_'http_//b/?token=true&env=a'",
+    "get 'http://b/?token=k3y&env=a'": "get_'http_//b/?token=***&env=a'",
+    "TOKEN='k3y' run --password \"secret\"":
+      "TOKEN='***'_run_--password_\"***\"",
+    "run --api-key=averylongsecret": "run_--api-key=***",
     "/opt/rotate-token web": "/opt/rotate-token_web",
   };
   for (const [script, sent] of Object.entries(cases)) {
