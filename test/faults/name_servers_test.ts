@@ -26,9 +26,6 @@ const NEVER = new AbortController().signal;
 const records: OracleRecord[] = [
   { name: SRV, type: "SRV", data: { target: "seed.corp.test", port: 7946 } },
   { name: `_s.${SRV}`, type: "SRV", data: { target: "seed", port: 7946 } },
-  ...["a.silent.test", "seed.corp.test"].map((target) => (
-    { name: `_half.${SRV}`, type: "SRV", data: { target, port: 7946 } }
-  )),
   { name: "seed.corp.test", type: "A", data: "127.0.0.2" },
   { name: "pinned.corp.test", type: "A", data: "127.0.0.2" },
   { name: "both.corp.test", type: "AAAA", data: "::1" },
@@ -147,24 +144,6 @@ const SCENARIOS: Record<string, (program: readonly string[]) => Promise<void>> =
       assert.equal(await seed("dns:pinned.corp.test."), "127.0.0.3:7946");
       configure(`${SERVER}search corp.test\n`);
       assert.equal(await seed("srv:_s._serf._udp"), "127.0.0.2:7946");
-    },
-
-    async "an srv: seed gives the targets that are resolved in time"(): Promise<
-      void
-    > {
-      configure(`${SERVER}options timeout:30 attempts:5\n`);
-      assert.equal(await seed(`srv:_half.${SRV}`), "127.0.0.2:7946");
-    },
-
-    async "without access to files, a seed with a final dot is found in /etc/hosts"(): Promise<
-      void
-    > {
-      configure(`${SERVER}search apps.test\n`);
-      Deno.writeTextFileSync("/etc/hosts", "127.0.0.4 new.corp.test\n");
-      await seed("dns:seed.corp.test.");
-      Deno.permissions.revokeSync({ name: "read" });
-      assert.equal(await seed("dns:new.corp.test."), "127.0.0.4:7946");
-      await assert.rejects(seed("dns:gone.corp.test."), /no such host/);
     },
 
     async "srv: seeds work with a resolv.conf that Deno refuses"(

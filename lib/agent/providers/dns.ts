@@ -10,7 +10,6 @@ import { formatEndpoint, type HostPort, parseIp } from "../../kit/address.ts";
 import { resolveRecords } from "../../net/dns_records.ts";
 import { lookupHost } from "../../net/resolve.ts";
 import { HOSTS, readResolverFile } from "../../net/resolver_files.ts";
-import { orAborted } from "../../system/clock.ts";
 import { ADDRESSES_MAX } from "./address_list.ts";
 import type { ProviderOptions, ProviderSpec } from "./spec.ts";
 
@@ -19,26 +18,18 @@ import type { ProviderOptions, ProviderSpec } from "./spec.ts";
  * may list thousands. An agent needs only a few, and learns of the other members from them.
  */
 const TARGETS_MAX = 64;
-/** Deno's resolver reads /etc/hosts first, without a permission. No query can go to port 0. */
-const ONLY_HOSTS: HostPort = { host: "127.0.0.1", port: 0 };
 
 type Spec<Kind extends ProviderSpec["kind"]> = Extract<
   ProviderSpec,
   { kind: Kind }
 >;
 
-/**
- * Resolves `srv:NAME` into the addresses of its targets, each with the port of its record. At the
- * signal, it returns those that it has, because the lookups of further targets may still wait.
- */
+/** Resolves `srv:NAME` into the addresses of its targets, each with the port of its record. */
 export async function seedsFromSrv(
   { name, server }: Spec<"srv">,
   { signal }: ProviderOptions,
 ): Promise<string[]> {
-  const records = await orAborted(
-    resolveRecords(name, "SRV", server, signal),
-    signal,
-  );
+  const records = await resolveRecords(name, "SRV", server, signal);
   // A single record with the target `.` says that there is no such service (RFC 2782).
   const targets = records.filter(({ target }) => target !== ".")
     .slice(0, TARGETS_MAX);
@@ -49,8 +40,9 @@ export async function seedsFromSrv(
       const relative = target.slice(0, -1);
       const isAbsolute = server !== undefined ||
         name.endsWith(".") && relative.includes(".");
-      const ips = await orAborted(
-        addressesOf(isAbsolute ? target : relative, server, signal),
+      const ips = await addressesOf(
+        isAbsolute ? target : relative,
+        server,
         signal,
       );
       return ips.map((ip) => formatEndpoint(ip, port));
@@ -79,11 +71,7 @@ async function addressesOf(
   if (server === undefined) {
     // The final dot turns off the search list, but glibc then also misses the name in /etc/hosts.
     const isAbsolute = name !== host && !await isInHostsFile(host);
-    if (!isAbsolute) return await lookupHost(host);
-    // An agent without access to files may not know the current /etc/hosts.
-    return await lookupHost(name).catch((error) =>
-      addressesOf(name, ONLY_HOSTS, signal).catch(() => Promise.reject(error))
-    );
+    return await lookupHost(isAbsolute ? name : host);
   }
   return mergeResults(
     await Promise.allSettled([

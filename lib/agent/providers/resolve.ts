@@ -28,9 +28,7 @@ export async function resolveProviderSeed(
   using late = peerTimeout(PROVIDER_TIMEOUT_MS);
   const signal = AbortSignal.any([options.signal, late.signal]);
   try {
-    // An `srv:` seed observes the time limit itself, and may have a result then.
-    const limit = spec.kind === "srv" ? options.signal : signal;
-    return await orAborted(queryProvider(spec, { ...options, signal }), limit);
+    return await orAborted(queryProvider(spec, { ...options, signal }), signal);
   } catch (error) {
     if (error instanceof TextSyntaxError) {
       const text = `${error.message} (${error.position})`;
