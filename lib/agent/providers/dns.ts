@@ -34,6 +34,7 @@ export async function seedsFromSrv(
   const targets = records.filter(({ target }) => target !== ".")
     .slice(0, TARGETS_MAX);
   if (targets.length === 0) throw new Error(`${name} has no SRV records`);
+  const listed = await listedNamesFor(name, server);
   const found = await Promise.allSettled(
     targets.map(async ({ target, port }) => {
       // Every target has a final dot, also one that needs the search list. So the seed's dot decides.
@@ -41,7 +42,7 @@ export async function seedsFromSrv(
       const isAbsolute = server !== undefined ||
         name.endsWith(".") && relative.includes(".");
       const ips = await addressesOf(
-        isAbsolute ? target : relative,
+        isAbsolute ? withoutDotIfListed(target, listed) : relative,
         server,
         signal,
       );
@@ -56,7 +57,12 @@ export async function seedsFromDns(
   { name, port, server }: Spec<"dns">,
   { signal, defaultPort }: ProviderOptions,
 ): Promise<string[]> {
-  const ips = await addressesOf(name, server, signal);
+  const listed = await listedNamesFor(name, server);
+  const ips = await addressesOf(
+    withoutDotIfListed(name, listed),
+    server,
+    signal,
+  );
   return ips.slice(0, ADDRESSES_MAX)
     .map((ip) => formatEndpoint(ip, port ?? defaultPort));
 }
@@ -68,11 +74,7 @@ async function addressesOf(
 ): Promise<readonly string[]> {
   const host = name.replace(/\.$/, "");
   if (parseIp(host) !== undefined) return [host];
-  if (server === undefined) {
-    // The final dot turns off the search list, but glibc then also misses the name in /etc/hosts.
-    const isAbsolute = name !== host && !await isInHostsFile(host);
-    return await lookupHost(isAbsolute ? name : host);
-  }
+  if (server === undefined) return await lookupHost(name);
   return mergeResults(
     await Promise.allSettled([
       resolveRecords(name, "A", server, signal),
@@ -81,10 +83,20 @@ async function addressesOf(
   );
 }
 
-async function isInHostsFile(host: string): Promise<boolean> {
+/** The words of /etc/hosts, if the system's resolver gets names with a final dot for this seed. */
+async function listedNamesFor(
+  name: string,
+  server: HostPort | undefined,
+): Promise<readonly string[]> {
+  if (server !== undefined || !name.endsWith(".")) return [];
   const text = await readResolverFile(HOSTS);
-  return text.replace(/#.*/g, "").toLowerCase().split(/\s+/)
-    .includes(host.toLowerCase());
+  return text.replace(/#.*/g, "").toLowerCase().split(/\s+/);
+}
+
+/** The final dot turns off the search list, but glibc then also misses the name in /etc/hosts. */
+function withoutDotIfListed(name: string, listed: readonly string[]): string {
+  const host = name.replace(/\.$/, "");
+  return listed.includes(host.toLowerCase()) ? host : name;
 }
 
 /**
