@@ -7,13 +7,16 @@ const CONTROL_C_EXIT = 0xc000013a | 0;
 /** Matches the scripts that may exit with 0 when they are interrupted, as `powershell -File` does. */
 const HIDES_CTRL_C = /powershell|pwsh|\.(ps1|bat|cmd)\b/i;
 
-/** Notes whether the agent gets a Ctrl-C on Windows, until it is disposed. */
+/** Notes whether the agent gets a Ctrl-C or Ctrl-Break on Windows, until it is disposed. */
 export function watchCtrlC(): Disposable & { hasCome: boolean } {
   const watch = { hasCome: false, [Symbol.dispose]() {} };
   if (Deno.build.os !== "windows") return watch;
   const note = () => watch.hasCome = true;
-  Deno.addSignalListener("SIGINT", note);
-  watch[Symbol.dispose] = () => Deno.removeSignalListener("SIGINT", note);
+  const signals = ["SIGINT", "SIGBREAK"] as const;
+  for (const signal of signals) Deno.addSignalListener(signal, note);
+  watch[Symbol.dispose] = () => {
+    for (const signal of signals) Deno.removeSignalListener(signal, note);
+  };
   return watch;
 }
 
