@@ -5,8 +5,8 @@
  * While we wait for the agent, we send keep-alives, so that firewalls remember it, and so that TCP reports
  * it if it is dead. A missing response never closes it, because the agent may only be paused.
  * A keep-alive is a `stop` of stream 0, which no stream has: every agent answers it for every
- * token, and logs nothing. TCP's own keep-alive will not do, because Deno cannot set its times, and
- * Node's gives up after an outage of 10 s.
+ * token, and logs nothing. TCP's own keep-alive will not do, because `Deno.TcpConn` cannot set its
+ * times, and Node's gives up after an outage of 10 s.
  */
 
 import { deferred } from "../kit/deferred.ts";
