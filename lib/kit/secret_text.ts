@@ -34,19 +34,20 @@ const NAMED = [
 ];
 
 const CHAR = "[\\w+=!@#*^-]";
-/** A whole value of one word, bare or after its quote. It is no flag, path, variable or command. */
-const WORD =
-  `(?:(?<=["'])\\w${CHAR}*(?=["'])|(?<!["'])\\w${CHAR}*(?=[\\s"';&]|$))`;
-/** Looks ahead at a word that is hardly a setting, unlike `off` or `4096`. */
-const IS_RANDOM = `(?=${CHAR}{12}|(?=${CHAR}*\\d)${CHAR}*[a-z])`;
 /**
- * The password in a URL, PGPASSWORD=..., --api-key=... and --token ... It leaves alone what may be
- * no secret, such as the word after --skip-password, or the tag of an image before its digest.
+ * A word of seven or more characters with a letter and a digit. It is no flag, path or variable, and
+ * hardly a setting, as `off`, `10k` and `oauth2` are.
  */
+const RANDOM_WORD =
+  `(?=${CHAR}*\\d)(?=${CHAR}*[a-z])\\w${CHAR}{6,}(?=[\\s"';&|<>)\`]|\\\\"|$)`;
+/** The password in a URL, PGPASSWORD=..., --api-key=... and --token ... */
 const CREDENTIALS = [
-  /(:\/\/[^\s/?#"':]*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:))/g,
-  new RegExp(`(${CREDENTIAL}=["']?)${IS_RANDOM}${WORD}`, "gi"),
-  new RegExp(`((?:^|\\s)--?${CREDENTIAL}\\s+["']?)${WORD}`, "gi"),
+  // Neither a variable nor the tag of an image before its digest is a password.
+  /(:\/\/[^\s/?#"':]*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:[\da-f]{32}))/g,
+  new RegExp(
+    `((?:${CREDENTIAL}=|(?:^|\\s)--?${CREDENTIAL}\\s+)(?:\\\\?["'])?)${RANDOM_WORD}`,
+    "gi",
+  ),
 ];
 
 /** Splits a command line into the program, if it begins with one, and the remainder. */

@@ -62,46 +62,49 @@ Deno.test("MetricNames.line() lets no event name forge a line", () => {
 
 Deno.test("MetricNames.line() changes a handler's name only if it has credentials", () => {
   const names = new MetricNames();
-  const cases = {
-    "/etc/serf/rotate-token.sh": "/etc/serf/rotate-token.sh",
-    "deploy.sh web --fast": "deploy.sh_web_--fast",
-    "curl -H 'Accept: a' http://b/?c=d": "curl_-H_'Accept__a'_http_//b/?c=d",
-    "notify --token k3y": "notify_--token_***",
-    "curl http://me:k3y@b/": "curl_http_//me_***_b/",
-    "curl http://me:k@3y@b/": "curl_http_//me_***_b/",
-    "PGPASSWORD=k3y dump": "PGPASSWORD=***_dump",
-    "run -u 1000:1000 ssh://git@b": "run_-u_1000_1000_ssh_//git_b",
-    "get --secret-name db --token-file f":
-      "get_--secret-name_db_--token-file_f",
-    "pg_dump --no-password shop": "pg_dump_--no-password_shop",
-    "dump --skip-password shop": "dump_--skip-password_shop",
-    "dump --no-password=true": "dump_--no-password=true",
-    "TOKEN=$A run --token $B http://me:$C@b":
-      "TOKEN=$A_run_--token_$B_http_//me_$C_b",
-    "USE_TOKEN=off ASK_PASSWORD='never' run":
-      "USE_TOKEN=off_ASK_PASSWORD='never'_run",
-    "run --max-token=4096": "run_--max-token=4096",
-    "TOKEN=`cat f` run --token `cat f`": "TOKEN=`cat_f`_run_--token_`cat_f`",
-    "TOKEN=/run/t run --token ./t": "TOKEN=/run/t_run_--token_./t",
-    "run --token '$A' --password %B%": "run_--token_'$A'_--password_%B%",
-    "pull docker://img:1.2@sha256:ab": "pull_docker_//img_1.2_sha256_ab",
-    "TOKEN=keys/t1.txt run --api-key k1.txt":
-      "TOKEN=keys/t1.txt_run_--api-key_k1.txt",
-    'run --token "Bearer $T" http://me:%PW%@b':
-      'run_--token_"Bearer_$T"_http_//me_%PW%_b',
-    "USE_TOKEN=automatic run --password=env:PW":
-      "USE_TOKEN=automatic_run_--password=env_PW",
-    "get 'http://b/?token=true&env=a'": "get_'http_//b/?token=true&env=a'",
-    "get 'http://b/?token=k3y&env=a'": "get_'http_//b/?token=***&env=a'",
-    "TOKEN='k3y' run --password \"secret\"":
-      "TOKEN='***'_run_--password_\"***\"",
-    "run --api-key=averylongsecret": "run_--api-key=***",
-    "/opt/rotate-token web": "/opt/rotate-token_web",
-  };
-  for (const [script, sent] of Object.entries(cases)) {
-    assert.equal(
-      names.line(metric("sample", `agent.invoke.${script}`), 1),
-      `serf-agent.agent.invoke.${sent}:1.000000|ms\n`,
-    );
+  const sent = (script: string): string =>
+    names.line(metric("sample", `agent.invoke.${script}`), 1)
+      .replace(/^serf-agent\.agent\.invoke\.|:1\.000000\|ms\n$/g, "");
+  const separated = (script: string): string => script.replace(/[ :@|]/g, "_");
+  const withSecret = [
+    "notify --token SECRET",
+    "notify --token SECRET|cat",
+    "echo $(notify --password SECRET)",
+    'sh -c "notify --api-key=\\"SECRET\\""',
+    "PGPASSWORD=SECRET dump",
+    "TOKEN='SECRET' run",
+    "get 'http://b/?token=SECRET&env=a'",
+    "curl http://me:SECRET@b/",
+    "get redis://:SECRET@sha1:6379",
+  ];
+  for (const script of withSecret) {
+    for (const secret of ["hunter2", "k@3y-Xy_9"]) {
+      assert.equal(
+        sent(script.replace("SECRET", secret)),
+        separated(script.replace("SECRET", "***")),
+      );
+    }
   }
+  const without = [
+    "/etc/serf/rotate-token.sh",
+    "/opt/rotate-token web2024",
+    "deploy.sh web --fast",
+    "curl -H 'Accept: a' http://b/?c=d",
+    "run -u 1000:1000 ssh://git@b",
+    "get --secret-name db --token-file f",
+    "pg_dump --no-password shop2024",
+    "dump --skip-password shop2024",
+    "psql --password billing",
+    "dump --no-password=true --api-key true --token 1",
+    "USE_TOKEN=off AUTH_TOKEN=service_account run --use-token=oauth2",
+    "run --max-token=10k --max-token=10000000",
+    "TOKEN=$A run --token $B http://me:$C@b",
+    'run --token "Bearer $T" --password %B% http://me:%PW%@b',
+    "TOKEN=`cat f` run --token `cat f`",
+    "TOKEN=/run/t TOKEN=secret1/t run --token ./t --api-key secret1.txt",
+    "run --password=vault01:PW",
+    "get 'http://b/?token=true&env=a'",
+    `pull docker://img:1.2@sha256:${"ab".repeat(32)}`,
+  ];
+  for (const script of without) assert.equal(sent(script), separated(script));
 });
