@@ -39,4 +39,6 @@ export interface CycleOutcome {
   diff?: readonly string[] | undefined;
   /** Set if the cycle has overwritten a change that somebody else made to the file. */
   hasUndoneEdit?: boolean | undefined;
+  /** Whether a rollback has put that change back, and the other program has accepted it. */
+  hasKeptEdit?: boolean;
 }

@@ -96,6 +96,8 @@ export class FileCycle {
   #failedReloads: number | undefined;
   /** Whether a cycle has failed since the last successful one. */
   #isStuck = false;
+  /** What the file had before the plug-in got stuck, until that content is replaced. */
+  #beforeStuck: FileContent | undefined;
   /**
    * An edit by hand that was made while the plug-in was stuck, and that the pending change has
    * replaced. It is probably a repair, so a rollback tries it first, and the backup has the content
@@ -218,6 +220,7 @@ export class FileCycle {
       text = contentFor(plugin, members, before);
     }
     this.#wanted = text;
+    if (!this.#isStuck) this.#beforeStuck = before;
     // Refused content may be in use by now: it was restored, or installed by hand.
     const isInUse = isSame(text, before) && this.#applier.phase === "applied";
     const refusal = isInUse ? undefined : await this.#refusalOfWanted();
@@ -243,12 +246,12 @@ export class FileCycle {
       const good = this.#good?.text ?? before;
       // A cycle that only undoes an edit must not put it back. The edit is checked now, because
       // during a rollback the service may be down.
-      const keepsEdit = this.#isStuck && backup !== undefined &&
-        before !== undefined &&
-        !isSame(before, good) && !isSame(text, good) &&
-        !await writer.isRefused(before);
+      const keepsEdit = backup !== undefined && before !== undefined &&
+        !isSame(before, good) && !isSame(before, this.#beforeStuck) &&
+        !isSame(text, good) && !await writer.isRefused(before);
       await backup?.save(good);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
+      this.#beforeStuck = undefined;
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
       return { text, before };
     } catch (error) {
@@ -338,8 +341,8 @@ export class FileCycle {
     const isKeptFirstFile = old === undefined && outcome.diff === undefined &&
       await this.#wantedStaysInPlace();
     if (isKeptFirstFile) return error;
-    if (await this.#worksWithEdit()) outcome.hasUndoneEdit = false;
-    else {
+    outcome.hasKeptEdit = await this.#worksWithEdit();
+    if (!outcome.hasKeptEdit) {
       await this.#restore(old);
       await this.#reloadOld(members, outcome);
     }

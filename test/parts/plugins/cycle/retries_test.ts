@@ -329,12 +329,26 @@ testVirtual(
     await site.push("good");
     await site.reloadsWithin(10_000);
     let checks = 0;
-    cluster.install("check", () => (checks++, 0));
+    cluster.install("check", (_, { disk }) => {
+      checks++;
+      return Number(disk.readText("/srv/.app.serf.new") === "typo");
+    });
     site.member.disk.writeText(FILE, "draft");
     await site.push("bad too");
     assert.equal(await site.reloadsWithin(MINUTE_MS), "bad too good");
     assert.equal(checks, 1);
     assert.match(site.member.log, /Undid a local change/);
+    // The draft is still in the file after a change that the check refuses.
+    await site.push("better");
+    site.member.disk.writeText(FILE, "draft");
+    await site.push("typo");
+    await site.push("bad 3");
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "better bad 3 better");
+    // Now the plug-in is stuck, so the same edit is a repair.
+    site.member.disk.writeText(FILE, "draft");
+    await site.push("bad 4");
+    assert.equal(await site.reloadsWithin(MINUTE_MS), "bad 4 draft");
+    assert.match(site.member.log, /WARN.*Restored and reloaded a local change/);
   },
 );
 
