@@ -34,18 +34,19 @@ const NAMED = [
 ];
 
 const CHAR = "[\\w+=!@#*^-]";
-/**
- * A word of seven or more characters with a letter and a digit. It is no flag, path or variable, and
- * hardly a setting, as `off`, `10k` and `oauth2` are.
- */
-const RANDOM_WORD =
-  `(?=${CHAR}*\\d)(?=${CHAR}*[a-z])\\w${CHAR}{6,}(?=[\\s"';&|<>)\`]|\\\\"|$)`;
-/** The password in a URL, PGPASSWORD=..., --api-key=... and --token ... */
+const QUOTE = `(?:\\\\?["'])?`;
+/** A word of six or more characters that is the whole value. It is no flag, path or variable. */
+const WORD = `(?:(?<=["'])\\w${CHAR}{5,}(?=\\\\?["'])|` +
+  `(?<!["'])\\w${CHAR}{5,}(?=[\\s"';&|<>)\`]|$))`;
+/** Looks ahead for a digit, a letter right after it, and a later digit, which `oauth2` and `shop2024` lack. */
+const IS_RANDOM = `(?=${CHAR}*?\\d[a-z]${CHAR}*?\\d)`;
+/** The password in a URL, --token ..., and a random word after PGPASSWORD= or --api-key. */
 const CREDENTIALS = [
   // Neither a variable nor the tag of an image before its digest is a password.
-  /(:\/\/[^\s/?#"':]*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:[\da-f]{32}))/g,
+  /(:\/\/[^\s/?#"':{]*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:[\da-f]{32}))/g,
+  new RegExp(`((?:^|\\s)--token[= ]${QUOTE})${WORD}`, "g"),
   new RegExp(
-    `((?:${CREDENTIAL}=|(?:^|\\s)--?${CREDENTIAL}\\s+)(?:\\\\?["'])?)${RANDOM_WORD}`,
+    `((?:${CREDENTIAL}=|(?:^|\\s)--?${CREDENTIAL}\\s+)${QUOTE})${IS_RANDOM}${WORD}`,
     "gi",
   ),
 ];

@@ -78,14 +78,17 @@ Deno.test("MetricNames.line() changes a handler's name only if it has credential
     "get redis://:SECRET@sha1:6379",
   ];
   for (const script of withSecret) {
-    for (const secret of ["hunter2", "k@3y-Xy_9"]) {
+    for (const secret of ["s3cr3t", "k@3y-Xy_9"]) {
       assert.equal(
         sent(script.replace("SECRET", secret)),
         separated(script.replace("SECRET", "***")),
       );
     }
   }
+  assert.equal(sent("notify --token hunter"), "notify_--token_***");
   const without = [
+    "psql --password orders2024 existingPassword=db-secret-v2",
+    "USE_TOKEN=oauth2-proxy run refresh_token=every5m http://${U:-me}:$PW@h/",
     "/etc/serf/rotate-token.sh",
     "/opt/rotate-token web2024",
     "deploy.sh web --fast",
