@@ -94,10 +94,11 @@ export class FileCycle {
   #unwanted: FileVersions | undefined;
   /** How often the reload of a restored file has failed; absent unless that reload is owed. */
   #failedReloads: number | undefined;
-  /** Whether a cycle has failed since the last successful one. */
-  #isStuck = false;
-  /** What the file had before the plug-in got stuck, until that content is replaced. */
-  #beforeStuck: FileContent | undefined;
+  /** Set if a cycle has failed since the last successful one. */
+  #stuck: {
+    /** What the file had at the first failure, until that content is replaced. */
+    found?: FileContent | undefined;
+  } | undefined;
   /**
    * An edit by hand that was made while the plug-in was stuck, and that the pending change has
    * replaced. It is probably a repair, so a rollback tries it first, and the backup has the content
@@ -138,7 +139,9 @@ export class FileCycle {
       if (!this.#hasRecovered) await this.#recover();
       await this.#install(members, outcome, request);
     } catch (error) {
-      this.#isStuck = true;
+      this.#stuck ??= {
+        found: await readTargetBytes(this.#plugin.file).catch(() => undefined),
+      };
       const reason = await this.#afterFailure(error as Error, members, outcome);
       outcome.refusal = await this.#refusalOfWanted();
       throw reason;
@@ -196,7 +199,7 @@ export class FileCycle {
     outcome.isDone = true;
     if (this.#kind === "staged") return;
     this.#good = { text, members };
-    this.#isStuck = false;
+    this.#stuck = undefined;
     this.#edit = undefined;
     await this.#backup?.discard();
     await this.#refusals?.clear();
@@ -220,7 +223,6 @@ export class FileCycle {
       text = contentFor(plugin, members, before);
     }
     this.#wanted = text;
-    if (!this.#isStuck) this.#beforeStuck = before;
     // Refused content may be in use by now: it was restored, or installed by hand.
     const isInUse = isSame(text, before) && this.#applier.phase === "applied";
     const refusal = isInUse ? undefined : await this.#refusalOfWanted();
@@ -247,11 +249,12 @@ export class FileCycle {
       // A cycle that only undoes an edit must not put it back. The edit is checked now, because
       // during a rollback the service may be down.
       const keepsEdit = backup !== undefined && before !== undefined &&
-        !isSame(before, good) && !isSame(before, this.#beforeStuck) &&
-        !isSame(text, good) && !await writer.isRefused(before);
+        this.#stuck !== undefined && !isSame(before, this.#stuck.found) &&
+        !isSame(before, good) && !isSame(text, good) &&
+        !await writer.isRefused(before);
       await backup?.save(good);
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
-      this.#beforeStuck = undefined;
+      this.#stuck &&= {};
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
       return { text, before };
     } catch (error) {

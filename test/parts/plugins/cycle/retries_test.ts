@@ -353,6 +353,21 @@ testVirtual(
 );
 
 testVirtual(
+  "a draft does not become a repair because the template cannot be read",
+  async (cluster) => {
+    const site = await RetrySite.start(cluster, LIST, "old");
+    const { member } = site;
+    site.fails = (_, content) => content === "new";
+    member.disk.writeText(FILE, "draft");
+    member.disk.remove("/in");
+    await member.serf("tags", "-set", "v=new");
+    await site.reloadsWithin(2_000);
+    member.disk.writeText("/in", "{{ members[0].tags.v }}");
+    assert.match(await site.reloadsWithin(MINUTE_MS), /^(new old ?)+$/);
+  },
+);
+
+testVirtual(
   "a rollback does not keep an edit that fails too",
   async (cluster) => {
     const site = await RetrySite.start(cluster, PUSHED, "old");
