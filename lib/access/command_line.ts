@@ -10,7 +10,7 @@
  *     TOKEN=k3y notify                     ...
  */
 
-import { publicCommand, withoutCredentials } from "../kit/secret_text.ts";
+import { publicCommand, withoutUrlPasswords } from "../kit/secret_text.ts";
 import { schemeOf } from "../net/seed_scheme.ts";
 import type { Permissions } from "./permissions.ts";
 
@@ -44,10 +44,10 @@ export function publicMetricName(name: string): string {
 
 /**
  * The metric name for statsd and statsite. People chart these names, and HashiCorp's agent sends the
- * arguments too. So the name changes only if it evidently has a password or a token.
+ * arguments too. So the name changes only if it has a URL with a password.
  */
 export function statsdMetricName(name: string): string {
-  return HANDLER_METRIC.test(name) ? withoutCredentials(name) : name;
+  return HANDLER_METRIC.test(name) ? withoutUrlPasswords(name) : name;
 }
 
 export function shownCommandSeed(

@@ -18,7 +18,6 @@ const HIDDEN = "***";
 /** Begins only at the start of a word, because a long word would otherwise take quadratic time. */
 const NAME =
   `(?<![\\w-])(?=[\\w-]*?(?:${SECRET_NAME.source}))[\\w-]+(?<!file|path|dir)`;
-const CREDENTIAL = "(?:password|token|api[-_]?key)";
 const VALUE = `"[^"]*"|'[^']*'|(?:(?:bearer|basic) +)?[^\\s"']+`;
 
 // Each pattern captures the prefix before a secret, and then matches the secret.
@@ -33,23 +32,9 @@ const NAMED = [
   new RegExp(`((?:^|\\s)(?=-)${NAME}\\s+)(?:${VALUE})`, "gi"),
 ];
 
-const CHAR = "[\\w+=!@#*^-]";
-const QUOTE = `(?:\\\\?["'])?`;
-/** A word of six or more characters that is the whole value. It is no flag, path or variable. */
-const WORD = `(?:(?<=["'])\\w${CHAR}{5,}(?=\\\\?["'])|` +
-  `(?<!["'])\\w${CHAR}{5,}(?=[\\s"';&|<>)\`]|$))`;
-/** Looks ahead for a digit, a letter right after it, and a later digit, which `oauth2` and `shop2024` lack. */
-const IS_RANDOM = `(?=${CHAR}*?\\d[a-z]${CHAR}*?\\d)`;
-/** The password in a URL, --token ..., and a random word after PGPASSWORD= or --api-key. */
-const CREDENTIALS = [
-  // Neither a variable nor the tag of an image before its digest is a password.
-  /(:\/\/[^\s/?#"':{]*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:[\da-f]{32}))/g,
-  new RegExp(`((?:^|\\s)--token[= ]${QUOTE})${WORD}`, "g"),
-  new RegExp(
-    `((?:${CREDENTIAL}=|(?:^|\\s)--?${CREDENTIAL}\\s+)${QUOTE})${IS_RANDOM}${WORD}`,
-    "gi",
-  ),
-];
+/** Neither a variable nor the tag of an image before its digest is a password. */
+const URL_PASSWORD =
+  /(:\/\/(?:\{[^\s{}]*\}|[^\s/?#"':{])*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:[\da-f]{32}))/g;
 
 /** Splits a command line into the program, if it begins with one, and the remainder. */
 const COMMAND = /^\s*(?:([\w./+-]+)(?=\s|$))?\s*(.*)$/s;
@@ -90,11 +75,11 @@ export function withoutSecrets(text: string): string {
 }
 
 /**
- * Like `withoutSecrets`, but hides only what is surely a password or a token. It is for text that
- * others rely on, and that must therefore change as rarely as possible.
+ * Like `withoutSecrets`, but hides only the passwords in URLs. It is for text that others rely on,
+ * and that must therefore not change because of a guess.
  */
-export function withoutCredentials(text: string): string {
-  return hide(text, CREDENTIALS);
+export function withoutUrlPasswords(text: string): string {
+  return hide(text, [URL_PASSWORD]);
 }
 
 function hide(text: string, secrets: readonly RegExp[]): string {

@@ -87,7 +87,7 @@ function configOf(folder: Folder, closed: string): Config {
     start_join: seeds,
     retry_join: seeds,
     event_handlers: [
-      `user=false --token ${ARGUMENT}-handler`,
+      `user=false --token ${ARGUMENT}-handler http://me:${ARGUMENT}-url@b/`,
       { filter: "query", script: `PASSWORD=${ARGUMENT}-handler cat` },
     ],
     checks: [
@@ -374,7 +374,8 @@ testCluster(
     const seen: [where: string, text: string][] = [
       ...await readOverRpc(agent, reader),
       ...await readOverHttp(http, reader),
-      ["statsd", statsdLines],
+      // As with HashiCorp's agent, the name of a handler's metric has its arguments.
+      ["statsd", statsdLines.replaceAll(`${ARGUMENT}-handler`, "")],
       ["ps", processes.replaceAll(ARGUMENT, "")],
     ];
     // A retry creates and removes files, so they hold still only once the agent has ended.

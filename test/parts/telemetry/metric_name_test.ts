@@ -60,21 +60,15 @@ Deno.test("MetricNames.line() lets no event name forge a line", () => {
   assert.equal(shown, "serf-agent.serf.events.a_b__c");
 });
 
-Deno.test("MetricNames.line() changes a handler's name only if it has credentials", () => {
+Deno.test("MetricNames.line() changes a handler's name only for the password in a URL", () => {
   const names = new MetricNames();
   const sent = (script: string): string =>
     names.line(metric("sample", `agent.invoke.${script}`), 1)
       .replace(/^serf-agent\.agent\.invoke\.|:1\.000000\|ms\n$/g, "");
   const separated = (script: string): string => script.replace(/[ :@|]/g, "_");
   const withSecret = [
-    "notify --token SECRET",
-    "notify --token SECRET|cat",
-    "echo $(notify --password SECRET)",
-    'sh -c "notify --api-key=\\"SECRET\\""',
-    "PGPASSWORD=SECRET dump",
-    "TOKEN='SECRET' run",
-    "get 'http://b/?token=SECRET&env=a'",
     "curl http://me:SECRET@b/",
+    "curl 'http://${USER}:SECRET@b/?c=d'",
     "get redis://:SECRET@sha1:6379",
   ];
   for (const script of withSecret) {
@@ -85,28 +79,15 @@ Deno.test("MetricNames.line() changes a handler's name only if it has credential
       );
     }
   }
-  assert.equal(sent("notify --token hunter"), "notify_--token_***");
   const without = [
-    "psql --password orders2024 existingPassword=db-secret-v2",
-    "USE_TOKEN=oauth2-proxy run refresh_token=every5m http://${U:-me}:$PW@h/",
     "/etc/serf/rotate-token.sh",
-    "/opt/rotate-token web2024",
     "deploy.sh web --fast",
     "curl -H 'Accept: a' http://b/?c=d",
     "run -u 1000:1000 ssh://git@b",
-    "get --secret-name db --token-file f",
-    "pg_dump --no-password shop2024",
-    "dump --skip-password shop2024",
-    "psql --password billing",
-    "dump --no-password=true --api-key true --token 1",
-    "USE_TOKEN=off AUTH_TOKEN=service_account run --use-token=oauth2",
-    "run --max-token=10k --max-token=10000000",
-    "TOKEN=$A run --token $B http://me:$C@b",
-    'run --token "Bearer $T" --password %B% http://me:%PW%@b',
-    "TOKEN=`cat f` run --token `cat f`",
-    "TOKEN=/run/t TOKEN=secret1/t run --token ./t --api-key secret1.txt",
-    "run --password=vault01:PW",
-    "get 'http://b/?token=true&env=a'",
+    "rotate --token staging",
+    "psql --password k8s-prod-01",
+    "USE_TOKEN=off run",
+    "get http://me:$PW@b http://${U:-me}:$PW@b http://me:%PW%@b",
     `pull docker://img:1.2@sha256:${"ab".repeat(32)}`,
   ];
   for (const script of without) assert.equal(sent(script), separated(script));
