@@ -32,9 +32,9 @@ const NAMED = [
   new RegExp(`((?:^|\\s)(?=-)${NAME}\\s+)(?:${VALUE})`, "gi"),
 ];
 
-/** Neither a variable nor the tag of an image before its digest is a password. */
+/** It is no variable or placeholder, no port before further options, and no tag of an image. */
 const URL_PASSWORD =
-  /(:\/\/(?:\{[^\s{}]*\}|[^\s/?#"':{])*:)(?![$`]|%\w+%@)[^\s/?#"']+(?=@(?!sha\d+:[\da-f]{32}))/g;
+  /((?<!docker):\/\/(?:\$\{[\w:-]+\}|[\w.%+@$-])*:)(?![$`]|%\w+%@)[^\s/?#"';,{\\]+(?=@(?!sha\d+:[\da-f]{32}))/g;
 
 /** Splits a command line into the program, if it begins with one, and the remainder. */
 const COMMAND = /^\s*(?:([\w./+-]+)(?=\s|$))?\s*(.*)$/s;

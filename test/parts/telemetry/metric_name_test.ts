@@ -87,6 +87,9 @@ Deno.test("MetricNames.line() changes a handler's name only for the password in 
     "rotate --token staging",
     "psql --password k8s-prod-01",
     "USE_TOKEN=off run",
+    "pull docker://app:v1@$DIGEST",
+    "get jdbc:sqlserver://db:1433;user=app@srv smtp://mail:25,ops@b",
+    "get http://${H}:80\\&to=a@b http://me:\\$PW@b http://{user}:{password}@b",
     "get http://me:$PW@b http://${U:-me}:$PW@b http://me:%PW%@b",
     `pull docker://img:1.2@sha256:${"ab".repeat(32)}`,
   ];
