@@ -32,9 +32,15 @@ const NAMED = [
   new RegExp(`((?:^|\\s)(?=-)${NAME}\\s+)(?:${VALUE})`, "gi"),
 ];
 
-/** It is no variable or placeholder, no port before further options, and no tag of an image. */
-const URL_PASSWORD =
-  /((?<!docker):\/\/(?:\$\{[\w:-]+\}|[\w.%+@$-])*:)(?![$`]|%\w+%@)[^\s/?#"';,{\\]+(?=@(?!sha\d+:[\da-f]{32}))/g;
+/** Matches the start of a URL, up to the colon after its user. The colon of an image precedes a tag. */
+const URL_START = /((?<!docker|oci):\/\/(?:\$\{[\w:-]+\}|[\w.%+@$-])*:)/;
+/** Matches a variable, a placeholder or a port in the place of a password. */
+const NO_PASSWORD = /[$`<]|%(?:\w+%|s)@|\.\*@|\d{1,5}[&@]/;
+const PASSWORD = /[^\s/?#"';,{\\]+(?=@(?!sha\d+:[\da-f]{32}))/;
+const URL_PASSWORD = new RegExp(
+  `${URL_START.source}(?!${NO_PASSWORD.source})${PASSWORD.source}`,
+  "g",
+);
 
 /** Splits a command line into the program, if it begins with one, and the remainder. */
 const COMMAND = /^\s*(?:([\w./+-]+)(?=\s|$))?\s*(.*)$/s;
