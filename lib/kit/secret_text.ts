@@ -35,7 +35,7 @@ const NAMED = [
 /** Matches the start of a URL, up to the colon after its user. The colon of an image precedes a tag. */
 const URL_START = /((?<!docker|oci):\/\/(?:\$\{[\w:-]+\}|[\w.%+@$-])*:)/;
 /** Matches a variable, a placeholder or a port in the place of a password. */
-const NO_PASSWORD = /[$`<]|%(?:\w+%|s)@|\.\*@|\d{1,5}[&@]/;
+const NO_PASSWORD = /[$`<]|%(?:\w+%|s)@|\.\*@|\d{1,5}&/;
 const PASSWORD = /[^\s/?#"';,{\\]+(?=@(?!sha\d+:[\da-f]{32}))/;
 const URL_PASSWORD = new RegExp(
   `${URL_START.source}(?!${NO_PASSWORD.source})${PASSWORD.source}`,

@@ -72,7 +72,7 @@ Deno.test("MetricNames.line() changes a handler's name only for the password in 
     "get redis://:SECRET@sha1:6379",
   ];
   for (const script of withSecret) {
-    for (const secret of ["s3cr3t", "k@3y-Xy_9"]) {
+    for (const secret of ["s3cr3t", "k@3y-Xy_9", "1234"]) {
       assert.equal(
         sent(script.replace("SECRET", secret)),
         separated(script.replace("SECRET", "***")),
@@ -87,7 +87,7 @@ Deno.test("MetricNames.line() changes a handler's name only for the password in 
     "rotate --token staging",
     "psql --password k8s-prod-01",
     "USE_TOKEN=off run",
-    "curl 'http://n/send?url=http://b:3000&to=ops@c' udp://b:1@239.0.0.1",
+    "curl 'http://n/send?url=http://b:3000&to=ops@c'",
     "printf 'http://%s:%s@b/' oci://app:v1@$DIGEST http://me:<password>@b",
     "sed 's|redis://:.*@|x|'",
     "pull docker://app:v1@$DIGEST",
