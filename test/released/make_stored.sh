@@ -68,7 +68,7 @@ kill -9 "$agent"
 wait "$agent" || true
 cp second.drain "$here/snapshot.drain"
 
-[ -e src/lib/parts/plugins/lists/member_store.ts ] || exit 0
+[ -e src/lib/parts/plugins/member_store.ts ] || [ -e src/lib/parts/plugins/lists/member_store.ts ] || exit 0
 mkdir proxy
 printf 'cache:\n  listen: 127.0.0.1:22121\n' > nutcracker.yml
 cat > proxy.json <<J
