@@ -34,13 +34,13 @@ const NAMED = [
 
 /** Matches the start of a URL, up to the colon after its user. The colon of an image precedes a tag. */
 const URL_START = /((?<!docker|oci):\/\/(?:\$\{[\w:-]+\}|[\w.%+@$-])*:)/;
-/** Matches a variable, a placeholder or a port in the place of a password. */
-const NO_PASSWORD = /[$`<]|%(?:\w+%|s)@|\.\*@|\d{1,5}&/;
-const PASSWORD = /[^\s/?#"';,{\\]+(?=@(?!sha\d+:[\da-f]{32}))/;
-const URL_PASSWORD = new RegExp(
-  `${URL_START.source}(?!${NO_PASSWORD.source})${PASSWORD.source}`,
-  "g",
-);
+/**
+ * Matches a password before its host. It begins with a letter or a digit, unlike a variable, a
+ * placeholder or a pattern. It is no port before further options, and no tag before a digest.
+ */
+const PASSWORD =
+  /(?!\d{1,5}&)[a-zA-Z\d][\w.~!$&()*+=^%:@-]*(?=@(?!sha\d+:[\da-f]{32}))/;
+const URL_PASSWORD = new RegExp(URL_START.source + PASSWORD.source, "g");
 
 /** Splits a command line into the program, if it begins with one, and the remainder. */
 const COMMAND = /^\s*(?:([\w./+-]+)(?=\s|$))?\s*(.*)$/s;
