@@ -411,6 +411,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "fc65753",
       "981f77a",
       "e94782d",
+      "f45a4df",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

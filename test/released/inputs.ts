@@ -18,7 +18,8 @@ export type Release =
   | "0.2.3"
   | "0.2.4"
   | "0.2.5"
-  | "0.2.6";
+  | "0.2.6"
+  | "0.2.7";
 
 export interface Input {
   readonly what: string;

@@ -34,6 +34,7 @@ const PROGRAMS = {
   fc65753: ["http", "control"],
   "981f77a": ["http", "control"],
   e94782d: ["http", "control"],
+  f45a4df: ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

@@ -42,6 +42,7 @@ const RELEASES = [
   "fc65753",
   "981f77a",
   "e94782d",
+  "f45a4df",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
