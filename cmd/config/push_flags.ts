@@ -16,7 +16,7 @@ export const PUSH_FLAGS = {
   "settle": durationFlag(
     `settle=10s
     Pause after each wave, at most 10s after the last one.
-    Then its members must pass their checks again.`,
+    Its members must keep passing their checks.`,
     10_000,
   ),
   "timeout": durationFlag(

@@ -205,6 +205,9 @@ const ANSWER = openObject({
     "Which of its checks the member has passed, and can repeat",
   )),
   isChecking: optional(flag("Whether it is repeating its checks now")),
+  unsettled: optional(
+    text("A check that had not settled when the time was up"),
+  ),
   isDrained: optional(
     flag("To `run` and `GET_NOTES`: whether it has the tag now"),
   ),
@@ -233,8 +236,9 @@ export function rolloutNameOf(request: RolloutRequest): string | undefined {
 /** Encodes an answer. It shortens the text or the reason until the answer fits. */
 export function encodeAnswer(answer: RolloutAnswer): Uint8Array {
   const bytes = encodeMessage(answer);
-  const key = (["text", "refused", "inability", "waitsFor"] as const)
-    .find((each) => answer[each]);
+  const key =
+    (["text", "refused", "inability", "waitsFor", "unsettled"] as const)
+      .find((each) => answer[each]);
   const fits = bytes.length <= ANSWER_BYTES_MAX || answer.printed !== undefined;
   if (fits || key === undefined) return bytes;
   const text = answer[key] ?? "";

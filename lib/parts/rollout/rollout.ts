@@ -8,8 +8,8 @@
  *     drain ──▶ run ──▶ wait `drainMs` ───▶ handlers, checks ──pass──▶ end the drain ──▶ ok
  *       └──command ends──▶ end the drain         └──otherwise──▶ stay drained ──▶ failed
  *
- * After the settle time, the command may ask a member that is `ok` to repeat its checks
- * (`verifier.ts`).
+ * A member that is `ok` watches its checks during the settle time. The command then asks it to repeat
+ * them (`verifier.ts`).
  *
  * The wait lets the drained service finish the requests of its clients. It is a fixed time: the
  * agent does not see those requests.
@@ -135,6 +135,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     name: () => this.#agent.node.engine.localMember().name,
     checks: () => this.#agent.services.checks,
     isDrainedByOperator: () => this.#isDrainedByOperator,
+    isLeaving: () => this.#agent.node.engine.localMember().status !== "alive",
   });
   /** Fires when this member is drained and the command has been silent for too long. */
   #drainTimer: ReturnType<typeof setTimeout> | undefined;
@@ -214,6 +215,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     if (task !== undefined) this.#perform(task, query, request);
     if (request.do === "begin" && answer.refused === undefined) {
       this.#expectStagedConfig(request.plan);
+      if (!answer.isChecking) this.#verifier.resume(request.id);
     }
     if (task?.do === "kill") {
       this.#running?.end.then(() =>

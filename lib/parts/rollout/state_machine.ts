@@ -103,6 +103,8 @@ export interface MemberRollout {
   waitForCheck(text: string): void;
   /** Records that the checks have passed: all of them, or those that passed before. */
   passedChecks(which: "all" | "some"): void;
+  /** Records that the `recheck` task had no more time to wait for a check to settle. */
+  leftUnsettled(text: string): void;
   /** Records the result of the `recheck` task: why the checks fail, if they do. */
   rechecked(failure: string | undefined): void;
   /** Records the result of the handlers and checks, and how long they took. */
@@ -130,6 +132,8 @@ class RolloutRecord implements MemberRollout {
   recheckId: string | undefined;
   /** Whether the member is repeating its checks now. */
   isChecking = false;
+  /** The check that had not settled when the latest repetition ran out of time. */
+  unsettled: string | undefined;
   /** The last line of the handlers' output, or why they failed. */
   text: string;
   /** What the handlers have printed, if the deploy has failed. */
@@ -166,8 +170,12 @@ class RolloutRecord implements MemberRollout {
 
   /** The answer for the command that holds the lease. */
   get leasedAnswer(): RolloutAnswer {
-    const { isChecking } = this;
-    return { ...this.answer, ...(isChecking && { isChecking }) };
+    const { isChecking, unsettled } = this;
+    return {
+      ...this.answer,
+      ...(isChecking && { isChecking }),
+      ...(unsettled && { unsettled }),
+    };
   }
 
   hasLease(nowMs: number): boolean {
@@ -196,6 +204,10 @@ class RolloutRecord implements MemberRollout {
 
   passedChecks(which: "all" | "some"): void {
     this.verified = which;
+  }
+
+  leftUnsettled(text: string): void {
+    this.unsettled = cutText(text, TEXT_MAX);
   }
 
   rechecked(failure: string | undefined): void {
@@ -454,6 +466,7 @@ export class RolloutStateMachine {
       const isRepeated = request.recheck === rollout.recheckId;
       rollout.recheckId = request.recheck;
       if (isRepeated || rollout.isChecking) return undefined;
+      rollout.unsettled = undefined;
       rollout.isChecking = state === "ok" && rollout.verified !== undefined;
       return rollout.isChecking ? "recheck" : undefined;
     }

@@ -51,11 +51,16 @@ export function testVirtual(name: string, story: Story): void {
 /**
  * Plays a story in a new cluster. A run depends on the seed alone.
  *
+ * @param commit the release of the agents; by default the checkout
  * @throws {Error} with the end of each agent's log, if the story fails or an agent crashes
  */
-export async function runVirtual(story: Story, seed = 1): Promise<void> {
+export async function runVirtual(
+  story: Story,
+  seed = 1,
+  commit?: string,
+): Promise<void> {
   const system = new VirtualSystem(seed);
-  const cluster = new VirtualCluster(system, await loadRelease());
+  const cluster = new VirtualCluster(system, await loadRelease(commit));
   try {
     await system.scheduler.run(story(cluster), TEST_MS_MAX);
     for (const { log } of cluster.members) {

@@ -67,7 +67,7 @@ import {
   unverifiedMembers,
 } from "./state.ts";
 import { revertInWaves } from "./revert.ts";
-import { RolloutTraffic } from "./traffic.ts";
+import { type DrainsLeft, RolloutTraffic } from "./traffic.ts";
 import { WaveEnd } from "./wave_end.ts";
 
 /** Shows the progress of a rollout to the user. */
@@ -187,6 +187,11 @@ export class RolloutCoordinator {
   /** The statuses of members that were absent during a drain, and may have load balancers. */
   get unconfirmed(): ReadonlyMap<string, string> {
     return this.#traffic?.unconfirmed ?? new Map();
+  }
+
+  /** See `RolloutTraffic.drainsLeft`. It is `undefined` without a connection. */
+  async drainsLeft(): Promise<DrainsLeft | undefined> {
+    return await this.#traffic?.drainsLeft().catch(() => undefined);
   }
 
   /**

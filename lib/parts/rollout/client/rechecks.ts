@@ -25,6 +25,8 @@ import {
 /** How long we keep asking a live member that does not answer, ms. */
 const SILENCE_MS = 30_000;
 
+type RecheckReport = MemberReport & Pick<RolloutAnswer, "unsettled">;
+
 export class Rechecks {
   /** The deployed members, in the order of their waves. */
   readonly #deployed: Set<string>;
@@ -68,8 +70,8 @@ export class Rechecks {
    * @returns the new state of each member that has done so
    * @throws {RolloutError} if the rollout was aborted, or another command has taken it over
    */
-  async run(): Promise<ReadonlyMap<string, MemberReport>> {
-    const results = new Map<string, MemberReport>();
+  async run(): Promise<ReadonlyMap<string, RecheckReport>> {
+    const results = new Map<string, RecheckReport>();
     if (!this.isPossible) return results;
     const { id, plan: { timeoutMs } } = this.rollout;
     const { cluster, by } = this;

@@ -43,6 +43,12 @@ import { type MemberSnapshot, Roles, type Wave } from "../roles.ts";
 /** A deployed member has failed if one of its checks stays critical for this long, ms. */
 const CRITICAL_MS = 20_000;
 
+export interface DrainsLeft {
+  readonly drained: readonly string[];
+  /** The members that have failed, and can still get traffic. */
+  readonly exposed: readonly string[];
+}
+
 export class RolloutTraffic {
   readonly #balancers: Balancers;
   readonly #isConfig: boolean;
@@ -242,6 +248,32 @@ export class RolloutTraffic {
     if (text === undefined) return;
     const limit = formatDuration(BALANCERS_MS);
     throw new RolloutError(`Stopped after ${limit}, because ${text}`);
+  }
+
+  /**
+   * Finds the members of a stopped rollout that are drained, and the live ones that have failed and
+   * are not. The tag of a drain that has just ended may still be on its way, so those members are asked.
+   */
+  async drainsLeft(): Promise<DrainsLeft> {
+    const { members } = this.rollout;
+    const present = (await this.cluster.members())
+      .filter((member) => members.has(member.name) && !isLeaving(member));
+    const failed = namesIn(members, "failed", "unknown");
+    const doubtful = present.filter((member) =>
+      member.status === "alive" &&
+      (isDrained(member) || failed.includes(member.name))
+    );
+    const answers = await this.#askAbout(namesOf(doubtful));
+    const drained = present.filter((member) =>
+      answers.get(member.name)?.isDrained ?? isDrained(member)
+    );
+    const exposed = doubtful.filter((member) =>
+      failed.includes(member.name) && !drained.includes(member)
+    );
+    return {
+      drained: namesOf(drained).sort(),
+      exposed: namesOf(exposed).sort(),
+    };
   }
 
   /** Selects the members that say that none of their checks fails now. */

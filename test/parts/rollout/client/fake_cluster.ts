@@ -6,6 +6,7 @@
  * tests use whole agents (`test/parts/rollout/fleet.ts`).
  */
 
+import type { DeployWatch } from "../../../../lib/parts/part.ts";
 import assert from "node:assert/strict";
 import type { RolloutCluster } from "../../../../lib/parts/rollout/client/cluster.ts";
 import { Random } from "../../../../lib/kit/random.ts";
@@ -134,6 +135,13 @@ interface FakeMember {
 }
 
 export const IDLE = { runs: 0, isDraining: false, heardMs: 0 };
+
+/** The watch of a member that has no check to watch. */
+export const EMPTY_WATCH: DeployWatch = {
+  hasSeenUnsettled: () => false,
+  endSettleTime: () => Promise.resolve(),
+  finish: () => Promise.resolve({ is: "settled" }),
+};
 
 export class FakeCluster {
   readonly clock = new Clock();

@@ -187,7 +187,7 @@ const CASES: Readonly<Record<string, Case>> = {
     tags: [WEB, UNHEALTHY],
     args: DRAINING,
     waves: "n1",
-    error: "Stopped, because 1 failed",
+    error: "Stopped, because n1 failed",
   },
 };
 
