@@ -4,6 +4,7 @@ import { Responders } from "../../lib/api/responders.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { queryEvent } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
+import { deferred } from "../../lib/kit/deferred.ts";
 
 /** A table of responders, what was answered, and what was reported. */
 function desk() {
@@ -30,7 +31,7 @@ Deno.test("a synchronous responder answers immediately", () => {
 
 Deno.test("a responder may be asynchronous, return bytes, or return nothing", async () => {
   const { responders, answers, reports, ask } = desk();
-  const gate = Promise.withResolvers<string>();
+  const gate = deferred<string>();
   responders.add("slow", () => gate.promise);
   responders.add("bytes", () => Uint8Array.of(0x61));
   responders.add("silent", () => undefined);
@@ -65,7 +66,7 @@ Deno.test("a name can have one responder at a time", () => {
 
 Deno.test("at most 1024 responders run at a time", async () => {
   const { responders, answers, reports, ask } = desk();
-  const gate = Promise.withResolvers<string>();
+  const gate = deferred<string>();
   responders.add("slow", () => gate.promise);
   for (let i = 0; i < 1_030; i++) ask("slow");
   assert.deepEqual(reports, [

@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import type { NodeEvent } from "../../lib/api/node_event.ts";
 import { until } from "../tools/until.ts";
 import { Nodes, sees, shortText } from "./serf_nodes.ts";
+import { deferred } from "../../lib/kit/deferred.ts";
+import { allOf } from "../tools/any_runtime.ts";
 
 Deno.test("SerfNode.events() has all events after the call, in order, until the end", async () => {
   await using nodes = new Nodes();
@@ -20,7 +22,7 @@ Deno.test("SerfNode.events() has all events after the call, in order, until the 
   await b.leave();
   await sees(a, "a alive", "b left");
   await a.shutdown();
-  assert.deepEqual((await Array.fromAsync(events)).map(shortText), [
+  assert.deepEqual((await allOf(events)).map(shortText), [
     "member-join b",
     "user one 1",
     "user two 2",
@@ -46,7 +48,7 @@ Deno.test("streams of events are independent, filtered, and end with their loop"
   assert.equal((await short.next()).done, true);
   await a.shutdown();
   const texts = async (events: AsyncIterable<NodeEvent>) =>
-    (await Array.fromAsync(events)).map(shortText);
+    (await allOf(events)).map(shortText);
   assert.deepEqual(await texts(all), [
     "user one ",
     "user two ",
@@ -66,7 +68,7 @@ Deno.test("SerfNode.userEvent() refuses long events and has its options", async 
   a.userEvent("a");
   a.userEvent("b", "", { coalesce: true });
   await a.shutdown();
-  const flags = (await Array.fromAsync(events)).map((event) =>
+  const flags = (await allOf(events)).map((event) =>
     event.type === "user" && event.coalesce
   );
   assert.deepEqual(flags, [false, true]);
@@ -171,7 +173,7 @@ Deno.test("a signal gives a query up, and a shutdown ends it", async () => {
   const last = a.query("x", { timeoutMs: 60_000, acks: true }).collect();
   await a.shutdown();
   assert.deepEqual(await last, { acks: ["a"], responses: [] });
-  const names = (await Array.fromAsync(asked)).map(shortText);
+  const names = (await allOf(asked)).map(shortText);
   assert.deepEqual(names, ["query x "], "y was not even asked");
 });
 
@@ -216,7 +218,7 @@ Deno.test("a responder that fails is logged and sends no answer", async () => {
   });
   a.respondTo("long", () => "x".repeat(2_000));
   a.respondTo("number", () => 0.31 as unknown as string);
-  const late = Promise.withResolvers<string>();
+  const late = deferred<string>();
   a.respondTo("late", () => late.promise);
   const answers = await Promise.all(
     ["throws", "long", "number", "late"].map((name) =>

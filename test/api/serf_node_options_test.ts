@@ -6,6 +6,7 @@ import type { SerfNodeOptions } from "../../lib/api/serf_node_options.ts";
 import { PROFILES } from "../../lib/swim/config.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { isFree, Nodes, sees } from "./serf_nodes.ts";
+import { catchUncaught } from "../tools/any_runtime.ts";
 
 Deno.test("each invalid option has its own error, and nothing stays open", async () => {
   const { text: bind } = freeAddress();
@@ -132,11 +133,7 @@ Deno.test("SerfNode logs the wanted levels, and survives an onLog that throws", 
   assert.deepEqual(warnings.filter((level) => !/WARN|ERR/.test(level)), []);
 
   const reported: string[] = [];
-  const onError = (event: ErrorEvent) => {
-    event.preventDefault();
-    reported.push(event.message);
-  };
-  globalThis.addEventListener("error", onError);
+  const stopCatching = catchUncaught((message) => reported.push(message));
   let isFull = true;
   try {
     const c = await nodes.start("c", {
@@ -148,7 +145,7 @@ Deno.test("SerfNode logs the wanted levels, and survives an onLog that throws", 
     await sees(c, "a alive", "b alive", "c alive");
   } finally {
     isFull = false;
-    globalThis.removeEventListener("error", onError);
+    stopCatching();
   }
   assert.ok(reported.length > 0);
   assert.match(reported[0] ?? "", /disk full/);

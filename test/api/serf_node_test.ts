@@ -9,6 +9,7 @@ import { SerfNode } from "../../lib/api/serf_node.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { isFree, Nodes, sees, shortText } from "./serf_nodes.ts";
+import { allOf } from "../tools/any_runtime.ts";
 
 // --- Life ---------------------------------------------------------------------
 
@@ -93,7 +94,7 @@ Deno.test("SerfNode.shutdown() frees the sockets, resolves `closed`, and may be 
   }
   assert.throws(() => node.userEvent("x"), { name: "StateError" });
   assert.throws(() => node.query("x"), { name: "StateError" });
-  assert.deepEqual(await Array.fromAsync(node.events()), []);
+  assert.deepEqual(await allOf(node.events()), []);
 });
 
 Deno.test("SerfNode is seen as failed after a shutdown without a leave, until forceLeave()", async () => {
@@ -142,7 +143,7 @@ Deno.test("SerfNode closes when the members give its name to another node", asyn
   await impostor.join(a.address);
   assert.equal(await impostor.closed, "nameLost");
   assert.equal(impostor.state, "shutdown");
-  assert.deepEqual(await Array.fromAsync(events), []);
+  assert.deepEqual(await allOf(events), []);
   await impostor.shutdown();
   assert.equal(await impostor.closed, "nameLost");
 });

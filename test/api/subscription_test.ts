@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { Subscription } from "../../lib/api/subscription.ts";
+import { allOf } from "../tools/any_runtime.ts";
 
 type Item = number | { readonly lost: number };
 
@@ -15,7 +16,7 @@ function subscription(
   });
 }
 
-const rest = (items: Subscription<Item>) => Array.fromAsync(items);
+const rest = (items: Subscription<Item>) => allOf(items);
 
 Deno.test("Subscription delivers what was pushed before and after next(), in order", async () => {
   const items = subscription();

@@ -2,7 +2,10 @@
  * The embedded node on Node and Bun: the same tests as on Deno, as JavaScript.
  *
  * The tests of the clients (`rpc_client`, `twins`) start an agent in their
- * own process, which is possible on Deno alone. The test of the npm package has the clients.
+ * own process, which is possible on Deno alone.
+ * `test/packaging/npm_library_test.ts` has the clients.
+ *
+ * The runtimes get no polyfill and no other global, so the library has only what a user's has.
  */
 
 import assert from "node:assert/strict";
@@ -10,9 +13,16 @@ import { writeScripts } from "../../build/library.ts";
 import { PortSource } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { ROOT, run } from "../tools/run.ts";
-import { copyPackages, HAS_RUN_TIMES, pathOf, RUN_TIMES } from "./run_times.ts";
+import {
+  copyPackages,
+  DENO_NAMES,
+  HAS_RUN_TIMES,
+  pathOf,
+  RUN_TIMES,
+  withDenoNames,
+} from "./run_times.ts";
 
-const RUNNER = "test/platform/deno_names.ts";
+const RUNNER = "test/platform/runner.ts";
 /** Those in a line share a process. */
 const TESTS = [
   ["checked_calls", "member_selection", "responders"],
@@ -82,7 +92,13 @@ Deno.test({
       "cluster.js": CLUSTER,
     });
     const { path } = folder;
-    writeScripts(ROOT, [RUNNER, ...TESTS.flat()], path);
+    const sources = writeScripts(ROOT, [RUNNER, ...TESTS.flat()], path);
+    for (const source of sources) {
+      if (!source.startsWith("test/") || source === DENO_NAMES) continue;
+      const script = source.replace(/ts$/, "js");
+      const names = folder.at(DENO_NAMES.replace(/ts$/, "js"));
+      folder.write(script, withDenoNames(folder.read(script), names));
+    }
     folder.write("test/tools/e2e/ports.js", PORTS);
     copyPackages(path);
     for (const name of RUN_TIMES) {
