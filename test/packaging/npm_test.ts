@@ -4,7 +4,6 @@
  */
 
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import config from "../../deno.json" with { type: "json" };
@@ -17,6 +16,7 @@ import { HAS_RUN_TIMES, pathOf, RUN_TIMES } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
+import { install } from "./npm_project.ts";
 
 const USER = fileURLToPath(new URL("npm_user.mjs", import.meta.url));
 
@@ -107,29 +107,6 @@ Deno.test({
   },
 });
 
-/** Builds the archive of a release, and installs it with npm in an empty project. */
-async function install(project: string): Promise<string> {
-  const released = await run([
-    ...[Deno.execPath(), "run", "-A", "build/release.ts"],
-    ...["-target=npm", `-output=${project}`],
-  ]);
-  assert.equal(released.code, 0, released.stderr);
-  const name = `serf-serf-${manifest.version}.tgz`;
-  const sum = createHash("sha256")
-    .update(Deno.readFileSync(join(project, name))).digest("hex");
-  const sums = Deno.readTextFileSync(join(project, "SHA256SUMS"));
-  assert.ok(sums.includes(`${sum}  ${name}\n`), sums);
-
-  Deno.copyFileSync(USER, join(project, "user.mjs"));
-  Deno.writeTextFileSync(join(project, "package.json"), '{"type":"module"}');
-  const installed = await run(
-    ["npm", "install", "--no-audit", "--no-fund", `./${name}`],
-    { cwd: project },
-  );
-  assert.equal(installed.code, 0, installed.stderr);
-  return join(project, "node_modules/.bin/serf");
-}
-
 testCluster(
   "the npm package has the command and the library",
   async (cluster, step) => {
@@ -137,6 +114,7 @@ testCluster(
     const env = { XDG_CACHE_HOME: join(project, "cache"), HOME: project };
     try {
       const serf = await install(project);
+      Deno.copyFileSync(USER, join(project, "user.mjs"));
       const theirs = await cluster.start({
         kind: "hashicorp",
         name: "theirs",

@@ -22,7 +22,7 @@ export function readReleases<Content>(
 }
 
 /** The programs that need no agent. */
-const SELF_CONTAINED = /\/(embed|engine)\.ts$/;
+export const SELF_CONTAINED: RegExp = /\/(embed|engine)\.ts$/;
 
 /**
  * Copies the programs of some releases into a project outside of this repository. Checks their

@@ -1,0 +1,56 @@
+/** The programs of releases that need agents, and the cluster that they expect. */
+
+import { type Cluster, randomKey } from "../tools/e2e/harness.ts";
+
+/** Programs for a cluster, in the order in which one can take them. */
+export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
+  e901f2f: ["control"],
+  "4d971d7": ["http", "control"],
+  ea336f8: ["http", "control"],
+  "276e419": ["http", "control"],
+  ade7060: ["http", "control"],
+  "10dfaf4": ["http", "control"],
+  "12b2982": ["http", "control"],
+  fc65753: ["http", "control"],
+  "981f77a": ["http", "control"],
+  e94782d: ["http", "control"],
+  f45a4df: ["http", "control"],
+};
+const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
+
+/**
+ * Starts the agents in an empty cluster, and runs the programs of a release against them.
+ *
+ * @param run gets a program's path in this directory, and its arguments
+ */
+export async function runAgentPrograms(
+  cluster: Cluster,
+  release: string,
+  run: (path: string, ...args: readonly string[]) => Promise<void>,
+): Promise<void> {
+  const names = AGENT_PROGRAMS[release] ?? [];
+  const encrypt = randomKey(16);
+  const http = cluster.takeAddress();
+  const checks = cluster.writeFile("checks.json", CHECKS);
+  const folder = checks.slice(0, checks.lastIndexOf("/"));
+  const a = await cluster.start({
+    kind: "ours",
+    name: "a",
+    encrypt,
+    tags: { role: "web" },
+    // The first release had only the RPC port.
+    extraArgs: !names.includes("http") ? [] : [
+      `-config-file=${checks}`,
+      `-http-addr=${http.text}`,
+      `-event-log=${folder}/log`,
+      `-bodies-dir=${folder}/bodies`,
+      `-bodies-port=${cluster.takeAddress().port}`,
+    ],
+  });
+  const join = [a.gossip.text];
+  await cluster.start({ kind: "ours", name: "b", encrypt, join });
+  for (const name of names) {
+    const at = name === "http" ? [http.text] : [a.rpc.text, a.gossip.text];
+    await run(`${release}/programs/${name}.ts`, ...at);
+  }
+}
