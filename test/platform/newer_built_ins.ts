@@ -3,11 +3,10 @@
  *
  * It finds every global that is neither in ES2023 nor in `NODE_GLOBALS`, and every property that
  * only TypeScript's declarations of later editions have. It does not find new members of web
- * classes or of `node:` modules, nor a property of a value whose type is `any`.
+ * classes, nor a property of a value that comes from a `node:` module or has the type `any`.
  */
 
-import { basename, dirname } from "node:path";
-import { fileURLToPath } from "node:url";
+import { basename } from "node:path";
 import ts from "typescript";
 
 /** Before you add a name, check that Node 20.19 has it without a flag. */
@@ -35,12 +34,12 @@ const EDITION = /^lib\.es/;
 export function newerBuiltInsIn(
   paths: readonly string[],
 ): ReadonlyMap<string, readonly string[]> {
-  const types = import.meta.resolve("@types/node/package.json");
   const options: ts.CompilerOptions = {
     target: ts.ScriptTarget.ESNext,
     module: ts.ModuleKind.Preserve,
     lib: ["lib.esnext.d.ts", "lib.dom.d.ts"],
-    types: [dirname(fileURLToPath(types))],
+    // Deno's cache may not have the types of Node.
+    types: [],
   };
   const program = ts.createProgram(paths, options, {
     ...ts.createCompilerHost(options),
