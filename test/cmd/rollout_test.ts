@@ -46,9 +46,9 @@ testVirtual(
         "  n1 failed after T: exit status 1: v42 runs\n" +
         "Output of n1:\n    v42 runs\n" +
         "Stopped, because n1 failed: 1 failed, 2 waiting, 1 ok\n" +
-        "Failed, but not drained, so traffic can still reach: n1\n" +
+        "Failed, but not drained (traffic continues while checks pass): n1\n" +
         "'serf rollout -resume -retry deploy' also runs it again where it has failed\n" +
-        "To go back, roll out the previous release with the same options\n",
+        "To go back, roll out the previous release to the same members\n",
     );
     assert.equal(first.code, 1);
     const status = await fleet.rollout("n2", "-status", "-format=json");
@@ -361,7 +361,7 @@ testVirtual(
     assert.equal(bad.code, 1);
     assert.match(
       bad.stdout,
-      /\nNo deployed member passes all its checks: 2 unknown\nFailed, but not drained, .*: n1, n2\n.*repeats the checks/,
+      /\nNo deployed member passes all its checks: 2 unknown\nFailed, but not drained .*: n1, n2\n.*repeats the checks/,
     );
     assert.match((await fleet.rollout("n2", "-status")).stdout, /: 2 unknown /);
     const good = await fleet.rollout("n1", "deploy", "good", "-batch=2");

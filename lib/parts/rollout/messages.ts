@@ -206,7 +206,7 @@ const ANSWER = openObject({
   )),
   isChecking: optional(flag("Whether it is repeating its checks now")),
   unsettled: optional(
-    text("A check that had not settled when the time was up"),
+    text("A check that has not settled, although the member is ok"),
   ),
   isDrained: optional(
     flag("To `run` and `GET_NOTES`: whether it has the tag now"),

@@ -103,7 +103,7 @@ export interface MemberRollout {
   waitForCheck(text: string): void;
   /** Records that the checks have passed: all of them, or those that passed before. */
   passedChecks(which: "all" | "some"): void;
-  /** Records that the `recheck` task had no more time to wait for a check to settle. */
+  /** Records that the `recheck` task ends although a check has not settled. */
   leftUnsettled(text: string): void;
   /** Records the result of the `recheck` task: why the checks fail, if they do. */
   rechecked(failure: string | undefined): void;
@@ -132,7 +132,7 @@ class RolloutRecord implements MemberRollout {
   recheckId: string | undefined;
   /** Whether the member is repeating its checks now. */
   isChecking = false;
-  /** The check that had not settled when the latest repetition ran out of time. */
+  /** The check that had not settled when the latest repetition ended. */
   unsettled: string | undefined;
   /** The last line of the handlers' output, or why they failed. */
   text: string;

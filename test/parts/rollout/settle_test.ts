@@ -61,15 +61,15 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
   site.releases.set("loop", loop(4, 5)).set("dead", () => 2);
   const advice =
     "'serf rollout -resume -retry deploy' also runs it again where it has failed\n" +
-    "To go back, roll out the previous release with the same options\n";
+    "To go back, roll out the previous release to the same members\n";
   const stopped = "Stopped, because the canary failed: 1 failed, 1 waiting\n";
   const late = await site.deploy("loop", "-drain");
   assert.equal(
     late.stdout.replace(/^Rollout \w+|after [\d.]+s/g, "_"),
     "_ of deploy at 2 members\nWave 1: n1\n  n1 ok _: loop runs\n  next wave in 10s\n" +
-      "  n1 is no longer healthy: it settles again, because its check web has failed: exit status 2\n" +
+      "  n1 has not settled yet: its check web has failed: exit status 2\n" +
       "  n1 failed _: was healthy at first, but its check web fails now and then: exit status 2\n" +
-      `${stopped}Failed, but not drained, so traffic can still reach: n1\n${advice}`,
+      `${stopped}Failed, but not drained (traffic continues while checks pass): n1\n${advice}`,
   );
   assert.deepEqual(await site.fleet.drainsAt("op"), []);
 
@@ -152,7 +152,10 @@ testVirtual(
     const { code, stdout } = await push("bad");
     assert.equal(code, 1);
     assert.match(stdout, CANARY_FAILED);
-    assert.deepEqual(site.fleet.log, [
+    // The file was taken back, so the next one is watched in full.
+    site.releases.set("worse", loop(3, 3));
+    assert.match((await push("worse")).stdout, CANARY_FAILED);
+    assert.deepEqual(site.fleet.log.slice(0, 4), [
       "n1 good",
       "n2 good",
       "n1 bad",
@@ -403,8 +406,8 @@ testVirtual(
     assert.equal(
       stderr,
       ["n1", "n2"].map((name) =>
-        `Warning: ${name} counts as ok, although -timeout ended before it had settled: ` +
-        "its check web fails now and then: exit status 2.\n"
+        `Warning: ${name} counts as ok, but has not settled: -timeout has ended the wait, and ` +
+        "its check web has failed: exit status 2.\n"
       ).join(""),
     );
     const steady = await site.deploy("good", "-timeout=5s");
@@ -424,31 +427,30 @@ testVirtual("a quick -resume replaces the watch", async (cluster) => {
   assert.ok(runs >= 19 && runs <= 22, `${runs}`);
 });
 
-testVirtual(
-  "a slow check does not delay the end of the settle time",
-  async (cluster) => {
-    const starts: number[] = [];
-    cluster.install("slow", async ({ pause }, { name }) => {
-      if (name === "n1") starts.push(cluster.nowMs / 1_000);
-      await pause(3_000);
-      return 0;
-    });
-    const checks = [{ name: "web", exec: ["slow"], interval: "10s" }];
-    const site = await Site.start(cluster, { checks });
-    const command = site.spawn("v2", "-settle=10s");
-    await cluster.until(
-      "the settle time",
-      () => command.stdout.includes("next wave"),
-    );
-    const began = site.now;
-    await cluster.until(
-      "the next wave",
-      () => command.stdout.includes("Wave 2"),
-    );
-    // The settle time, the recheck's own run, and the pause between two polls.
-    assert.ok(site.now - began < 14.5, `${site.now - began} ${starts}`);
-  },
-);
+for (const settle of ["10s", "5m"]) {
+  testVirtual(
+    `a slow check does not delay the end of a settle time of ${settle}`,
+    async (cluster) => {
+      cluster.install("slow", ({ pause }) => pause(20_000).then(() => 0));
+      const checks = [{
+        name: "web",
+        exec: ["slow"],
+        interval: "1m",
+        timeout: "30s",
+      }];
+      const site = await Site.start(cluster, { checks });
+      await cluster.pause(120_000);
+      const command = site.spawn("v2", "-where=name=n1", `-settle=${settle}`);
+      await cluster.until(
+        "the settle time",
+        () => command.stdout.includes("last check"),
+      );
+      const { code, seconds } = await site.timed(command);
+      // The settle time, one run, and the pause between two polls.
+      assert.ok(code === 0 && seconds < 32, `${seconds} s`);
+    },
+  );
+}
 
 testVirtual(
   "a member that has settled again is not held as flapping",
@@ -459,5 +461,76 @@ testVirtual(
     const { code, stdout } = await site.deploy("v2", "-drain");
     assert.equal(code, 0, stdout);
     assert.match(cluster.at("n1").log, /because it keeps failing/);
+  },
+);
+
+testVirtual(
+  "a check that begins to flap in a deploy does not block the way back",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    site.releases.set("new", loop(3, 3)).set("old", loop(3, 3));
+    assert.match((await site.deploy("new")).stdout, CANARY_FAILED);
+    await cluster.pause(60_000);
+    const { code, stderr } = await site.deploy("old", "-where=name=n1");
+    assert.equal(code, 0);
+    assert.match(
+      stderr,
+      /^Warning: n1 counts as ok, but has not settled: its check web fails now and then, as before: /,
+    );
+  },
+);
+
+testVirtual(
+  "a drained canary does not let the same crash loop pass",
+  async (cluster) => {
+    const checks = [{ name: "web", exec: ["health"], interval: "2s" }];
+    const site = await Site.start(cluster, { checks });
+    site.releases.set("bad", loop(4, 5));
+    assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
+    await cluster.at("n1").serf("drain");
+    assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
+    const { code } = await site.fleet.rollout(
+      "op",
+      "deploy",
+      "bad",
+      "-where=name=n1",
+      "-drain",
+    );
+    assert.equal(code, 0, "any other drained member is given up");
+  },
+);
+
+testVirtual(
+  "checks that share a lock do not run at the same instant",
+  async (cluster) => {
+    const busy = new Set<string>();
+    cluster.install("locked", async ({ pause }, { name }) => {
+      if (busy.has(name)) return 2;
+      busy.add(name);
+      await pause(200);
+      busy.delete(name);
+      return 0;
+    });
+    const checks = ["a", "b"].map((name) => ({ name, exec: ["locked"] }));
+    const site = await Site.start(cluster, { checks });
+    await cluster.pause(700_000);
+    const { code, stdout } = await site.deploy("v2");
+    assert.equal(code, 0, stdout);
+  },
+);
+
+testVirtual(
+  "a crash loop is stopped in each of its phases",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    for (let phase = 0; phase < 6; phase++) {
+      site.releases.set("bad", (age, run) => loop(6, 3)(age + phase, run));
+      assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
+      assert.equal((await site.deploy("good")).code, 0);
+    }
+    assert.match(
+      cluster.at("n1").log,
+      /\[WARN\] agent: While this member settles, its check web fails: /,
+    );
   },
 );

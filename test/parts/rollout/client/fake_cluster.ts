@@ -139,7 +139,9 @@ export const IDLE = { runs: 0, isDraining: false, heardMs: 0 };
 /** The watch of a member that has no check to watch. */
 export const EMPTY_WATCH: DeployWatch = {
   hasSeenUnsettled: () => false,
-  endSettleTime: () => Promise.resolve(),
+  endSettleTime: (): void => {},
+  addFailure: (): void => {},
+  markSteady: (): void => {},
   finish: () => Promise.resolve({ is: "settled" }),
 };
 

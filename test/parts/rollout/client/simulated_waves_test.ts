@@ -254,7 +254,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "checks that do not pass again in time are no success":
     { on: { start: [works(), says("n0", "recheck", { isChecking: true, waitsFor: "web" })] },
       story: "n0: unknown waiting",
-      says: /^n0 is no longer healthy: web; n0: its checks did not pass/ },
+      says: /^n0 has not settled yet: web; n0: its checks did not pass/ },
   "a member that has restarted after its deploy has not failed":
     { settleMs, on: { start: works(), "30s": (c) => c.restart("n0") },
       story: "n0, 30s, n1, 10s: ok ok" },
