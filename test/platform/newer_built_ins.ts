@@ -30,7 +30,7 @@ const EARLY_PROPERTIES: ReadonlySet<string> = new Set([
 const OLD_EDITION = /^lib\.es(5|201\d|202[0-3])\./;
 const EDITION = /^lib\.es/;
 
-/** @returns for each of the files, the names of the built-ins that it uses and Node 20 lacks */
+/** @returns for each of the files, the name at each use of a built-in that Node 20 lacks */
 export function newerBuiltInsIn(
   paths: readonly string[],
 ): ReadonlyMap<string, readonly string[]> {
@@ -79,15 +79,15 @@ export function newerBuiltInsIn(
   };
 
   return new Map(paths.map((path) => {
-    const names = new Set<string>();
+    const names: string[] = [];
     const visit = (node: ts.Node): void => {
       if (isErased(node)) return;
       const name = newerNameAt(node);
-      if (name !== undefined) names.add(name);
+      if (name !== undefined) names.push(name);
       ts.forEachChild(node, visit);
     };
     visit(program.getSourceFile(path) as ts.SourceFile);
-    return [path, [...names]];
+    return [path, names];
   }));
 }
 
