@@ -170,7 +170,9 @@ function hintAtAddresses(
     ? "a URL"
     : "none of them";
   terminal.err(
-    `An address is HOST, HOST:PORT or [IPV6]:PORT; ${quoteText(wrong)} is ` +
+    `An address is HOST, HOST:PORT or [IPV6]:PORT; ${
+      quoteText(shownSeed(wrong))
+    } is ` +
       `${what}.\n`,
   );
 }

@@ -77,6 +77,10 @@ function endpointProblem(text: string): AddressProblem | undefined {
   const { v6, host = "", port } =
     /^(?:\[(?<v6>[^\]]*)\]|(?<host>[^:]*))(?::(?<port>[^:]*))?$/.exec(text)
       ?.groups ?? {};
+  // This is rather a password or a command, which the message must not quote.
+  if (/[@\s?]/.test(port?.trim() ?? "")) {
+    return { what: "is not an address", remedy: FORMS };
+  }
   if (port !== undefined && !isPort(port)) {
     return {
       what: `ends with '${port}', which is not a port`,

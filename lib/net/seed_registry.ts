@@ -28,7 +28,7 @@ import {
   type ResolvedTarget,
   resolveJoinAddress,
 } from "./resolve.ts";
-import { schemeOf, shownSeed } from "./seed_scheme.ts";
+import { schemeOf, shownReason, shownSeed } from "./seed_scheme.ts";
 
 /** Wait after the first failure, and the longest one for a provider, ms. */
 const RETRY_MS_MIN = 1_000;
@@ -235,12 +235,11 @@ export class SeedRegistry {
     const errors = new Set(seed.isDown ? [seed.error] : []);
     const found = await Promise.all(seed.addresses.map(async (address) => {
       try {
-        // The resolver's error would quote the password, and `serf seeds` shows it to everyone.
         if (address.includes("://")) throw new SyntaxError("it is a URL");
         const { defaultPort } = this.#options;
         return await resolveJoinAddress(address, defaultPort, lookup);
       } catch (error) {
-        errors.add((error as Error).message);
+        errors.add(shownReason(address, error as Error));
         return [];
       }
     }));

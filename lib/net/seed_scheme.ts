@@ -5,7 +5,7 @@
  * every `serf join` needs this check, and most have no provider.
  */
 
-import { shownUrl, withoutSecrets } from "../kit/secret_text.ts";
+import { publicCommand, shownUrl, withoutSecrets } from "../kit/secret_text.ts";
 
 export const SCHEMES = [
   "srv",
@@ -33,13 +33,21 @@ export function schemeOf(seed: string): Scheme | undefined {
 
 /**
  * Returns a seed without its secrets, for messages and logs. A URL loses its user, password and
- * query, which often has a token. A command loses the values of secret arguments.
+ * query, which often has a token. A command loses the values of secret arguments. The same holds
+ * for a mistyped URL, such as `me:PASSWORD@host`, and a mistyped `exec:` loses all its arguments.
  */
 export function shownSeed(seed: string): string {
   const scheme = schemeOf(seed);
   if (scheme === "exec") return withoutSecrets(seed);
+  const [, word, line] = /^([a-z]+:)(?!\d)(\S*\s.*)/is.exec(seed) ?? [];
+  if (scheme === undefined && line) return word + publicCommand(line);
   const isUrl = scheme === undefined
-    ? seed.includes("://")
-    : scheme.startsWith("http");
+    ? /:\/\/|^[^:]*:.*@|\?/s.test(seed)
+    : scheme.startsWith("http") || /^\w+:\/\/[^/:]*:.*@/s.test(seed);
   return isUrl ? shownUrl(seed) : seed;
+}
+
+/** The message of an error about an address, unless it may quote a part that `shownSeed` hides. */
+export function shownReason(address: string, { message }: Error): string {
+  return shownSeed(address) === address ? message : "it is not an address";
 }

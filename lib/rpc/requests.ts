@@ -13,6 +13,7 @@
 import { queryAuditText, queryScopes } from "../access/query_scopes.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { millisecondsOf, nanosecondsOf } from "../kit/duration.ts";
+import { shownSeed } from "../net/seed_scheme.ts";
 import {
   bool,
   bytes,
@@ -429,7 +430,7 @@ export const join = request("join", {
   answer: only("Num", u32),
   form: "always",
   scope: "join",
-  change: ({ addresses }) => `join ${addresses.join(" ")}`,
+  change: ({ addresses }) => `join ${addresses.map(shownSeed).join(" ")}`,
 });
 
 export const leave = request("leave", {

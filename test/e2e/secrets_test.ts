@@ -80,6 +80,9 @@ function configOf(folder: Folder, closed: string): Config {
     `EXEC:false -p${ARGUMENT}-seed`,
     `http://${closed}/?t=${MARK}-seed`,
     `consul://me:${MARK}-seed@${closed}`,
+    `me:${MARK}-mistyped@host/10.0`,
+    `me:${MARK}-mistyped@host`,
+    `exce:false -p${MARK}-mistyped`,
   ];
   return {
     encrypt_key: `${MARK}keyAAAAAAA==`,
@@ -97,6 +100,8 @@ function configOf(folder: Folder, closed: string): Config {
         headers: { "X-Key": `${MARK}-header` },
       },
       { name: "list", exec: ["/missing", `-p${ARGUMENT}-check`] },
+      { name: "one-item", exec: [fails("check").join(" ")] },
+      { name: "variable", exec: [`PASSWORD=${MARK}-check`, "false"] },
       { name: "line", exec: fails("check").join(" ") },
     ],
     plugins: [
@@ -129,6 +134,11 @@ function configOf(folder: Folder, closed: string): Config {
         verify: fails("config-sync"),
       },
       { use: "exec", command: fails("exec") },
+      {
+        use: "exec",
+        name: "variable",
+        command: [`PASSWORD=${MARK}-exec`, "false"],
+      },
       {
         use: "servers-file",
         file: folder.at("servers"),
@@ -387,6 +397,8 @@ testCluster(
       ) => `${where}: ${secret}`)
     );
     assert.deepEqual(leaks, []);
+    assert.doesNotMatch(agent.output, /-mistyped/);
+    assert.match(new Map(seen).get("checks") ?? "", /fork\/exec \/missing: /);
     assert.match(
       new Map(seen).get("/v1/plugins") ?? "",
       /false: exit status 1/,
