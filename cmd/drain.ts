@@ -75,7 +75,7 @@ export const command: Command = agentCommand({
         call.terminal.err(`Warning: ${warning}.\n`);
       }
       return call.print({
-        text: `${outcomeText(outcome, !undo)}\n`,
+        text: `${outcomeText(outcome, !undo, wait)}\n`,
         json: {
           node: outcome.node,
           draining: !undo || outcome.isHeldByRollout,

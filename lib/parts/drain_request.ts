@@ -150,16 +150,21 @@ export async function refusesDrains(
   return (await askForReport(client, node, "", 1))?.isAllowed === false;
 }
 
-/** Describes the outcome of a drain, or of its end, in one line without a period. */
+/**
+ * Describes the outcome of a drain, or of its end, in one line without a period.
+ *
+ * @param isApplied whether the load balancers have confirmed the change
+ */
 export function outcomeText(
   { node, isHeldByRollout, isUnhealthy }: DrainOutcome,
   isDraining: boolean,
+  isApplied = false,
 ): string {
   const result = isDraining
-    ? "gets no new traffic from load balancers"
+    ? isApplied ? "gets no new traffic from load balancers" : "is drained"
     : isHeldByRollout
     ? "is being deployed, and gets traffic again when that has succeeded"
-    : isUnhealthy
+    : isUnhealthy || !isApplied
     ? "is no longer drained"
     : "gets traffic again";
   return `${oneLine(node)} ${result}`;

@@ -76,7 +76,7 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   await using a = await TestAgent.start("a");
   assert.deepEqual(await drain(a), [
     0,
-    "a gets no new traffic from load balancers\n",
+    "a is drained\n",
   ]);
   assert.equal(drainTag(a, "a"), "yes");
   assert.deepEqual(await drain(a, "-undo", "-format=json", "a"), [
@@ -95,7 +95,7 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   }
   assert.deepEqual(await drain(a, "willing"), [
     0,
-    "willing gets no new traffic from load balancers\n",
+    "willing is drained\n",
   ]);
   await until("the tag", () => drainTag(a, "willing") === "yes");
   const explained = await serf(["drain", "-reason=new disk", "willing"], {
@@ -143,4 +143,18 @@ Deno.test("serf drain of a dead member names the next step", async () => {
     assert.deepEqual([code, stdout], [1, "Error draining: b did not answer\n"]);
     assert.equal(stderr.includes("serf force-leave b"), status === "failed");
   }
+});
+
+Deno.test("serf drain speaks of traffic only if it has waited for the load balancers", async () => {
+  await using a = await TestAgent.start("a");
+  const lines: string[] = [];
+  for (const args of [[], ["-undo"], ["-wait", "-force"], ["-wait", "-undo"]]) {
+    lines.push((await drain(a, ...args))[1]);
+  }
+  assert.deepEqual(lines, [
+    "a is drained\n",
+    "a is no longer drained\n",
+    "a gets no new traffic from load balancers\n",
+    "a gets traffic again\n",
+  ]);
 });

@@ -166,7 +166,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     assert.equal(await tagOf(web), undefined);
     await dialog.getByLabel("Reason").fill(MARKUP);
     await page.keyboard.press("Enter");
-    await dialog.getByText(`${WEB} gets no new traffic`).waitFor();
+    await dialog.getByText(`${WEB} is drained`).waitFor();
     assert.equal(await tagOf(web), "yes");
     assert.equal(await tagOf(web, "drain.reason"), MARKUP);
     await audited("drainer", `drain ${WEB}`, "ok");
@@ -187,7 +187,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await useToken("drainer");
     await button("Undo drain…").click();
     await press("Undo drain");
-    await dialog.getByText(`${WEB} gets traffic again`).waitFor();
+    await dialog.getByText(`${WEB} is no longer drained`).waitFor();
     assert.equal(await tagOf(web), undefined);
     assert.equal(await tagOf(web, "drain.reason"), undefined);
     await audited("drainer", `drain -undo ${WEB}`, "ok");
