@@ -60,6 +60,8 @@ class NamedShell implements AsyncDisposable {
   }
 }
 
+const CHECK_ADVICE =
+  "A reload does not check whether the agent can start with that. First run 'serf agent -check' with its flags\n";
 const NOTHING: RpcReloadReport = { changed: [], needRestart: [], problems: [] };
 
 Deno.test("serf reload says what has changed, what needs a restart, and what failed", async () => {
@@ -69,7 +71,8 @@ Deno.test("serf reload says what has changed, what needs a restart, and what fai
       [
         { changed: ["tags", "tokens_file"], needRestart: ["profile"] },
         0,
-        "Reloaded. Changed: tags, tokens_file\nUsed only after a restart: profile\n",
+        "Reloaded. Changed: tags, tokens_file\nUsed only after a restart: profile\n" +
+        CHECK_ADVICE,
       ],
       [
         { warnings: ["'x' is ignored"] },
@@ -79,7 +82,7 @@ Deno.test("serf reload says what has changed, what needs a restart, and what fai
       [
         { needRestart: ["rpc_addr"], problems: ["Restart the agent"] },
         1,
-        "Reloaded\nUsed only after a restart: rpc_addr\n" +
+        "Reloaded\nUsed only after a restart: rpc_addr\n" + CHECK_ADVICE +
         "Error reloading: Restart the agent\n",
       ],
     ] as const

@@ -156,7 +156,8 @@ testCluster(
     assert.equal(
       stdout,
       "Reloaded. Changed: tags, http.allow_hosts\n" +
-        "Used only after a restart: profile\n",
+        "Used only after a restart: profile\n" +
+        "A reload does not check whether the agent can start with that. First run 'serf agent -check' with its flags\n",
     );
     assert.equal(code, 0);
     assert.equal(await status("serf.example.com"), "200");
