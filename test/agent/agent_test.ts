@@ -2,6 +2,7 @@
 
 import { prepareReload } from "../../lib/agent/reloaded_agent.ts";
 import assert from "node:assert/strict";
+import { VERSION } from "../../lib/kit/version.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import {
@@ -102,6 +103,7 @@ Deno.test("events with one name reach listeners as one", async () => {
 Deno.test("Agent.stats() has values of this process", async () => {
   await using a = await TestAgent.start("a");
   const client = await a.connect();
+  assert.equal(a.agent.stats().get("agent")?.get("serf_release"), VERSION);
   const runtime = a.agent.stats().get("runtime");
   assert.equal(runtime?.get("version"), `deno${Deno.version.deno}`);
   assert.equal(runtime?.get("os"), Deno.build.os);

@@ -66,7 +66,9 @@ const CALLS: readonly Call[] = [
   {
     args: ["info"],
     stdout: /^agent:\n\tname = \.\.\.\nevent_handlers:\n\tquery:load = echo /,
-    normalise: withoutValues,
+    // HashiCorp's agent lacks this key.
+    normalise: (text) =>
+      withoutValues(text.replace(/\tserf_release = .*\n/, "")),
   },
   {
     args: ["event", "deploy", "v1"],
