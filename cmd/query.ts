@@ -29,8 +29,12 @@ const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
   "HashiCorp's. No query was sent. Choose another agent with -rpc-addr";
 
 /** It must not advise a repeat, because a handler that succeeds without output does not respond. */
-const NO_RESPONSE_HINT =
-  "No member has responded, but handlers may have run. A query with -results shows why.\n";
+async function noResponseHint(client: RpcClient): Promise<string> {
+  const stats = await client.stats().catch(() => undefined);
+  const isHashiCorp = stats?.get("runtime")?.get("version")?.startsWith("go");
+  const advice = isHashiCorp ? "" : " A query with -results shows why.";
+  return `No member has responded, but handlers may have run.${advice}\n`;
+}
 
 /** Without `-timeout`, the agent chooses the time: this with `-results`, and usually less without. */
 const TIMEOUT_MS_ASSUMED = 60_000;
@@ -186,7 +190,7 @@ export const command: Command = agentCommand({
       const isExplained = answers.isEmpty && await explain();
       const isForPerson = terminal.isTerminal && values.format === "text";
       if (isForPerson && !answers.hasResponses && !isExplained) {
-        terminal.err(NO_RESPONSE_HINT);
+        terminal.err(await noResponseHint(client));
       }
       return 0;
     }, { unsupportedText: NO_RESULTS, onMissedKeepAlive });

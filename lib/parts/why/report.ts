@@ -83,19 +83,24 @@ export interface WhyReport {
 const MERGE_WITHIN_MS = 15_000;
 const LINES_MAX = 100;
 
-export function reportOf(given: DiagnosisInput): WhyReport {
+/** Matches a name that any shell reads as one word. Other members choose their names. */
+const PLAIN_NAME = /^\w[\w.-]*$/;
+
+/** @param isShared whether the advice is also for other members, so that it says `NODE` */
+export function reportOf(given: DiagnosisInput, isShared = false): WhyReport {
   const { subject, observations, traffic, balancers = [] } = given;
+  const node = !isShared && PLAIN_NAME.test(subject) ? subject : "NODE";
   const [verdict, ...further] = explain(given);
   const also = further.map((each) => ({
     cause: each.cause,
-    ...verdictWords(subject, each),
+    ...verdictWords(subject, each, node),
   }));
   const isHealthy = verdict.cause === "healthy" || verdict.agoMs > 0;
   return {
     node: subject,
     cause: verdict.cause,
     certain: verdict.isCertain,
-    ...verdictWords(subject, verdict),
+    ...verdictWords(subject, verdict, node),
     blamed: verdict.blamed,
     ...(also.length > 0 && { also }),
     ...(isHealthy && { examined: examinedText(given) }),

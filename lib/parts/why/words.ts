@@ -398,10 +398,13 @@ const STALE_MS = 120_000;
 /**
  * The sentences for a verdict: what happened, with any other explanation, and
  * what to do.
+ *
+ * @param node stands for the member in the commands of the advice
  */
 export function verdictWords(
   who: string,
   verdict: Verdict,
+  node = "NODE",
 ): { readonly verdict: string; readonly advice: string } {
   const { cause, doubt, agoMs } = verdict;
   const { says, advice } = WORDS[cause];
@@ -411,7 +414,8 @@ export function verdictWords(
   } min ago.`;
   return {
     verdict: doubt === undefined ? text : `${text}. But ${doubt}`,
-    advice: verdict.advice ?? (agoMs > STALE_MS ? staleAdvice : advice),
+    advice: (verdict.advice ?? (agoMs > STALE_MS ? staleAdvice : advice))
+      .replaceAll(" NODE`", ` ${node}\``),
   };
 }
 

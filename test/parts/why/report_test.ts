@@ -102,3 +102,17 @@ Deno.test("a thousand observers may say forty different things each", () => {
   });
   assert.equal(timeline.length, 100);
 });
+
+Deno.test("advice names its member, unless it is shared or the name needs quotes", () => {
+  const facts = [fact(FactKind.unanswered), fact(FactKind.failed)];
+  const adviceFor = (subject: string, isShared = false): string => {
+    const observations = new Map([["a", { ...observationsWith(), facts }]]);
+    return reportOf({ subject, originator: "a", observations }, isShared)
+      .advice;
+  };
+  assert.match(adviceFor("web1"), /`serf force-leave -prune web1`/);
+  assert.match(adviceFor("web1", true), /`serf force-leave -prune NODE`/);
+  for (const name of ["a; reboot", "-prune", "$&"]) {
+    assert.match(adviceFor(name), /`serf force-leave -prune NODE`/);
+  }
+});
