@@ -21,6 +21,8 @@ const ALARMING = /\[(WARN|ERR)\]|^==> (WARNING|Error)/i;
 const EXPECTED: readonly RegExp[] = [
   // A restarted agent refutes the reports of its crash.
   /Refuting an? (dead|suspect|alive) message/,
+  // The kill breaks the connections that are open at that moment.
+  /Push\/Pull with two failed|(EOF|truncated) from=/,
   // The idle connections are closed.
   /failed to receive: i\/o timeout|more messages were refused|Too many streams at once/,
   // The machine is busy.
