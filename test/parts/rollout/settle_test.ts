@@ -152,9 +152,7 @@ testVirtual(
     const { code, stdout } = await push("bad");
     assert.equal(code, 1);
     assert.match(stdout, CANARY_FAILED);
-    // The file was taken back, so the next one is watched in full.
-    site.releases.set("worse", loop(3, 3));
-    assert.match((await push("worse")).stdout, CANARY_FAILED);
+    assert.match((await push("bad")).stdout, CANARY_FAILED);
     assert.deepEqual(site.fleet.log.slice(0, 4), [
       "n1 good",
       "n2 good",
@@ -427,30 +425,41 @@ testVirtual("a quick -resume replaces the watch", async (cluster) => {
   assert.ok(runs >= 19 && runs <= 22, `${runs}`);
 });
 
-for (const settle of ["10s", "5m"]) {
-  testVirtual(
-    `a slow check does not delay the end of a settle time of ${settle}`,
-    async (cluster) => {
-      cluster.install("slow", ({ pause }) => pause(20_000).then(() => 0));
-      const checks = [{
-        name: "web",
-        exec: ["slow"],
-        interval: "1m",
-        timeout: "30s",
-      }];
-      const site = await Site.start(cluster, { checks });
-      await cluster.pause(120_000);
-      const command = site.spawn("v2", "-where=name=n1", `-settle=${settle}`);
+testVirtual(
+  "a slow check neither delays the recheck, nor replaces it",
+  async (cluster) => {
+    let isUp = true;
+    cluster.install("slow", async ({ pause }) => {
+      const code = isUp ? 0 : 2;
+      await pause(8_000);
+      return code;
+    });
+    const checks = [{
+      name: "web",
+      exec: ["slow"],
+      interval: "1m",
+      timeout: "30s",
+    }];
+    const site = await Site.start(cluster, { checks });
+    const settling = async (release: string) => {
+      const command = site.spawn(release, "-where=name=n1");
       await cluster.until(
         "the settle time",
         () => command.stdout.includes("last check"),
       );
-      const { code, seconds } = await site.timed(command);
-      // The settle time, one run, and the pause between two polls.
-      assert.ok(code === 0 && seconds < 32, `${seconds} s`);
-    },
-  );
-}
+      return { command };
+    };
+    const { code, seconds } = await site.timed(
+      (await settling("steady")).command,
+    );
+    // The settle time, one run, and the pause between two polls.
+    assert.ok(code === 0 && seconds < 20.5, `${seconds} s`);
+    const { command } = await settling("dies");
+    await cluster.pause(8_000);
+    isUp = false;
+    assert.match((await site.timed(command)).stdout, CANARY_FAILED);
+  },
+);
 
 testVirtual(
   "a member that has settled again is not held as flapping",
@@ -470,7 +479,8 @@ testVirtual(
     const site = await Site.start(cluster);
     site.releases.set("new", loop(3, 3)).set("old", loop(3, 3));
     assert.match((await site.deploy("new")).stdout, CANARY_FAILED);
-    await cluster.pause(60_000);
+    assert.equal((await site.deploy("old", "-where=name=n1")).code, 0);
+    assert.match((await site.deploy("new")).stdout, CANARY_FAILED);
     const { code, stderr } = await site.deploy("old", "-where=name=n1");
     assert.equal(code, 0);
     assert.match(

@@ -141,7 +141,6 @@ export const EMPTY_WATCH: DeployWatch = {
   hasSeenUnsettled: () => false,
   endSettleTime: (): void => {},
   addFailure: (): void => {},
-  markSteady: (): void => {},
   finish: () => Promise.resolve({ is: "settled" }),
 };
 
