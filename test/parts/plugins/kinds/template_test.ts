@@ -266,3 +266,20 @@ Deno.test("the tag size is a tag, and join writes its own separator", async () =
   await until("the next file", async () => (await text()).includes("\nd\n"));
   assert.throws(() => Deno.statSync(`${folder}/.out.serf.old`));
 });
+
+Deno.test("a template is read only up to its limit", async () => {
+  const { options } = await folderWith("");
+  await Deno.truncate(options.template, 4_000_001);
+  await assert.rejects(
+    checkEntries([rawEntry(options)]),
+    /in is longer than 4000000 bytes/,
+  );
+  // The limit counts characters, which may take several bytes.
+  await Deno.writeTextFile(options.template, "\u20ac".repeat(1_000_000));
+  await checkEntries([rawEntry(options)]);
+  await Deno.remove(options.template);
+  await assert.rejects(
+    checkEntries([rawEntry(options)]),
+    (error: Error) => error.message.split(options.template).length === 2,
+  );
+});

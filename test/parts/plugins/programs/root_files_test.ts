@@ -89,6 +89,22 @@ Deno.test("root lets only the agent read a new file with a private mode", {
   }
 });
 
+Deno.test("root keeps a new file in which the agent may change only servers", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  const file = `${root.folder}/app`;
+  root.allow(["test", "-s", `${root.folder}/.app.serf.new`]);
+  // The directory passes on its group.
+  Deno.chownSync(root.folder, 0, STRANGER);
+  Deno.chmodSync(root.folder, 0o2755);
+  for (const text of ["server 10.0.0.1:80;\n", "server 10.0.0.2:80;\n"]) {
+    await push(file, "0640", text);
+    assert.equal(accessOf(file), `0:${NOBODY} 640`);
+    assert.equal(Deno.readTextFileSync(file), text);
+  }
+});
+
 Deno.test("root does not install the beginning of a file", {
   ignore: lacksRootSide(),
 }, async () => {
