@@ -10,6 +10,7 @@
  * Options are checked, files are written and programs are run for real.
  */
 
+import assert from "node:assert/strict";
 import { Metrics } from "../../../lib/kit/metrics.ts";
 import type { JsonRead } from "../../../lib/kit/json_reader.ts";
 import {
@@ -43,6 +44,9 @@ function toMap(value: unknown): JsonRead {
   );
 }
 
+/** The warnings that somebody else has changed HAProxy, or has left an old nginx running. */
+const INTERFERENCE = /Undoing a change|The old master of nginx/;
+
 export class PluginBench implements AsyncDisposable {
   readonly metrics = new Metrics();
   /** Lines of the log: "WARN agent: Plug-in web: ...". */
@@ -50,6 +54,8 @@ export class PluginBench implements AsyncDisposable {
   readonly host: AgentPlugins;
   readonly #views: FakeViews;
   #checked: readonly CheckedEntry[] = [];
+  /** The warnings that the log or a status has had since `takeInterference`. */
+  readonly #warnings = new Set<string>();
 
   /**
    * @param entry or several, which get the same members
@@ -79,7 +85,10 @@ export class PluginBench implements AsyncDisposable {
       cluster: NO_OTHERS,
       metrics: this.metrics,
       ...(pushedFiles && { pushedFiles }),
-      log: (level, text) => this.log.push(`${level} ${text}`),
+      log: (level, text) => {
+        this.log.push(`${level} ${text}`);
+        if (level === "WARN") this.#warnings.add(text);
+      },
     });
   }
 
@@ -90,7 +99,7 @@ export class PluginBench implements AsyncDisposable {
 
   /** Of the first one. */
   get status(): RpcPlugin {
-    const [status] = this.host.report();
+    const [status] = this.#report();
     if (status === undefined) throw new Error(this.log.join("\n"));
     return status;
   }
@@ -105,7 +114,7 @@ export class PluginBench implements AsyncDisposable {
     try {
       await until(
         "plug-in in step",
-        () => this.host.report().every((each) => each.in_step),
+        () => this.#report().every((each) => each.in_step),
       );
     } catch (cause) {
       const text = [JSON.stringify(this.host.report()), ...this.log].join("\n");
@@ -129,8 +138,29 @@ export class PluginBench implements AsyncDisposable {
     return this.status.error?.text ?? "";
   }
 
-  /** Ends the plug-in as a shutdown of the agent does. */
+  /** Returns the warnings about interference that have appeared since the last call. */
+  takeInterference(): string[] {
+    this.#report();
+    const found = [...this.#warnings].filter((text) => INTERFERENCE.test(text));
+    this.#warnings.clear();
+    return found;
+  }
+
+  #report(): readonly RpcPlugin[] {
+    const report = this.host.report();
+    for (const { warnings = [] } of report) {
+      for (const text of warnings) this.#warnings.add(text);
+    }
+    return report;
+  }
+
+  /**
+   * Ends the plug-in as a shutdown of the agent does. A warning about interference that the test
+   * has not taken is a false alarm, and fails the test.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#report();
     await this.host.replace([]);
+    assert.deepEqual(this.takeInterference(), []);
   }
 }

@@ -289,3 +289,67 @@ testWithHaproxy(
     ]);
   },
 );
+
+for (const slots of [0, 2]) {
+  testWithHaproxy(
+    `with ${slots} slots, only a change at the socket gets a warning`,
+    async (haproxy) => {
+      const web = memberAt(haproxy.serve("ok"));
+      const entry = entryFor(haproxy, { slots });
+      const members = [web("a"), web("b")];
+      {
+        await using before = await PluginBench.start(entry, [web("a")]);
+        if (slots > 0) {
+          await before.failure();
+          await haproxy.reload();
+        }
+        await before.verified();
+      }
+      await using plugin = await PluginBench.start(entry, members);
+      for (
+        const b of [
+          web("b", { drain: "yes" }),
+          web("b", {}, { status: "failed" }),
+          web("b", { weight: "5" }),
+          web("b"),
+        ]
+      ) {
+        await plugin.verified();
+        const outdated = await Deno.readTextFile(haproxy.file);
+        plugin.set([web("a"), b]);
+        await plugin.verified();
+        const states = await haproxy.states();
+        // A new process with an outdated file differs too, but nobody has used its socket.
+        await Deno.writeTextFile(haproxy.file, outdated);
+        await haproxy.reload();
+        await until(
+          "the repair",
+          async () => await haproxy.states() === states,
+        );
+        await plugin.reload();
+      }
+      await haproxy.stop();
+      await plugin.failure();
+      await haproxy.run();
+      // The plug-in does not judge a process that may be younger than its last comparison.
+      await until(
+        "an older process",
+        async () =>
+          !/^Uptime_sec: [0-2]$/m.test(await haproxy.ask("show info")),
+      );
+      plugin.set([web("a"), web("b", { weight: "2" })]);
+      await plugin.verified();
+      assert.deepEqual(plugin.takeInterference(), []);
+
+      const states = await haproxy.states();
+      const name = slots > 0 ? "slot1" : "a";
+      await haproxy.ask(`disable server web/${name}`);
+      await until("the repair", async () => await haproxy.states() === states);
+      assert.deepEqual(plugin.takeInterference(), [
+        `agent: Plug-in haproxy: Undoing a change made at HAProxy's socket: ${name} is in the state "maint", not "ready". ` +
+        "Use 'serf drain' or the member's tags instead",
+      ]);
+    },
+    ["balance roundrobin"],
+  );
+}
