@@ -282,7 +282,7 @@ function unknownFlag(name: string, table: FlagTable): FlagError {
   return new FlagError(errorText, known && `Did you mean ${known}?`);
 }
 
-/** @param remedy replaces the usual advice for an invalid value */
+/** @param remedy follows the usual advice for an invalid value */
 function readValue(
   flag: Flag<unknown>,
   name: string,
@@ -301,12 +301,13 @@ function readValue(
   } catch (error) {
     const reason = (error as Error).message;
     const quoted = quoteText(text);
+    const usual = error instanceof ValueError &&
+      `-${name} takes ${error.takes}`;
     throw new FlagError(
       flag.kind === "boolean"
         ? `invalid boolean value ${quoted} for -${name}: ${reason}`
         : `invalid value ${quoted} for flag -${name}: ${reason}`,
-      remedy ??
-        (error instanceof ValueError ? `-${name} takes ${error.takes}` : ""),
+      [usual, remedy].filter(Boolean).join(". "),
       { cause: error },
     );
   }

@@ -48,7 +48,7 @@ Deno.test("a split flag is an error on Windows, and gains advice elsewhere", () 
   assert.throws(() => parseFlags(TABLE, late, "all", "windows"), /continue/);
   assert.throws(() => parseFlags(TABLE, ["-wait=1", ".5s"], "all", "linux"), {
     message: /^invalid value "1"/,
-    remedy: /PowerShell/,
+    remedy: /^-wait takes a time with its unit, such as 1s.*\. PowerShell/,
   });
 });
 
