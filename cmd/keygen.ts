@@ -2,12 +2,7 @@
 
 import type { Command } from "./cli/command.ts";
 import { textFlag } from "./cli/flags.ts";
-import {
-  isSplitFlag,
-  meantFlag,
-  splitFlagRemedy,
-  splitFlagText,
-} from "./cli/pasted.ts";
+import { meantFlag, splitFlagRemedy, splitFlagText } from "./cli/pasted.ts";
 import { fail, formatFlag, formatOf, print, valueOf } from "./cli/format.ts";
 
 /** The key size of AES-256. Agents also accept keys of 16 and 24 bytes. */
@@ -32,11 +27,10 @@ export const command: Command = {
   async run(args, terminal) {
     const format = formatOf(args);
     if (format === "json") terminal.expectJson();
-    const isSplit = args.some((arg, i) =>
-      meantFlag(arg) === "keyring-file" && isSplitFlag(arg, args[i + 1])
-    );
-    const remedy = splitFlagRemedy("keyring-file");
-    if (isSplit && Deno.build.os === "windows") {
+    const remedy = args.map((arg, i) =>
+      meantFlag(arg) === "keyring-file" && splitFlagRemedy(arg, args[i + 1])
+    ).find(Boolean);
+    if (remedy && Deno.build.os === "windows") {
       return fail(format, splitFlagText("keyring-file"), terminal, [remedy]);
     }
     const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
@@ -50,7 +44,7 @@ export const command: Command = {
     // warning.
     if (others.length > 0) {
       terminal.err("This command ignores all but -keyring-file and -format.\n");
-      if (isSplit) terminal.err(`${remedy}.\n`);
+      if (remedy) terminal.err(`${remedy}.\n`);
     }
     if (file === undefined) {
       return print(format, terminal, { text: `${key}\n`, json: { key } });

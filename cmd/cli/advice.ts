@@ -18,7 +18,6 @@ import type { FlagTable, ParsedFlags } from "./flags.ts";
 import { flagNameOf, SELECTION_FLAG_NAMES } from "./late_flags.ts";
 import {
   dashlessFlag,
-  isSplitFlag,
   meantFlag,
   pastedQuote,
   pastedSpace,
@@ -87,9 +86,7 @@ export function ignoredPart(
     position,
     text: names === "" ? position : `${position} and, after it, ${names}`,
     flags: [...own === undefined ? [] : [own], ...later],
-    remedy: name !== undefined && isSplitFlag(before, word)
-      ? [remedy, splitFlagRemedy(name)].filter(Boolean).join(". ")
-      : remedy,
+    remedy: [remedy, splitFlagRemedy(before, word)].filter(Boolean).join(". "),
   };
 }
 

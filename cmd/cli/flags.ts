@@ -12,7 +12,6 @@ import { parseDuration, suggestDuration } from "../../lib/kit/duration.ts";
 import { nearest } from "../../lib/kit/nearest.ts";
 import { quoteText } from "../../lib/kit/quote.ts";
 import {
-  isSplitFlag,
   meantFlag,
   pastedMark,
   pastedQuote,
@@ -192,9 +191,7 @@ export function parseFlags<Table extends FlagTable>(
       refusePastedFlag(arg, table);
       throw unknownFlag(name, table);
     }
-    const splitRemedy = isSplitFlag(arg, args[at])
-      ? splitFlagRemedy(name)
-      : undefined;
+    const splitRemedy = splitFlagRemedy(arg, args[at], os);
     if (splitRemedy !== undefined && os === "windows") {
       throw new FlagError(splitFlagText(name), splitRemedy);
     }

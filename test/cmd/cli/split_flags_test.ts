@@ -10,6 +10,7 @@ import {
   textFlag,
 } from "../../../cmd/cli/flags.ts";
 import { renderHelp } from "../../../cmd/cli/help_text.ts";
+import { splitFlagRemedy } from "../../../cmd/cli/pasted.ts";
 
 const TABLE = {
   a: textFlag("a=127.0.0.1\nAn address."),
@@ -52,6 +53,32 @@ Deno.test("a split flag is an error on Windows, and gains advice elsewhere", () 
   });
 });
 
+Deno.test("a flag that serf.ps1 has split at its colon is an error only on Windows", () => {
+  for (
+    const line of [
+      "-set=url=http: //a/b",
+      "-set=query: deploy=deploy.cmd",
+      "-a=C: \\serf",
+      "-a=C: .\\serf",
+      "-a=localhost: 7946",
+      "-a=: :1",
+    ]
+  ) {
+    const args = line.split(" ");
+    assert.throws(() => parseFlags(TABLE, args, "none", "windows"), {
+      message: /^the value of -\w+ seems to continue in the next argument/,
+      remedy:
+        /serf\.ps1 splits (-\w+=VALUE) at a colon; write -\1, with two dashes$/,
+    }, line);
+    const { positionals } = parseFlags(TABLE, args, "none", "linux");
+    assert.deepEqual(positionals, args.slice(1));
+    assert.equal(splitFlagRemedy(args[0] ?? "", args[1], "linux"), undefined);
+  }
+  for (const args of [["-a=C:"], ["-a=C:", "-on"]]) {
+    assert.equal(parseFlags(TABLE, args, "none", "windows").values.a, "C:");
+  }
+});
+
 Deno.test("an argument that is meant alone stays valid on Windows", () => {
   for (
     const line of [
@@ -70,6 +97,11 @@ Deno.test("an argument that is meant alone stays valid on Windows", () => {
       "-a=b name .env",
       "-a=b -- .env",
       "-- -a=b .env",
+      "--a=C: df",
+      "-a C: df",
+      "-a=C: -- df",
+      "-a=b:c: df",
+      "-a=b.c: df",
     ]
   ) {
     const args = line.split(" ");

@@ -1,6 +1,7 @@
 /** Commands and handlers, where Windows and its shells differ from Linux. */
 
 import assert from "node:assert/strict";
+import type { Outcome } from "../../tools/run.ts";
 import { until, untilTrue } from "../../tools/until.ts";
 import { CTRL_C } from "../../tools/wine/wine_machine.ts";
 import { testOnWindows, type Windows } from "./windows.ts";
@@ -31,6 +32,37 @@ testOnWindows(
     const valid = "serf tags -set a=1.2 --set=b=1.2 '-set=c=1.2' -set=d=1";
     assert.equal((await windows.run("PowerShell", valid)).code, 0);
     assert.match(await windows.call("serf members"), /a=1.2,b=1.2,c=1.2,d=1$/m);
+  },
+);
+
+testOnWindows(
+  "a flag that npm's serf.ps1 has split does nothing",
+  async (windows) => {
+    await windows.startAgent(`${AGENT} -tag url=none`);
+    // npm's script passes on its arguments in this way.
+    windows.write("npm.ps1", "& serf $args\nexit $LASTEXITCODE\n");
+    const script = windows.machine.pathOf(`${windows.folder}\\npm.ps1`);
+    const serf = (line: string): Promise<Outcome> =>
+      windows.run("PowerShell", `& '${script.replaceAll("'", "''")}' ${line}`);
+    const lines = [
+      "tags -set=url=http://a/b",
+      "keygen -keyring-file=C:keyring",
+      "agent -config-dir=C:\\settings",
+    ];
+    for (const line of lines) {
+      const { code, stdout, stderr } = await serf(line);
+      const [flag] = /-[\w-]+=/.exec(line) ?? [];
+      assert.notEqual(code, 0, line);
+      assert.match(stdout + stderr, new RegExp(`at a colon; write -${flag}`));
+    }
+    assert.match(await windows.call("serf members"), / url=none\s*$/);
+
+    const valid = 'tags --set=url=http://a/b --set="zones=a,b"';
+    assert.equal((await serf(valid)).code, 0);
+    assert.match(
+      await windows.call("serf members"),
+      / url=http:\/\/a\/b,zones=a,b\s*$/,
+    );
   },
 );
 
