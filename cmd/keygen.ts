@@ -2,7 +2,12 @@
 
 import type { Command } from "./cli/command.ts";
 import { textFlag } from "./cli/flags.ts";
-import { meantFlag, splitFlagRemedy, splitFlagText } from "./cli/pasted.ts";
+import {
+  meantFlag,
+  splitFlagRemedy,
+  splitFlagText,
+  variableWarnings,
+} from "./cli/pasted.ts";
 import { fail, formatFlag, formatOf, print, valueOf } from "./cli/format.ts";
 
 /** The key size of AES-256. Agents also accept keys of 16 and 24 bytes. */
@@ -32,6 +37,9 @@ export const command: Command = {
     ).find(Boolean);
     if (remedy && Deno.build.os === "windows") {
       return fail(format, splitFlagText("keyring-file"), terminal, [remedy]);
+    }
+    for (const line of variableWarnings(args, Deno.build.os)) {
+      terminal.err(line);
     }
     const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
     const key = bytes.toBase64();

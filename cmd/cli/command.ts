@@ -45,6 +45,7 @@ import {
   lateFlagError,
   withoutSeparator,
 } from "./late_flags.ts";
+import { variableWarnings } from "./pasted.ts";
 import { countDown, queryLimitMs, type Wait } from "./progress.ts";
 import type { Environment, Permission, Terminal } from "./terminal.ts";
 
@@ -73,7 +74,7 @@ export type CommandLoaders = ReadonlyMap<string, () => Promise<Command>>;
 
 /**
  * Parses a command's flags, and prints an error with the usage if they are
- * invalid.
+ * invalid. On Windows, it warns about variables that were not expanded.
  *
  * @returns `undefined` after an error; the caller must then exit with a failure
  */
@@ -84,9 +85,14 @@ export function readFlags<Table extends FlagTable>(
   terminal: Pick<Terminal, "env" | "err" | "out">,
   // Which flags are still parsed after the first positional argument.
   lateFlags: LateFlags = "none",
+  os: typeof Deno.build.os = Deno.build.os,
 ): ParsedFlags<Table> | undefined {
   try {
-    return parseFlags(table, args, lateFlags);
+    const flags = parseFlags(table, args, lateFlags, os);
+    const oneDash = flags.given.map(({ name, text }) => `-${name}=${text}`)
+      .filter((flag) => args.includes(flag));
+    for (const line of variableWarnings(oneDash, os)) terminal.err(line);
+    return flags;
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     explainFlagError(command, error, terminal);

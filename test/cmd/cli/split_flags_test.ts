@@ -1,7 +1,9 @@
 /** Flags that PowerShell has split. The halves are those that version 7.6 passes on. */
 
 import assert from "node:assert/strict";
+import { command } from "../../../cmd/agent.ts";
 import { ignoredPart } from "../../../cmd/cli/advice.ts";
+import { readFlags } from "../../../cmd/cli/command.ts";
 import {
   booleanFlag,
   durationFlag,
@@ -107,6 +109,68 @@ Deno.test("an argument that is meant alone stays valid on Windows", () => {
     const args = line.split(" ");
     const { positionals } = parseFlags(TABLE, args, "all", "windows");
     assert.equal(positionals.at(-1), args.at(-1), line);
+  }
+});
+
+/** Returns what `readFlags` writes to standard error for arguments that it must accept. */
+function warningsFor(
+  args: readonly string[],
+  os: typeof Deno.build.os,
+): string {
+  let stderr = "";
+  const flags = readFlags(
+    command,
+    TABLE,
+    args,
+    {
+      env: () => undefined,
+      out: (text) => assert.fail(text),
+      err: (text) => void (stderr += text),
+    },
+    "after-payload",
+    os,
+  );
+  assert.deepEqual(flags, parseFlags(TABLE, args, "after-payload", "linux"));
+  return stderr;
+}
+
+Deno.test("a variable in a flag with one dash gets a warning only on Windows", () => {
+  for (
+    const args of [
+      ["-set=version=$secret"],
+      ["-set=$env:SECRET"],
+      ["-set=a=b$_/c"],
+      ["-set=a=$b", "-set=c=$d"],
+      ["name", "payload", "-set=a=$b"],
+    ]
+  ) {
+    assert.equal(
+      warningsFor(args, "windows"),
+      "Warning: PowerShell does not expand a $variable in -set=VALUE; " +
+        "write --set=VALUE, with two dashes.\n",
+    );
+    assert.equal(warningsFor(args, "linux"), "");
+  }
+});
+
+Deno.test("a dollar sign that the user has meant gets no warning", () => {
+  for (
+    const args of [
+      // PowerShell expands these, unless the user prevents it.
+      ["--set=a=$v"],
+      ["-set", "a=$v"],
+      ["-set=a=b:$v"],
+      ["-set=a=$v b"],
+      // These have no variable.
+      ["-set=a=^web$"],
+      ["-set=a=web$|db$"],
+      ["-set=a=$-"],
+      // These are not flags.
+      ["--", "-set=a=$v"],
+      ["name", "-set=a=$v"],
+    ]
+  ) {
+    assert.equal(warningsFor(args, "windows"), "", args.join(" "));
   }
 });
 

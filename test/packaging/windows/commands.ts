@@ -66,6 +66,35 @@ testOnWindows(
   },
 );
 
+testOnWindows(
+  "a variable in a flag with one dash gets a warning",
+  async (windows) => {
+    await windows.startAgent(AGENT);
+    const serf = (line: string): Promise<Outcome> =>
+      windows.run("PowerShell", `$secret = 'x'\nserf ${line}`);
+    const lines = [
+      "tags -set=a=$secret",
+      "keygen -keyring-file=$secret",
+      "agent -tag=a=$secret -check -bind 127.0.0.1:7947 -rpc-addr 127.0.0.1:7374",
+    ];
+    for (const line of lines) {
+      const { code, stdout, stderr } = await serf(line);
+      const [flag] = /-[\w-]+=/.exec(line) ?? [];
+      assert.equal(code, 0, stdout + stderr);
+      assert.match(stderr, new RegExp(`^Warning: PowerShell .* -${flag}`));
+      assert.doesNotMatch(stderr, /secret/);
+    }
+    const { code, stderr } = await serf(
+      "tags --set=b=$secret -set=c=d:$secret",
+    );
+    assert.deepEqual([code, stderr], [0, ""]);
+    assert.match(
+      await windows.call("serf members"),
+      / a=\$secret,b=x,c=d:x\s*$/,
+    );
+  },
+);
+
 testOnWindows("a command in -set keeps its backslashes", async (windows) => {
   windows.write("names.liquid", "{{ members | size }}");
   windows.write("reload.cmd", "@echo done> %~dp0reloaded\n");
