@@ -6,7 +6,7 @@ import {
   meantFlag,
   splitFlagRemedy,
   splitFlagText,
-  variableWarnings,
+  variableAdvice,
 } from "./cli/pasted.ts";
 import { fail, formatFlag, formatOf, print, valueOf } from "./cli/format.ts";
 
@@ -38,9 +38,7 @@ export const command: Command = {
     if (remedy && Deno.build.os === "windows") {
       return fail(format, splitFlagText("keyring-file"), terminal, [remedy]);
     }
-    for (const line of variableWarnings(args, Deno.build.os)) {
-      terminal.err(line);
-    }
+    for (const line of variableAdvice(args, Deno.build.os)) terminal.err(line);
     const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
     const key = bytes.toBase64();
     const file = valueOf("keyring-file", args);

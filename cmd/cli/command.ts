@@ -45,7 +45,7 @@ import {
   lateFlagError,
   withoutSeparator,
 } from "./late_flags.ts";
-import { variableWarnings } from "./pasted.ts";
+import { variableAdvice } from "./pasted.ts";
 import { countDown, queryLimitMs, type Wait } from "./progress.ts";
 import type { Environment, Permission, Terminal } from "./terminal.ts";
 
@@ -91,7 +91,7 @@ export function readFlags<Table extends FlagTable>(
     const flags = parseFlags(table, args, lateFlags, os);
     const oneDash = flags.given.map(({ name, text }) => `-${name}=${text}`)
       .filter((flag) => args.includes(flag));
-    for (const line of variableWarnings(oneDash, os)) terminal.err(line);
+    for (const line of variableAdvice(oneDash, os)) terminal.err(line);
     return flags;
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
