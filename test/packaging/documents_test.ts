@@ -79,6 +79,14 @@ Deno.test("no code span of a page breaks across lines", () => {
   }
 });
 
+Deno.test("the page for Windows writes each flag of serf with two dashes", () => {
+  const commands = read("docs/guides/windows.md").match(
+    /^(call |\$\w+ = )?serf .*/gm,
+  );
+  assert.ok(commands !== null);
+  assert.deepEqual(commands.filter((line) => / -\w/.test(line)), []);
+});
+
 Deno.test("withTable() refuses a page without the table", () => {
   assert.throws(() =>
     withTable("# Serf\n\n## Commands\n\nNone.\n", "Commands", "| a |\n")
