@@ -87,6 +87,19 @@ Deno.test("the page for Windows writes each flag of serf with two dashes", () =>
   assert.deepEqual(commands.filter((line) => / -\w/.test(line)), []);
 });
 
+// On Windows, chcp reads its standard input. Wine's chcp does not, so no handler can show this.
+Deno.test("no chcp command of a page reads the handler's payload", () => {
+  const commands = filesBelow("docs").filter((path) => path.endsWith(".md"))
+    .flatMap((path) =>
+      // A code span without a redirection only names the command.
+      [...read(path).matchAll(/^@?chcp .*|chcp \d+ *[<>][^`\n]*/gm)].map((
+        [command],
+      ) => `${path}: ${command}`)
+    );
+  assert.notEqual(commands.length, 0);
+  assert.deepEqual(commands.filter((command) => !/< *nul/.test(command)), []);
+});
+
 Deno.test("withTable() refuses a page without the table", () => {
   assert.throws(() =>
     withTable("# Serf\n\n## Commands\n\nNone.\n", "Commands", "| a |\n")
