@@ -544,3 +544,19 @@ testVirtual(
     );
   },
 );
+
+testVirtual(
+  "a release that has settled is no longer blamed for a flapping check",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    const deploy = async () =>
+      (await site.deploy("latest", "-where=name=n1")).code;
+    site.releases.set("latest", loop(3, 4));
+    assert.equal(await deploy(), 1);
+    site.releases.delete("latest");
+    assert.equal(await deploy(), 0);
+    site.releases.set("latest", loop(3, 4));
+    await cluster.pause(300_000);
+    assert.equal(await deploy(), 0);
+  },
+);
