@@ -13,7 +13,6 @@
 import { queryAuditText, queryScopes } from "../access/query_scopes.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { millisecondsOf, nanosecondsOf } from "../kit/duration.ts";
-import { shownSeed } from "../net/seed_scheme.ts";
 import {
   bool,
   bytes,
@@ -430,7 +429,11 @@ export const join = request("join", {
   answer: only("Num", u32),
   form: "always",
   scope: "join",
-  change: ({ addresses }) => `join ${addresses.map(shownSeed).join(" ")}`,
+  // A URL may have a password. `shownSeed` would slow the start of every command.
+  change: ({ addresses }) =>
+    `join ${
+      addresses.map((each) => each.replace(/^[^:]*:.*@/s, "***@")).join(" ")
+    }`,
 });
 
 export const leave = request("leave", {
