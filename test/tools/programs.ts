@@ -112,6 +112,11 @@ const PROGRAMS = {
     use: "a secondary name server",
     isInstalled: true,
   },
+  caddy: {
+    debian: "caddy",
+    use: "a proxy that follows the members by DNS",
+    isInstalled: true,
+  },
   traefik: {
     use: "a load balancer that follows Consul's paths",
     isInstalled: true,
