@@ -5,6 +5,9 @@
 # and repeated events do no harm. Start HAProxy with the generated file after its own:
 # haproxy -f /etc/haproxy/haproxy.cfg -f /var/lib/serf/haproxy.cfg
 #
+# Unlike the plug-in, it ignores drains and the agents' checks. See also
+# docs/reference/traffic.md#while-the-agent-is-away.
+#
 # The agent's user must be allowed to reload HAProxy. sudo does not work in the hardened
 # systemd unit; use /etc/polkit-1/rules.d/50-serf.rules:
 #   polkit.addRule(function (action, subject) {
@@ -39,6 +42,10 @@ serf members -status=alive -tag "role=$role" -format=json > "$new.members"
       printf "  server %s %s:%s check\n", name, $4, port
     }' "$new.members" | sort
 } > "$new"
+
+# An agent that restarts or is cut off sees no web servers, although they may work. So the
+# last servers stay, and HAProxy's own check finds those that are dead.
+if [ -e "$config" ] && ! grep -q '^  server ' "$new"; then exit 0; fi
 
 if ! cmp -s "$new" "$config"; then
   mv "$new" "$config"
