@@ -43,9 +43,15 @@ serf members -status=alive -tag "role=$role" -format=json > "$new.members"
     }' "$new.members" | sort
 } > "$new"
 
-# An agent that restarts or is cut off sees no web servers, although they may work. So the
-# last servers stay, and HAProxy's own check finds those that are dead.
-if [ -e "$config" ] && ! grep -q '^  server ' "$new"; then exit 0; fi
+count() { serf members -format=json "$@" | grep -c '^      "name": "'; }
+
+# An agent that restarts or is cut off sees only itself, although the web servers may work.
+# So the last ones stay unless one has left, and HAProxy's own check finds those that are dead.
+if [ -e "$config" ] && ! grep -q '^  server ' "$new" &&
+  [ "$(count -status=alive)" -le 1 ] &&
+  [ "$(count -status='leaving|left' -tag "role=$role")" = 0 ]; then
+  exit 0
+fi
 
 if ! cmp -s "$new" "$config"; then
   mv "$new" "$config"

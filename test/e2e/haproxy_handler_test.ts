@@ -46,7 +46,7 @@ frontend site
       name: "lb",
       profile: "lan",
       extraArgs: [
-        `-event-handler=member-join='${ROOT}/packaging/handlers/haproxy.sh'; echo $? >> '${runs}'`,
+        `-event-handler=member-join,member-leave='${ROOT}/packaging/handlers/haproxy.sh'; echo $? >> '${runs}'`,
       ],
       env: {
         PATH: `${folder.path}:${Deno.env.get("PATH")}`,
@@ -74,13 +74,15 @@ frontend site
     await cluster.eventually("the handler has run", () => hasRun(runs));
     assert.equal(await request(), "503");
 
-    const web1 = await cluster.start({
-      kind: "ours",
-      name: "web1",
-      profile: "lan",
-      tags: { role: "web" },
-      join: [lb.gossip.text],
-    });
+    const startWeb = (name: string) =>
+      cluster.start({
+        kind: "ours",
+        name,
+        profile: "lan",
+        tags: { role: "web" },
+        join: [lb.gossip.text],
+      });
+    const web1 = await startWeb("web1");
     await cluster.eventually(
       "the backend has web1",
       () => Deno.readTextFileSync(backend).includes("server web1"),
@@ -95,6 +97,15 @@ frontend site
     await cluster.restart(lb);
     await cluster.eventually("the handler has run again", () => hasRun(runs));
     assert.equal(await request(), "web1");
+
+    // The last server can still leave.
+    const hasServer = () =>
+      Deno.readTextFileSync(backend).includes("server web2");
+    const web2 = await startWeb("web2");
+    await cluster.eventually("the backend has web2", hasServer);
+    web2.signal("SIGINT");
+    await cluster.eventually("the backend has lost web2", () => !hasServer());
+    assert.equal(await request(), "503");
   },
   { needs: ["haproxy"] },
 );
