@@ -29,12 +29,9 @@ const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
   "HashiCorp's. No query was sent. Choose another agent with -rpc-addr";
 
 /** It must not advise a repeat, because a handler that succeeds without output does not respond. */
-async function noResponseHint(client: RpcClient): Promise<string> {
-  const stats = await client.stats().catch(() => undefined);
-  const isHashiCorp = stats?.get("runtime")?.get("version")?.startsWith("go");
-  const advice = isHashiCorp ? "" : " A query with -results shows why.";
-  return `No member has responded, but handlers may have run.${advice}\n`;
-}
+const NO_RESPONSE_HINT =
+  "No member has responded, but handlers may have run. " +
+  "A query with -results shows why, unless this agent is HashiCorp's.\n";
 
 /** Without `-timeout`, the agent chooses the time: this with `-results`, and usually less without. */
 const TIMEOUT_MS_ASSUMED = 60_000;
@@ -190,7 +187,7 @@ export const command: Command = agentCommand({
       const isExplained = answers.isEmpty && await explain();
       const isForPerson = terminal.isTerminal && values.format === "text";
       if (isForPerson && !answers.hasResponses && !isExplained) {
-        terminal.err(await noResponseHint(client));
+        terminal.err(NO_RESPONSE_HINT);
       }
       return 0;
     }, { unsupportedText: NO_RESULTS, onMissedKeepAlive });

@@ -39,7 +39,7 @@ export function schemeOf(seed: string): Scheme | undefined {
 export function shownSeed(seed: string): string {
   const scheme = schemeOf(seed);
   if (scheme === "exec") return withoutSecrets(seed);
-  const [, word, line] = /^([a-z]+:)(?!\d)(\S*\s.*)/is.exec(seed) ?? [];
+  const [, word, line] = /^([a-z]+:)(?!\d)(\s*\S+\s+\S.*)/is.exec(seed) ?? [];
   if (scheme === undefined && line) return word + publicCommand(line);
   const isUrl = scheme === undefined
     ? /:\/\/|^[^:]*:.*@|\?/s.test(seed)

@@ -218,21 +218,10 @@ Deno.test("a refused request names the next step, but only at a terminal", async
   }
 });
 
-Deno.test("a query without a response advises -results only at an agent that has it", async () => {
-  for (
-    const [version, isAdvised] of [["deno2.9.6", true], [
-      "go1.19.8",
-      false,
-    ]] as const
-  ) {
-    const agent = new FakeTarget({
-      memberList: [member("web1")],
-      stats: () => new Map([["runtime", new Map([["version", version]])]]),
-    });
-    const terminal = new FakeTerminal();
-    terminal.isTerminal = true;
-    const { stderr } = await serf(["query", "load"], { agent, terminal });
-    assert.match(stderr, /^No member has responded/m);
-    assert.equal(stderr.includes("-results"), isAdvised);
-  }
+Deno.test("the hint for a query without a response knows that HashiCorp's agent lacks -results", async () => {
+  const agent = new FakeTarget({ memberList: [member("web1")] });
+  const terminal = new FakeTerminal();
+  terminal.isTerminal = true;
+  const { stderr } = await serf(["query", "load"], { agent, terminal });
+  assert.match(stderr, /-results shows why, unless this agent is HashiCorp's/);
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  publicProgram,
   shownUrl,
   withoutSecrets,
   withoutSecretsIn,
@@ -69,5 +70,25 @@ Deno.test("shownUrl() hides the password and the query, also of a mistaken URL",
   };
   for (const [url, shown] of Object.entries(cases)) {
     assert.equal(shownUrl(url), shown);
+  }
+});
+
+Deno.test("publicProgram() keeps ordinary names and paths, and hides a command line", () => {
+  for (
+    const program of [
+      ...["check_http", "/bin/true ", "./my dir/check", "/srv/env=prod/check"],
+      ...["/opt/My App/check.sh", "C:\\Program Files\\app\\check.exe"],
+    ]
+  ) assert.equal(publicProgram(program), program);
+  const cases = {
+    "PGPASSWORD=k3y": "...",
+    "PGPASSWORD=k/3y": "...",
+    "/bin/mysql -pk/3y": "/bin/mysql ...",
+    "/bin/login k3y": "/bin/login ...",
+    "/bin/curl http://me:k3y@host/health": "/bin/curl ...",
+    "/bin/env KEY=k3y /bin/check": "/bin/env ...",
+  };
+  for (const [item, shown] of Object.entries(cases)) {
+    assert.equal(publicProgram(item), shown);
   }
 });

@@ -23,7 +23,7 @@ Deno.test("an ordinary seed is shown whole", () => {
     const seed of [
       ...["web1/10.0.0.1:7946", "me@web1/host:7946", "[fe80::1%eth0]:7946"],
       ...["a:7946 b:7946", "dns:web:7946@10.0.0.2", "file:/etc/serf/a b@c"],
-      "file:///etc/serf/seeds",
+      ...["file:///etc/serf/seeds", "localhost: 7946"],
     ]
   ) assert.equal(shownSeed(seed), seed);
 });
