@@ -6,6 +6,7 @@ import { runCheck } from "../../../lib/parts/checks/run.ts";
 import type { CheckResult } from "../../../lib/parts/checks/check.ts";
 import { readCheck } from "../../../lib/parts/checks/entry.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
+import { tempFolder } from "../../tools/folder.ts";
 import { rawCheck } from "./timeline.ts";
 import "../../net/timeouts.ts";
 
@@ -187,4 +188,17 @@ Deno.test("certificates are verified unless the entry says otherwise", async () 
   assert.deepEqual(known, { level: "passing", output: "200 OK: secret" });
   const lax = await run({ http, tls_verify: false });
   assert.deepEqual(lax, { level: "passing", output: "200 OK: secret" });
+});
+
+Deno.test("a program that cannot start is named whole only if it exists", {
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  using folder = tempFolder({ "health check": "" });
+  const outputOf = async (name: string): Promise<string> =>
+    (await run({ exec: [folder.at(name)] })).output;
+  assert.match(
+    await outputOf("health check"),
+    /\/health check: permission denied$/,
+  );
+  assert.doesNotMatch(await outputOf("health -pk3y"), /k3y/);
 });
