@@ -5,9 +5,6 @@
 # and repeated events do no harm. Start HAProxy with the generated file after its own:
 # haproxy -f /etc/haproxy/haproxy.cfg -f /var/lib/serf/haproxy.cfg
 #
-# Unlike the plug-in, it ignores drains and the agents' checks. See also
-# docs/reference/traffic.md#while-the-agent-is-away.
-#
 # The agent's user must be allowed to reload HAProxy. sudo does not work in the hardened
 # systemd unit; use /etc/polkit-1/rules.d/50-serf.rules:
 #   polkit.addRule(function (action, subject) {
@@ -42,16 +39,6 @@ serf members -status=alive -tag "role=$role" -format=json > "$new.members"
       printf "  server %s %s:%s check\n", name, $4, port
     }' "$new.members" | sort
 } > "$new"
-
-count() { serf members -format=json "$@" | grep -c '^      "name": "'; }
-
-# An agent that restarts or is cut off sees only itself, although the web servers may work.
-# So the last ones stay unless one has left, and HAProxy's own check finds those that are dead.
-if [ -e "$config" ] && ! grep -q '^  server ' "$new" &&
-  [ "$(count -status=alive)" -le 1 ] &&
-  [ "$(count -status='leaving|left' -tag "role=$role")" = 0 ]; then
-  exit 0
-fi
 
 if ! cmp -s "$new" "$config"; then
   mv "$new" "$config"
