@@ -29,6 +29,8 @@ async function settingsIn(agent: Agent): Promise<unknown> {
   const text = await agent.succeed("hashicorp", "info", ["-format=json"]);
   const { agent: self, tags, serf } = JSON.parse(text);
   const { encrypted, members } = serf;
+  // HashiCorp's agent lacks this key.
+  delete self.serf_release;
   return { self, tags, encrypted, members };
 }
 
