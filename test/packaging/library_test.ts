@@ -205,6 +205,11 @@ class Trio implements AsyncDisposable {
   async crash(name: string): Promise<void> {
     await this.get(name).end("SIGKILL");
     this.#instances.delete(name);
+    // Otherwise `add` would take the old entry for a new instance that has joined.
+    await until(
+      `${name} fails`,
+      () => this.#watcher.member(name)?.status === "failed",
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
