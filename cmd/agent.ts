@@ -22,7 +22,7 @@ import { isAccessControl } from "../lib/agent/config/lost_guards.ts";
 import { AgentConsole } from "../lib/agent/console.ts";
 import type { AgentLog } from "../lib/log/log.ts";
 import { LOG_METRICS } from "../lib/log/metrics.ts";
-import { runProcess } from "../lib/agent/process.ts";
+import { runProcess } from "../lib/agent/lifecycle.ts";
 import { ConfigError } from "../lib/system/start_error.ts";
 import { followLocalTime } from "../lib/agent/time_zone.ts";
 import { formatDuration, parseDuration } from "../lib/kit/duration.ts";

@@ -16,7 +16,7 @@ import { encodeTags } from "../wire/serf_messages.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import type { AgentContext } from "../parts/context.ts";
 import type { TagChoice } from "../parts/part.ts";
-import type { AgentProcess } from "./agent_process.ts";
+import type { AgentHost } from "./host.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineProblems, fixedTags } from "./config/engine_config.ts";
 import { checkDrainTagFits, OwnDrain } from "./tags/own_drain.ts";
@@ -59,7 +59,7 @@ export async function openFiles(
   metrics: Metrics,
   cleanup: AsyncDisposableStack,
   parts: OpenParts,
-  { restartNotes }: Pick<AgentProcess, "restartNotes">,
+  { restartNotes }: Pick<AgentHost, "restartNotes">,
 ): Promise<AgentFiles> {
   const { bind, keyringFile } = settings;
   const warn = (text: string) => log.log("WARN", `agent: ${text}`);

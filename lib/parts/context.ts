@@ -7,7 +7,7 @@
  */
 
 import type { AgentAccess } from "../access/access.ts";
-import type { AgentProcess } from "../agent/agent_process.ts";
+import type { AgentHost } from "../agent/host.ts";
 import type { AgentSettings } from "../agent/config/agent_settings.ts";
 import type { FileLocks } from "../agent/file_locks.ts";
 import type { OwnTags } from "../agent/tags/own_tags.ts";
@@ -75,7 +75,7 @@ export interface AgentContext extends PartAgent, RpcTarget {
   readonly access: AgentAccess;
   /** The locks on the files that the agent writes. */
   readonly locks: FileLocks;
-  readonly process: AgentProcess;
+  readonly process: AgentHost;
   /** The settings of its start. */
   readonly started: AgentSettings;
   /** A handler for each client request, whether the agent or a part implements it. */

@@ -21,8 +21,8 @@ const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   // The node starts from its keys, its snapshot and the tag with the file port.
   "agent_files.ts": ["keyringFile", "part pushedFiles", "part snapshot"],
   // The process prints the metrics on a signal, as HashiCorp's does.
-  "process.ts": ["part telemetry"],
-  "running_process.ts": ["part telemetry"],
+  "lifecycle.ts": ["part telemetry"],
+  "process_host.ts": ["part telemetry"],
   // The agent opens the keyring itself, before any part.
   "check.ts": ["encryptKey"],
   "config/agent_settings.ts": ["encryptKey"],

@@ -6,7 +6,7 @@ import type { RequestContext } from "../../lib/rpc/port/rpc_handlers.ts";
 import type { ArgsOf } from "../../lib/rpc/request.ts";
 import type * as requests from "../../lib/rpc/requests.ts";
 import { Agent } from "../../lib/agent/agent.ts";
-import { NO_PROCESS } from "../../lib/agent/agent_process.ts";
+import { NO_HOST } from "../../lib/agent/host.ts";
 import { prepareReload } from "../../lib/agent/reloaded_agent.ts";
 import {
   DEFAULT_SETTINGS,
@@ -76,7 +76,7 @@ export class TestAgent implements AsyncDisposable {
       ...layer,
     }], { hostname: () => "host" });
     const { log, lines } = recordedLog();
-    const process = { ...NO_PROCESS };
+    const process = { ...NO_HOST };
     const agent = await Agent.start(settings, log, new Metrics(), process);
     // As the process of an agent does.
     const end = new AbortController();

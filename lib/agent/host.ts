@@ -1,4 +1,4 @@
-/** The interface from an agent to the process in which it runs. See `running_process.ts`. */
+/** What an agent needs from the process that hosts it. `process_host.ts` implements it. */
 
 import type { Permissions } from "../access/permissions.ts";
 import {
@@ -13,7 +13,7 @@ import type { EventMemory } from "../serf/user_events.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
-export interface AgentProcess {
+export interface AgentHost {
   /** The open files and sockets of the process; `undefined` where the system does not list them. */
   readonly descriptors: OwnDescriptors | undefined;
   /** The files and directories that the settings come from. */
@@ -48,7 +48,7 @@ export interface AgentProcess {
 }
 
 /** For an agent within another program, such as a test. It has no files to read again. */
-export const NO_PROCESS: AgentProcess = {
+export const NO_HOST: AgentHost = {
   descriptors: undefined,
   configPaths: [],
   warnings: [],

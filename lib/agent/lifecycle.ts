@@ -34,13 +34,13 @@ import { explainError } from "./config/layers.ts";
 import type { MergedSettings } from "./config/table.ts";
 import { type AgentConsole, startUpRows } from "./console.ts";
 import { OpenParts } from "./open_parts.ts";
-import { InitProcess } from "./init_process.ts";
+import { ContainerInit } from "./container_init.ts";
 import { Joining } from "./joining.ts";
 import { AgentLog } from "../log/log.ts";
 import { OwnDescriptors } from "./own_descriptors.ts";
 import { PlannedRestart } from "./planned_restart.ts";
 import { Reloader } from "./reload.ts";
-import { logPorts, logWarnings, RunningProcess } from "./running_process.ts";
+import { logPorts, logWarnings, ProcessHost } from "./process_host.ts";
 import type { ServiceNotifier } from "./service_notify.ts";
 import {
   awaitEnd,
@@ -84,7 +84,7 @@ type Outcome = number | { readonly nodeName: string; readonly pauseMs: number };
  * the first agent drops the permissions that opening needs.
  */
 interface ProcessResources {
-  init?: InitProcess | undefined;
+  init?: ContainerInit | undefined;
   service?: ServiceNotifier | undefined;
   /** Counts open file descriptors and dropped gossip packets, for diagnostics. */
   descriptors?: OwnDescriptors | undefined;
@@ -184,7 +184,7 @@ async function run(
   cleanup.use(
     onDumpSignal(() => console.writeError(metricsText(telemetry.report()))),
   );
-  if (Deno.pid === 1) resources.init ??= InitProcess.start(log);
+  if (Deno.pid === 1) resources.init ??= ContainerInit.start(log);
   console.say("Starting Serf agent...");
   const warnings = await logWarnings(merged, sources, log);
   // Load libc through FFI now, before the agent drops that permission and before any peer can reach
@@ -197,7 +197,7 @@ async function run(
     // A reload that turns syslog on reports the reason.
   }
   const { descriptors, memory } = resources;
-  const process = new RunningProcess({
+  const process = new ProcessHost({
     sources,
     log,
     telemetry,

@@ -1,4 +1,4 @@
-/** The `AgentProcess` of a real process, which has configuration files and perhaps systemd. */
+/** The `AgentHost` of a real process, which has configuration files and perhaps systemd. */
 
 import { shownMetricName } from "../access/command_line.ts";
 import { portRows } from "../access/open_ports.ts";
@@ -11,7 +11,7 @@ import {
 } from "../rpc/protocol.ts";
 import type { AgentLog } from "../log/log.ts";
 import type { PartServices } from "../parts/context.ts";
-import type { AgentProcess, HandedOverEvents } from "./agent_process.ts";
+import type { AgentHost, HandedOverEvents } from "./host.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { overriddenChanges } from "./config/layers.ts";
 import type { SettingsSources } from "./config/settings.ts";
@@ -27,7 +27,7 @@ import type { ServiceNotifier } from "./service_notify.ts";
 /** Every agent has two ports: one for gossip, and one for commands. */
 const BASIC_PORTS = 2;
 
-interface RunningProcessOptions {
+interface ProcessHostOptions {
   readonly sources: SettingsSources;
   readonly log: AgentLog;
   /** Provides the recent metrics, for the `metrics` request. */
@@ -38,16 +38,16 @@ interface RunningProcessOptions {
   readonly memory: MemoryFreer | undefined;
   /** The warnings about the settings at the start. */
   readonly warnings: readonly string[];
-  readonly restartNotes: AgentProcess["restartNotes"];
+  readonly restartNotes: AgentHost["restartNotes"];
   takeEvents(): HandedOverEvents | undefined;
 }
 
-export class RunningProcess implements AgentProcess {
+export class ProcessHost implements AgentHost {
   readonly descriptors: OwnDescriptors | undefined;
   readonly configPaths: readonly string[];
-  readonly restartNotes: AgentProcess["restartNotes"];
+  readonly restartNotes: AgentHost["restartNotes"];
 
-  readonly #options: RunningProcessOptions;
+  readonly #options: ProcessHostOptions;
   #warnings: readonly string[];
   /** Set when the agent begins to join. */
   #joining: Joining | undefined;
@@ -56,7 +56,7 @@ export class RunningProcess implements AgentProcess {
   /** The merged settings from the last `readSettings` call. */
   #lastRead: MergedSettings | undefined;
 
-  constructor(options: RunningProcessOptions) {
+  constructor(options: ProcessHostOptions) {
     this.#options = options;
     this.descriptors = options.descriptors;
     this.configPaths = options.sources.given.paths;

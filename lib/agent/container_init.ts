@@ -37,7 +37,7 @@ const SYMBOLS = {
   waitpid: { parameters: ["i32", "pointer", "i32"], result: "i32" },
 } as const;
 
-export class InitProcess {
+export class ContainerInit {
   readonly #libc: Deno.DynamicLibrary<typeof SYMBOLS>;
   readonly #info = new Uint8Array(SIGINFO_BYTES);
   #retry: ReturnType<typeof setTimeout> | undefined;
@@ -49,9 +49,9 @@ export class InitProcess {
    */
   static start(
     log: { log(level: LogLevel, text: string): void },
-  ): InitProcess | undefined {
+  ): ContainerInit | undefined {
     try {
-      return new InitProcess();
+      return new ContainerInit();
     } catch (error) {
       log.log(
         "WARN",
