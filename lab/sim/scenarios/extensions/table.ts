@@ -1,4 +1,4 @@
-/** Each SWIM extension, with the scenarios that show what gets worse without it. */
+/** The SWIM extensions, with the scenarios that show what gets worse without it. */
 
 import { percentile } from "../lifeguard.ts";
 import {
@@ -26,10 +26,19 @@ import type { Switch, Variant } from "./scenario.ts";
 /** How the samples of all seeds become one figure. The first two are used for times, ms. */
 export type Summary = "median" | "p90" | "mean" | "sum";
 
+/**
+ * The extensions that have a row. `replySpreading` has its own table (`lab/sim/replies.ts`). The
+ * push/pulls for `addressForm` and `query` add features, and are not measured.
+ */
+export type Measured = Exclude<
+  Switch,
+  "all" | "replySpreading" | "addressForm" | "query"
+>;
+
 export interface Row {
   /** The name in `docs/internals/gossip.md`. */
   readonly title: string;
-  readonly extension: Switch;
+  readonly extension: Measured;
   /** What is measured. Less is better. */
   readonly measure: string;
   readonly summary: Summary;

@@ -1,27 +1,35 @@
 /**
- * Each extension still shows a gain. `deno task lab sim --scenario extensions` has more scenarios
- * and seeds.
+ * Each extension of the table still shows a gain in its first row.
+ * `deno task lab sim --scenario extensions` runs all rows, with more seeds.
  *
  * @slow it simulates many clusters, or large ones
  */
 
 import assert from "node:assert/strict";
-import { figureOf, ROWS, showsGain } from "./table.ts";
+import { figureOf, type Measured, ROWS, showsGain } from "./table.ts";
 
-/** Seeds needed for the first row of each extension. The other rows are too slow for the suite. */
-const SEEDS = {
+/** The seeds that each extension needs. The compiler demands an entry for a new extension. */
+const SEEDS: Readonly<Record<Measured, number>> = {
+  eagerPush: 1,
+  neighbours: 1,
+  legacyPeers: 1,
+  implicitAcks: 1,
   crashEvidence: 2,
   roundTrips: 2,
   silenceEvidence: 1,
+  ringProbes: 20,
   reminders: 3,
+  staleClaims: 2,
   reportedDeaths: 4,
   ownDelays: 2,
   prompts: 2,
   stranger: 2,
+  introduction: 2,
   move: 2,
   digest: 3,
   gap: 3,
-} as const;
+  eventLinks: 2,
+};
 
 for (const [extension, seeds] of Object.entries(SEEDS)) {
   const row = ROWS.find((row) => row.extension === extension);
