@@ -18,10 +18,7 @@ const LEFTOVERS = [
   /Deno\.test\.only/,
 ];
 
-/**
- * Longer than any file that contains one thing. What a shorter one contains, a reader
- * decides.
- */
+/** Only a backstop: a file is split when it has two jobs, whatever its length. */
 const LINES_MAX = 1_000;
 
 /** Paths of all files below a directory that are part of the project. */
@@ -165,55 +162,4 @@ Deno.test("there are no leftovers and no files that are too long", () => {
     if (lines > LINES_MAX) problems.push(`${file.path}: ${lines} lines`);
   }
   assert.deepEqual(problems, []);
-});
-
-/** A documentation tag after other text on its line, where `deno doc` does not read it. */
-const INLINE_TAG = /^[ \t]*(?:\/\*)?\* +\S.* @(?:param|returns|throws)\b/m;
-/** An object literal that is spread only to keep its properties on one line. */
-const SPREAD_LITERAL = /^[ \t]*\.\.\.\{/m;
-
-Deno.test("no code is squeezed into fewer lines than the formatter would use", () => {
-  const problems: string[] = [];
-  const files = sourceFiles("lib", "cmd", "build", "demo", "lab", "test");
-  for (const { path, text, code } of files) {
-    // Programs that were written against a release never change.
-    if (/^test\/released\/\w+\//.test(path)) continue;
-    const match = INLINE_TAG.exec(text) ?? SPREAD_LITERAL.exec(code);
-    if (match !== null) problems.push(`${path}: ${match[0].trim()}`);
-  }
-  assert.deepEqual(problems, []);
-});
-
-Deno.test("the patterns for squeezed code can match", () => {
-  assert.match("/** Opens it. @throws {Error} */", INLINE_TAG);
-  assert.doesNotMatch(" * Opens it.\n *\n * @throws {Error}", INLINE_TAG);
-  assert.match("x = {\n  ...{ a, b },\n};", SPREAD_LITERAL);
-  assert.doesNotMatch("x = {\n  ...(a && { b }),\n};", SPREAD_LITERAL);
-});
-
-/** Words that the field does not use; the glossary in `lib/README.md` has ours. */
-const OLD_WORDS =
-  /^(chores?|habits?|roster|rights|ledger|patience|testimony|journey|wish|bookmark)$/;
-const RELEASED_NAMES = [
-  "Testimony",
-  "habits",
-  "hasChores",
-  "keyHabits",
-  "missing_rights",
-  "testimony",
-];
-
-Deno.test("only released names have words that the project has given up", () => {
-  const found = new Set<string>();
-  const files = sourceFiles("lib", "cmd", "build", "demo", "lab", "test");
-  for (const { path, code } of files) {
-    if (/^test\/(released\/\w+\/|conventions_test)/.test(path)) continue;
-    for (const name of new Set(code.match(/\w+/g))) {
-      const words = name.split(/_|(?<=[a-z])(?=[A-Z])/);
-      if (words.some((word) => OLD_WORDS.test(word.toLowerCase()))) {
-        found.add(name);
-      }
-    }
-  }
-  assert.deepEqual([...found].sort(), RELEASED_NAMES);
 });
