@@ -91,6 +91,14 @@ const OVERHEAD_ROWS = {
     "Resident memory of a lone production agent",
 } as const;
 
+const SERVICE_ROWS = {
+  "tcp": "TCP service",
+  "noPort": "No `port` tag",
+  "firewall": "A firewall drops the probes",
+  "proxy": "Behind a proxy that accepts every connection",
+  "udp": "UDP service",
+} as const;
+
 /** The title of a row in the tables of the part `cluster`. */
 export type ClusterRow =
   | typeof CLUSTER_TIMES[keyof typeof CLUSTER_TIMES]
@@ -112,8 +120,34 @@ function lastValues(table: Table): Table {
   return table.map((row) => row.map((cell) => cell.split(" / ").at(-1) ?? ""));
 }
 
-/** By the name of the slot. Simulations run first, side by side; then the others, in order. */
+/**
+ * By the name of the slot. Simulations run first, side by side, so the longest is at the top. The
+ * others follow in order.
+ */
 export const PARTS: Readonly<Record<string, RecordPart>> = {
+  silence: {
+    commands: ["deno task lab sim --scenario silence --loss 20"],
+    quick: ["deno task lab sim --scenario silence --nodes 5 --loss 20"],
+    minutes: 22,
+    show: ([times = [], troubles = []]) => [
+      columns(times, {
+        "nodes": "Members",
+        "silent": "Silent machines",
+        "loss": "Packet loss",
+        "runs": "Runs",
+        "out everywhere, median": "No more traffic, median",
+        "worst": "Worst",
+        "failed, median": "`failed`, median",
+        "healthy members out": "Healthy members that lost traffic",
+      }),
+      columns(troubles, {
+        "trouble": "Fault, with 15 members",
+        "loss": "Packet loss",
+        "runs": "Runs",
+        "healthy members out": "Healthy members that lost traffic",
+      }),
+    ],
+  },
   scale: {
     commands: [
       "deno task lab sim --scenario scale --seed 1 --nodes 30",
@@ -141,26 +175,17 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
     quick: ["deno task lab sim --scenario replies --seed 1 --nodes 20"],
     minutes: 6,
   },
-  silence: {
-    commands: ["deno task lab sim --scenario silence --loss 20"],
-    quick: ["deno task lab sim --scenario silence --nodes 5 --loss 20"],
-    minutes: 22,
-    show: ([times = [], troubles = []]) => [
-      columns(times, {
-        "nodes": "Members",
-        "silent": "Silent machines",
-        "loss": "Packet loss",
-        "runs": "Runs",
-        "out everywhere, median": "No more traffic, median",
-        "worst": "Worst",
-        "failed, median": "`failed`, median",
-        "healthy members out": "Healthy members that lost traffic",
-      }),
-      columns(troubles, {
-        "trouble": "Fault, with 15 members",
-        "loss": "Packet loss",
-        "runs": "Runs",
-        "healthy members out": "Healthy members that lost traffic",
+  policy: {
+    commands: ["deno task lab sim:traffic"],
+    quick: ["deno task lab sim:traffic --runs 2"],
+    minutes: 5,
+    show: ([harm = []]) => [
+      columns(rows(harm, SERVICE_ROWS), {
+        "service": "Service",
+        "dead": "Dead server",
+        "wrong": "Wrong service",
+        "sick": "Sick server",
+        "short": "Short",
       }),
     ],
   },

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { tablesOf } from "../../build/markdown.ts";
 import { untilTrue } from "../../test/tools/until.ts";
 import { ROWS } from "../bench/cluster/results.ts";
-import { CIRCUMSTANCES, fill } from "./fill.ts";
+import { fill } from "./fill.ts";
 import { filled, slotsOf, textIn } from "./slots.ts";
 import { PARTS, type RecordPart } from "./parts.ts";
 import { measure, resultOf } from "./record.ts";
@@ -18,10 +18,6 @@ const MACHINE =
   "96 cores (Intel(R) Xeon(R) Platinum 8375C CPU @ 2.90GHz), Linux 6.1.0";
 const RUN = { commit: "abc123", machine: MACHINE, isQuick: false, env: {} };
 const PAGE = `# A page
-
-<!--record:circumstances-->
-
-Commit \`old\`, 1 core.
 
 <!--record:first-->
 
@@ -62,12 +58,17 @@ Deno.test("a record runs what is missing, and fills its slots in the page", asyn
     Deno.writeTextFileSync(page, PAGE);
     const table =
       'console.log("3 nodes\\n| ours | HashiCorp\'s |\\n| - | - |\\n| 1 ms | 2 ms |")';
-    const small = printing(script("small", table));
+    const small = {
+      ...printing(script("small", table)),
+      isTimed: true,
+      hasProcessNamespace: true,
+    };
     const broken = printing(script("broken", `${table}; Deno.exit(1);`));
     const lines: string[] = [];
-    const first: Summary = (
-      shown,
-    ) => [["summary"], [shown("small")[0]?.[1]?.[0] ?? ""]];
+    const first: Summary = {
+      part: "broken",
+      show: ([table]) => [["summary"], [table?.[1]?.[0] ?? ""]],
+    };
     const options = {
       ...RUN,
       summaries: { first },
@@ -86,8 +87,7 @@ Deno.test("a record runs what is missing, and fills its slots in the page", asyn
     );
     assert.match(text, /\| ours \| HashiCorp's \|\n.*\n\| 1 ms \| 2 ms {8}\|/);
     assert.doesNotMatch(text, /older|3 nodes/);
-    assert.match(text, /^Commit `old`, 1 core\.$/m);
-    // A summary waits until all parts have a result.
+    // A summary waits for its part.
     assert.match(text, /stale/);
     // A part that has failed keeps its slot as it was, and runs again.
     assert.ok(text.endsWith(PAGE.slice(PAGE.indexOf("In between"))));
@@ -101,13 +101,11 @@ Deno.test("a record runs what is missing, and fills its slots in the page", asyn
     assert.deepEqual(await measure(options), []);
     assert.ok(lines.every((text) => !text.startsWith("small: done")));
     await fill(page, options);
-    // All tables belong to this commit, which the page says once.
     const whole = Deno.readTextFileSync(page);
-    assert.doesNotMatch(whole, /\| old \||`old`/);
-    assert.equal(whole.match(/Commit `abc123`/g)?.length, 1);
-    assert.match(whole, /\| summary \|\n.*\n\| 1 ms /);
-    // That stays so if only a part is measured again.
-    await fill(page, { ...options, parts: { small, missing: broken } });
+    assert.doesNotMatch(whole, /\| old \|/);
+    assert.match(whole, /broken\.ts`\n\nCommit `abc123`\.\n\n\| ours/);
+    assert.match(whole, /\| summary \|\n.*\n\| 1 ms .*\n\nCommit `abc123`/);
+    await fill(page, options);
     assert.equal(Deno.readTextFileSync(page), whole);
   } finally {
     Deno.removeSync(folder, { recursive: true });
@@ -175,8 +173,13 @@ Deno.test("parts run beside each other, but not beside those that need a calm ma
 Deno.test("each part and each summary has one slot in the pages", () => {
   const slots = ["docs/benchmarks.md", "README.md"]
     .flatMap((page) => slotsOf(Deno.readTextFileSync(ROOT + page)));
-  const names = [CIRCUMSTANCES, ...Object.keys({ ...PARTS, ...SUMMARIES })];
+  const names = Object.keys({ ...PARTS, ...SUMMARIES });
   assert.deepEqual(slots.toSorted(), names.toSorted());
+});
+
+Deno.test("each table of the measurements is in a slot, so that no record skips it", () => {
+  const page = Deno.readTextFileSync(`${ROOT}docs/benchmarks.md`);
+  assert.deepEqual(tablesOf(filled(page, () => "")), []);
 });
 
 Deno.test("the summaries in the pages agree with the tables of the parts", () => {
@@ -184,7 +187,7 @@ Deno.test("the summaries in the pages agree with the tables of the parts", () =>
   const pages = page + Deno.readTextFileSync(`${ROOT}README.md`);
   const shown = (slot: string) => tablesOf(textIn(pages, slot));
   for (const [name, summary] of Object.entries(SUMMARIES)) {
-    assert.deepEqual(shown(name), [summary(shown)], name);
+    assert.deepEqual(shown(name), [summary.show(shown(summary.part))], name);
   }
 });
 

@@ -7,12 +7,12 @@ import type { Table } from "../../build/markdown.ts";
 import type { ClusterRow } from "./parts.ts";
 import { rows } from "./tables.ts";
 
-/**
- * Computes the table for a slot.
- *
- * @param shown returns the tables that the page shows for a part
- */
-export type Summary = (shown: (part: string) => readonly Table[]) => Table;
+export interface Summary {
+  /** The name of the part whose figures it repeats. */
+  readonly part: string;
+  /** Computes the summary from the tables that the page shows for that part. */
+  readonly show: (tables: readonly Table[]) => Table;
+}
 
 const README_ROWS: readonly ClusterRow[] = [
   "An event has reached all members",
@@ -31,5 +31,5 @@ function pick(tables: readonly Table[], titles: readonly string[]): Table {
 
 /** By the name of the slot. */
 export const SUMMARIES: Readonly<Record<string, Summary>> = {
-  readme: (shown) => pick(shown("cluster"), README_ROWS),
+  readme: { part: "cluster", show: (tables) => pick(tables, README_ROWS) },
 };
