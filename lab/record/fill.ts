@@ -21,7 +21,8 @@ export interface FillOptions {
 export async function fill(page: string, options: FillOptions): Promise<void> {
   const old = Deno.readTextFileSync(page);
   Deno.writeTextFileSync(page, filled(old, (slot) => textOf(slot, options)));
-  await run(["deno", "fmt", "--quiet", page]);
+  // The configuration excludes `dist`, where `-quick` has its copies of the pages.
+  await run(["deno", "fmt", "--quiet", "--no-config", page]);
 }
 
 /** The text for the slot of a part or a summary; `undefined` if its part has no result. */
@@ -36,16 +37,13 @@ function textOf(
   if (part === undefined || result === undefined) return undefined;
   const printed = tablesOf(result.output);
   const tables = part.show?.(printed) ?? printed;
-  const commit = `Commit \`${result.commit}\``;
-  if (summary !== undefined) {
-    return `${tableText(summary.show(tables))}\n\n${commit}, ${result.day}.`;
-  }
-  return [
-    result.commands.map((command) => `\`${command}\``).join("\\\n"),
-    // A simulation gives the same figures on every machine.
-    part.isTimed ? `${commit}, ${circumstancesOf(result)}.` : `${commit}.`,
-    ...tables.map(tableText),
-  ].join("\n\n");
+  // A simulation gives the same figures on every machine.
+  const origin = part.isTimed
+    ? `Commit \`${result.commit}\`, ${circumstancesOf(result)}.`
+    : `Commit \`${result.commit}\`.`;
+  if (summary) return `${tableText(summary.show(tables))}\n\n${origin}`;
+  const commands = result.commands.map((command) => `\`${command}\``);
+  return [commands.join("\\\n"), origin, ...tables.map(tableText)].join("\n\n");
 }
 
 /** Such as: 2 cores (AMD EPYC), Linux 6.18.44, 2026-12-21 */

@@ -245,3 +245,16 @@ Deno.test("rows() picks and renames, and keeps the header", () => {
     message: 'No row or column is called "c"',
   });
 });
+
+Deno.test("fill() formats a page in dist, where -quick has its copies", async () => {
+  Deno.mkdirSync(`${ROOT}dist/test`, { recursive: true });
+  const folder = Deno.makeTempDirSync({ dir: `${ROOT}dist/test` });
+  try {
+    const page = `${folder}/page.md`;
+    Deno.writeTextFileSync(page, "#   Title\n");
+    await fill(page, { parts: {}, summaries: {}, folder });
+    assert.equal(Deno.readTextFileSync(page), "# Title\n");
+  } finally {
+    Deno.removeSync(folder, { recursive: true });
+  }
+});

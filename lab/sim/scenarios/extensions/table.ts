@@ -1,4 +1,4 @@
-/** The SWIM extensions, with the scenarios that show what gets worse without it. */
+/** The SWIM extensions, with the scenarios that show what gets worse without each. */
 
 import { percentile } from "../lifeguard.ts";
 import {
