@@ -485,7 +485,7 @@ testVirtual(
     assert.equal(code, 0);
     assert.match(
       stderr,
-      /^Warning: n1 counts as ok, but has not settled: its check web fails now and then, as before: /,
+      /^Warning: n1 counts as ok, but has not settled: its check web fails now and then, and failed before the deploy too: /,
     );
   },
 );
@@ -558,5 +558,58 @@ testVirtual(
     site.releases.set("latest", loop(3, 4));
     await cluster.pause(300_000);
     assert.equal(await deploy(), 0);
+  },
+);
+
+testVirtual(
+  "after a total outage, the overload of the first server does not stop the way back",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    const isAlone = () => site.fleet.deployed.get("n2")?.release !== "old";
+    site.releases.set("dies", downIn([60, Infinity]))
+      .set("old", (age, run) => isAlone() ? loop(3, 2)(age, run) : 0);
+    assert.equal((await site.deploy("dies")).code, 0);
+    await cluster.pause(120_000);
+    const { code, stdout, stderr } = await site.deploy("old");
+    assert.equal(code, 0, stdout);
+    assert.match(stderr, /^Warning: n1 counts as ok, but has not settled: /);
+  },
+);
+
+testVirtual(
+  "a crash loop that passes a broken canary stops at the first healthy server",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    site.releases.set("dead", () => 2).set("bad", loop(4, 5));
+    assert.match((await site.deploy("dead")).stdout, CANARY_FAILED);
+    assert.match(
+      (await site.deploy("bad")).stdout,
+      /\nStopped, because n2 failed: /,
+    );
+  },
+);
+
+testVirtual(
+  "a reload that changes a check ends the watch's run, which may hold its lock",
+  async (cluster) => {
+    let ends = 0;
+    cluster.install("slow", async ({ pause }, { name }) => {
+      await pause(3_000);
+      if (name === "n1") ends++;
+      return 0;
+    });
+    const site = await Site.start(cluster, {
+      checks: [{ name: "web", exec: ["slow"] }],
+    });
+    const command = site.spawn("v2", "-settle=1m");
+    await site.untilAge("v2", 20);
+    ends = 0;
+    await cluster.until("the end of a run", () => ends === 1);
+    await cluster.pause(2_000);
+    const n1 = cluster.at("n1");
+    await n1.reload({ checks: [{ name: "web", exec: ["health"] }] });
+    assert.equal((await site.timed(command)).code, 0);
+    assert.equal(ends, 1);
+    assert.doesNotMatch(n1.log, /While this member settles/);
   },
 );
