@@ -147,7 +147,7 @@ Deno.test("a variable in a flag with one dash gets a warning only on Windows", (
     assert.equal(
       warningsFor(args, "windows"),
       "Warning: PowerShell does not expand a $variable in -set=VALUE; " +
-        "write --set=VALUE, with two dashes.\n",
+        "write --set=VALUE, with two dashes. PowerShell keeps a $ in single quotes.\n",
     );
     assert.equal(warningsFor(args, "linux"), "");
   }
