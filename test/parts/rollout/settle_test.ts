@@ -104,6 +104,22 @@ testVirtual(
 );
 
 testVirtual(
+  "a drained member that hangs does not hold up the report after Ctrl-C",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    site.fleet.hung.add("n1");
+    const command = site.spawn("v2", "-drain");
+    await cluster.until("the handler", () => site.fleet.log.length > 0);
+    await cluster.pause(5_000);
+    cluster.at("n1").agent.signal("SIGSTOP");
+    command.signal("SIGINT");
+    const { stdout, seconds } = await site.timed(command);
+    assert.match(stdout, /\nDrained: n1\n/);
+    assert.ok(seconds < 3, `${seconds} s`);
+  },
+);
+
+testVirtual(
   "a crash loop in the last wave fails the rollout, and is named",
   async (cluster) => {
     const site = await Site.start(cluster);

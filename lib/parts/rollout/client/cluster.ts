@@ -123,19 +123,16 @@ export class ClientCluster {
     return await versionsAt(this.client, name, nodes, 3);
   }
 
-  /** Sends a request, and waits a few seconds for the answers of the members in `options.of`. */
+  /** Sends a request, and waits for the answers of the targets, by default for a few seconds. */
   async ask(
     request: RolloutRequest,
-    options: Pick<MemberQueryOptions, "targets" | "rounds" | "broadcast">,
+    options: MemberQueryOptions,
   ): Promise<MemberResponses<RolloutAnswer>> {
     const replies = await queryMembers(
       this.client,
       ROLLOUT,
       this.#named(request),
-      {
-        ...options,
-        timeoutMs: this.#answerMs,
-      },
+      { timeoutMs: this.#answerMs, ...options },
     );
     const isSlow = options.targets.some((node) =>
       !replies.acks.has(node) && !replies.answers.has(node)

@@ -42,6 +42,8 @@ import { type MemberSnapshot, Roles, type Wave } from "../roles.ts";
 
 /** A deployed member has failed if one of its checks stays critical for this long, ms. */
 const CRITICAL_MS = 20_000;
+/** How long the report of a stopped rollout waits for a member, before it goes by the tags, ms. */
+const REPORT_MS = 500;
 
 export interface DrainsLeft {
   readonly drained: readonly string[];
@@ -263,7 +265,7 @@ export class RolloutTraffic {
       member.status === "alive" &&
       (isDrained(member) || failed.includes(member.name))
     );
-    const answers = await this.#askAbout(namesOf(doubtful));
+    const answers = await this.#askAbout(namesOf(doubtful), REPORT_MS);
     const drained = present.filter((member) =>
       answers.get(member.name)?.isDrained ?? isDrained(member)
     );
@@ -390,11 +392,12 @@ export class RolloutTraffic {
   /** Asks members directly for their drain and health, because their tags reach us with a delay. */
   async #askAbout(
     targets: readonly string[],
+    timeoutMs?: number,
   ): Promise<ReadonlyMap<string, RolloutAnswer>> {
     if (targets.length === 0) return new Map();
     const { answers } = await this.cluster.ask(
       { do: GET_NOTES, id: this.rollout.id, nodes: [] },
-      { targets },
+      { targets, ...(timeoutMs && { timeoutMs }) },
     );
     return answers;
   }
