@@ -266,8 +266,12 @@ export class RolloutTraffic {
       (isDrained(member) || failed.includes(member.name))
     );
     const answers = await this.#askAbout(namesOf(doubtful), REPORT_MS);
-    const drained = present.filter((member) =>
-      answers.get(member.name)?.isDrained ?? isDrained(member)
+    // If an answer is late or lost, the tag may have arrived meanwhile.
+    const tagged = new Set(
+      namesOf((await this.cluster.members()).filter(isDrained)),
+    );
+    const drained = present.filter(({ name }) =>
+      answers.get(name)?.isDrained ?? tagged.has(name)
     );
     const exposed = doubtful.filter((member) =>
       failed.includes(member.name) && !drained.includes(member)
