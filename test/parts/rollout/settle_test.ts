@@ -605,27 +605,30 @@ testVirtual(
   },
 );
 
-testVirtual(
-  "a reload that changes a check ends the watch's run, which may hold its lock",
-  async (cluster) => {
-    let ends = 0;
-    cluster.install("slow", async ({ pause }, { name }) => {
-      await pause(3_000);
-      if (name === "n1") ends++;
-      return 0;
-    });
-    const site = await Site.start(cluster, {
-      checks: [{ name: "web", exec: ["slow"] }],
-    });
-    const command = site.spawn("v2", "-settle=1m");
-    await site.untilAge("v2", 20);
-    ends = 0;
-    await cluster.until("the end of a run", () => ends === 1);
-    await cluster.pause(2_000);
-    const n1 = cluster.at("n1");
-    await n1.reload({ checks: [{ name: "web", exec: ["health"] }] });
-    assert.equal((await site.timed(command)).code, 0);
-    assert.equal(ends, 1);
-    assert.doesNotMatch(n1.log, /While this member settles/);
-  },
-);
+// At some of these times, a regular run shares the run of the watch.
+for (const age of [20, 24, 28]) {
+  testVirtual(
+    `a reload that changes a check after ${age} s ends the watch's run, which may hold its lock`,
+    async (cluster) => {
+      let ends = 0;
+      cluster.install("slow", async ({ pause }, { name }) => {
+        await pause(3_000);
+        if (name === "n1") ends++;
+        return 0;
+      });
+      const site = await Site.start(cluster, {
+        checks: [{ name: "web", exec: ["slow"] }],
+      });
+      const command = site.spawn("v2", "-settle=1m");
+      await site.untilAge("v2", age);
+      ends = 0;
+      await cluster.until("the end of a run", () => ends === 1);
+      await cluster.pause(3_500);
+      const n1 = cluster.at("n1");
+      await n1.reload({ checks: [{ name: "web", exec: ["health"] }] });
+      assert.equal((await site.timed(command)).code, 0);
+      assert.equal(ends, 1);
+      assert.doesNotMatch(n1.log, /While this member settles/);
+    },
+  );
+}
