@@ -417,6 +417,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "981f77a",
       "e94782d",
       "f45a4df",
+      "963e507",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

@@ -15,6 +15,7 @@ export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "981f77a": ["http", "control"],
   e94782d: ["http", "control"],
   f45a4df: ["http", "control"],
+  "963e507": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

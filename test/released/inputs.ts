@@ -19,7 +19,8 @@ export type Release =
   | "0.2.4"
   | "0.2.5"
   | "0.2.6"
-  | "0.2.7";
+  | "0.2.7"
+  | "0.2.8";
 
 export interface Input {
   readonly what: string;

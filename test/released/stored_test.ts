@@ -43,6 +43,7 @@ const RELEASES = [
   "981f77a",
   "e94782d",
   "f45a4df",
+  "963e507",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));

@@ -1,0 +1,19 @@
+/** Drives an engine with one clock of its own. */
+
+import assert from "node:assert/strict";
+import { PROFILES, Random, serfConfig, SerfEngine } from "@serf/serf/engine";
+
+const swim = {
+  name: "a",
+  profile: PROFILES.lan,
+  advertiseAddr: Uint8Array.of(10, 0, 0, 1),
+  advertisePort: 7946,
+};
+const engine = new SerfEngine(serfConfig({ swim }), {
+  random: new Random(1),
+  nextNonce: () => new Uint8Array(12),
+});
+engine.start(0);
+engine.handleTimeout(60_000);
+assert.equal(engine.stats().get("members"), "1");
+assert.ok((engine.nextDeadlineMs() ?? 0) >= 60_000);
