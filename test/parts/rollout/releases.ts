@@ -24,6 +24,17 @@ export function downIn(...periods: [from: number, to: number][]): Behaviour {
   return (age) => periods.some(([from, to]) => age >= from && age < to) ? 2 : 0;
 }
 
+/** For servers whose release is the content of the pushed file `app`. */
+export const PUSHED: Settings = {
+  bodies_dir: "/tmp/bodies",
+  plugins: [{
+    use: "config-sync",
+    config: "app",
+    file: "/tmp/app",
+    reload: ["restart"],
+  }],
+};
+
 export interface Deployed extends Outcome {
   readonly seconds: number;
 }

@@ -1,8 +1,15 @@
 /** Members watch their checks while a deploy settles: whole agents in virtual time. */
 
 import assert from "node:assert/strict";
-import { type Settings, testVirtual } from "../../tools/virtual/cluster.ts";
-import { type Behaviour, downIn, loop, Site, STEADY } from "./releases.ts";
+import { testVirtual } from "../../tools/virtual/cluster.ts";
+import {
+  type Behaviour,
+  downIn,
+  loop,
+  PUSHED,
+  Site,
+  STEADY,
+} from "./releases.ts";
 
 const CANARY_FAILED = /\nStopped, because the canary failed: /;
 
@@ -61,7 +68,7 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
   site.releases.set("loop", loop(4, 5)).set("dead", () => 2);
   const advice =
     "'serf rollout -resume -retry deploy' also runs it again where it has failed\n" +
-    "To go back, roll out the previous release to the same members\n";
+    "To go back, roll out the previous release to the same members";
   const stopped = "Stopped, because the canary failed: 1 failed, 1 waiting\n";
   const late = await site.deploy("loop", "-drain");
   assert.equal(
@@ -69,13 +76,17 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
     "_ of deploy at 2 members\nWave 1: n1\n  n1 ok _: loop runs\n  next wave in 10s\n" +
       "  n1 has not settled yet: its check web has failed: exit status 2\n" +
       "  n1 failed _: was healthy at first, but its check web fails now and then: exit status 2\n" +
-      `${stopped}Failed, but not drained (traffic continues while checks pass): n1\n${advice}`,
+      `${stopped}Failed, but not drained (traffic continues while checks pass): n1\n` +
+      `${advice}, with -canary n1\n` +
+      "Suspect this deploy first. Only if it is known to be good, as in a rollback, and servers\n" +
+      "without it fail that check too, run a new command with -settle=0s; -resume ignores it.\n" +
+      "That flag lets a crash loop pass, and also ends the pause between waves\n",
   );
   assert.deepEqual(await site.fleet.drainsAt("op"), []);
 
   const early = await site.deploy("dead", "-drain");
   assert.ok(
-    early.stdout.endsWith(`${stopped}Drained: n1\n${advice}`),
+    early.stdout.endsWith(`${stopped}Drained: n1\n${advice}\n`),
     early.stdout,
   );
   assert.deepEqual(await site.fleet.drainsAt("op"), ["n1"]);
@@ -138,16 +149,6 @@ testVirtual(
     assert.match(stdout, /\nStopped, because n2 failed: 1 failed\n/);
   },
 );
-
-const PUSHED: Settings = {
-  bodies_dir: "/tmp/bodies",
-  plugins: [{
-    use: "config-sync",
-    config: "app",
-    file: "/tmp/app",
-    reload: ["restart"],
-  }],
-};
 
 testVirtual(
   "a staged push stops at a crash loop, but not at a restart",
@@ -421,7 +422,7 @@ testVirtual(
       stderr,
       ["n1", "n2"].map((name) =>
         `Warning: ${name} counts as ok, but has not settled: -timeout has ended the wait, and ` +
-        "its check web has failed: exit status 2.\n"
+        "its check web has failed: exit status 2. Watch that check, and go back if this deploy is the cause.\n"
       ).join(""),
     );
     const steady = await site.deploy("good", "-timeout=5s");

@@ -1,0 +1,135 @@
+/** An operator goes back as the report of a stopped rollout says: whole agents in virtual time. */
+
+import assert from "node:assert/strict";
+import type { Outcome } from "../../tools/run.ts";
+import { testVirtual } from "../../tools/virtual/cluster.ts";
+import { CHECKED, Fleet, OPERATOR } from "./fleet.ts";
+import { downIn, loop, PUSHED, Site } from "./releases.ts";
+
+/** With this check, a server in a crash loop never turns critical. */
+const TOLERANT = { checks: [{ name: "web", exec: ["health"], fall: 5 }] };
+
+function rollOut(
+  { fleet }: Pick<Site, "fleet">,
+  ...args: string[]
+): Promise<Outcome> {
+  return fleet.rollout("op", "deploy", "-where=role=web", ...args);
+}
+
+/** The flags that a report names for a new command. */
+function advisedFlags({ stdout }: Outcome): string[] {
+  return (stdout.match(/-canary \S+|-settle=0s/g) ?? [])
+    .map((flag) => flag.replace(" ", "="));
+}
+
+/**
+ * Lets a database stall for 3 of every 7 seconds while any server has the release `bad`. The
+ * checks feel that only after `good` has reached its first server.
+ */
+function shareDatabase(site: Site): void {
+  const isRunning = (wanted: string): boolean =>
+    site.fleet.deployed.values().some(({ release }) => release === wanted);
+  const stalls = (): number =>
+    isRunning("bad") && isRunning("good") && site.now % 7 < 3 ? 2 : 0;
+  site.releases.set("good", stalls).set("bad", stalls);
+}
+
+function releasesOf({ fleet }: Site): string[] {
+  return [...fleet.deployed.values()].map(({ release }) => release);
+}
+
+testVirtual("the way back begins with the crash loop", async (cluster) => {
+  const site = await Site.start(cluster, TOLERANT);
+  site.releases.set("bad", loop(4, 3));
+  const stopped = await rollOut(site, "bad", "-canary=n2", "-drain");
+  const [canary = ""] = advisedFlags(stopped);
+  assert.equal(canary, "-canary=n2");
+  assert.equal((await rollOut(site, "good", "-drain", canary)).code, 0);
+  assert.deepEqual(site.fleet.log, ["n2 bad", "n2 good", "n1 good"]);
+});
+
+testVirtual(
+  "the report names the first member that has failed while it settled",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    site.releases.set("dies", downIn([5, Infinity]));
+    const deploy = (): Promise<Outcome> =>
+      rollOut(site, "dies", "-batch=2", "-max-failed=1");
+    assert.deepEqual(advisedFlags(await deploy()), ["-canary=n1"]);
+
+    site.fleet.broken.add("n1");
+    assert.deepEqual(advisedFlags(await deploy()), ["-canary=n2"]);
+  },
+);
+
+testVirtual("the report names no drained member", async (cluster) => {
+  const site = await Site.start(cluster);
+  site.releases.set("dies", downIn([5, Infinity]));
+  await cluster.at("n1").serf("drain");
+  const stopped = await site.deploy("dies");
+  assert.match(stopped.stdout, /n1 failed .*: was healthy at first/);
+  assert.deepEqual(advisedFlags(stopped), []);
+});
+
+testVirtual("the output of a handler causes no advice", async (cluster) => {
+  const site = await Site.start(cluster);
+  const output = "was healthy at first, but its check web fails now and then";
+  cluster.install("deploy", () => ({ code: 1, output }));
+  const stopped = await site.deploy("v2");
+  assert.ok(stopped.stdout.includes(output), stopped.stdout);
+  assert.deepEqual(advisedFlags(stopped), []);
+});
+
+testVirtual("the canary's name is quoted for a shell", async (cluster) => {
+  const fleet = await Fleet.start(cluster, { "web 1": CHECKED, op: OPERATOR });
+  fleet.isHealthy = (name) =>
+    cluster.nowMs < (fleet.deployed.get(name)?.atMs ?? Infinity) + 5_000;
+  const { stdout } = await rollOut({ fleet }, "dies");
+  assert.match(stdout, /, with -canary 'web 1'\n$/);
+});
+
+testVirtual(
+  "a rollback that the bad release disturbs ends as its report says",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    shareDatabase(site);
+    assert.equal((await rollOut(site, "bad", "-drain")).code, 0);
+    const stopped = await rollOut(site, "good", "-drain");
+    assert.equal(stopped.code, 1);
+    assert.deepEqual(advisedFlags(stopped), ["-canary=n1", "-settle=0s"]);
+
+    const back = await rollOut(
+      site,
+      "good",
+      "-drain",
+      ...advisedFlags(stopped),
+    );
+    assert.equal(back.code, 0, back.stdout);
+    assert.deepEqual(releasesOf(site), ["good", "good"]);
+  },
+);
+
+const WAYS_BACK = { push: ["app", "/tmp/good"], rollback: ["app"] };
+
+for (const [verb, args] of Object.entries(WAYS_BACK)) {
+  testVirtual(
+    `a config ${verb} that the bad file disturbs ends as its report says`,
+    async (cluster) => {
+      const site = await Site.start(cluster, PUSHED);
+      const op = cluster.at("op");
+      for (const content of ["good", "bad"]) {
+        op.disk.writeText(`/tmp/${content}`, content);
+        await op.serf("config", "push", "app", `/tmp/${content}`);
+      }
+      shareDatabase(site);
+      const goBack = (...flags: string[]): Promise<Outcome> =>
+        op.serf("config", verb, "-canary=n1", ...flags, ...args);
+      const stopped = await goBack();
+      assert.deepEqual([stopped.code, releasesOf(site)], [1, ["bad", "bad"]]);
+      assert.deepEqual(advisedFlags(stopped), ["-settle=0s"]);
+
+      const { code } = await goBack(...advisedFlags(stopped));
+      assert.deepEqual([code, releasesOf(site)], [0, ["good", "good"]]);
+    },
+  );
+}
