@@ -122,8 +122,6 @@ END
         // The cause is repaired.
         first: "sed -i '/no space left/d' /usr/local/bin/install-release",
       },
-      // Without the pauses of ten seconds.
-      "serf rollout deploy v41": { fill: { v41: "v41 -settle 0s" } },
       "serf rollout -abort": {
         skipped: "test/cmd/rollout_real_test.ts has a handler that hangs",
       },
