@@ -5,7 +5,13 @@
  * Add to these lists, and never remove or tidy an entry.
  */
 
-import { configDir, type Input, KEY, type TemplateInput } from "./inputs.ts";
+import {
+  configDir,
+  type Input,
+  KEY,
+  longQuery,
+  type TemplateInput,
+} from "./inputs.ts";
 
 const ENCRYPTS = /encrypt_key +\(set\)/;
 const WITH_KEY = { encrypt_key: KEY };
@@ -335,11 +341,26 @@ const COMMAND_LINES: readonly Input[] = [
   },
 ];
 
+const LONG_QUERIES: readonly Input[] = [
+  {
+    what: "a query above a packet for the agent itself",
+    release: "0.2.8",
+    ...longQuery("-node=n1"),
+    prints: [/Ack from 'n1'/],
+  },
+  {
+    what: "a query above a packet that names several members",
+    release: "0.2.8",
+    ...longQuery("-node=n1", "-node=n2"),
+  },
+];
+
 export const ACCEPTED: readonly Input[] = [
   ...FILES_BESIDE,
   ...UNTIDY_FILES,
   ...CHECKS_AND_PLUGINS,
   ...COMMAND_LINES,
+  ...LONG_QUERIES,
 ];
 
 export const ACCEPTED_TEMPLATES: readonly TemplateInput[] = [

@@ -20,7 +20,8 @@ export type Release =
   | "0.2.5"
   | "0.2.6"
   | "0.2.7"
-  | "0.2.8";
+  | "0.2.8"
+  | "0.2.9";
 
 export interface Input {
   readonly what: string;
@@ -30,6 +31,8 @@ export interface Input {
   readonly files?: Readonly<Record<string, unknown>>;
   /** The arguments of `serf`. Commands other than `agent` talk to an agent named n1. */
   readonly args: readonly string[];
+  /** If it is set, n1 has this `query_size_limit`, and has joined a second agent, n2. */
+  readonly queryBytesMax?: number;
   /** What the release and today's program both print. */
   readonly prints?: readonly RegExp[];
   /** Today's warning. If it is absent, there is none. */
@@ -64,6 +67,14 @@ export function configDir(
   ...flags: readonly string[]
 ): Pick<Input, "files" | "args"> {
   return { files, args: ["agent", "-check", "-config-dir=DIR", ...flags] };
+}
+
+/** A query that a raised `query_size_limit` allows, but that is longer than a gossip packet. */
+export function longQuery(
+  ...flags: readonly string[]
+): Pick<Input, "args" | "queryBytesMax"> {
+  const args = ["query", ...flags, "load", "x".repeat(2_000)];
+  return { args, queryBytesMax: 4_096 };
 }
 
 export function needsAgent({ args: [command] }: Input): boolean {

@@ -17,9 +17,12 @@ import {
 import { REFUSED } from "./refused_inputs.ts";
 
 async function tryToday(input: Input) {
+  const { queryBytesMax } = input;
   await using agent = needsAgent(input)
-    ? await TestAgent.start("n1")
+    ? await TestAgent.start("n1", queryBytesMax ? { queryBytesMax } : {})
     : undefined;
+  await using peer = queryBytesMax ? await TestAgent.start("n2") : undefined;
+  if (agent && peer) await serf(["join", peer.gossipAddress], { agent });
   return await tryInput(input, (args) => serf(args, agent && { agent }));
 }
 

@@ -6,6 +6,7 @@
 
 import assert from "node:assert/strict";
 import { freeAddress } from "../tools/e2e/ports.ts";
+import { tempFolder } from "../tools/folder.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 import { ACCEPTED, ACCEPTED_TEMPLATES } from "./accepted_inputs.ts";
@@ -25,12 +26,20 @@ async function prove(input: Input, expectedCode: number): Promise<void> {
   const env = { SERF_RPC_ADDR: freeAddress().text };
   const serf = (args: readonly string[]) => run([program, ...args], { env });
   const end = new AbortController();
+  const settings = { query_size_limit: input.queryBytesMax };
+  using folder = tempFolder({ "serf.json": JSON.stringify(settings) });
   const flags = [
+    `-config-dir=${folder.path}`,
     `-bind=${freeAddress().text}`,
     `-rpc-addr=${env.SERF_RPC_ADDR}`,
   ];
   const agent = needsAgent(input)
     ? run([program, "agent", "-node=n1", ...flags], { signal: end.signal })
+    : undefined;
+  const peerAddress = freeAddress().text;
+  const peerFlags = [`-bind=${peerAddress}`, `-rpc-addr=${freeAddress().text}`];
+  const peer = input.queryBytesMax
+    ? run([program, "agent", "-node=n2", ...peerFlags], { signal: end.signal })
     : undefined;
   try {
     if (agent !== undefined) {
@@ -39,10 +48,16 @@ async function prove(input: Input, expectedCode: number): Promise<void> {
         async () => (await serf(["members"])).code === 0,
       );
     }
+    if (peer !== undefined) {
+      await until(
+        "the join",
+        async () => (await serf(["join", peerAddress])).code === 0,
+      );
+    }
     assertOutcome(input, await tryInput(input, serf), expectedCode);
   } finally {
     end.abort();
-    await agent;
+    await Promise.all([agent, peer]);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Inputs that would lose data, a key or a guard. A release has refused each, and all later ones must. */
 
-import { configDir, type Input, KEY } from "./inputs.ts";
+import { configDir, type Input, KEY, longQuery } from "./inputs.ts";
 
 const WITH_KEY = { encrypt_key: KEY };
 
@@ -117,7 +117,12 @@ const OF_0_2_0: readonly Omit<Input, "release">[] = [
   },
 ];
 
-export const REFUSED: readonly Input[] = OF_0_2_0.map((input) => ({
-  ...input,
-  release: "0.2.0",
-}));
+export const REFUSED: readonly Input[] = [
+  ...OF_0_2_0.map((input): Input => ({ ...input, release: "0.2.0" })),
+  {
+    what: "a query above a packet, which another member would never get",
+    release: "0.2.9",
+    ...longQuery(),
+    prints: [/the size of a gossip packet/],
+  },
+];
