@@ -1,0 +1,20 @@
+/**
+ * The age clock, by which user events age: `nowMs` plus the time that the machine has slept. Timers
+ * stay on `nowMs`, or a node would reap all its peers when it wakes from a long sleep.
+ */
+
+/** A number at run time, but the compiler lets you compare it only with another `AgeInstant`. */
+export type AgeInstant = { readonly clock: "age" };
+
+/** @param ms a reading of the age clock, which includes the sleep */
+export function ageInstant(ms: number): AgeInstant {
+  return ms as unknown as AgeInstant;
+}
+
+export function plusMs(instant: AgeInstant, ms: number): AgeInstant {
+  return ageInstant(Number(instant) + ms);
+}
+
+export function elapsedMs(from: AgeInstant, to: AgeInstant): number {
+  return Number(to) - Number(from);
+}
