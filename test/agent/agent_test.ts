@@ -248,3 +248,11 @@ Deno.test("Agent.start() closes the snapshot and its port if it fails", async ()
   await untilReleased(layer.snapshotPath);
   await using _again = await TestAgent.start("a", layer);
 });
+
+Deno.test("an agent has left only when its leave has succeeded", async () => {
+  await using a = await TestAgent.start("a");
+  const leave = a.agent.leaveCluster();
+  assert.equal(a.agent.hasLeft, false);
+  await leave;
+  assert.equal(a.agent.hasLeft, true);
+});
