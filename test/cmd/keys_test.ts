@@ -97,3 +97,21 @@ Deno.test("serf keys -rotate warns that a member without a keyring file loses th
   assert.match(stdout, /They lose the new key at their next start.*:\na\n$/);
   assert.doesNotMatch(stdout, /HashiCorp/);
 });
+
+Deno.test("serf keys -list warns only if a member has cut its list", async () => {
+  const list = (messages: Map<string, string>) => {
+    const onChangeKeys = () =>
+      Promise.resolve({ ...REPORT, errors: 0, messages });
+    return serf(["keys", "-list"], { agent: new FakeTarget({ onChangeKeys }) });
+  };
+  const message = "truncated key list response, showing first 17 of 20 keys";
+  const whole = await list(new Map());
+  const cut = await list(new Map([["n3", message], ["n2", message]]));
+  assert.equal(whole.stderr, "");
+  assert.deepEqual([cut.code, cut.stdout], [0, whole.stdout]);
+  assert.equal(
+    cut.stderr,
+    `Warning: the key lists of 2 member(s) are incomplete (n2: ${message}). ` +
+      "Raise their query_response_size_limit.\n",
+  );
+});
