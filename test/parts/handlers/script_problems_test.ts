@@ -157,3 +157,8 @@ Deno.test("scriptProblem() gives up on a file system that hangs", async () => {
     Deno.stat = stat;
   }
 });
+
+Deno.test("handlerWarnings() hides a password in a handler without its equals sign", async () => {
+  const [warning = ""] = await handlerWarnings(["user:a run --password k3y"]);
+  assert.match(warning, /'user:a run --password \*\*\*' has no '='/);
+});
