@@ -15,6 +15,8 @@ Requires: glibc >= 2.27, libgcc, systemd
 Requires: coreutils, findutils, gzip, tar
 # For serf-root and the upgrade.
 Requires: diffutils, gawk, grep, sed, util-linux
+# For pkill, with which root sends the signals of some plug-ins.
+Recommends: procps-ng
 Requires(post): coreutils, systemd
 Requires(preun): systemd
 AutoReqProv: no

@@ -62,6 +62,7 @@ Deno.test({
     const fields = await told("dpkg-deb", "--field", path);
     assert.match(fields, /^Version: 1:1\.2\.0~rc\.1$/m);
     assert.match(fields, /^Architecture: arm64$/m);
+    assert.match(fields, /^Recommends: procps$/m);
     const root = `${folder.path}/root`;
     await told("dpkg-deb", "--raw-extract", path, root);
     const conffiles = Deno.readTextFileSync(`${root}/DEBIAN/conffiles`);
@@ -102,6 +103,7 @@ Deno.test({
       told("rpm", "--query", "--package", ...flags, path);
     assert.equal(await query(), "serf-1.2.0~rc.1-1.aarch64\n");
     assert.equal(await query("--configfiles"), "/etc/serf/00-service.json\n");
+    assert.equal(await query("--recommends"), "procps-ng\n");
     const files = (await query("--list")).split("\n");
     const others = [
       "/usr/lib/sysusers.d/serf.conf",
