@@ -85,7 +85,7 @@ testVirtual("the canary's name is quoted for a shell", async (cluster) => {
   fleet.isHealthy = (name) =>
     cluster.nowMs < (fleet.deployed.get(name)?.atMs ?? Infinity) + 5_000;
   const { stdout } = await rollOut({ fleet }, "dies");
-  assert.match(stdout, /, with -canary 'web 1'\n$/);
+  assert.match(stdout, /, with -canary 'web 1' unless /);
 });
 
 testVirtual(
