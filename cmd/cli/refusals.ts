@@ -15,7 +15,7 @@ const REFUSAL_HINTS: readonly (readonly [RegExp, string])[] = [
     "Send a large payload with `serf event -file=FILE NAME`, or send only its URL.",
   ],
   [
-    /^query exceeds limit of \d+ bytes$/,
+    /^query exceeds limit of \d+ bytes/,
     "Name, payload and filters must fit into that. Send large data first, with\n" +
     "`serf config push`, or send only its URL.",
   ],

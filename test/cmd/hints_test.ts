@@ -201,6 +201,11 @@ Deno.test("a refused request names the next step, but only at a terminal", async
       /serf event -file=/,
     ],
     ["query", "query exceeds limit of 1024 bytes", /serf config push/],
+    [
+      "query",
+      "query exceeds limit of 1394 bytes, the size of a gossip packet",
+      /serf config push/,
+    ],
     ["join", otherKey, /the same encryption key/],
     ["join", joinErrorText(["encrypt.example: connection refused"]), /^$/],
   ];
