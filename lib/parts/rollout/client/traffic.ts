@@ -255,6 +255,7 @@ export class RolloutTraffic {
   /**
    * Finds the members of a stopped rollout that are drained, and the live ones that have failed and
    * are not. The tag of a drain that has just ended may still be on its way, so those members are asked.
+   * For one that does not answer in time, its last known tag counts. Members that have left are omitted.
    */
   async drainsLeft(): Promise<DrainsLeft> {
     const { members } = this.rollout;
