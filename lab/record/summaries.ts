@@ -16,6 +16,7 @@ export interface Summary {
 
 const README_ROWS: readonly ClusterRow[] = [
   "An event has reached all members",
+  "In a storm, an event has reached a member",
   "A killed agent is `failed` everywhere",
   "A silent machine gets no more traffic",
   "A silent machine is `failed` everywhere",
