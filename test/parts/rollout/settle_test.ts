@@ -11,6 +11,9 @@ import {
   STEADY,
 } from "./releases.ts";
 
+const MANUAL = Deno.readTextFileSync(
+  new URL("../../../docs/reference/rollouts.md", import.meta.url),
+);
 const CANARY_FAILED = /\nStopped, because the canary failed: /;
 
 const BAD: Record<string, readonly [Behaviour, ...flags: string[]]> = {
@@ -63,6 +66,27 @@ for (const [what, [behaviour, secondsMax, ...flags]] of Object.entries(GOOD)) {
   });
 }
 
+testVirtual("the timeline in the manual is right", async (cluster) => {
+  const site = await Site.start(cluster);
+  const rows = [...MANUAL.matchAll(/^(\w[\w ]+?) +([+-]+) (ok|failed)$/gm)];
+  assert.equal(rows.length, 4);
+  for (const [, release = "", runs = "", end] of rows) {
+    site.releases.set(
+      release,
+      (age) => (runs[Math.floor(age)] ?? runs.at(-1)) === "+" ? 0 : 2,
+    );
+    const { code, seconds } = await site.deploy(release, "-where=name=n1");
+    assert.equal(code, end === "ok" ? 0 : 1, release);
+    // The handler and the command's polling add up to 3 s.
+    assert.ok(
+      seconds >= runs.length && seconds < runs.length + 3,
+      `${release}: ${seconds} s`,
+    );
+    await site.deploy("good");
+    await cluster.pause(600_000);
+  }
+});
+
 testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
   const site = await Site.start(cluster);
   site.releases.set("loop", loop(4, 5)).set("dead", () => 2);
@@ -111,6 +135,21 @@ testVirtual(
       stdout,
       /: 2 waiting\n'serf rollout -resume deploy' continues, from any node\n$/,
     );
+  },
+);
+
+testVirtual(
+  "a drained member that has left is not reported as drained",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    await cluster.at("n2").serf("drain");
+    site.releases.set("dead", () => 2);
+    const command = site.spawn("dead");
+    await site.untilAge("dead", 1);
+    await cluster.at("n2").stop("SIGINT");
+    const { stdout } = await site.timed(command);
+    assert.match(stdout, CANARY_FAILED);
+    assert.doesNotMatch(stdout, /Drained:/);
   },
 );
 
@@ -416,8 +455,10 @@ testVirtual(
   async (cluster) => {
     const site = await Site.start(cluster);
     site.releases.set("bad", loop(4, 5));
-    const { code, stderr } = await site.deploy("bad", "-timeout=20s");
+    const { code, stderr, seconds } = await site.deploy("bad", "-timeout=20s");
     assert.equal(code, 0);
+    // Each server has its handler, the settle time, and 10 s less than -timeout.
+    assert.ok(seconds > 42 && seconds < 48, `${seconds} s`);
     assert.equal(
       stderr,
       ["n1", "n2"].map((name) =>
