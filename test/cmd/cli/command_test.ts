@@ -51,9 +51,10 @@ Deno.test(
     using folder = tempFolder();
     const path = folder.at("s");
     let server: RpcServer | undefined;
+    // Late enough that the first attempt finds no agent.
     setTimeout(() => {
       server = new RpcServer({ target: new FakeTarget(), at: { path } });
-    }, 1);
+    }, 300);
     const agent = { rpcAddress: `unix://${path}` };
     const { code, stdout } = await serf(["event", "deploy"], { agent });
     assert.equal(code, 0, stdout);
