@@ -67,7 +67,8 @@ export interface RpcClientOptions {
   readonly address?: string;
   /**
    * For `tls://`: certificates in PEM to trust as issuers of the agent's certificate, in addition
-   * to the system's trust store. On Node and Bun, they replace `NODE_EXTRA_CA_CERTS`.
+   * to the system's trust store on Deno. On Node and Bun, they are added to the runtime's bundled
+   * roots, and replace `NODE_EXTRA_CA_CERTS`.
    */
   readonly ca?: string;
   /**

@@ -135,6 +135,9 @@ END`,
       "serf agent -check -user": { skipped: SYSTEMD },
     },
   },
+  "docs/reference/upgrade.md": {
+    notes: { "serf agent -check -user": { skipped: SYSTEMD } },
+  },
   "docs/reference/containers.md": {
     notes: {
       "docker ": { skipped: DOCKER },

@@ -1,5 +1,5 @@
 /**
- * HAProxy with the lines of `docs/reference/dns.md`, while its agent is away.
+ * HAProxy with the lines of `docs/reference/dns.md`, while its agent is unavailable.
  *
  * @realtime HAProxy keeps its default timers, which drop servers after 30 s
  */
@@ -76,7 +76,7 @@ Deno.test("HAProxy keeps its servers without the agent, but not after drains", {
       async () => !(await request()).startsWith("web"),
       { withinMs: OUTAGE_MS, everyMs: REQUEST_INTERVAL_MS },
     );
-    assert.ok(!hasFailed, "a request failed while the agent was away");
+    assert.ok(!hasFailed, "a request failed while the agent was unavailable");
   });
 
   await web2.agent.tags.change(drain);
