@@ -136,7 +136,11 @@ END`,
     },
   },
   "docs/reference/upgrade.md": {
-    notes: { "serf agent -check -user": { skipped: SYSTEMD } },
+    notes: {
+      "new/usr/bin/serf": {
+        skipped: "needs an installed service, and another version's package",
+      },
+    },
   },
   "docs/reference/containers.md": {
     notes: {
