@@ -113,21 +113,39 @@ for (const [release, conversations] of RELEASES) {
   });
 }
 
+/** Counts the members that have replied to a query. */
+function countSenders(messages: readonly Message[]): number {
+  const names = messages.map(({ body }) =>
+    (body as { From?: string } | undefined)?.From
+  );
+  return new Set(names.filter(Boolean)).size;
+}
+
 /** Answers each request as an agent of a release did, and refuses others as it would. */
 class OldAgent implements Disposable {
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   readonly #answers = new Map<string, Message[]>();
 
-  /** @param conversations for two answers to one request, the last one counts */
+  /**
+   * @param conversations for two answers to one request, the last one counts. But within a
+   *   conversation, a query to fewer members does not, because the others would seem silent
+   */
   constructor(conversations: readonly Conversation[]) {
     for (const { sent, received } of conversations) {
       const answers = Map.groupBy(
         messagesIn(Uint8Array.fromBase64(received)),
         ({ header }) => header.Seq,
       );
+      let sendersMax = 0;
       for (const { header } of messagesIn(Uint8Array.fromBase64(sent))) {
         const { Command = "", Seq } = header;
-        this.#answers.set(Command, answers.get(Seq) ?? []);
+        const messages = answers.get(Seq) ?? [];
+        if (Command === "query") {
+          const senders = countSenders(messages);
+          if (senders < sendersMax) continue;
+          sendersMax = senders;
+        }
+        this.#answers.set(Command, messages);
       }
     }
     this.#serve();
