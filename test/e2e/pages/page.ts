@@ -100,8 +100,8 @@ function isInHereDocument(command: string): boolean {
 
 /**
  * Whether an output is what a page shows, apart from what differs each time: dates,
- * durations, keys, hashes and ports that the system has chosen. `...` in the page stands
- * for any further text.
+ * durations, keys, hashes, ports that the system has chosen, and whether a rollout has had to wait
+ * for a check. `...` in the page stands for any further text.
  */
 export function isShown(shown: string, output: string): boolean {
   const pattern = generalized(shown.trimEnd()).split("...").map(RegExp.escape)
@@ -111,6 +111,7 @@ export function isShown(shown: string, output: string): boolean {
 
 function generalized(text: string): string {
   return text
+    .replaceAll(/^ {2}\S+ (is not healthy|has not settled) yet: .*\n/gm, "")
     .replaceAll(/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z/g, "DATE")
     .replaceAll(/[\w+/]{43}=/g, "KEY")
     .replaceAll(/\b[\da-f]{8,64}\b/g, "HASH")

@@ -113,6 +113,15 @@ Deno.test("the first steps and each guide run on machines with systemd", () => {
   }
 });
 
+Deno.test("a rollout may wait for a slow service, but must end as on the page", () => {
+  const shown = "Wave 1: web1\n  web1 ok after 5.2s: v42 runs\n";
+  const waits =
+    "Wave 1: web1\n  web1 is not healthy yet: its check web fails\n";
+  assert.ok(isShown(shown, `${waits}  web1 ok after 8s: v42 runs\n`));
+  assert.ok(!isShown(shown, `${waits}  web1 failed after 8s: v42 runs\n`));
+  assert.ok(!isShown(shown, waits));
+});
+
 Deno.test("each note is about a block of a page", () => {
   for (const [path, { notes = {} }] of Object.entries(PAGES)) {
     const blocks = blocksOf(read(path));
