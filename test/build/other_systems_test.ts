@@ -69,11 +69,11 @@ Deno.test({
   ignore: lacks("file", "qemu-aarch64-static") || await lacksRegistry(),
   fn: async () => {
     const path = await build("linux-arm64");
-    // The script starts an agent with `env`, which here lets qemu do it.
+    // The script tries `env` without a command, then starts the agent with it: here, in qemu.
     const programs = shop.folder();
     Deno.writeTextFileSync(
       join(programs, "env"),
-      `#!/bin/sh\nshift\n[ "$1" = true ] || ` +
+      `#!/bin/sh\nshift\n[ $# = 0 ] || ` +
         `exec qemu-aarch64-static -L ${ARM_ROOT} "$@"\n`,
       { mode: 0o755 },
     );
