@@ -6,6 +6,12 @@
 /** A number at run time, but the compiler lets you compare it only with another `AgeInstant`. */
 export type AgeInstant = { readonly clock: "age" };
 
+/** The age of an event, if it is known: the time that its holders were awake, and asleep. */
+export interface Age {
+  readonly ageMs?: number | undefined;
+  readonly sleptMs?: number | undefined;
+}
+
 /** @param ms a reading of the age clock, which includes the sleep */
 export function ageInstant(ms: number): AgeInstant {
   return ms as unknown as AgeInstant;

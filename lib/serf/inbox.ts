@@ -122,6 +122,8 @@ export class Inbox {
           message,
           swim.inputWaitedMs > 0,
         );
+        // Nobody gossips the missed events any more, so ask the sender while this one waits.
+        if (userEvents.isBehindAfterSleep()) swim.wantPushPull("gap", from);
         return this.#rebroadcast("Event", isFresh, message, received, from);
       }
       case "query":

@@ -143,11 +143,13 @@ export class PushPulls {
     for (const group of remote.events) {
       if (group === undefined) continue;
       const { ltime } = group;
-      for (const { name, payload, previous, ageMs } of group.events) {
+      for (const { name, payload, previous, ageMs, sleptMs } of group.events) {
         // Checked for each event, because the previous one may have wrapped the clock.
         if (core.refusesTime(eventClock, ltime, "an event")) continue;
         const event = { ltime, name, payload, coalesce: false, previous };
-        userEvents.handleFromState(event, ageMs);
+        // A node that cannot measure its own sleep may have shared that of the peer.
+        const age = core.dependencies.sleptMs ? { ageMs, sleptMs } : { ageMs };
+        userEvents.handleFromState(event, age);
       }
     }
     userEvents.stateMerged();

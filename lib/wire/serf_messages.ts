@@ -253,8 +253,8 @@ const EVENT_GROUP = struct({
     slice(
       struct(
         { name: ["Name", anyName], payload: ["Payload", bytesOrNil] },
-        // `ageMs` is how long ago the sender of the state got the event. Only our agents send it.
-        { ...PREVIOUS, ageMs: ["Age", u32] },
+        // Only our agents tell how long ago they got the event: the sum of `ageMs` and `sleptMs`.
+        { ...PREVIOUS, ageMs: ["Age", u32], sleptMs: ["Slept", u32] },
       ),
     ),
   ],

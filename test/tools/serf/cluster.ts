@@ -63,6 +63,8 @@ export class Node {
   answer: ((query: QueryEvent) => string | undefined) | undefined;
   /** Whether a lost vote about its name has stopped it. */
   hasStopped = false;
+  /** How long its machine has slept while virtual time stood still, ms. */
+  sleptMs = 0;
   readonly engine: SerfEngine;
   readonly #cut: (group: number) => void;
 
@@ -77,7 +79,8 @@ export class Node {
     },
   ) {
     this.#cut = options.cut;
-    this.engine = new ReportingEngine(config, options.seeds, (output) => {
+    const seeds = { ...options.seeds, sleptMs: () => this.sleptMs };
+    this.engine = new ReportingEngine(config, seeds, (output) => {
       options.onOutput(this, output);
       this.#record(output);
     }, () => this.saveError);
