@@ -418,6 +418,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "e94782d",
       "f45a4df",
       "963e507",
+      "60c679b",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

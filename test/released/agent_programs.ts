@@ -16,6 +16,7 @@ export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   e94782d: ["http", "control"],
   f45a4df: ["http", "control"],
   "963e507": ["http", "control"],
+  "60c679b": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

@@ -44,6 +44,7 @@ const RELEASES = [
   "e94782d",
   "f45a4df",
   "963e507",
+  "60c679b",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
