@@ -2,10 +2,13 @@
 
 import assert from "node:assert/strict";
 import type { Outcome } from "../../tools/run.ts";
-import { testVirtual } from "../../tools/virtual/cluster.ts";
+import { outcomeOf, testVirtual } from "../../tools/virtual/cluster.ts";
 import { CHECKED, Fleet, OPERATOR } from "./fleet.ts";
 import { downIn, loop, PUSHED, Site } from "./releases.ts";
 
+const GUIDE = Deno.readTextFileSync(
+  new URL("../../../docs/guides/deploys.md", import.meta.url),
+);
 /** With this check, a server in a crash loop never turns critical. */
 const TOLERANT = { checks: [{ name: "web", exec: ["health"], fall: 5 }] };
 
@@ -36,6 +39,43 @@ function shareDatabase(site: Site): void {
 
 function releasesOf({ fleet }: Site): string[] {
   return [...fleet.deployed.values()].map(({ release }) => release);
+}
+
+for (const flags of [["-drain"], []]) {
+  testVirtual(
+    `the guide's way back spares a canary that has passed, with [${flags}]`,
+    async (cluster) => {
+      const fleet = await Fleet.start(cluster, {
+        n1: CHECKED,
+        n2: CHECKED,
+        op: OPERATOR,
+      });
+      // A start takes 4 s, and v42 does not start on n2.
+      fleet.isHealthy = (name) => {
+        const { release, atMs = -Infinity } = fleet.deployed.get(name) ?? {};
+        return cluster.nowMs >= atMs + 4_000 &&
+          `${name} ${release}` !== "n2 v42";
+      };
+      const stopped = await rollOut({ fleet }, "v42", "-canary=n1", ...flags);
+      assert.match(stopped.stdout, /\nStopped, because n2 failed: /);
+      assert.deepEqual(advisedFlags(stopped), []);
+
+      const [, command = ""] =
+        /^## Go back\n\n```sh\nserf (.+)$/m.exec(GUIDE) ?? [];
+      const args = command.split(" ").filter((word) =>
+        word !== "-drain" || flags.includes(word)
+      );
+      const back = cluster.at("op").spawn(...args);
+      await cluster.until("both servers have v41", () => {
+        assert.ok(fleet.isHealthy("n1") || fleet.isHealthy("n2"), "an outage");
+        return fleet.deployed.get("n1")?.release === "v41";
+      });
+      assert.ok(fleet.isHealthy("n2"));
+      assert.equal((await outcomeOf(back)).code, 0);
+      assert.deepEqual(fleet.log, ["n1 v42", "n2 v42", "n2 v41", "n1 v41"]);
+      assert.deepEqual(await fleet.drainsAt("op"), []);
+    },
+  );
 }
 
 testVirtual("the way back begins with the crash loop", async (cluster) => {
@@ -87,6 +127,22 @@ testVirtual("the canary's name is quoted for a shell", async (cluster) => {
   const { stdout } = await rollOut({ fleet }, "dies");
   assert.match(stdout, /, with -canary 'web 1' unless /);
 });
+
+testVirtual(
+  "the report's flag works for a name with a leading dash",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, { "-a": CHECKED, op: OPERATOR });
+    fleet.isHealthy = (name) => {
+      const deployed = fleet.deployed.get(name);
+      return deployed?.release !== "dies" ||
+        cluster.nowMs < deployed.atMs + 5_000;
+    };
+    const { stdout } = await rollOut({ fleet }, "dies");
+    const [, flag = ""] = /, with (.+) unless /.exec(stdout) ?? [];
+    const back = await rollOut({ fleet }, "good", ...flag.split(" "));
+    assert.deepEqual([flag, back.code], ["-canary=-a", 0], back.stderr);
+  },
+);
 
 testVirtual(
   "a rollback that the bad release disturbs ends as its report says",
