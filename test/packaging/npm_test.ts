@@ -16,6 +16,7 @@ import { HAS_RUN_TIMES, pathOf, RUN_TIMES } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
+import { assertNohupProtects } from "../tools/nohup.ts";
 import { install } from "./npm_project.ts";
 
 const USER = fileURLToPath(new URL("npm_user.mjs", import.meta.url));
@@ -153,6 +154,11 @@ testCluster(
         const name = Deno.readTextFileSync(`/proc/${agent.pid}/comm`);
         assert.equal(name.trim(), "serf");
       });
+
+      await step(
+        "nohup protects a command",
+        () => assertNohupProtects([serf], rpc.text, env),
+      );
 
       const use = async (program: string, ...before: string[]) => {
         const { success, stdout, stderr } = await new Deno.Command(program, {
