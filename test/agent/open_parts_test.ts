@@ -137,7 +137,11 @@ Deno.test("a reload opens and closes each part that has a port", async (t) => {
   const open = new OpenParts();
   await open.open("ports", agent.agent, settings, ends);
   const prepareReload = () => Promise.resolve(() => []);
-  const target = { prepareReload, setTags: async () => {}, say() {} };
+  const target = {
+    prepareReload,
+    setTags: () => Promise.resolve(false),
+    say() {},
+  };
   const reloader = new Reloader(settings, target, open);
   const reload = (next: MergedSettings) =>
     reloader.reload(async (prepare) => {

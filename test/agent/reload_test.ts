@@ -27,10 +27,10 @@ class FakeTarget implements ReloadTarget {
     return Promise.resolve(this.apply);
   }
 
-  setTags(tags: ReadonlyMap<string, string>): Promise<void> {
+  setTags(tags: ReadonlyMap<string, string>): Promise<boolean> {
     this.calls.push(`tags ${[...tags].join(" ")}`);
     return this.tagsError === undefined
-      ? Promise.resolve()
+      ? Promise.resolve(false)
       : Promise.reject(new Error(this.tagsError));
   }
 
@@ -198,7 +198,7 @@ Deno.test("Reloader reports tags that cannot be used", async () => {
 Deno.test("Reloader puts files in force without waiting for the tags, and reports only its own error", async () => {
   const target = new FakeTarget();
   const isKnown = Promise.withResolvers<void>();
-  target.setTags = () => isKnown.promise;
+  target.setTags = () => isKnown.promise.then(() => false);
   const isInForce = Promise.withResolvers<void>();
   target.apply = () => {
     isInForce.resolve();
