@@ -147,3 +147,8 @@ function hexDigits(side: string): string {
   if (side === "") return "";
   return side.split(":").map((group) => group.padStart(4, "0")).join("");
 }
+
+/** Whether an IP address, in its shortest text form, is reachable only from its own machine. */
+export function isLoopbackIp(ip: string): boolean {
+  return ip.startsWith("127.") || ip === "::1";
+}

@@ -13,6 +13,7 @@ import {
   formatEndpoint,
   formatIp,
   type HostPort,
+  isLoopbackIp,
   parseIp,
   splitHostPort,
 } from "../../kit/address.ts";
@@ -425,7 +426,8 @@ export class DnsPort implements AsyncDisposable {
     const query = decodeQuery(bytes);
     if (query === undefined) return;
     if (isWithin) {
-      const isLocal = isLoopback(ip);
+      // Loopback addresses cannot be forged from outside.
+      const isLocal = isLoopbackIp(ip);
       const bytesMax = isLocal ? LOCAL_BYTES_MAX : UDP_BYTES_MAX;
       const answer = this.#answer(query, ip, bytesMax, false);
       const excess = answer.length - bytes.length;
@@ -460,7 +462,7 @@ export class DnsPort implements AsyncDisposable {
    */
   #subsetOffsetOf(ip: string): number {
     return subsetOffsetOf(
-      isLoopback(ip) ? this.#agent.advertised.host : ip,
+      isLoopbackIp(ip) ? this.#agent.advertised.host : ip,
       wallMs(),
     );
   }
@@ -556,12 +558,4 @@ function addressesFor(host: string): readonly string[] {
       /^fe[89ab]/i.test(address) ? `${address}%${name}` : address
     )
     .slice(0, ADDRESSES_MAX);
-}
-
-/**
- * Whether a client is on this machine. Loopback addresses cannot be forged from
- * outside.
- */
-function isLoopback(ip: string): boolean {
-  return ip.startsWith("127.") || ip === "::1";
 }

@@ -1,0 +1,47 @@
+/** `why` and `doctor` name an announced loopback address: whole agents in virtual time. */
+
+import assert from "node:assert/strict";
+import {
+  testVirtual,
+  type VirtualMember,
+} from "../../tools/virtual/cluster.ts";
+
+const HINT =
+  /web announces the loopback address 127\.0\.1\.1, which only its own machine can reach/;
+
+/** The output of a command, without its line breaks. */
+async function said(member: VirtualMember, ...args: string[]): Promise<string> {
+  return (await member.serf(...args)).stdout.replaceAll(/\s+/g, " ");
+}
+
+async function isListed(at: VirtualMember, status: string): Promise<boolean> {
+  return (await said(at, "members", "-name=web")).includes(status);
+}
+
+testVirtual(
+  "a member that announces a loopback address is named",
+  async (cluster) => {
+    const [lb, web] = await cluster.start(["lb", "web"]);
+    await web.stop("SIGINT");
+    await web.restart({ advertise: "127.0.1.1" });
+    await cluster.until("web fails", () => isListed(lb, "failed"));
+    assert.match(await said(lb, "why", "web"), HINT);
+    assert.match(await said(lb, "doctor"), HINT);
+
+    // The advice works.
+    await web.restart({ advertise: web.machine.ip });
+    await cluster.until("web is back", () => isListed(lb, "alive"));
+    assert.doesNotMatch(await said(lb, "why", "web"), /loopback/);
+  },
+);
+
+testVirtual(
+  "a crash at an ordinary address gets no such hint",
+  async (cluster) => {
+    const [lb, web] = await cluster.start(["lb", "web"]);
+    await web.stop("SIGKILL");
+    await cluster.until("web fails", () => isListed(lb, "failed"));
+    assert.doesNotMatch(await said(lb, "why", "web"), /loopback/);
+    assert.doesNotMatch(await said(lb, "doctor"), /loopback/);
+  },
+);
