@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import config from "../../deno.json" with { type: "json" };
@@ -127,6 +128,25 @@ testCluster(
         const second = await run([serf, "version"], { env });
         assert.deepEqual(second, { ...first, stderr: "" });
       });
+      const packages = join(
+        project,
+        "node_modules",
+        manifest.name,
+        "build/deno/node_modules/@deno",
+      );
+      await step(
+        "three starts at once complete a broken download",
+        async () => {
+          // npm succeeds without the runtime, because that is an optional dependency.
+          Deno.removeSync(packages, { recursive: true });
+          Deno.mkdirSync(packages);
+          const starts = [1, 2, 3].map(() => run([serf, "version"], { env }));
+          for (const { code, stderr } of await Promise.all(starts)) {
+            assert.equal(code, 0, stderr);
+          }
+          assert.equal((await run([serf, "version"], { env })).stderr, "");
+        },
+      );
       const [gossip, rpc, http] = [freeAddress(), freeAddress(), freeAddress()];
       await using agent = new SerfProcess([
         ...["agent", `-bind=${gossip.text}`],
@@ -217,12 +237,12 @@ testCluster(
         });
         assert.equal(missing.code, 1);
         assert.match(missing.stderr, /^serf: @deno\/win32-x64 is missing/m);
-        const runtime = join(
-          place,
-          "build/deno/node_modules/@deno/win32-x64",
-        );
-        Deno.mkdirSync(runtime);
-        Deno.symlinkSync(Deno.execPath(), join(runtime, "deno.exe"));
+        // It adds its runtime to the packages that are there already.
+        const fetching = await run([node, command, "version"], { env });
+        const runtime = join(packages, "win32-x64/deno.exe");
+        assert.ok(existsSync(runtime), fetching.stderr);
+        Deno.removeSync(runtime);
+        Deno.symlinkSync(Deno.execPath(), runtime);
         const { code, stdout } = await run([node, command, "version"], { env });
         assert.deepEqual([code, stdout.split(" ")[0]], [0, manifest.version]);
         const wrong = await run([node, command, "agent", "-bind=x:y"], { env });
