@@ -180,6 +180,77 @@ Deno.test({
       );
     }
 
+    for (const [kind, each] of Object.entries({ deb, rpm })) {
+      const { machine, install, pid } = each;
+      await step(
+        `${kind}: so does a file that the user serf may not read`,
+        async () => {
+          const before = await pid();
+          await machine.call("chmod 600 /etc/serf/own.json");
+          assert.match(
+            await install("next"),
+            /own\.json.*permission denied[^]*give the user serf that permission[^]*not restarted/,
+          );
+          assert.equal(await pid(), before);
+          // The advice works.
+          await machine.call(`
+          chgrp serf /etc/serf/own.json
+          chmod 640 /etc/serf/own.json
+          systemctl restart serf`);
+        },
+      );
+      await step(
+        `${kind}: a unit with further rights is restarted`,
+        async () => {
+          const dropIn = "/etc/systemd/system/serf.service.d/groups.conf";
+          await machine.call(`
+          printf '[Service]\\nSupplementaryGroups=adm\\n' > ${dropIn}
+          chgrp adm /etc/serf/own.json`);
+          const before = await pid();
+          assert.doesNotMatch(
+            await install("serf"),
+            /not restarted|not started/,
+          );
+          assert.notEqual(await pid(), before);
+          await machine.call(`
+          systemctl is-active serf
+          chmod 644 /etc/serf/own.json
+          rm ${dropIn}
+          systemctl daemon-reload`);
+        },
+      );
+    }
+
+    await step(
+      "a reload logs warnings and errors, but no settings",
+      async () => {
+        const reload = async (settings: object): Promise<number> => {
+          Deno.writeTextFileSync(
+            deb.machine.path("/etc/serf/more.json"),
+            JSON.stringify(settings),
+          );
+          return (await deb.machine.run("systemctl reload serf")).code;
+        };
+        const logged = async (pattern: RegExp): Promise<string> => {
+          const journal = () => deb.machine.call("journalctl -t serf -o cat");
+          await until(
+            `the journal has ${pattern}`,
+            async () => pattern.test(await journal()),
+          );
+          return await journal();
+        };
+        const event_handlers = [
+          "user:a=true -pS3CRET",
+          "user:b=/etc/serf/absent.sh",
+        ];
+        assert.equal(await reload({ event_handlers }), 0);
+        await logged(/The configuration is valid, with 1 warning/);
+        assert.notEqual(await reload({ profile: "mars" }), 0);
+        assert.doesNotMatch(await logged(/mars/), /S3CRET/);
+        assert.equal(await reload({}), 0);
+      },
+    );
+
     await step("rpm: to 0.2.4, and from there", async () => {
       await rpm.machine.call(OLD_RPM);
       await rpm.restarts("old", VERSION);
