@@ -121,17 +121,20 @@ testVirtual("the output of a handler causes no advice", async (cluster) => {
 });
 
 testVirtual("the canary's name is quoted for a shell", async (cluster) => {
-  const fleet = await Fleet.start(cluster, { "web 1": CHECKED, op: OPERATOR });
+  const fleet = await Fleet.start(cluster, { "-web 1": CHECKED, op: OPERATOR });
   fleet.isHealthy = (name) =>
     cluster.nowMs < (fleet.deployed.get(name)?.atMs ?? Infinity) + 5_000;
   const { stdout } = await rollOut({ fleet }, "dies");
-  assert.match(stdout, /, with -canary 'web 1' unless /);
+  assert.match(stdout, /, with -canary='-web 1' unless /);
 });
 
 testVirtual(
   "the report's flag works for a name with a leading dash",
   async (cluster) => {
-    const fleet = await Fleet.start(cluster, { "-a": CHECKED, op: OPERATOR });
+    const fleet = await Fleet.start(cluster, {
+      "-drain": CHECKED,
+      op: OPERATOR,
+    });
     fleet.isHealthy = (name) => {
       const deployed = fleet.deployed.get(name);
       return deployed?.release !== "dies" ||
@@ -140,7 +143,7 @@ testVirtual(
     const { stdout } = await rollOut({ fleet }, "dies");
     const [, flag = ""] = /, with (.+) unless /.exec(stdout) ?? [];
     const back = await rollOut({ fleet }, "good", ...flag.split(" "));
-    assert.deepEqual([flag, back.code], ["-canary=-a", 0], back.stderr);
+    assert.deepEqual([flag, back.code], ["-canary=-drain", 0], back.stderr);
   },
 );
 
