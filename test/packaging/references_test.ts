@@ -167,6 +167,14 @@ Deno.test("CHANGELOG.md begins with this version, and names each release", () =>
   }
 });
 
+Deno.test("the manual names the files of a release with this version", () => {
+  // A pattern would also match an older file, and a shell sorts 0.2.9 after 0.2.10.
+  const files = /\bserf(?:-serf)?[_-](\*|\d+\.\d+\.\d+)/g;
+  const named = found(files, DOCS);
+  assert.ok(named.length > 0);
+  for (const [page, version] of named) assert.equal(version, VERSION, page);
+});
+
 /** Rows of the tables of limits, and the constants behind their numbers, in order. */
 const LIMITS: Readonly<Record<string, readonly string[]>> = {
   // docs/reference/limits.md
