@@ -1,6 +1,7 @@
 /**
- * The age clock, by which user events age: `nowMs` plus the time that the machine has slept. Timers
- * stay on `nowMs`, or a node would reap all its peers when it wakes from a long sleep.
+ * The age clock, by which user events age: `nowMs` plus any sleep of the machine that `nowMs` has
+ * not counted (`lib/system/sleep_meter.ts`). Timers stay on `nowMs`, or a node would reap all its
+ * peers when it wakes from a long sleep.
  */
 
 /** A number at run time, but the compiler lets you compare it only with another `AgeInstant`. */

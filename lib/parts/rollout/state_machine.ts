@@ -215,6 +215,7 @@ class RolloutRecord implements MemberRollout {
     this.waitsFor = undefined;
     if (failure === undefined) return;
     this.state = "failed";
+    // Keep this wording: the command, also that of other releases, reads it (`cmd/rollout/output.ts`).
     this.text = cutText(`was healthy at first, but ${failure}`, TEXT_MAX);
   }
 
