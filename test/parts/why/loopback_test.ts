@@ -36,6 +36,27 @@ testVirtual(
 );
 
 testVirtual(
+  "a finding about several members has the hint once",
+  async (cluster) => {
+    const [lb, ...others] = await cluster.start(["lb", "a", "b", "c"]);
+    for (const [i, member] of others.entries()) {
+      await member.stop("SIGINT");
+      await member.restart({
+        advertise: `127.0.1.${i + 1}`,
+        start_join: [lb.machine.ip],
+      });
+    }
+    await cluster.pause(60_000);
+    const { stdout } = await lb.serf("doctor");
+    assert.match(stdout, /announces the loopback/);
+    assert.doesNotMatch(
+      stdout,
+      /announces the loopback.*announces the loopback/,
+    );
+  },
+);
+
+testVirtual(
   "a crash at an ordinary address gets no such hint",
   async (cluster) => {
     const [lb, web] = await cluster.start(["lb", "web"]);
