@@ -24,6 +24,25 @@ const SETTINGS = { retry_join: ["10.0.0.1", "10.0.0.2"] };
 /** The directory that the next version unpacks itself into begins with this. */
 const NEXT = VERSION.replaceAll(/\d/g, "9");
 
+const RIGHTS_FILE = "/etc/systemd/system/serf.service.d/rights.conf";
+const SECRET_FILE = "/etc/serf/secret.json";
+/** Commands that let the unit read a file which the user serf may not read. */
+const FURTHER_RIGHTS = {
+  "another group": `
+    echo {} | install -m 640 -g adm /dev/stdin ${SECRET_FILE}
+    printf '%s\\n' [Service] SupplementaryGroups=adm > ${RIGHTS_FILE}`,
+  "a bind mount": `
+    install -d -m 700 /etc/closed
+    echo {} | install -D -m 644 /dev/stdin /etc/closed/serf/secret.json
+    ln -s /etc/closed/serf/secret.json ${SECRET_FILE}
+    printf '%s\\n' [Service] TemporaryFileSystem=/etc/closed:ro \\
+      BindReadOnlyPaths=/etc/closed/serf > ${RIGHTS_FILE}`,
+  "a privileged command": `
+    echo {} | install -m 600 /dev/stdin ${SECRET_FILE}
+    printf '%s\\n' [Service] ExecStart= \\
+      'ExecStart=+/usr/bin/env -u SERF_CACHE_DIR serf agent -config-dir=/etc/serf' > ${RIGHTS_FILE}`,
+};
+
 /** Makes /opt/old.rpm: our files in the places of 0.2.4, and the scriptlet that restarted there. */
 const OLD_RPM = `
 mkdir /opt/old
@@ -199,23 +218,23 @@ Deno.test({
           systemctl restart serf`);
         },
       );
+    }
+
+    for (const [right, setUp] of Object.entries(FURTHER_RIGHTS)) {
       await step(
-        `${kind}: a unit with further rights is restarted`,
+        `a unit with ${right} is restarted, although serf may not read a file`,
         async () => {
-          const dropIn = "/etc/systemd/system/serf.service.d/groups.conf";
-          await machine.call(`
-          printf '[Service]\\nSupplementaryGroups=adm\\n' > ${dropIn}
-          chgrp adm /etc/serf/own.json`);
-          const before = await pid();
+          const before = await deb.pid();
+          await deb.machine.call(`${setUp}\nsystemctl daemon-reload`);
           assert.doesNotMatch(
-            await install("serf"),
+            await deb.install("next"),
             /not restarted|not started/,
           );
-          assert.notEqual(await pid(), before);
-          await machine.call(`
+          assert.notEqual(await deb.pid(), before);
+          await deb.machine.call(`
           systemctl is-active serf
-          chmod 644 /etc/serf/own.json
-          rm ${dropIn}
+          rm ${RIGHTS_FILE} ${SECRET_FILE}
+          chown -R serf: /var/lib/serf /var/cache/serf
           systemctl daemon-reload`);
         },
       );
