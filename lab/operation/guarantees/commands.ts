@@ -18,6 +18,7 @@ import {
   GRACE_MS,
   isResume,
   possibleDrains,
+  separates,
   troublesOf,
   withGrace,
 } from "./ground_truth.ts";
@@ -69,6 +70,28 @@ function hasRival(history: History, command: Command): boolean {
   return !["rollout", "query"].includes(command.kind) && rivals.length > 0;
 }
 
+/**
+ * Whether the command's agent is a new machine's, and a member has been down or cut off ever since
+ * that machine came. A join tells only of live members. Source: `RELIABILITY.md`.
+ */
+function isUnknown(
+  history: History,
+  { at, fromMs }: Command,
+  member: Name,
+): boolean {
+  const joinMs = troublesOf(history, at, ["gone"]).map(({ untilMs }) => untilMs)
+    .findLast((untilMs) => untilMs <= fromMs);
+  const absences = history.troubles.filter((trouble) =>
+    trouble.kind === "cut" || trouble.kind === "firewall"
+      ? separates(trouble, member, at)
+      : trouble.kind === "agentDown" && trouble.machines.includes(member)
+  );
+  return joinMs !== undefined &&
+    absences.some((absence) =>
+      absence.fromMs < joinMs && absence.untilMs > fromMs
+    );
+}
+
 /** After the exit code 0, each member has it or is named. */
 function checkEffect(
   history: History,
@@ -77,7 +100,9 @@ function checkEffect(
 ): void {
   const { code, about, notDoneAt, untilMs } = command;
   if (code !== 0 || about.length === 0 || hasRival(history, command)) return;
-  const missed = notDoneAt.filter((member) => !names(command, member));
+  const missed = notDoneAt.filter((member) =>
+    !names(command, member) && !isUnknown(history, command, member)
+  );
   findings.test(
     "not done",
     untilMs,

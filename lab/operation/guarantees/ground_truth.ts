@@ -95,7 +95,8 @@ export function isStaged({ args }: Command): boolean {
   return args.some((arg) => /^rollout$|^-(batch|canary)=/.test(arg));
 }
 
-function separates({ machines }: Trouble, a: Name, b: Name): boolean {
+/** Whether a cut or a firewall is between two machines. */
+export function separates({ machines }: Trouble, a: Name, b: Name): boolean {
   return machines.includes(a) !== machines.includes(b);
 }
 

@@ -172,6 +172,30 @@ Deno.test("a command does it, names the member, or fails", () => {
   assertBreaks(rollout({ code: 1, isDisturbed: true }));
 });
 
+Deno.test("a new machine need not name a member that has been down since before it came", () => {
+  const push = command("push", MACHINES, 50, { at: "w4", notDoneAt: ["w1"] });
+  const after = (kind: Trouble["kind"], fromS: number, untilS: number) => ({
+    commands: [push],
+    troubles: [
+      trouble(kind, ["w4"], 0, 40),
+      trouble("agentDown", ["w1"], fromS, untilS),
+    ],
+  });
+  assertBreaks(after("gone", 20, 60));
+  assertBreaks(after("gone", 45, 60), "not done");
+  assertBreaks(after("gone", 20, 45), "not done");
+  assertBreaks(after("agentDown", 20, 60), "not done");
+  const cut = (machines: Name[]) => ({
+    commands: [push],
+    troubles: [
+      trouble("gone", ["w4"], 0, 40),
+      trouble("cut", machines, 20, 60),
+    ],
+  });
+  assertBreaks(cut(["w1"]));
+  assertBreaks(cut(["w1", "w4"]), "not done");
+});
+
 Deno.test("of two pushes at once, one is lost", () => {
   const push = command("push", MACHINES, 10, { notDoneAt: ["w4"] });
   assertBreaks({ commands: [push] }, "not done");
