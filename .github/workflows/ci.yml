@@ -56,6 +56,7 @@ jobs:
         include:
           - { target: linux-x64, os: ubuntu-24.04 }
           - { target: linux-arm64, os: ubuntu-24.04-arm }
+          # GitHub retires this runner in August 2027. Its job would then block every release.
           - { target: macos-x64, os: macos-15-intel }
           - { target: macos-arm64, os: macos-15 }
           - { target: windows-arm64, os: windows-11-arm, suffix: .exe }
