@@ -76,9 +76,11 @@ function hasRival(history: History, command: Command): boolean {
  */
 function isUnknown(
   history: History,
-  { at, fromMs }: Command,
+  { at, args, fromMs }: Command,
   member: Name,
 ): boolean {
+  // A command that selects a member by name must tell of it anyway.
+  if (args.some((arg) => arg.split(/\W+/).includes(member))) return false;
   const joinMs = troublesOf(history, at, ["gone"]).map(({ untilMs }) => untilMs)
     .findLast((untilMs) => untilMs <= fromMs);
   const absences = history.troubles.filter((trouble) =>

@@ -185,6 +185,8 @@ Deno.test("a new machine need not name a member that has been down since before 
   assertBreaks(after("gone", 45, 60), "not done");
   assertBreaks(after("gone", 20, 45), "not done");
   assertBreaks(after("agentDown", 20, 60), "not done");
+  const byName = { ...push, args: ["drain", "w1"] };
+  assertBreaks({ ...after("gone", 20, 60), commands: [byName] }, "not done");
   const cut = (machines: Name[]) => ({
     commands: [push],
     troubles: [

@@ -16,8 +16,6 @@ const DAY_MS = 24 * HOUR_MS;
 const CATCH_UP_MS = 10 * MINUTE_MS;
 /** The time after that in which an event could still run again, ms: two periodic push/pulls. */
 const AFTERMATH_MS = MINUTE_MS;
-/** An event that was on its way when a sleep began arrives this soon after the sleep, ms. */
-const ON_ITS_WAY_MS = 1_000;
 
 type Step =
   | readonly [kind: "send" | "sleep" | "bringBack" | Stop, member: number]
@@ -78,10 +76,23 @@ function missedEvents({ cluster, events, nowMs }: Sleepers): string[] {
   });
 }
 
-/** Whether a machine fell asleep while an event was on its way to it, which makes it look fresh. */
-function wasOnItsWay(runs: readonly Run[]): boolean {
-  return runs.some(({ ageMs, awakeMs }) =>
-    ageMs > awakeMs && awakeMs < ON_ITS_WAY_MS
+function hasDuplicates(values: readonly unknown[]): boolean {
+  return new Set(values).size < values.length;
+}
+
+/** Checks that no member has run an event twice, or after a day. */
+function checkRuns(name: string, runs: readonly Run[]): void {
+  const processes = runs.map(({ member, life }) => `${member} ${life}`);
+  assert.ok(!hasDuplicates(processes), `${name} has run twice in one process`);
+  // Such an event looks fresh, also to a member that has restarted.
+  if (runs.some(({ wasOnItsWay }) => wasOnItsWay)) return;
+  assert.ok(
+    !hasDuplicates(runs.map(({ member }) => member)),
+    `${name} has run twice`,
+  );
+  assert.ok(
+    runs.every(({ ageMs }) => ageMs <= DAY_MS),
+    `${name} has run after a day`,
   );
 }
 
@@ -102,13 +113,7 @@ Deno.test("among sleeping machines, each event of the last day runs once", () =>
 
     assert.deepEqual(missedEvents(site), []);
     for (const [name, { runs }] of site.events) {
-      if (wasOnItsWay(runs)) continue;
-      const members = runs.map(({ member }) => member);
-      assert.deepEqual(members, [...new Set(members)], `${name} has run twice`);
-      assert.ok(
-        runs.every(({ ageMs }) => ageMs <= DAY_MS),
-        `${name} has run after a day`,
-      );
+      checkRuns(name, runs);
       lateRuns += runs.filter(({ ageMs }) => ageMs > HOUR_MS).length;
     }
   });

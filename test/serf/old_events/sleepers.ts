@@ -12,6 +12,9 @@ import type { SimNode } from "../../../lib/sim/node.ts";
 /** The machines' clocks begin here, ms. A clock behind the simulator's would miss deadlines by rounding. */
 const UPTIME_MS = 2 ** 30;
 
+/** An event that was on its way when a sleep began arrives this soon after the sleep, ms. */
+const ON_ITS_WAY_MS = 1_000;
+
 /** A crash, a stop with a leave, or a planned restart, which starts the agent again at once. */
 export type Stop = "crash" | "leave" | "restart";
 
@@ -19,8 +22,10 @@ export type Stop = "crash" | "leave" | "restart";
 export interface Run {
   readonly member: number;
   readonly ageMs: number;
-  /** How long ago the member's machine woke, ms. */
-  readonly awakeMs: number;
+  /** The number of the member's process. */
+  readonly life: number;
+  /** Whether the event was sent before the machine's last sleep, and has run right after it. */
+  readonly wasOnItsWay: boolean;
 }
 
 export interface SentEvent {
@@ -37,8 +42,15 @@ export class Sleepers {
   readonly cluster: Cluster;
   /** The total sleep of each machine that has slept, by its name, ms. */
   readonly #sleptMs = new Map<string, number>();
-  readonly #asleepSinceMs = new Map<SimNode, number>();
-  readonly #wokeMs = new Map<SimNode, number>();
+  readonly #asleepSince = new Map<
+    SimNode,
+    { trueMs: number; clockMs: number }
+  >();
+  /** In true time. */
+  readonly #lastSleeps = new Map<
+    SimNode,
+    { fromMs: number; untilMs: number }
+  >();
   /** The side of the partition that each member is on. */
   #sides: readonly number[] = [];
   /** How long all machines have slept together, ms. The simulator's clock omits that. */
@@ -60,10 +72,13 @@ export class Sleepers {
       onEvent: (node, event) => {
         const sent = event.type === "user" && this.events.get(event.name);
         if (!sent) return;
+        const sleep = this.#lastSleeps.get(node);
         sent.runs.push({
           member: node.index,
           ageMs: this.nowMs - sent.atMs,
-          awakeMs: this.nowMs - (this.#wokeMs.get(node) ?? 0),
+          life: node.life,
+          wasOnItsWay: sleep !== undefined && sent.atMs <= sleep.fromMs &&
+            this.nowMs < sleep.untilMs + ON_ITS_WAY_MS,
         });
       },
     });
@@ -97,7 +112,10 @@ export class Sleepers {
   sleep(member: number): void {
     const node = this.cluster.node(member);
     if (!node.isServing) return;
-    this.#asleepSinceMs.set(node, this.cluster.nowMs);
+    this.#asleepSince.set(node, {
+      trueMs: this.nowMs,
+      clockMs: this.cluster.nowMs,
+    });
     this.cluster.pause(node);
     this.partition(this.#sides);
   }
@@ -105,18 +123,19 @@ export class Sleepers {
   /** Suspends all machines for this long, as the host of virtual machines does. */
   sleepTogether(ms: number): void {
     this.#skippedMs += ms;
-    for (const node of this.cluster.nodes) this.#addSleep(node, ms);
+    for (const node of this.cluster.nodes) {
+      if (!this.#asleepSince.has(node)) this.#addSleep(node, ms);
+    }
   }
 
   /** Wakes a machine, or starts its agent if that has stopped. */
   bringBack(member: number): void {
     const node = this.cluster.node(member);
-    const sinceMs = this.#asleepSinceMs.get(node);
-    if (sinceMs === undefined) return this.cluster.restart(node, []);
-    const ms = this.cluster.nowMs - sinceMs;
-    this.#asleepSinceMs.delete(node);
-    this.#addSleep(node, ms);
-    this.cluster.jumpClock(node, -ms);
+    const since = this.#asleepSince.get(node);
+    if (since === undefined) return this.cluster.restart(node, []);
+    this.#asleepSince.delete(node);
+    this.cluster.jumpClock(node, since.clockMs - this.cluster.nowMs);
+    this.#addSleep(node, this.nowMs - since.trueMs);
     this.partition(this.#sides);
     this.cluster.resume(node);
   }
@@ -145,14 +164,17 @@ export class Sleepers {
     this.#sides = sides;
     this.cluster.partition(
       this.cluster.nodes.map((node) =>
-        this.#asleepSinceMs.has(node) ? -1 - node.index : sides[node.index] ?? 0
+        this.#asleepSince.has(node) ? -1 - node.index : sides[node.index] ?? 0
       ),
     );
   }
 
   #addSleep(node: SimNode, ms: number): void {
     this.#sleptMs.set(node.name, (this.#sleptMs.get(node.name) ?? 0) + ms);
-    this.#wokeMs.set(node, this.nowMs);
+    this.#lastSleeps.set(node, {
+      fromMs: this.nowMs - ms,
+      untilMs: this.nowMs,
+    });
     node.wallErrorMs += ms;
   }
 }
