@@ -419,6 +419,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "f45a4df",
       "963e507",
       "60c679b",
+      "f53a4a3",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

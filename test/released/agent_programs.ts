@@ -17,6 +17,7 @@ export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   f45a4df: ["http", "control"],
   "963e507": ["http", "control"],
   "60c679b": ["http", "control"],
+  f53a4a3: ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

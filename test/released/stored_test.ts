@@ -45,6 +45,7 @@ const RELEASES = [
   "f45a4df",
   "963e507",
   "60c679b",
+  "f53a4a3",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
