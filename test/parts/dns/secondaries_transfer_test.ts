@@ -142,3 +142,21 @@ Deno.test("addressesIn() takes addresses and networks", () => {
     assert.throws(() => addressesIn([wrong]), SyntaxError);
   }
 });
+
+Deno.test("transferZone() looks up a service only in the roles that offer it", () => {
+  const roles = 50;
+  const zone = zoneOf(Array.from(
+    { length: roles },
+    (_, i) => viewMember(`n${i}`, { role: `r${i}`, port: "80" }),
+  ));
+  const find = zone.find.bind(zone);
+  let lookups = 0;
+  zone.find = (name) => {
+    lookups++;
+    return find(name);
+  };
+  const names = transfer(zone).map(({ name }) => name);
+  assert.ok(names.includes("_r7._tcp.r7.role.serf"));
+  assert.ok(names.includes("_serf._udp.r7.role.serf"));
+  assert.ok(lookups < 10 * roles, `${lookups} lookups`);
+});
