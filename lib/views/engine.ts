@@ -368,7 +368,9 @@ export class ViewEngine implements Timed {
   usePorts(list: StableList, ports: readonly string[], nowMs: number): void {
     if (ports.length === 0) this.#ports.delete(list);
     else this.#ports.set(list, ports);
-    this.#planAllProbes(nowMs);
+    for (const { name } of this.#unhealthy) {
+      if (list.selects(name)) this.#planProbes(name, nowMs);
+    }
   }
 
   get #unhealthy(): ViewMember[] {
@@ -389,9 +391,11 @@ export class ViewEngine implements Timed {
   }
 
   #portsOf(name: string): string[] {
-    return [...this.#ports].flatMap(([list, ports]) =>
-      list.selects(name) ? ports : []
-    );
+    const used = new Set<string>();
+    this.#ports.forEach((ports, list) => {
+      if (list.selects(name)) { for (const port of ports) used.add(port); }
+    });
+    return [...used];
   }
 
   /** Only members in an outage are probed, so an ignored failure is given one. */
