@@ -10,6 +10,7 @@
  */
 
 import { utf8Bytes } from "../kit/bytes.ts";
+import { inlineCommand, shellWord } from "../kit/shell_words.ts";
 import { decodeRecord, type RotationRecord } from "../serf/query/key_record.ts";
 import { monotonicMs, pause } from "../system/clock.ts";
 import { replaceFile } from "../disk/atomic_file.ts";
@@ -97,11 +98,12 @@ async function readKeys(path: string): Promise<Uint8Array[]> {
   } catch (error) {
     const { cause, message } = error as Error;
     if (!(cause instanceof Deno.errors.NotFound)) throw error;
+    const flag = `${DASH}keyring-file=${shellWord(path, Deno.build.os)}`;
     throw new AgentStartError(setupText(message), {
       cause: error,
       setting: "keyringFile",
       remedy: "must name an existing file; copy it from a member, or for a " +
-        `new cluster run 'serf keygen ${DASH}keyring-file=${path}'`,
+        `new cluster run ${inlineCommand(`serf keygen ${flag}`)}`,
     });
   }
 }

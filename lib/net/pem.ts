@@ -9,6 +9,7 @@
  */
 
 import { utf8Text } from "../kit/bytes.ts";
+import { shellWord } from "../kit/shell_words.ts";
 import { decodeTextFile } from "../kit/text_file.ts";
 import { readLimited } from "../disk/read_user_file.ts";
 
@@ -64,7 +65,7 @@ export class PemError extends Error {
 
   /** @param command a command that converts the file; `FILE` in it stands for the path */
   constructor(path: string, text: string, command = "") {
-    const remedy = command.replace("FILE", path);
+    const remedy = command.split("FILE").join(shellWord(path, Deno.build.os));
     super(`${path} ${text}` + (remedy && `\n    To fix it, run: ${remedy}`));
   }
 }

@@ -1,6 +1,7 @@
 /** Reads the certificate of an agent from its files (`tls_cert_file`, `tls_key_file`). */
 
 import type { KeyObject, X509Certificate } from "node:crypto";
+import { shellWord } from "../kit/shell_words.ts";
 import { wallMs } from "../system/clock.ts";
 import {
   type Certificate,
@@ -108,8 +109,10 @@ async function checkKey(
   throw new SettingError(
     `The key in ${tlsKeyFile} does not belong to the certificate of ${name} in ` +
       `${tlsCertFile}\n    For a matching pair, these commands print the same: ` +
-      `openssl pkey -pubout -in ${tlsKeyFile}; ` +
-      `openssl x509 -noout -pubkey -in ${tlsCertFile}`,
+      `openssl pkey -pubout -in ${shellWord(tlsKeyFile, Deno.build.os)}; ` +
+      `openssl x509 -noout -pubkey -in ${
+        shellWord(tlsCertFile, Deno.build.os)
+      }`,
     { setting: "tlsKeyFile" },
   );
 }

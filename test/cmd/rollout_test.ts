@@ -529,3 +529,19 @@ testVirtual(
     assert.deepEqual([code, fleet.log], [1, []]);
   },
 );
+
+testVirtual(
+  "suggested commands quote the name of a rollout",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, {
+      n1: { event_handlers: ["query:new app=deploy"] },
+    });
+    fleet.hung.add("n1");
+    const begin = ["new app", "v42", "-where=name=n1", "-timeout=1m"];
+    const late = await fleet.rollout("n1", ...begin);
+    assert.match(late.stdout, /serf rollout -resume ['"]new app['"]/);
+    const refused = await fleet.rollout("n1", ...begin);
+    assert.match(refused.stdout, /`serf rollout -abort 'new app'` ends that/);
+    assert.equal((await fleet.rollout("n1", "-abort", "new app")).code, 0);
+  },
+);

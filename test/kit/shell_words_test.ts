@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import {
   quoteForShell,
+  shellOperand,
+  shellWord,
   shellWords,
   windowsWords,
 } from "../../lib/kit/shell_words.ts";
+import { oneLine } from "../../lib/kit/visible.ts";
 import fc from "../properties.ts";
 
 Deno.test("shellWords() splits at white space that is not quoted", () => {
@@ -77,6 +80,9 @@ Deno.test({
       .map((text) => text.replaceAll("\0", ""));
     const script = `printf '%s\\0' ${texts.map(quoteForShell).join(" ")}`;
     assert.deepEqual(shellOutput(script), texts);
+    const lines = texts.filter((text) => oneLine(text) === text);
+    const words = lines.map((line) => shellWord(line)).join(" ");
+    assert.deepEqual(shellOutput(`printf '%s\\0' ${words}`), lines);
     for (const text of texts) {
       assert.deepEqual(shellWords(quoteForShell(text)), { words: [text] });
     }
@@ -112,4 +118,27 @@ Deno.test("windowsWords() keeps the backslashes of paths", () => {
   ) {
     assert.deepEqual(windowsWords(text), { words }, text);
   }
+});
+
+Deno.test("shellWord() quotes only what the system's shells would change", () => {
+  for (const name of ["shop/web-1.2", "app~rc1", "build#7", "5%", "सर्वर"]) {
+    assert.equal(shellWord(name), name);
+    assert.equal(shellWord(name, "windows"), name);
+  }
+  const cases:
+    readonly (readonly [text: string, sh: string, windows: string])[] = [
+      ["", "''", '""'],
+      ["a b", "'a b'", '"a b"'],
+      ["a,b", "a,b", '"a,b"'],
+      ["#1", "'#1'", '"#1"'],
+      ["C:\\a~1", "'C:\\a~1'", "C:\\a~1"],
+      ["c$\\a", "'c$\\a'", '"c$\\a"'],
+      ["a's $(id)", "'a'\\''s $(id)'", "'a''s $(id)'"],
+    ];
+  for (const [text, sh, windows] of cases) {
+    assert.equal(shellWord(text), sh);
+    assert.equal(shellWord(text, "windows"), windows);
+  }
+  assert.doesNotMatch(shellWord("a\nb"), /\n/);
+  assert.equal(shellOperand("-a b"), "-- '-a b'");
 });

@@ -7,6 +7,7 @@
  */
 
 import { pathWithoutLinks } from "../../disk/path_info.ts";
+import { shellWord } from "../../kit/shell_words.ts";
 import { pathIn } from "../../disk/paths.ts";
 import { readUserFile } from "../../disk/read_user_file.ts";
 import { namesIn } from "./files.ts";
@@ -56,7 +57,8 @@ export async function ignoredImageFiles(
     if (text !== undefined && settingsIn(text).size === 0) continue;
     warnings.push(
       `${path} is not read, because arguments replace the image's ` +
-        `-config-dir=${directory}; add that flag, or -config-file=${path}`,
+        `-config-dir=${directory}; add that flag, or ` +
+        `-config-file=${shellWord(path)}`,
     );
   }
   return warnings;

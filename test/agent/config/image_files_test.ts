@@ -89,3 +89,12 @@ Deno.test("ignoredImageFiles() leaves out files with another purpose", async () 
     "etc/tags.json",
   ]);
 });
+
+Deno.test("ignoredImageFiles() quotes the path in the flag that it suggests", async () => {
+  using image = imageWith({ "etc/my secret.json": SECRET });
+  const [warning = ""] = await ignoredImageFiles(mergeLayers([]), [], {
+    directory: image.at("etc"),
+    original: image.at("image.json"),
+  });
+  assert.match(warning, / -config-file='.*my secret\.json'$/);
+});

@@ -149,6 +149,7 @@ Deno.test("serf query says at a terminal when -tag matches a part of a value", a
     "-tag role=web also matches webhook. For the whole value: -where 'role=web'\n",
   );
   assert.match(await stderrOf(["-tag=role=web|db"]), /-where 'role=web\|db'/);
+  assert.match(await stderrOf(["-tag=role=web|a'b"]), /'role=web\|a'\\''b'/);
   assert.equal(await stderrOf(["-tag=role=web"], false), "");
   for (
     const flags of [
