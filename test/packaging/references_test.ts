@@ -238,6 +238,10 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Tokens in the tokens": ["access/access_file.ts TOKENS_MAX"],
   "A snapshot, which": ["disk/snapshot_disk.ts FILE_BYTES_MAX"],
   "A template of a plug-in": ["parts/plugins/kinds/template.ts TEMPLATE_MAX"],
+  "Time to render": [
+    "parts/plugins/kinds/template.ts RENDER_MS_MAX",
+    "parts/plugins/kinds/template.ts MEMBER_MS_MAX",
+  ],
   "The file that a plug-in": [
     "parts/plugins/files/target_file.ts FILE_BYTES_MAX",
   ],
@@ -342,7 +346,7 @@ const OTHER_LIMITS = [
 /** The first value that a file gives a constant or a setting. */
 function constantOf(where: string): number {
   const [path = "", name = ""] = where.split(" ");
-  const [, text = ""] = new RegExp(`\\b${name}(?: =|:) ([\\d_ *<]+)[;,]`).exec(
+  const [, text = ""] = new RegExp(`\\b${name}(?: =|:) ([\\d_. *<]+)[;,]`).exec(
     read(`lib/${path}`),
   ) ?? assert.fail(`${where} is not there`);
   const [base = 0, shift] = text.split("<<").map((part) =>
@@ -361,7 +365,7 @@ const UNITS: Readonly<Record<string, number>> = {
 
 /** The numbers of a cell: `20 MiB, 65,536 bytes` are two. */
 function numbersOf(cell: string): number[] {
-  return [...cell.matchAll(/(\d[\d,]*\d|\d)(?: (KiB|MiB|hours))?/g)].map(
+  return [...cell.matchAll(/(\d[\d,.]*\d|\d)(?: (KiB|MiB|hours))?/g)].map(
     ([, digits = "", unit = ""]) =>
       Number(digits.replaceAll(",", "")) *
       (UNITS[unit] ?? 1),
