@@ -77,7 +77,7 @@ include: "${lines}"
 });
 
 Deno.test(
-  "the status notices that rebind protection drops the members' addresses",
+  "the status notices rebind protection, and a name server that programs ask first",
   {
     ignore: lacks("dnsmasq", "unshare") || lacksNamespaces() ||
       lacksOwnMounts(),
@@ -85,12 +85,15 @@ Deno.test(
   async () => {
     using folder = tempFolder();
     folder.write("resolv.conf", "nameserver 127.0.0.1\n");
-    // The first dnsmasq has the records of an agent.
+    folder.write("nsswitch.conf", "hosts: dns\n");
+    // The first dnsmasq has the records of an agent, and the last one knows no name.
     const script = `ip link set lo up
     mount --bind ${folder.at("resolv.conf")} /etc/resolv.conf
-    start='dnsmasq -C /dev/null --no-resolv --no-hosts --pid-file --user='
+    mount --bind ${folder.at("nsswitch.conf")} /etc/nsswitch.conf
+    start='dnsmasq --bind-interfaces -C /dev/null --no-resolv --no-hosts --pid-file --user='
     $start --port=7353 --host-record=ns.serf,127.0.0.1 --host-record=a.node.serf,10.0.0.1
     $start --server=/serf/127.0.0.1#7353 --stop-dns-rebind --rebind-localhost-ok $0
+    $start --listen-address=127.0.0.53 --address=/#/
     "$@"`;
     const program = fileURLToPath(new URL("../one_plugin.ts", import.meta.url));
     const statusWith = async (option: string) => {
@@ -102,10 +105,18 @@ Deno.test(
       return stdout + stderr;
     };
     assert.match(await statusWith(""), /drops the address of a\.node\.serf/);
-    assert.match(
-      await statusWith("--rebind-domain-ok=/serf/"),
-      /"verified":true/,
+    const working = await statusWith("--rebind-domain-ok=/serf/");
+    assert.match(working, /"verified":true/);
+    assert.doesNotMatch(working, /resolv\.conf/);
+
+    folder.write(
+      "resolv.conf",
+      "nameserver 127.0.0.53\nnameserver 127.0.0.1\n",
     );
+    const second = await statusWith("--rebind-domain-ok=/serf/");
+    assert.match(second, /forwards serf first in \/etc\/resolv\.conf/);
+    // An error would block the drains of all members.
+    assert.match(second, /"verified":true/);
   },
 );
 
