@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { Liquid } from "liquidjs";
+import { checkNames } from "../../../../lib/parts/plugins/kinds/template/names.ts";
 import {
   ESCAPES,
   safeWord,
@@ -64,6 +66,51 @@ Deno.test("a template cannot print a value without escaping it", async () => {
   await assert.rejects(
     () => PluginBench.start(options),
     /template: undefined filter: raw\n.*in, line 1, column 1/,
+  );
+});
+
+Deno.test("hash filters and Liquid's literals print their values", async () => {
+  const { options, text } = await folderWith(
+    '{{ "abc" | sha256 }}\n' +
+      '{{ "what do ya want for nothing?" | hmac_sha256: "Jefe" }}\n' +
+      "{{ members[0].tags.none | sha256 | slice: 0, 8 }}\n" +
+      "{{ members[0].tags.none | default: nil }} {{ empty }} {{ blank }}",
+  );
+  await using plugin = await PluginBench.start({ ...options, format: "json" }, [
+    viewMember("a"),
+  ]);
+  await plugin.inStep();
+  assert.deepEqual((await text()).split("\n"), [
+    // FIPS 180-2, appendix B.1, and RFC 4231, section 4.3.
+    '"ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"',
+    '"5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843"',
+    '"e3b0c442"',
+    'null "" ""',
+  ]);
+});
+
+Deno.test("checkNames() does not take quadratic time for many variables", () => {
+  const liquid = new Liquid();
+  const parsed = Array.from({ length: 10_000 }, (_, i) =>
+    liquid.parse(
+      `{% assign a${i} = 1 %}{% for s in servers %}{% assign b${i} = s %}{% endfor %}`,
+    )).flat();
+  const startMs = performance.now();
+  assert.deepEqual(checkNames(parsed, { servers: [{}] }), []);
+  // It takes milliseconds. In quadratic time it would take minutes.
+  assert.ok(performance.now() - startMs < 20_000);
+});
+
+Deno.test("checkNames() forgets the variable of a loop at its end", () => {
+  const check = (text: string) =>
+    checkNames(new Liquid().parse(text), { servers: [{ name: "a" }] });
+  assert.throws(
+    () => check("{% for s in servers %}{% endfor %}{{ s }}"),
+    /"s" does not exist/,
+  );
+  assert.deepEqual(
+    check("{% for servers in servers %}{% endfor %}{{ servers.first.name }}"),
+    [],
   );
 });
 
