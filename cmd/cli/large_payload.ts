@@ -4,7 +4,6 @@
  */
 
 import { FILE_BYTES_MAX } from "../../lib/parts/pushed_files/limits.ts";
-import { concatBytes } from "../../lib/kit/bytes.ts";
 import type { AgentCall } from "./command.ts";
 import type { Wait } from "./progress.ts";
 
@@ -27,24 +26,17 @@ export async function readPayloadFile(
   call: AgentCall,
 ): Promise<Uint8Array | undefined> {
   try {
+    const { readStream } = await import("../../lib/disk/read_user_file.ts");
     // Deno does not let most programs open /dev/stdin by its path.
     const { readable } = path === "-" || path === "/dev/stdin"
       ? Deno.stdin
       : await Deno.open(path);
-    const parts: Uint8Array[] = [];
-    let size = 0;
-    // The size of a pipe is not known in advance, so count while reading.
-    for await (const part of readable) {
-      parts.push(part);
-      size += part.length;
-      if (size > FILE_BYTES_MAX) {
-        call.fail(
-          `Error: ${path} has more than ${FILE_BYTES_MAX} bytes, which is the most that can be sent`,
-        );
-        return undefined;
-      }
-    }
-    return concatBytes(parts);
+    const bytes = await readStream(readable, FILE_BYTES_MAX);
+    if (bytes !== undefined) return bytes;
+    call.fail(
+      `Error: ${path} has more than ${FILE_BYTES_MAX} bytes, which is the most that can be sent`,
+    );
+    return undefined;
   } catch (error) {
     const { fileErrorText } = await import("../../lib/system/system_error.ts");
     call.fail(`Error: ${fileErrorText("open", path, error)}`);

@@ -7,6 +7,7 @@ import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 import { FakeRpcPort, serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
+import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 
 const REPORT = {
@@ -96,6 +97,15 @@ Deno.test("serf keys -rotate warns that a member without a keyring file loses th
   assert.equal(code, 0, stdout);
   assert.match(stdout, /They lose the new key at their next start.*:\na\n$/);
   assert.doesNotMatch(stdout, /HashiCorp/);
+});
+
+Deno.test("serf keys -rotate reads a limited amount of standard input", async () => {
+  const { code, stdout } = await run(
+    [Deno.execPath(), "run", "-A", "main.ts", "keys", "-rotate", "-new=-"],
+    { stdin: "!".repeat(65_537) },
+  );
+  assert.equal(code, 1);
+  assert.match(stdout, /the input is too long for a key/);
 });
 
 Deno.test("serf keys -list warns only if a member has cut its list", async () => {

@@ -13,6 +13,7 @@
  * hold: nothing but server lines of a known form has changed, and the check command succeeds.
  */
 
+import { readForeignFile } from "../../../disk/read_user_file.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import { setPeerTimeout } from "../../../system/clock.ts";
 import { closeQuietly, writeAll } from "../../../system/io.ts";
@@ -81,11 +82,12 @@ export async function missingRootSteps(
  */
 export async function isListed(line: string): Promise<boolean | undefined> {
   try {
-    const lines = (await Deno.readTextFile(ROOT_SOCKET.list)).split("\n")
+    const lines = (await readForeignFile(ROOT_SOCKET.list)).split("\n")
       .map((each) => each.trimEnd());
     return lines.includes(line) || lines.includes(`${ANY_CONTENT} ${line}`);
   } catch (error) {
-    return error instanceof Deno.errors.NotFound ? false : undefined;
+    const { cause } = error as Error;
+    return cause instanceof Deno.errors.NotFound ? false : undefined;
   }
 }
 

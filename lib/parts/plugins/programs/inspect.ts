@@ -1,5 +1,6 @@
 /** Read-only checks of other programs, whose results `serf plugin install` shows. */
 
+import { readForeignFile } from "../../../disk/read_user_file.ts";
 import { pathIn } from "../../../disk/paths.ts";
 import { captureCommand } from "./command.ts";
 import type { InspectionFinding } from "../plugin.ts";
@@ -36,7 +37,7 @@ export async function settingFinding(
 ): Promise<InspectionFinding> {
   for (const location of locations) {
     for (const path of await filesAt(location)) {
-      const content = await Deno.readTextFile(path).catch(() => "");
+      const content = await readForeignFile(path).catch(() => "");
       const isThere = content.split("\n").some((line) =>
         line.includes(setting) && !/^\s*[#;]/.test(line)
       );

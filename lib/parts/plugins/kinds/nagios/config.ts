@@ -1,10 +1,14 @@
 /** Finds out which files Nagios reads, and which hosts they define besides the members. */
 
+import { readForeignFile } from "../../../../disk/read_user_file.ts";
 import { isSameFile } from "../../../../disk/path_info.ts";
 import { directoryOf, isAbsolute, pathIn } from "../../../../disk/paths.ts";
 import { fileErrorText } from "../../../../system/system_error.ts";
 import { PluginError } from "../../plugin.ts";
 import { readTarget } from "../../files/target_file.ts";
+
+/** The largest file of objects. A generated one may define all services of a large site. */
+const OBJECTS_BYTES_MAX = 256 * 1_048_576;
 
 /** The line of the main configuration that names a file of objects. */
 export function fileLine(path: string): string {
@@ -72,7 +76,9 @@ export async function hostsOfOthers(
   for (const line of config) {
     if (line === fileLine(own)) continue;
     for (const file of await filesOf(line)) {
-      const text = await Deno.readTextFile(file).catch(() => "");
+      const text = await readForeignFile(file, OBJECTS_BYTES_MAX).catch(() =>
+        ""
+      );
       for (const name of hostsIn(text).keys()) names.add(name);
     }
   }
