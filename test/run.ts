@@ -12,7 +12,7 @@
  */
 
 import { existsSync } from "node:fs";
-import { warnOfOldDeno } from "../lib/platform/old_deno.ts";
+import pinned from "../build/deno/package.json" with { type: "json" };
 import { installMissing } from "./installing.ts";
 import { JobRunner, write } from "./jobs.ts";
 import { notOnWindowsText } from "./not_on_windows.ts";
@@ -44,6 +44,9 @@ const USAGE = `Usage: deno task test [FLAG ...]           the short tier
 
 Other flags go to deno test, such as --filter=NAME or --trace-leaks. Their
 values must follow an equals sign. The tests of lib/DIR are in test/DIR.`;
+
+/** The checks for leaks need 2.8.0, and the tests of the code for Node need `getSystemErrorMap`. */
+const OLDEST_DENO = "2.8.1";
 
 const OWN_FLAGS = [
   "--all",
@@ -113,6 +116,15 @@ function callOf(args: readonly string[]): Call {
     writesTimes: has("--write-times"),
     jobLimit: limit?.slice(`${JOB_LIMIT}=`.length),
   };
+}
+
+function requireRecentDeno(): void {
+  const { deno } = Deno.version;
+  if (deno.localeCompare(OLDEST_DENO, "en", { numeric: true }) >= 0) return;
+  throw new PreparationError(
+    `the tests need Deno ${OLDEST_DENO} or later, and this is ${deno}. ` +
+      `Type \`npx -y deno@${pinned.dependencies.deno}\` instead of \`deno\``,
+  );
 }
 
 /** In CI, a program that is still missing fails the run at once, not after all other tests. */
@@ -217,6 +229,7 @@ ${advice}\n`;
 /** @returns whether all tests have passed */
 async function runTests(call: Call, signal: AbortSignal): Promise<boolean> {
   const { paths, scope, flags, jobLimit } = call;
+  requireRecentDeno();
   if (scope !== "short" && paths.length === 0) await preparePrograms(call);
   const plan = planOf(paths, scope);
   if (call.checksTypes) await checkTypes(call, plan);
@@ -251,7 +264,6 @@ async function main(args: readonly string[]): Promise<number> {
     console.error(`error: ${problem}\n\n${USAGE}`);
     return 1;
   }
-  warnOfOldDeno("build");
   addFoldersOfRoot();
   for (const name of HOST_VARIABLES) Deno.env.delete(name);
   const stop = new AbortController();

@@ -7,7 +7,7 @@
 const TESTED_DENO = "2.9.6";
 
 /** The oldest Deno that is known to do each job. */
-const OLDEST_DENO = {
+export const OLDEST_DENO = {
   // Keys need `Uint8Array.fromBase64`.
   run: "2.5.0",
   // V8 must know the flags of `build/v8_flags.ts`.
