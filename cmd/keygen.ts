@@ -1,6 +1,7 @@
 /** `serf keygen`: makes a new key, and prints it or writes it into a new keyring file. */
 
 import type { Command } from "./cli/command.ts";
+import { beforeSeparator } from "../lib/kit/shell_words.ts";
 import { textFlag } from "./cli/flags.ts";
 import {
   meantFlag,
@@ -32,13 +33,14 @@ export const command: Command = {
   async run(args, terminal) {
     const format = formatOf(args);
     if (format === "json") terminal.expectJson();
-    const remedy = args.map((arg, i) =>
+    const flags = beforeSeparator(args);
+    const remedy = flags.map((arg, i) =>
       meantFlag(arg) === "keyring-file" && splitFlagRemedy(arg, args[i + 1])
     ).find(Boolean);
     if (remedy && Deno.build.os === "windows") {
       return fail(format, splitFlagText("keyring-file"), terminal, [remedy]);
     }
-    for (const line of variableAdvice(args, Deno.build.os)) terminal.err(line);
+    for (const line of variableAdvice(flags, Deno.build.os)) terminal.err(line);
     const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
     const key = bytes.toBase64();
     const file = valueOf("keyring-file", args);

@@ -6,6 +6,7 @@
 import { COMMIT, VERSION } from "../lib/kit/version.ts";
 import { executableKind } from "../lib/platform/launcher.ts";
 import type { Command } from "./cli/command.ts";
+import { beforeSeparator } from "../lib/kit/shell_words.ts";
 import { formatOf, print } from "./cli/format.ts";
 
 /** Newest and oldest Serf protocol, as in `lib/serf/config.ts`. */
@@ -19,7 +20,7 @@ export const command: Command = {
   run(args, terminal) {
     const format = formatOf(args);
     if (format === "json") terminal.expectJson();
-    if (args.length > 1 && args.includes("-v")) {
+    if (args.length > 1 && beforeSeparator(args).includes("-v")) {
       terminal.err("With -v, each command only prints the version.\n");
     }
     const kind = executableKind();

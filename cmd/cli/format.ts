@@ -16,6 +16,7 @@ import { type JsonValue, renderJson } from "../../lib/kit/json_writer.ts";
 import { visibleEntry } from "../../lib/kit/visible.ts";
 import { type Flag, textFlag } from "./flags.ts";
 
+import { beforeSeparator } from "../../lib/kit/shell_words.ts";
 import type { Terminal } from "./terminal.ts";
 
 const FORMATS: readonly string[] = ["text", "json"];
@@ -100,7 +101,7 @@ export function valueOf(
   args: readonly string[],
 ): string | undefined {
   const form = new RegExp(`^--?${flag}(?:=(.*))?$`, "s");
-  const at = args.findLastIndex((arg) => form.test(arg));
+  const at = beforeSeparator(args).findLastIndex((arg) => form.test(arg));
   if (at < 0) return undefined;
   return form.exec(args[at] ?? "")?.[1] ?? args[at + 1] ?? "";
 }

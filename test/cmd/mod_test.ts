@@ -198,3 +198,12 @@ Deno.test("an unknown command is reported with the closest known one, or with al
     assert.deepEqual(printed, { code: 127, stdout: "", stderr: text });
   }
 });
+
+Deno.test("nothing after -- is a flag", async () => {
+  for (const flag of ["-v", "--version", "-h", "-format=json"]) {
+    const version = await serf(["version", "--", flag]);
+    assert.deepEqual(version, await serf(["version"]), flag);
+    assert.match((await serf(["keygen", "--", flag])).stdout, /^\S{43}=\n$/);
+    assert.equal((await serf(["--", flag])).code, 127, flag);
+  }
+});
