@@ -43,6 +43,11 @@ const FURTHER_RIGHTS = {
       'ExecStart=+/usr/bin/env -u SERF_CACHE_DIR serf agent -config-dir=/etc/serf' > ${RIGHTS_FILE}`,
 };
 
+/** Imitates `systemctl` of RHEL 8, which cannot show bind mounts. */
+const OLD_SYSTEMCTL = `#!/bin/sh
+case $* in show*Bind*) echo "BindPaths=[unprintable]" ;; esac
+exec /bin/systemctl "$@"`;
+
 /** Makes /opt/old.rpm: our files in the places of 0.2.4, and the scriptlet that restarted there. */
 const OLD_RPM = `
 mkdir /opt/old
@@ -219,6 +224,21 @@ Deno.test({
         },
       );
     }
+
+    await step(
+      "also with systemd 239, and an empty list of mounts",
+      async () => {
+        const said = await rpm.machine.call(`
+        printf '%s\\n' [Service] BindReadOnlyPaths= > ${RIGHTS_FILE}
+        systemctl daemon-reload
+        echo {} | install -m 600 /dev/stdin ${SECRET_FILE}
+        echo '${OLD_SYSTEMCTL}' | install -D /dev/stdin /opt/239/systemctl
+        PATH=/opt/239:$PATH /usr/libexec/serf/upgrade true 2>&1
+        rm ${RIGHTS_FILE} ${SECRET_FILE}
+        systemctl daemon-reload`);
+        assert.match(said, /permission denied[^]*not restarted/);
+      },
+    );
 
     for (const [right, setUp] of Object.entries(FURTHER_RIGHTS)) {
       await step(
