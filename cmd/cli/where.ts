@@ -5,11 +5,6 @@
  */
 
 import {
-  conditionsFrom,
-  emptyValueProblem,
-  syntaxProblem,
-} from "../../lib/selection/conditions.ts";
-import {
   type Condition,
   type Selectable,
   tagOf,
@@ -39,11 +34,12 @@ export async function readWhere(
 ): Promise<Condition[]> {
   if (texts.length === 0) return [];
   const { compilerFor } = await import("../../lib/rpc/where.ts");
+  const { conditionsFrom, emptyValueProblem, syntaxProblem } = await import(
+    "../../lib/selection/conditions.ts"
+  );
+  const refusal = "-where takes KEY=VALUE, not";
   const conditions = conditionsFrom(
-    [...new Set(texts)]
-      .flatMap((
-        text,
-      ) => [...parsePairs([text], "-where takes KEY=VALUE, not")]),
+    [...new Set(texts)].flatMap((text) => [...parsePairs([text], refusal)]),
   );
   const compile = await compilerFor(conditions);
   for (const condition of conditions) {
@@ -69,17 +65,20 @@ export async function adviseOnSelection(
   conditions: readonly Condition[],
   members: readonly Selectable[],
   terminal: Pick<Terminal, "err">,
+  { onlyTypos = false } = {},
 ): Promise<void> {
   if (conditions.length === 0) return;
   const { knownOf } = await import("../../lib/rpc/where.ts");
-  const { selectionWarnings, emptySelectionReason } = await import(
-    "../../lib/selection/selection_advice.ts"
-  );
+  const advice = await import("../../lib/selection/selection_advice.ts");
   const known = await knownOf(members);
-  for (const text of selectionWarnings(conditions, known)) {
+  const checked = conditions.filter((each) =>
+    !onlyTypos || each.isNegated && advice.correctionOf(each, known)
+  );
+  for (const text of advice.selectionWarnings(checked, known)) {
     terminal.err(`Warning: ${text}\n`);
   }
-  for (const text of emptySelectionReason(conditions, known)) {
+  if (onlyTypos) return;
+  for (const text of advice.emptySelectionReason(conditions, known)) {
     terminal.err(`${text}\n`);
   }
 }

@@ -29,7 +29,7 @@ import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
 import { addEntry, writeEntry, WRITING } from "../cli/entry_file.ts";
 import { groupedExpression } from "../../lib/selection/selection.ts";
-import { readWhere } from "../cli/where.ts";
+import { adviseOnSelection, readWhere } from "../cli/where.ts";
 import { givenOptions } from "../cli/given_options.ts";
 import type { PluginCall } from "./flags.ts";
 import { reportOf, statusText } from "./status.ts";
@@ -51,7 +51,7 @@ export async function install(call: PluginCall, use: string): Promise<number> {
     { what: `Looking at ${use}`, limitMs: INSPECTION_MS_MAX },
     () => completed(kind, given),
   );
-  const { name, options } = await checkedEntry(entry);
+  const { name, options, where: { more = [] } } = await checkedEntry(entry);
   const text = `${renderJson({ plugins: [entry] } as JsonValue)}\n`;
   const file = `plugin-${name}.json`;
   const instructions = kind.instructions(options);
@@ -86,6 +86,8 @@ export async function install(call: PluginCall, use: string): Promise<number> {
     });
   }
   return await call.withClient("Error installing", async (client) => {
+    const members = more.length > 0 ? await client.members() : [];
+    await adviseOnSelection(more, members, call.terminal, { onlyTypos: true });
     const { path, warnings } = await addEntry(client, file, text);
     const status = await call.countDown(
       { what: `Waiting for ${name}`, limitMs: FIRST_RESULT_MS },

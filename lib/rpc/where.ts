@@ -9,6 +9,7 @@ import {
   isPlainExpression,
 } from "../selection/expression.ts";
 import {
+  listedNames,
   needForMembers,
   type QueryFilters,
   queryFilters,
@@ -21,6 +22,7 @@ import {
   needsCompiler,
   type Selectable,
   selectMembers,
+  STATUSES,
 } from "../selection/selection.ts";
 import {
   emptySelectionReason,
@@ -80,9 +82,23 @@ export async function resolveTargets(
     : need === "optional" || hasDoubt
     ? await unlessRefused(listMembers)
     : undefined;
-  return members === undefined
-    ? queryFilters(targets, [], compile)
-    : checkedFilters(targets, await knownOf(members), warn);
+  if (members) return checkedFilters(targets, await knownOf(members), warn);
+  if (where.some(({ isNegated }) => isNegated)) {
+    // Exclusions of tags need the members, so only names and statuses remain.
+    const statuses = STATUSES.map((status) => ({ name: "", status }));
+    requireTargetExclusions(targets, await knownOf(statuses));
+  }
+  return queryFilters(targets, [], compile);
+}
+
+/** Checks `name!=` and `status!=`. Named targets count, because they get the query even if unknown. */
+function requireTargetExclusions(
+  { where, nodes = listedNames(where) }: QueryTargets,
+  { members, compile }: SelectionContext,
+): void {
+  const named = nodes?.map((name) => ({ name, status: "" })) ?? [];
+  const checked = where.filter(({ key }) => key === "name" || key === "status");
+  requireExclusions(checked, { members: [...members, ...named], compile });
 }
 
 /** Works like `resolveTargets`, for a caller that has the members and the compiler at hand. */
@@ -93,6 +109,7 @@ export function checkedFilters(
 ): QueryFilters {
   validateConditions(targets.where, known.compile);
   requireExclusions(targets.where, known);
+  requireTargetExclusions(targets, known);
   for (const text of selectionWarnings(targets.where, known)) warn(text);
   return queryFilters(targets, known.members, known.compile);
 }

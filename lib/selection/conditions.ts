@@ -27,6 +27,7 @@ import {
   tagOf,
   wholeExpression,
 } from "./selection.ts";
+import { quoteForShell } from "../kit/shell_words.ts";
 import { oneLine } from "../kit/visible.ts";
 
 /** Builds a condition from the strings before and after its `=`. */
@@ -55,6 +56,11 @@ export function writtenKey({ key, isNegated }: Condition): string {
 /** A condition as a user writes it, for messages. */
 export function conditionText(condition: Condition): string {
   return oneLine(`${writtenKey(condition)}=${condition.expression}`);
+}
+
+/** A suggested condition, which can be pasted after `-where`. */
+export function quotedCondition(condition: Condition): string {
+  return quoteForShell(conditionText(condition));
 }
 
 /**
@@ -116,12 +122,12 @@ export function emptyValueProblem(
     ? "also matches a missing tag"
     : "has an empty alternative";
   const form = (text: string) =>
-    conditionText({ key, expression: text, isNegated: false });
+    quotedCondition({ key, expression: text, isNegated: false });
   return {
     problem: `${conditionText(condition)} ${what}`,
     remedy: isTag
-      ? `Write '${form(".+")}' for members with this tag, and ` +
-        `'${form("^$")}' for members without it.`
+      ? `Write ${form(".+")} for members with this tag, and ` +
+        `${form("^$")} for members without it.`
       : "",
   };
 }

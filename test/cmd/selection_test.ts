@@ -267,6 +267,8 @@ Deno.test("every entry point selects the same members", async (t) => {
       ["role", "(web|)", /empty alternative/],
       ["name", "(?:web1|)", /empty alternative/],
       ["name!", "web1,db1", /write 'name!=web1\|db1'/],
+      ["name!", "web1\ndb1", /write 'name!=web1\|db1'/],
+      ["status!", "alive\nleft", /write 'status!=alive\|left'/],
       ["role", "a)|(b", /Invalid expression/],
     ];
     for (const [key, expression, message] of refused) {
@@ -312,6 +314,46 @@ Deno.test("every entry point selects the same members", async (t) => {
       });
       assert.match(stderr, /No member has 'name=nobody\.\*'/);
       assert.deepEqual(takeRuns(), []);
+    },
+  );
+
+  await t.step("a mistyped exclusion is noticed beside names", async () => {
+    const { node, client, http, run, takeRuns } = fleet;
+    const message = /write 'name!=web1\|new'/;
+    for (
+      const [command, ...rest] of [
+        ["query", "-node=web1", "job"],
+        ["query", "-where=name=web1|db1", "job"],
+        ["members", "-status=alive"],
+      ] as const
+    ) {
+      const end = await run(command, "-where=name!=web1,new", ...rest);
+      assert.match(end.stdout + end.stderr, message);
+    }
+    for (const door of [node, client, http]) {
+      const options = { nodes: ["new"], where: { "name!": "new,old" } };
+      await assert.rejects(door.queryResults("job", options), /new\|old/);
+    }
+    assert.deepEqual(takeRuns(), []);
+  });
+
+  await t.step("a list applies each repeated exclusion", async () => {
+    const where = { "port!": "80", "tag.port!": "81" };
+    assert.deepEqual((await fleet.http.members({ where })).members, []);
+  });
+
+  await t.step(
+    "HttpClient warns of a condition that it must drop",
+    async () => {
+      const { error } = console;
+      const lines: string[] = [];
+      console.error = (line: string) => lines.push(line);
+      try {
+        await fleet.http.members({ tags: { dc: "eu" }, where: { dc: ".+" } });
+      } finally {
+        console.error = error;
+      }
+      assert.match(`${lines}`, /two conditions on tag\.dc/);
     },
   );
 

@@ -1,6 +1,7 @@
 /** The guards for conditions, and the advice on their results. */
 
 import assert from "node:assert/strict";
+import { shellWords } from "../../lib/kit/shell_words.ts";
 import {
   conditionOf,
   emptyMatchOf,
@@ -112,4 +113,31 @@ Deno.test("requireExclusions() refuses only a != whose correction would exclude 
     assert.throws(() => requireExclusions(where(text), KNOWN), RangeError);
   }
   requireExclusions(where("role!=cache", "canary!=yes", "role!=a,b"), KNOWN);
+});
+
+Deno.test("requireExclusions() corrects a list so that it excludes every item", () => {
+  const members = [
+    ...KNOWN.members,
+    member("Al's PC", { tags: { os: "Debian 12", state: "ready" } }),
+  ];
+  const check = (...texts: string[]): void =>
+    requireExclusions(where(...texts), { members, compile });
+  const corrections = {
+    "name!=web1 \r\n\r\ndb1\r\n": "name!=web1|db1",
+    "name!=web1 gone\ndb1,": "name!=web1|gone|db1",
+    "name!=web.* db[0-9]{1,2}": "name!=web.*|db[0-9]{1,2}",
+    "name!=Al's PC\ndb1": "name!=Al's PC|db1",
+    "role!=web ": "role!=web",
+    "role!=web db": "role!=web|db",
+    "role!=(web | db)": "role!=(web|db)",
+    "os!=Debian 12 , CentOS 7": "os!=Debian 12|CentOS 7",
+  };
+  for (const [text, corrected] of Object.entries(corrections)) {
+    assert.throws(() => check(text), ({ message }: Error) => {
+      const { words } = shellWords(message.replace(/.*: write /, ""));
+      assert.deepEqual(words, [corrected]);
+      return true;
+    }, text);
+  }
+  check("state!=not ready", "role!=web[ ]db", "name!=web1[ ]x", "name!=a b");
 });

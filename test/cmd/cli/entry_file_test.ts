@@ -5,7 +5,7 @@ import { addEntry, writeEntry } from "../../../cmd/cli/entry_file.ts";
 import { configFiles } from "../../../lib/agent/config/files.ts";
 import type { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { serf } from "../../tools/command.ts";
-import { FakeTarget } from "../../tools/fake_agent.ts";
+import { FakeTarget, member } from "../../tools/fake_agent.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
 /** The user of an agent, and its group. */
@@ -60,6 +60,25 @@ Deno.test("a file that the agent refuses is gone, and one that it refuses to los
   assert.deepEqual([removed.code, removed.stdout], [1, "Error removing: no\n"]);
   const names = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
   assert.deepEqual(names, ["check-web.json"]);
+});
+
+Deno.test("serf plugin install warns of a mistyped exclusion", async () => {
+  using folder = tempFolder();
+  const agent = new FakeTarget({
+    plugins: { configPaths: [folder.path], plugins: [] },
+    members: () => [member("web1")],
+    reload: () => Promise.reject(new Error("no")),
+  });
+  const { stdout, stderr } = await serf([
+    ...[
+      "plugin",
+      "install",
+      "prometheus",
+      `-set=file=${folder.at("out.json")}`,
+    ],
+    "-where=name!=web1,web2",
+  ], { agent });
+  assert.match(stderr, /write 'name!=web1\|web2'/, stdout);
 });
 
 function namesIn(folder: string): string[] {
