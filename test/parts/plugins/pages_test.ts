@@ -45,6 +45,28 @@ Deno.test("the template of docs/reference/templates.md gives the result shown th
   assert.equal(await Deno.readTextFile(`${folder}/out`), result);
 });
 
+Deno.test("docs/reference/templates.md is right about groups, and about comparing tags", async () => {
+  const folder = await Deno.makeTempDir();
+  const [, grouping = ""] = blocks(page("templates.md"), "liquid");
+  const comparisons = [
+    'none == ""',
+    "none == blank",
+    "port == 80",
+    'port == "80"',
+  ]
+    .map((text) => `{{ servers[0].tags.${text} }}`);
+  await Deno.writeTextFile(`${folder}/in`, grouping + comparisons.join(" "));
+  await using plugin = await PluginBench.start(
+    { use: "template", template: `${folder}/in`, file: `${folder}/out` },
+    [viewMember("a", { role: "web", port: "80" }, { ip: "10.0.0.1" })],
+  );
+  await plugin.inStep();
+  assert.equal(
+    await Deno.readTextFile(`${folder}/out`),
+    "\nbackend web\n  server a 10.0.0.1:80\nfalse true false true",
+  );
+});
+
 Deno.test(
   "the script of docs/reference/templates.md gets the fields that the page names",
   { ignore: lacks("jq") },
