@@ -143,6 +143,10 @@ Deno.test("serf drain of a dead member names the next step", async () => {
     assert.deepEqual([code, stdout], [1, "Error draining: b did not answer\n"]);
     assert.equal(stderr.includes("serf force-leave b"), status === "failed");
   }
+  const memberList = [member("b 1", { status: "failed" })];
+  const agent = new FakeTarget({ memberList });
+  const { stderr } = await serf(["drain", "b 1"], { agent });
+  assert.match(stderr, /serf force-leave ['"]b 1['"]/);
 });
 
 Deno.test("serf drain speaks of traffic only if it has waited for the load balancers", async () => {
