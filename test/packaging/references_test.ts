@@ -266,7 +266,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "The event log": ["parts/journal/settings.ts default"],
   "Records that wait": ["parts/journal/disk.ts WAITING_MAX"],
-  "Restarts that a cursor": ["parts/journal/runs.ts RUNS_MAX"],
+  "Runs of the agent whose": ["parts/journal/runs.ts RUNS_MAX"],
   "Recent event history,": [
     "parts/journal/journal.ts RECENT_MAX",
     "parts/journal/journal.ts RECENT_LENGTH_MAX",

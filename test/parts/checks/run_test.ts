@@ -159,6 +159,8 @@ Deno.test({
     }
     const list = ["printf", "%s|", "a b", "$HOME", "'"];
     assert.equal((await run({ exec: list })).output, "a b|$HOME|'|");
+    const long = await run({ exec: "printf 'ab%08190dc' 0" });
+    assert.match(long.output, /^b0[^c]{4094}$/);
     const none = await run({ exec: ["/none/program"] });
     assert.equal(none.level, "critical");
     assert.match(none.output, /\/none\/program: no such file or directory$/);
