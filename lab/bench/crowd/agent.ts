@@ -123,12 +123,21 @@ export class MeasuredAgent implements AsyncDisposable {
    * @throws {Error} if it fails
    */
   async run(command: string, ...args: readonly string[]): Promise<void> {
-    const { success } = await new Deno.Command(this.program, {
+    const code = await this.exitCodeOf(command, ...args);
+    if (code !== 0) throw new Error(`${command} ${args.join(" ")} has failed`);
+  }
+
+  /** Like `run`, but any exit code is a result. */
+  async exitCodeOf(
+    command: string,
+    ...args: readonly string[]
+  ): Promise<number> {
+    const { code } = await new Deno.Command(this.program, {
       args: [command, `-rpc-addr=${RPC}`, ...args],
       stdout: "null",
       stderr: "inherit",
     }).output();
-    if (!success) throw new Error(`${command} ${args.join(" ")} has failed`);
+    return code;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

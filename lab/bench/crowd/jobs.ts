@@ -26,6 +26,8 @@ export interface Job {
    * without what an idle agent needs, and pauses are not measured.
    */
   readonly units?: (members: number) => number;
+  /** If set, the agent is killed first, and the time until its first answer gets this row. */
+  readonly startTitle?: string;
   run(crowd: Crowd): Promise<unknown>;
 }
 
@@ -101,6 +103,13 @@ const command = (...args: readonly [string, ...string[]]): Job => ({
   run: ({ agent }) => agent.run(...args),
 });
 
+/** One of our commands whose exit code is about the members, which imitate only plain agents. */
+const reporting = (...args: readonly [string, ...string[]]): Job => ({
+  ...command(...args),
+  isOurs: true,
+  run: ({ agent }) => agent.exitCodeOf(...args),
+});
+
 const failing = (title: string, failures: MemberCommand): Job => ({
   title,
   settleMs: SHORTLY_MS,
@@ -168,6 +177,9 @@ export const JOBS: Readonly<Record<string, Job>> = {
   members: command("members"),
   filter: command("members", "-name=member-7.*"),
   json: command("members", "-format=json"),
+  doctor: reporting("doctor"),
+  results: reporting("query", "-results", ANSWERED, "10"),
+  status: reporting("rollout", "-status", "deploy"),
   rpc: {
     title: "members by RPC, 20 at once",
     settleMs: SHORTLY_MS,
@@ -175,6 +187,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
   },
   list: asked("/v1/members", () => get("/v1/members")),
   health: asked("Consul's health", () => get("/v1/health/service/web")),
+  catalog: asked("Consul's services", () => get("/v1/catalog/services")),
   metrics: asked("/metrics", () => get("/metrics")),
   prometheus: asked("/v1/sd/prometheus", () => get("/v1/sd/prometheus")),
   address: asked("DNS, A", () => askDns("web.role.serf", TYPE.A, 100)),
@@ -211,6 +224,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
     share: 0.1,
   }),
   outage: failing("30 % of the members fail", { do: "fail", share: 0.3 }),
+  collapse: failing("40 % of the members fail", { do: "fail", share: 0.4 }),
   incident: {
     title: "all members fail and return",
     settleMs: LATER_MS,
@@ -223,11 +237,9 @@ export const JOBS: Readonly<Record<string, Job>> = {
   log: { ...command("events"), isOurs: true },
   timeline: { ...command("timeline"), isOurs: true },
   restart: {
-    title: "restart with a snapshot",
+    startTitle: "restart, until the first answer",
+    title: "restart, and the exchange after it",
     settleMs: LATER_MS,
-    async run({ agent }) {
-      await agent.kill();
-      await agent.start();
-    },
+    run: ({ agent }) => agent.start(),
   },
 };

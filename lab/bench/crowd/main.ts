@@ -3,7 +3,7 @@
  *
  *     deno task lab bench:crowd
  *     deno task lab bench:crowd -members=10000 -rounds=5 -jobs=polls,consul
- *     deno task lab bench:crowd -first=dist/serf -second=/tmp/older/serf
+ *     deno task lab bench:crowd -first=dist/serf -second=/tmp/older/serf,serf
  *     deno task lab bench:crowd -second= -readers -role-size=100 -jobs=tag,failure,outage
  *
  * The other members are faked (`members.ts`). While an agent does a job, another process pings it
@@ -40,7 +40,7 @@ const IDLE_SAMPLE_MS = 12_000;
 
 const FLAGS = {
   "first": textFlag("The program to measure.", "dist/serf"),
-  "second": textFlag("The one to compare it with; empty for none.", "serf"),
+  "second": textFlag("Those to compare it with; empty for none.", "serf"),
   "members": textFlag("Sizes of the cluster.", "300,3000,10000"),
   "rounds": textFlag("How often each is measured.", "1"),
   "jobs": textFlag("Only these, such as consul,polls."),
@@ -123,10 +123,14 @@ async function measure(
     if (units !== undefined) idleLoad ??= await loadOf(agent);
     agent.forgetPeak();
     const cpuBefore = agent.cpuSeconds;
+    if (job.startTitle !== undefined) {
+      await agent.kill();
+      await pinger.ask("down");
+    }
     const startMs = performance.now();
     await job.run({ agent, members, order });
     await pause(job.settleMs);
-    const { longestMs, ownLatenessMs }: Pause = JSON.parse(
+    const { longestMs, firstAnswerMs, ownLatenessMs }: Pause = JSON.parse(
       await pinger.ask(""),
     );
     if (units === undefined && ownLatenessMs > LATENESS_MAX_MS) {
@@ -136,6 +140,9 @@ async function measure(
     }
     const cpuMs = 1_000 * (agent.cpuSeconds - cpuBefore);
     const elapsedMs = performance.now() - startMs;
+    if (job.startTitle !== undefined) {
+      add(job.startTitle, { pauseMs: firstAnswerMs, cpuMs: NaN, peakMb: NaN });
+    }
     add(job.title, {
       pauseMs: units === undefined ? longestMs : NaN,
       cpuMs: units === undefined
@@ -148,12 +155,11 @@ async function measure(
 
 async function run(options: FlagValues<typeof FLAGS>): Promise<void> {
   const { first, second, rounds } = options;
-  const programs = new Map([
-    [first, first],
+  const programs = new Map([[first, first]]);
+  for (const program of second.split(",").filter(Boolean)) {
     // The same program twice shows how much is noise.
-    [first === second ? `${second} again` : second, second],
-  ]);
-  if (second === "") programs.delete(second);
+    programs.set(program === first ? `${program} again` : program, program);
+  }
   const labels = [...programs.keys()];
   const samples: Sample[] = [];
   for (const members of options.members.split(",").map(Number)) {

@@ -33,6 +33,8 @@ Deno.test({
   ignore,
   async fn() {
     const rows = await measure(`-jobs=${JOBS}`);
+    const [firstAnswer = ""] = rows.splice(-2, 1);
+    assert.match(firstAnswer, /first answer +\| [\d.]+ m?s +\| [\d.]+ m?s /);
     // The first exchange brings the members.
     assert.equal(rows.length, 1 + JOBS.split(",").length);
     for (const row of rows) {

@@ -5,7 +5,7 @@
  *
  * For each line on standard input, it prints as JSON the agent's longest silence since the previous
  * line, and this process's own longest delay. After the line "rest", it sends no pings until the
- * next line.
+ * next line. After the line "down", it reports the wait for the first answer apart from later pauses.
  */
 
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
@@ -18,6 +18,8 @@ const EVERY_MS = 10;
 export interface Pause {
   /** From a ping to the first answer to it or a later one. */
   readonly longestMs: number;
+  /** From the last line "down" to the first answer after it. */
+  readonly firstAnswerMs: number;
   readonly ownLatenessMs: number;
 }
 
@@ -35,13 +37,17 @@ let longestMs = 0;
 let latenessMs = 0;
 let seqNo = 0;
 let isResting = false;
+/** When the agent was last said to be down, and when it has answered again. */
+let downMs = 0;
+let upMs = 0;
 
 /** Earlier pings that have no answer were lost, as those to an agent that starts. */
 function endPause(until: number): void {
   const nowMs = performance.now();
   for (const [seqNo, sentMs] of waiting) {
     if (seqNo > until) return;
-    longestMs = Math.max(longestMs, nowMs - sentMs);
+    if (upMs < downMs) upMs = nowMs;
+    longestMs = Math.max(longestMs, nowMs - Math.max(sentMs, upMs));
     waiting.delete(seqNo);
   }
 }
@@ -82,11 +88,17 @@ listen();
 ping();
 console.log("ready");
 for await (const line of Deno.stdin.readable) {
-  isResting = new TextDecoder().decode(line).trim() === "rest";
+  const word = new TextDecoder().decode(line).trim();
+  isResting = word === "rest";
   // The last ones may have no answer yet.
   endPause(seqNo);
-  const report: Pause = { longestMs, ownLatenessMs: latenessMs };
+  const report: Pause = {
+    longestMs,
+    firstAnswerMs: upMs - downMs,
+    ownLatenessMs: latenessMs,
+  };
   console.log(JSON.stringify(report));
   longestMs = latenessMs = 0;
+  if (word === "down") downMs = performance.now();
 }
 Deno.exit();
