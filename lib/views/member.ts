@@ -265,7 +265,9 @@ function serviceOf({ ip, tags }: Member): Service {
   }
   const weight = readNumber(tags.get("weight"));
   return {
-    address: isAddress(address) ? canonicalAddress(address) : ip,
+    address: address !== "" && isAddress(address)
+      ? canonicalAddress(address)
+      : ip,
     port: readNumber(tags.get("port")) || undefined,
     ports: ports.length === 0 ? NO_PORTS : new Map(ports),
     weight: weight >= 0 ? weight : 1,

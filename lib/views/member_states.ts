@@ -39,6 +39,7 @@ export interface MemberStateEntry extends FailureRecord {
 
 export class MemberStates {
   readonly #entries = new Map<string, MemberStateEntry>();
+  readonly #counts = { none: 0, alive: 0, leaving: 0, left: 0, failed: 0 };
   readonly #forgotten = new Map<string, ViewMember>();
   readonly #inOutage = new Map<string, MemberInOutage>();
   /** The start times of the outages that have not expired, earliest first. */
@@ -106,12 +107,12 @@ export class MemberStates {
    * count as `failed`.
    */
   count(...statuses: ViewMember["status"][]): number {
-    return this.#entries.values().reduce(
-      (sum, { view, ignoredFailure = view }) =>
-        sum +
-        Number(!view.isRestored && statuses.includes(ignoredFailure.status)),
-      0,
-    );
+    return statuses.reduce((sum, status) => sum + this.#counts[status], 0);
+  }
+
+  #addToCount(entry: MemberStateEntry | undefined, step: 1 | -1): void {
+    if (entry === undefined || entry.view.isRestored) return;
+    this.#counts[(entry.ignoredFailure ?? entry.view).status] += step;
   }
 
   /** Records the new state of a known member, and updates its outage and failure history. */
@@ -149,10 +150,12 @@ export class MemberStates {
 
   setEntry(entry: MemberStateEntry): void {
     const { name, tags } = entry.view;
-    const hasNewTags = this.#entries.get(name)?.view.tags !== tags;
+    const before = this.#entries.get(name);
+    this.#addToCount(before, -1);
+    this.#addToCount(entry, 1);
     this.#forgotten.delete(name);
     this.#entries.set(name, entry);
-    this.#changed(name, hasNewTags);
+    this.#changed(name, before?.view.tags !== tags);
   }
 
   /**
@@ -161,6 +164,7 @@ export class MemberStates {
    */
   forget(member: ViewMember): void {
     const { name } = member;
+    this.#addToCount(this.#entries.get(name), -1);
     this.#entries.delete(name);
     this.#released.delete(name);
     if (observedOutageOf(member) === undefined) this.#forgotten.delete(name);

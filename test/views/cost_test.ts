@@ -56,7 +56,7 @@ class WatchedCluster extends FakeCluster {
   }
 }
 
-Deno.test("a failure and its port probes judge the member's role, not the cluster", () => {
+Deno.test("a failure and its port probes judge the member and a few healthy servers", () => {
   const cluster = new WatchedCluster();
   const list = cluster.open();
   cluster.replies = () => ({ service: "refused" });
@@ -64,7 +64,8 @@ Deno.test("a failure and its port probes judge the member's role, not the cluste
   cluster.setServer(7, "failed");
   cluster.advance(10_000);
   assert.match(shown(list), / server7:failed /);
-  cluster.assertFewJudged();
+  assert.ok(cluster.judged.has("server7"));
+  assert.equal(cluster.judged.size, 5);
 });
 
 Deno.test("the timer reads no stopped member until one is overdue", () => {
