@@ -13,7 +13,7 @@
  * was too much work before it.
  */
 
-import { reportError } from "../platform/mod.ts";
+import { reportError, watchNextPoll } from "../platform/mod.ts";
 import { monotonicMs, pause } from "./clock.ts";
 
 const TURN_MS = 5;
@@ -22,6 +22,8 @@ const TURN_MS = 5;
  * a request takes about ten.
  */
 const MICROTASKS_PER_CHUNK = 16;
+/** Even a busy Deno polls the sockets within this many timers. */
+const TIMERS_PER_POLL_MAX = 64;
 
 /** Functions that resume waiting jobs, by source. The source that has waited longest is first. */
 const waiting = new Map<string, (() => void)[]>();
@@ -39,6 +41,26 @@ export async function yieldToSockets(): Promise<void> {
   if (polled !== undefined && monotonicMs() < turnEndMs) return;
   await socketsPolled();
   await takeTurn("");
+}
+
+/**
+ * Like `items.map(convert)`, but yields whenever it has worked for a turn. Short work never yields.
+ *
+ * @param items must not change meanwhile
+ */
+export async function mapInChunks<T, U>(
+  items: readonly T[],
+  convert: (item: T) => U,
+): Promise<U[]> {
+  const results: U[] = [];
+  let startMs = monotonicMs();
+  for (const item of items) {
+    results.push(convert(item));
+    if (monotonicMs() < startMs + TURN_MS) continue;
+    await yieldToSockets();
+    startMs = monotonicMs();
+  }
+  return results;
 }
 
 /**
@@ -85,8 +107,14 @@ async function work(): Promise<void> {
 }
 
 async function pollSockets(): Promise<void> {
-  // The runtime polls the sockets between two timers, but not always before the first.
+  const hasPolled = watchNextPoll();
+  // An idle runtime polls the sockets between two timers, but not always before the first.
   await pause(0);
   await pause(0);
+  for (let timers = 0; !hasPolled() && timers < TIMERS_PER_POLL_MAX; timers++) {
+    await pause(0);
+    // Timers run before the reads that the poll has completed.
+    if (hasPolled()) await pause(0);
+  }
   polled = undefined;
 }

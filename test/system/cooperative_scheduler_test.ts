@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { clearImmediate, setImmediate } from "node:timers";
 import {
+  mapInChunks,
+  socketsPolled,
   takeTurn,
   yieldToSockets,
 } from "../../lib/system/cooperative_scheduler.ts";
@@ -16,6 +19,33 @@ Deno.test("what has arrived is handled between the pieces of several jobs", asyn
     return Promise.all([job(), job(), job()]);
   });
   // With a timer for each job, ten pieces and more would come first.
+  assert.ok(most <= 4, `${most} pieces without a packet`);
+});
+
+Deno.test("packets are read between pieces even if the runtime is never idle", async () => {
+  // Incremental garbage collection has the same effect.
+  let next = setImmediate(function spin(): void {
+    work(1);
+    next = setImmediate(spin);
+  });
+  const most = await piecesBetweenPackets(async (piece) => {
+    for (let i = 0; i < 12; i++) {
+      await yieldToSockets();
+      piece(6);
+    }
+  });
+  clearImmediate(next);
+  await socketsPolled();
+  assert.ok(most <= 4, `${most} pieces without a packet`);
+});
+
+Deno.test("mapInChunks() keeps the order, and lets packets in", async () => {
+  const items = Array.from({ length: 20 }, (_, i) => i);
+  const most = await piecesBetweenPackets(async (piece) => {
+    const doubled = await mapInChunks(items, (item) => (piece(6), 2 * item));
+    assert.deepEqual(doubled, items.map((item) => 2 * item));
+  });
+  await socketsPolled();
   assert.ok(most <= 4, `${most} pieces without a packet`);
 });
 

@@ -22,7 +22,7 @@ export const GLOBAL_NAMES = [
   ...["Deno", "globalThis", "process", "fetch", "crypto", "reportError"],
   ...["addEventListener", "removeEventListener", "performance", "Date"],
   ...["setTimeout", "setInterval", "clearTimeout", "clearInterval"],
-  "AbortSignal",
+  ...["AbortSignal", "Atomics"],
 ] as const;
 
 export type Globals = Readonly<Record<typeof GLOBAL_NAMES[number], unknown>>;
@@ -110,6 +110,8 @@ function clocksOf(machine: VirtualMachine, process: VirtualProcess) {
       }
       static override now = () => machine.wallMs;
     },
+    // Only for `watchNextPoll`. Virtual sockets need no poll.
+    Atomics: { waitAsync: () => ({ async: false, value: "timed-out" }) },
     AbortSignal: {
       any: (signals: AbortSignal[]) => AbortSignal.any(signals),
       abort: (reason?: unknown) => AbortSignal.abort(reason),
