@@ -25,6 +25,7 @@ import { formatEndpoint } from "../kit/address.ts";
 import { formatDuration } from "../kit/duration.ts";
 import { OTHER_KEY, OTHER_KEY_ADVICE } from "../kit/key_advice.ts";
 import { monotonicMs, type Pause, pause } from "../system/clock.ts";
+import { mapInChunks } from "../system/cooperative_scheduler.ts";
 import { JoinError } from "../net/driver_options.ts";
 import { retryWhileRefused } from "../net/retry_refused.ts";
 import { SeedRegistry } from "../net/seed_registry.ts";
@@ -313,9 +314,9 @@ export class Joining {
     // This waits, because a seed that has not been resolved yet would seem to have no error.
     await this.#seedRegistry.complete;
     const members = new Map(
-      this.#agent.members().map((
+      await mapInChunks(this.#agent.members(), (
         member,
-      ) => [formatEndpoint(member.ip, member.port), member]),
+      ) => [formatEndpoint(member.ip, member.port), member] as const),
     );
     return {
       expected: this.#settings.expect,
