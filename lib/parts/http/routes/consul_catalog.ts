@@ -147,7 +147,9 @@ export class ConsulCatalog {
     return Object.fromEntries(
       [...this.#services].flatMap(([name, service]) => {
         const members = service.members.filter(isWanted);
-        const tags = new Set(members.flatMap(consulTags));
+        // Many members share one map of tags.
+        const distinct = new Map(members.map((each) => [each.tags, each]));
+        const tags = new Set([...distinct.values()].flatMap(consulTags));
         return members.length === 0 ? [] : [[name, [...tags].sort()]];
       }),
     );
