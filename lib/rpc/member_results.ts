@@ -18,6 +18,9 @@ import {
 export { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
 export type { ResultState };
 
+/** Results that give no ordinary reply. The silent members of a query share one payload. */
+const lostPayloads = new WeakSet<Uint8Array>();
+
 /** The result of a query on one member. */
 export interface MemberResult {
   /** The name of the member. */
@@ -213,11 +216,15 @@ export function haveAllSucceeded(results: readonly MemberResult[]): boolean {
  */
 export function ordinaryReplies(reply: QueryReply): QueryReply[] {
   if (reply.kind === "ack") return [];
-  const { from } = reply;
-  const { state, error, output, isTruncated } = decodeResult(reply.payload);
+  const { from, payload } = reply;
+  if (lostPayloads.has(payload)) return [];
+  const { state, error, output, isTruncated } = decodeResult(payload);
   const isLost = state === "no-answer" || state === "incomplete" ||
     state === "unknown" && !Object.values<string>(UNANSWERED).includes(error);
-  if (isLost) return [];
+  if (isLost) {
+    lostPayloads.add(payload);
+    return [];
+  }
   const ack = { kind: "ack", from } as const;
   const isTooLong = isTruncated && output.length >= RESULT_OUTPUT_BYTES_MAX;
   return state === "ok" && !isTooLong

@@ -338,7 +338,12 @@ export class ServerSession {
     }
     if (this.#isOpeningQuery) return undefined;
     const write = this.streams.take();
-    return write && { contentKind: write.word, bytes: joined(write.records) };
+    return write &&
+      {
+        contentKind: write.word,
+        bytes: joined(write.records),
+        mayYield: write.mayYield,
+      };
   }
 
   #advance(): void {

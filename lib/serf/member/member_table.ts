@@ -182,6 +182,11 @@ export class MemberTable {
     return memberOf(entry.node, entry.status);
   }
 
+  /** The status that `member` would return, at less cost. */
+  statusOf(name: string): MemberStatus | undefined {
+    return (this.#entries.get(name) ?? this.member(name))?.status;
+  }
+
   /** The entry of a member: its last descriptor, its status, and since when it has that status. */
   entry(name: string): KnownEntry | undefined {
     return this.#entries.get(name);

@@ -89,6 +89,7 @@ const RETRANSMISSION_REQUEST_ID = 0x8000_0000;
 const QUIET_MS = 2_000;
 export const FINAL_COLLECTION_MS_MAX = 30_000;
 const RETURN_MS = 60_000;
+const SILENT_RESULT = bareResult("no-answer", "it has not confirmed the query");
 
 export interface CollectorOptions {
   readonly core: SerfCore;
@@ -162,6 +163,8 @@ export class ResultCollector {
   #askedMax = 0;
   #fetchedBytes = 0;
   #isRequesting = false;
+  /** The encoded `SILENT_RESULT`, which thousands of members may get at once. */
+  #silentPayload: Uint8Array | undefined;
 
   constructor(options: CollectorOptions) {
     const { core, timeoutMs } = options;
@@ -189,7 +192,7 @@ export class ResultCollector {
       const why = withUnknownTags.has(name)
         ? "the asking agent has not met it since its start"
         : "there is no such member";
-      const absence = memberTable.member(name)
+      const absence = memberTable.statusOf(name)
         ? this.#absence(name)
         : bareResult("no-answer", why);
       return [this.#add(name), absence] as const;
@@ -489,7 +492,7 @@ export class ResultCollector {
   /** The result of a member that has failed or left; `undefined` if it has not. */
   #absence(name: string): WholeResult | undefined {
     const { nowMs, memberTable, dependencies } = this.#core;
-    const status = memberTable.member(name)?.status;
+    const status = memberTable.statusOf(name);
     if (status === "left") {
       return bareResult("no-answer", "the member has left");
     }
@@ -531,7 +534,7 @@ export class ResultCollector {
     }
     switch (phase.kind) {
       case "silent":
-        return bareResult("no-answer", "it has not confirmed the query");
+        return SILENT_RESULT;
       case "received":
         // A lease request may have come through a relay, while nothing else gets through.
         return bareResult(
@@ -567,7 +570,9 @@ export class ResultCollector {
     this.#awaited.delete(name);
     if (phase.kind === "fetching") this.#options.fetcher.close(phase.fetch);
     const isAlone = this.#options.core.memberTable.aliveCount === 1;
-    const payload = encodeResult(isAlone ? { ...result, isAlone } : result);
+    const payload = result === SILENT_RESULT && !isAlone
+      ? this.#silentPayload ??= encodeResult(result)
+      : encodeResult(isAlone ? { ...result, isAlone } : result);
     this.#options.reply({ kind: "response", from: name, payload });
   }
 }

@@ -96,12 +96,16 @@ export function targetMembers(
   );
   const matching = filterMembers(candidates, { tags }, compile, {
     isWhole: false,
-  }).map(({ name }) => name);
+  });
   if (isNamed) {
     const others = [...named].filter((name) =>
       withUnknownTags.has(name) || !memberTable.member(name)
     );
-    return { asked: [...matching, ...others], withUnknownTags, left: [] };
+    return {
+      asked: [...matching.map(({ name }) => name), ...others],
+      withUnknownTags,
+      left: [],
+    };
   }
   const hasLeft = (name: string) => {
     const member = memberTable.member(name);
@@ -109,7 +113,13 @@ export function targetMembers(
       ? config.snapshot?.restored.left?.has(name) === true
       : member.status === "left";
   };
-  const targets = [...matching, ...[...withUnknownTags].filter(isListed)];
-  const asked = targets.filter((name) => !hasLeft(name));
-  return { asked, withUnknownTags, left: targets.filter(hasLeft) };
+  const asked: string[] = [];
+  const left: string[] = [];
+  for (const { name, status } of matching) {
+    (status === "left" ? left : asked).push(name);
+  }
+  for (const name of withUnknownTags) {
+    if (isListed(name)) (hasLeft(name) ? left : asked).push(name);
+  }
+  return { asked, withUnknownTags, left };
 }
