@@ -45,8 +45,8 @@ const USAGE = `Usage: deno task test [FLAG ...]           the short tier
 Other flags go to deno test, such as --filter=NAME or --trace-leaks. Their
 values must follow an equals sign. The tests of lib/DIR are in test/DIR.`;
 
-/** The checks for leaks need 2.8.0, and the tests of the code for Node need `getSystemErrorMap`. */
-const OLDEST_DENO = "2.8.1";
+/** 2.7 lacks the flags for leaks. With each 2.8, tests in `test/platform` or `test/process` fail. */
+const OLDEST_DENO = "2.9.0";
 
 const OWN_FLAGS = [
   "--all",

@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import pinned from "../../build/deno/package.json" with { type: "json" };
 import { type Outcome, run as runProgram } from "../tools/run.ts";
 
 const TIMERS = new URL("../../lib/platform/timers.ts", import.meta.url).href;
@@ -49,7 +50,10 @@ Deno.test("an error in a timer ends the process, as with Deno's own", async () =
   assert.match(stderr, /Uncaught Error: oops/);
 });
 
-Deno.test("timers load nothing of Node", async () => {
+Deno.test("timers load nothing of Node", {
+  // Every other version keeps its own timers.
+  ignore: Deno.version.deno !== pinned.dependencies.deno,
+}, async () => {
   const { stdout } = await run(
     `setTimeout(() => console.log(new Error().stack)); `,
   );
