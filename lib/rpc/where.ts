@@ -91,13 +91,18 @@ export async function resolveTargets(
   return queryFilters(targets, [], compile);
 }
 
+/** A `*` as in `db[0-9]*`. Without all members, it cannot be told from a shell's wildcard. */
+const REPETITION = /([\])]|\\\w)\*/;
+
 /** Checks `name!=` and `status!=`. Named targets count, because they get the query even if unknown. */
 function requireTargetExclusions(
   { where, nodes = listedNames(where) }: QueryTargets,
   { members, compile }: SelectionContext,
 ): void {
   const named = nodes?.map((name) => ({ name, status: "" })) ?? [];
-  const checked = where.filter(({ key }) => key === "name" || key === "status");
+  const checked = where.filter(({ key, expression }) =>
+    (key === "name" || key === "status") && !REPETITION.test(expression)
+  );
   requireExclusions(checked, { members: [...members, ...named], compile });
 }
 

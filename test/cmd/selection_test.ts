@@ -333,6 +333,11 @@ Deno.test("every entry point selects the same members", async (t) => {
     for (const door of [node, client, http]) {
       const options = { nodes: ["new"], where: { "name!": "new,old" } };
       await assert.rejects(door.queryResults("job", options), /new\|old/);
+      const glob = { nodes: ["new"], where: { "name!": "ne*" } };
+      await assert.rejects(door.queryResults("job", glob), /ne\.\*/);
+      const valid = { nodes: ["db1-copy"], where: { "name!": "db[0-9]*" } };
+      const [result] = await door.queryResults("job", valid);
+      assert.equal(result?.node, "db1-copy");
     }
     assert.deepEqual(takeRuns(), []);
   });
