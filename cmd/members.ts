@@ -83,11 +83,10 @@ export const command: Command = agentCommand({
         if (members.length === 0 && terminal.isTerminal) {
           terminal.err("No member matches.\n");
         }
-        if (!values.watch) {
-          // `-name`, `-status` and `-tag` filter out members that other advice would need.
-          const onlyTypos = conditionsOf(filter).length > 0;
+        // `-name`, `-status` and `-tag` filter out members that the advice would need.
+        if (!values.watch && conditionsOf(filter).length === 0) {
           const others = conditions.filter((each) => !namesStatuses(each));
-          await adviseOnSelection(others, all, terminal, { onlyTypos });
+          await adviseOnSelection(others, all, terminal);
         }
         return {
           text: trimmed(membersText(members, { isDetailed })),

@@ -91,8 +91,8 @@ export async function resolveTargets(
   return queryFilters(targets, [], compile);
 }
 
-/** A `*` as in `db[0-9]*`. Without all members, it cannot be told from a shell's wildcard. */
-const REPETITION = /([\])]|\\\w)\*/;
+/** A `*` as in `db[0-9]*`, outside a list. Without all members, it looks like a shell's wildcard. */
+const REPETITION = /^(?!.*[,\s]).*([\])]|\\\w)\*/s;
 
 /** Checks `name!=` and `status!=`. Named targets count, because they get the query even if unknown. */
 function requireTargetExclusions(

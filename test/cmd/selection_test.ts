@@ -324,7 +324,6 @@ Deno.test("every entry point selects the same members", async (t) => {
       const [command, ...rest] of [
         ["query", "-node=web1", "job"],
         ["query", "-where=name=web1|db1", "job"],
-        ["members", "-status=alive"],
       ] as const
     ) {
       const end = await run(command, "-where=name!=web1,new", ...rest);
@@ -335,9 +334,13 @@ Deno.test("every entry point selects the same members", async (t) => {
       await assert.rejects(door.queryResults("job", options), /new\|old/);
       const glob = { nodes: ["new"], where: { "name!": "ne*" } };
       await assert.rejects(door.queryResults("job", glob), /ne\.\*/);
-      const valid = { nodes: ["db1-copy"], where: { "name!": "db[0-9]*" } };
-      const [result] = await door.queryResults("job", valid);
-      assert.equal(result?.node, "db1-copy");
+      const list = { nodes: ["new"], where: { "name!": "db[0-9]*,new" } };
+      await assert.rejects(door.queryResults("job", list), /\*\|new/);
+      for (const valid of ["db[0-9]*", ".* old", "(.* |^)b1( .*|$)"]) {
+        const options = { nodes: ["db1-copy"], where: { "name!": valid } };
+        const [result] = await door.queryResults("job", options);
+        assert.equal(result?.node, "db1-copy");
+      }
     }
     assert.deepEqual(takeRuns(), []);
   });
