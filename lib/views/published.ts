@@ -192,6 +192,8 @@ export interface OpenViewOptions {
    * server list passes none.
    */
   readonly ports?: readonly string[];
+  /** Set by `serf why` and the like. They route no traffic, so the log does not warn for them. */
+  readonly isDiagnosis?: boolean;
 }
 
 /** In `OpenViewOptions.ports`, stands for every `port.NAME` tag. */

@@ -160,6 +160,27 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
   );
 });
 
+Deno.test("a hold is logged only once a program has read the list", async () => {
+  const web = { tags: new Map([["role", "web"]]) };
+  await using a = await TestAgent.start("a");
+  await using b = await TestAgent.start("b", web);
+  await b.agent.join([a.gossipAddress], false);
+  await a.hasJoined(2);
+  const { metrics, views } = a.agent;
+  for (const command of [["why", "b"], ["doctor"]]) {
+    await serf(command, { agent: a });
+  }
+  const set = new Map([["check", "critical:http"]]);
+  await b.agent.tags.change({ set, delete: [] });
+  await until("the hold", () => metrics.gauge("agent.view.held").value === 1);
+  const warnings = () =>
+    a.agent.recentProblems("WARN").filter(({ line }) => /View of/.test(line));
+  assert.deepEqual(warnings(), []);
+  await views.open({});
+  await views.open({});
+  assert.deepEqual(warnings().map(({ count }) => count), [1]);
+});
+
 Deno.test("the first view of an agent knows what has happened before", async () => {
   await using a = await TestAgent.start("a");
   const web = { tags: new Map([["role", "web"]]) };
