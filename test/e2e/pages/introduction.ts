@@ -8,19 +8,18 @@ export const INTRODUCTION: Readonly<Record<string, Page>> = {
   "README.md": {
     // This npx is in the place of the one that would download Deno.
     before: `cd serf
-      ln -s ${DENO} /usr/local/bin/deno
       install -m 755 /dev/stdin /usr/local/bin/npx << 'END'
 #!/bin/sh
 shift 2
-exec deno "$@"
+exec ${DENO} "$@"
 END`,
     notes: {
       "npx -y deno@2.9.6 task demo": { stays: /n5 sees n1, n2, n3, n4, n5/ },
       "npx -y deno@2.9.6 task test": { skipped: "this is one of the tests" },
-      "deno task compile --all": {
+      "npx -y deno@2.9.6 task compile --all": {
         skipped: "downloads a Deno for each system",
       },
-      "deno task compile": { first: "rm -rf dist" },
+      "npx -y deno@2.9.6 task compile": { first: "rm -rf dist" },
       // The last terminal that was opened is that of web2.
       "dist/serf why web2": { first: "kill -9 -- -$!" },
     },
