@@ -356,6 +356,11 @@ const LONG_QUERIES: readonly Input[] = [
 ];
 
 export const ACCEPTED: readonly Input[] = [
+  {
+    what: "a negative port for pushed files, which are turned off",
+    release: "0.2.10",
+    ...configDir({ "serf.json": {} }, "-bodies-port=-1"),
+  },
   ...FILES_BESIDE,
   ...UNTIDY_FILES,
   ...CHECKS_AND_PLUGINS,

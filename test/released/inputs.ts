@@ -21,7 +21,9 @@ export type Release =
   | "0.2.6"
   | "0.2.7"
   | "0.2.8"
-  | "0.2.9";
+  | "0.2.9"
+  | "0.2.10"
+  | "0.2.11";
 
 export interface Input {
   readonly what: string;

@@ -125,4 +125,13 @@ export const REFUSED: readonly Input[] = [
     ...longQuery(),
     prints: [/the size of a gossip packet/],
   },
+  {
+    what: "a negative port for pushed files, with which no agent starts",
+    release: "0.2.11",
+    ...configDir(
+      { "serf.json": { bodies_dir: "DIR/bodies" } },
+      "-bodies-port=-1",
+    ),
+    prints: [/invalid port -1/],
+  },
 ];
