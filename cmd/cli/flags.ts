@@ -269,6 +269,9 @@ function unknownFlag(name: string, table: FlagTable): FlagError {
   if (shown !== name && Object.hasOwn(table, shown)) {
     return new FlagError(errorText, `Write -${shown}=VALUE`);
   }
+  if (shown === "json" && Object.hasOwn(table, "format")) {
+    return new FlagError(errorText, "Did you mean -format=json?");
+  }
   const names = Object.keys(table);
   const meant = nearest(shown, names);
   const longer = names.filter((each) =>

@@ -37,8 +37,8 @@ export function lateFlagAdvice(names: readonly string[]): string[] {
 }
 
 /**
- * Returns an error if a refused flag follows a positional argument. The message
- * omits the flag's value, which may be a secret.
+ * Returns an error if a refused flag follows the name of an event or a query.
+ * The message quotes no argument or value, because either may be a secret.
  */
 export function lateFlagError(
   isRefused: (name: string) => boolean,
@@ -51,11 +51,9 @@ export function lateFlagError(
   const late = positionals.slice(0, end < 0 ? undefined : end).map(flagNameOf)
     .find((name) => name !== undefined && isRefused(name));
   if (late === undefined) return undefined;
-  // The name of the command is the first argument.
-  const position = `argument ${at + 2}`;
   return new FlagError(
-    `-${late} comes too late: the flags end at ${position}. Nothing was done`,
-    `Put -${late} before ${position}; if it is not a flag, put -- before it`,
+    `-${late} comes too late: the flags end at the name. Nothing was done`,
+    `Put -${late} first, before the name; if it is not a flag, put -- before it`,
   );
 }
 

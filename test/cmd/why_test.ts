@@ -67,9 +67,14 @@ Deno.test("serf why explains why it cannot answer", async () => {
     "This agent records no observations; see the setting 'facts'\n";
   assert.equal((await why(a, "a")).stdout, `Error explaining: ${keepsNone}`);
   await using b = await TestAgent.start("b");
-  assert.deepEqual(await why(b, "x"), {
+  assert.deepEqual(await why(b, "nosuch"), {
     code: 1,
-    stdout: "Error explaining: There is no member 'x'\n",
+    stdout: "Error explaining: There is no member 'nosuch'\n",
+    stderr: "",
+  });
+  assert.deepEqual(await why(b, "bb"), {
+    code: 1,
+    stdout: "Error explaining: There is no member 'bb'. Did you mean 'b'?\n",
     stderr: "",
   });
   assert.match((await why(b)).stdout, /^A node must be specified\n/);

@@ -15,6 +15,7 @@ Deno.test("a command that cannot reach an agent tells people how to fix it", asy
   const cases: readonly (readonly [address: string, RegExp, ...string[]])[] = [
     [NOBODY.rpcAddress, /^No agent accepts commands at this address\./],
     ["unix:///nowhere", /^No agent accepts commands/],
+    ["7373", /^-rpc-addr takes HOST:PORT/],
     ["127.0.0.1", /^-rpc-addr takes HOST:PORT/],
     ["http://127.0.0.1:7373", /^-rpc-addr takes .* no other URL/s],
     ["http://127.0.0.1", /^-rpc-addr takes HOST:PORT/],

@@ -162,6 +162,8 @@ Deno.test("parseFlags() names the flags that an unknown one begins or continues"
       ["-config=/etc", "Did you mean -config-dir or -config-file?"],
       ["-bind-addr=::1", "Did you mean -bind?"],
       ["-other", ""],
+      // This table has no -format.
+      ["-json", ""],
     ] as const
   ) {
     assert.throws(() => parseFlags(table, [flag]), { remedy });
