@@ -38,7 +38,7 @@ import {
 
 /** The address of the HTTP port, and the token for it. */
 export interface HttpClientOptions {
-  /** `http://HOST:PORT`, `https://HOST:PORT` or `unix:///PATH`. */
+  /** `http://HOST:PORT` (or just `HOST:PORT`), `https://HOST:PORT` or `unix:///PATH`. */
   readonly address: string;
   /** The access token, if the agent requires one. */
   readonly token?: string;
@@ -107,7 +107,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
  * ```
  */
 export class HttpClient implements Disposable {
-  /** The configured address, without a trailing slash. */
+  /** The configured address as a URL, without a trailing slash. */
   readonly #address: string;
   readonly #token: string | undefined;
   /** Sends the requests if the address is a Unix socket. */
@@ -116,7 +116,9 @@ export class HttpClient implements Disposable {
   constructor(options: HttpClientOptions) {
     checkArguments("HttpClient", [options], { options: CLIENT });
     const { address, token } = options;
-    this.#address = address.replace(/\/$/, "");
+    const isHostAndPort = /^(\[.+\]|[^:/]+):\d+\/?$/.test(address);
+    const url = isHostAndPort ? `http://${address}` : address;
+    this.#address = url.replace(/\/$/, "");
     const path = /^unix:\/\/(.+)$/.exec(address)?.[1];
     this.#token = token;
     this.#fetcher = path === undefined ? undefined : fetcherOf(path);

@@ -64,3 +64,12 @@ Deno.test("an error says that there is no Unix socket", async () => {
     code: "ENOENT",
   });
 });
+
+Deno.test("HttpClient reads HOST:PORT as http://HOST:PORT", async () => {
+  const address = freeAddress().text;
+  using client = new HttpClient({ address });
+  await assert.rejects(client.members(), {
+    message: new RegExp(`^Cannot reach http://${address}: `),
+    code: "ECONNREFUSED",
+  });
+});
