@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { dirname, normalize } from "node:path/posix";
 import { VERSION } from "../../lib/kit/version.ts";
 import { has, lacks } from "../tools/programs.ts";
-import { type Outcome, run } from "../tools/run.ts";
+import { type Outcome, ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { anchorsOf, filesBelow } from "./tools.ts";
 
@@ -319,4 +319,17 @@ Deno.test("release refuses the tag of another version", async () => {
   const { code, stdout, stderr } = await release("-tag=v9.9.9");
   assert.deepEqual([code, stdout], [1, ""]);
   assert.match(stderr, /v9\.9\.9/);
+});
+
+Deno.test("Git ignores the npm archive, and the manual installs it as a file", () => {
+  const read = (path: string): string =>
+    Deno.readTextFileSync(`${ROOT}/${path}`);
+  assert.ok(read(".gitignore").includes(`/${NPM.replace(VERSION, "*")}`));
+  // npm takes `FOLDER/FILE` for a GitHub repository.
+  for (const page of ["install.md", "library.md"]) {
+    assert.match(
+      read(`docs/reference/${page}`),
+      /^npm install (-g )?[./]\S+\.tgz/m,
+    );
+  }
 });
