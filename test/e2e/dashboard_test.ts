@@ -213,6 +213,20 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     await page.keyboard.press("Escape");
     await page.locator(".chosen").click();
   });
+  await step("the Tab key reaches the list of events", async () => {
+    await page.evaluate(`document.querySelector("#events input").focus()`);
+    await page.keyboard.press("Tab");
+    // Not every browser focuses a scrolling list that has no `tabindex`.
+    assert.equal(await page.locator("#events ol[tabindex]:focus").count(), 1);
+  });
+  await step("it is not live while the agent gives no report", async () => {
+    // As with a frozen agent, the streams stay open.
+    await page.route("**/v1/roles/examined", () => {});
+    await header.getByText("The state is unknown").waitFor();
+    assert.equal(await page.locator(".bar .link").innerText(), "Waiting");
+    await page.unrouteAll();
+    await page.getByText("Live", { exact: true }).waitFor();
+  });
   await step("it says when the agent is gone, and finds it again", async () => {
     await n1.process.kill();
     await page.getByText("Disconnected").waitFor();

@@ -54,6 +54,8 @@ interface Page
   ): Promise<void>;
   setExtraHTTPHeaders(headers: Readonly<Record<string, string>>): Promise<void>;
   waitForResponse(url: string): Promise<{ status(): number }>;
+  route(url: string, handler: () => void): Promise<unknown>;
+  unrouteAll(): Promise<void>;
   frames(): readonly Pick<Page, "title">[];
   url(): string;
   title(): Promise<string>;

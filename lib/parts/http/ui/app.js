@@ -231,6 +231,8 @@ class App extends Component {
     const { failure, self, tab, isSending, nowMs } = state;
     const { members, coordinates, selected, checks, facts } = state;
     const { entries, eventsError } = state;
+    // The streams of a frozen agent stay open for longer than its report may take.
+    const linkText = report === undefined ? "Waiting" : "Live";
     const change = this.#change;
     const map = { coordinates, members, self, selected, change };
     const events = {
@@ -248,7 +250,7 @@ class App extends Component {
           <p role="status" class=${failure === undefined
             ? "link"
             : "link lost"}>
-            ${failure === undefined ? "Live" : "Disconnected"}
+            ${failure === undefined ? linkText : "Disconnected"}
           </p>
           <button
             type="button" aria-keyshortcuts="s"

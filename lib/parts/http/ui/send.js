@@ -228,7 +228,7 @@ function post(path, body) {
 /** @param {Pick<Progress, "answers">} props */
 function Answers({ answers }) {
   return answers.length > 0 && html`
-    <ul class="answers" aria-label="Results">
+    <ul class="answers" tabindex="0" aria-label="Results">
       ${answers.map(({ node, state, output, stderr, error, truncated }) => {
         const text = [
           output,

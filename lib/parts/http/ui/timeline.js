@@ -64,7 +64,7 @@ export const Timeline = pure((/** @type {Props} */ props) => {
           ${eventsError ?? "Nothing has happened since the agent started"}.
         </p>
       `}
-      <ol>
+      <ol tabindex="0" aria-label="Recent events">
         ${entries.map((entry) =>
           html`<${Row} key=${entry.id} entry=${entry} />`
         )}
