@@ -6,6 +6,7 @@ import { type DemoSandbox, MissingProgram } from "../sandbox.ts";
 import { Clients, type Machine, until, WebFarm } from "../web_farm.ts";
 import { HashicorpFarm } from "./hashicorp.ts";
 import { startHaproxy, stateOf } from "./server.ts";
+import { timesText } from "./times.ts";
 
 const NAMES = ["web1", "web2", "web3", "web4", "web5", "web6"];
 const REQUESTS = 10_000;
@@ -71,13 +72,7 @@ await runDemo(async ({ stage, use, say }) => {
   for (const [reason, times] of failed) {
     console.info(`${times} times ${reason}`);
   }
-  console.info(`
-How long HAProxy sends requests to web4 after the kill:
-  with the plug-in                               ${ours}
-  with its own health check only                 ${check ?? "-"}
-  with HashiCorp's agent and a handler script    ${
-    script ?? "not measured; Debian has that agent in serf"
-  }`);
+  console.info(timesText({ ours, check, script }));
   if (count > 0) Deno.exitCode = 1;
 });
 

@@ -1,6 +1,7 @@
 /** The demonstrations print what their pages say, and no request fails. */
 
 import assert from "node:assert/strict";
+import { timesText } from "../../demo/haproxy/times.ts";
 import { canLookUp } from "../../demo/hosts/look_up.ts";
 import { lacks, lacksAbility, type ProgramName } from "../tools/programs.ts";
 import { ROOT, run } from "../tools/run.ts";
@@ -51,3 +52,9 @@ testAtOnce(
     },
   })),
 );
+
+Deno.test("without HashiCorp's agent, the HAProxy demonstration prints no empty rows", () => {
+  const text = timesText({ ours: "2.5 s" });
+  assert.equal(text.match(/^ {2}with /gm)?.length, 1);
+  assert.match(text, /plug-in +2\.5 s\n[^]*apt install serf/);
+});
