@@ -1,7 +1,7 @@
 /**
  * Generates documentation from the code: `deno task docs`.
  *
- * These are the tables of settings, of flags, of scopes and of queries between members, the keys
+ * These are the tables of settings, flags, scopes, metrics and queries between members, the keys
  * that need a restart, and the contents of the reference pages, which a test keeps up to date. The
  * manual pages and completions in `dist/` are not committed.
  */
@@ -29,6 +29,7 @@ import { decodeBody, scopesOf } from "../lib/rpc/request.ts";
 import { SWIM_LIMITS } from "../lib/swim/limits.ts";
 import { manPages, NO_ENVIRONMENT } from "./man.ts";
 import { CONTENTS, tableText } from "./markdown.ts";
+import { metricsTable } from "./metrics_table.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
 
@@ -249,6 +250,7 @@ export async function generatedPages(): Promise<Map<string, string>> {
   }
   const tables = [
     ["docs/reference/configuration.md", "Keys", settingsTable()],
+    ["docs/internals/metrics.md", "All metrics", await metricsTable()],
     ["docs/reference/access.md", "Scopes", scopesTable()],
     ["docs/reference/keys.md", "Options", await flagsTable("keys")],
     ["docs/reference/pushed-files.md", "Options", await flagsTable("config")],

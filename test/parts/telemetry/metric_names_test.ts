@@ -4,26 +4,9 @@
  */
 
 import assert from "node:assert/strict";
+import { metricDefinitions } from "../../../build/metrics_table.ts";
 import type { Metric } from "../../../lib/kit/metrics.ts";
-import { LOG_METRICS } from "../../../lib/log/metrics.ts";
-import { RUNTIME_METRICS } from "../../../lib/agent/runtime_metrics.ts";
-import { HANDLER_METRICS } from "../../../lib/parts/handlers/event_handlers.ts";
-import { TELEMETRY_METRICS } from "../../../lib/parts/telemetry/telemetry.ts";
-import {
-  MDNS_METRICS,
-  NET_METRICS,
-  RPC_METRICS,
-} from "../../../lib/net/metrics.ts";
-import { DNS_METRICS } from "../../../lib/parts/dns/metrics.ts";
-import { CHECK_METRICS } from "../../../lib/parts/checks/metrics.ts";
-import { PLUGIN_METRICS } from "../../../lib/parts/plugins/metrics.ts";
-import { SERF_METRICS } from "../../../lib/serf/metrics.ts";
-import { SWIM_METRICS } from "../../../lib/swim/metrics.ts";
 import { fullName } from "../../kit/metric_changes.ts";
-import { FILE_METRICS } from "../../../lib/parts/pushed_files/metrics.ts";
-import { EXPECTED_METRICS } from "../../../lib/agent/expected_members.ts";
-import { HTTP_METRICS } from "../../../lib/parts/http/metrics.ts";
-import { VIEW_METRICS } from "../../../lib/views/metrics.ts";
 
 interface Recording {
   readonly metrics: Readonly<
@@ -63,12 +46,7 @@ const KINDS: Readonly<Record<string, Metric["kind"]>> = {
   S: "sample",
 };
 
-const definitions = [
-  ...[SWIM_METRICS, SERF_METRICS, NET_METRICS, RPC_METRICS, MDNS_METRICS],
-  ...[RUNTIME_METRICS, HANDLER_METRICS, TELEMETRY_METRICS, LOG_METRICS],
-  ...[VIEW_METRICS, DNS_METRICS, FILE_METRICS, EXPECTED_METRICS],
-  ...[PLUGIN_METRICS, CHECK_METRICS, HTTP_METRICS],
-].flatMap((set) => set.definitions);
+const definitions = await metricDefinitions();
 const byName = new Map(
   definitions.map((definition) => [fullName(definition.metric), definition]),
 );
@@ -118,24 +96,7 @@ Deno.test("no metric can be mistaken for a member of a family", () => {
   }
 });
 
-/** The table as Markdown, with a row for each metric. */
-function tableOf(): string[][] {
-  return definitions.map(({ metric }) => {
-    const { kind, unit, meaning } = metric;
-    const shownKind = unit === "" ? kind : `${kind}, ${unit}`;
-    return [`\`${fullName(metric)}\``, shownKind, meaning];
-  }).sort(([a = ""], [b = ""]) => a < b ? -1 : 1);
-}
-
-Deno.test("docs/internals/metrics.md has the table of metrics", () => {
-  const page = Deno.readTextFileSync(
-    new URL("../../../docs/internals/metrics.md", import.meta.url),
-  );
-  const rows = page.split("\n").filter((line) => line.startsWith("| `"));
-  const cells = rows.map((row) =>
-    row.split("|").slice(1, -1).map((cell) => cell.trim())
-  );
-  assert.deepEqual(cells, tableOf());
+Deno.test("each metric has a meaning that fits the generated table", () => {
   for (const { metric } of definitions) {
     assert.match(metric.meaning, /^[A-Z].{9,}[^.]$/, metric.name);
   }
