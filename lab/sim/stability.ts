@@ -8,7 +8,7 @@ import {
   TROUBLES,
 } from "./scenarios/stability.ts";
 
-/** @returns whether no view has ever left out a healthy member */
+/** @returns whether no healthy member was ever suspected, or left out of a view */
 export function runStability(
   options: Omit<StabilityOptions, "trouble">,
 ): boolean {
@@ -38,6 +38,9 @@ export function runStability(
       `${report.packets.toFixed(1)}, ${report.bytes.toFixed(0)}`,
       `${report.busiestPackets}, ${report.busiestBytes}`,
     ]);
+  }
+  if (!isGood) {
+    console.error("A healthy member was suspected, or has left a view.");
   }
   return isGood;
 }

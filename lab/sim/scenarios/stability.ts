@@ -157,7 +157,11 @@ export function measureStability(options: StabilityOptions): StabilityReport {
   const troubled = trouble.startsWith("all")
     ? all
     : all.slice(0, Math.max(1, Math.round(nodes / 100)));
-  const readers = all.slice(-READERS).map((node) => new Reader(cluster, node));
+  // A member with a bad network suspects healthy ones, so it must not be a reader.
+  const readingNodes = all.slice(troubled === all ? 0 : troubled.length).slice(
+    -READERS,
+  );
+  const readers = readingNodes.map((node) => new Reader(cluster, node));
   const untilMs = cluster.nowMs + minutes * 60 * SECOND_MS;
   begin(cluster, { trouble, troubled, untilMs });
   const names = new Set(troubled.map(({ name }) => name));
@@ -174,7 +178,7 @@ export function measureStability(options: StabilityOptions): StabilityReport {
       busiest.bytes = Math.max(busiest.bytes, bytes - earlier.bytes);
     }
     last = now;
-    for (const { engine } of all.slice(-READERS)) {
+    for (const { engine } of readingNodes) {
       const found = engine?.swim.members().filter(({ node, state }) =>
         state === "suspect" && !names.has(node.name)
       );
