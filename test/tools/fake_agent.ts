@@ -169,9 +169,24 @@ function idlePartRpcHandlers(): PartRpcHandlers {
   return answers as unknown as PartRpcHandlers;
 }
 
+/** Fails the test if a member is read that the fake lacks. The port would only close. */
+function failingIfMissing<T extends object>(fake: T): T {
+  return new Proxy(fake, {
+    get(target: T, key: string | symbol): unknown {
+      if (!(key in target)) {
+        reportError(new Error(`FakeTarget lacks ${String(key)}`));
+      }
+      return Reflect.get(target, key);
+    },
+  });
+}
+
 /** The answers of an agent, without a cluster. */
 function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
   const own = {
+    get aliveCount(): number {
+      return agent.members().filter(({ status }) => status === "alive").length;
+    },
     tags: { change: (changes: RpcTagChanges) => agent.changeTags(changes) },
     process: {
       get configPaths() {
@@ -194,7 +209,7 @@ function fakeAnswers(agent: FakeTarget): AgentRpcHandlers {
   );
   return {
     ...idlePartRpcHandlers(),
-    ...requestHandlersOf(whole as AnsweringAgent),
+    ...requestHandlersOf(failingIfMissing<AnsweringAgent>(whole)),
     ...pluginAnswersOf(plugins, own),
     why: ({ node, all }) => agent.why(node, all),
     roles: (_, { permissions }) =>
