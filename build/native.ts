@@ -4,9 +4,8 @@
  *
  * The cache for compiled code is off: executables keep it under a predictable name in the
  * directory for temporary files, where any user of a shared machine could plant code for an
- * agent that runs as root. Without it, the start of an agent takes about a quarter more CPU
- * time than with the self-extracting file (111 against 90 ms on an AMD EPYC, with the embedded
- * files on a complete Deno). The memory is the same.
+ * agent that runs as root. Without it, the start of an agent takes more CPU time than with the
+ * self-extracting file.
  */
 
 import { dirname, join } from "node:path";

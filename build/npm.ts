@@ -4,8 +4,6 @@
  *
  *     dist/npm/lib       the library for Node, Bun and Deno
  *     dist/npm/program   what the command starts (`packaging/npm/serf`, `packaging/npm/windows.cjs`)
- *
- * Measured: an agent that npm has installed costs the same time and memory as the single file.
  */
 
 import { join } from "node:path";

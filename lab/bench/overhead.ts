@@ -14,8 +14,7 @@
  * costs:
  *
  * - Even an empty program needs more CPU time than the whole start of HashiCorp's agent.
- *   Of the 71 ms of an agent's start on an AMD EPYC, the head of the self-extracting file took 6,
- *   the runtime 24, loading our compiled code 22, and running it 19.
+ *   The runtime, loading our compiled code and running it are the main costs of a start.
  * - Resident memory is mostly pages of the runtime's file.
  * - After many events, an agent holds the newest events, code that V8 has compiled for speed,
  *   and gaps in the pages of V8's heap.

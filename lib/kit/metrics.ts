@@ -13,8 +13,7 @@
  * nodes, and most of them never use most metrics.
  *
  * Counting is one addition: it builds no text, looks nothing up, and costs nothing
- * extra without a listener. A change takes about 10 ns on an AMD EPYC, and 20 ns with a
- * listener, while a packet takes microseconds. Sinks add prefixes, intervals, rates and formats.
+ * extra without a listener. Sinks add prefixes, intervals, rates and formats.
  *
  * The kinds are those of armon/go-metrics, which HashiCorp's programs use.
  */

@@ -13,10 +13,6 @@
  * `Deno.serve` limits neither the time for headers, nor their size, nor the connections, so
  * unauthenticated clients could use up the file descriptors that the agent needs for gossip.
  *
- * Measured with 64 clients, an agent answers `/healthz` 17,700 times a second, and `/v1/members`
- * with 30 members 9,000 times. That is 0.44 and 0.32 of what a bare `node:http` server does with
- * fixed responses of the same lengths.
- *
  * Source: RFC 9112.
  */
 

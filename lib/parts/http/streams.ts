@@ -9,9 +9,6 @@
  * without any record. So both sides notice a dead connection, and a reader can resume even if its
  * filter matches few events. When the port closes, the last record is `end`.
  *
- * Measured: 100 events a second for 1,000 streams, of which 200 never read and 200 disconnect at
- * random, take a fifth of a core. No reader misses an event, and no member suspects the agent.
- *
  * Source: HTML standard, "Server-sent events".
  */
 

@@ -19,9 +19,6 @@
  * and readers then get it from memory. So a full disk does not stop the agent
  * or its readers. A crash of the machine can lose about the last second of
  * records, which readers may have seen; `runs.ts` explains how they continue.
- *
- * Measured with records about up to 10,000 members, writing or reading blocks the event loop for at
- * most 23 ms at a time.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";

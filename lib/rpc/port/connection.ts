@@ -7,9 +7,6 @@
  * limited: the session caps the queued stream records (events, log lines and query replies), and
  * further requests are read only after the previous responses have been written.
  *
- * Measured with 30 members, a response to `members` takes about 30 µs of CPU time. HashiCorp's
- * agent takes 60 µs.
- *
  * Source: serf, `ipc.go`.
  */
 

@@ -29,9 +29,6 @@
  * `target_members.ts` selects the target members. Any other member that replies is added then,
  * because its tags are newer than those we know. We send retransmission requests to members whose
  * result is missing, and `output_fetcher.ts` requests the output chunks.
- *
- * Measured without leases, with a handler that prints one line: all results take 1.1 times as long
- * as all responses of a plain query.
  */
 
 import { EMPTY_BYTES } from "../../kit/bytes.ts";
