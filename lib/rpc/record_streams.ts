@@ -37,8 +37,6 @@ export type RecordKind = "event" | "log" | "ack" | "response" | "query end";
 export interface RecordWrite {
   readonly word: RecordKind;
   readonly records: readonly Uint8Array[];
-  /** Whether the stream has more records, and loses none if the writer yields. */
-  readonly mayYield: boolean;
 }
 
 /** Describes one kind of stream, and how its records are encoded. */
@@ -169,8 +167,7 @@ export class RecordStream<Item> {
     }
     this.#items.splice(0, records.length);
     if (this.quota.used <= this.quota.max / 2) this.#isDropping = false;
-    const mayYield = this.content.isLossless === true && this.#items.length > 0;
-    return { word: this.content.wordOf(first), records, mayYield };
+    return { word: this.content.wordOf(first), records };
   }
 }
 

@@ -338,12 +338,7 @@ export class ServerSession {
     }
     if (this.#isOpeningQuery) return undefined;
     const write = this.streams.take();
-    return write &&
-      {
-        contentKind: write.word,
-        bytes: joined(write.records),
-        mayYield: write.mayYield,
-      };
+    return write && { contentKind: write.word, bytes: joined(write.records) };
   }
 
   #advance(): void {

@@ -48,6 +48,4 @@ export interface SessionWrite {
    */
   readonly contentKind: "answer" | RecordKind;
   readonly bytes: Uint8Array;
-  /** See `RecordWrite.mayYield`. */
-  readonly mayYield?: boolean;
 }

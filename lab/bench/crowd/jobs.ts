@@ -224,6 +224,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
     share: 0.1,
   }),
   outage: failing("30 % of the members fail", { do: "fail", share: 0.3 }),
+  // Members that have failed in an earlier job count towards the share.
   collapse: failing("40 % of the members fail", { do: "fail", share: 0.4 }),
   incident: {
     title: "all members fail and return",

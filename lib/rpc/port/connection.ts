@@ -24,7 +24,6 @@ import { ServerSession } from "../server_session.ts";
 import type { SessionOutput, SessionWrite } from "../session_output.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import { monotonicMs, setPeerTimeout } from "../../system/clock.ts";
-import { yieldToSockets } from "../../system/cooperative_scheduler.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../system/io.ts";
 import type { ScaleLimit } from "../../net/connection_budget.ts";
 import { isSystemError, systemErrorText } from "../../system/system_error.ts";
@@ -463,7 +462,6 @@ export class RpcConnection {
       this.#writing = write.contentKind;
       try {
         await writeAll(this.#conn, write.bytes);
-        if (write.mayYield) await yieldToSockets();
       } catch (error) {
         if (!this.#isDropped) {
           const why = systemErrorText(error);
