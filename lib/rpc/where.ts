@@ -92,7 +92,7 @@ export async function resolveTargets(
 }
 
 /** A `*` as in `db[0-9]*`, outside a list. Without all members, it looks like a shell's wildcard. */
-const REPETITION = /^(?!.*[,\s]).*([\])]|\\\w)\*/s;
+const REPETITION = /^(?!.*(,(?!\d*\})|\s)).*([\])]|\\\w)\*/s;
 
 /** Checks `name!=` and `status!=`. Named targets count, because they get the query even if unknown. */
 function requireTargetExclusions(

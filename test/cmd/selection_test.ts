@@ -336,7 +336,15 @@ Deno.test("every entry point selects the same members", async (t) => {
       await assert.rejects(door.queryResults("job", glob), /ne\.\*/);
       const list = { nodes: ["new"], where: { "name!": "db[0-9]*,new" } };
       await assert.rejects(door.queryResults("job", list), /\*\|new/);
-      for (const valid of ["db[0-9]*", ".* old", "(.* |^)b1( .*|$)"]) {
+      for (
+        const valid of [
+          "db[0-9]*",
+          "[a-z]{1,3}[0-9]*",
+          ".* old",
+          ".+ old",
+          "(.* |^)b1( .*|$)",
+        ]
+      ) {
         const options = { nodes: ["db1-copy"], where: { "name!": valid } };
         const [result] = await door.queryResults("job", options);
         assert.equal(result?.node, "db1-copy");
