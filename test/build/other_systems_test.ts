@@ -66,7 +66,8 @@ Deno.test({
 
 Deno.test({
   name: "the file for Linux on ARM runs an agent (wants qemu)",
-  ignore: lacks("file", "qemu-aarch64-static") || await lacksRegistry(),
+  ignore: lacks("file", "qemu-aarch64-static", "libgcc-arm64") ||
+    await lacksRegistry(),
   fn: async () => {
     const path = await build("linux-arm64");
     // The script tries `env` without a command, then starts the agent with it: here, in qemu.

@@ -223,8 +223,14 @@ const PROGRAMS = {
   },
   "qemu-aarch64-static": {
     debian: "qemu-user-static",
-    use:
-      "the executable for ARM, with libc6-arm64-cross and libgcc-s1-arm64-cross",
+    use: "the executable for ARM",
+    isInstalled: false,
+  },
+  "libgcc-arm64": {
+    // It depends on the C library.
+    debian: "libgcc-s1-arm64-cross",
+    file: "/usr/aarch64-linux-gnu/lib/libgcc_s.so.1",
+    use: "the executable for ARM",
     isInstalled: false,
   },
   unzip: {
