@@ -9,11 +9,14 @@
  */
 
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
+import { pause } from "../../../lib/system/clock.ts";
 import { decodeMessage, encodeMessage } from "../../../lib/wire/messages.ts";
 import { PacketCodec } from "../../../lib/wire/packet.ts";
 import { CONFIG } from "./members.ts";
 
 const EVERY_MS = 10;
+/** How long a report waits for a silent agent. */
+const PAUSE_MS_MAX = 120_000;
 
 export interface Pause {
   /** From a ping to the first answer to it or a later one. */
@@ -61,6 +64,12 @@ async function listen(): Promise<void> {
   }
 }
 
+/** Waits for the end of a current pause, which would otherwise be reported only in part. */
+async function answered(seqNo: number): Promise<void> {
+  const endMs = performance.now() + PAUSE_MS_MAX;
+  while (waiting.has(seqNo) && performance.now() < endMs) await pause(1);
+}
+
 let dueMs = performance.now();
 function ping(): void {
   const nowMs = performance.now();
@@ -89,6 +98,7 @@ ping();
 console.log("ready");
 for await (const line of Deno.stdin.readable) {
   const word = new TextDecoder().decode(line).trim();
+  if (word !== "down") await answered(seqNo);
   isResting = word === "rest";
   // The last ones may have no answer yet.
   endPause(seqNo);
