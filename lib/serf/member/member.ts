@@ -90,6 +90,7 @@ export function hasAddress({ addr }: NodeDescriptor): boolean {
 
 /** `ip:port` of a node. */
 export function nodeAddress(node: NodeDescriptor): string {
+  if (node instanceof Descriptor) return node.address;
   return formatEndpoint(nodeFacts(node).ip, node.port);
 }
 

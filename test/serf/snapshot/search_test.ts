@@ -72,6 +72,22 @@ Deno.test("AutoJoiner waits two seconds for a member that falls silent after the
   assert.deepEqual(bench.tries.map(([atMs]) => atMs), [0, 2_000, 2_500, 3_000]);
 });
 
+Deno.test("AutoJoiner does not scan the member table for each member that a slow join has brought", () => {
+  const bench = new AutoJoinerBench(members(200));
+  const { memberTable } = bench.parts;
+  bench.passHandshake();
+  for (let i = 0; i < 200; i++) memberTable.joined(nodeOf(`n${i}`, i));
+  const entryAt = memberTable.entryAt.bind(memberTable);
+  let scans = 0;
+  memberTable.entryAt = (address) => {
+    scans++;
+    return entryAt(address);
+  };
+  bench.waitInSilence();
+  assert.equal(bench.tries.length, 1);
+  assert.equal(scans, 0);
+});
+
 Deno.test("AutoJoiner tries the next member of a snapshot when one refuses, each once, in random order", () => {
   const bench = new AutoJoinerBench(members(30));
   for (let i = 1; i <= 30; i++) {
