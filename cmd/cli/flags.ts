@@ -270,7 +270,8 @@ function unknownFlag(name: string, table: FlagTable): FlagError {
     return new FlagError(errorText, `Write -${shown}=VALUE`);
   }
   if (shown === "json" && Object.hasOwn(table, "format")) {
-    return new FlagError(errorText, "Did you mean -format=json?");
+    const flag = Object.hasOwn(table, "log-json") ? "log-json" : "format=json";
+    return new FlagError(errorText, `Did you mean -${flag}?`);
   }
   const names = Object.keys(table);
   const meant = nearest(shown, names);
