@@ -86,7 +86,9 @@ export async function resolveTargets(
   if (where.some(({ isNegated }) => isNegated)) {
     // Exclusions of tags need the members, so only names and statuses remain.
     const statuses = STATUSES.map((status) => ({ name: "", status }));
-    requireTargetExclusions(targets, await knownOf(statuses));
+    const onStatus = where.filter(({ key }) => key === "status");
+    requireExclusions(onStatus, await knownOf(statuses));
+    requireNameExclusions(targets, await knownOf([]));
   }
   return queryFilters(targets, [], compile);
 }
@@ -94,14 +96,14 @@ export async function resolveTargets(
 /** A `*` as in `db[0-9]*`, outside a list. Without all members, it looks like a shell's wildcard. */
 const REPETITION = /^(?!.*(,(?!\d*\})|\s)).*([\])]|\\\w)\*/s;
 
-/** Checks `name!=` and `status!=`. Named targets count, because they get the query even if unknown. */
-function requireTargetExclusions(
+/** Checks `name!=`. Named targets count, because they get the query even if unknown. */
+function requireNameExclusions(
   { where, nodes = listedNames(where) }: QueryTargets,
   { members, compile }: SelectionContext,
 ): void {
   const named = nodes?.map((name) => ({ name, status: "" })) ?? [];
   const checked = where.filter(({ key, expression }) =>
-    (key === "name" || key === "status") && !REPETITION.test(expression)
+    key === "name" && !REPETITION.test(expression)
   );
   requireExclusions(checked, { members: [...members, ...named], compile });
 }
@@ -114,7 +116,7 @@ export function checkedFilters(
 ): QueryFilters {
   validateConditions(targets.where, known.compile);
   requireExclusions(targets.where, known);
-  requireTargetExclusions(targets, known);
+  requireNameExclusions(targets, known);
   for (const text of selectionWarnings(targets.where, known)) warn(text);
   return queryFilters(targets, known.members, known.compile);
 }

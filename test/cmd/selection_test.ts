@@ -339,6 +339,7 @@ Deno.test("every entry point selects the same members", async (t) => {
       for (
         const valid of [
           "db[0-9]*",
+          "other,",
           "[a-z]{1,3}[0-9]*",
           ".* old",
           ".+ old",
