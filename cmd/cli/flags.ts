@@ -270,8 +270,10 @@ function unknownFlag(name: string, table: FlagTable): FlagError {
     return new FlagError(errorText, `Write -${shown}=VALUE`);
   }
   if (shown === "json" && Object.hasOwn(table, "format")) {
-    const flag = Object.hasOwn(table, "log-json") ? "log-json" : "format=json";
-    return new FlagError(errorText, `Did you mean -${flag}?`);
+    const flags = Object.hasOwn(table, "log-json")
+      ? "-log-json, or -format=json with -check"
+      : "-format=json";
+    return new FlagError(errorText, `Did you mean ${flags}?`);
   }
   const names = Object.keys(table);
   const meant = nearest(shown, names);
