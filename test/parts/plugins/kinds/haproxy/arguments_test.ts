@@ -91,6 +91,23 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
+  "a member keeps its server if HAProxy refuses to add the replacement",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    for (const args of ["check", "check redir http://a.example"]) {
+      const entry = entryFor(haproxy, { server_args: args });
+      await using plugin = await PluginBench.start(entry, [a()]);
+      await plugin.inStep();
+      plugin.set([]);
+      await plugin.inStep();
+      plugin.set([a()]);
+      await plugin.inStep();
+      assert.match(await haproxy.states(), /:UP/);
+    }
+  },
+);
+
+testWithHaproxy(
   "a process with an older file gets the current servers",
   async (haproxy) => {
     const a = serving(haproxy, "a");
