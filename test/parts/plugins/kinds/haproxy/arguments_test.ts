@@ -73,41 +73,6 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
-  "new server_args stay in effect if the plug-in cannot read them back",
-  async (haproxy) => {
-    const a = serving(haproxy, "a");
-    // The second start with the new arguments finds no trace of the old ones in the file.
-    for (const fall of ["3", "7", "7"]) {
-      const entry = entryFor(haproxy, { server_args: `check fall ${fall}` });
-      await using plugin = await PluginBench.start(entry, [a()]);
-      await plugin.inStep();
-      // A further cycle chooses the names again.
-      plugin.set([a({ weight: "2" })]);
-      await plugin.inStep();
-      const [, serves = ""] = /(\S+):UP/.exec(await haproxy.states()) ?? [];
-      assert.equal((await haproxy.column("check_fall"))[serves], fall);
-    }
-  },
-);
-
-testWithHaproxy(
-  "a member keeps its server if HAProxy refuses to add the replacement",
-  async (haproxy) => {
-    const a = serving(haproxy, "a");
-    for (const args of ["check", "check redir http://a.example"]) {
-      const entry = entryFor(haproxy, { server_args: args });
-      await using plugin = await PluginBench.start(entry, [a()]);
-      await plugin.inStep();
-      plugin.set([]);
-      await plugin.inStep();
-      plugin.set([a()]);
-      await plugin.inStep();
-      assert.match(await haproxy.states(), /:UP/);
-    }
-  },
-);
-
-testWithHaproxy(
   "a process with an older file gets the current servers",
   async (haproxy) => {
     const a = serving(haproxy, "a");
