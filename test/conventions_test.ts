@@ -163,3 +163,27 @@ Deno.test("there are no leftovers and no files that are too long", () => {
   }
   assert.deepEqual(problems, []);
 });
+
+Deno.test("no command of a page has a comment, which a plain zsh takes for arguments", () => {
+  const pages = filesBelow(".").filter((path) => path.endsWith(".md"));
+  assert.ok(pages.includes("README.md"));
+  const commented = pages.flatMap((path) =>
+    pastedLines(Deno.readTextFileSync(join(ROOT, path)))
+      .filter((line) => /(^|\s)#/.test(line.replaceAll(/'.*?'|".*?"/g, "_")))
+      .map((line) => `${path}: ${line}`)
+  );
+  assert.deepEqual(commented, []);
+});
+
+/** The lines of a page that a shell reads as commands: no output, script or here-document. */
+function pastedLines(page: string): string[] {
+  const blocks = page.matchAll(/^( *)```(\S*)[^\n]*\n(.*?)^\1```$/gms);
+  return [...blocks].flatMap(([, , language = "", text = ""]) => {
+    if (text.trimStart().startsWith("#!")) return [];
+    const lines = text.replaceAll(/(<< ?'?(\w+)[^\n]*).*?^ *\2$/gms, "$1")
+      .replaceAll("\\\n", "").split("\n");
+    return ["sh", "bash"].includes(language)
+      ? lines
+      : lines.filter((line) => /^ *(\$|serf) /.test(line));
+  });
+}
