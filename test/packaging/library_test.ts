@@ -420,6 +420,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "963e507",
       "60c679b",
       "f53a4a3",
+      "9984021",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

@@ -18,6 +18,7 @@ export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "963e507": ["http", "control"],
   "60c679b": ["http", "control"],
   f53a4a3: ["http", "control"],
+  "9984021": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

@@ -46,6 +46,7 @@ const RELEASES = [
   "963e507",
   "60c679b",
   "f53a4a3",
+  "9984021",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
