@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  blockBegunBy,
   readBlock,
   writeBlock,
 } from "../../../../lib/parts/plugins/files/block.ts";
@@ -44,4 +45,15 @@ Deno.test("readBlock() separates a block from the rest", () => {
 Deno.test("a new block is indented like the next setting, not like a comment or an empty line", () => {
   const block = readBlock("pool:\n\n# note\n  listen: x\n", "pool");
   assert.match(writeBlock(block, 1, ["servers:"]), /^ {2}servers:$/m);
+});
+
+Deno.test("blockBegunBy() returns the name in a BEGIN marker", () => {
+  const rows: [line: string, name: string | undefined][] = [
+    ["# BEGIN serf web", "web"],
+    ["\t# BEGIN serf eu:web-1.a_b\r", "eu:web-1.a_b"],
+    ["# END serf web", undefined],
+    ["## BEGIN serf web", undefined],
+    ["# BEGIN serf writes below", undefined],
+  ];
+  for (const [line, name] of rows) assert.equal(blockBegunBy(line), name, line);
 });
