@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { poolLines } from "../../../../lib/parts/plugins/kinds/twemproxy.ts";
+import { checkEntries } from "../../../../lib/parts/plugins/entry.ts";
 import { worstFinding } from "../../../../lib/parts/plugins/findings.ts";
 import { poolOf } from "../../../../lib/parts/plugins/lists/pool.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 import { tempFolder } from "../../../tools/folder.ts";
-import { PluginBench } from "../../../tools/plugins/harness.ts";
+import { PluginBench, rawEntry } from "../../../tools/plugins/harness.ts";
 
 Deno.test("poolLines() gives a slot to the member that is most alive", () => {
   const cache = (name: string, slot: string, status = "alive", tags = {}) =>
@@ -64,4 +65,38 @@ Deno.test("a pool without a healthy server is an alarm, and says nothing about t
   assert.equal(finding(), "its pool has no healthy server");
   plugin.set([]);
   assert.equal(finding(), "its pool has no server");
+});
+
+Deno.test("a released server stays out of its pool when an option changes", async () => {
+  using folder = tempFolder({ "pool.yml": "cache:\nother:\n" });
+  const members = (status: "alive" | "failed") => [
+    viewMember("c1", { port: "11211" }),
+    viewMember("c2", { port: "11212" }, { status }),
+  ];
+  const entry = {
+    use: "twemproxy",
+    pool: "cache",
+    file: folder.at("pool.yml"),
+    pid_file: folder.at("pid"),
+    nutcracker: ["false"],
+  };
+  await using plugin = await PluginBench.start(entry, members("failed"));
+  const change = async (options: Record<string, string>) =>
+    plugin.host.replace(
+      await checkEntries([rawEntry({ ...entry, ...options })]),
+    );
+  const size = () => plugin.status.pool?.servers;
+  assert.equal(size(), 2);
+  plugin.host.release("twemproxy");
+  await change({ restart_every: "2s" });
+  assert.equal(size(), 1);
+  await change({ name: "renamed" });
+  assert.equal(size(), 1);
+
+  plugin.set(members("alive"));
+  plugin.set(members("failed"));
+  assert.equal(size(), 2, "a release ends when the server returns");
+  plugin.host.release("renamed");
+  await change({ name: "renamed", pool: "other" });
+  assert.equal(size(), 2, "a release holds for one pool");
 });
