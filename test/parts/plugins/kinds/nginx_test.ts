@@ -185,6 +185,35 @@ test("it has to include the file, and to list no member itself", async (nginx) =
   );
 });
 
+test("a drain warns of a member that a hand-written line keeps in use", async (nginx) => {
+  const portOf = Object.fromEntries(
+    ["used", "down", "both", "unlisted"].map((
+      name,
+    ) => [name, nginx.serve(name)]),
+  );
+  const config = `${nginx.folder}/nginx.conf`;
+  const lines = [
+    `server 127.0.0.1:${portOf.used};`,
+    `server 127.0.0.1:${portOf.down} down;`,
+    `server 127.0.0.1:${portOf.both};`,
+    `server 127.0.0.1:${portOf.both} down;`,
+  ];
+  const text = await Deno.readTextFile(config);
+  await Deno.writeTextFile(
+    config,
+    text.replace("include web.servers;", `${lines.join("\n")}\n$&`),
+  );
+  const members = Object.entries(portOf).map(([name, port]) =>
+    viewMember(name, { port, drain: "yes" }, { ip: "127.0.0.1" })
+  );
+  await using plugin = await PluginBench.start(entryFor(nginx), members);
+  await plugin.verified();
+  assert.deepEqual(
+    Object.keys(portOf).filter((name) => plugin.host.drainWarning([name])),
+    ["used", "both"],
+  );
+});
+
 test("an untidy configuration is understood", async (nginx) => {
   await nginx.stop();
   const { folder } = nginx;
