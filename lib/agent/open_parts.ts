@@ -277,6 +277,16 @@ export class OpenParts {
     return () => applies.flatMap((apply) => apply());
   }
 
+  /** Remembers the current settings, and returns a function that calls `OpenPart.changeWarnings`. */
+  prepareWarnings(next: PartSettings): () => string[] {
+    const before = [...this.#slots.values()]
+      .map((slot) => [slot, slot.settings] as const);
+    return () =>
+      before.flatMap(([{ part }, settings]) =>
+        part?.changeWarnings?.(settings, next) ?? []
+      );
+  }
+
   /**
    * Closes the parts that have a changed setting marked `reopening`.
    *

@@ -7,6 +7,7 @@ import type { LoadedPart, PartAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
 import type { ClusterFacts } from "./lists/member_store.ts";
+import { portWarnings } from "./port_warnings.ts";
 
 /** The settings of other parts that name a path on disk. */
 interface StatePaths {
@@ -60,6 +61,8 @@ export const part: LoadedPart<
         );
         return [];
       },
+      changeWarnings: ({ plugins: before }, { plugins: next }) =>
+        portWarnings({ before, next }, () => agent.node.engine.members()),
       close: () => plugins.close(),
     };
   },
