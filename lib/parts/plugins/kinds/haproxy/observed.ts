@@ -1,0 +1,99 @@
+/**
+ * What the plug-in knows about one HAProxy process, as an immutable value. A new process has read
+ * the file, so it starts with a new value.
+ *
+ * HAProxy does not report the arguments of a server. We know them if we have added the server.
+ * Otherwise we compare their visible effects with the wanted arguments, once for each server.
+ */
+
+import {
+  type BackendReport,
+  type HaproxyServer,
+  type HaproxyTableRow,
+  matchesArguments,
+} from "./process.ts";
+
+export interface ObservedProcess extends BackendReport {
+  /** The fixed arguments of running servers, by name. A server is absent until it is wanted. */
+  readonly fixedArgs: ReadonlyMap<string, string>;
+  /** The arguments of `default-server` that it has refused, each with the number of its values. */
+  readonly refusedArgs: ReadonlyMap<string, number>;
+  /** Whether the balancing algorithm is static, so that weights change only by a reload. */
+  readonly hasStaticWeights: boolean;
+  /** Whether the file has had `option external-check` since the process has started. */
+  readonly hasExternalCheck: boolean;
+}
+
+/** The value before HAProxy's first answer. Its process id is empty. */
+export const NOT_OBSERVED: ObservedProcess = {
+  processId: "",
+  uptimeSeconds: 0,
+  running: new Map(),
+  fixedArgs: new Map(),
+  refusedArgs: new Map(),
+  hasStaticWeights: false,
+  hasExternalCheck: false,
+};
+
+/** Stands for fixed arguments of which we only know that they are not the wanted ones. */
+const OTHER_ARGS = "?";
+
+/**
+ * Takes in HAProxy's newest report, and forgets the servers that are gone.
+ *
+ * @param hasExternalCheck whether the file has that option now
+ */
+export function withReport(
+  last: ObservedProcess,
+  report: BackendReport,
+  hasExternalCheck: boolean,
+): ObservedProcess {
+  if (report.processId !== last.processId) {
+    return { ...NOT_OBSERVED, ...report, hasExternalCheck };
+  }
+  const isRunning = (name: string) => report.running.has(name);
+  return {
+    ...last,
+    ...report,
+    fixedArgs: new Map(
+      last.fixedArgs.entries().filter(([name]) => isRunning(name)),
+    ),
+  };
+}
+
+/** Records the servers that we have added. */
+export function withAdded(
+  last: ObservedProcess,
+  servers: readonly HaproxyServer[],
+): ObservedProcess {
+  const fixedArgs = new Map(last.fixedArgs);
+  for (const server of servers) fixedArgs.set(server.name, server.fixedArgs);
+  return { ...last, fixedArgs };
+}
+
+/** The wanted servers that run with arguments which we have not compared yet. */
+export function unexamined(
+  { running, fixedArgs }: ObservedProcess,
+  wanted: readonly HaproxyServer[],
+): HaproxyServer[] {
+  return wanted.filter(({ name }) => !fixedArgs.has(name) && running.has(name));
+}
+
+/** Infers the arguments of these servers from HAProxy's statistics. */
+export function withInferredArgs(
+  last: ObservedProcess,
+  servers: readonly HaproxyServer[],
+  statistics: ReadonlyMap<string, HaproxyTableRow>,
+  needsCookie: boolean,
+): ObservedProcess {
+  const fixedArgs = new Map(last.fixedArgs);
+  for (const server of servers) {
+    const actual = last.running.get(server.name);
+    const row = statistics.get(server.name);
+    // HAProxy was reloaded between our two requests. The next comparison asks again.
+    if (actual === undefined || row === undefined) continue;
+    const isSame = matchesArguments(actual, row, server.allArgs, needsCookie);
+    fixedArgs.set(server.name, isSame ? server.fixedArgs : OTHER_ARGS);
+  }
+  return { ...last, fixedArgs };
+}

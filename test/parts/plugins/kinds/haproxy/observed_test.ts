@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import {
+  NOT_OBSERVED,
+  type ObservedProcess,
+  unexamined,
+  withAdded,
+  withInferredArgs,
+  withReport,
+} from "../../../../../lib/parts/plugins/kinds/haproxy/observed.ts";
+import { processWith, runningServers, wantedServer } from "./values.ts";
+
+const USED: ObservedProcess = {
+  ...withAdded(processWith({ a: {} }), [wantedServer("a")]),
+  refusedArgs: new Map([["cookie", 1]]),
+  hasStaticWeights: true,
+  hasExternalCheck: true,
+};
+
+Deno.test("withReport() keeps only what is still true", () => {
+  const cases = [
+    ["the same process", "7", 60, { a: {} }, USED],
+    ["a deleted server", "7", 61, {}, { ...USED, fixedArgs: new Map() }],
+    ["a reload", "8", 61, { a: {} }, NOT_OBSERVED],
+  ] as const;
+  for (const [what, processId, uptimeSeconds, servers, kept] of cases) {
+    const report = {
+      processId,
+      uptimeSeconds,
+      running: runningServers(servers),
+    };
+    assert.deepEqual(
+      withReport(USED, report, false),
+      { ...kept, ...report },
+      what,
+    );
+  }
+});
+
+Deno.test("unexamined() omits added, missing and unwanted servers", () => {
+  const observed = {
+    ...USED,
+    running: runningServers({ a: {}, b: {}, d: {} }),
+  };
+  const wanted = ["a", "b", "c"].map((name) => wantedServer(name));
+  assert.deepEqual(unexamined(observed, wanted), [wantedServer("b")]);
+});
+
+Deno.test("withInferredArgs() sees only the differences that HAProxy shows", () => {
+  const observed = processWith({ a: { usesTls: false } });
+  const statistics = new Map([["a", new Map([["bck", "0"], ["slim", "5"]])]]);
+  const cases = [
+    ["check send-proxy", statistics, "check send-proxy"],
+    ["maxconn 5", statistics, "maxconn 5"],
+    ["maxconn 6", statistics, "?"],
+    ["backup", statistics, "?"],
+    ["ssl", statistics, "?"],
+    ["check", new Map(), undefined],
+  ] as const;
+  for (const [args, rows, inferred] of cases) {
+    const next = withInferredArgs(
+      observed,
+      [wantedServer("a", args)],
+      rows,
+      false,
+    );
+    assert.equal(next.fixedArgs.get("a"), inferred, args);
+  }
+  assert.equal(observed.fixedArgs.size, 0);
+});
