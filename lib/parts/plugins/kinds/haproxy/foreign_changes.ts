@@ -7,11 +7,8 @@
  */
 
 import type { PluginTools } from "../../plugin.ts";
-import type {
-  HaproxyServer,
-  RunningServer,
-  ServerDifference,
-} from "./process.ts";
+import type { ServerDifference } from "./differences.ts";
+import type { HaproxyServer, RunningServer } from "./process.ts";
 import { shown } from "./refusals.ts";
 
 /** The shortest time between two warnings. A script may repeat its change every second. */

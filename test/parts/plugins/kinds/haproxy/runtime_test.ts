@@ -3,14 +3,14 @@ import {
   haproxyServer,
   lineOf,
 } from "../../../../../lib/parts/plugins/kinds/haproxy/config.ts";
-import { wordsOf } from "../../../../../lib/parts/plugins/kinds/haproxy/grammar.ts";
 import {
   type Comparison,
   differences,
+} from "../../../../../lib/parts/plugins/kinds/haproxy/differences.ts";
+import { wordsOf } from "../../../../../lib/parts/plugins/kinds/haproxy/grammar.ts";
+import {
   type HaproxyServer,
-  type Mode,
   readRunningServers,
-  retirementCommands,
   versionProblem,
 } from "../../../../../lib/parts/plugins/kinds/haproxy/process.ts";
 import { proxyServers } from "../../../../../lib/parts/plugins/lists/servers.ts";
@@ -144,31 +144,6 @@ Deno.test("differences() has servers that get requests although they have left",
     "set server web/busy state drain",
   ]);
   assert.deepEqual(commands({ isForeign: () => true }), []);
-});
-
-Deno.test("retirementCommands() deletes a server only after it was idle for 30 s", () => {
-  const step = (mode: Mode, connections: number, sinceMs: number) =>
-    retirementCommands("web/a", {
-      id: 1,
-      backendId: 3,
-      ip: "10.0.0.1",
-      port: 80,
-      weight: 1,
-      check: "on",
-      agentCheck: "none",
-      mode,
-      connections,
-      reuses: true,
-      isUp: true,
-    }, sinceMs).join();
-  assert.equal(step("ready", 1, 0), "set server web/a state drain");
-  assert.equal(step("ready", 0, 0), "set server web/a state maint");
-  assert.equal(step("drain", 1, 29_999), "");
-  assert.equal(step("drain", 1, 30_000), "set server web/a state maint");
-  assert.equal(step("drain", 0, 1), "set server web/a state maint");
-  assert.equal(step("maint", 0, 29_999), "");
-  assert.equal(step("maint", 1, 30_000), "");
-  assert.equal(step("maint", 0, 30_000), "del server web/a");
 });
 
 Deno.test("versionProblem() knows since when servers can be added", () => {

@@ -1,0 +1,134 @@
+/**
+ * Computes the commands that turn the running servers into the wanted servers.
+ *
+ *     wanted, not in HAProxy    add
+ *     in both, but different    set address, weight, state, checks
+ *     in HAProxy, not wanted    the first step of `retirement.ts`
+ *
+ * Source: HAProxy's management.txt, 9.3, and its fix 9a0e0d3a1 (cookies).
+ */
+
+import { formatEndpoint } from "../../../../kit/address.ts";
+import { hasFlag, runtimeArguments } from "./arguments.ts";
+import type { HaproxyServer, RunningServer } from "./process.ts";
+import { replacementOf, retirementCommands } from "./retirement.ts";
+
+export interface ServerDifference {
+  readonly server: string;
+  /** A message for the user that follows the server's name: "has the weight 1, not 5". */
+  readonly text: string;
+  readonly commands: readonly string[];
+  /** The name of the replacement server, if the commands retire a server that has one. */
+  readonly replacement?: string | undefined;
+}
+
+export interface Comparison {
+  readonly backend: string;
+  readonly wanted: readonly HaproxyServer[];
+  readonly running: ReadonlyMap<string, RunningServer>;
+  /** Whether the balancing algorithm is static, so that weights change only by a reload. */
+  readonly hasStaticWeights?: boolean;
+  /** Whether added servers need a command to get their cookies. */
+  readonly hasDynamicCookies?: boolean;
+  /** Whether a server must not be retired, for example because the user has listed it by hand. */
+  isForeign(name: string): boolean;
+}
+
+/**
+ * Lists the differences between the wanted and the running servers, each with its commands. An
+ * unwanted server counts only while it is ready; the caller goes on with `nextRetirementStep`.
+ */
+export function differences(comparison: Comparison): ServerDifference[] {
+  const { backend, wanted, running, isForeign } = comparison;
+  const found: ServerDifference[] = [];
+  // Commands take effect one by one, so we enable servers before we disable others.
+  const { ready = [], others = [] } = Object.groupBy(
+    wanted,
+    ({ mode }) => mode === "ready" ? "ready" : "others",
+  );
+  for (const server of [...ready, ...others]) {
+    const actual = running.get(server.name);
+    if (actual === undefined) found.push(additionOf(server, comparison));
+    else found.push(...changesOf(server, actual, comparison));
+  }
+  const names = new Set(wanted.map(({ name }) => name));
+  for (const [name, actual] of running) {
+    if (names.has(name) || isForeign(name) || actual.mode !== "ready") continue;
+    const next = replacementOf(actual, wanted);
+    found.push({
+      server: name,
+      text: "gets requests although it has left",
+      commands: retirementCommands(`${backend}/${name}`, actual, 0),
+      replacement: next?.mode === "ready" ? next.name : undefined,
+    });
+  }
+  return found;
+}
+
+/**
+ * Builds the commands that add a server. A new server starts in maintenance, without health checks
+ * and without a cookie, so each of these needs a further command.
+ */
+function additionOf(
+  { name, id, ip, port, weight, mode, allArgs }: HaproxyServer,
+  { backend, hasDynamicCookies = false }: Comparison,
+): ServerDifference {
+  const serverId = `${backend}/${name}`;
+  // The runtime API has no quoting, so separators are escaped with a backslash.
+  const args = runtimeArguments(allArgs)
+    .map((word) => word.replace(/[\\\s;]/g, "\\$&")).join(" ");
+  const address = formatEndpoint(ip, port);
+  return {
+    server: name,
+    text: "is missing",
+    commands: [
+      `add server ${serverId} ${address} id ${id} weight ${weight} ${args}`,
+      ...(hasDynamicCookies
+        ? [`enable dynamic-cookie backend ${backend}`]
+        : []),
+      ...(hasFlag(allArgs, "check") ? [`enable health ${serverId}`] : []),
+      ...(mode === "maint" ? [] : [`set server ${serverId} state ${mode}`]),
+      // This comes last, or the server would be down until its agent check has answered.
+      ...(hasFlag(allArgs, "agent-check") ? [`enable agent ${serverId}`] : []),
+    ],
+  };
+}
+
+function changesOf(
+  { name, ip, port, weight, mode }: HaproxyServer,
+  actual: RunningServer,
+  { backend, hasStaticWeights = false }: Comparison,
+): ServerDifference[] {
+  const serverId = `${backend}/${name}`;
+  const found: ServerDifference[] = [];
+  const note = (isSame: boolean, text: string, ...commands: string[]) => {
+    if (!isSame) found.push({ server: name, text, commands });
+  };
+  const hasAgent = actual.agentCheck === "on";
+  note(
+    actual.ip === ip && actual.port === port,
+    `has the address ${formatEndpoint(actual.ip, actual.port)}, ` +
+      `not ${formatEndpoint(ip, port)}`,
+    `set server ${serverId} addr ${ip} port ${port}`,
+  );
+  note(
+    // An agent check may change the weight.
+    actual.weight === weight || hasStaticWeights || hasAgent,
+    `has the weight ${actual.weight}, not ${weight}`,
+    `set server ${serverId} weight ${weight}`,
+  );
+  note(
+    actual.mode === mode,
+    `is in the state "${actual.mode}", not "${mode}"`,
+    ...(hasAgent ? [`disable agent ${serverId}`] : []),
+    `set server ${serverId} state ${mode}`,
+    ...(hasAgent ? [`enable agent ${serverId}`] : []),
+  );
+  note(actual.check !== "off", "is not checked", `enable health ${serverId}`);
+  note(
+    actual.agentCheck !== "off",
+    "is not checked",
+    `enable agent ${serverId}`,
+  );
+  return found;
+}

@@ -1,0 +1,105 @@
+/**
+ * Retires the servers that HAProxy has, but that are no longer wanted.
+ *
+ *     ready ──▶ drain ──idle, or after 30 s──▶ maint ──idle for 30 s──▶ deleted
+ *
+ * Deletion is delayed because many versions free a deleted server's memory while a request still
+ * waits to retry there. After 30 s without a connection, no request waits any more.
+ *
+ * Source: HAProxy's fixes 95c4d2482, 1b8c5abee, 7dae3ceaa and ca686e320.
+ */
+
+import type { HaproxyServer, Mode, RunningServer } from "./process.ts";
+
+/**
+ * The longest time that a departed server drains, and also the time that it must then be idle
+ * before it is deleted, ms.
+ */
+const RETIREMENT_MS = 30_000;
+
+/** By name, each server's mode, and the monotonic time since which it drains or is idle in it. */
+export type Retirements = ReadonlyMap<
+  string,
+  { readonly mode: Mode; readonly sinceMs: number }
+>;
+
+export interface RetirementInput {
+  readonly backend: string;
+  readonly wanted: readonly HaproxyServer[];
+  readonly running: ReadonlyMap<string, RunningServer>;
+  /** Whether a server must not be retired, for example because the user has listed it by hand. */
+  isForeign(name: string): boolean;
+}
+
+/**
+ * Returns the commands for each server whose next step is due, and the state for the next call. It
+ * skips ready servers, which must serve until HAProxy has accepted their replacements.
+ */
+export function nextRetirementStep(
+  before: Retirements,
+  { backend, wanted, running, isForeign }: RetirementInput,
+  nowMs: number,
+): { commands: string[][]; retirements: Retirements } {
+  const names = new Set(wanted.map(({ name }) => name));
+  const retirements = new Map<string, { mode: Mode; sinceMs: number }>();
+  const commands: string[][] = [];
+  for (const [name, server] of running) {
+    const { mode, connections } = server;
+    if (names.has(name) || isForeign(name) || mode === "ready") continue;
+    if (connections > 0 && wouldCutConnections(server, wanted)) continue;
+    const last = before.get(name);
+    const isBusy = mode === "maint" && connections > 0;
+    const sinceMs = last?.mode === mode && !isBusy ? last.sinceMs : nowMs;
+    retirements.set(name, { mode, sinceMs });
+    const due = retirementCommands(
+      `${backend}/${name}`,
+      server,
+      nowMs - sinceMs,
+    );
+    if (due.length > 0) commands.push(due);
+  }
+  return { commands, retirements };
+}
+
+/**
+ * Returns the commands for the next step in retiring a server: drain, maintenance, deletion.
+ *
+ * @param serverId `BACKEND/SERVER`
+ * @param elapsedMs how long the server has been draining, or idle in maintenance
+ */
+export function retirementCommands(
+  serverId: string,
+  { mode, connections, agentCheck }: RunningServer,
+  elapsedMs: number,
+): string[] {
+  const isOver = elapsedMs >= RETIREMENT_MS;
+  if (mode === "maint") {
+    return isOver && connections === 0 ? [`del server ${serverId}`] : [];
+  }
+  if (connections > 0 && !isOver) {
+    return mode === "ready" ? [`set server ${serverId} state drain`] : [];
+  }
+  return [
+    ...(agentCheck === "on" ? [`disable agent ${serverId}`] : []),
+    `set server ${serverId} state maint`,
+  ];
+}
+
+/** Finds the wanted server that takes over the address of an unwanted one, if it is in service. */
+export function replacementOf(
+  { ip, port }: RunningServer,
+  wanted: readonly HaproxyServer[],
+): HaproxyServer | undefined {
+  return wanted.find((each) =>
+    each.ip === ip && each.port === port && each.mode !== "maint"
+  );
+}
+
+/** Whether maintenance would close the connections to a member that is still in service. */
+function wouldCutConnections(
+  server: RunningServer,
+  wanted: readonly HaproxyServer[],
+): boolean {
+  const { allArgs = [] } = replacementOf(server, wanted) ?? {};
+  return allArgs.includes("shutdown-sessions");
+}
