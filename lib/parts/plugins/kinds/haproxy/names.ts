@@ -5,6 +5,9 @@
  * change them, the member gets a second server, `web1:1`, and the first server is retired as if the
  * member had left, so no request is lost. Afterwards the member gets its original name back in the
  * same way, because the user's rules may refer to that name.
+ *
+ * Only a difference that HAProxy shows causes a replacement, because we could not tell the two
+ * servers apart after a restart otherwise. Other arguments wait for a reload (`reload_reminder.ts`).
  */
 
 import { inheritedCheckFlags, obstacleToAdding } from "./arguments.ts";
@@ -31,7 +34,7 @@ export function withFreeNames(
   const { processId, running, hasExternalCheck } = observed;
   const runningIds = new Set(running.values().map(({ id }) => id));
   const isFreeInFile = ({ name, fixedArgs }: HaproxyServer) =>
-    (inFile.get(name) ?? fixedArgs) === fixedArgs;
+    isBackup(inFile.get(name) ?? fixedArgs) === isBackup(fixedArgs);
   const isFreeInProcess = (server: HaproxyServer) =>
     running.has(server.name) || observed.fixedArgs.has(server.name)
       ? !needsReplacement(server, observed, balancing)
@@ -49,6 +52,10 @@ export function withFreeNames(
     }
     return firstFree ?? server;
   });
+}
+
+function isBackup(fixedArgs: string): boolean {
+  return /^backup( |$)/.test(fixedArgs);
 }
 
 /** The name cannot be another member's, because sanitized names have no colon. */

@@ -16,6 +16,8 @@ import {
 export interface ObservedProcess extends BackendReport {
   /** The fixed arguments of running servers, by name. A server is absent until it is wanted. */
   readonly fixedArgs: ReadonlyMap<string, string>;
+  /** The running servers that we have added, and that therefore have the present `server_args`. */
+  readonly added: ReadonlySet<string>;
   /** The arguments of `default-server` that it has refused, each with the number of its values. */
   readonly refusedArgs: ReadonlyMap<string, number>;
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
@@ -30,6 +32,7 @@ export const NOT_OBSERVED: ObservedProcess = {
   uptimeSeconds: 0,
   running: new Map(),
   fixedArgs: new Map(),
+  added: new Set(),
   refusedArgs: new Map(),
   hasStaticWeights: false,
   hasExternalCheck: false,
@@ -48,13 +51,18 @@ export function withReport(
   report: BackendReport,
   hasExternalCheck: boolean,
 ): ObservedProcess {
-  if (report.processId !== last.processId) {
+  // In a container, a restarted HAProxy has the same process id.
+  if (
+    report.processId !== last.processId ||
+    report.uptimeSeconds < last.uptimeSeconds
+  ) {
     return { ...NOT_OBSERVED, ...report, hasExternalCheck };
   }
   const isRunning = (name: string) => report.running.has(name);
   return {
     ...last,
     ...report,
+    added: new Set(last.added.values().filter(isRunning)),
     fixedArgs: new Map(
       last.fixedArgs.entries().filter(([name]) => isRunning(name)),
     ),
@@ -68,7 +76,8 @@ export function withAdded(
 ): ObservedProcess {
   const fixedArgs = new Map(last.fixedArgs);
   for (const server of servers) fixedArgs.set(server.name, server.fixedArgs);
-  return { ...last, fixedArgs };
+  const added = new Set([...last.added, ...servers.map(({ name }) => name)]);
+  return { ...last, fixedArgs, added };
 }
 
 /** The wanted servers that run with arguments which we have not compared yet. */

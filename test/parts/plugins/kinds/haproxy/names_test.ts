@@ -23,7 +23,7 @@ const CASES: readonly (readonly [string, number, Case])[] = [
   ["a server without a line", 0, { observed: processWith({ a: {} }) }],
   ["a new backup", 1, { args: "backup check", observed: SAME }],
   ["a backup in the file", 1, { file: { a: "backup check" } }],
-  ["other arguments in the file", 1, { file: { a: "check inter 1s" } }],
+  ["other arguments in the file", 0, { file: { a: "check inter 1s" } }],
   ["a replacement in the file, after a restart", 1, {
     file: { "a:1": "check" },
   }],
