@@ -9,7 +9,7 @@
  */
 
 import { formatEndpoint } from "../../../../kit/address.ts";
-import { hasFlag, runtimeArguments } from "./arguments.ts";
+import { hasFlag, runtimeArguments, valueOf } from "./arguments.ts";
 import type { HaproxyServer, RunningServer } from "./process.ts";
 import { replacementOf, retirementCommands } from "./retirement.ts";
 
@@ -41,6 +41,13 @@ export interface Comparison {
 export function differences(comparison: Comparison): ServerDifference[] {
   const { backend, wanted, running, isForeign } = comparison;
   const found: ServerDifference[] = [];
+  const names = new Set(wanted.map(({ name }) => name));
+  const unwanted = [...running].filter(([name, { mode }]) =>
+    !names.has(name) && !isForeign(name) && mode === "ready"
+  );
+  const predecessors = new Map(
+    unwanted.map(([, each]) => [formatEndpoint(each.ip, each.port), each]),
+  );
   // Commands take effect one by one, so we enable servers before we disable others.
   const { ready = [], others = [] } = Object.groupBy(
     wanted,
@@ -48,21 +55,47 @@ export function differences(comparison: Comparison): ServerDifference[] {
   );
   for (const server of [...ready, ...others]) {
     const actual = running.get(server.name);
-    if (actual === undefined) found.push(additionOf(server, comparison));
-    else found.push(...changesOf(server, actual, comparison));
+    if (actual === undefined) {
+      const old = predecessors.get(formatEndpoint(server.ip, server.port));
+      const health = old && inheritedHealth(server, old, running);
+      found.push(additionOf(server, health, comparison));
+    } else {
+      found.push(...changesOf(server, actual, comparison));
+    }
   }
-  const names = new Set(wanted.map(({ name }) => name));
-  for (const [name, actual] of running) {
-    if (names.has(name) || isForeign(name) || actual.mode !== "ready") continue;
+  for (const [name, actual] of unwanted) {
     const next = replacementOf(actual, wanted);
     found.push({
       server: name,
       text: "gets requests although it has left",
-      commands: retirementCommands(`${backend}/${name}`, actual, 0),
+      // A replaced server always drains first. A request may have arrived since we counted, and with
+      // `shutdown-sessions`, maintenance would end it.
+      commands: next === undefined
+        ? retirementCommands(`${backend}/${name}`, actual, 0)
+        : [`set server ${backend}/${name} state drain`],
       replacement: next?.mode === "ready" ? next.name : undefined,
     });
   }
   return found;
+}
+
+/** The health with which a replacement starts; `undefined` leaves that to HAProxy. */
+function inheritedHealth(
+  { mode, allArgs }: HaproxyServer,
+  old: RunningServer,
+  running: Comparison["running"],
+): "up" | "down" | undefined {
+  if (mode !== "ready" || !hasFlag(allArgs, "check")) return undefined;
+  const role = hasFlag(allArgs, "backup") ? "backup" : "primary";
+  // A failure counts only in the same role, because a standby may fail its check until it is
+  // promoted. If no server is up, the old arguments may be the cause.
+  if (old.downAs === role && running.values().some(({ isUp }) => isUp)) {
+    return "down";
+  }
+  // With `init-state down`, no server would be up until the first check. A backup waits for that
+  // check, because it may be a primary that was just demoted.
+  const startsDown = valueOf(allArgs, "init-state")?.endsWith("down");
+  return startsDown && old.isUp && role === "primary" ? "up" : undefined;
 }
 
 /**
@@ -71,6 +104,7 @@ export function differences(comparison: Comparison): ServerDifference[] {
  */
 function additionOf(
   { name, id, ip, port, weight, mode, allArgs }: HaproxyServer,
+  health: "up" | "down" | undefined,
   { backend, hasDynamicCookies = false }: Comparison,
 ): ServerDifference {
   const serverId = `${backend}/${name}`;
@@ -88,6 +122,7 @@ function additionOf(
         : []),
       ...(hasFlag(allArgs, "check") ? [`enable health ${serverId}`] : []),
       ...(mode === "maint" ? [] : [`set server ${serverId} state ${mode}`]),
+      ...(health ? [`set server ${serverId} health ${health}`] : []),
       // This comes last, or the server would be down until its agent check has answered.
       ...(hasFlag(allArgs, "agent-check") ? [`enable agent ${serverId}`] : []),
     ],

@@ -16,6 +16,7 @@ import {
 import { proxyServers } from "../../../../../lib/parts/plugins/lists/servers.ts";
 import type { MemberStatus } from "../../../../../lib/serf/member/member.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
+import { runningServers, type Servers, wantedServer } from "./values.ts";
 
 /** What HAProxy 2.6.12 printed, with the columns that do not matter cut off. */
 const ANSWER = `1
@@ -144,6 +145,34 @@ Deno.test("differences() has servers that get requests although they have left",
     "set server web/busy state drain",
   ]);
   assert.deepEqual(commands({ isForeign: () => true }), []);
+});
+
+Deno.test("differences() gives a replacement the health of its predecessor, which drains", () => {
+  const down = { isUp: false, downAs: "primary" } as const;
+  const b = { ip: "10.0.0.2" };
+  const cases: [string, Servers, string?][] = [
+    ["check", { a: {} }],
+    ["check", { a: down, b }, "down"],
+    ["check", { a: down }],
+    ["check", { a: { ...down, downAs: "backup" }, b }],
+    ["check", { a: {}, b: down }],
+    ["maxconn 5", { a: down, b }],
+    ["check init-state down", { a: {} }, "up"],
+    ["check init-state fully-down", { a: {} }, "up"],
+    ["check init-state down", { a: down }],
+    ["backup check init-state down", { a: {} }],
+  ];
+  for (const [args, servers, health] of cases) {
+    const commands = differencesFor([wantedServer("a:1", args)], {
+      running: runningServers(servers),
+      isForeign: (name) => name === "b",
+    }).flatMap((each) => each.commands);
+    assert.deepEqual(commands.filter((each) => each.startsWith("set ")), [
+      "set server web/a:1 state ready",
+      ...(health ? [`set server web/a:1 health ${health}`] : []),
+      "set server web/a state drain",
+    ], JSON.stringify([args, servers]));
+  }
 });
 
 Deno.test("versionProblem() knows since when servers can be added", () => {
