@@ -14,7 +14,7 @@ import { checksum } from "../../lists/servers.ts";
 /** HAProxy multiplies an id by 4,096 in 32 bits, so ids this far apart get the same points. */
 const RING_IDS = 2 ** 20;
 /** Lower ids are left to HAProxy, which numbers hand-written servers from 1. */
-const FIRST_ID = 2 ** 16;
+export const FIRST_ID = 2 ** 16;
 
 /**
  * Returns the id for each name. If two names have the same checksum, the name that sorts later gets

@@ -25,6 +25,8 @@ export type Retirements = ReadonlyMap<
 
 export interface RetirementInput {
   readonly backend: string;
+  /** With slots, no server is deleted, because it could not be added again. */
+  readonly hasSlots: boolean;
   readonly wanted: readonly HaproxyServer[];
   readonly running: ReadonlyMap<string, RunningServer>;
   /** Whether a server must not be retired, for example because the user has listed it by hand. */
@@ -37,7 +39,7 @@ export interface RetirementInput {
  */
 export function nextRetirementStep(
   before: Retirements,
-  { backend, wanted, running, isForeign }: RetirementInput,
+  { backend, hasSlots, wanted, running, isForeign }: RetirementInput,
   nowMs: number,
 ): { commands: string[][]; retirements: Retirements } {
   const names = new Set(wanted.map(({ name }) => name));
@@ -46,6 +48,7 @@ export function nextRetirementStep(
   for (const [name, server] of running) {
     const { mode, connections } = server;
     if (names.has(name) || isForeign(name) || mode === "ready") continue;
+    if (hasSlots && mode === "maint") continue;
     if (connections > 0 && wouldCutConnections(server, wanted)) continue;
     const last = before.get(name);
     const isBusy = mode === "maint" && connections > 0;

@@ -47,6 +47,11 @@ const CASES: readonly (readonly [string, Step[], Partial<RetirementInput>?])[] =
     ["keeps a wanted server", [[0, "drain", 0]], {
       wanted: [wantedServer("a")],
     }],
+    ["disables a surplus slot, but never deletes it", [[0, "drain", 0, MAINT], [
+      1,
+      "maint",
+      0,
+    ], [60_000, "maint", 0]], { hasSlots: true }],
     ["keeps a foreign server", [[0, "drain", 0]], { isForeign: () => true }],
     ["cuts no connection to a replaced server", [[0, "drain", 1], [
       60_000,
@@ -63,6 +68,7 @@ for (const [rule, steps, more] of CASES) {
     for (const [nowMs, mode, connections, command] of steps) {
       const { commands, retirements } = nextRetirementStep(state, {
         backend: "web",
+        hasSlots: false,
         wanted: [],
         running: runningServers({ a: { mode, connections } }),
         isForeign: () => false,
