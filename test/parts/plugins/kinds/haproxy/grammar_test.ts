@@ -94,6 +94,7 @@ listen stats from first
     hasExternalCheck: false,
     insertAfter: 15,
     isBlockMisplaced: false,
+    leftoverBlock: undefined,
     doubt: undefined,
   });
   const names = ["a", "b", "c", "c3", "c3x", "d", "http"];

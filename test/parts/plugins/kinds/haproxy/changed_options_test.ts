@@ -1,0 +1,174 @@
+/** The plug-in gets other options, while a real HAProxy has the servers of the earlier ones. */
+
+import assert from "node:assert/strict";
+import type { ViewMember } from "../../../../../lib/views/member.ts";
+import { PluginBench } from "../../../../tools/plugins/harness.ts";
+import { until } from "../../../../tools/until.ts";
+import type { HaproxyBench } from "./bench.ts";
+import { entryFor, memberAt, serving, testWithHaproxy } from "./setup.ts";
+
+const REMINDER = 'HAProxy may have old "server_args": reload it once';
+
+/** Runs a plug-in until it is in step, and returns its warnings. */
+async function runOnce(
+  haproxy: HaproxyBench,
+  options: object,
+  members: readonly ViewMember[],
+): Promise<readonly string[]> {
+  await using plugin = await PluginBench.start(
+    entryFor(haproxy, options),
+    members,
+  );
+  await plugin.verified();
+  return plugin.status.warnings ?? [];
+}
+
+function untilStates(haproxy: HaproxyBench, states: string): Promise<unknown> {
+  return until(states, async () => await haproxy.states() === states);
+}
+
+testWithHaproxy(
+  "new server_args ask for a reload until it has happened",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const options = { server_args: "check rise 7" };
+    const file = () => Deno.readTextFileSync(haproxy.file);
+    assert.deepEqual(await runOnce(haproxy, {}, [a()]), []);
+    assert.deepEqual(await runOnce(haproxy, options, [a()]), [REMINDER]);
+    assert.equal(await haproxy.states(), "a:UP");
+
+    // The agent restarts, and the warning does not hold up a drain.
+    await using plugin = await PluginBench.start(entryFor(haproxy, options), [
+      a({ drain: "yes" }),
+    ]);
+    await plugin.verified();
+    assert.deepEqual(plugin.status.warnings, [REMINDER]);
+    assert.equal(
+      await plugin.host.drainLagText(new Set(["a"]), true),
+      undefined,
+    );
+
+    await haproxy.reload();
+    await until("the remark is gone", () => !file().includes("server_args"));
+    assert.deepEqual(plugin.status.warnings ?? [], []);
+    assert.deepEqual(await haproxy.column("check_rise"), { a: "7" });
+  },
+);
+
+testWithHaproxy(
+  "a drained member returns in spite of a typo in server_args",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    await runOnce(haproxy, {}, [a({ drain: "yes" })]);
+    await using plugin = await PluginBench.start(
+      entryFor(haproxy, { server_args: "check intre 1s" }),
+      [a()],
+    );
+    assert.match(await plugin.failure(), /intre/);
+    await untilStates(haproxy, "a:UP");
+  },
+);
+
+for (
+  const [keyword, lines] of [
+    ["use-server", "  use-server a if { path /a }\n"],
+    ["track", "backend other\n  server t 127.0.0.1:9 track web/a\n"],
+  ] as const
+) {
+  testWithHaproxy(
+    `a server that ${keyword} names gets new server_args`,
+    async (haproxy) => {
+      const a = serving(haproxy, "a");
+      await runOnce(haproxy, {}, [a()]);
+      Deno.writeTextFileSync(haproxy.file, lines, { append: true });
+      await haproxy.reload();
+      await runOnce(haproxy, { server_args: "check rise 7" }, [a()]);
+      for (const { status = "" } of await haproxy.statistics("-1")) {
+        assert.match(status, /^UP/);
+      }
+      await haproxy.reload();
+      assert.deepEqual(await haproxy.column("check_rise"), { a: "7" });
+    },
+  );
+}
+
+testWithHaproxy(
+  "the replacement of a server that is down starts down",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const b = serving(haproxy, "b");
+    // No check can bring b up within this test.
+    const args = "check inter 1h rise 100";
+    await runOnce(haproxy, { server_args: args }, [a(), b()]);
+    await haproxy.ask("set server web/b health down");
+    const warnings = await runOnce(haproxy, {
+      server_args: `${args} maxconn 7`,
+    }, [a(), b()]);
+    assert.equal(await haproxy.states(), "a:1:UP a:MAINT b:1:DOWN b:MAINT");
+    assert.deepEqual(warnings, []);
+  },
+);
+
+testWithHaproxy(
+  "surplus slots are disabled, and can be used again",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const b = serving(haproxy, "b");
+    {
+      await using plugin = await PluginBench.start(
+        entryFor(haproxy, { slots: 2 }),
+        [a(), b()],
+      );
+      assert.match(await plugin.failure(), /reload it once/);
+      await haproxy.reload();
+      await plugin.inStep();
+    }
+    await runOnce(haproxy, { slots: 1 }, [b({ drain: "yes" })]);
+    assert.equal(await haproxy.states(), "slot1:DRAIN slot2:MAINT");
+    await runOnce(haproxy, { slots: 2 }, [a(), b()]);
+    assert.equal(await haproxy.states(), "slot1:UP slot2:UP");
+  },
+);
+
+testWithHaproxy(
+  "a renamed backend warns of its old block until that is deleted",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    await runOnce(haproxy, {}, [a()]);
+    haproxy.edit("backend web\nbackend web", "backend shop\nbackend shop");
+    await haproxy.reload();
+    const [warning = ""] = await runOnce(haproxy, { backend: "shop" }, [a()]);
+    assert.match(warning, /has the old block "serf web"/);
+    const [block = ""] = /# BEGIN serf web.*# END serf web/s.exec(
+      Deno.readTextFileSync(haproxy.file),
+    ) ?? [];
+    assert.match(block, /server a /);
+    haproxy.edit(block, "");
+    await haproxy.reload();
+    assert.deepEqual(await runOnce(haproxy, { backend: "shop" }, [a()]), []);
+    assert.equal(await haproxy.get(), "a");
+  },
+);
+
+testWithHaproxy(
+  "a drain warns of a hand-written server only if that is in use",
+  async (haproxy) => {
+    const members = ["7", "8", "9"].map((port) =>
+      memberAt(port)(`m${port}`, { drain: "yes" })
+    );
+    await using plugin = await PluginBench.start(
+      entryFor(haproxy, { server_args: "" }),
+      members,
+    );
+    await plugin.verified();
+    const warned = members.map(({ name }) => name).filter((name) =>
+      plugin.host.drainWarning([name])
+    );
+    assert.deepEqual(warned, ["m7"]);
+  },
+  [
+    "server x 127.0.0.1:7",
+    "server y 127.0.0.1:8 disabled",
+    "server z 127.0.0.1:9 weight 0",
+  ],
+);
