@@ -134,10 +134,12 @@ testWithHaproxy(
     await using plugin = await PluginBench.start(entryFor(haproxy), members);
     try {
       await plugin.inStep();
-      // That takes 30 s, which is also the usual limit of a drain.
+      // That takes 30 s, which is also the usual limit of a drain. The reload below must not fall
+      // between the commands that swap these servers.
       await until(
-        "the idle servers are deleted",
-        async () => !/\bb:MAINT/.test(await haproxy.states()),
+        "the idle servers have their names back",
+        async () =>
+          (await haproxy.states()).startsWith("b:1:MAINT b:UP c:1:MAINT c:UP "),
       );
       await plugin.inStep();
       assert.match(await haproxy.states(), / slow:1:UP slow:DRAIN$/);
