@@ -129,7 +129,7 @@ class Traefik implements AsyncDisposable {
   readonly #cluster: Cluster;
   readonly #url: string;
 
-  constructor(cluster: Cluster, consul: string) {
+  constructor(cluster: Cluster, consul: string, { watch = true } = {}) {
     const at = cluster.takeAddress().text;
     this.#cluster = cluster;
     this.#url = `http://${at}`;
@@ -139,7 +139,9 @@ class Traefik implements AsyncDisposable {
         "--global.sendAnonymousUsage=false",
         `--entryPoints.web.address=${at}`,
         `--providers.consulcatalog.endpoint.address=${consul}`,
-        "--providers.consulcatalog.watch=true",
+        watch
+          ? "--providers.consulcatalog.watch=true"
+          : "--providers.consulcatalog.refreshInterval=1s",
         "--providers.consulcatalog.defaultRule=PathPrefix(`/`)",
         "--providers.providersThrottleDuration=0s",
       ],
@@ -249,5 +251,53 @@ testCluster(
   { needs: ["dig"] },
 );
 
-// Shows in the list of skipped tests, since the test above runs without Traefik too.
-if (lacksTraefik) Deno.test.ignore("Traefik follows the cluster", () => {});
+for (
+  const [signal, status] of [["SIGKILL", "failed"], ["SIGINT", "left"]] as const
+) {
+  testCluster(
+    `Traefik follows the cluster with and without watch, when a server dies whose agent has ${status}`,
+    async (cluster) => {
+      await using web = new WebServers();
+      await using dying = new AsyncDisposableStack();
+      const ports = {
+        a: web.serve("a"),
+        b: dying.use(new WebServers()).serve("b"),
+      };
+      const balancer = new Balancer(cluster);
+      const lb = await balancer.start();
+      const start = (name: string, tags: Record<string, string>) =>
+        cluster.start({ kind: "ours", name, tags, join: [lb.gossip.text] });
+      // This member keeps the agent from being isolated. It also keeps b's tags in the list of
+      // services, whose change would wake Traefik.
+      await start("drained", { role: "web", port: ports.b, drain: "yes" });
+      const servers = await Promise.all(
+        Object.entries(ports).map(([name, port]) =>
+          start(name, { role: "web", port })
+        ),
+      );
+      await using watching = new Traefik(cluster, balancer.http);
+      await using polling = new Traefik(cluster, balancer.http, {
+        watch: false,
+      });
+      const bothSendTo = async (wanted: string) => {
+        await polling.sendsTo(wanted);
+        await watching.sendsTo(wanted);
+      };
+      await bothSendTo("a b");
+
+      for (const server of servers) server.signal(signal);
+      await Promise.all(servers.map((server) => cluster.exitOf(server)));
+      await cluster.eventually(`both have ${status}`, async () => {
+        const { members }: { members: { status: string }[] } = JSON.parse(
+          await get(`http://${balancer.http}/v1/members`),
+        );
+        return members.filter((each) => each.status === status).length === 2 ||
+          members;
+      });
+      await bothSendTo("a b");
+      await dying.disposeAsync();
+      await bothSendTo("a");
+    },
+    { needs: ["traefik"] },
+  );
+}
