@@ -28,6 +28,8 @@ export interface RequestDefinition<Args, Answer> {
   readonly scope?: Scope | ((args: Args) => readonly Scope[]);
   /** Its description in the audit log; `undefined` if it changes nothing. */
   change?(args: Args): string | undefined;
+  /** The failure that an answer reports in its body, for the audit log; empty if it reports none. */
+  failure?(answer: Answer): string;
   /**
    * Whether the agent shuts down after it, so that the audit log can record
    * only its start.

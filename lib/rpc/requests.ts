@@ -541,4 +541,5 @@ export const reloadReport = request("reload-report", {
   scope: "admin",
   closesPort: true,
   change: () => "reload",
+  failure: ({ problems }) => problems.join(". "),
 });

@@ -34,6 +34,8 @@ export type SessionOutput =
 
 export interface RpcResponse {
   readonly error: string;
+  /** A failure that the body reports. It is only for the audit log, and is not sent. */
+  readonly failure?: string;
   /**
    * The encoded body. A long body is in several parts, which are written one
    * after another.

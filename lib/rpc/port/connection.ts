@@ -391,7 +391,8 @@ export class RpcConnection {
       // Await only if necessary, so that the responses to pipelined requests are
       // sent together.
       const answer = pending instanceof Promise ? await pending : pending;
-      if (!endsAgent) this.#audit(incoming, answer.error || "ok");
+      const result = answer.error || answer.failure || "ok";
+      if (!endsAgent) this.#audit(incoming, result);
       else if (answer.error !== "") {
         target.log("ERR", `agent.ipc: leave failed: ${answer.error}`);
       }

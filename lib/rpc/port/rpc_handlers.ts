@@ -121,7 +121,10 @@ export function dispatchRequest(
     if (value instanceof EncodedResponse) {
       return { error: "", body: value.body };
     }
-    return answer ? { error: "", body: encode(answer, value) } : { error: "" };
+    if (!answer) return { error: "" };
+    const failure = request.failure?.(value);
+    const body = encode(answer, value);
+    return { error: "", body, ...(failure && { failure }) };
   };
   const fail = (cause: Error): RpcResponse => {
     if (cause instanceof FatalRequestError) throw cause;
