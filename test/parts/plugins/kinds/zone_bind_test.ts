@@ -94,6 +94,21 @@ Deno.test("zone: BIND gets as many records of a name as it takes", {
   );
 });
 
+Deno.test("zone: a first zone with too many records of a name is loaded too", {
+  ignore: lacks("named", "rndc", "dig"),
+}, async () => {
+  await using stage = new DemoSandbox();
+  const { port, options, start } = prepareBind(stage, ZONE.zone);
+  start();
+  await using plugin = await PluginBench.start(
+    { use: "zone", zone: ZONE.zone, shared_name: "web", ...options },
+    Array.from({ length: 110 }, (_, i) => viewMember(`n${i}`, {}, at(i))),
+  );
+  await plugin.verified();
+  assert.equal(await askDns(port, "n109.serf.example"), "10.0.0.109");
+  assert.match(`${plugin.status.warnings}`, /^web has 100 of 110 members/);
+});
+
 Deno.test("zone: a zone in several views is loaded when they are named", {
   ignore: lacks("named", "rndc", "dig"),
 }, async () => {
