@@ -75,8 +75,8 @@ Deno.test("secondaries are told of changes until they confirm it", {
   });
   const next = async () => {
     let [bytes, from] = await secondary.receive();
-    // It is asked for its serial, and does not answer.
-    if (read(bytes).opcode === "QUERY") {
+    // It is asked for its serial with each attempt, because it does not answer.
+    while (read(bytes).opcode === "QUERY") {
       [bytes, from] = await secondary.receive();
     }
     const { id, opcode, answers: [soa] } = read(bytes);
@@ -88,8 +88,7 @@ Deno.test("secondaries are told of changes until they confirm it", {
   const first = await next();
   // Each has another number of 65,536, so the second may have that of the first.
   let again = await next();
-  if (again.id === first.id) again = await next();
-  assert.notEqual(again.id, first.id);
+  while (again.id === first.id) again = await next();
   assert.equal(again.serial, first.serial);
   await again.confirm();
   await cluster.join(2);
