@@ -51,7 +51,7 @@ const NAME = /^\w[\w.-]{0,63}$/;
  */
 const RESERVED_NAME = "rpc_auth";
 const SHA256 = /^[0-9a-f]{64}$/i;
-const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/;
+const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(Z|[+-]\d\d:\d\d)$/;
 
 /**
  * Reads and validates a tokens file.
@@ -260,9 +260,11 @@ function decodeTime(value: JsonRead | undefined): number {
   if (value === undefined) return Infinity;
   if (typeof value === "string" && TIME.test(value)) {
     const ms = Date.parse(value);
+    const local = value.replace(/[+-]\d\d:\d\d$/, "Z");
     // The round trip rejects dates such as February 30, which `Date.parse`
-    // moves into March.
-    if (!Number.isNaN(ms) && timeText(ms) === value) return ms;
+    // moves into March. The time in UTC must fit too, because we write it back.
+    const isValid = !Number.isNaN(ms) && timeText(Date.parse(local)) === local;
+    if (isValid && TIME.test(timeText(ms))) return ms;
   }
   throw new InvalidTokenError(
     "'expires' must be a time in UTC, such as \"2027-01-31T00:00:00Z\"",

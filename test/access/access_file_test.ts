@@ -84,3 +84,28 @@ Deno.test("decodeTokens() says where the error is", () => {
     assert.throws(() => decodeTokens(text), { line, column }, text);
   }
 });
+
+Deno.test("decodeTokens() reads a time with an offset, as `date -Is` prints it", () => {
+  const read = (expires: string) =>
+    decodeTokens(JSON.stringify([{ name: "anonymous", allow: [], expires }]))[0]
+      ?.expiresMs;
+  for (
+    const time of [
+      "31T00:00:00+00:00",
+      "31T05:30:00+05:30",
+      "30T16:00:00-08:00",
+    ]
+  ) {
+    assert.equal(read(`2027-01-${time}`), Date.UTC(2027, 0, 31), time);
+  }
+  for (
+    const time of [
+      "2027-02-30T00:00:00+01:00",
+      "2027-01-31T00:00:00+25:00",
+      "2027-01-31T00:00:00",
+      "9999-12-31T23:59:59-08:00",
+    ]
+  ) {
+    assert.throws(() => read(time), /'expires' must be/, time);
+  }
+});
