@@ -82,7 +82,7 @@ function limitAddresses(
  */
 function readLines(text: string): string[] {
   const addresses: string[] = [];
-  for (const [i, line] of text.split("\n").entries()) {
+  for (const [i, line] of text.split(/\r\n?|\n/).entries()) {
     const address = line.replace(/(^|\s)#.*/, "").trim();
     if (address === "") continue;
     const { what, remedy } = addressProblem(address) ??

@@ -9,6 +9,7 @@ Deno.test("parseAddressList() reads lines, JSON and Prometheus' discovery", () =
   for (
     const text of [
       `# seeds\r\n${addresses.join("\r\n")}\r\n\r\n${addresses[0]}`,
+      `# seeds\r${addresses.join("\r")}\r`,
       JSON.stringify(addresses),
       JSON.stringify([
         { targets: addresses.slice(0, 2), labels: { a: "b" } },
