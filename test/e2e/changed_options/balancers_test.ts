@@ -1,0 +1,4 @@
+import { testRows } from "./play.ts";
+import { TABLE } from "./table.ts";
+
+testRows(TABLE.balancers);
