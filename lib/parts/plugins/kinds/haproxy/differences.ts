@@ -11,7 +11,11 @@
 import { formatEndpoint } from "../../../../kit/address.ts";
 import { hasFlag, runtimeArguments, valueOf } from "./arguments.ts";
 import type { HaproxyServer, RunningServer } from "./process.ts";
-import { replacementOf, retirementCommands } from "./retirement.ts";
+import {
+  replacementOf,
+  retirementCommands,
+  type RetirementInput,
+} from "./retirement.ts";
 
 export interface ServerDifference {
   readonly server: string;
@@ -22,16 +26,11 @@ export interface ServerDifference {
   readonly replacement?: string | undefined;
 }
 
-export interface Comparison {
-  readonly backend: string;
-  readonly wanted: readonly HaproxyServer[];
-  readonly running: ReadonlyMap<string, RunningServer>;
+export interface Comparison extends Omit<RetirementInput, "hasSlots"> {
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
   /** Whether added servers need a command to get their cookies. */
   readonly hasDynamicCookies?: boolean;
-  /** Whether a server must not be retired, for example because the user has listed it by hand. */
-  isForeign(name: string): boolean;
 }
 
 /**
@@ -55,13 +54,12 @@ export function differences(comparison: Comparison): ServerDifference[] {
   );
   for (const server of [...ready, ...others]) {
     const actual = running.get(server.name);
-    if (actual === undefined) {
-      const old = predecessors.get(formatEndpoint(server.ip, server.port));
-      const health = old && inheritedHealth(server, old, running);
-      found.push(additionOf(server, health, comparison));
-    } else {
-      found.push(...changesOf(server, actual, comparison));
-    }
+    const isStarting = actual === undefined || actual.mode === "maint";
+    const old = isStarting &&
+      predecessors.get(formatEndpoint(server.ip, server.port));
+    const health = old ? inheritedHealth(server, old, comparison) : undefined;
+    if (!actual) found.push(additionOf(server, health, comparison));
+    else found.push(...changesOf(server, actual, health === "up", comparison));
   }
   for (const [name, actual] of unwanted) {
     const next = replacementOf(actual, wanted);
@@ -83,15 +81,16 @@ export function differences(comparison: Comparison): ServerDifference[] {
 function inheritedHealth(
   { mode, allArgs }: HaproxyServer,
   old: RunningServer,
-  running: Comparison["running"],
+  { running, isForeign }: Comparison,
 ): "up" | "down" | undefined {
   if (mode !== "ready" || !hasFlag(allArgs, "check")) return undefined;
   const role = hasFlag(allArgs, "backup") ? "backup" : "primary";
   // A failure counts only in the same role, because a standby may fail its check until it is
-  // promoted. If no server is up, the old arguments may be the cause.
-  if (old.downAs === role && running.values().some(({ isUp }) => isUp)) {
-    return "down";
-  }
+  // promoted. If TLS changes, or none of our servers is up, the old arguments may be the cause.
+  const isDown = old.downAs === role &&
+    (old.usesTls ?? false) === hasFlag(allArgs, "ssl") &&
+    running.entries().some(([name, { isUp }]) => isUp && !isForeign(name));
+  if (isDown) return "down";
   // With `init-state down`, no server would be up until the first check. A backup waits for that
   // check, because it may be a primary that was just demoted.
   const startsDown = valueOf(allArgs, "init-state")?.endsWith("down");
@@ -132,6 +131,7 @@ function additionOf(
 function changesOf(
   { name, ip, port, weight, mode }: HaproxyServer,
   actual: RunningServer,
+  startsUp: boolean,
   { backend, hasStaticWeights = false }: Comparison,
 ): ServerDifference[] {
   const serverId = `${backend}/${name}`;
@@ -157,6 +157,7 @@ function changesOf(
     `is in the state "${actual.mode}", not "${mode}"`,
     ...(hasAgent ? [`disable agent ${serverId}`] : []),
     `set server ${serverId} state ${mode}`,
+    ...(startsUp ? [`set server ${serverId} health up`] : []),
     ...(hasAgent ? [`enable agent ${serverId}`] : []),
   );
   note(actual.check !== "off", "is not checked", `enable health ${serverId}`);

@@ -154,24 +154,34 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
     ["check", { a: {} }],
     ["check", { a: down, b }, "down"],
     ["check", { a: down }],
+    ["check", { a: down, byHand: b }],
+    ["check ssl", { a: down, b }],
+    ["check ssl", { a: { ...down, usesTls: true }, b }, "down"],
     ["check", { a: { ...down, downAs: "backup" }, b }],
-    ["check", { a: {}, b: down }],
+    ["check", { a: {}, byHand: down, b }],
     ["maxconn 5", { a: down, b }],
     ["check init-state down", { a: {} }, "up"],
     ["check init-state fully-down", { a: {} }, "up"],
     ["check init-state down", { a: down }],
+    // The replacement exists already, as an empty slot does.
+    ["check init-state down", { a: {}, "a:1": { mode: "maint" } }, "up"],
+    ["check", { a: down, b, "a:1": { mode: "maint" } }],
     ["backup check init-state down", { a: {} }],
   ];
   for (const [args, servers, health] of cases) {
     const commands = differencesFor([wantedServer("a:1", args)], {
       running: runningServers(servers),
-      isForeign: (name) => name === "b",
+      isForeign: (name) => name === "byHand",
     }).flatMap((each) => each.commands);
-    assert.deepEqual(commands.filter((each) => each.startsWith("set ")), [
-      "set server web/a:1 state ready",
-      ...(health ? [`set server web/a:1 health ${health}`] : []),
-      "set server web/a state drain",
-    ], JSON.stringify([args, servers]));
+    assert.deepEqual(
+      commands.filter((each) => each.startsWith("set server web/a")),
+      [
+        "set server web/a:1 state ready",
+        ...(health ? [`set server web/a:1 health ${health}`] : []),
+        "set server web/a state drain",
+      ],
+      JSON.stringify([args, servers]),
+    );
   }
 });
 
