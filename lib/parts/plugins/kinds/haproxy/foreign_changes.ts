@@ -8,20 +8,17 @@
 
 import type { PluginTools } from "../../plugin.ts";
 import type { ServerDifference } from "./differences.ts";
-import type { HaproxyServer, RunningServer } from "./process.ts";
+import type { BackendReport, HaproxyServer } from "./process.ts";
 import { shown } from "./refusals.ts";
 
 /** The shortest time between two warnings. A script may repeat its change every second. */
 const QUIET_MS = 60_000;
 
 /** The result of one comparison of HAProxy with the wanted servers. */
-export interface Observation {
-  readonly processId: string;
-  readonly uptimeSeconds: number;
+export interface Observation extends BackendReport {
   /** When the request to HAProxy began, on the monotonic clock. */
   readonly askedMs: number;
   readonly wanted: readonly HaproxyServer[];
-  readonly running: ReadonlyMap<string, RunningServer>;
   readonly found: readonly ServerDifference[];
 }
 

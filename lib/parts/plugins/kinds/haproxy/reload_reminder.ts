@@ -52,15 +52,19 @@ export function reminderAfterAnswer(
   last: Reminder,
   answer: {
     readonly processId: string;
-    /** The earliest possible start. In a container, a restarted HAProxy has the same process id. */
-    readonly startedMs: number;
+    readonly startedMs?: number | undefined;
+    /** An estimate from the uptime. In a container, a restarted HAProxy has the same process id. */
+    readonly earliestStartMs: number;
     /** False if we have added all of our servers with the present arguments. */
     readonly hasOldServers: boolean;
   },
 ): Reminder {
   if (last.kind !== "due") return last;
   const { processId = answer.processId, sinceMs } = last;
-  const isNew = answer.processId !== processId || answer.startedMs > sinceMs;
+  // The exact time is better, because a slow reload may have read the file before our write.
+  const isNew = answer.startedMs === undefined
+    ? answer.processId !== processId || answer.earliestStartMs > sinceMs
+    : answer.startedMs > sinceMs;
   return isNew || !answer.hasOldServers
     ? { kind: "none" }
     : { ...last, processId };

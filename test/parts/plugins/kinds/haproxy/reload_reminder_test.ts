@@ -53,11 +53,16 @@ Deno.test("reminderAfterAnswer() ends when the process is new, or all servers ar
     ["the first answer", WRITTEN, {}, { ...WRITTEN, processId: "7" }],
     ["the same process", DUE, {}, DUE],
     ["a reload", DUE, { processId: "8" }, NONE],
-    ["a restart in a container", DUE, { startedMs: 101 }, NONE],
+    ["a restart in a container", DUE, { earliestStartMs: 101 }, NONE],
+    ["a start after the write", WRITTEN, { startedMs: 201 }, NONE],
+    ["a slow reload from before the write", DUE, {
+      processId: "8",
+      startedMs: 99,
+    }, DUE],
     ["replaced servers", DUE, { hasOldServers: false }, NONE],
   ];
   for (const [what, last, more, next] of cases) {
-    const answer = { processId: "7", startedMs: 50, hasOldServers: true };
+    const answer = { processId: "7", earliestStartMs: 50, hasOldServers: true };
     assert.deepEqual(
       reminderAfterAnswer(last, { ...answer, ...more }),
       next,
