@@ -79,6 +79,20 @@ Deno.test("Fabio's rule drops a critical server whose failure an isolated agent 
   assert.equal(fabioRoutes((await test.ask(ANY)).body), "w2");
 });
 
+for (const status of ["failed", "left"] as const) {
+  Deno.test(`Fabio's rule keeps a critical server if the retained ones have ${status}`, async () => {
+    await using test = await open();
+    test.set("alive", "w1", SICK);
+    test.advance(700_000);
+    test.set(status, "w2 w3");
+    test.advance(700_000);
+    assert.equal(await test.servers(), "w2 w3");
+    assert.equal(fabioRoutes((await test.ask(ANY)).body), "w1");
+    test.set("alive", "w2", WEB);
+    assert.equal(fabioRoutes((await test.ask(ANY)).body), "w2");
+  });
+}
+
 Deno.test("a role whose checks all fail keeps its routes, and is critical until it recovers", async () => {
   await using test = await open();
   test.set("alive", "w1 w2 w3", SICK);
