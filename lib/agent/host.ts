@@ -20,6 +20,8 @@ export interface AgentHost {
   readonly configPaths: readonly string[];
   /** The warnings about the settings in effect, as of the last start or reload. */
   readonly warnings: readonly string[];
+  /** The keyring file in use, which `adoptKeys` changes without a reload. */
+  readonly keyringFile?: string | undefined;
   /** Absent unless this start is a planned restart. */
   readonly restartNotes?: RestartNotes | undefined;
   /** Returns the events that a planned restart has handed over, once. */

@@ -56,3 +56,16 @@ testVirtual(
     assert.match(await verdict(), /"warn".*missing or unreadable/);
   },
 );
+
+testVirtual(
+  "doctor reads the file that keys -encrypt has adopted",
+  async (cluster) => {
+    const [member] = await cluster.start(["n1"]);
+    writeKeys(member, "a");
+    member.configure({ keyring_file: KEYRING });
+    assert.equal((await member.serf("keys", "-encrypt")).code, 0);
+    assert.doesNotMatch((await member.serf("doctor")).stdout, /differs/);
+    writeKeys(member, "b");
+    assert.match((await member.serf("doctor")).stdout, /keyring differs/);
+  },
+);
