@@ -11,6 +11,7 @@ import type { RestartNotes, UnhandledEvent } from "../parts/part.ts";
 import type { SerfEvent } from "../serf/event.ts";
 import type { EventMemory } from "../serf/user_events.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
+import type { MergedSettings } from "./config/table.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
 export interface AgentHost {
@@ -20,8 +21,8 @@ export interface AgentHost {
   readonly configPaths: readonly string[];
   /** The warnings about the settings in effect, as of the last start or reload. */
   readonly warnings: readonly string[];
-  /** The keyring file in use, which `adoptKeys` changes without a reload. */
-  readonly keyringFile?: string | undefined;
+  /** The settings in effect, which `adoptKeys` changes without a reload. */
+  readonly currentSettings?: MergedSettings | undefined;
   /** Absent unless this start is a planned restart. */
   readonly restartNotes?: RestartNotes | undefined;
   /** Returns the events that a planned restart has handed over, once. */
