@@ -62,12 +62,12 @@ export function reminderAfterAnswer(
   if (last.kind !== "due") return last;
   const { processId = answer.processId, sinceMs } = last;
   // The exact time is better, because a slow reload may have read the file before our write.
+  // The uptime, which is exact within 2 s, limits it in case the clock has been set back since.
   const isNew = answer.startedMs === undefined
     ? answer.processId !== processId || answer.earliestStartMs > sinceMs
-    : answer.startedMs > sinceMs;
-  return isNew || !answer.hasOldServers
-    ? { kind: "none" }
-    : { ...last, processId };
+    : Math.min(answer.startedMs, answer.earliestStartMs + 2_000) > sinceMs;
+  const isOver = isNew || !answer.hasOldServers;
+  return isOver ? { kind: "none" } : { ...last, processId };
 }
 
 /** The lines that keep the reminder in our block. */

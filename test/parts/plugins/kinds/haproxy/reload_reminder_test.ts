@@ -59,6 +59,10 @@ Deno.test("reminderAfterAnswer() ends when the process is new, or all servers ar
       processId: "8",
       startedMs: 99,
     }, DUE],
+    ["a clock that was ahead at the start", DUE, {
+      startedMs: 9_000,
+      earliestStartMs: -9_000,
+    }, DUE],
     ["replaced servers", DUE, { hasOldServers: false }, NONE],
   ];
   for (const [what, last, more, next] of cases) {
