@@ -29,6 +29,8 @@ export interface ServerDifference {
 export interface Comparison extends Omit<RetirementInput, "hasSlots"> {
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
+  /** Whether added servers may be checked differently from the running ones. */
+  readonly hasNewChecks?: boolean;
   /** Whether added servers need a command to get their cookies. */
   readonly hasDynamicCookies?: boolean;
 }
@@ -81,13 +83,13 @@ export function differences(comparison: Comparison): ServerDifference[] {
 function inheritedHealth(
   { mode, allArgs }: HaproxyServer,
   old: RunningServer,
-  { running, isForeign }: Comparison,
+  { running, isForeign, hasNewChecks }: Comparison,
 ): "up" | "down" | undefined {
   if (mode !== "ready" || !hasFlag(allArgs, "check")) return undefined;
   const role = hasFlag(allArgs, "backup") ? "backup" : "primary";
   // A failure counts only in the same role, because a standby may fail its check until it is
-  // promoted. If TLS changes, or none of our servers is up, the old arguments may be the cause.
-  const isDown = old.downAs === role &&
+  // promoted. If the check or TLS changes, or none of our servers is up, the old arguments may be the cause.
+  const isDown = old.downAs === role && !hasNewChecks &&
     (old.usesTls ?? false) === hasFlag(allArgs, "ssl") &&
     running.entries().some(([name, { isUp }]) => isUp && !isForeign(name));
   if (isDown) return "down";

@@ -15,9 +15,11 @@ export type Reminder =
   | { readonly kind: "unread" }
   | { readonly kind: "none" }
   /** The file still has the old arguments, so a reload would not help. */
-  | { readonly kind: "unwritten" }
+  | { readonly kind: "unwritten"; readonly isOnlyMaxconn: boolean }
   | {
     readonly kind: "due";
+    /** Whether we know that only `maxconn` has changed, which affects no check. */
+    readonly isOnlyMaxconn: boolean;
     /** When we first saw the new arguments in the file, on the wall clock. */
     readonly sinceMs: number;
     /** The first process that has answered since. */
@@ -36,15 +38,19 @@ export function reminderAfterRead(
   },
   nowMs: number,
 ): Reminder {
-  const isOld = (args: string) => commonArgs(args) !== commonArgs(fixedArgs);
-  if (new Set(inFile.values()).values().some(isOld)) {
-    return { kind: "unwritten" };
+  const found = [...new Set(inFile.values())].map(commonArgs);
+  const wanted = commonArgs(fixedArgs);
+  const remark = lines.find((line) => line.startsWith(REMARK));
+  if (found.some((args) => args !== wanted)) {
+    const rest = (args: string) => args.replace(/ ?\bmaxconn \d+/, "").trim();
+    const isRestSame = found.every((args) => rest(args) === rest(wanted));
+    return { kind: "unwritten", isOnlyMaxconn: isRestSame && !remark };
   }
   if (last.kind === "none" || last.kind === "due") return last;
-  const remark = lines.find((line) => line.startsWith(REMARK));
   if (remark === undefined) return { kind: "none" };
   const [processId, sinceMs = nowMs] = remark.match(/\d+/g) ?? [];
-  return { kind: "due", sinceMs: Number(sinceMs), processId };
+  const isOnlyMaxconn = last.kind === "unwritten" && last.isOnlyMaxconn;
+  return { kind: "due", isOnlyMaxconn, sinceMs: Number(sinceMs), processId };
 }
 
 /** Takes in an answer of HAProxy. The reminder ends if the process is new, or all servers are. */
@@ -68,6 +74,11 @@ export function reminderAfterAnswer(
     : Math.min(answer.startedMs, answer.earliestStartMs + 2_000) > sinceMs;
   const isOver = isNew || !answer.hasOldServers;
   return isOver ? { kind: "none" } : { ...last, processId };
+}
+
+/** Whether a server may fail its check only because it has old arguments. */
+export function mayAffectChecks(reminder: Reminder): boolean {
+  return "isOnlyMaxconn" in reminder && !reminder.isOnlyMaxconn;
 }
 
 /** The lines that keep the reminder in our block. */

@@ -92,22 +92,29 @@ for (
   );
 }
 
-testWithHaproxy(
-  "the replacement of a server that is down starts down",
-  async (haproxy) => {
-    const a = serving(haproxy, "a");
-    const b = serving(haproxy, "b");
-    // No check can bring b up within this test.
-    const args = "check inter 1h rise 100";
-    await runOnce(haproxy, { server_args: args }, [a(), b()]);
-    await haproxy.ask("set server web/b health down");
-    const warnings = await runOnce(haproxy, {
-      server_args: `${args} maxconn 7`,
-    }, [a(), b()]);
-    assert.equal(await haproxy.states(), "a:1:UP a:MAINT b:1:DOWN b:MAINT");
-    assert.deepEqual(warnings, []);
-  },
-);
+for (
+  const [more, state] of [["maxconn 7", "DOWN"], [
+    "maxconn 7 source 127.0.0.1",
+    "UP",
+  ]]
+) {
+  testWithHaproxy(
+    `with ${more}, the replacement of a failing server starts ${state}`,
+    async (haproxy) => {
+      const members = [serving(haproxy, "a")(), serving(haproxy, "b")()];
+      // No check can bring b up within this test.
+      const args = "check inter 1h rise 100";
+      await runOnce(haproxy, { server_args: args }, members);
+      await haproxy.ask("set server web/b health down");
+      const options = { server_args: `${args} ${more}` };
+      assert.deepEqual(await runOnce(haproxy, options, members), []);
+      assert.equal(
+        await haproxy.states(),
+        `a:1:UP a:MAINT b:1:${state} b:MAINT`,
+      );
+    },
+  );
+}
 
 testWithHaproxy(
   "surplus slots are disabled, and can be used again",
