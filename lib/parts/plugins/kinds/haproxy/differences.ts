@@ -29,8 +29,8 @@ export interface ServerDifference {
 export interface Comparison extends Omit<RetirementInput, "hasSlots"> {
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
-  /** Whether added servers may be checked differently from the running ones. */
-  readonly hasNewChecks?: boolean;
+  /** Whether we know that a running server is checked as its replacement will be. */
+  hasWantedCheck?(name: string): boolean;
   /** Whether added servers need a command to get their cookies. */
   readonly hasDynamicCookies?: boolean;
 }
@@ -47,7 +47,7 @@ export function differences(comparison: Comparison): ServerDifference[] {
     !names.has(name) && !isForeign(name) && mode === "ready"
   );
   const predecessors = new Map(
-    unwanted.map(([, each]) => [formatEndpoint(each.ip, each.port), each]),
+    unwanted.map((old) => [formatEndpoint(old[1].ip, old[1].port), old]),
   );
   // Commands take effect one by one, so we enable servers before we disable others.
   const { ready = [], others = [] } = Object.groupBy(
@@ -82,14 +82,14 @@ export function differences(comparison: Comparison): ServerDifference[] {
 /** The health with which a replacement starts; `undefined` leaves that to HAProxy. */
 function inheritedHealth(
   { mode, allArgs }: HaproxyServer,
-  old: RunningServer,
-  { running, isForeign, hasNewChecks }: Comparison,
+  [oldName, old]: readonly [string, RunningServer],
+  { running, isForeign, hasWantedCheck }: Comparison,
 ): "up" | "down" | undefined {
   if (mode !== "ready" || !hasFlag(allArgs, "check")) return undefined;
   const role = hasFlag(allArgs, "backup") ? "backup" : "primary";
   // A failure counts only in the same role, because a standby may fail its check until it is
   // promoted. If the check or TLS changes, or none of our servers is up, the old arguments may be the cause.
-  const isDown = old.downAs === role && !hasNewChecks &&
+  const isDown = old.downAs === role && hasWantedCheck?.(oldName) &&
     (old.usesTls ?? false) === hasFlag(allArgs, "ssl") &&
     running.entries().some(([name, { isUp }]) => isUp && !isForeign(name));
   if (isDown) return "down";

@@ -76,11 +76,6 @@ export function reminderAfterAnswer(
   return isOver ? { kind: "none" } : { ...last, processId };
 }
 
-/** Whether a server may fail its check only because it has old arguments. */
-export function mayAffectChecks(reminder: Reminder): boolean {
-  return "isOnlyMaxconn" in reminder && !reminder.isOnlyMaxconn;
-}
-
 /** The lines that keep the reminder in our block. */
 export function reminderRemarks(reminder: Reminder): string[] {
   if (reminder.kind === "unwritten") return [REMARK];

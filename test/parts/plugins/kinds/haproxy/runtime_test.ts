@@ -154,6 +154,7 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
     ["check", { a: {} }],
     ["check", { a: down, b }, "down"],
     ["check", { a: down }],
+    ["check send-proxy", { a: down, b }],
     ["check", { a: down, byHand: b }],
     ["check ssl", { a: down, b }],
     ["check ssl", { a: { ...down, usesTls: true }, b }, "down"],
@@ -172,6 +173,7 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
     const commands = differencesFor([wantedServer("a:1", args)], {
       running: runningServers(servers),
       isForeign: (name) => name === "byHand",
+      hasWantedCheck: () => !args.includes("send-proxy"),
     }).flatMap((each) => each.commands);
     assert.deepEqual(
       commands.filter((each) => each.startsWith("set server web/a")),
