@@ -97,6 +97,12 @@ export class PluginBench implements AsyncDisposable {
     await this.host.replace(this.#checked);
   }
 
+  /** Does what a reload of the agent does after the entry has changed. */
+  async change(entry: EntryJson): Promise<void> {
+    this.#checked = await checkEntries([rawEntry(entry)]);
+    await this.reload();
+  }
+
   /** Of the first one. */
   get status(): RpcPlugin {
     const [status] = this.#report();

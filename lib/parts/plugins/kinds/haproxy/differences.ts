@@ -29,8 +29,8 @@ export interface ServerDifference {
 export interface Comparison extends Omit<RetirementInput, "hasSlots"> {
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
-  /** Whether we know that a running server is checked as its replacement will be. */
-  hasWantedCheck?(name: string): boolean;
+  /** All arguments of the running servers, by name, where we know them. */
+  readonly knownArgs?: ReadonlyMap<string, readonly string[]>;
   /** Whether added servers need a command to get their cookies. */
   readonly hasDynamicCookies?: boolean;
 }
@@ -83,20 +83,23 @@ export function differences(comparison: Comparison): ServerDifference[] {
 function inheritedHealth(
   { mode, allArgs }: HaproxyServer,
   [oldName, old]: readonly [string, RunningServer],
-  { running, isForeign, hasWantedCheck }: Comparison,
+  { running, isForeign, knownArgs }: Comparison,
 ): "up" | "down" | undefined {
   if (mode !== "ready" || !hasFlag(allArgs, "check")) return undefined;
-  const role = hasFlag(allArgs, "backup") ? "backup" : "primary";
-  // A failure counts only in the same role, because a standby may fail its check until it is
-  // promoted. If the check or TLS changes, or none of our servers is up, the old arguments may be the cause.
-  const isDown = old.downAs === role && hasWantedCheck?.(oldName) &&
-    (old.usesTls ?? false) === hasFlag(allArgs, "ssl") &&
+  // Any new argument but `maxconn` may be what the check lacked, and a standby may fail its check
+  // until it is promoted. If none of our servers is up, this one gets another chance.
+  const rest = (args: readonly string[] = []) =>
+    args.join(" ").replace(/ ?\bmaxconn \d+/g, "").trim();
+  const isDown = old.isDown &&
+    rest(knownArgs?.get(oldName)) === rest(allArgs) &&
     running.entries().some(([name, { isUp }]) => isUp && !isForeign(name));
   if (isDown) return "down";
   // With `init-state down`, no server would be up until the first check. A backup waits for that
   // check, because it may be a primary that was just demoted.
   const startsDown = valueOf(allArgs, "init-state")?.endsWith("down");
-  return startsDown && old.isUp && role === "primary" ? "up" : undefined;
+  return startsDown && old.isUp && !hasFlag(allArgs, "backup")
+    ? "up"
+    : undefined;
 }
 
 /**

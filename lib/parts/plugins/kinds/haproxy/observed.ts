@@ -2,8 +2,8 @@
  * What the plug-in knows about one HAProxy process, as an immutable value. A new process has read
  * the file, so it starts with a new value.
  *
- * HAProxy does not report the arguments of a server. We know them if we have added the server.
- * Otherwise we compare their visible effects with the wanted arguments, once for each server.
+ * HAProxy does not report the arguments of a server. Unless we have added the server, we compare
+ * their visible effects with the wanted arguments, once for each server.
  */
 
 import {
@@ -16,6 +16,8 @@ import {
 export interface ObservedProcess extends BackendReport {
   /** The fixed arguments of running servers, by name. A server is absent until it is wanted. */
   readonly fixedArgs: ReadonlyMap<string, string>;
+  /** All arguments of the running servers that we saw start, by name. They outlast `serf reload`. */
+  readonly knownArgs: ReadonlyMap<string, readonly string[]>;
   /** The running servers that we have added, and that therefore have the present `server_args`. */
   readonly added: ReadonlySet<string>;
   /** The arguments of `default-server` that it has refused, each with the number of its values. */
@@ -32,6 +34,7 @@ export const NOT_OBSERVED: ObservedProcess = {
   uptimeSeconds: 0,
   running: new Map(),
   fixedArgs: new Map(),
+  knownArgs: new Map(),
   added: new Set(),
   refusedArgs: new Map(),
   hasStaticWeights: false,
@@ -51,17 +54,20 @@ export function withReport(
   report: BackendReport,
   hasExternalCheck: boolean,
 ): ObservedProcess {
+  const isRunning = (name: string) => report.running.has(name);
+  const known = report.startedMs === last.startedMs ? [...last.knownArgs] : [];
+  const knownArgs = new Map(known.filter(([name]) => isRunning(name)));
   // In a container, a restarted HAProxy has the same process id.
   if (
     report.processId !== last.processId ||
     report.uptimeSeconds < last.uptimeSeconds
   ) {
-    return { ...NOT_OBSERVED, ...report, hasExternalCheck };
+    return { ...NOT_OBSERVED, ...report, knownArgs, hasExternalCheck };
   }
-  const isRunning = (name: string) => report.running.has(name);
   return {
     ...last,
     ...report,
+    knownArgs,
     added: new Set(last.added.values().filter(isRunning)),
     fixedArgs: new Map(
       last.fixedArgs.entries().filter(([name]) => isRunning(name)),
@@ -77,7 +83,17 @@ export function withAdded(
   const fixedArgs = new Map(last.fixedArgs);
   for (const server of servers) fixedArgs.set(server.name, server.fixedArgs);
   const added = new Set([...last.added, ...servers.map(({ name }) => name)]);
-  return { ...last, fixedArgs, added };
+  return withKnownArgs({ ...last, fixedArgs, added }, servers);
+}
+
+/** Records that these servers have started with their wanted arguments. */
+export function withKnownArgs(
+  last: ObservedProcess,
+  servers: readonly HaproxyServer[],
+): ObservedProcess {
+  const knownArgs = new Map(last.knownArgs);
+  for (const { name, allArgs } of servers) knownArgs.set(name, allArgs);
+  return { ...last, knownArgs };
 }
 
 /** The wanted servers that run with arguments which we have not compared yet. */

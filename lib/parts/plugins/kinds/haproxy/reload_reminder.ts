@@ -15,11 +15,9 @@ export type Reminder =
   | { readonly kind: "unread" }
   | { readonly kind: "none" }
   /** The file still has the old arguments, so a reload would not help. */
-  | { readonly kind: "unwritten"; readonly isOnlyMaxconn: boolean }
+  | { readonly kind: "unwritten" }
   | {
     readonly kind: "due";
-    /** Whether we know that only `maxconn` has changed, which affects no check. */
-    readonly isOnlyMaxconn: boolean;
     /** When we first saw the new arguments in the file, on the wall clock. */
     readonly sinceMs: number;
     /** The first process that has answered since. */
@@ -40,17 +38,12 @@ export function reminderAfterRead(
 ): Reminder {
   const found = [...new Set(inFile.values())].map(commonArgs);
   const wanted = commonArgs(fixedArgs);
-  const remark = lines.find((line) => line.startsWith(REMARK));
-  if (found.some((args) => args !== wanted)) {
-    const rest = (args: string) => args.replace(/ ?\bmaxconn \d+/, "").trim();
-    const isRestSame = found.every((args) => rest(args) === rest(wanted));
-    return { kind: "unwritten", isOnlyMaxconn: isRestSame && !remark };
-  }
+  if (found.some((args) => args !== wanted)) return { kind: "unwritten" };
   if (last.kind === "none" || last.kind === "due") return last;
+  const remark = lines.find((line) => line.startsWith(REMARK));
   if (remark === undefined) return { kind: "none" };
   const [processId, sinceMs = nowMs] = remark.match(/\d+/g) ?? [];
-  const isOnlyMaxconn = last.kind === "unwritten" && last.isOnlyMaxconn;
-  return { kind: "due", isOnlyMaxconn, sinceMs: Number(sinceMs), processId };
+  return { kind: "due", sinceMs: Number(sinceMs), processId };
 }
 
 /** Takes in an answer of HAProxy. The reminder ends if the process is new, or all servers are. */

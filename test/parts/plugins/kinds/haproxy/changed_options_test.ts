@@ -92,26 +92,70 @@ for (
   );
 }
 
-for (
-  const [more, state] of [["maxconn 7", "DOWN"], [
-    "maxconn 7 source 127.0.0.1",
-    "UP",
-  ]]
-) {
+/** No check can bring a server up within a test. */
+const RARE_CHECK = "check inter 1h rise 100";
+
+type Step = (haproxy: HaproxyBench, plugin: PluginBench) => Promise<void>;
+
+const STEPS = {
+  "another server argument": (haproxy, plugin) =>
+    plugin.change(entryFor(haproxy, { server_args: `${RARE_CHECK} fall 9` })),
+  "another default-server": async ({ file }) => {
+    const text = await Deno.readTextFile(file);
+    const line = "  default-server source 127.0.0.1\n";
+    Deno.writeTextFileSync(file, text.replace(/^backend web\n/m, `$&${line}`));
+  },
+  "a reload of HAProxy": async (haproxy) => {
+    await haproxy.reload();
+  },
+  "a restart of the agent": async (_, plugin) => {
+    await plugin.host.replace([]);
+    await plugin.reload();
+  },
+} satisfies Record<string, Step>;
+
+const REPLACEMENTS: [(keyof typeof STEPS)[], "UP" | "DOWN"][] = [
+  [[], "DOWN"],
+  [["a reload of HAProxy"], "DOWN"],
+  [["another server argument"], "DOWN"],
+  [["another server argument", "a reload of HAProxy"], "UP"],
+  [["another default-server"], "UP"],
+  [["another default-server", "a reload of HAProxy"], "DOWN"],
+  [["another default-server", "a restart of the agent"], "UP"],
+  [["a reload of HAProxy", "another default-server"], "UP"],
+];
+
+for (const [steps, state] of REPLACEMENTS) {
+  const story = [...steps, "the first arguments with a maxconn"].join(
+    ", then ",
+  );
   testWithHaproxy(
-    `with ${more}, the replacement of a failing server starts ${state}`,
+    `a failing server is ${state} after ${story}`,
     async (haproxy) => {
-      const members = [serving(haproxy, "a")(), serving(haproxy, "b")()];
-      // No check can bring b up within this test.
-      const args = "check inter 1h rise 100";
-      await runOnce(haproxy, { server_args: args }, members);
+      const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+      await using plugin = await PluginBench.start(
+        entryFor(haproxy, { server_args: RARE_CHECK }),
+        [a(), b()],
+      );
+      await plugin.verified();
+      for (const step of steps) {
+        await STEPS[step](haproxy, plugin);
+        // A cycle that has applied a new weight has also seen the step.
+        for (const weight of ["2", "1"]) {
+          plugin.set([a({ weight }), b()]);
+          await plugin.verified();
+        }
+      }
       await haproxy.ask("set server web/b health down");
-      const options = { server_args: `${args} ${more}` };
-      assert.deepEqual(await runOnce(haproxy, options, members), []);
+      await plugin.change(
+        entryFor(haproxy, { server_args: `${RARE_CHECK} maxconn 7` }),
+      );
+      await plugin.verified();
       assert.equal(
         await haproxy.states(),
         `a:1:UP a:MAINT b:1:${state} b:MAINT`,
       );
+      assert.deepEqual(plugin.status.warnings ?? [], []);
     },
   );
 }

@@ -11,6 +11,7 @@ import { processWith, runningServers, wantedServer } from "./values.ts";
 
 const USED: ObservedProcess = {
   ...withAdded(processWith({ a: {} }), [wantedServer("a")]),
+  startedMs: 100,
   refusedArgs: new Map([["cookie", 1]]),
   hasStaticWeights: true,
   hasExternalCheck: true,
@@ -22,6 +23,7 @@ Deno.test("withReport() keeps only what is still true", () => {
     ["a deleted server", "7", 61, {}, {
       ...USED,
       fixedArgs: new Map(),
+      knownArgs: new Map(),
       added: new Set(),
     }],
     ["a restart in a container", "7", 1, { a: {} }, NOT_OBSERVED],
@@ -31,6 +33,7 @@ Deno.test("withReport() keeps only what is still true", () => {
     const report = {
       processId,
       uptimeSeconds,
+      startedMs: kept === NOT_OBSERVED ? 200 : 100,
       running: runningServers(servers),
     };
     assert.deepEqual(

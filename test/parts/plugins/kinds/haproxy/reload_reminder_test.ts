@@ -9,19 +9,9 @@ import {
 
 const UNREAD: Reminder = { kind: "unread" };
 const NONE: Reminder = { kind: "none" };
-const UNWRITTEN: Reminder = { kind: "unwritten", isOnlyMaxconn: false };
-const WRITTEN: Reminder = {
-  kind: "due",
-  isOnlyMaxconn: false,
-  sinceMs: 200,
-  processId: undefined,
-};
-const DUE: Reminder = {
-  kind: "due",
-  isOnlyMaxconn: false,
-  sinceMs: 100,
-  processId: "7",
-};
+const UNWRITTEN: Reminder = { kind: "unwritten" };
+const WRITTEN: Reminder = { kind: "due", sinceMs: 200, processId: undefined };
+const DUE: Reminder = { kind: "due", sinceMs: 100, processId: "7" };
 
 const line = (args: string) => `server a 10.0.0.1:80 weight 1 ${args}`;
 
@@ -47,14 +37,6 @@ Deno.test("reminderAfterRead() follows the arguments and the remark in the file"
     ], WRITTEN],
     ["an early restart", UNREAD, reminderRemarks(WRITTEN), WRITTEN],
     ["a restart", UNREAD, reminderRemarks(DUE), DUE],
-    ["another maxconn", UNREAD, [line("maxconn 5 check")], {
-      kind: "unwritten",
-      isOnlyMaxconn: true,
-    }],
-    ["another maxconn after a change", UNREAD, [
-      line("check maxconn 5"),
-      ...reminderRemarks(DUE),
-    ], UNWRITTEN],
     ["a lost block", DUE, [], DUE],
     ["an outdated remark", NONE, reminderRemarks(DUE), NONE],
     ["a restored old file", NONE, [line("tfo")], UNWRITTEN],

@@ -148,7 +148,7 @@ Deno.test("differences() has servers that get requests although they have left",
 });
 
 Deno.test("differences() gives a replacement the health of its predecessor, which drains", () => {
-  const down = { isUp: false, downAs: "primary" } as const;
+  const down = { isUp: false, isDown: true } as const;
   const b = { ip: "10.0.0.2" };
   const cases: [string, Servers, string?][] = [
     ["check", { a: {} }],
@@ -157,8 +157,8 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
     ["check send-proxy", { a: down, b }],
     ["check", { a: down, byHand: b }],
     ["check ssl", { a: down, b }],
-    ["check ssl", { a: { ...down, usesTls: true }, b }, "down"],
-    ["check", { a: { ...down, downAs: "backup" }, b }],
+    ["maxconn 6 check maxconn 7", { a: down, b }, "down"],
+    ["check backup", { a: down, b }],
     ["check", { a: {}, byHand: down, b }],
     ["maxconn 5", { a: down, b }],
     ["check init-state down", { a: {} }, "up"],
@@ -173,7 +173,7 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
     const commands = differencesFor([wantedServer("a:1", args)], {
       running: runningServers(servers),
       isForeign: (name) => name === "byHand",
-      hasWantedCheck: () => !args.includes("send-proxy"),
+      knownArgs: new Map([["a", ["check", "maxconn", "5"]]]),
     }).flatMap((each) => each.commands);
     assert.deepEqual(
       commands.filter((each) => each.startsWith("set server web/a")),
