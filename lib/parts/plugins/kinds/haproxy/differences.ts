@@ -81,25 +81,23 @@ export function differences(comparison: Comparison): ServerDifference[] {
 
 /** The health with which a replacement starts; `undefined` leaves that to HAProxy. */
 function inheritedHealth(
-  { mode, allArgs }: HaproxyServer,
-  [oldName, old]: readonly [string, RunningServer],
+  { id, mode, allArgs }: HaproxyServer,
+  [oldName, { status }]: readonly [string, RunningServer],
   { running, isForeign, knownArgs }: Comparison,
 ): "up" | "down" | undefined {
   if (mode !== "ready" || !hasFlag(allArgs, "check")) return undefined;
-  // Any new argument but `maxconn` may be what the check lacked, and a standby may fail its check
-  // until it is promoted. If none of our servers is up, this one gets another chance.
+  // Any new argument but `maxconn` may change the result. Even `backup` does, because a standby may
+  // fail its check until it is promoted. All slots, which have no id, are checked alike.
   const rest = (args: readonly string[] = []) =>
     args.join(" ").replace(/ ?\bmaxconn \d+/g, "").trim();
-  const isDown = old.isDown &&
-    rest(knownArgs?.get(oldName)) === rest(allArgs) &&
-    running.entries().some(([name, { isUp }]) => isUp && !isForeign(name));
-  if (isDown) return "down";
-  // With `init-state down`, no server would be up until the first check. A backup waits for that
-  // check, because it may be a primary that was just demoted.
+  if (id && rest(knownArgs?.get(oldName)) !== rest(allArgs)) return undefined;
+  // `set server` can copy only a settled status, not that of an unchecked server: "UP 1/3".
   const startsDown = valueOf(allArgs, "init-state")?.endsWith("down");
-  return startsDown && old.isUp && !hasFlag(allArgs, "backup")
-    ? "up"
-    : undefined;
+  if (startsDown) return status === "UP" ? "up" : undefined;
+  // If none of our servers is up, this one gets another chance.
+  const isDown = status === "DOWN" &&
+    running.entries().some(([name, { isUp }]) => isUp && !isForeign(name));
+  return isDown ? "down" : undefined;
 }
 
 /**

@@ -148,32 +148,41 @@ Deno.test("differences() has servers that get requests although they have left",
 });
 
 Deno.test("differences() gives a replacement the health of its predecessor, which drains", () => {
-  const down = { isUp: false, isDown: true } as const;
+  const up = { status: "UP" };
+  const down = { isUp: false, status: "DOWN" };
   const b = { ip: "10.0.0.2" };
-  const cases: [string, Servers, string?][] = [
-    ["check", { a: {} }],
-    ["check", { a: down, b }, "down"],
-    ["check", { a: down }],
-    ["check send-proxy", { a: down, b }],
-    ["check", { a: down, byHand: b }],
-    ["check ssl", { a: down, b }],
-    ["maxconn 6 check maxconn 7", { a: down, b }, "down"],
-    ["check backup", { a: down, b }],
-    ["check", { a: {}, byHand: down, b }],
-    ["maxconn 5", { a: down, b }],
-    ["check init-state down", { a: {} }, "up"],
-    ["check init-state fully-down", { a: {} }, "up"],
-    ["check init-state down", { a: down }],
-    // The replacement exists already, as an empty slot does.
-    ["check init-state down", { a: {}, "a:1": { mode: "maint" } }, "up"],
-    ["check", { a: down, b, "a:1": { mode: "maint" } }],
-    ["backup check init-state down", { a: {} }],
+  const unused = { "a:1": { mode: "maint" } } as const;
+  const late = "check init-state down";
+  const later = "check init-state fully-down";
+  /** The old arguments if they are known, the new ones, the running servers, and the health. */
+  const cases: [string | undefined, string, Servers, string?][] = [
+    ["check", "check maxconn 5", { a: up }],
+    ["check", "check maxconn 5", { a: down, b }, "down"],
+    ["check maxconn 5", "maxconn 6 check maxconn 7", { a: down, b }, "down"],
+    ["check", "check", { a: down }],
+    ["check", "check", { a: down, byHand: b }],
+    ["check", "check", { a: up, byHand: down, b }],
+    ["check", "check", { a: { ...down, status: "DOWN 1/2" }, b }],
+    ["check", "check", { a: down, b, ...unused }],
+    ["check", "check send-proxy", { a: down, b }],
+    ["check", "check ssl", { a: down, b }],
+    ["check backup", "check", { a: down, b }],
+    [undefined, "check", { a: down, b }],
+    ["maxconn 4", "maxconn 5", { a: down, b }],
+    [late, `${late} maxconn 5`, { a: up }, "up"],
+    [later, later, { a: up }, "up"],
+    [late, late, { a: up, ...unused }, "up"],
+    [late, late, { a: down }],
+    [late, late, { a: { status: "UP 1/3" } }],
+    [late, `${late} backup`, { a: up }],
+    [late, `${late} ssl`, { a: up }],
+    [undefined, late, { a: up }],
   ];
-  for (const [args, servers, health] of cases) {
+  for (const [known, args, servers, health] of cases) {
     const commands = differencesFor([wantedServer("a:1", args)], {
       running: runningServers(servers),
       isForeign: (name) => name === "byHand",
-      knownArgs: new Map([["a", ["check", "maxconn", "5"]]]),
+      knownArgs: new Map(known ? [["a", known.split(" ")]] : []),
     }).flatMap((each) => each.commands);
     assert.deepEqual(
       commands.filter((each) => each.startsWith("set server web/a")),
@@ -182,9 +191,24 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
         ...(health ? [`set server web/a:1 health ${health}`] : []),
         "set server web/a state drain",
       ],
-      JSON.stringify([args, servers]),
+      JSON.stringify([known, args, servers]),
     );
   }
+});
+
+Deno.test("differences() keeps a member up that moves to another slot", () => {
+  const slot = wantedServer("slot1", "check init-state down");
+  const commands = differencesFor([{ ...slot, id: undefined }], {
+    running: runningServers({
+      slot1: { mode: "maint" },
+      slot2: { status: "UP" },
+    }),
+  }).flatMap((each) => each.commands);
+  assert.deepEqual(commands, [
+    "set server web/slot1 state ready",
+    "set server web/slot1 health up",
+    "set server web/slot2 state drain",
+  ]);
 });
 
 Deno.test("versionProblem() knows since when servers can be added", () => {
