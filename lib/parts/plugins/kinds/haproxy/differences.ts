@@ -29,6 +29,8 @@ export interface ServerDifference {
 export interface Comparison extends Omit<RetirementInput, "hasSlots"> {
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
+  /** The servers that would be wanted if there were more slots. */
+  readonly leftOut?: readonly HaproxyServer[];
   /** All arguments of the running servers, by name, where we know them. */
   readonly knownArgs?: ReadonlyMap<string, readonly string[]>;
   /** Whether added servers need a command to get their cookies. */
@@ -56,14 +58,16 @@ export function differences(comparison: Comparison): ServerDifference[] {
   );
   for (const server of [...ready, ...others]) {
     const actual = running.get(server.name);
-    const isStarting = actual === undefined || actual.mode === "maint";
-    const old = isStarting &&
-      predecessors.get(formatEndpoint(server.ip, server.port));
-    const health = old ? inheritedHealth(server, old, comparison) : undefined;
-    if (!actual) found.push(additionOf(server, health, comparison));
-    else found.push(...changesOf(server, actual, health === "up", comparison));
+    if (actual !== undefined) {
+      found.push(...changesOf(server, actual, comparison));
+      continue;
+    }
+    const old = predecessors.get(formatEndpoint(server.ip, server.port));
+    const health = old && inheritedHealth(server, old, comparison);
+    found.push(additionOf(server, health, comparison));
   }
   for (const [name, actual] of unwanted) {
+    if (isNeededSlot(actual, comparison)) continue;
     const next = replacementOf(actual, wanted);
     found.push({
       server: name,
@@ -79,21 +83,34 @@ export function differences(comparison: Comparison): ServerDifference[] {
   return found;
 }
 
+/** A surplus slot serves until its member's new slot is up; if it has none, until any slot is. */
+function isNeededSlot(
+  actual: RunningServer,
+  { wanted, leftOut = [], running }: Comparison,
+): boolean {
+  const next = replacementOf(actual, wanted);
+  const member = next ?? replacementOf(actual, leftOut);
+  // Only slots have no id.
+  if (member?.mode !== "ready" || member.id !== undefined) return false;
+  return !(next ? [next] : wanted)
+    .some(({ name, mode }) => mode === "ready" && running.get(name)?.isUp);
+}
+
 /** The health with which a replacement starts; `undefined` leaves that to HAProxy. */
 function inheritedHealth(
-  { id, mode, allArgs }: HaproxyServer,
-  [oldName, { status }]: readonly [string, RunningServer],
+  { mode, allArgs }: HaproxyServer,
+  [oldName, { status, isChecked }]: readonly [string, RunningServer],
   { running, isForeign, knownArgs }: Comparison,
 ): "up" | "down" | undefined {
   if (mode !== "ready" || !hasFlag(allArgs, "check")) return undefined;
   // Any new argument but `maxconn` may change the result. Even `backup` does, because a standby may
-  // fail its check until it is promoted. All slots, which have no id, are checked alike.
+  // fail its check until it is promoted.
   const rest = (args: readonly string[] = []) =>
     args.join(" ").replace(/ ?\bmaxconn \d+/g, "").trim();
-  if (id && rest(knownArgs?.get(oldName)) !== rest(allArgs)) return undefined;
-  // `set server` can copy only a settled status, not that of an unchecked server: "UP 1/3".
+  if (rest(knownArgs?.get(oldName)) !== rest(allArgs)) return undefined;
+  // `set server` can copy only a settled status, not one such as "UP 2/3".
   const startsDown = valueOf(allArgs, "init-state")?.endsWith("down");
-  if (startsDown) return status === "UP" ? "up" : undefined;
+  if (startsDown) return status === "UP" && isChecked ? "up" : undefined;
   // If none of our servers is up, this one gets another chance.
   const isDown = status === "DOWN" &&
     running.entries().some(([name, { isUp }]) => isUp && !isForeign(name));
@@ -134,7 +151,6 @@ function additionOf(
 function changesOf(
   { name, ip, port, weight, mode }: HaproxyServer,
   actual: RunningServer,
-  startsUp: boolean,
   { backend, hasStaticWeights = false }: Comparison,
 ): ServerDifference[] {
   const serverId = `${backend}/${name}`;
@@ -160,7 +176,6 @@ function changesOf(
     `is in the state "${actual.mode}", not "${mode}"`,
     ...(hasAgent ? [`disable agent ${serverId}`] : []),
     `set server ${serverId} state ${mode}`,
-    ...(startsUp ? [`set server ${serverId} health up`] : []),
     ...(hasAgent ? [`enable agent ${serverId}`] : []),
   );
   note(actual.check !== "off", "is not checked", `enable health ${serverId}`);

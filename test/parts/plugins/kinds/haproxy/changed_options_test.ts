@@ -182,6 +182,38 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
+  "a surplus slot serves until its member is up in another slot, or drains",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const b = serving(haproxy, "b");
+    const c = serving(haproxy, "c");
+    const entry = (slots: number) =>
+      entryFor(haproxy, { slots, server_args: RARE_CHECK });
+    await using plugin = await PluginBench.start(entry(3), [a(), b(), c()]);
+    assert.match(await plugin.failure(), /reload it once/);
+    await haproxy.reload();
+    await plugin.verified();
+    await until(
+      "the first check of slot1",
+      async () =>
+        (await haproxy.column("check_status")).slot1?.endsWith("OK") === true,
+    );
+    await haproxy.ask("set server web/slot1 health down");
+
+    await plugin.change(entry(1));
+    await plugin.verified();
+    assert.equal(await haproxy.states(), "slot1:DOWN slot2:UP slot3:UP");
+
+    // b moves into slot1, and c still has no slot.
+    plugin.set([b(), c({ drain: "yes" })]);
+    await plugin.verified();
+    assert.equal(await haproxy.states(), "slot1:DOWN slot2:UP slot3:MAINT");
+    await haproxy.ask("set server web/slot1 health up");
+    await untilStates(haproxy, "slot1:UP slot2:MAINT slot3:MAINT");
+  },
+);
+
+testWithHaproxy(
   "a renamed backend warns of its old block until that is deleted",
   async (haproxy) => {
     const a = serving(haproxy, "a");

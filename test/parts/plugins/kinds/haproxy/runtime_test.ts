@@ -148,7 +148,7 @@ Deno.test("differences() has servers that get requests although they have left",
 });
 
 Deno.test("differences() gives a replacement the health of its predecessor, which drains", () => {
-  const up = { status: "UP" };
+  const up = { status: "UP", isChecked: true };
   const down = { isUp: false, status: "DOWN" };
   const b = { ip: "10.0.0.2" };
   const unused = { "a:1": { mode: "maint" } } as const;
@@ -171,9 +171,9 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
     ["maxconn 4", "maxconn 5", { a: down, b }],
     [late, `${late} maxconn 5`, { a: up }, "up"],
     [later, later, { a: up }, "up"],
-    [late, late, { a: up, ...unused }, "up"],
+    [late, late, { a: { ...up, isChecked: false } }],
     [late, late, { a: down }],
-    [late, late, { a: { status: "UP 1/3" } }],
+    [late, late, { a: { ...up, status: "UP 2/3" } }],
     [late, `${late} backup`, { a: up }],
     [late, `${late} ssl`, { a: up }],
     [undefined, late, { a: up }],
@@ -194,21 +194,6 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
       JSON.stringify([known, args, servers]),
     );
   }
-});
-
-Deno.test("differences() keeps a member up that moves to another slot", () => {
-  const slot = wantedServer("slot1", "check init-state down");
-  const commands = differencesFor([{ ...slot, id: undefined }], {
-    running: runningServers({
-      slot1: { mode: "maint" },
-      slot2: { status: "UP" },
-    }),
-  }).flatMap((each) => each.commands);
-  assert.deepEqual(commands, [
-    "set server web/slot1 state ready",
-    "set server web/slot1 health up",
-    "set server web/slot2 state drain",
-  ]);
 });
 
 Deno.test("versionProblem() knows since when servers can be added", () => {
