@@ -208,6 +208,8 @@ testWithHaproxy(
     plugin.set([b(), c({ drain: "yes" })]);
     await plugin.verified();
     assert.equal(await haproxy.states(), "slot1:DOWN slot2:UP slot3:MAINT");
+    // The guard against draining the last server relies on this.
+    assert.doesNotMatch(JSON.stringify(plugin.status), /HAProxy has b DOWN/);
     await haproxy.ask("set server web/slot1 health up");
     await untilStates(haproxy, "slot1:UP slot2:MAINT slot3:MAINT");
   },
