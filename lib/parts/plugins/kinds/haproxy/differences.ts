@@ -58,13 +58,13 @@ export function differences(comparison: Comparison): ServerDifference[] {
   );
   for (const server of [...ready, ...others]) {
     const actual = running.get(server.name);
-    const isStarting = actual === undefined || actual.mode === "maint";
-    // A slot inherits nothing, because its predecessor serves until it is up.
-    const old = isStarting && server.id !== undefined &&
-      predecessors.get(formatEndpoint(server.ip, server.port));
-    const health = old ? inheritedHealth(server, old, comparison) : undefined;
-    if (!actual) found.push(additionOf(server, health, comparison));
-    else found.push(...changesOf(server, actual, health === "up", comparison));
+    if (actual !== undefined) {
+      found.push(...changesOf(server, actual, comparison));
+      continue;
+    }
+    const old = predecessors.get(formatEndpoint(server.ip, server.port));
+    const health = old && inheritedHealth(server, old, comparison);
+    found.push(additionOf(server, health, comparison));
   }
   for (const [name, actual] of unwanted) {
     if (isNeededSlot(actual, comparison)) continue;
@@ -151,7 +151,6 @@ function additionOf(
 function changesOf(
   { name, ip, port, weight, mode }: HaproxyServer,
   actual: RunningServer,
-  startsUp: boolean,
   { backend, hasStaticWeights = false }: Comparison,
 ): ServerDifference[] {
   const serverId = `${backend}/${name}`;
@@ -177,7 +176,6 @@ function changesOf(
     `is in the state "${actual.mode}", not "${mode}"`,
     ...(hasAgent ? [`disable agent ${serverId}`] : []),
     `set server ${serverId} state ${mode}`,
-    ...(startsUp ? [`set server ${serverId} health up`] : []),
     ...(hasAgent ? [`enable agent ${serverId}`] : []),
   );
   note(actual.check !== "off", "is not checked", `enable health ${serverId}`);

@@ -172,7 +172,7 @@ Deno.test("differences() gives a replacement the health of its predecessor, whic
     [late, `${late} maxconn 5`, { a: up }, "up"],
     [later, later, { a: up }, "up"],
     [late, late, { a: { ...up, isChecked: false } }],
-    [late, late, { a: up, ...unused }, "up"],
+    [late, late, { a: up, ...unused }],
     [late, late, { a: down }],
     [late, late, { a: { ...up, status: "UP 2/3" } }],
     [late, `${late} backup`, { a: up }],
