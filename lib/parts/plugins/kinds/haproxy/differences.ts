@@ -9,12 +9,17 @@
  */
 
 import { formatEndpoint } from "../../../../kit/address.ts";
-import { hasFlag, runtimeArguments, valueOf } from "./arguments.ts";
+import {
+  hasFlag,
+  runtimeArguments,
+  valueOf,
+  withoutArguments,
+} from "./arguments.ts";
 import type { HaproxyServer, RunningServer } from "./process.ts";
 import {
+  type BackendState,
   replacementOf,
   retirementCommands,
-  type RetirementInput,
 } from "./retirement.ts";
 
 export interface ServerDifference {
@@ -26,11 +31,9 @@ export interface ServerDifference {
   readonly replacement?: string | undefined;
 }
 
-export interface Comparison extends Omit<RetirementInput, "hasSlots"> {
+export interface Comparison extends Omit<BackendState, "hasSlots"> {
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
-  /** The servers that would be wanted if there were more slots. */
-  readonly leftOut?: readonly HaproxyServer[];
   /** All arguments of the running servers, by name, where we know them. */
   readonly knownArgs?: ReadonlyMap<string, readonly string[]>;
   /** Whether added servers need a command to get their cookies. */
@@ -86,10 +89,10 @@ export function differences(comparison: Comparison): ServerDifference[] {
 /** A surplus slot serves until its member's new slot is up; if it has none, until any slot is. */
 function isNeededSlot(
   actual: RunningServer,
-  { wanted, leftOut = [], running }: Comparison,
+  { wanted, leftOut, running }: Comparison,
 ): boolean {
   const next = replacementOf(actual, wanted);
-  const member = next ?? replacementOf(actual, leftOut);
+  const member = next ?? replacementOf(actual, [...leftOut?.values() ?? []]);
   // Only slots have no id.
   if (member?.mode !== "ready" || member.id !== undefined) return false;
   return !(next ? [next] : wanted)
@@ -106,8 +109,9 @@ function inheritedHealth(
   // Any new argument but `maxconn` may change the result. Even `backup` does, because a standby may
   // fail its check until it is promoted.
   const rest = (args: readonly string[] = []) =>
-    args.join(" ").replace(/ ?\bmaxconn \d+/g, "").trim();
+    withoutArguments(args, new Map([["maxconn", 1]])).join(" ");
   if (rest(knownArgs?.get(oldName)) !== rest(allArgs)) return undefined;
+  // A server that starts down would leave its member without traffic until the first check.
   // `set server` can copy only a settled status, not one such as "UP 2/3".
   const startsDown = valueOf(allArgs, "init-state")?.endsWith("down");
   if (startsDown) return status === "UP" && isChecked ? "up" : undefined;

@@ -23,11 +23,14 @@ export type Retirements = ReadonlyMap<
   { readonly mode: Mode; readonly sinceMs: number }
 >;
 
-export interface RetirementInput {
+/** The servers that a backend should have, and those that it has. */
+export interface BackendState {
   readonly backend: string;
   /** With slots, no server is deleted, because it could not be added again. */
   readonly hasSlots: boolean;
   readonly wanted: readonly HaproxyServer[];
+  /** The servers that would be wanted if there were more slots, by the names of their members. */
+  readonly leftOut?: ReadonlyMap<string, HaproxyServer>;
   readonly running: ReadonlyMap<string, RunningServer>;
   /** Whether a server must not be retired, for example because the user has listed it by hand. */
   isForeign(name: string): boolean;
@@ -39,17 +42,18 @@ export interface RetirementInput {
  */
 export function nextRetirementStep(
   before: Retirements,
-  { backend, hasSlots, wanted, running, isForeign }: RetirementInput,
+  { backend, hasSlots, wanted, leftOut, running, isForeign }: BackendState,
   nowMs: number,
 ): { commands: string[][]; retirements: Retirements } {
   const names = new Set(wanted.map(({ name }) => name));
+  const members = [...wanted, ...leftOut?.values() ?? []];
   const retirements = new Map<string, { mode: Mode; sinceMs: number }>();
   const commands: string[][] = [];
   for (const [name, server] of running) {
     const { mode, connections } = server;
     if (names.has(name) || isForeign(name) || mode === "ready") continue;
     if (hasSlots && mode === "maint") continue;
-    if (connections > 0 && wouldCutConnections(server, wanted)) continue;
+    if (connections > 0 && wouldCutConnections(server, members)) continue;
     const last = before.get(name);
     const isBusy = mode === "maint" && connections > 0;
     const sinceMs = last?.mode === mode && !isBusy ? last.sinceMs : nowMs;

@@ -95,16 +95,13 @@ for (
 /** No check can bring a server up within a test. */
 const RARE_CHECK = "check inter 1h rise 100";
 
-type Step = (haproxy: HaproxyBench, plugin: PluginBench) => Promise<void>;
+type Step = (haproxy: HaproxyBench, plugin: PluginBench) => unknown;
 
 const STEPS = {
   "another server argument": (haproxy, plugin) =>
     plugin.change(entryFor(haproxy, { server_args: `${RARE_CHECK} fall 9` })),
-  "another default-server": async ({ file }) => {
-    const text = await Deno.readTextFile(file);
-    const line = "  default-server source 127.0.0.1\n";
-    Deno.writeTextFileSync(file, text.replace(/^backend web\n/m, `$&${line}`));
-  },
+  "another default-server": (haproxy) =>
+    haproxy.edit("\nbackend web\n", "$&  default-server source 127.0.0.1\n"),
   "a reload of HAProxy": async (haproxy) => {
     await haproxy.reload();
   },
@@ -212,6 +209,62 @@ testWithHaproxy(
     assert.doesNotMatch(JSON.stringify(plugin.status), /HAProxy has b DOWN/);
     await haproxy.ask("set server web/slot1 health up");
     await untilStates(haproxy, "slot1:UP slot2:MAINT slot3:MAINT");
+  },
+);
+
+testWithHaproxy(
+  "a member that has lost its slot counts as down, unless a surplus slot serves it",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const b = serving(haproxy, "b");
+    const c = serving(haproxy, "c");
+    const drained = { drain: "yes" };
+    const entry = (slots: number) =>
+      entryFor(haproxy, { slots, server_args: "" });
+    await using plugin = await PluginBench.start(entry(3), [
+      a(drained),
+      b(),
+      c(),
+    ]);
+    const lagOf = (name: string) =>
+      plugin.host.drainLagText(new Set([name]), false);
+    assert.match(await plugin.failure(), /reload it once/);
+    await haproxy.reload();
+    await plugin.verified();
+    await plugin.change(entry(1));
+    await plugin.verified();
+    assert.deepEqual(plugin.host.downMembers(), []);
+
+    plugin.set([a(drained), b(), c(drained)]);
+    await plugin.verified();
+    assert.deepEqual(plugin.host.downMembers(), []);
+    plugin.set([a(drained), b(), c()]);
+    await plugin.verified();
+    assert.deepEqual(plugin.host.downMembers(), ["c"]);
+    assert.match(await lagOf("c") ?? "", /HAProxy has no slot for c/);
+    assert.equal(await lagOf("b"), undefined);
+
+    await plugin.change(entry(3));
+    await plugin.verified();
+    assert.equal(await lagOf("c"), undefined);
+  },
+);
+
+testWithHaproxy(
+  "a member counts as down if another has taken its slot",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    const entry = (slots: number) =>
+      entryFor(haproxy, { slots, server_args: "" });
+    await using plugin = await PluginBench.start(entry(2), [b()]);
+    assert.match(await plugin.failure(), /reload it once/);
+    await haproxy.reload();
+    plugin.set([a(), b()]);
+    await plugin.verified();
+    await plugin.change(entry(1));
+    await plugin.verified();
+    assert.equal(await haproxy.get(), "a");
+    assert.deepEqual(plugin.host.downMembers(), ["b"]);
   },
 );
 
