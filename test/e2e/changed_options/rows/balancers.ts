@@ -150,7 +150,14 @@ frontend all
         ),
       ],
     },
-    { option: "slots", a: 2, b: 1 },
+    {
+      option: "slots",
+      a: 2,
+      b: 1,
+      advice: [
+        reloadAdvice(/keeps slot2 only until HAProxy reloads/, "is left out"),
+      ],
+    },
     { option: "slots", a: 3, b: undefined },
     { ...commandRow("haproxy", ["haproxy"]), showsAtNextWrite: true },
   ],

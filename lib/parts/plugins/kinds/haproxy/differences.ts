@@ -17,9 +17,9 @@ import {
 } from "./arguments.ts";
 import type { HaproxyServer, RunningServer } from "./process.ts";
 import {
-  type BackendState,
   replacementOf,
   retirementCommands,
+  type RetirementInput,
 } from "./retirement.ts";
 
 export interface ServerDifference {
@@ -31,7 +31,7 @@ export interface ServerDifference {
   readonly replacement?: string | undefined;
 }
 
-export interface Comparison extends Omit<BackendState, "hasSlots"> {
+export interface Comparison extends Omit<RetirementInput, "hasSlots"> {
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
   /** All arguments of the running servers, by name, where we know them. */
@@ -70,8 +70,10 @@ export function differences(comparison: Comparison): ServerDifference[] {
     found.push(additionOf(server, health, comparison));
   }
   for (const [name, actual] of unwanted) {
-    if (isNeededSlot(actual, comparison)) continue;
     const next = replacementOf(actual, wanted);
+    // A surplus slot serves until its member's new slot is up. Only slots have no id.
+    const hasNewSlot = next?.mode === "ready" && next.id === undefined;
+    if (hasNewSlot && !running.get(next.name)?.isUp) continue;
     found.push({
       server: name,
       text: "gets requests although it has left",
@@ -84,19 +86,6 @@ export function differences(comparison: Comparison): ServerDifference[] {
     });
   }
   return found;
-}
-
-/** A surplus slot serves until its member's new slot is up; if it has none, until any slot is. */
-function isNeededSlot(
-  actual: RunningServer,
-  { wanted, leftOut, running }: Comparison,
-): boolean {
-  const next = replacementOf(actual, wanted);
-  const member = next ?? replacementOf(actual, [...leftOut?.values() ?? []]);
-  // Only slots have no id.
-  if (member?.mode !== "ready" || member.id !== undefined) return false;
-  return !(next ? [next] : wanted)
-    .some(({ name, mode }) => mode === "ready" && running.get(name)?.isUp);
 }
 
 /** The health with which a replacement starts; `undefined` leaves that to HAProxy. */

@@ -6,12 +6,14 @@
  * Source: HAProxy's management.txt, 9.1 (status, check_status, last_chk).
  */
 
-import { formatEndpoint } from "../../../../kit/address.ts";
 import { shortText } from "../../../../kit/short_text.ts";
 import { oneLine } from "../../../../kit/visible.ts";
 import type { ServerCheckResult, ServerHealth } from "../../plugin.ts";
-import { fetchStatistics, type HaproxyTableRow } from "./process.ts";
-import type { BackendState } from "./retirement.ts";
+import {
+  fetchStatistics,
+  type HaproxyTableRow,
+  type RunningServer,
+} from "./process.ts";
 
 /** The longest reason, in characters. It may quote the server's response. */
 const REASON_MAX = 100;
@@ -32,15 +34,12 @@ const REASONS: Readonly<Record<string, string>> = {
 export async function fetchHealth(
   socket: string,
   expected: ReadonlyMap<string, string>,
-  { wanted, leftOut, running, isForeign }: BackendState,
+  running: ReadonlyMap<string, RunningServer>,
+  isForeign: (name: string) => boolean,
 ): Promise<ServerHealth> {
-  // After `slots` is lowered, a member may still serve from its old slot.
-  const inOldSlots = new Set(
-    [...running]
-      .filter(([name, { isUp }]) =>
-        isUp && !expected.has(name) && !isForeign(name)
-      )
-      .map(([, { ip, port }]) => formatEndpoint(ip, port)),
+  // A member that moves to another slot still serves from its old one.
+  const surplus = [...running].filter(([name, { isUp }]) =>
+    isUp && !expected.has(name) && !isForeign(name)
   );
   const members = new Map<string, ServerCheckResult>();
   let statistics: ReadonlyMap<string, HaproxyTableRow> | undefined;
@@ -49,23 +48,15 @@ export async function fetchHealth(
     // A missing or disabled server is not a health problem; the plug-in corrects it.
     if (server?.mode !== "ready") continue;
     const isUp = server.isUp ||
-      inOldSlots.has(formatEndpoint(server.ip, server.port));
+      surplus.some(([, { ip, port }]) =>
+        ip === server.ip && port === server.port
+      );
     if (!isUp) statistics ??= await fetchStatistics(socket, server.backendId);
     const state = isUp ? "UP" : downText(statistics?.get(name));
     members.set(member, {
       isUp,
       text: `HAProxy has ${oneLine(member)} ${state}`,
     });
-  }
-  // Drains must not rely on members whose slots we have disabled. Any other lack of slots is only a
-  // warning, because a member that is down stops rollouts.
-  const nextSlot = `slot${wanted.length + 1}`;
-  const hasSurplusSlots = running.has(nextSlot) && !isForeign(nextSlot);
-  for (const [member, { mode, ip, port }] of leftOut ?? []) {
-    if (!hasSurplusSlots || mode !== "ready") continue;
-    if (inOldSlots.has(formatEndpoint(ip, port))) continue;
-    const text = `HAProxy has no slot for ${oneLine(member)}`;
-    members.set(member, { isUp: false, text });
   }
   const up = running.values().filter(({ isUp }) => isUp).toArray().length;
   return { up, members };

@@ -9,6 +9,7 @@
  * Source: HAProxy's fixes 95c4d2482, 1b8c5abee, 7dae3ceaa and ca686e320.
  */
 
+import { formatEndpoint } from "../../../../kit/address.ts";
 import type { HaproxyServer, Mode, RunningServer } from "./process.ts";
 
 /**
@@ -23,17 +24,41 @@ export type Retirements = ReadonlyMap<
   { readonly mode: Mode; readonly sinceMs: number }
 >;
 
-/** The servers that a backend should have, and those that it has. */
-export interface BackendState {
+export interface RetirementInput {
   readonly backend: string;
   /** With slots, no server is deleted, because it could not be added again. */
   readonly hasSlots: boolean;
   readonly wanted: readonly HaproxyServer[];
-  /** The servers that would be wanted if there were more slots, by the names of their members. */
-  readonly leftOut?: ReadonlyMap<string, HaproxyServer>;
   readonly running: ReadonlyMap<string, RunningServer>;
   /** Whether a server must not be retired, for example because the user has listed it by hand. */
   isForeign(name: string): boolean;
+}
+
+export interface KeptSlot extends HaproxyServer {
+  readonly member: string;
+}
+
+/**
+ * Returns the surplus slots that are not retired, because their members have no other slot. Drains
+ * and rollouts count such members as servers, so disabling them could empty the backend.
+ *
+ * @param leftOut the servers for which the file has no slot, named after their members
+ */
+export function keptSlots(
+  leftOut: readonly HaproxyServer[],
+  { wanted, running, isForeign }: Omit<RetirementInput, "backend" | "hasSlots">,
+): KeptSlot[] {
+  if (leftOut.length === 0) return [];
+  const names = new Set(wanted.map(({ name }) => name));
+  const byAddress = new Map(
+    leftOut.filter(({ mode }) => mode !== "maint")
+      .map((each) => [formatEndpoint(each.ip, each.port), each]),
+  );
+  return [...running].flatMap(([name, { ip, port }]) => {
+    const server = byAddress.get(formatEndpoint(ip, port));
+    if (server === undefined || names.has(name) || isForeign(name)) return [];
+    return { ...server, name, member: server.name };
+  });
 }
 
 /**
@@ -42,18 +67,17 @@ export interface BackendState {
  */
 export function nextRetirementStep(
   before: Retirements,
-  { backend, hasSlots, wanted, leftOut, running, isForeign }: BackendState,
+  { backend, hasSlots, wanted, running, isForeign }: RetirementInput,
   nowMs: number,
 ): { commands: string[][]; retirements: Retirements } {
   const names = new Set(wanted.map(({ name }) => name));
-  const members = [...wanted, ...leftOut?.values() ?? []];
   const retirements = new Map<string, { mode: Mode; sinceMs: number }>();
   const commands: string[][] = [];
   for (const [name, server] of running) {
     const { mode, connections } = server;
     if (names.has(name) || isForeign(name) || mode === "ready") continue;
     if (hasSlots && mode === "maint") continue;
-    if (connections > 0 && wouldCutConnections(server, members)) continue;
+    if (connections > 0 && wouldCutConnections(server, wanted)) continue;
     const last = before.get(name);
     const isBusy = mode === "maint" && connections > 0;
     const sinceMs = last?.mode === mode && !isBusy ? last.sinceMs : nowMs;

@@ -204,67 +204,59 @@ testWithHaproxy(
     // b moves into slot1, and c still has no slot.
     plugin.set([b(), c({ drain: "yes" })]);
     await plugin.verified();
-    assert.equal(await haproxy.states(), "slot1:DOWN slot2:UP slot3:MAINT");
+    assert.equal(await haproxy.states(), "slot1:DOWN slot2:UP slot3:DRAIN");
     // The guard against draining the last server relies on this.
     assert.doesNotMatch(JSON.stringify(plugin.status), /HAProxy has b DOWN/);
     await haproxy.ask("set server web/slot1 health up");
-    await untilStates(haproxy, "slot1:UP slot2:MAINT slot3:MAINT");
+    await untilStates(haproxy, "slot1:UP slot2:MAINT slot3:DRAIN");
   },
 );
 
 testWithHaproxy(
-  "a member that has lost its slot counts as down, unless a surplus slot serves it",
+  "a surplus slot follows a member that has no other slot, until HAProxy reloads",
   async (haproxy) => {
     const a = serving(haproxy, "a");
     const b = serving(haproxy, "b");
     const c = serving(haproxy, "c");
     const drained = { drain: "yes" };
-    const entry = (slots: number) =>
-      entryFor(haproxy, { slots, server_args: "" });
+    const entry = (slots: number) => entryFor(haproxy, { slots });
     await using plugin = await PluginBench.start(entry(3), [
       a(drained),
       b(),
       c(),
     ]);
-    const lagOf = (name: string) =>
-      plugin.host.drainLagText(new Set([name]), false);
+    const statesWith = async (...members: ViewMember[]) => {
+      plugin.set(members);
+      await plugin.verified();
+      return await haproxy.states();
+    };
+    const warnings = () => `${plugin.status.warnings}`;
     assert.match(await plugin.failure(), /reload it once/);
     await haproxy.reload();
     await plugin.verified();
     await plugin.change(entry(1));
-    await plugin.verified();
-    assert.deepEqual(plugin.host.downMembers(), []);
 
-    plugin.set([a(drained), b(), c(drained)]);
-    await plugin.verified();
-    assert.deepEqual(plugin.host.downMembers(), []);
-    plugin.set([a(drained), b(), c()]);
-    await plugin.verified();
-    assert.deepEqual(plugin.host.downMembers(), ["c"]);
-    assert.match(await lagOf("c") ?? "", /HAProxy has no slot for c/);
-    assert.equal(await lagOf("b"), undefined);
+    assert.equal(
+      await statesWith(a(drained), b(), c(drained)),
+      "slot1:DRAIN slot2:UP slot3:DRAIN",
+    );
+    assert.equal(
+      await statesWith(a(drained), b(drained), c()),
+      "slot1:DRAIN slot2:DRAIN slot3:UP",
+    );
+    assert.equal(await statesWith(a(), b()), "slot1:UP slot2:UP slot3:MAINT");
+    assert.equal(await statesWith(a(), b(), c()), "slot1:UP slot2:UP slot3:UP");
+    assert.match(warnings(), /c keeps slot3 only until HAProxy reloads/);
 
-    await plugin.change(entry(3));
-    await plugin.verified();
-    assert.equal(await lagOf("c"), undefined);
-  },
-);
+    await haproxy.ask("set server web/slot3 check-port 9");
+    await until(
+      "c counts as down",
+      () => plugin.host.downMembers().includes("c"),
+    );
 
-testWithHaproxy(
-  "a member counts as down if another has taken its slot",
-  async (haproxy) => {
-    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
-    const entry = (slots: number) =>
-      entryFor(haproxy, { slots, server_args: "" });
-    await using plugin = await PluginBench.start(entry(2), [b()]);
-    assert.match(await plugin.failure(), /reload it once/);
     await haproxy.reload();
-    plugin.set([a(), b()]);
-    await plugin.verified();
-    await plugin.change(entry(1));
-    await plugin.verified();
-    assert.equal(await haproxy.get(), "a");
-    assert.deepEqual(plugin.host.downMembers(), ["b"]);
+    await until("the warning is gone", () => !warnings().includes("keeps"));
+    assert.equal(await haproxy.states(), "slot1:UP");
   },
 );
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { Mode } from "../../../../../lib/parts/plugins/kinds/haproxy/process.ts";
 import {
-  type BackendState,
   nextRetirementStep,
+  type RetirementInput,
   type Retirements,
 } from "../../../../../lib/parts/plugins/kinds/haproxy/retirement.ts";
 import { runningServers, wantedServer } from "./values.ts";
@@ -18,59 +18,49 @@ type Step = readonly [
 const MAINT = "set server web/a state maint";
 const DELETE = "del server web/a";
 
-const CASES: readonly (readonly [string, Step[], Partial<BackendState>?])[] = [
-  ["deletes a server that was idle for 30 s", [
-    [0, "drain", 1],
-    [5, "drain", 0, MAINT],
-    [10, "maint", 0],
-    [30_009, "maint", 0],
-    [30_010, "maint", 0, DELETE],
-  ]],
-  ["ends a drain after 30 s", [[0, "drain", 1], [29_999, "drain", 1], [
-    30_000,
-    "drain",
-    1,
-    MAINT,
-  ]]],
-  ["counts from the last connection", [
-    [0, "maint", 0],
-    [30_000, "maint", 1],
-    [59_999, "maint", 0],
-    [60_000, "maint", 0, DELETE],
-  ]],
-  ["starts again after the server was ready", [[0, "maint", 0], [
-    1,
-    "ready",
-    0,
-  ], [30_000, "maint", 0]]],
-  ["keeps a wanted server", [[0, "drain", 0]], {
-    wanted: [wantedServer("a")],
-  }],
-  ["disables a surplus slot, but never deletes it", [[0, "drain", 0, MAINT], [
-    1,
-    "maint",
-    0,
-  ], [60_000, "maint", 0]], { hasSlots: true }],
-  ["keeps a foreign server", [[0, "drain", 0]], { isForeign: () => true }],
-  ["cuts no connection to a replaced server", [[0, "drain", 1], [
-    60_000,
-    "drain",
-    1,
-  ], [60_001, "drain", 0, MAINT]], {
-    wanted: [wantedServer("a:1", "on-marked-down shutdown-sessions")],
-  }],
-  ["cuts no connection to a member without a slot", [
-    [0, "drain", 1],
-    [60_000, "drain", 1],
-    [60_001, "drain", 0, MAINT],
-  ], {
-    hasSlots: true,
-    leftOut: new Map([[
-      "a",
-      wantedServer("", "on-marked-down shutdown-sessions"),
-    ]]),
-  }],
-];
+const CASES: readonly (readonly [string, Step[], Partial<RetirementInput>?])[] =
+  [
+    ["deletes a server that was idle for 30 s", [
+      [0, "drain", 1],
+      [5, "drain", 0, MAINT],
+      [10, "maint", 0],
+      [30_009, "maint", 0],
+      [30_010, "maint", 0, DELETE],
+    ]],
+    ["ends a drain after 30 s", [[0, "drain", 1], [29_999, "drain", 1], [
+      30_000,
+      "drain",
+      1,
+      MAINT,
+    ]]],
+    ["counts from the last connection", [
+      [0, "maint", 0],
+      [30_000, "maint", 1],
+      [59_999, "maint", 0],
+      [60_000, "maint", 0, DELETE],
+    ]],
+    ["starts again after the server was ready", [[0, "maint", 0], [
+      1,
+      "ready",
+      0,
+    ], [30_000, "maint", 0]]],
+    ["keeps a wanted server", [[0, "drain", 0]], {
+      wanted: [wantedServer("a")],
+    }],
+    ["disables a surplus slot, but never deletes it", [[0, "drain", 0, MAINT], [
+      1,
+      "maint",
+      0,
+    ], [60_000, "maint", 0]], { hasSlots: true }],
+    ["keeps a foreign server", [[0, "drain", 0]], { isForeign: () => true }],
+    ["cuts no connection to a replaced server", [[0, "drain", 1], [
+      60_000,
+      "drain",
+      1,
+    ], [60_001, "drain", 0, MAINT]], {
+      wanted: [wantedServer("a:1", "on-marked-down shutdown-sessions")],
+    }],
+  ];
 
 for (const [rule, steps, more] of CASES) {
   Deno.test(`nextRetirementStep() ${rule}`, () => {
