@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { differences } from "../../../../../lib/parts/plugins/kinds/haproxy/differences.ts";
 import type { Mode } from "../../../../../lib/parts/plugins/kinds/haproxy/process.ts";
 import {
   nextRetirementStep,
@@ -77,5 +78,25 @@ for (const [rule, steps, more] of CASES) {
       assert.deepEqual(commands, command ? [[command]] : [], `at ${nowMs}`);
       state = retirements;
     }
+  });
+}
+
+for (
+  const [status, isUp, retired] of [
+    ["UP", true, ["slot2"]],
+    ["no check", true, ["slot2"]],
+    ["UP 1/3", true, []],
+    ["DOWN", false, []],
+  ] as const
+) {
+  const outcome = retired.length > 0 ? "retires" : "keeps";
+  Deno.test(`differences() ${outcome} a surplus slot if its member's new slot is "${status}"`, () => {
+    const found = differences({
+      backend: "web",
+      wanted: [{ ...wantedServer("slot1"), id: undefined }],
+      running: runningServers({ slot1: { status, isUp }, slot2: {} }),
+      isForeign: () => false,
+    });
+    assert.deepEqual(found.map(({ server }) => server), retired);
   });
 }
