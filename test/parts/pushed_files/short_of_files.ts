@@ -12,6 +12,10 @@ const [folder = "", sha256 = ""] = Deno.args;
 const metrics = new Metrics().of(FILE_METRICS);
 const store = await FileStore.open(folder, () => true, metrics);
 
+// Unless a program asks earlier, Deno sets up signal handling a moment after the start, and panics
+// if it gets no descriptor then.
+Deno.addSignalListener("SIGUSR2", () => {});
+
 const opened: Deno.FsFile[] = [];
 try {
   while (true) opened.push(Deno.openSync(folder));

@@ -96,11 +96,12 @@ Deno.test("a body is not deleted because too many files are open", {
   const sha256 = digestOf(body);
   using folder = tempFolder({ [sha256]: body });
   const program = fileURLToPath(new URL("short_of_files.ts", import.meta.url));
-  const { stdout } = await run([
+  const { code, stdout, stderr } = await run([
     ...["sh", "-c", 'ulimit -n 100; exec "$@"', "sh"],
     ...[Deno.execPath(), "run", "-A", "--no-check", program],
     ...[folder.path, sha256],
   ]);
+  assert.equal(code, 0, stderr);
   assert.deepEqual(JSON.parse(stdout), {
     whileShort: [false, false],
     afterwards: 1_000,
