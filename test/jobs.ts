@@ -34,11 +34,14 @@ const LEAK_CHECKS = [
 const EXAMPLES = "examples";
 /** Names the directory for temporary files. */
 const TEMPORARY_VARIABLE = Deno.build.os === "windows" ? "TMP" : "TMPDIR";
-/** After this time a job counts as hung. It leaves room for a slow or busy machine. */
+/**
+ * After this time a job counts as hung. It leaves room for a slow or busy machine: beside the other
+ * jobs on two cores, the test of the manual's commands can take half an hour.
+ */
 const LIMIT_SECONDS: Readonly<Record<Tier, number>> = {
   short: 600,
-  slow: 1_800,
-  long: 1_800,
+  slow: 3_600,
+  long: 3_600,
 };
 
 export interface JobOptions {

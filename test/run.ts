@@ -39,7 +39,7 @@ const USAGE = `Usage: deno task test [FLAG ...]           the short tier
   --no-check      skips the check of types
   --no-install    does not install the programs that the long tier needs
   --ci            fails if a test is skipped, unless test/skips.ts allows it
-  --job-limit=N   ends a job after N seconds (short tier: 600, long tier: 1800)
+  --job-limit=N   ends a job after N seconds (short tier: 600, long tier: 3600)
   --write-times   updates test/times.json, which decides the order of the jobs
 
 Other flags go to deno test, such as --filter=NAME or --trace-leaks. Their

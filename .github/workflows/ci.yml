@@ -28,8 +28,8 @@ jobs:
       image: node:22-bookworm@sha256:363e1587494626837fa7f9a23bdb453d13b0ff3c67c705c2805cfc69c2d2fad7
       # Tests make namespaces, mount disks and disturb networks, and leave orphans to reap.
       options: --privileged --init
-    # Leaves time for the report after a job has hung for its 30 minutes.
-    timeout-minutes: 90
+    # Leaves time for the report after a job has hung for its hour.
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
