@@ -73,7 +73,7 @@ export function differences(comparison: Comparison): ServerDifference[] {
     const next = replacementOf(actual, wanted);
     // A surplus slot serves until its member's new slot is up. Only slots have no id.
     const hasNewSlot = next?.mode === "ready" && next.id === undefined;
-    if (hasNewSlot && !isFullyUp(running.get(next.name))) continue;
+    if (hasNewSlot && !canTakeOver(running.get(next.name))) continue;
     found.push({
       server: name,
       text: "gets requests although it has left",
@@ -88,9 +88,9 @@ export function differences(comparison: Comparison): ServerDifference[] {
   return found;
 }
 
-/** At "UP 1/3", a pending check of the slot's former member can still take it down. */
-function isFullyUp(slot: RunningServer | undefined): boolean {
-  return slot?.isUp === true && !slot.status?.includes("/");
+/** A check in progress may be that of the slot's former member, and can still take it down. */
+function canTakeOver(slot: RunningServer | undefined): boolean {
+  return slot?.isUp === true && !slot.isChecking;
 }
 
 /** The health with which a replacement starts; `undefined` leaves that to HAProxy. */

@@ -261,6 +261,34 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
+  "a surplus slot serves while the new slot awaits a check of its former member",
+  async (haproxy) => {
+    const { promise: hangs, resolve: answer } = Promise.withResolvers<void>();
+    const hung = memberAt(haproxy.serve("a", hangs))("a");
+    const b = serving(haproxy, "b");
+    const entry = (slots: number) =>
+      entryFor(haproxy, { slots, server_args: "check inter 1h fall 1" });
+    await using plugin = await PluginBench.start(entry(2), [hung, b()]);
+    try {
+      assert.match(await plugin.failure(), /reload it once/);
+      await haproxy.reload();
+      await until(
+        "the check of slot1 has begun",
+        async () => (await haproxy.column("check_status")).slot1 === "* INI",
+      );
+      await plugin.change(entry(1));
+      plugin.set([b()]);
+      await plugin.verified();
+      assert.equal(await haproxy.states(), "slot1:UP slot2:UP");
+    } finally {
+      answer();
+    }
+    await untilStates(haproxy, "slot1:UP slot2:MAINT");
+  },
+  ["option httpchk"],
+);
+
+testWithHaproxy(
   "a renamed backend warns of its old block until that is deleted",
   async (haproxy) => {
     const a = serving(haproxy, "a");

@@ -82,19 +82,18 @@ for (const [rule, steps, more] of CASES) {
 }
 
 for (
-  const [status, isUp, retired] of [
-    ["UP", true, ["slot2"]],
-    ["no check", true, ["slot2"]],
-    ["UP 1/3", true, []],
-    ["DOWN", false, []],
+  const [state, slot1, retired] of [
+    ["up", {}, ["slot2"]],
+    ["being checked", { isChecking: true }, []],
+    ["down", { isUp: false }, []],
   ] as const
 ) {
   const outcome = retired.length > 0 ? "retires" : "keeps";
-  Deno.test(`differences() ${outcome} a surplus slot if its member's new slot is "${status}"`, () => {
+  Deno.test(`differences() ${outcome} a surplus slot if its member's new slot is ${state}`, () => {
     const found = differences({
       backend: "web",
       wanted: [{ ...wantedServer("slot1"), id: undefined }],
-      running: runningServers({ slot1: { status, isUp }, slot2: {} }),
+      running: runningServers({ slot1, slot2: {} }),
       isForeign: () => false,
     });
     assert.deepEqual(found.map(({ server }) => server), retired);

@@ -31,6 +31,7 @@ export function runningServers(servers: Servers): Map<string, RunningServer> {
       backendId: 3,
       check: "on",
       agentCheck: "none",
+      isChecking: false,
       connections: 0,
       reuses: true,
       isUp: true,
