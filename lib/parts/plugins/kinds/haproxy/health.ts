@@ -6,11 +6,13 @@
  * Source: HAProxy's management.txt, 9.1 (status, check_status, last_chk).
  */
 
+import { formatEndpoint } from "../../../../kit/address.ts";
 import { shortText } from "../../../../kit/short_text.ts";
 import { oneLine } from "../../../../kit/visible.ts";
 import type { ServerCheckResult, ServerHealth } from "../../plugin.ts";
 import {
   fetchStatistics,
+  type HaproxyServer,
   type HaproxyTableRow,
   type RunningServer,
 } from "./process.ts";
@@ -60,6 +62,25 @@ export async function fetchHealth(
   }
   const up = running.values().filter(({ isUp }) => isUp).toArray().length;
   return { up, members };
+}
+
+/**
+ * Returns the members that the file leaves out, and that no other server gives traffic.
+ *
+ * @param leftOut the servers for which the file has no slot, named after their members
+ */
+export function membersWithoutSlot(
+  leftOut: readonly HaproxyServer[],
+  running: ReadonlyMap<string, RunningServer>,
+): Set<string> {
+  const served = new Set(
+    running.values().filter(({ isUp }) => isUp)
+      .map(({ ip, port }) => formatEndpoint(ip, port)),
+  );
+  return new Set(
+    leftOut.filter(({ ip, port }) => !served.has(formatEndpoint(ip, port)))
+      .map(({ name }) => name),
+  );
 }
 
 /** The state of a server that gets no traffic, with the reason: "DOWN: connection refused". */

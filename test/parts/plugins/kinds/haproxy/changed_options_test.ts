@@ -1,6 +1,7 @@
 /** The plug-in gets other options, while a real HAProxy has the servers of the earlier ones. */
 
 import assert from "node:assert/strict";
+import { serversOf } from "../../../../../lib/parts/rollout/servers.ts";
 import type { ViewMember } from "../../../../../lib/views/member.ts";
 import { PluginBench } from "../../../../tools/plugins/harness.ts";
 import { until } from "../../../../tools/until.ts";
@@ -250,8 +251,8 @@ testWithHaproxy(
 
     await haproxy.ask("set server web/slot3 check-port 9");
     await until(
-      "c counts as down",
-      () => plugin.host.downMembers().includes("c"),
+      "the status has c down",
+      () => plugin.status.servers?.down[0]?.member === "c",
     );
 
     await haproxy.reload();
@@ -286,6 +287,34 @@ testWithHaproxy(
     await untilStates(haproxy, "slot1:UP slot2:MAINT");
   },
   ["option httpchk"],
+);
+
+testWithHaproxy(
+  "after slots is lowered, a member without a working slot is no server of this list",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const b = serving(haproxy, "b");
+    const c = serving(haproxy, "c");
+    const entry = (slots: number) => entryFor(haproxy, { slots });
+    await using plugin = await PluginBench.start(entry(2), [b(), c()]);
+    const servers = () =>
+      plugin.host.lists().flatMap(([, list]) => serversOf(list)).join(" ");
+    assert.match(await plugin.failure(), /reload it once/);
+    await haproxy.reload();
+    await plugin.change(entry(1));
+    await plugin.verified();
+    assert.equal(servers(), "b c");
+
+    // a takes the slot of b, and c keeps its surplus slot.
+    plugin.set([a(), b(), c()]);
+    await plugin.verified();
+    assert.equal(servers(), "a c");
+
+    await haproxy.ask("set server web/slot2 check-port 9");
+    await until("c is no server", () => servers() === "a");
+    // It may be the last server of another list, whose guard skips these members.
+    assert.deepEqual(plugin.host.downMembers(), []);
+  },
 );
 
 testWithHaproxy(
