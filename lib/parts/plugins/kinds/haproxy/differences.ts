@@ -71,9 +71,6 @@ export function differences(comparison: Comparison): ServerDifference[] {
   }
   for (const [name, actual] of unwanted) {
     const next = replacementOf(actual, wanted);
-    // A surplus slot serves until its member's new slot is up. Only slots have no id.
-    const hasNewSlot = next?.mode === "ready" && next.id === undefined;
-    if (hasNewSlot && !canTakeOver(running.get(next.name))) continue;
     found.push({
       server: name,
       text: "gets requests although it has left",
@@ -86,11 +83,6 @@ export function differences(comparison: Comparison): ServerDifference[] {
     });
   }
   return found;
-}
-
-/** A check in progress may be that of the slot's former member, and can still take it down. */
-function canTakeOver(slot: RunningServer | undefined): boolean {
-  return slot?.isUp === true && !slot.isChecking;
 }
 
 /** The health with which a replacement starts; `undefined` leaves that to HAProxy. */

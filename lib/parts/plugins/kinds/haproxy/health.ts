@@ -37,22 +37,16 @@ export async function fetchHealth(
   socket: string,
   expected: ReadonlyMap<string, string>,
   running: ReadonlyMap<string, RunningServer>,
-  isForeign: (name: string) => boolean,
 ): Promise<ServerHealth> {
-  // A member that moves to another slot still serves from its old one.
-  const surplus = [...running].filter(([name, { isUp }]) =>
-    isUp && !expected.has(name) && !isForeign(name)
-  );
   const members = new Map<string, ServerCheckResult>();
   let statistics: ReadonlyMap<string, HaproxyTableRow> | undefined;
   for (const [name, member] of expected) {
     const server = running.get(name);
     // A missing or disabled server is not a health problem; the plug-in corrects it.
     if (server?.mode !== "ready") continue;
-    const isUp = server.isUp ||
-      surplus.some(([, { ip, port }]) =>
-        ip === server.ip && port === server.port
-      );
+    // A member with a surplus slot is up if one of its slots is.
+    if (members.get(member)?.isUp) continue;
+    const { isUp } = server;
     if (!isUp) statistics ??= await fetchStatistics(socket, server.backendId);
     const state = isUp ? "UP" : downText(statistics?.get(name));
     members.set(member, {

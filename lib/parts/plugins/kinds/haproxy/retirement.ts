@@ -39,25 +39,30 @@ export interface KeptSlot extends HaproxyServer {
 }
 
 /**
- * Returns the surplus slots that are not retired, because their members have no other slot. Drains
- * and rollouts count such members as servers, so disabling them could empty the backend.
+ * Returns the surplus slots that are not retired, because their members are in service. Such a slot
+ * follows its member until HAProxy reloads. The member may have no other slot, or one that cannot
+ * take its traffic: a backup, a slot that starts slowly, or one with its former member's
+ * connections or health.
  *
- * @param leftOut the servers for which the file has no slot, named after their members
+ * @param leftOut the servers for which the file has no slot
  */
 export function keptSlots(
   leftOut: readonly HaproxyServer[],
   { wanted, running, isForeign }: Omit<RetirementInput, "backend" | "hasSlots">,
 ): KeptSlot[] {
-  if (leftOut.length === 0) return [];
   const names = new Set(wanted.map(({ name }) => name));
+  const surplus = [...running].filter(([name]) =>
+    !names.has(name) && !isForeign(name)
+  );
+  if (surplus.length === 0) return [];
   const byAddress = new Map(
-    leftOut.filter(({ mode }) => mode !== "maint")
+    [...wanted, ...leftOut].filter(({ mode }) => mode !== "maint")
       .map((each) => [formatEndpoint(each.ip, each.port), each]),
   );
-  return [...running].flatMap(([name, { ip, port }]) => {
+  return surplus.flatMap(([name, { ip, port }]) => {
     const server = byAddress.get(formatEndpoint(ip, port));
-    if (server === undefined || names.has(name) || isForeign(name)) return [];
-    return { ...server, name, member: server.name };
+    const member = server?.member;
+    return server && member !== undefined ? { ...server, name, member } : [];
   });
 }
 

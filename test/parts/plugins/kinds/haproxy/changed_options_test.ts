@@ -159,7 +159,7 @@ for (const [steps, state] of REPLACEMENTS) {
 }
 
 testWithHaproxy(
-  "surplus slots are disabled, and can be used again",
+  "a surplus slot is disabled when its member has gone, and can be used again",
   async (haproxy) => {
     const a = serving(haproxy, "a");
     const b = serving(haproxy, "b");
@@ -172,15 +172,15 @@ testWithHaproxy(
       await haproxy.reload();
       await plugin.inStep();
     }
-    await runOnce(haproxy, { slots: 1 }, [b({ drain: "yes" })]);
-    assert.equal(await haproxy.states(), "slot1:DRAIN slot2:MAINT");
+    await runOnce(haproxy, { slots: 1 }, [a()]);
+    assert.equal(await haproxy.states(), "slot1:UP slot2:MAINT");
     await runOnce(haproxy, { slots: 2 }, [a(), b()]);
     assert.equal(await haproxy.states(), "slot1:UP slot2:UP");
   },
 );
 
 testWithHaproxy(
-  "a surplus slot serves until its member is up in another slot, or drains",
+  "a surplus slot follows a member that has moved, until HAProxy reloads",
   async (haproxy) => {
     const a = serving(haproxy, "a");
     const b = serving(haproxy, "b");
@@ -209,7 +209,20 @@ testWithHaproxy(
     // The guard against draining the last server relies on this.
     assert.doesNotMatch(JSON.stringify(plugin.status), /HAProxy has b DOWN/);
     await haproxy.ask("set server web/slot1 health up");
-    await untilStates(haproxy, "slot1:UP slot2:MAINT slot3:DRAIN");
+
+    plugin.set([b({ drain: "yes" })]);
+    await plugin.verified();
+    assert.equal(await haproxy.states(), "slot1:DRAIN slot2:DRAIN slot3:MAINT");
+    plugin.set([b()]);
+    await plugin.verified();
+    assert.equal(await haproxy.states(), "slot1:UP slot2:UP slot3:MAINT");
+    assert.deepEqual(plugin.status.warnings, [
+      "b keeps slot2 only until HAProxy reloads",
+    ]);
+
+    await haproxy.reload();
+    await until("the warning is gone", () => !plugin.status.warnings?.length);
+    assert.equal(await haproxy.states(), "slot1:UP");
   },
 );
 
@@ -262,31 +275,28 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
-  "a surplus slot serves while the new slot awaits a check of its former member",
+  "a member that moves into a backup's slot goes on serving",
   async (haproxy) => {
-    const { promise: hangs, resolve: answer } = Promise.withResolvers<void>();
-    const hung = memberAt(haproxy.serve("a", hangs))("a");
+    const a = serving(haproxy, "a");
     const b = serving(haproxy, "b");
-    const entry = (slots: number) =>
-      entryFor(haproxy, { slots, server_args: "check inter 1h fall 1" });
-    await using plugin = await PluginBench.start(entry(2), [hung, b()]);
-    try {
-      assert.match(await plugin.failure(), /reload it once/);
-      await haproxy.reload();
-      await until(
-        "the check of slot1 has begun",
-        async () => (await haproxy.column("check_status")).slot1 === "* INI",
-      );
-      await plugin.change(entry(1));
-      plugin.set([b()]);
-      await plugin.verified();
-      assert.equal(await haproxy.states(), "slot1:UP slot2:UP");
-    } finally {
-      answer();
-    }
-    await untilStates(haproxy, "slot1:UP slot2:MAINT");
+    const c = serving(haproxy, "c");
+    const entry = (slots: number) => entryFor(haproxy, { slots });
+    const backup = { backup: "yes" };
+    await using plugin = await PluginBench.start(entry(3), [
+      a(backup),
+      b(backup),
+      c(),
+    ]);
+    assert.match(await plugin.failure(), /reload it once/);
+    await haproxy.reload();
+    await plugin.change(entry(2));
+    await plugin.verified();
+
+    // Of the backups, HAProxy would use only slot1.
+    plugin.set([a(backup), c()]);
+    assert.match(await plugin.failure(), /slot2 has other arguments/);
+    assert.equal(await haproxy.get(), "c");
   },
-  ["option httpchk"],
 );
 
 testWithHaproxy(

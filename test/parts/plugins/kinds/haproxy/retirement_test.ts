@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
-import { differences } from "../../../../../lib/parts/plugins/kinds/haproxy/differences.ts";
-import type { Mode } from "../../../../../lib/parts/plugins/kinds/haproxy/process.ts";
+import type {
+  HaproxyServer,
+  Mode,
+} from "../../../../../lib/parts/plugins/kinds/haproxy/process.ts";
 import {
+  keptSlots,
   nextRetirementStep,
   type RetirementInput,
   type Retirements,
@@ -81,21 +84,32 @@ for (const [rule, steps, more] of CASES) {
   });
 }
 
-for (
-  const [state, slot1, retired] of [
-    ["up", {}, ["slot2"]],
-    ["being checked", { isChecking: true }, []],
-    ["down", { isUp: false }, []],
-  ] as const
-) {
-  const outcome = retired.length > 0 ? "retires" : "keeps";
-  Deno.test(`differences() ${outcome} a surplus slot if its member's new slot is ${state}`, () => {
-    const found = differences({
-      backend: "web",
-      wanted: [{ ...wantedServer("slot1"), id: undefined }],
-      running: runningServers({ slot1, slot2: {} }),
-      isForeign: () => false,
+const OF_A = { ...wantedServer("slot1"), id: undefined, member: "a" };
+const FREE = {
+  ...wantedServer("slot1"),
+  ip: "0.0.0.0",
+  mode: "maint",
+} as const;
+
+const SURPLUS: [string, HaproxyServer, HaproxyServer[], string[]][] = [
+  ["has moved", OF_A, [], ["slot2 a ready"]],
+  ["has moved and drains", { ...OF_A, mode: "drain" }, [], ["slot2 a drain"]],
+  ["has moved and is down", { ...OF_A, mode: "maint" }, [], []],
+  ["has no other slot", FREE, [{ ...OF_A, name: "a" }], ["slot2 a ready"]],
+  ["has left", FREE, [], []],
+];
+
+for (const [situation, slot1, leftOut, kept] of SURPLUS) {
+  const outcome = kept.length > 0 ? "keeps" : "does not keep";
+  Deno.test(`keptSlots() ${outcome} a surplus slot whose member ${situation}`, () => {
+    const found = keptSlots(leftOut, {
+      wanted: [slot1],
+      running: runningServers({ slot1: {}, slot2: {}, byHand: {} }),
+      isForeign: (name) => name === "byHand",
     });
-    assert.deepEqual(found.map(({ server }) => server), retired);
+    assert.deepEqual(
+      found.map(({ name, member, mode }) => `${name} ${member} ${mode}`),
+      kept,
+    );
   });
 }

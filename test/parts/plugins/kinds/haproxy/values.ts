@@ -31,7 +31,6 @@ export function runningServers(servers: Servers): Map<string, RunningServer> {
       backendId: 3,
       check: "on",
       agentCheck: "none",
-      isChecking: false,
       connections: 0,
       reuses: true,
       isUp: true,
