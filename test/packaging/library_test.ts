@@ -421,6 +421,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "60c679b",
       "f53a4a3",
       "9984021",
+      "ca671f5",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

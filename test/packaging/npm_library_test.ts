@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import { relative } from "node:path";
 import { join } from "node:path";
 import ts from "typescript";
 import { RpcClient } from "../../lib/client.ts";
@@ -19,13 +20,13 @@ import {
   AGENT_PROGRAMS,
   runAgentPrograms,
 } from "../released/agent_programs.ts";
-import { SELF_CONTAINED } from "../released/releases.ts";
+import { recordedPath, SELF_CONTAINED } from "../released/releases.ts";
 import { Cluster, randomKey } from "../tools/e2e/harness.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { install } from "./npm_project.ts";
-import { filesBelow, read } from "./tools.ts";
+import { read } from "./tools.ts";
 
 const DENO = [Deno.execPath(), "run", "-A", "--unstable-net", "--cached-only"];
 const USER = "npm_library_user.mjs";
@@ -197,7 +198,8 @@ async function runRelease(
 ): Promise<void> {
   const names = project.write("deno_names.js", compiled(DENO_NAMES));
   const program = await pathOf(runTime);
-  const runOne = async (path: string, ...args: string[]): Promise<void> => {
+  const runOne = async (name: string, ...args: string[]): Promise<void> => {
+    const path = relative(`${ROOT}/test/released`, recordedPath(release, name));
     if (TOO_NEW[runTime]?.includes(path)) return;
     const script = project.write(
       path.replace(/ts$/, "js"),
@@ -205,9 +207,9 @@ async function runRelease(
     );
     await outputOf([program, script, ...args], project);
   };
-  for (const path of filesBelow(`test/released/${release}/programs`)) {
-    if (!SELF_CONTAINED.test(path)) continue;
-    await runOne(path.replace("test/released/", ""));
+  for (const { name } of Deno.readDirSync(recordedPath(release, "programs"))) {
+    const path = `programs/${name}`;
+    if (SELF_CONTAINED.test(path)) await runOne(path);
   }
   await using cluster = new Cluster();
   await runAgentPrograms(cluster, release, runOne);

@@ -19,13 +19,14 @@ export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "60c679b": ["http", "control"],
   f53a4a3: ["http", "control"],
   "9984021": ["http", "control"],
+  ca671f5: ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 
 /**
  * Starts the agents in an empty cluster, and runs the programs of a release against them.
  *
- * @param run gets a program's path in this directory, and its arguments
+ * @param run gets a program's path in its release, such as `programs/http.ts`, and its arguments
  */
 export async function runAgentPrograms(
   cluster: Cluster,
@@ -55,6 +56,6 @@ export async function runAgentPrograms(
   await cluster.start({ kind: "ours", name: "b", encrypt, join });
   for (const name of names) {
     const at = name === "http" ? [http.text] : [a.rpc.text, a.gossip.text];
-    await run(`${release}/programs/${name}.ts`, ...at);
+    await run(`programs/${name}.ts`, ...at);
   }
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Makes the files in RELEASE/stored by running that release: make_stored.sh RELEASE. Needs
-# Linux, root and git.
+# Linux, root and git. Run `deno task released RELEASE` first. The files stay only if they say
+# something new (repeats.ts).
 #
 # The agent is killed while its handler runs for the event e2, so e2 and e3 still wait.
 # Since 0.2.1 a second agent, which has no tags file, adds a drain and the servers of a list.
@@ -9,7 +10,10 @@ set -euo pipefail
 # The name that `record.ts` gives the directory.
 release=$(git -C "$(dirname "$0")" rev-parse --short=7 "$1^{commit}")
 here=$(cd "$(dirname "$0")" && pwd)/$release/stored
-if [ "${2:-}" != inside ]; then exec unshare -n "$0" "$release" inside; fi
+if [ "${2:-}" != inside ]; then
+  unshare -n "$0" "$release" inside
+  exec deno run -A "$(dirname "$0")/repeats.ts" "$release"
+fi
 mkdir -p "$here"
 ip link set lo up
 work=$(mktemp -d)

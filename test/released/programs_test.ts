@@ -7,14 +7,14 @@
 import assert from "node:assert/strict";
 import { testCluster } from "../tools/e2e/harness.ts";
 import { AGENT_PROGRAMS, runAgentPrograms } from "./agent_programs.ts";
+import { recordedPath } from "./releases.ts";
 
-const FOLDER = import.meta.dirname ?? "";
 /** Longer than any of them takes on a busy machine. */
 const LIMIT_MS = 120_000;
 
 async function run(path: string, ...args: readonly string[]): Promise<void> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["run", "-A", "--no-check", `${FOLDER}/${path}`, ...args],
+    args: ["run", "-A", "--no-check", path, ...args],
     env: { NO_COLOR: "1" },
     signal: AbortSignal.timeout(LIMIT_MS),
   }).output();
@@ -27,6 +27,11 @@ async function run(path: string, ...args: readonly string[]): Promise<void> {
 for (const release of Object.keys(AGENT_PROGRAMS)) {
   testCluster(
     `programs for the agents of ${release} work`,
-    (cluster) => runAgentPrograms(cluster, release, run),
+    (cluster) =>
+      runAgentPrograms(
+        cluster,
+        release,
+        (path, ...args) => run(recordedPath(release, path), ...args),
+      ),
   );
 }

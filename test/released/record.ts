@@ -2,7 +2,8 @@
  * Writes down what a release offers, so that tests can see whether later versions still do:
  * `deno task released COMMIT` makes `test/released/COMMIT/` with `surface.json`,
  * `conversations.json` and `errors.json`. The surface is stored as its difference from the
- * release before; a commit that has no directory yet counts as the newest release.
+ * release before; a commit that has no directory yet counts as the newest release. The other
+ * two files stay only if they say something new (`repeats.ts`).
  *
  * The program of that commit runs from a checkout of its own, which is removed afterwards.
  */
@@ -34,6 +35,7 @@ try {
   const { recordConversations } = await import("./conversations.ts");
   const { errorsOf } = await import("./errors.ts");
   const { readSurfaces, writeSurfaces } = await import("./stored_surfaces.ts");
+  const { deleteRepeats } = await import("./repeats.ts");
   const surfaces = readSurfaces();
   const before = surfaces.get(name) ?? [...surfaces.values()].at(-1);
   surfaces.set(name, await surfaceOf(root, before?.exports ?? {}));
@@ -49,6 +51,7 @@ try {
     Deno.writeTextFileSync(path, `${JSON.stringify(content, null, 2)}\n`);
     console.info(path);
   }
+  deleteRepeats(name);
 } finally {
   await git("worktree", "remove", "--force", root);
 }

@@ -2,12 +2,31 @@
 
 import { run } from "../tools/run.ts";
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { lacks } from "../tools/programs.ts";
 
 const FOLDER = import.meta.dirname ?? "";
 
 export type Program = readonly [path: string, ...args: string[]];
+
+/** The commit of the release before this one; `undefined` for the first. */
+export function releaseBefore(release: string): string | undefined {
+  const path = `${FOLDER}/${release}/surface.json`;
+  return JSON.parse(Deno.readTextFileSync(path)).after;
+}
+
+/**
+ * The path of a release's file or directory. A release without it uses that of the nearest earlier
+ * release. If no release has it, the path does not exist.
+ *
+ * @param name such as `errors.json`, `stored` or `programs/http.ts`
+ */
+export function recordedPath(release: string, name: string): string {
+  const path = `${FOLDER}/${release}/${name}`;
+  const before = existsSync(path) ? undefined : releaseBefore(release);
+  return before === undefined ? path : recordedPath(before, name);
+}
 
 /** A file of each release, by its commit. */
 export function readReleases<Content>(
@@ -17,7 +36,7 @@ export function readReleases<Content>(
     .map(({ name }) => name).sort()
     .map((name) => [
       name,
-      JSON.parse(Deno.readTextFileSync(`${FOLDER}/${name}/${file}`)),
+      JSON.parse(Deno.readTextFileSync(recordedPath(name, file))),
     ]);
 }
 
@@ -33,7 +52,7 @@ export async function checkPrograms(
   releases: readonly string[],
 ): Promise<void> {
   const programs = releases.flatMap((release) => {
-    const source = `${FOLDER}/${release}/programs`;
+    const source = recordedPath(release, "programs");
     Deno.mkdirSync(`${project}/${release}`);
     return [...Deno.readDirSync(source)].map(({ name }) => {
       Deno.copyFileSync(`${source}/${name}`, `${project}/${release}/${name}`);

@@ -8,7 +8,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { relative } from "node:path";
-import { fileURLToPath } from "node:url";
 import { readTokensFile } from "../../lib/access/access_file.ts";
 import { PushedFileKeeper } from "../../lib/parts/pushed_files/pushed_files.ts";
 import { ResumedHandlers } from "../../lib/parts/handlers/resumed_handlers.ts";
@@ -31,6 +30,7 @@ import { MemberStore } from "../../lib/parts/plugins/lists/member_store.ts";
 import { compileSelection } from "../../lib/selection/selection.ts";
 import { FakeViews, NO_OTHERS } from "../tools/fake_views.ts";
 import { until } from "../tools/until.ts";
+import { recordedPath } from "./releases.ts";
 
 const RELEASES = [
   "4d971d7",
@@ -47,6 +47,7 @@ const RELEASES = [
   "60c679b",
   "f53a4a3",
   "9984021",
+  "ca671f5",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
@@ -226,7 +227,7 @@ class Folder implements AsyncDisposable {
       relative: relative(".", real),
       linked: `${this.#root}/link`,
     }[spelling];
-    const from = fileURLToPath(new URL(`${release}/stored/`, import.meta.url));
+    const from = recordedPath(release, "stored");
     for (const directory of ["", "events", "bodies"]) {
       Deno.mkdirSync(`${this.path}/${directory}`, { recursive: true });
       for (const { name, isFile } of Deno.readDirSync(`${from}/${directory}`)) {
