@@ -13,8 +13,9 @@ import { cutText } from "../../kit/short_text.ts";
 /** The tag of members that exchange files. Its value is the number of their file port. */
 export const FILES_TAG = "bodies";
 
-/** The prefix of the only push error that can occur after the push event was sent. */
+/** The prefixes of the two push errors that can occur after the push event was sent. */
 export const PUSH_NOT_ACCEPTED = "No other member takes it";
+export const PUSH_NOT_SAVED = "It was sent, but this agent cannot save it";
 
 /** The longest answer, bytes. A query response may have 1 KiB including its header. */
 const ANSWER_BYTES_MAX = 800;
