@@ -46,6 +46,16 @@ const PROGRAMS = {
     use: "machines with a wrong clock",
     isInstalled: true,
   },
+  strace: {
+    debian: "strace",
+    use: "the order of writes and flushes",
+    isInstalled: true,
+  },
+  "mkfs.xfs": {
+    debian: "xfsprogs",
+    use: "a disk that loses power",
+    isInstalled: true,
+  },
   setfacl: {
     debian: "acl",
     use: "files with an ACL",
