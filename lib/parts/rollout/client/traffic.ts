@@ -72,6 +72,7 @@ export class RolloutTraffic {
     this.#balancers = new Balancers(
       cluster,
       (agent) => !isForced && !rollout.members.has(agent),
+      warn,
     );
   }
 
