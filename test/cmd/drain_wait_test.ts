@@ -19,11 +19,13 @@ async function startSite(
   plugins: readonly Settings[] = [],
 ): Promise<VirtualMember> {
   cluster.install("balance", ({ pause }) => pause(1_000).then(() => 0));
+  cluster.install("deploy", () => 0);
   const [lb] = await cluster.start(["lb"], { plugins });
   await cluster.start(
     Object.keys(servers),
     (name) => ({
       allow_drain: true,
+      event_handlers: ["query:deploy=deploy"],
       tags: { role: "web", port: "8080", ...servers[name] },
     }),
   );
@@ -135,5 +137,44 @@ testVirtual(
       stderr,
       /^Warning: a load balancer at lb2 would not learn of/m,
     );
+  },
+);
+
+testVirtual(
+  "a drain and a rollout warn if they take a zone's last server while the other reboots",
+  async (cluster) => {
+    const east = { dc: "east" };
+    const lb = await startSite(
+      cluster,
+      { w1: east, w2: east, w3: {}, w4: {} },
+      [{
+        use: "servers-file",
+        file: "/tmp/servers",
+        where: { "tag.dc": "east" },
+      }],
+    );
+    assert.doesNotMatch((await lb.serf("drain", "-wait", "w2")).stderr, /last/);
+    await cluster.at("w2").serf("leave");
+    await cluster.spread();
+    const warning =
+      "was the last server of plug-in servers-file. See 'serf plugin status' on lb";
+
+    const rollout = await lb.serf(
+      "rollout",
+      "-where=role=web",
+      "-drain",
+      "-batch=2",
+      "deploy",
+      "v1",
+    );
+    assert.equal(rollout.code, 0);
+    assert.deepEqual(rollout.stderr.match(/.*last server.*/g), [
+      `Warning: w1 or w3 ${warning}.`,
+    ]);
+    const drain = await lb.serf("drain", "-wait", "w1");
+    assert.equal(drain.code, 0);
+    assert.deepEqual(drain.stderr.match(/.*last server.*/g), [
+      `Warning: w1 ${warning}.`,
+    ]);
   },
 );

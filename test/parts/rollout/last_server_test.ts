@@ -1,19 +1,30 @@
 import assert from "node:assert/strict";
 import { Balancers } from "../../../lib/parts/rollout/balancers.ts";
 import { groupThatNeeds } from "../../../lib/parts/rollout/last_server.ts";
+import type { RolloutAnswer } from "../../../lib/parts/rollout/messages.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
 
 const WEB = { role: "web", port: "80" };
 
-/** The group that needs w1, while the load balancer has these servers down. */
-async function groupOfW1(down: string[]): Promise<string | undefined> {
+/**
+ * The group that needs w1, while the load balancer has these servers down.
+ *
+ * @param afterDrain what changes in its answer once w1 counts as drained
+ */
+async function groupOfW1(
+  down: string[],
+  afterDrain: Partial<RolloutAnswer> = {},
+): Promise<string | undefined> {
   const answer = { id: "", state: "unknown", plugins: "ready", down } as const;
   const balancers = new Balancers({
     alive: () => Promise.resolve(["lb"]),
-    ask: () =>
+    ask: (request) =>
       Promise.resolve({
         acks: new Set(["lb"]),
-        answers: new Map([["lb", answer]]),
+        answers: new Map([["lb", {
+          ...answer,
+          ...("asks" in request && afterDrain),
+        }]]),
       }),
   }, () => true);
   await balancers.refreshDown(["lb"]);
@@ -36,4 +47,10 @@ Deno.test("a critical server is needed only if no other server of its role is al
     ]);
   assert.equal(await groupBeside("alive"), undefined);
   assert.equal(await groupBeside("failed"), " of role web");
+});
+
+Deno.test("a server that is down is needed by a list, unless an older agent has forgotten that it is down", async () => {
+  const needed = { node: "w1", plugin: "write" };
+  assert.equal(await groupOfW1(["w1"], { needed }), " of plug-in write at lb");
+  assert.equal(await groupOfW1(["w1"], { needed, down: [] }), undefined);
 });

@@ -137,6 +137,32 @@ Deno.test("differences() gives servers traffic before it takes that of others", 
   ]);
 });
 
+Deno.test("differences() keeps a slot disabled while it has the dummy address", () => {
+  const used = wantedServer("slot1");
+  const free: HaproxyServer = {
+    ...used,
+    ip: "127.0.0.1",
+    port: 9,
+    mode: "maint",
+  };
+  const commandsFor = (
+    { ip, port, mode }: HaproxyServer,
+    next: HaproxyServer,
+  ): string[] =>
+    differencesFor([next], {
+      running: runningServers({ slot1: { ip, port, mode } }),
+    })
+      .flatMap(({ commands }) => commands);
+  assert.deepEqual(commandsFor(used, free), [
+    "set server web/slot1 state maint",
+    "set server web/slot1 addr 127.0.0.1 port 9",
+  ]);
+  assert.deepEqual(commandsFor(free, used), [
+    "set server web/slot1 addr 10.0.0.1 port 80",
+    "set server web/slot1 state ready",
+  ]);
+});
+
 Deno.test("differences() has servers that get requests although they have left", () => {
   const commands = (more = {}) =>
     differencesFor([], more).flatMap((each) => each.commands);
