@@ -54,8 +54,8 @@ export async function removeAndFlush(path: string): Promise<void> {
   await flushDirectoryOf(path);
 }
 
-/** Never rejects, because the change has already taken effect. */
-async function flushDirectoryOf(path: string): Promise<void> {
+/** Flushes a file's name. It never rejects, because the change has already taken effect. */
+export async function flushDirectoryOf(path: string): Promise<void> {
   try {
     using directory = await openFile(directoryOf(path), { read: true });
     await directory.sync();

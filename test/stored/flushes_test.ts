@@ -172,6 +172,7 @@ Deno.test("the agent and the commands flush what they store", {
   });
 
   await t.step("keys and tokens", async () => {
+    await serf("keygen -keyring-file=~/keys/first");
     await serf("keys -rotate");
     await serf("token create ci -allow=read -tokens-file=~/tokens/tokens");
     await serf("token revoke ci -tokens-file=~/tokens/tokens");
