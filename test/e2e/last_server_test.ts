@@ -110,13 +110,13 @@ class Site implements AsyncDisposable {
 
   rollout(): Promise<CliResult> {
     const flags = ["-where=role=web", "-drain", "-drain-wait=0s", "-settle=0s"];
-    return this.#serf("rollout", ...flags, "deploy", "v1");
+    return this.serf("rollout", ...flags, "deploy", "v1");
   }
 
   /** Runs `serf drain -wait`, while all lists get requests that must not fail. */
   async drain(node: string): Promise<CliResult> {
     let isOver = false;
-    const result = this.#serf("drain", "-wait", node).finally(() =>
+    const result = this.serf("drain", "-wait", node).finally(() =>
       isOver = true
     );
     const failing = new Set<string>();
@@ -152,7 +152,7 @@ class Site implements AsyncDisposable {
     return this.#stack.disposeAsync();
   }
 
-  #serf(command: string, ...args: string[]): Promise<CliResult> {
+  serf(command: string, ...args: string[]): Promise<CliResult> {
     const lb = this.cluster.agents.find(({ name }) => name === "lb") as Agent;
     return lb.command("ours", command, args);
   }
@@ -310,6 +310,15 @@ testSite("a rollback goes on if only HAProxy sees that all servers are down", {
   const { code, stdout } = await site.rollout();
   assert.equal(code, 0, stdout);
   await site.reaches(BROKEN, SERVERS);
+});
+
+testSite("each dead server can be drained for its repair, also beside nginx", {
+  lists: [BROKEN, { name: "nginx", serving: SERVERS }],
+}, async (site) => {
+  for (const name of SERVERS) {
+    const { code, stdout } = await site.serf("drain", "-wait", name);
+    assert.equal(code, 0, stdout);
+  }
 });
 
 testSite("a drain warns of an agent check, and a rollout does so once", {

@@ -49,8 +49,12 @@ Deno.test("a critical server is needed only if no other server of its role is al
   assert.equal(await groupBeside("failed"), " of role web");
 });
 
-Deno.test("a server that is down is needed by a list, unless an older agent has forgotten that it is down", async () => {
+Deno.test("a server that is down is needed by a list in which it works, or has recovered", async () => {
   const needed = { node: "w1", plugin: "write" };
-  assert.equal(await groupOfW1(["w1"], { needed }), " of plug-in write at lb");
-  assert.equal(await groupOfW1(["w1"], { needed, down: [] }), undefined);
+  for (const down of [["w1"], []]) {
+    assert.equal(
+      await groupOfW1(["w1"], { needed, down }),
+      " of plug-in write at lb",
+    );
+  }
 });
