@@ -6,7 +6,6 @@ import { monotonicMs } from "../system/clock.ts";
 import { NodeDriver } from "../net/driver.ts";
 import type { DriverOptions } from "../net/driver_options.ts";
 import { interfaceAddresses } from "../net/interfaces.ts";
-import { keyringSaver } from "../access/keyring.ts";
 import type { AgentLog } from "../log/log.ts";
 import { AgentStartError, bindText, startText } from "../system/start_error.ts";
 import { RuntimeWatch } from "./runtime_metrics.ts";
@@ -35,7 +34,8 @@ export function startNode(
   files: AgentFiles,
   { log, descriptors, freeMemory, loopCount, ...listeners }: NodeHooks,
 ): NodeDriver {
-  const { exchange, keyring, locks, metrics, snapshot, sockets } = files;
+  const { exchange, metrics, snapshot, sockets } = files;
+  const { saveKeyring } = files.keyringSaver;
   /**
    * Counts the packets that the kernel has dropped since the last call, and records a loss for
    * `serf why`.
@@ -71,7 +71,7 @@ export function startNode(
       ...(snapshot && { snapshot }),
       metrics,
       config: engineConfig(settings, files),
-      ...keyringSaver(settings, keyring, log, locks),
+      ...(saveKeyring && { saveKeyring }),
       onTimer: (lateMs, nowMs) => runtime.timerFired(lateMs, nowMs),
       onLog: (level, text) => log.log(level, text),
       ...listeners,

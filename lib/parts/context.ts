@@ -7,6 +7,7 @@
  */
 
 import type { AgentAccess } from "../access/access.ts";
+import type { KeyringSaver } from "../access/keyring.ts";
 import type { AgentHost } from "../agent/host.ts";
 import type { AgentSettings } from "../agent/config/agent_settings.ts";
 import type { FileLocks } from "../agent/file_locks.ts";
@@ -104,7 +105,7 @@ export interface AgentContext extends PartAgent, RpcTarget {
   /** Reports an address at which a member may be, so that the node joins it. */
   discovered(address: string): void;
   /** Reports that the node, which was started without encryption keys, has keys now. */
-  keyringChanged(): void;
+  keyringChanged(saver: KeyringSaver): void;
   /**
    * Answers a query.
    *

@@ -127,8 +127,8 @@ Deno.test("Reloader fails while a door has its old lock, and applies the rest", 
   };
   for (const changed of [["log_level"], []]) {
     const said = await target.reload({ ...changes, logLevel: "warn" });
-    const problem = "Restart the agent: encrypt_key, rpc_addr decide who can " +
-      "use it, and still have their old values";
+    const problem = "Restart the agent: encrypt_key, rpc_addr affect access " +
+      "to this agent, and still have their old values";
     assert.deepEqual(said.slice(-2), [
       "say Changed, but used only after a restart: profile, encrypt_key, rpc_addr",
       `say ${problem}`,
@@ -148,7 +148,7 @@ Deno.test("Reloader keeps the name of the cluster until a restart", async () => 
     BEGINS,
     "tags a,1",
     "say Changed, but used only after a restart: cluster_name",
-    "say Restart the agent: cluster_name decides who can use it, and still has its old value",
+    "say Restart the agent: cluster_name affects access to this agent, and still has its old value",
   ]);
   assert.deepEqual(target.report?.changed, []);
 });

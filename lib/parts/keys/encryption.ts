@@ -30,6 +30,7 @@ import type { Keyring } from "../../wire/keyring.ts";
 import type { FileClaims } from "../../disk/file_lock.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import {
+  type KeyringSaver,
   keyringSaver,
   type KeySettings,
   openKeyring,
@@ -60,7 +61,7 @@ export interface KeyedAgent extends Pick<PartAgent, "answer" | "log" | "node"> {
    */
   readSettings(): Promise<KeySettings>;
   /** Notifies the agent that its node now has keys, although it started without any. */
-  keyringChanged(): void;
+  keyringChanged(saver: KeyringSaver): void;
 }
 
 /** The result of reading the configuration once. Queries that arrive together share it. */
@@ -190,14 +191,14 @@ export class Encryption implements OpenPart {
     // Set the rules before the keys, so that plaintext is never refused in between.
     this.#setRules(RULES[stage]);
     if (stage === "prepared") {
-      const { saveKeyring } = keyringSaver(
+      const saver = keyringSaver(
         settings,
         keyring,
         this.#agent,
         this.#agent.locks,
       );
-      this.#agent.node.provideKeyring(keyring, saveKeyring);
-      this.#agent.keyringChanged();
+      this.#agent.node.provideKeyring(keyring, saver.saveKeyring);
+      this.#agent.keyringChanged(saver);
     }
     this.#agent.log(
       "INFO",
