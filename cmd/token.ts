@@ -17,7 +17,7 @@ import {
   timeText,
   writeTokensFile,
 } from "../lib/access/access_file.ts";
-import { parseDuration } from "../lib/kit/duration.ts";
+import { parseDurationOrDays } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { wallMs } from "../lib/system/clock.ts";
@@ -31,7 +31,6 @@ import { lockForCommand } from "./cli/command_lock.ts";
 const FILE_DEFAULT = Deno.build.os === "windows"
   ? "C:\\ProgramData\\serf\\tokens"
   : "/etc/serf/tokens";
-const DAY_MS = 86_400_000;
 
 const FLAGS = {
   "allow": listFlag(`allow=SCOPE
@@ -200,8 +199,7 @@ function expiryFlag(): Flag<number> {
       Time until the token expires, such as 30d or 12h. By
       default it never does.`,
     read(text) {
-      const [, days] = /^(\d{1,6})d$/.exec(text) ?? [];
-      const ms = days === undefined ? durationMs(text) : Number(days) * DAY_MS;
+      const ms = durationMs(text);
       if (ms > 0) return ms;
       throw new ValueError("it must be positive", EXPIRY_FORM);
     },
@@ -212,7 +210,7 @@ const EXPIRY_FORM = "a time with its unit, such as 30d or 12h";
 
 function durationMs(text: string): number {
   try {
-    return parseDuration(text);
+    return parseDurationOrDays(text);
   } catch (cause) {
     throw new ValueError("parse error", EXPIRY_FORM, { cause });
   }

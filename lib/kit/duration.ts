@@ -20,6 +20,7 @@ const UNITS_MS: ReadonlyMap<string, number> = new Map([
 /** Go stores a duration as 64 bits of nanoseconds: about 292 years. */
 const DURATION_MS_MAX = 2 ** 63 / 1e6;
 const NS_PER_MS = 1e6;
+const DAY_MS = 86_400_000;
 const DURATION_NS_MAX = 2n ** 63n - 1n;
 
 /**
@@ -67,6 +68,12 @@ export function parseDuration(text: string): number {
   }
   if (!(totalMs < DURATION_MS_MAX)) throw refused("invalid");
   return isNegative ? -totalMs : totalMs;
+}
+
+/** Like `parseDuration`, but also takes whole days, such as `30d`, which HashiCorp's Serf does not. */
+export function parseDurationOrDays(text: string): number {
+  const [, days] = /^(\d{1,6})d$/.exec(text) ?? [];
+  return days === undefined ? parseDuration(text) : Number(days) * DAY_MS;
 }
 
 /** How people write units, and Go's form of each. Go has no days. */

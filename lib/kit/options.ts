@@ -14,7 +14,7 @@
  * Ports, scripts and ranges each have two JSON types, and values are converted and get defaults.
  */
 
-import { parseDuration } from "./duration.ts";
+import { parseDurationOrDays } from "./duration.ts";
 import type { JsonRead } from "./json_reader.ts";
 import { nearest } from "./nearest.ts";
 
@@ -169,7 +169,7 @@ function readOption(
 ): OptionValue {
   const [wanted, isValid] = TYPES[type];
   if (!isValid(value)) throw new SyntaxError(`"${key}" must be ${wanted}`);
-  if (type === "duration") return parseDuration(value as string);
+  if (type === "duration") return parseDurationOrDays(value as string);
   // These may be written as numbers.
   if (type === "port" || type === "range") return `${value}`;
   return value as OptionValue;
@@ -185,7 +185,7 @@ function isAbsolutePath(value: JsonRead): boolean {
 
 function isDuration(value: JsonRead): boolean {
   try {
-    return isText(value) && parseDuration(value) >= 0;
+    return isText(value) && parseDurationOrDays(value) >= 0;
   } catch {
     return false;
   }

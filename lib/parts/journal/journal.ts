@@ -23,7 +23,7 @@
  */
 
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
-import { parseDuration } from "../../kit/duration.ts";
+import { parseDurationOrDays } from "../../kit/duration.ts";
 import { newRunId } from "../../system/entropy.ts";
 import { yieldToSockets } from "../../system/cooperative_scheduler.ts";
 import type { RpcEventPage, RpcEventRequest } from "../../rpc/protocol.ts";
@@ -474,8 +474,6 @@ function countWithin(records: readonly StoredRecord[], length: number): number {
   return last < 0 ? records.length : last + 1;
 }
 
-const DAY_MS = 86_400_000;
-
 /**
  * Parses a point in time.
  *
@@ -483,13 +481,11 @@ const DAY_MS = 86_400_000;
  * @returns ms since 1970
  */
 function timeOf(text: string, nowMs: number): number {
-  const [, days] = /^(\d{1,6})d$/.exec(text) ?? [];
-  if (days !== undefined) return nowMs - Number(days) * DAY_MS;
   const atMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : NaN;
   if (!Number.isNaN(atMs)) return atMs;
   let cause: unknown;
   try {
-    const ms = parseDuration(text);
+    const ms = parseDurationOrDays(text);
     if (ms >= 0) return nowMs - ms;
   } catch (error) {
     cause = error;
