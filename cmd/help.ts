@@ -19,7 +19,7 @@ export const helpOf = (commands: CommandLoaders): Command => ({
       $ serf help connection`,
   }),
 
-  async run([name], terminal) {
+  async run([name, ...args], terminal) {
     if (name === undefined) {
       terminal.out(OVERVIEW);
       return 0;
@@ -31,7 +31,7 @@ export const helpOf = (commands: CommandLoaders): Command => ({
       terminal.err(unknownCommandText(name));
       return 127;
     }
-    const help = described.help(terminal) ?? {
+    const help = described.help(terminal, args) ?? {
       help: `${name}
         ${synopses()[name]}.
         $ serf ${name}`,

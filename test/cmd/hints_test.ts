@@ -4,6 +4,8 @@
  */
 
 import assert from "node:assert/strict";
+import { explainRefusal } from "../../cmd/cli/refusals.ts";
+import { pushedFiles } from "../../lib/parts/pushed_files/part.ts";
 import { joinErrorText } from "../../lib/serf/member/join.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
@@ -229,4 +231,15 @@ Deno.test("the hint for a query without a response knows that HashiCorp's agent 
   terminal.isTerminal = true;
   const { stderr } = await serf(["query", "load"], { agent, terminal });
   assert.match(stderr, /-results shows why, unless this agent is HashiCorp's/);
+});
+
+Deno.test("help shows the action that follows a command", async () => {
+  const { stdout } = await serf(["help", "config", "push"]);
+  assert.equal(stdout, (await serf(["config", "push", "-help"])).stderr);
+});
+
+Deno.test("a refused push learns that files of any size need bodies_dir", () => {
+  const terminal = Object.assign(new FakeTerminal(), { isTerminal: true });
+  explainRefusal(pushedFiles.refusal("eventPart"), terminal);
+  assert.match(terminal.stderr, /^Files of any size need .* bodies_dir/);
 });

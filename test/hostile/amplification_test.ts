@@ -250,7 +250,7 @@ const ANSWER = encodeSerfMessage({
   payload: new Uint8Array(900).map((_, i) => i * i),
 });
 
-/** A packet that used to be answered with many times its bytes. */
+/** A packet that, without limits, is answered with many times its bytes. */
 interface Attack {
   readonly name: string;
   /** Each one is different where repetitions would be recognised. */

@@ -10,11 +10,11 @@ import {
 export const FILE_METRICS = new MetricSet({
   fetched: counter(
     "agent.bodies.fetched",
-    "Bodies (large event payloads and pushed files) that this member fetched from others",
+    "Pushed files and files of events that this member fetched from others",
   ),
   kept: gauge(
     "agent.bodies.kept",
-    "Bytes of the bodies that this member keeps",
+    "Bytes of the files that this member keeps",
     { unit: "bytes" },
   ),
   lost: counter(
@@ -23,15 +23,15 @@ export const FILE_METRICS = new MetricSet({
   ),
   refused: counter(
     "agent.bodies.refused",
-    "Requests for bodies that were refused: unreadable, with other keys, or too many from one address. If it rises, members have different keys, or it is a port scan",
+    "Requests for files that were refused: unreadable, with other keys, or too many from one address. If it rises, members have different keys, or it is a port scan",
   ),
   sent: counter(
     "agent.bodies.sent",
-    "Copies of bodies that this member sent to others",
+    "Copies of files that this member sent to others",
   ),
   wrong: counter(
     "agent.bodies.wrong",
-    "Bodies that arrived with a wrong digest and were dropped. If above 0, a member has a broken disk or network, or the data is tampered with in transit",
+    "Files that arrived with a wrong digest and were dropped. If above 0, a member has a broken disk or network, or the data is tampered with in transit",
   ),
 });
 

@@ -24,7 +24,7 @@ export const SETTINGS = {
     flag: "bodies-port=PORT",
     takes: "a port, such as 7947",
     effect:
-      "TCP port from which other members fetch large payloads and pushed files, on the bind address. By default the gossip port plus 1",
+      "TCP port from which other members fetch large event payloads and pushed files, on the bind address. By default the gossip port plus 1",
     limitsAccess: true,
     appliedBy: "restart",
   },
