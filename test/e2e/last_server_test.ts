@@ -68,6 +68,17 @@ const SITES: Readonly<Record<string, Layout>> = {
       { name: "b", options: { where: { "tag.zone": "b" } }, serving: ["w3"] },
     ],
   },
+  "a backend without checks": {
+    tags: { ...ZONES, w3: { zone: "a" }, w4: { zone: "b" } },
+    lists: [
+      {
+        name: "plain",
+        options: { ...ZONE_A, server_args: "maxconn 50" },
+        serving: SERVERS,
+      },
+      { name: "web", down: ["w3"], serving: ["w1", "w2", "w4"] },
+    ],
+  },
   "too few slots": {
     lists: [{ name: "web", options: { slots: 2 }, serving: ["w1", "w2"] }],
   },
