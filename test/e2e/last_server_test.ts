@@ -25,6 +25,8 @@ interface List {
   readonly at?: string;
   /** Further options of the plug-in. */
   readonly options?: Readonly<Record<string, unknown>>;
+  /** A hand-written line of the backend. */
+  readonly line?: string;
   /** The servers that fail this list's requests and health checks. */
   readonly down?: readonly string[];
   /** The servers that answer its requests before any drain. */
@@ -73,6 +75,7 @@ const SITES: Readonly<Record<string, Layout>> = {
     lists: [
       {
         name: "plain",
+        line: `server sorry ${freeAddress().text} check backup`,
         options: { ...ZONE_A, server_args: "maxconn 50" },
         serving: SERVERS,
       },
@@ -234,6 +237,7 @@ defaults
 backend ${list.name}
   balance roundrobin
   option httpchk GET /${list.name}
+  ${list.line ?? ""}
 `;
       plugins.push({
         use: "haproxy",

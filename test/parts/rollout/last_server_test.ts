@@ -7,14 +7,14 @@ import { viewMember } from "../../tools/fake_agent.ts";
 const WEB = { role: "web", port: "80" };
 
 /**
- * The group that needs w1, while the load balancer has these servers down.
+ * A load balancer that has these servers down.
  *
  * @param afterDrain what changes in its answer once w1 counts as drained
  */
-async function groupOfW1(
+async function balancersWith(
   down: string[],
   afterDrain: Partial<RolloutAnswer> = {},
-): Promise<string | undefined> {
+): Promise<Balancers> {
   const answer = { id: "", state: "unknown", plugins: "ready", down } as const;
   const balancers = new Balancers({
     alive: () => Promise.resolve(["lb"]),
@@ -28,6 +28,14 @@ async function groupOfW1(
       }),
   }, () => true);
   await balancers.refreshDown(["lb"]);
+  return balancers;
+}
+
+/** The group that needs w1, according to that load balancer. */
+async function groupOfW1(
+  ...answers: Parameters<typeof balancersWith>
+): Promise<string | undefined> {
+  const balancers = await balancersWith(...answers);
   const members = [viewMember("w1", WEB), viewMember("w2", WEB)];
   return await groupThatNeeds("w1", members, balancers);
 }
@@ -57,4 +65,14 @@ Deno.test("a server that is down is needed by a list in which it works, or has r
       " of plug-in write at lb",
     );
   }
+});
+
+Deno.test("a role needs its only live member, unless that was down from the start", async () => {
+  const balancers = await balancersWith(["w1"]);
+  const members = [
+    viewMember("w1", WEB),
+    viewMember("w2", { ...WEB, drain: "yes" }),
+  ];
+  assert.equal(await groupThatNeeds("w1", members, balancers), " of role web");
+  assert.equal(await groupThatNeeds("w1", members, balancers, true), undefined);
 });
