@@ -54,7 +54,7 @@ Deno.test("haproxy.cfg survives a power cut on XFS", {
       cwd: folder.path,
       stdin: requestFor(check),
     }),
-    { code: 0, stdout: `\nexit 0\n${AFTER}`, stderr: "" },
+    { code: 0, stdout: `\n\nexit 0\n${AFTER}`, stderr: "" },
   );
 });
 
@@ -72,9 +72,13 @@ Deno.test(
       `--inject=fsync:error=${error}`,
     ];
     const cases: [through: string[], answer: RegExp, content: string][] = [
-      [["env", `PATH=${bin.path}:${Deno.env.get("PATH")}`], /^\nexit 0/, AFTER],
-      [failing("EINVAL"), /^\nexit 0/, AFTER],
-      [failing("EOPNOTSUPP"), /^\nexit 0/, AFTER],
+      [
+        ["env", `PATH=${bin.path}:${Deno.env.get("PATH")}`],
+        /^\n+exit 0/,
+        AFTER,
+      ],
+      [failing("EINVAL"), /^\n+exit 0/, AFTER],
+      [failing("EOPNOTSUPP"), /^\n+exit 0/, AFTER],
       [failing("EIO"), /Input\/output error\n\nexit 1/, BEFORE],
       [failing("ENOSPC"), /No space left on device\n\nexit 1/, BEFORE],
     ];
@@ -97,3 +101,28 @@ Deno.test(
     }
   },
 );
+
+Deno.test("root replaces a file only if the agent learns that at once", {
+  ignore: lacks("setpriv") || lacksOwnMounts(),
+}, async () => {
+  using folder = publicFolder();
+  folder.write("etc/file", BEFORE);
+  const check = `test -s ${folder.at("etc/.file.serf.new")}`;
+  const list = folder.write("commands", `any-content ${check}`);
+  const sync = '#!/bin/sh\n[ ! -d "$1" ] || cp answer answer-before-flush\n';
+  Deno.chmodSync(folder.write("bin/sync", sync), 0o755);
+  const answerTo = (path: string): Promise<unknown> =>
+    run(["sh", "-c", `"$@" > ${path}`, "sh", SCRIPT, list, "nobody"], {
+      cwd: folder.path,
+      env: { PATH: `${folder.at("bin")}:${Deno.env.get("PATH")}` },
+      stdin: requestFor(check),
+    });
+
+  // Writing there fails, as it does after the agent has stopped waiting for a slow disk.
+  await answerTo("/dev/full");
+  assert.equal(folder.read("etc/file"), BEFORE);
+
+  await answerTo("answer");
+  assert.equal(folder.read("etc/file"), AFTER);
+  assert.equal(folder.read("answer-before-flush").trim(), "exit 0");
+});

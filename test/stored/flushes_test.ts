@@ -254,7 +254,7 @@ Deno.test("our scripts flush what they store", {
       [...trace.through, "packaging/root/serf-root", list, "nobody"],
       { stdin: `write-file 6 644 ${check}\n# new\n` },
     );
-    assert.equal(stdout, "\nexit 0\n");
+    assert.equal(stdout.trim(), "exit 0");
   }
   assert.equal(folder.read("disk/pushed/.file.serf.old"), "# by hand\n");
 
