@@ -48,3 +48,17 @@ testVirtual("a push fails if its sender cannot save it", async (cluster) => {
   fleet.first.disk.fullDirectory = undefined;
   assert.equal((await fleet.push("", "-wait=false")).code, 0);
 });
+
+testVirtual(
+  "a staged push that its sender cannot save is not called reverted",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "b");
+    await fleet.push("one\n");
+    fleet.first.disk.fullDirectory = BODIES;
+    const { code, stdout } = await fleet.push("", "-canary=b", "-settle=0s");
+    assert.equal(code, 1);
+    assert.match(stdout, /cannot save it: no space.* 'serf config status app'/);
+    assert.doesNotMatch(stdout, /Reverting/);
+    assert.equal(fleet.fileOf("b"), "");
+  },
+);
