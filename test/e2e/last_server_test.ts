@@ -167,8 +167,20 @@ class Site implements AsyncDisposable {
   }
 
   serf(command: string, ...args: string[]): Promise<CliResult> {
-    const lb = this.cluster.agents.find(({ name }) => name === "lb") as Agent;
-    return lb.command("ours", command, args);
+    return this.#agent("lb").command("ours", command, args);
+  }
+
+  async leave(name: string): Promise<void> {
+    await this.#agent(name).command("ours", "leave", []);
+    await this.cluster.eventually(
+      `lb knows that ${name} has left`,
+      async () =>
+        (await this.serf("members", "-status=left")).stdout.includes(name),
+    );
+  }
+
+  #agent(name: string): Agent {
+    return this.cluster.agents.find((each) => each.name === name) as Agent;
   }
 
   async #startServer(name: string): Promise<void> {
@@ -320,7 +332,7 @@ for (const [name, layout] of Object.entries(SITES)) {
 const BROKEN: List = { name: "web", down: SERVERS, serving: [] };
 
 testSite("a rollback goes on if only HAProxy sees that all servers are down", {
-  lists: [BROKEN],
+  lists: [BROKEN, { name: "nginx", serving: SERVERS }],
 }, async (site) => {
   const { code, stdout } = await site.rollout();
   assert.equal(code, 0, stdout);
@@ -336,15 +348,28 @@ testSite("each dead server can be drained for its repair, also beside nginx", {
   }
 });
 
-testSite("a drain warns of an agent check, and a rollout does so once", {
-  lists: [{
-    name: "web",
-    // HAProxy ignores an agent check to which it cannot connect.
-    options: {
-      server_args: `check agent-check agent-port ${freeAddress().port}`,
+// HAProxy ignores an agent check to which it cannot connect.
+const AGENT_CHECK = {
+  server_args: `check agent-check agent-port ${freeAddress().port}`,
+};
+
+testSite("one warning of a load balancer does not hide another", {
+  tags: ZONES,
+  lists: [
+    {
+      name: "a",
+      options: { ...ZONE_A, ...AGENT_CHECK },
+      serving: ["w1", "w2"],
     },
-    serving: SERVERS,
-  }],
+  ],
+}, async (site) => {
+  await site.leave("w2");
+  const { stderr } = await site.serf("drain", "-wait", "w1");
+  assert.match(stderr, /last server of plug-in a, and may still get requests/);
+});
+
+testSite("a drain warns of an agent check, and a rollout does so once", {
+  lists: [{ name: "web", options: AGENT_CHECK, serving: SERVERS }],
 }, async (site) => {
   const results = [await site.rollout(), await site.drain("w1")];
   for (const { code, stdout, stderr } of results) {
