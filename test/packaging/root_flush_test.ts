@@ -109,7 +109,8 @@ Deno.test("root replaces a file only if the agent learns that at once", {
   folder.write("etc/file", BEFORE);
   const check = `test -s ${folder.at("etc/.file.serf.new")}`;
   const list = folder.write("commands", `any-content ${check}`);
-  const sync = '#!/bin/sh\n[ ! -d "$1" ] || cp answer answer-before-flush\n';
+  const sync =
+    '#!/bin/sh\n[ ! -d "$1" ] || { cat answer; ls -A etc; } > before-flush\n';
   Deno.chmodSync(folder.write("bin/sync", sync), 0o755);
   const answerTo = (path: string): Promise<unknown> =>
     run(["sh", "-c", `"$@" > ${path}`, "sh", SCRIPT, list, "nobody"], {
@@ -124,5 +125,8 @@ Deno.test("root replaces a file only if the agent learns that at once", {
 
   await answerTo("answer");
   assert.equal(folder.read("etc/file"), AFTER);
-  assert.equal(folder.read("answer-before-flush").trim(), "exit 0");
+  assert.equal(
+    folder.read("before-flush").trim(),
+    "exit 0\n.file.serf.old\nfile",
+  );
 });

@@ -18,10 +18,11 @@ Deno.test("socat, as the manual starts it, waits for a slow command", {
   using folder = tempFolder({
     slow: "read line; sleep 2; printf '\\nexit 0\\n'",
   });
-  const [, options = ""] =
-    /`socat (.*)UNIX-LISTEN:/.exec(Deno.readTextFileSync(PAGE)) ?? [];
+  const [, options = ""] = /`socat UNIX-LISTEN:.* EXEC:[^,`]*(.*)`/.exec(
+    Deno.readTextFileSync(PAGE),
+  ) ?? [];
   const socat = new Deno.Command("socat", {
-    args: [...options.match(/\S+/g) ?? [], "UNIX-LISTEN:sock", "EXEC:sh slow"],
+    args: ["UNIX-LISTEN:sock", `EXEC:sh slow${options}`],
     cwd: folder.path,
   }).spawn();
   const { path } = ROOT_SOCKET;
