@@ -165,7 +165,7 @@ testCluster(
     assert.equal(closed.code, 1);
     assert.match(
       closed.stdout,
-      /^Reloaded\. Changed: rpc_auth\n.*: label\nA reload .*\nWarning: Every user .*\nError reloading: Restart the agent: label decides/,
+      /^Reloaded\. Changed: rpc_auth\n.*: label\nA reload .*\nWarning: Every user .*\nError reloading: Restart the agent: label affects access/,
     );
     assert.equal(await status("serf.example.com"), "401");
     const event = await agent.command("ours", "event", ["hack"]);
