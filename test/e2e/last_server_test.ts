@@ -122,9 +122,9 @@ class Site implements AsyncDisposable {
     for (const list of lists) await this.reaches(list, list.serving);
   }
 
-  rollout(): Promise<CliResult> {
+  rollout(...more: string[]): Promise<CliResult> {
     const flags = ["-where=role=web", "-drain", "-drain-wait=0s", "-settle=0s"];
-    return this.serf("rollout", ...flags, "deploy", "v1");
+    return this.serf("rollout", ...flags, ...more, "deploy", "v1");
   }
 
   /** Runs `serf drain -wait`, while all lists get requests that must not fail. */
@@ -332,11 +332,35 @@ for (const [name, layout] of Object.entries(SITES)) {
 const BROKEN: List = { name: "web", down: SERVERS, serving: [] };
 
 testSite("a rollback goes on if only HAProxy sees that all servers are down", {
-  lists: [BROKEN, { name: "nginx", serving: SERVERS }],
+  lists: [BROKEN],
 }, async (site) => {
   const { code, stdout } = await site.rollout();
   assert.equal(code, 0, stdout);
   await site.reaches(BROKEN, SERVERS);
+});
+
+/** Only w3 passes HAProxy's checks, and nginx beside it lists only the other two. */
+const TWO_DOWN: List = { name: "web", down: ["w1", "w2"], serving: ["w3"] };
+
+testSite("a rollback goes on beside an nginx list with a named port", {
+  tags: { w3: { "port.api": "" } },
+  lists: [
+    TWO_DOWN,
+    { name: "nginx", options: { port: "api" }, serving: ["w1", "w2"] },
+  ],
+}, async (site) => {
+  const { code, stdout } = await site.rollout();
+  assert.equal(code, 0, stdout);
+  await site.reaches(TWO_DOWN, SERVERS);
+});
+
+testSite("a wave does not restart all servers of nginx that HAProxy has down", {
+  tags: ZONES,
+  lists: [TWO_DOWN, { name: "nginx", options: ZONE_A, serving: ["w1", "w2"] }],
+}, async (site) => {
+  const { code, stdout } = await site.rollout("-batch=2");
+  assert.equal(code, 1, stdout);
+  assert.match(stdout, /no other server of plug-in nginx/);
 });
 
 testSite("each dead server can be drained for its repair, also beside nginx", {
