@@ -93,6 +93,8 @@ const PACKET_INTERVAL_MS = 5;
 export const ANSWERED = "print";
 /** Replies that are due within this time are sent together, ms. */
 const REPLY_STEP_MS = 10;
+/** A ping without an ack is sent again after this time, ms. */
+const PING_REPEAT_MS = 2_000;
 
 export class FakeMembers implements Disposable {
   /** Gets the agent's acks and responses to queries. */
@@ -400,7 +402,10 @@ export class FakeMembers implements Disposable {
     const source = { sourceAddr: EMPTY_BYTES, sourcePort: 0, sourceNode: "" };
     const ping = encodeMessage({ kind: "ping", seqNo: 1, node: "", ...source });
     await this.#gossip([ping]);
+    // Our one socket gets the packets for all members, so it can overflow and lose the ack.
+    const timer = setInterval(() => this.#gossip([ping]), PING_REPEAT_MS);
     await acked;
+    clearInterval(timer);
   }
 
   /** Random hexadecimal digits, which compress about as well as the output of a command. */
