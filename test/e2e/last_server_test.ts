@@ -70,6 +70,23 @@ const SITES: Readonly<Record<string, Layout>> = {
       { name: "b", options: { where: { "tag.zone": "b" } }, serving: ["w3"] },
     ],
   },
+  "a named check that fails on servers that still answer": {
+    tags: {
+      ...ZONES,
+      w1: { zone: "a", "check.api": "critical:api" },
+      w2: { zone: "a", "check.api": "critical:api" },
+    },
+    lists: [
+      { name: "a", options: { ...ZONE_A, port: "api" }, serving: ["w1", "w2"] },
+    ],
+  },
+  "a backend whose check misses a fault": {
+    tags: { ...ZONES, w3: { zone: "a" }, w4: { zone: "b" } },
+    lists: [
+      { name: "weak", options: ZONE_A, serving: SERVERS },
+      { name: "web", down: ["w3"], serving: ["w1", "w2", "w4"] },
+    ],
+  },
   "a backend without checks": {
     tags: { ...ZONES, w3: { zone: "a" }, w4: { zone: "b" } },
     lists: [
@@ -331,11 +348,15 @@ for (const [name, layout] of Object.entries(SITES)) {
 
 const BROKEN: List = { name: "web", down: SERVERS, serving: [] };
 
-testSite("a rollback goes on if only HAProxy sees that all servers are down", {
+// Some services fail their checks because they are drained, and work again once the drain ends.
+testSite("a drained server is needed although it fails, unless with -force", {
   lists: [BROKEN],
 }, async (site) => {
-  const { code, stdout } = await site.rollout();
-  assert.equal(code, 0, stdout);
+  const stopped = await site.rollout();
+  assert.equal(stopped.code, 1, stopped.stdout);
+  assert.match(stopped.stdout, /no other server of plug-in web[^]*-force/);
+  const forced = await site.rollout("-force");
+  assert.equal(forced.code, 0, forced.stdout);
   await site.reaches(BROKEN, SERVERS);
 });
 

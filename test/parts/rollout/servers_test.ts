@@ -26,7 +26,12 @@ Deno.test("a drain is refused exactly if it takes the last server of a list", ()
       down: some(0.2),
     }));
 
-    const isHarmful = site.some(({ port, selected, down }) => {
+    const downAnywhere = new Set(site.flatMap(({ down }) => [...down]));
+    const judgements = site.flatMap((list) => [
+      list,
+      { ...list, port: "", down: downAnywhere },
+    ]);
+    const isHarmful = judgements.some(({ port, selected, down }) => {
       const listed = port === "api" ? selected.difference(noApi) : selected;
       const unusable = [drained, weightless, sick, away, down];
       if (port === "api") unusable.push(sickApi);
@@ -56,6 +61,7 @@ Deno.test("a drain is refused exactly if it takes the last server of a list", ()
         port,
         members: [...selected].map(memberOf),
         isWorking: ({ name }: { name: string }) => !down.has(name),
+        isUpEverywhere: ({ name }: { name: string }) => !downAnywhere.has(name),
       }));
       const needed = neededInLists(lists, wave, isAfter);
       assert.equal(needed !== undefined, isHarmful, `seed ${seed}`);
