@@ -375,6 +375,28 @@ testSite("a rollback goes on beside an nginx list with a named port", {
   await site.reaches(TWO_DOWN, SERVERS);
 });
 
+testSite("a rollback goes on if all servers with a slot are down", {
+  lists: [{ ...TWO_DOWN, options: { slots: 2 }, serving: [] }],
+}, async (site) => {
+  const { code, stdout } = await site.rollout();
+  assert.equal(code, 0, stdout);
+});
+
+testSite("the only member with a named port can be drained", {
+  tags: { w2: { "port.api": "" }, w3: { "port.api": "" } },
+  lists: [
+    { name: "api", options: { port: "api" }, serving: ["w1"] },
+    {
+      name: "plain",
+      options: { port: "api", server_args: "maxconn 50" },
+      serving: ["w1"],
+    },
+  ],
+}, async (site) => {
+  const { code, stdout } = await site.serf("drain", "-wait", "w1");
+  assert.equal(code, 0, stdout);
+});
+
 testSite("a wave does not restart all servers of nginx that HAProxy has down", {
   tags: ZONES,
   lists: [TWO_DOWN, { name: "nginx", options: ZONE_A, serving: ["w1", "w2"] }],

@@ -61,9 +61,8 @@ Deno.test("a drain is refused exactly if it takes the last server of a list", ()
         port,
         members: [...selected].map(memberOf),
         isWorking: ({ name }: { name: string }) => !down.has(name),
-        isUpEverywhere: ({ name }: { name: string }) => !downAnywhere.has(name),
       }));
-      const needed = neededInLists(lists, wave, isAfter);
+      const needed = neededInLists(lists, [...downAnywhere], wave, isAfter);
       assert.equal(needed !== undefined, isHarmful, `seed ${seed}`);
       assert.ok(!needed || wave.has(needed.node), `seed ${seed}`);
     }
