@@ -42,7 +42,7 @@ serf members -status=alive -tag "role=$role" -format=json > "$new.members"
 
 if ! cmp -s "$new" "$config"; then
   # Otherwise a power cut can leave an empty file. Not every system can flush a single file.
-  sync "$new" 2> /dev/null || :
+  sync -d "$new" 2> /dev/null || :
   mv "$new" "$config"
   # A command with its arguments.
   # shellcheck disable=SC2086

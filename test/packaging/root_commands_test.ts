@@ -180,6 +180,21 @@ Deno.test({
       });
     });
 
+    await t.step("sixteen plug-ins that each flush and reload", async () => {
+      // Each command ends only when all have begun.
+      const answers = await machine.call(`
+        mkdir /run/begun
+        printf '%s\\n' '#!/bin/sh' 'touch /run/begun/$$' \\
+          'until [ $(ls /run/begun | wc -l) = 32 ]; do sleep 1; done' > /usr/local/bin/meet
+        chmod 755 /usr/local/bin/meet
+        echo /usr/local/bin/meet >> /etc/serf/root-commands
+        for n in $(seq 32); do
+          echo /usr/local/bin/meet | socat -t60 - UNIX-CONNECT:/run/serf-root.sock &
+        done
+        wait`);
+      assert.equal(answers.match(/exit 0/g)?.length, 32);
+    });
+
     await t.step("a daemon that a command leaves", async () => {
       await machine.call(`
         printf '#!/bin/sh\\nsetsid sleep 4000 > /dev/null 2>&1 &\\n' > /usr/local/bin/start

@@ -68,8 +68,8 @@ Deno.test(
     const refusal = '#!/bin/sh\necho "sync: extra operand" >&2\nexit 1\n';
     Deno.chmodSync(bin.write("sync", refusal), 0o755);
     const failing = (error: string): string[] => [
-      ...["strace", "--follow-forks", "--output=/dev/null", "--trace=fsync"],
-      `--inject=fsync:error=${error}`,
+      ...["strace", "--follow-forks", "--output=/dev/null"],
+      ...["--trace=fdatasync", `--inject=fdatasync:error=${error}`],
     ];
     const cases: [through: string[], answer: RegExp, content: string][] = [
       [
@@ -109,8 +109,9 @@ Deno.test("root replaces a file only if the agent learns that at once", {
   folder.write("etc/file", BEFORE);
   const check = `test -s ${folder.at("etc/.file.serf.new")}`;
   const list = folder.write("commands", `any-content ${check}`);
-  const sync =
-    '#!/bin/sh\n[ ! -d "$1" ] || { cat answer; ls -A etc; } > before-flush\n';
+  const sync = `#!/bin/sh
+[ "$*" = "-d ${folder.at("etc")}" ] || exit 0
+{ cat answer; ls -A etc; flock -n etc echo unlocked; } > before-flush`;
   Deno.chmodSync(folder.write("bin/sync", sync), 0o755);
   const answerTo = (path: string): Promise<unknown> =>
     run(["sh", "-c", `"$@" > ${path}`, "sh", SCRIPT, list, "nobody"], {
@@ -127,6 +128,6 @@ Deno.test("root replaces a file only if the agent learns that at once", {
   assert.equal(folder.read("etc/file"), AFTER);
   assert.equal(
     folder.read("before-flush").trim(),
-    "exit 0\n.file.serf.old\nfile",
+    "exit 0\n.file.serf.old\nfile\nunlocked",
   );
 });
