@@ -27,11 +27,10 @@ Deno.test("a drain is refused exactly if it takes the last server of a list", ()
     }));
 
     const downAnywhere = new Set(site.flatMap(({ down }) => [...down]));
-    const judgements = site.flatMap((list) => [
-      list,
-      { ...list, port: "", down: downAnywhere },
-    ]);
-    const isHarmful = judgements.some(({ port, selected, down }) => {
+    const together = site.map((list) => (
+      { ...list, port: "", down: downAnywhere }
+    ));
+    const isEmptied = ({ port, selected, down }: typeof site[0]): boolean => {
       const listed = port === "api" ? selected.difference(noApi) : selected;
       const unusable = [drained, weightless, sick, away, down];
       if (port === "api") unusable.push(sickApi);
@@ -41,10 +40,12 @@ Deno.test("a drain is refused exactly if it takes the last server of a list", ()
       );
       return listed.difference(away).size > 1 && serving.size > 0 &&
         serving.isSubsetOf(wave);
-    });
+    };
 
-    // The answer must be the same before and after the wave has drained.
+    // Once the wave has drained, a list's own checks no longer count.
     for (const isAfter of [false, true]) {
+      const isHarmful = together.some(isEmptied) ||
+        !isAfter && site.some(isEmptied);
       const memberOf = (name: string) =>
         viewMember(name, {
           port: "80",
