@@ -422,6 +422,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "f53a4a3",
       "9984021",
       "ca671f5",
+      "9eda123",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

@@ -20,6 +20,7 @@ export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   f53a4a3: ["http", "control"],
   "9984021": ["http", "control"],
   ca671f5: ["http", "control"],
+  "9eda123": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

@@ -17,6 +17,8 @@ const VARYING = [
   /[\w+/]{43}=/g,
   /(?<=serf\W+)\d+\.\d+\.\d+/g,
   /(?<=process |clock: |from=[\d.]+:)\d+/g,
+  // The numbers of the event log's records, whose order depends on the speed of the disk.
+  /^\d+(?= \* \{)|(?<="id":"\*-)\d+/gm,
 ];
 
 /** Reduces each kind of recording to the facts that are the same in every run. */

@@ -48,6 +48,7 @@ const RELEASES = [
   "f53a4a3",
   "9984021",
   "ca671f5",
+  "9eda123",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
