@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { lacks, lacksOwnMounts, pathOf } from "../../../tools/programs.ts";
 import { PluginBench } from "../../../tools/plugins/harness.ts";
+import { freeAddress } from "../../../tools/e2e/ports.ts";
 import { viewMember } from "../../../tools/fake_agent.ts";
 import { run } from "../../../tools/run.ts";
 import { until } from "../../../tools/until.ts";
@@ -212,6 +213,46 @@ test("a drain warns of a member that a hand-written line keeps in use", async (n
     Object.keys(portOf).filter((name) => plugin.host.drainWarning([name])),
     ["used", "both"],
   );
+});
+
+test("one error does not suspend the only server that gets traffic", async (nginx) => {
+  // nginx counts this status as a failed attempt, as it does a broken connection.
+  await nginx.repair("proxy_next_upstream error http_500;\n");
+  let isBroken = true;
+  const { host: hostname, port } = freeAddress();
+  await using _server = Deno.serve(
+    { hostname, port, onListen() {} },
+    () => new Response("a", { status: isBroken ? 500 : 200 }),
+  );
+  const a = viewMember("a", { port: `${port}` }, { ip: "127.0.0.1" });
+  const tags = { port: nginx.serve("b") };
+  const b = viewMember("b", tags, { ip: "127.0.0.1" });
+  const entry = entryFor(nginx, { server_args: "fail_timeout=1h" });
+  await using plugin = await PluginBench.start(entry, [a, b]);
+  await plugin.verified();
+  plugin.set([
+    a,
+    viewMember("b", { ...tags, drain: "yes" }, { ip: "127.0.0.1" }),
+  ]);
+  await plugin.verified();
+  assert.notEqual(await nginx.get(), "a");
+  isBroken = false;
+  assert.equal(await nginx.get(), "a");
+  plugin.set([a, b]);
+  await until("b returns", async () => await nginx.get() === "b");
+});
+
+test("beside a hand-written server, a drained member keeps its place in a hash", async (nginx) => {
+  const config = `${nginx.folder}/nginx.conf`;
+  const line = `server 127.0.0.1:${nginx.serve("old")};`;
+  const text = Deno.readTextFileSync(config);
+  Deno.writeTextFileSync(config, text.replace("include web", `${line} $&`));
+  const a = viewMember("a", { port: "80" });
+  await using plugin = await PluginBench.start(entryFor(nginx), [a]);
+  await plugin.verified();
+  plugin.set([a, viewMember("b", { port: "81", drain: "yes" })]);
+  await plugin.verified();
+  assert.match(Deno.readTextFileSync(nginx.file), /:81 down; # b\n/);
 });
 
 test("an untidy configuration is understood", async (nginx) => {

@@ -204,7 +204,7 @@ testWithHaproxy(
       true,
     ]);
     assert.match(findings?.[1]?.text ?? "", /lists servers already: a$/);
-    assert.match(findings?.[1]?.advice ?? "", /^Delete these lines/);
+    assert.match(findings?.[1]?.advice ?? "", /^Delete each line when/);
 
     await using plugin = await PluginBench.start(entryFor(haproxy), [a()]);
     await plugin.inStep();

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import {
+  linesOf,
+  lineWarnings,
+  type ListedServer,
+} from "../../../../../lib/parts/plugins/kinds/nginx/hand_written.ts";
+import { serversOf } from "../../../../../lib/parts/plugins/lists/servers.ts";
+import { viewMember } from "../../../../tools/fake_agent.ts";
+
+/** The advice for the lines at these endpoints, beside the member web1 at 10.0.0.1:80. */
+function adviceFor(
+  lines: Readonly<Record<string, Partial<ListedServer>>>,
+  isInSync = true,
+): string[] {
+  const usual = { isBackup: false, isOff: false, weight: 1, movesKeys: false };
+  const listed = new Map(
+    Object.entries(lines)
+      .map(([name, more]) => [name, { name, ...usual, ...more }]),
+  );
+  const servers = serversOf([viewMember("web1", { port: "80" })], "");
+  return lineWarnings(linesOf(listed, servers), isInSync).map((text) =>
+    text.replace("The upstream lists 10.0.0.1:80 a second time. ", "")
+  );
+}
+
+Deno.test("lineWarnings() advises a deletion only while nginx has the members", () => {
+  const lines = { "10.0.0.1:80": {}, "10.0.0.9:80": {} };
+  assert.deepEqual(adviceFor(lines), [
+    'Delete the line "server 10.0.0.1:80", or it gets requests after it has left',
+  ]);
+  assert.deepEqual(adviceFor(lines, false), [
+    'Keep the line "server 10.0.0.1:80" until the plug-in is in step',
+  ]);
+});
+
+Deno.test("lineWarnings() names the tag that a member lacks", () => {
+  for (
+    const [line, command] of [
+      [{ isBackup: true }, "tags -set backup=yes"],
+      [{ isOff: true }, "drain"],
+      [{ weight: 3 }, "tags -set weight=3"],
+    ] as const
+  ) {
+    assert.match(
+      `${adviceFor({ "10.0.0.1:80": line, "10.0.0.9:80": {} })}`,
+      new RegExp(`^Keep the line .* On web1, run: serf ${command}$`),
+    );
+  }
+});
+
+Deno.test("lineWarnings() keeps a host name that also stands for other machines", () => {
+  const app = { name: "app" };
+  assert.match(
+    `${adviceFor({ "10.0.0.1:80": app, "10.0.0.9:80": app })}`,
+    /^Keep the line "server app" .* also stands for 10.0.0.9:80, which is no member/,
+  );
+  assert.match(
+    `${adviceFor({ "10.0.0.1:80": app, "[fd00::1]:80": app })}`,
+    /^Delete the line "server app"/,
+  );
+});
