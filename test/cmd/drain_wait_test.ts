@@ -178,3 +178,33 @@ testVirtual(
     ]);
   },
 );
+
+testVirtual(
+  "serf drain -wait and -undo end when the load balancer has them, while another server keeps changing",
+  async (cluster) => {
+    const plugins = [{ use: "exec", command: ["balance"] }];
+    const lb = await startSite(cluster, { w1: {}, w2: {} }, plugins);
+    let hasDrain = false;
+    cluster.install("balance", async ({ input, pause }) => {
+      await pause(3_000);
+      hasDrain = JSON.parse(input).members.some((
+        { service }: { service: { drain: boolean } },
+      ) => service.drain);
+      return 0;
+    });
+    let isChanging = true;
+    const changes = (async () => {
+      for (let weight = 1; isChanging; weight++) {
+        await cluster.at("w2").serf("tags", `-set=weight=${weight}`);
+        await cluster.pause(500);
+      }
+    })();
+    await cluster.pause(5_000);
+    const drain = await lb.serf("drain", "-wait", "w1");
+    assert.deepEqual([drain.code, hasDrain], [0, true], drain.stdout);
+    const undo = await lb.serf("drain", "-wait", "-undo", "w1");
+    assert.deepEqual([undo.code, hasDrain], [0, false], undo.stdout);
+    isChanging = false;
+    await changes;
+  },
+);

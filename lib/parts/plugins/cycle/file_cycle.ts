@@ -197,6 +197,7 @@ export class FileCycle {
     await this.#noteLoaded();
     this.#unwanted = undefined;
     outcome.isDone = true;
+    outcome.syncedMembers = members;
     if (this.#kind === "staged") return;
     this.#good = { text, members };
     this.#stuck = undefined;
