@@ -138,6 +138,29 @@ Deno.test("serf timeline tells a rollout once, without its polls", () => {
   );
 });
 
+Deno.test("serf timeline counts the results that a rollout has omitted", () => {
+  const end = (by: string, omittedResults: unknown) =>
+    rolloutQuery({
+      do: "end",
+      id: "r1",
+      by,
+      name: "deploy",
+      results: [{ node: "web1", state: "ok" }],
+      omittedResults,
+    });
+  const counts = { ok: 1_176, failed: 1, unknown: 2 };
+  assert.deepEqual(timelineOf([end("c1", counts), end("c1", counts)]), [
+    "web1 succeeded in rollout deploy",
+    "1176 more members succeeded in rollout deploy",
+    "1 more member failed in rollout deploy",
+    "2 more members have no known result in rollout deploy",
+    "rollout deploy has ended",
+  ]);
+  for (const odd of [null, "ok", { ok: "many", failed: 0, running: 3 }]) {
+    assert.equal(timelineOf([end("c1", odd)]).length, 2);
+  }
+});
+
 Deno.test("serf timeline says once who has asked for a rollout", () => {
   const text = 'token=- from=[::1]:1 change="rollout deploy" result=ok';
   assert.deepEqual(timelineOf(Array(3).fill({ type: "change", text })), [

@@ -43,6 +43,7 @@ Deno.test("messages of rollouts survive the way", () => {
     { do: "note", ...from, notes: { g1: "running" } },
     { do: "recall", id: from.id, nodes: ["g1"] },
     { do: "end", ...from, isCancelled: true },
+    { do: "end", ...from, omittedResults: { ok: 900, failed: 2 } },
     { do: "abort", by: from.by, name: "deploy" },
   ];
   for (const request of requests) {

@@ -16,7 +16,7 @@
 /**
  * @typedef {object} Line
  * @property {string} kind selects its icon in the dashboard
- * @property {readonly string[]} names the members or the rollout that the sentence begins with
+ * @property {readonly string[]} names what the sentence begins with: members, their number, or a rollout
  * @property {string} text the remainder of the sentence
  *
  * @typedef {Readonly<Record<string, string>>} Tags
@@ -32,11 +32,15 @@ const MEMBER_EVENTS = new Map([
   ["member-failed", { kind: "failed", text: "failed" }],
   ["member-reap", { kind: "left", text: "forgotten" }],
 ]);
-/** For each final state of a member in a rollout, its icon and its text. */
+/** For each final state of a member in a rollout, its icon and its text, and its plural if that differs. */
 const RESULTS = new Map([
   ["ok", { kind: "ok", text: "succeeded in" }],
   ["failed", { kind: "failed", text: "failed in" }],
-  ["unknown", { kind: "warning", text: "has no known result in" }],
+  ["unknown", {
+    kind: "warning",
+    text: "has no known result in",
+    plural: "have no known result in",
+  }],
 ]);
 /** The icons of tag changes, from the most to the least important. */
 const CHANGE_KINDS = ["critical", "warning", "drained", "ok", "updated"];
@@ -149,7 +153,7 @@ export class TimelineFormatter {
    * @returns {Line[]}
    */
   #formatRollout(request, from) {
-    const { id, plan, results = [] } = request;
+    const { id, plan, results = [], omittedResults = {} } = request;
     if (request.do === "begin") {
       // The payload of a pushed file only describes the file for the agents.
       const release = plan.name.startsWith("config:") ? "" : plan.payload;
@@ -170,7 +174,7 @@ export class TimelineFormatter {
     }
     if (request.do !== "end" || request.isPartial) return lines;
     const { kind, text } = endOf(request);
-    return [...lines, line(kind, text)];
+    return [...lines, ...countLines(omittedResults, title), line(kind, text)];
   }
 
   /**
@@ -210,6 +214,21 @@ function resultLines({ node, state, ms, text: reason }, title) {
   const time = ms > 0 ? ` after ${took}` : "";
   const text = `${wording.text} ${title}${time}${reason ? `: ${reason}` : ""}`;
   return [{ kind: wording.kind, names: [`${node}`], text }];
+}
+
+/**
+ * @param {any} counts by state, the number of members whose results the command has not sent
+ * @param {string} title
+ * @returns {Line[]}
+ */
+function countLines(counts, title) {
+  return [...RESULTS].flatMap(([state, { kind, text, plural = text }]) => {
+    const count = counts?.[state];
+    if (!Number.isInteger(count) || count < 1) return [];
+    return count === 1
+      ? { kind, names: ["1 more member"], text: `${text} ${title}` }
+      : { kind, names: [`${count} more members`], text: `${plural} ${title}` };
+  });
 }
 
 /**
