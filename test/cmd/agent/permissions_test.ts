@@ -3,6 +3,7 @@ import { agentNeeds } from "../../../cmd/agent/permissions.ts";
 import { DEFAULT_SETTINGS } from "../../../lib/agent/config/table.ts";
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { parseHandler } from "../../../lib/parts/handlers/spec.ts";
+import { TestAgent } from "../../agent/test_agent.ts";
 import { serf } from "../../tools/command.ts";
 import { FakeTerminal } from "../../tools/fake_terminal.ts";
 import { tempFolder } from "../../tools/folder.ts";
@@ -51,6 +52,33 @@ Deno.test("a command gives up everything once it is connected", async () => {
   const terminal = new FakeTerminal();
   assert.equal((await serf(["members"], { terminal })).code, 0);
   assert.deepEqual(terminal.kept, []);
+});
+
+Deno.test({
+  name: "only a staged push over a Unix socket keeps its access to files",
+  ignore: Deno.build.os === "windows",
+  async fn(): Promise<void> {
+    using folder = tempFolder({ "app.conf": "new" });
+    const socket = `unix://${folder.at("s")}`;
+    await using overSocket = await TestAgent.start("a", { rpcAddr: socket });
+    await using overTcp = await TestAgent.start("b");
+    const push = ["config", "push", "app", folder.at("app.conf")];
+    const files = ["read", "write"];
+    for (
+      const [agent, args, kept] of [
+        [overSocket, [...push, "-canary=nobody"], files],
+        [overSocket, ["config", "rollback", "-batch=1", "app"], files],
+        [overSocket, ["rollout", "-resume", "config:app"], files],
+        [overSocket, ["rollout", "-resume", "deploy"], []],
+        [overSocket, push, []],
+        [overTcp, [...push, "-canary=nobody"], []],
+      ] as const
+    ) {
+      const terminal = new FakeTerminal();
+      await serf(args, { agent, terminal });
+      assert.deepEqual(terminal.kept, kept, args.join(" "));
+    }
+  },
 });
 
 Deno.test("an agent gives up what its flags do not name once it runs", async () => {

@@ -38,6 +38,8 @@ export type FileInfo = Pick<
 export class VirtualDisk {
   /** The directory whose files cannot grow, because its file system is full. */
   fullDirectory: string | undefined;
+  /** How long it takes to flush a file, ms. */
+  flushMs = 2;
   #inodeCount = 0;
   readonly #root = this.#newInode(0o755, true);
 

@@ -15,8 +15,6 @@ import type { Task } from "./scheduler.ts";
 
 /** Even a timer of 0 ms lets some time pass, so that no loop can stop the clock. */
 const TIMER_MS_MIN = 0.05;
-/** How long it takes to flush a file to the disk, ms. */
-const SYNC_MS = 2;
 
 export const GLOBAL_NAMES = [
   ...["Deno", "globalThis", "process", "fetch", "crypto", "reportError"],
@@ -215,7 +213,7 @@ function filesOf(disk: VirtualDisk, process: VirtualProcess): object {
     chmod: (path: string, mode: number) => disk.chmod(path, mode),
     chown: exists,
     open: (path: string, options?: object) =>
-      handleOf(disk.open(path, options), process),
+      handleOf(disk.open(path, options), disk, process),
     makeTempFile({ dir = "/tmp", prefix = "" } = {}): string {
       const path = `${dir}/${prefix}${process.scheduler.nowMs}`;
       disk.open(path, { createNew: true, mode: 0o600 });
@@ -232,13 +230,17 @@ function filesOf(disk: VirtualDisk, process: VirtualProcess): object {
   };
 }
 
-function handleOf(file: OpenFile, process: VirtualProcess): object {
+function handleOf(
+  file: OpenFile,
+  disk: VirtualDisk,
+  process: VirtualProcess,
+): object {
   process.resources.add(file);
   const close = () => {
     process.resources.delete(file);
     file.close();
   };
-  const sync = () => process.call(() => void file.stat(), SYNC_MS);
+  const sync = () => process.call(() => void file.stat(), disk.flushMs);
   const calls = {
     read: (into: Uint8Array) => file.read(into),
     write: (bytes: Uint8Array) => file.write(bytes),
