@@ -14,15 +14,22 @@ import { inheritedCheckFlags, obstacleToAdding } from "./arguments.ts";
 import type { Backend } from "./config.ts";
 import { replacementId } from "./ids.ts";
 import type { ObservedProcess } from "./observed.ts";
-import type { HaproxyServer } from "./process.ts";
+import type { HaproxyServer, RunningServer } from "./process.ts";
 
 /** How many server names are tried for one member: `web1`, `web1:1` and so on. */
 const NAMES_MAX = 10;
 
+/** The part of what we know about the running HAProxy that decides the names. */
+export interface KnownServers
+  extends
+    Pick<ObservedProcess, "processId" | "fixedArgs" | "hasExternalCheck"> {
+  readonly running: ReadonlyMap<string, Pick<RunningServer, "id">>;
+}
+
 export interface NamesInUse {
   /** The fixed arguments of each server in our block of the file, by name. */
   readonly inFile: ReadonlyMap<string, string>;
-  readonly observed: ObservedProcess;
+  readonly observed: KnownServers;
   readonly balancing: Backend["balancing"];
 }
 
@@ -78,7 +85,7 @@ function withSuffix(server: HaproxyServer, suffix: number): HaproxyServer {
  */
 export function needsReplacement(
   { name, id, fixedArgs, allArgs }: HaproxyServer,
-  observed: ObservedProcess,
+  observed: KnownServers,
   balancing: Backend["balancing"] | undefined,
 ): boolean {
   const args = observed.fixedArgs.get(name);
