@@ -6,9 +6,13 @@
  * Each member has its own loopback address. One socket responds to all pings and queries, and one
  * listener to all push/pulls. Each line on standard input is a `MemberCommand`, and is
  * acknowledged with an output line once its messages are sent.
+ *
+ * The members pass gossip on between real agents (`gossip.ts`). By default they imitate plain agents,
+ * such as HashiCorp's, so that both programs can be measured among the same members. With `areOurs`,
+ * they also refute suspicions, and take part in rollouts (`rollouts.ts`).
  */
 
-import { parseIp } from "../../../lib/kit/address.ts";
+import { formatIp, parseIp } from "../../../lib/kit/address.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { Random } from "../../../lib/kit/random.ts";
 import {
@@ -23,13 +27,16 @@ import {
 import {
   decodeMessage,
   encodeMessage,
+  type Message,
   type NodeState,
   type PushPull,
   type StreamMessage,
 } from "../../../lib/wire/messages.ts";
 import { PacketCodec } from "../../../lib/wire/packet.ts";
 import {
+  announceRingForwarding,
   decodeSerfMessage,
+  decodeTags,
   encodePushPull,
   encodeSerfMessage,
   encodeTags,
@@ -45,6 +52,11 @@ import {
 } from "../../../lib/wire/stream_frame.ts";
 import { pause } from "../../../test/tools/until.ts";
 import { push, sealStream } from "../../../test/tools/wire/whole.ts";
+import { isPassedOn } from "./gossip.ts";
+import { FakeRollouts } from "./rollouts.ts";
+
+type Tags = Readonly<Record<string, string>>;
+type Endpoint = Pick<Deno.NetAddr, "hostname" | "port">;
 
 /** What the members do, one after another. */
 export type MemberCommand =
@@ -72,6 +84,18 @@ export type MemberCommand =
     readonly ms: number;
   };
 
+/** Where the members listen, and what they imitate. */
+export interface MemberOptions {
+  /** If it is set, they share this address, and need no network of their own. */
+  readonly hostname?: string;
+  readonly port: number;
+  /**
+   * Whether they imitate our agent. Each then has its own socket, because a request to repeat an
+   * answer does not name its recipient. This excludes `hostname` and the command `replace`.
+   */
+  readonly areOurs?: boolean;
+}
+
 /** Nothing is encrypted. */
 export const CONFIG: CodecConfig = {
   label: "",
@@ -85,6 +109,7 @@ export const CONFIG: CodecConfig = {
 const VERSIONS = Uint8Array.of(1, 5, 2, 2, 5, 5);
 /** Higher than the incarnation that any member reaches. */
 const INCARNATION_OF_GONE = 10_000;
+const META_BYTES_MAX = 512;
 const PACKET_BYTES = 1_400;
 /** Time between packets, ms. Gossip brings each member about fifteen a second. */
 const PACKET_INTERVAL_MS = 5;
@@ -96,7 +121,7 @@ const REPLY_STEP_MS = 10;
 /** A ping without an ack is sent again after this time, ms. */
 const PING_REPEAT_MS = 2_000;
 
-export class FakeMembers implements Disposable {
+export class FakeMembers implements AsyncDisposable {
   /** Gets the agent's acks and responses to queries. */
   onReply: (reply: QueryResponse) => void = () => {};
   /**
@@ -106,34 +131,45 @@ export class FakeMembers implements Disposable {
   waitsForAgent = false;
   /** Further agents that get all gossip. */
   otherAgents: readonly Deno.NetAddr[] = [];
+  /** Absent unless they imitate our agent. */
+  readonly rollouts: FakeRollouts | undefined;
   readonly #states: NodeState[];
+  /** The position of each member in `#states`, by name. */
+  readonly #indexes = new Map<string, number>();
   /** Returns the state of a new member. Numbers count all members that there ever were. */
   readonly #newMember: (number: number) => NodeState;
-  readonly #codec = new PacketCodec(CONFIG);
-  readonly #socket: Deno.DatagramConn;
+  readonly #codec: PacketCodec;
+  /** One for all members, or one for each. */
+  readonly #sockets: Deno.DatagramConn[] = [];
   readonly #listener: Deno.Listener;
+  /** The loops that read the sockets and the listener. */
+  readonly #readers: Promise<void>[] = [];
   readonly #random = new Random(1);
   /** The ids of the queries that they have replied to. */
   readonly #answered = new Set<number>();
   readonly #agent: Deno.NetAddr;
   readonly #roles: number;
+  readonly #areOurs: boolean;
+  #isClosed = false;
   #onAck = () => {};
   #changes = 0;
   #replaced = 0;
   #ltime = 1n;
 
-  /**
-   * @param roles the members take turns in so many roles, of which the first is `web`
-   * @param at with a `hostname`, they share that address, and need no network of their own
-   */
+  /** @param roles the members take turns in so many roles, of which the first is `web` */
   constructor(
     count: number,
     roles: number,
-    at: { readonly hostname?: string; readonly port: number },
+    options: MemberOptions,
     agent: Deno.NetAddr,
   ) {
-    const { hostname = "0.0.0.0", port } = at;
-    const shared = at.hostname === undefined ? undefined : parseIp(hostname);
+    const { hostname = "0.0.0.0", port, areOurs = false } = options;
+    const shared = options.hostname === undefined
+      ? undefined
+      : parseIp(hostname);
+    this.#areOurs = areOurs;
+    // Compressing thousands of answers would take CPU time from the agent that waits for them.
+    this.#codec = new PacketCodec({ ...CONFIG, compression: !areOurs });
     this.#roles = roles;
     this.#agent = agent;
     this.#newMember = (i) => ({
@@ -142,22 +178,27 @@ export class FakeMembers implements Disposable {
         addr: shared ??
           Uint8Array.of(127, 1 + (i >> 16), (i >> 8) & 255, i & 255),
         port,
-        meta: metaOf(i % count, roles, 0),
+        meta: this.#metaOf(tagsOf(i % count, roles, 0)),
         vsn: VERSIONS,
       },
       incarnation: 1,
       state: "alive",
     });
     this.#states = Array.from({ length: count }, (_, i) => this.#newMember(i));
-    this.#socket = Deno.listenDatagram({ transport: "udp", hostname, port });
+    if (!areOurs) this.#listen(hostname, port);
+    for (const i of this.#states.keys()) this.#register(i);
+    this.rollouts = areOurs ? this.#startRollouts() : undefined;
     this.#listener = Deno.listen({ hostname, port });
-    this.#answerPackets();
-    this.#answerStreams();
+    this.#readers.push(this.#answerStreams());
   }
 
-  [Symbol.dispose](): void {
-    this.#socket.close();
+  /** Afterwards, other members can listen at the same addresses. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
+    this.rollouts?.[Symbol.dispose]();
+    for (const socket of this.#sockets) socket.close();
     this.#listener.close();
+    await Promise.all(this.#readers);
   }
 
   get names(): string[] {
@@ -167,6 +208,28 @@ export class FakeMembers implements Disposable {
   /** Sends a message of the Serf layer to the agent. */
   async send(message: SerfMessage): Promise<void> {
     await this.#gossip([encodeUserMessage(message)]);
+  }
+
+  /**
+   * Lets a new member join, with these tags on top of the usual ones.
+   *
+   * @returns its name and its address
+   */
+  async add(tags: Tags): Promise<{ name: string; ip: string }> {
+    const i = this.#states.length;
+    const state = this.#newMember(i + this.#replaced);
+    const { name, addr } = state.node;
+    this.#states.push(state);
+    this.#register(i);
+    await this.setTags(name, tags);
+    await this.send({ kind: "join", ltime: ++this.#ltime, node: name });
+    return { name, ip: formatIp(addr) };
+  }
+
+  /** Changes tags of a member. An empty value deletes the tag. */
+  async setTags(name: string, changes: Tags): Promise<void> {
+    const tags = { ...this.#tagsAt(name), ...changes };
+    await this.#gossip([this.#revive(this.#indexOf(name), this.#metaOf(tags))]);
   }
 
   async obey(order: MemberCommand): Promise<void> {
@@ -193,6 +256,47 @@ export class FakeMembers implements Disposable {
       case "event":
         return await repeat(order, () => this.#sendEvent(order.name));
     }
+  }
+
+  // --- Who they are ------------------------------------------------------------
+
+  /** Makes a new entry of `#states` known by its name, and reachable at its address. */
+  #register(i: number): void {
+    const { name, addr, port } = (this.#states[i] as NodeState).node;
+    this.#indexes.set(name, i);
+    if (this.#areOurs) this.#listen(formatIp(addr), port, name);
+  }
+
+  #indexOf(name: string): number {
+    const i = this.#indexes.get(name);
+    if (i === undefined) throw new RangeError(`There is no member ${name}`);
+    return i;
+  }
+
+  #tagsAt(name: string): Tags {
+    const { node } = this.#states[this.#indexOf(name)] as NodeState;
+    return Object.fromEntries(decodeTags(node.meta).tags);
+  }
+
+  #metaOf(tags: Tags): Uint8Array {
+    const entries = Object.entries(tags).filter(([, value]) => value !== "");
+    const meta = encodeTags(new Map(entries), 5);
+    return this.#areOurs ? announceRingForwarding(meta, META_BYTES_MAX) : meta;
+  }
+
+  #startRollouts(): FakeRollouts {
+    return new FakeRollouts({
+      names: () => this.names,
+      isDrained: (name) => "drain" in this.#tagsAt(name),
+      setDrained: (name, isDrained) =>
+        void this.setTags(name, { drain: isDrained ? "yes" : "" }),
+      respond: ({ addr, port }, response) =>
+        void this.#sendPacket(
+          this.#codec.seal(encodeUserMessage(response), { crc: false }),
+          { hostname: formatIp(addr), port },
+          this.#sockets[this.#indexOf(response.from)],
+        ),
+    });
   }
 
   // --- What they say -----------------------------------------------------------
@@ -227,7 +331,7 @@ export class FakeMembers implements Disposable {
 
   async #change(): Promise<void> {
     const i = this.#nextOfWeb();
-    const meta = metaOf(i, this.#roles, this.#changes);
+    const meta = this.#metaOf(tagsOf(i, this.#roles, this.#changes));
     await this.#gossip([this.#revive(i, meta)]);
   }
 
@@ -265,7 +369,9 @@ export class FakeMembers implements Disposable {
         encodeUserMessage({ kind: "join", ltime, node: next.node.name }),
         ...(this.#random.fraction() < 0.5 ? this.#leave(i) : [this.#kill(i)]),
       );
+      this.#indexes.delete((this.#states[i] as NodeState).node.name);
       this.#states[i] = next;
+      this.#register(i);
     }
     await this.#gossip(messages);
   }
@@ -281,7 +387,7 @@ export class FakeMembers implements Disposable {
   }
 
   #truthAbout(name: string): Uint8Array {
-    const i = this.names.indexOf(name);
+    const i = this.#indexes.get(name) ?? -1;
     const state = this.#states[i];
     if (state !== undefined) return this.#revive(i, state.node.meta);
     const [from = ""] = this.names;
@@ -329,7 +435,7 @@ export class FakeMembers implements Disposable {
       if (isFull && packet.length > 0) {
         const sealed = this.#codec.seal(encodeCompound(packet), { crc: false });
         for (const agent of [this.#agent, ...this.otherAgents]) {
-          await this.#socket.send(sealed, { ...agent, transport: "udp" });
+          await this.#sendPacket(sealed, agent);
         }
         packet = [];
         length = 0;
@@ -343,25 +449,86 @@ export class FakeMembers implements Disposable {
     }
   }
 
+  async #sendPacket(
+    packet: Uint8Array,
+    { hostname, port }: Endpoint,
+    socket: Deno.DatagramConn | undefined = this.#sockets[0],
+  ): Promise<void> {
+    try {
+      await socket?.send(packet, { transport: "udp", hostname, port });
+    } catch (error) {
+      if (!this.#isClosed) throw error;
+    }
+  }
+
   // --- What they answer ----------------------------------------------------------
 
-  async #answerPackets(): Promise<void> {
-    for await (const [packet, from] of this.#socket) {
-      for (const part of this.#codec.open(packet).parts) {
+  /** @param owner the member that the socket belongs to; absent if all share it */
+  #listen(hostname: string, port: number, owner?: string): void {
+    const socket = Deno.listenDatagram({ transport: "udp", hostname, port });
+    this.#sockets.push(socket);
+    const reader = this.#answerPackets(socket, owner).catch((error) => {
+      if (!this.#isClosed) throw error;
+    });
+    this.#readers.push(reader);
+  }
+
+  async #answerPackets(
+    socket: Deno.DatagramConn,
+    owner: string | undefined,
+  ): Promise<void> {
+    const buffer = new Uint8Array(2 * PACKET_BYTES);
+    while (true) {
+      const [packet, address] = await socket.receive(buffer);
+      const from = address as Deno.NetAddr;
+      for (const part of this.#codec.open(packet.slice()).parts) {
         const message = decodeMessage(part);
-        if (message.kind === "user") this.#onMessage(message.body);
+        await this.#passOn(message, part, from, socket);
+        if (message.kind === "user") this.#onMessage(message.body, owner);
         if (message.kind === "ack") this.#onAck();
+        if (message.kind === "suspect" || message.kind === "dead") {
+          await this.#refute(message.node, message.incarnation);
+        }
         if (message.kind !== "ping") continue;
         const { seqNo } = message;
         const ack = encodeMessage({ kind: "ack", seqNo, payload: EMPTY_BYTES });
-        await this.#socket.send(this.#codec.seal(ack, { crc: false }), from);
+        const sealed = this.#codec.seal(ack, { crc: false });
+        await this.#sendPacket(sealed, from, socket);
       }
     }
   }
 
-  #onMessage(body: Uint8Array): void {
+  async #passOn(
+    message: Message,
+    bytes: Uint8Array,
+    from: Endpoint,
+    socket: Deno.DatagramConn,
+  ): Promise<void> {
+    if (this.otherAgents.length === 0) return;
+    if (!isPassedOn(message, (name) => this.#indexes.has(name))) return;
+    const packet = this.#codec.seal(bytes, { crc: false });
+    for (const agent of [this.#agent, ...this.otherAgents]) {
+      if (agent.hostname === from.hostname && agent.port === from.port) {
+        continue;
+      }
+      await this.#sendPacket(packet, agent, socket);
+    }
+  }
+
+  /** Lets a live member contradict the claim that it is suspect or dead. */
+  async #refute(name: string, incarnation: number): Promise<void> {
+    if (!this.#areOurs || !this.#indexes.has(name)) return;
+    const own = this.#states[this.#indexOf(name)] as NodeState;
+    if (own.state !== "alive" || incarnation < own.incarnation) return;
+    await this.setTags(name, {});
+  }
+
+  #onMessage(body: Uint8Array, recipient: string | undefined): void {
     const message = decodeSerfMessage(body);
     if (message.kind === "queryResponse") this.onReply(message);
+    if (message.kind === "query" && recipient !== undefined) {
+      this.rollouts?.handleQuery(message, recipient);
+    }
     if (message.kind !== "query" || message.name !== ANSWERED) return;
     if (this.#answered.has(message.id)) return;
     this.#answered.add(message.id);
@@ -389,7 +556,7 @@ export class FakeMembers implements Disposable {
     for (const step of Map.groupBy(replies, stepOf).values()) {
       const ended = pause(REPLY_STEP_MS);
       for (const packet of step.flatMap(({ packets }) => packets)) {
-        await this.#socket.send(packet, { ...this.#agent, transport: "udp" });
+        await this.#sendPacket(packet, this.#agent);
       }
       if (this.waitsForAgent) await this.#agentHasRead();
       await ended;
@@ -470,14 +637,13 @@ async function write(
 }
 
 /** Tags as a real cluster has them. */
-function metaOf(i: number, roles: number, change: number): Uint8Array {
-  const tags = {
+function tagsOf(i: number, roles: number, change: number): Tags {
+  return {
     role: i % roles === 0 ? "web" : `role${i % roles}`,
     dc: `dc${i % 3}`,
     port: "8080",
     rev: `${change}`,
   };
-  return encodeTags(new Map(Object.entries(tags)), 5);
 }
 
 if (import.meta.main) {

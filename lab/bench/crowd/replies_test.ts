@@ -26,7 +26,7 @@ testCluster(
       logLevel: "info",
     });
     const { host: hostname, port } = cluster.takeAddress();
-    using members = new FakeMembers(MEMBERS, 1, { hostname, port }, {
+    await using members = new FakeMembers(MEMBERS, 1, { hostname, port }, {
       transport: "tcp",
       hostname: agent.gossip.host,
       port: agent.gossip.port,
