@@ -56,6 +56,7 @@ Deno.test("each task of lab/ has a short form in the suite", () => {
 const WRONG: Readonly<Record<string, readonly string[]>> = {
   "bench:cluster": ["-rounds=0"],
   "bench:crowd": ["-rounds=ten"],
+  "bench:site": ["-servers=1", "-jobs=nonsense"],
   "bench:executable": ["a b"],
   "bench:overhead": ["--nonsense"],
   "sim": ["--seeds 0", "--scenario extensions --only nonsense"],

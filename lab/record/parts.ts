@@ -282,4 +282,10 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
       }),
     ],
   },
+  site: {
+    commands: ["deno task lab bench:site"],
+    quick: ["deno task lab bench:site -servers=20 -jobs=join -repeats=1"],
+    minutes: 8,
+    isTimed: true,
+  },
 };
