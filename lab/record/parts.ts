@@ -285,7 +285,7 @@ export const PARTS: Readonly<Record<string, RecordPart>> = {
   site: {
     commands: ["deno task lab bench:site"],
     quick: ["deno task lab bench:site -servers=20 -jobs=join -repeats=1"],
-    minutes: 8,
+    minutes: 9,
     isTimed: true,
   },
 };
