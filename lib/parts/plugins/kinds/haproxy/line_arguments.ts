@@ -23,13 +23,14 @@ const OWN =
 const PROTOCOL =
   /^((no-)?(check-)?(ssl|send-proxy.*)|(check-)?(alpn|proto)|addr|ca-file|crt|namespace|port|verify)$/;
 const TUNING =
-  /^((down|fast)?inter|error-limit|fall|m(ax|in)conn|maxqueue|observe|on-.*|pool-purge-delay|rise|slowstart|tfo)$/;
+  /^((down|fast)?inter|error-limit|fall|m(ax|in)conn|maxqueue|observe|on-(error|marked-up)|pool-purge-delay|rise|slowstart|tfo)$/;
 /**
  * Members serve without these, and never get them: `add server` or root's script refuses them, or
  * `check` replaces them. An `agent-check` would undo drains, and `agent-send` may have a secret.
+ * `on-marked-down` would cut the connections to a working service when only its agent stops.
  */
 const NEVER_COPIED =
-  /^(agent-.*|interface|log-proto|max-reuse|non-stick|pool-(low|max)-conn|source|tcp-ut|track|usesrc)$/;
+  /^(agent-.*|interface|log-proto|max-reuse|non-stick|on-marked-down|pool-(low|max)-conn|source|tcp-ut|track|usesrc)$/;
 /** Like tuning, these may suit only one machine, unless a second line has them too. */
 const OF_ONE_MACHINE = /^(addr|check-sni|redir|sni|verifyhost)$/;
 /** Matches an argument that `server_args` can have without quotes. */
