@@ -434,3 +434,20 @@ Deno.test("a shutdown ends changeKeys(), and refuses it afterwards", () => {
   a.engine.keyringSaved(1, undefined, cluster.nowMs);
   assert.deepEqual(a.engine.drain(), []);
 });
+
+Deno.test("KeyManager sends no key while any packet may leave in plaintext", () => {
+  for (const rules of [{ verifyOutgoing: false }, { speaksBoth: true }]) {
+    const originator = new Originator();
+    Object.assign(originator.parts.core.swim.encryptionRules, rules);
+    for (const kind of ["install", "use", "remove"] as const) {
+      assert.throws(() => originator.start({ kind, key: K2 }), {
+        name: "StateError",
+        message: /^The key would travel in plaintext/,
+      });
+    }
+    assert.deepEqual(originator.asked(), []);
+    // This request has no key in it.
+    originator.start({ kind: "list" });
+    assert.equal(originator.asked().length, 1);
+  }
+});

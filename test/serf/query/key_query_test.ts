@@ -373,3 +373,14 @@ Deno.test("KeyQueries refuses changes while 64 wait to be saved", () => {
   node.ask("install-key", encodeKeyRequest(key(3)));
   assert.deepEqual(node.keys, [text(1), text(2), text(3)]);
 });
+
+Deno.test("KeyQueries lists no key while any packet may leave in plaintext", () => {
+  for (const rules of [{ verifyOutgoing: false }, { speaksBoth: true }]) {
+    const node = new Asked(new Keyring([key(1)]));
+    Object.assign(node.parts.core.swim.encryptionRules, rules);
+    assert.deepEqual(
+      node.answer("list-keys", EMPTY_BYTES),
+      no("Keys are told only when all members encrypt"),
+    );
+  }
+});
