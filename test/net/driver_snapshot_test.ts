@@ -9,6 +9,7 @@ import { readSnapshot } from "../../lib/serf/snapshot/file.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until, untilReleased } from "../tools/until.ts";
 import { Node } from "./driver_node.ts";
+import "./timeouts.ts";
 
 Deno.test("NodeDriver notes an event or a query before anybody hears of it", async () => {
   using folder = tempFolder();

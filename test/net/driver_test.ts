@@ -9,6 +9,7 @@ import { freeAddress } from "../tools/e2e/ports.ts";
 import { pause } from "../../lib/system/clock.ts";
 import { until } from "../tools/until.ts";
 import { Node } from "./driver_node.ts";
+import "./timeouts.ts";
 import { lacksMoreLoopbacks } from "../tools/programs.ts";
 
 Deno.test("NodeDriver.join() lists the errors in the order of the addresses", async () => {
