@@ -73,9 +73,6 @@ export const NOT_ON_WINDOWS: Readonly<Record<string, readonly string[]>> = {
     "test/parts/discovery/discovery_test.ts",
     "test/platform/platform_test.ts",
   ],
-  "need the registry of npm, which is out of reach in Wine": [
-    "test/parts/http/ui/page_test.ts",
-  ],
 };
 
 /** Why Windows leaves a file of the short tier out; `undefined` if it runs there. */

@@ -21,10 +21,13 @@ Deno.test("the types of the dashboard's scripts are right", async () => {
       JSON.stringify({
         nodeModulesDir,
         unstable,
-        imports,
+        // Deno would ask the registry about each other package. These two came with `FILES`.
+        imports: { htm: imports.htm, preact: imports.preact },
         compilerOptions: {
           ...compilerOptions,
           checkJs: true,
+          // A browser has none of the types of Node.js, which may not be cached.
+          types: [],
           lib: ["dom", "dom.iterable", "dom.asynciterable", "esnext"],
           // In JavaScript this would take a comment for each method.
           noImplicitOverride: false,
