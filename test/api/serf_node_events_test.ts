@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { NodeEvent } from "../../lib/api/node_event.ts";
+import { HeldTime } from "../tools/held_time.ts";
 import { until } from "../tools/until.ts";
 import { Nodes, sees, shortText } from "./serf_nodes.ts";
 import { deferred } from "../../lib/kit/deferred.ts";
@@ -205,6 +206,7 @@ Deno.test("a query is answered once, by a responder or through an event", async 
 });
 
 Deno.test("a responder that fails is logged and sends no answer", async () => {
+  using time = new HeldTime();
   await using nodes = new Nodes();
   const log: string[] = [];
   const a = await nodes.start("a", {
@@ -220,13 +222,16 @@ Deno.test("a responder that fails is logged and sends no answer", async () => {
   a.respondTo("number", () => 0.31 as unknown as string);
   const late = deferred<string>();
   a.respondTo("late", () => late.promise);
-  const answers = await Promise.all(
+  const collected = Promise.all(
     ["throws", "long", "number", "late"].map((name) =>
       a.query(name, { timeoutMs: 300 }).collect()
     ),
   );
+  await time.until("three lines", () => log.length >= 3);
+  time.pass(301);
+  const answers = await collected;
   late.resolve("too late");
-  await until("four lines", () => log.length === 4);
+  await time.until("four lines", () => log.length === 4);
   assert.deepEqual(answers.flatMap(({ responses }) => responses), []);
   assert.deepEqual(log, [
     '[ERR] serf: Query "throws" from a was not answered: no sensor',

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { pause, setPeerTimeout, waitAtMost } from "../../lib/system/clock.ts";
-import { until } from "../tools/until.ts";
+import { HeldTime } from "../tools/held_time.ts";
 
-Deno.test("setPeerTimeout() does not count the time in which this process stood still", async () => {
+Deno.test("setPeerTimeout() does not count the time in which this process stood still", () => {
+  using time = new HeldTime();
   let isOver = false;
   setPeerTimeout(20, () => isOver = true);
-  const endMs = performance.now() + 100;
-  while (performance.now() < endMs);
-  // Its timer is due before this one.
-  await new Promise((done) => setTimeout(done));
+  time.standStill(100);
+  time.pass(19);
   assert.equal(isOver, false);
-  await until("the end of the time", () => isOver);
+  time.pass(1);
+  assert.equal(isOver, true);
 });
 
 Deno.test("setPeerTimeout() does not double a long timeout after a stall", () => {

@@ -7,7 +7,7 @@ import { FORGOTTEN_MAX } from "../../lib/views/member_states.ts";
 import { member } from "../tools/fake_agent.ts";
 import { RULES } from "../tools/views/cluster.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { pause, until } from "../tools/until.ts";
+import { HeldTime } from "../tools/held_time.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -150,6 +150,7 @@ Deno.test("a file that cannot be read is set aside, and one that cannot be writt
 });
 
 Deno.test("changes that keep coming are not written each time, but at the end", async () => {
+  using time = new HeldTime();
   using folder = tempFolder({ servers: "" });
   const members: ViewMember[] = [];
   const { memory } = memoryAt(folder.at("servers"), members);
@@ -158,13 +159,15 @@ Deno.test("changes that keep coming are not written each time, but at the end", 
   const add = (name: string) => {
     members.push(server(name, { role: "web" }));
     memory.saveSoon(0);
+    time.pass(1);
   };
   for (const name of ["a", "b", "c", "d"]) {
     add(name);
-    await until(`${name} is saved`, () => isSaved(name));
+    await time.until(`${name} is saved`, () => isSaved(name));
   }
   add("e");
-  await pause(200);
+  time.pass(29_000);
+  assert.equal(time.timerCount, 1, "the write still waits");
   assert.ok(!isSaved("e"));
   await memory.close();
   assert.ok(isSaved("e"));

@@ -9,10 +9,11 @@ import {
 import { viewRules } from "../../lib/views/agent_views.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
-import { monotonicMs, pause } from "../../lib/system/clock.ts";
+import { monotonicMs } from "../../lib/system/clock.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { HeldTime } from "../tools/held_time.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
 import {
@@ -294,10 +295,8 @@ Deno.test("the first view of a large cluster has what changes while it is made",
   views.close();
 });
 
-Deno.test("members that fail almost together change a list once", {
-  // It needs timers that are exact to 5 ms.
-  ignore: Deno.build.os === "windows",
-}, async () => {
+Deno.test("members that fail almost together change a list once", async () => {
+  using time = new HeldTime();
   const failed = new Set<string>();
   const { views } = viewsOf(
     () =>
@@ -318,12 +317,17 @@ Deno.test("members that fail almost together change a list once", {
     views.membersChanged(new Set([name]));
   };
   const view = await views.open({});
-  await pause(REFRESH_INTERVAL_MS);
+  await time.turn();
+  time.pass(2 * REFRESH_INTERVAL_MS);
+  await time.turn();
   let changes = 0;
   view.subscribe(() => changes++);
   fail("b");
-  setTimeout(() => fail("c"));
-  await until("both", () => shown(view) === "a:alive b:failed c:failed");
+  time.pass(4);
+  await time.turn();
+  fail("c");
+  time.pass(2 * REFRESH_INTERVAL_MS);
+  await time.until("both", () => shown(view) === "a:alive b:failed c:failed");
   assert.equal(changes, 1);
   views.close();
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { RpcServer } from "../../../lib/rpc/port/server.ts";
+import { HeldClock } from "../../net/held_clock.ts";
 import { FakeRpcPort, NOBODY, serf } from "../../tools/command.ts";
 import { FakeTarget } from "../../tools/fake_agent.ts";
 import { FakeTerminal } from "../../tools/fake_terminal.ts";
@@ -52,13 +53,23 @@ Deno.test(
     using folder = tempFolder();
     const path = folder.at("s");
     let server: RpcServer | undefined;
-    // Late enough that the first attempt finds no agent.
-    setTimeout(() => {
-      server = new RpcServer({ target: new FakeTarget(), at: { path } });
-    }, 300);
-    const agent = { rpcAddress: `unix://${path}` };
-    const { code, stdout } = await serf(["event", "deploy"], { agent });
-    assert.equal(code, 0, stdout);
-    await server?.shutdown();
+    // The command gives up after a time on this clock.
+    using _clock = new HeldClock();
+    // The agent starts when the first attempt has failed.
+    const { connect } = Deno;
+    const connectOrStart = (to: Deno.UnixConnectOptions) =>
+      connect(to).catch((error) => {
+        server ??= new RpcServer({ target: new FakeTarget(), at: { path } });
+        throw error;
+      });
+    Object.assign(Deno, { connect: connectOrStart });
+    try {
+      const agent = { rpcAddress: `unix://${path}` };
+      const { code, stdout } = await serf(["event", "deploy"], { agent });
+      assert.equal(code, 0, stdout);
+    } finally {
+      Object.assign(Deno, { connect });
+      await server?.shutdown();
+    }
   },
 );

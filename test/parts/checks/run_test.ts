@@ -7,6 +7,8 @@ import type { CheckResult } from "../../../lib/parts/checks/check.ts";
 import { readCheck } from "../../../lib/parts/checks/entry.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { tempFolder } from "../../tools/folder.ts";
+import { until } from "../../tools/until.ts";
+import { HeldTimers } from "../../agent/held_timers.ts";
 import { rawCheck } from "./timeline.ts";
 import "../../net/timeouts.ts";
 
@@ -164,9 +166,23 @@ Deno.test({
     const none = await run({ exec: ["/none/program"] });
     assert.equal(none.level, "critical");
     assert.match(none.output, /\/none\/program: no such file or directory$/);
-    const slow = await run({ exec: "echo begun; sleep 99", timeout: "200ms" });
-    assert.match(slow.output, /^timed out after 200ms, .* killed: begun$/);
   },
+});
+
+Deno.test("a program that takes too long is killed, and its output is kept", {
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  using folder = tempFolder({ state: "" });
+  using timers = new HeldTimers(9_000);
+  const script = 'echo begun; echo begun > "$0"; sleep 99';
+  const exec = ["sh", "-c", script, folder.at("state")];
+  const slow = run({ exec, timeout: "9s" });
+  await until("its output", () => folder.read("state") !== "");
+  timers.fire();
+  assert.match(
+    (await slow).output,
+    /^timed out after 9s, .* killed: begun$/,
+  );
 });
 
 Deno.test("certificates are verified unless the entry says otherwise", async () => {
