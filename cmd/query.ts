@@ -64,7 +64,8 @@ export const command: Command = agentCommand({
       `timeout=15s
       How long to wait for answers. Without it, the agent
       chooses a time that suits the size of the cluster. With
-      -results, handlers that still run then get a minute.`,
+      -results and no -timeout, the command waits a minute
+      for handlers that are still running.`,
       0,
       -Infinity,
     ),

@@ -9,6 +9,14 @@ import { until } from "../tools/until.ts";
 import { callNamed } from "./captured_calls.ts";
 import { repliesIn } from "./query_captures.ts";
 
+Deno.test("serf help query says that -timeout replaces the minute for handlers", async () => {
+  const { stdout } = await serf(["help", "query"]);
+  assert.match(
+    stdout.replaceAll(/\s+/g, " "),
+    /and no -timeout, the command waits a minute/,
+  );
+});
+
 Deno.test("serf query stops without totals at an interrupt, and has them when the agent goes away", async () => {
   for (const name of ["query-interrupt", "query-remote-dies"]) {
     const call = callNamed(name);
