@@ -84,10 +84,26 @@ export function overallStatusOf(state) {
     return { level: isFail ? "fail" : "warn", text, count };
   }
   const present = [...members.values()].filter((m) => m.status !== "left");
+  // The members arrive in a stream, so they can be seconds ahead of the report.
+  const silent = present.filter(isUnexpectedlySilent).length;
+  if (silent > 0) {
+    const text = `No answer from ${countText(silent, "member")}`;
+    return { level: "warn", text, count: 1 };
+  }
   const text = report.level === "ok"
     ? `All is well: ${countText(present.length, "member")}`
     : "No faults, but see the notes";
   return { level: report.level, text, count };
+}
+
+/**
+ * Whether a member's agent does not answer. That is no problem if the member is drained.
+ *
+ * @param {import("./state.js").Member} member
+ */
+function isUnexpectedlySilent({ kind, tags }) {
+  return (kind === "failed" || kind === "unreachable") &&
+    tags.drain === undefined;
 }
 
 /**

@@ -75,6 +75,25 @@ Deno.test("the header is green only if the page knows that all is well", () => {
   assert.deepEqual(levels, ["ok", "unknown", "unknown", "warn"]);
 });
 
+Deno.test("the header shows failed members before the report has them", () => {
+  const textWith = (...members: ReturnType<typeof member>[]) =>
+    overallStatusOf({
+      report: { level: "ok", text: "", roles: [], plugins: [] },
+      failure: undefined,
+      held: undefined,
+      checks: [],
+      members: new Map(members.map((each) => [each.name, each])),
+    }).text;
+  assert.equal(
+    textWith(member("a"), member("b", "failed"), member("c", "unreachable")),
+    "No answer from 2 members",
+  );
+  assert.equal(
+    textWith(member("a"), member("b", "failed", { drain: "yes" })),
+    "All is well: 2 members",
+  );
+});
+
 Deno.test("the dialog passes its conditions to the agent unchanged", () => {
   assert.deepEqual(whereOf(" role=web|api dc!=eu name!=a status=alive"), {
     "tag.role": "web|api",
