@@ -9,7 +9,7 @@ import {
   STEP_BYTES_MAX,
   type StepAnswer,
 } from "../../../lib/parts/keys/steps.ts";
-import { proofOf } from "../../../lib/parts/keys/encryption.ts";
+import { isProven, proofOf } from "../../../lib/parts/keys/encryption.ts";
 import { STAGES } from "../../../lib/parts/keys/encryption_stages.ts";
 import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
 
@@ -54,4 +54,21 @@ Deno.test("an answer fits into a query, however long the problem", () => {
       `{"stage":"plain","key":"${KEY}","leftovers":[1]}`,
     ]
   ) assert.equal(decodeStepAnswer(utf8Bytes(text)), undefined, text);
+});
+
+Deno.test("isProven() takes a proof only for its own stage, query and key", () => {
+  const [key, other] = [new Uint8Array(16), new Uint8Array(16).fill(1)];
+  const proof = proofOf("sending", 7n, key);
+  const step = { stage: "sending", proof } as const;
+  assert.equal(isProven(step, 7n, [other, key]), true);
+  assert.equal(isProven(step, 7n, [other]), false);
+  assert.equal(isProven(step, 8n, [key]), false);
+  assert.equal(isProven({ stage: "encrypted", proof }, 7n, [key]), false);
+  for (const broken of ["", "not base64!", proof.slice(0, 20)]) {
+    assert.equal(
+      isProven({ ...step, proof: broken }, 7n, [key]),
+      false,
+      broken,
+    );
+  }
 });

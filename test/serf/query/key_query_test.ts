@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
-import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
-import { decodeKeyCapabilities } from "../../../lib/serf/query/key_record.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
+import {
+  decodeKeyCapabilities,
+  encodeRecord,
+} from "../../../lib/serf/query/key_record.ts";
 import { Keyring } from "../../../lib/wire/keyring.ts";
 import {
   decodeKeyResponse,
@@ -383,4 +386,43 @@ Deno.test("KeyQueries lists no key while any packet may leave in plaintext", () 
       no("Keys are told only when all members encrypt"),
     );
   }
+});
+
+Deno.test("KeyQueries changes no key while it accepts plaintext", () => {
+  const node = new Asked(new Keyring([key(1), key(2)]));
+  Object.assign(node.parts.core.swim.encryptionRules, {
+    verifyIncoming: false,
+  });
+  const changes = [["install", 3], ["use", 2], ["remove", 2]] as const;
+  for (const [what, byte] of changes) {
+    const answer = node.answer(`${what}-key`, encodeKeyRequest(key(byte)));
+    assert.equal(answer.result, false);
+    assert.match(answer.message, /only while plaintext is refused/);
+    assert.deepEqual(node.keys, [text(1), text(2)]);
+  }
+});
+
+/** Offers a rotation record, and returns the revision that the node then has. */
+function revisionAfter(node: Asked, revision: number): number | undefined {
+  const record = encodeRecord({
+    revision,
+    to: "0123456789abcdef",
+    from: [],
+    startedMs: 0,
+    keepOldMs: 0,
+    isDone: false,
+  });
+  const answer = node.answer("key-habits", encodeKeyRequest(utf8Bytes(record)));
+  return decodeKeyCapabilities(answer.message)?.record?.revision;
+}
+
+Deno.test("KeyQueries takes a rotation record only if it is newer, and came encrypted", () => {
+  const node = new Asked(new Keyring([key(1)]));
+  assert.equal(revisionAfter(node, 2), 2);
+  assert.equal(revisionAfter(node, 1), 2);
+  Object.assign(node.parts.core.swim.encryptionRules, {
+    verifyIncoming: false,
+  });
+  assert.equal(revisionAfter(node, 3), 2);
+  assert.equal(revisionAfter(new Asked(undefined), 3), undefined);
 });
