@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import fc, { VALID_TEXT } from "../properties.ts";
-import { decodeTokens, encodeTokens } from "../../lib/access/access_file.ts";
+import {
+  decodeTokens,
+  encodeTokens,
+  readTokensFile,
+  writeTokensFile,
+} from "../../lib/access/access_file.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
+import { tempFolder } from "../tools/folder.ts";
 
 const HASH = "ab".repeat(32);
 
@@ -48,6 +54,7 @@ Deno.test("decodeTokens() says which token is wrong, and why", () => {
     [["x"], /^token 1: not an object/],
     [[token, {}], /^token 2: 'name' is missing/],
     [[{ ...token, name: "-" }], /the name "-" must have/],
+    [[{ ...token, name: "rpc_auth" }], /and not be rpc_auth/],
     [[{ name: "ci", allow: [] }], /'sha256' must be the hash/],
     [[{ ...token, name: "anonymous" }], /so it has no 'sha256'/],
     [[{ name: "ci", sha256: HASH }], /'allow' must be a list/],
@@ -108,4 +115,41 @@ Deno.test("decodeTokens() reads a time with an offset, as `date -Is` prints it",
   ) {
     assert.throws(() => read(time), /'expires' must be/, time);
   }
+});
+
+const ENTRY = {
+  name: "ci",
+  digest: Uint8Array.fromHex(HASH),
+  allow: ["read"],
+  expiresMs: Infinity,
+};
+
+Deno.test("readTokensFile() refuses a file that is too large, or of a newer format", async () => {
+  using folder = tempFolder({
+    full: "[]".padEnd(1_048_576),
+    large: "[]".padEnd(1_048_577),
+    newer: '{"format": 2, "serf": "9.0.0"}',
+  });
+  assert.deepEqual(await readTokensFile(folder.at("full")), []);
+  await assert.rejects(readTokensFile(folder.at("large")), /Failed to read/);
+  await assert.rejects(readTokensFile(folder.at("newer")), /by Serf 9\.0\.0/);
+});
+
+Deno.test("writeTokensFile() writes nothing that an agent would refuse to read", async () => {
+  using folder = tempFolder({ tokens: "[]" });
+  const write = (entries: typeof ENTRY[]) =>
+    writeTokensFile(folder.at("tokens"), entries);
+  await assert.rejects(write(Array(1_001).fill(ENTRY)), /room for 1000 tokens/);
+  const allow = Array(2_100).fill(`event:${"x".repeat(500)}`);
+  await assert.rejects(write([{ ...ENTRY, allow }]), /room for 1048576 bytes/);
+  await assert.rejects(write([ENTRY, ENTRY]), /ci appears twice/);
+  assert.equal(folder.read("tokens"), "[]");
+});
+
+Deno.test("writeTokensFile() lets only the owner read a new file", {
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  using folder = tempFolder();
+  await writeTokensFile(folder.at("tokens"), [ENTRY]);
+  assert.equal((Deno.statSync(folder.at("tokens")).mode ?? 0) & 0o777, 0o600);
 });

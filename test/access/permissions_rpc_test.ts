@@ -11,7 +11,7 @@ import { RPC_LIMITS } from "../../lib/rpc/limits.ts";
 import { decodeBody, scopesOf } from "../../lib/rpc/request.ts";
 import { COMMANDS } from "../../lib/agent/request_handlers.ts";
 import type { ServerSession } from "../../lib/rpc/server_session.ts";
-import { encodeAuth } from "../tools/rpc/bodies.ts";
+import { encodeAuth, encodeMonitor } from "../tools/rpc/bodies.ts";
 import { request, shaken, written } from "../rpc/sessions.ts";
 
 /** HashiCorp's commands, and whether Go's client reads a body after an error, too. */
@@ -236,4 +236,29 @@ Deno.test("a client with a token cannot guess others without limit", () => {
   for (let i = 0; i < 5; i++) client.auth(`guess ${i}`);
   assert.equal(client.wrong, 3);
   assert.equal(client.session.isClosed, true);
+});
+
+Deno.test("a stream of the log ends when its token loses 'admin'", () => {
+  const client = new Client([entry("ci", { allow: ["admin"] })]);
+  const { session, book } = client;
+  client.auth("token of ci");
+  session.handleBytes(request("monitor", 3, encodeMonitor("INFO")));
+  assert.deepEqual(answers(session), [""]);
+  session.recheckPermissions();
+  assert.equal(session.isClosed, false);
+  book.replace([entry("ci", { allow: ["read", "stream"] })]);
+  session.recheckPermissions();
+  assert.equal(session.isClosed, true);
+});
+
+Deno.test("a client that keeps asking without a token is closed", () => {
+  const session = shaken({
+    knownTokens: { authKey: "master" },
+    limits: { ...RPC_LIMITS, unauthenticatedRequestsMax: 3 },
+  });
+  // The handshake was the first request.
+  for (const isClosed of [false, false, true]) {
+    session.handleBytes(request("members", 2));
+    assert.equal(session.isClosed, isClosed);
+  }
 });
