@@ -82,7 +82,9 @@ function typed(text: string): Typed[] {
   for (const line of text.trimEnd().split("\n")) {
     if (open === "" && (line === "" || line.startsWith("#"))) continue;
     open += line;
-    if (/(\\|\||&&)$/.test(line) || isInHereDocument(open)) {
+    if (
+      /(\\|\||&&)$/.test(line) || isInHereDocument(open) || isInFunction(open)
+    ) {
       open += "\n";
     } else {
       commands.push({ kind: "command", text: open });
@@ -90,6 +92,12 @@ function typed(text: string): Typed[] {
     }
   }
   return commands;
+}
+
+/** Whether a command has begun the definition of a shell function, and has not ended it. */
+function isInFunction(command: string): boolean {
+  return /^\w+\(\) \{$/.test(command.split("\n")[0] ?? "") &&
+    !command.endsWith("\n}");
 }
 
 /** Whether a command has begun a text with `<< END`, and has not ended it. */
