@@ -3,6 +3,7 @@ import {
   shownCommandSeed,
   shownMetricName,
   shownStats,
+  statsdMetricName,
 } from "../../lib/access/command_line.ts";
 import {
   ALL_PERMISSIONS,
@@ -58,4 +59,12 @@ Deno.test("serf doctor shows the arguments of seeds only to 'admin'", async () =
   const seen = await seenWith(READER);
   assert.ok(seen && seen.length > 1);
   assert.ok(!seen.includes("k3y"));
+});
+
+Deno.test("statsdMetricName() hides only the password of a URL", () => {
+  const plain = "agent.invoke.curl https://example.com/hook";
+  assert.equal(statsdMetricName(plain), plain);
+  const name = statsdMetricName(plain.replace("//", "//ci:k3y@"));
+  assert.match(name, /example\.com\/hook$/);
+  assert.doesNotMatch(name, /k3y/);
 });

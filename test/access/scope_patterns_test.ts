@@ -17,6 +17,7 @@ Deno.test("coversScope() takes * for any text and the rest literally", () => {
     ["event:web-*", "event:web-1", true],
     ["event:web-*", "event:web", false],
     ["event:*-1", "event:web-1", true],
+    ["event:*-1", "event:web-2", false],
     ["event:a*a", "event:a", false],
     ["event:a*a", "event:aa", true],
     ["event:a*b*c", "event:a-c-b-c", true],
