@@ -24,6 +24,21 @@ function folderOfAgent(root: RootSide): string {
   return folder;
 }
 
+/** Whether root replaces the line `before` with `after`, in a file without `any-content`. */
+async function acceptsChange(
+  root: RootSide,
+  name: string,
+  before: string,
+  after: string,
+): Promise<boolean> {
+  const check = ["test", "-s", `${root.folder}/.${name}.serf.new`];
+  root.allow(check);
+  Deno.writeTextFileSync(`${root.folder}/${name}`, `${before}\n`);
+  const { code, output } = await writeAsRoot(check, utf8Bytes(`${after}\n`));
+  if (code !== 0) assert.match(output, /^Root (changes|adds|does not give) /);
+  return code === 0;
+}
+
 Deno.test("root runs no line of the list that is a setting", {
   ignore: lacksRootSide(),
 }, async () => {
@@ -167,3 +182,96 @@ Deno.test(
     assert.throws(() => Deno.statSync(marker), Deno.errors.NotFound);
   },
 );
+
+Deno.test(
+  "root adds no server with a value or an option outside of its forms",
+  {
+    ignore: lacksRootSide(),
+  },
+  async () => {
+    await using root = await RootSide.start();
+    const ofHaproxy = "server a 10.0.0.1:80";
+    const ofNginx = "server 10.0.0.1:80";
+    for (
+      const line of [
+        "server $a 10.0.0.1:80",
+        "server a b 10.0.0.1:80",
+        "server a example.com:80",
+        "server a [$a]:80",
+        "server a 10.0.0.1:$a",
+        `${ofHaproxy} id $a`,
+        `${ofHaproxy} weight $a`,
+        `${ofHaproxy} inter 1$a`,
+        `${ofHaproxy} no-ssl`,
+        `${ofHaproxy} crt 1`,
+        `${ofHaproxy} verify $a`,
+        `${ofHaproxy} observe $a`,
+        `${ofHaproxy} sni req.hdr(host)`,
+        `${ofHaproxy} alpn $a`,
+        `${ofHaproxy} # "`,
+        `${ofNginx} resolve;`,
+        `${ofNginx} route=1;`,
+        `${ofNginx}; keepalive 7;`,
+        ofNginx,
+      ]
+    ) assert.equal(await acceptsChange(root, "app", "", line), false, line);
+    for (const line of [ofHaproxy, `${ofNginx};`]) {
+      assert.equal(await acceptsChange(root, "app", "", line), true, line);
+    }
+  },
+);
+
+Deno.test("root removes only lines that have a server or a comment", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  for (
+    const line of [
+      "server {",
+      "server a; deny all;",
+      "server_name example.com;",
+      "deny all; # private",
+    ]
+  ) assert.equal(await acceptsChange(root, "app", line, ""), false, line);
+  const server = "server unix:/run/a; # Bob's";
+  assert.equal(await acceptsChange(root, "app", server, ""), true);
+});
+
+Deno.test("root allows further options only exactly as it knows them", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  const server = "server a 10.0.0.1:80";
+  const known = `${server} crt a.pem`;
+  root.allow(["server-args", "crt a.pem"], ["server-args", "crt \u00e4.pem"]);
+  assert.equal(await acceptsChange(root, "app", "", known), true);
+  for (
+    const line of [
+      `${server} crt a/pem`,
+      `${server} crt \u00e4.pem`,
+      `deny all; ${known}`,
+    ]
+  ) assert.equal(await acceptsChange(root, "app", "", line), false, line);
+  // Root does not copy quotes or variables from a server that the file has.
+  const quoted = `${server} crt "$a"`;
+  const twice = `${quoted}\n${quoted}`;
+  assert.equal(await acceptsChange(root, "app", quoted, twice), false);
+});
+
+Deno.test("root adds only addresses with names to a hosts file", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  const accepts = (line: string): Promise<boolean> =>
+    acceptsChange(root, "hosts", "", `\n# BEGIN serf a\n${line}\n# END serf a`);
+  assert.equal(await accepts("10.0.0.1 web1"), true);
+  for (
+    const line of [
+      "host web1",
+      "10.0.0.1",
+      "10.0.0.1 web1;",
+      "# comment",
+      "# BEGIN serf a;",
+    ]
+  ) assert.equal(await accepts(line), false, line);
+});
