@@ -1,6 +1,7 @@
 /** The files that root writes for the agent are whole, and no more readable than their mode. */
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { utf8Bytes } from "../../../../lib/kit/bytes.ts";
 import { writeAll } from "../../../../lib/system/io.ts";
 import {
@@ -12,11 +13,17 @@ import { checkEntries } from "../../../../lib/parts/plugins/entry.ts";
 import { installFile } from "../../../../lib/parts/plugins/files/install_file.ts";
 import type { FilePlugin } from "../../../../lib/parts/plugins/plugin.ts";
 import { hasRelease } from "../../../released/releases.ts";
-import { tempFolder } from "../../../tools/folder.ts";
+import { publicFolder, tempFolder } from "../../../tools/folder.ts";
 import { rawEntry } from "../../../tools/plugins/harness.ts";
 import { lacks } from "../../../tools/programs.ts";
 import { run } from "../../../tools/run.ts";
-import { asNobody, lacksRootSide, NOBODY, RootSide } from "./root_side.ts";
+import {
+  asNobody,
+  lacksRootSide,
+  NOBODY,
+  RootSide,
+  SCRIPT,
+} from "./root_side.ts";
 
 const RELEASE_0_2_6 = "e94782d";
 const STRANGER = 54_321;
@@ -199,4 +206,122 @@ Deno.test("the review names the lines of the list that allow nothing", {
     await review(utf16),
     /^\S+ allows nothing, because it is in UTF-16/,
   );
+});
+
+Deno.test(
+  "the review names an unsafe list, an unsafe path and missing options",
+  {
+    ignore: lacksRootSide(),
+  },
+  async () => {
+    await using root = await RootSide.start();
+    const review = async (): Promise<string> => (await root.review()).stdout;
+    // A machine without a list has nothing to fix.
+    assert.deepEqual(await root.review(), { code: 0, stdout: "", stderr: "" });
+
+    const file = `${root.folder}/app`;
+    Deno.writeTextFileSync(file, "");
+    root.allow(["cat", file]);
+    Deno.chmodSync(root.list, 0o664);
+    assert.match(await review(), /^\S+ must belong to root/);
+    Deno.chmodSync(root.list, 0o644);
+
+    Deno.chownSync(file, NOBODY, null);
+    assert.match(await review(), /^Root does not use \S+\/app,/);
+    Deno.chownSync(file, 0, null);
+
+    Deno.writeTextFileSync(
+      file,
+      "# BEGIN serf web\nserver a 10.0.0.1:80 crt a.pem\n# END serf web\n",
+    );
+    root.allow(
+      ["test", "-s", `${root.folder}/.app.serf.new`],
+      ["server-args", "ssl crt a.pem"],
+    );
+    assert.match(await review(), /: server-args crt a\.pem\n$/);
+  },
+);
+
+Deno.test(
+  "root gives the agent a new file only if another group must read it",
+  {
+    ignore: lacksRootSide(),
+  },
+  async () => {
+    await using root = await RootSide.start();
+    const file = `${root.folder}/app`;
+    allowAnyContent(root);
+    // The number of this group is a part of the number of the agent's group.
+    const similar = 553;
+    for (
+      const [group, mode, access] of [
+        [NOBODY, "0640", `0:${NOBODY} 640`],
+        [STRANGER, "0600", `0:${NOBODY} 640`],
+        [similar, "0640", `${NOBODY}:${similar} 640`],
+      ] as const
+    ) {
+      // The directory passes on its group.
+      Deno.chownSync(root.folder, 0, group);
+      Deno.chmodSync(root.folder, 0o2755);
+      await push(file, mode, "secret");
+      assert.equal(accessOf(file), access, `${group}, ${mode}`);
+      Deno.removeSync(file);
+    }
+  },
+);
+
+Deno.test("root keeps the owner, the group and the ACL of a file", {
+  ignore: lacksRootSide() || lacks("setfacl"),
+}, async () => {
+  await using root = await RootSide.start();
+  const file = `${root.folder}/app`;
+  Deno.writeTextFileSync(file, "old", { mode: 0o600 });
+  Deno.chownSync(file, STRANGER, STRANGER);
+  await run(["setfacl", "-m", `u:${NOBODY}:r`, file]);
+  const access = async (): Promise<string> =>
+    (await run(["getfacl", "-n", file])).stdout;
+  const before = await access();
+  assert.ok(before.includes(`user:${NOBODY}:r--`), before);
+  const { code } = await writeAsRoot(allowAnyContent(root), utf8Bytes("new"));
+  assert.equal(code, 0);
+  assert.equal(await access(), before);
+});
+
+Deno.test("root installs no file whose owner or permissions it cannot set", {
+  ignore: lacksRootSide(),
+}, async () => {
+  for (
+    const [program, old] of [
+      ["chown", "# old\n"],
+      ["cp", "# old\n"],
+      ["chmod", undefined],
+    ] as const
+  ) {
+    using folder = publicFolder();
+    const file = folder.at("app");
+    if (old !== undefined) folder.write("app", old);
+    const check = `test -s ${folder.at(".app.serf.new")}`;
+    const list = folder.write("commands", check);
+    const failing = folder.write(`bin/${program}`, "#!/bin/sh\nexit 7\n");
+    Deno.chmodSync(failing, 0o755);
+    const { stdout } = await run([SCRIPT, list, "nobody"], {
+      env: { PATH: `${folder.at("bin")}:${Deno.env.get("PATH")}` },
+      stdin: `write-file 6 644 ${check}\n# new\n`,
+    });
+    assert.equal(stdout, "\nexit 7\n", program);
+    assert.equal(existsSync(file) ? folder.read("app") : undefined, old);
+  }
+});
+
+Deno.test("root locks the directory while it checks a file", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  // This check exits with 75 if another process has an exclusive lock.
+  const check = [
+    ...["flock", "--shared", "--nonblock", "-E", "75", root.folder],
+    ...["test", "-s", `${root.folder}/.app.serf.new`],
+  ];
+  root.allow(check);
+  assert.equal((await writeAsRoot(check, utf8Bytes("# new\n"))).code, 75);
 });

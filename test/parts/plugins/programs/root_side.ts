@@ -14,7 +14,7 @@ import { type Outcome, run } from "../../../tools/run.ts";
 import { until } from "../../../tools/until.ts";
 import { endProcess } from "../../../tools/process_tree.ts";
 
-const SCRIPT = fileURLToPath(
+export const SCRIPT = fileURLToPath(
   new URL("../../../../packaging/root/serf-root", import.meta.url),
 );
 /** A user without permissions, and its group. */
