@@ -1,13 +1,20 @@
 /** The order of the steps to encryption, and what holds them up. */
 
 import assert from "node:assert/strict";
+import type { RpcClient } from "../../../../lib/api/rpc_client.ts";
 import {
+  encryptAll,
   type MemberStage,
   nextStep,
   obstacles,
+  type StageSurvey,
 } from "../../../../lib/parts/keys/client/encryption.ts";
 import type { EncryptionStage } from "../../../../lib/parts/keys/encryption_stages.ts";
+import { SETTLE_MS } from "../../../../lib/parts/keys/rotation.ts";
+import { encodeStepAnswer } from "../../../../lib/parts/keys/steps.ts";
 import { RECENTLY_LEFT_MS } from "../../../../lib/serf/limits.ts";
+import { HeldTimers } from "../../../agent/held_timers.ts";
+import { until } from "../../../tools/until.ts";
 
 function survey(
   members: Readonly<Record<string, MemberStage>>,
@@ -83,4 +90,54 @@ Deno.test("obstacles() finds members without a key, or with another one", () => 
     ["none", "its configuration has no keyring"],
     ["other", "has key k2, and others have k1"],
   ]);
+});
+
+/** Runs `encryptAll` for a member "a" that always gives this answer, and counts the queries. */
+function startEncrypting(
+  found: ReturnType<typeof survey>,
+  answer: MemberStage,
+): { queries: number; end: ReturnType<typeof encryptAll> } {
+  const counts = { queries: 0 };
+  const client = {
+    query(): unknown[] {
+      assert.ok(++counts.queries < 20, "the command never gives up");
+      const payload = encodeStepAnswer(answer);
+      return [{ kind: "response", from: "a", payload }];
+    },
+  } as unknown as RpcClient;
+  const end = encryptAll(client, found as StageSurvey, () => {});
+  return Object.assign(counts, { end });
+}
+
+Deno.test("encryptAll() does not take the last step while a member is absent", async () => {
+  using timers = new HeldTimers(SETTLE_MS);
+  const found = survey({ a: at("sending") }, ["away"]);
+  const run = startEncrypting(found, at("encrypted"));
+  timers.fire();
+  const { stuck, isLate } = await run.end;
+  assert.deepEqual([...stuck?.keys() ?? []], ["away"]);
+  assert.deepEqual([isLate, run.queries], [true, 0]);
+});
+
+Deno.test("encryptAll() waits for plaintext streams to end before the last step", async () => {
+  using timers = new HeldTimers(SETTLE_MS);
+  const run = startEncrypting(survey({ a: at("sending") }), at("encrypted"));
+  assert.equal(run.queries, 0);
+  timers.fire();
+  assert.equal((await run.end).members.get("a")?.stage, "encrypted");
+});
+
+Deno.test("encryptAll() gives up at a member that cannot take a step, and says why", async () => {
+  using timers = new HeldTimers(1_000);
+  const answer = at("plain", { problem: "disk full" });
+  const run = startEncrypting(survey({ a: at("plain") }), answer);
+  let isOver = false;
+  const setOver = (): boolean => isOver = true;
+  run.end.then(setOver, setOver);
+  await until("the command ends", () => {
+    timers.fire();
+    return isOver;
+  });
+  assert.deepEqual((await run.end).stuck, new Map([["a", "disk full"]]));
+  assert.equal(run.queries, 8);
 });

@@ -65,7 +65,7 @@ function clusterOf(members: Record<string, Member>) {
     members: () =>
       all.map(([name, { status = "alive" }]) => ({ name, status })),
     keyRings() {
-      clock.lists++;
+      assert.ok(++clock.lists < 1_000, "the rotation never ends");
       return {
         rings: answers(({ keys, lost }) => !(lost && lost.keys-- > 0) && keys),
         messages: answers(({ keys }) => !keys && "Keyring is empty"),
@@ -190,6 +190,33 @@ Deno.test("run() gives up at a member that cannot follow, and says why", async (
     assert.deepEqual(await rotate(), end);
     assert.deepEqual([a.keys[0], clock.nowMs], [A, 7_000]);
   }
+});
+
+Deno.test("run() counts the wait before a removal from when all members use the new key", async () => {
+  const { client, clock, rotate } = clusterOf({ a: { keys: [A] } });
+  const { useKey } = client;
+  client.useKey = (key: string) => {
+    clock.nowMs += 60_000;
+    return useKey(key);
+  };
+  await rotate();
+  assert.deepEqual(clock.requests, [
+    "install at 0",
+    "use at 60000",
+    "remove at 70000",
+  ]);
+});
+
+Deno.test("run() sends no request for a key that it does not know", async () => {
+  const { rotator, clock } = clusterOf({ a: { keys: [A] } });
+  await assert.rejects(rotator.run(TO_B, () => {}), /No member has key/);
+  assert.deepEqual(clock.requests, []);
+});
+
+Deno.test("run() stops when its own agent refuses a request", async () => {
+  const { client, rotate } = clusterOf({ a: { keys: [A] } });
+  client.installKey = () => Promise.reject(new Error("Permission denied"));
+  await assert.rejects(rotate(), /Permission denied/);
 });
 
 Deno.test("planChange() begins, resumes and undoes a rotation", async () => {
