@@ -377,6 +377,26 @@ Deno.test("KeyQueries refuses changes while 64 wait to be saved", () => {
   assert.deepEqual(node.keys, [text(1), text(2), text(3)]);
 });
 
+Deno.test("KeyQueries does not repeat a failed save while 64 others wait", () => {
+  const node = new Asked(new Keyring([key(1)]), { savesKeyring: true });
+  node.ask("install-key", encodeKeyRequest(key(2)));
+  node.parts.queries.keyringSaved(1, "disk full");
+  for (let i = 0; i < 64; i++) {
+    node.ask("install-key", encodeKeyRequest(key(2)));
+  }
+  assert.equal(node.parts.take("saveKeyring").length, 65);
+  node.parts.nowMs = 30_000;
+  node.parts.core.handleDue();
+  assert.deepEqual(node.parts.take("saveKeyring"), []);
+});
+
+Deno.test("KeyQueries reports at most 17 keys of its file", () => {
+  const keys = Array.from({ length: 18 }, (_, i) => key(i + 1));
+  const node = new Asked(new Keyring(keys), { savesKeyring: true });
+  const has = [...keys.keys()].slice(0, 17);
+  assert.deepEqual(toldFile(node), { has, trouble: "" });
+});
+
 Deno.test("KeyQueries lists no key while any packet may leave in plaintext", () => {
   for (const rules of [{ verifyOutgoing: false }, { speaksBoth: true }]) {
     const node = new Asked(new Keyring([key(1)]));
