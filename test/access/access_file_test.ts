@@ -111,6 +111,7 @@ Deno.test("decodeTokens() reads a time with an offset, as `date -Is` prints it",
       "2027-01-31T00:00:00+25:00",
       "2027-01-31T00:00:00",
       "9999-12-31T23:59:59-08:00",
+      "+010000-01-01T00:00:00+05:00",
     ]
   ) {
     assert.throws(() => read(time), /'expires' must be/, time);

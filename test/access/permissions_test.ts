@@ -57,6 +57,7 @@ POST   /v1/queries/results               | {"name": "load"}                | que
 POST   /v1/queries/results               | {"name": "serf-encrypt"}        | keys
 PATCH  /v1/tags                          | {"port": null}                  | tags:port tags:*
 PATCH  /v1/tags                          | {"port": null, "role": null}    | tags:*
+PATCH  /v1/tags                          | {"port": null, "role": "db"}    | tags:*
 POST   /v1/drain                         | {}                              | tags:*
 POST   /v1/join                          | {"addresses": ["10.0.0.1"]}     | join
 POST   /v1/leave                         |                                 | leave
@@ -125,6 +126,8 @@ RPC    event                             | {"Name": "config:app"}          | eve
 RPC    event-part                        | {"Name": "deploy"}              | event:deploy event:*
 RPC    event-part                        | {"Name": "app", "Config": true} | event:config:app event:*
 RPC    keep-config                       | {"Name": "app"}                 | event:config:app event:*
+RPC    event-part                        | {"Name": "deploy", "Displace": ["db"]} | event:*
+RPC    keep-config                       | {"Name": "app", "Displace": ["db"]} | event:*
 RPC    config-versions                   | {"Name": "app"}                 | read
 RPC    config-content                    | {"Name": "app"}                 | event:config:app event:*
 RPC    query                             | {"Name": "load"}                | query:load query:*
@@ -138,6 +141,8 @@ RPC    query-results                     | {"Name": "load"}                | que
 RPC    query-results                     | {"Name": "serf-rollout"}        | rollout
 RPC    tags                              | {"DeleteTags": ["port"]}        | tags:port tags:*
 RPC    tags                              | {"DeleteTags": ["port", "role"]} | tags:*
+RPC    tags                              | {"Tags": {"port": "80"}}        | tags:port tags:*
+RPC    tags                              | {"Tags": {"role": "db"}, "DeleteTags": ["port"]} | tags:*
 RPC    join                              | {"Existing": ["10.0.0.1"]}      | join
 RPC    leave                             |                                 | leave
 RPC    force-leave                       | {"Node": "a"}                   | force-leave
