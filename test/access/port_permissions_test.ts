@@ -109,6 +109,24 @@ Deno.test("an HTTP stream ends when its client loses 'stream'", () =>
     await ended;
   }));
 
+Deno.test("an RPC stream ends when its client loses 'stream'", () =>
+  withScopes(["stream", "respond"], async (target, access) => {
+    using folder = tempFolder();
+    const at = { host: "127.0.0.1", port: 0 };
+    const server = new RpcServer({ target, at });
+    try {
+      const address = formatRpcEndpoint(server.endpoint);
+      using client = await RpcClient.connect({ address });
+      await client.stream("query", () => {});
+      assert.equal(target.hasResponder, true);
+      (await access.read(allowing(folder, ["respond"])))();
+      assert.equal(target.hasResponder, false);
+      assert.match(target.logged.join(), /no longer allows an open stream/);
+    } finally {
+      await server.shutdown();
+    }
+  }));
+
 Deno.test("an RPC request that waits behind a long answer needs its scope again", () =>
   serving(async ({ target, address }) => {
     const tags = { padding: "x".repeat(500) };

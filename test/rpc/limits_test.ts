@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { concatBytes } from "../../lib/kit/bytes.ts";
 import { encodeAuth } from "../tools/rpc/bodies.ts";
-import { request, shaken } from "./sessions.ts";
+import { request, shaken, shown, written } from "./sessions.ts";
 import { ClientSlots } from "../../lib/rpc/client_slots.ts";
 import { RPC_LIMITS } from "../../lib/rpc/limits.ts";
 import { NO_RPC_LIMITS } from "./no_limits.ts";
@@ -212,6 +212,18 @@ Deno.test("ServerSession holds a token until its turn, and processes nothing aft
   assert.equal(session.drain().at(-1)?.kind, "request");
   session.compareToken();
   assert.ok(!session.isClosed, "nothing is held any more");
+});
+
+Deno.test("ServerSession closes after it refuses a held token, even a correct one", () => {
+  const guard = { mayAuthenticate: () => false, onWrong: () => {} };
+  const session = shaken({ knownTokens: { authKey: "s3cret" }, guard });
+  session.handleBytes(request("auth", 2, encodeAuth("s3cret")));
+  session.refuseToken();
+  assert.deepEqual(written(session).map(shown), [
+    "2 Too many wrong tokens from this address",
+  ]);
+  assert.ok(session.isClosed);
+  assert.ok(!session.isAuthenticated);
 });
 
 Deno.test("ServerSession without limits lets unauthenticated clients try forever, like HashiCorp's Serf", () => {

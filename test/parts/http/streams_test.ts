@@ -1,6 +1,7 @@
 /** Streams without a network. */
 
 import assert from "node:assert/strict";
+import { CONNECTIONS } from "../../../lib/net/connection_budget.ts";
 import type { Admission } from "../../../lib/parts/http/admission.ts";
 import type { LongLivedCall } from "../../../lib/parts/http/endpoint.ts";
 import { HTTP_LIMITS } from "../../../lib/parts/http/limits.ts";
@@ -45,6 +46,22 @@ Deno.test("a stream that gets no place leaves nothing behind", async () => {
   };
   assert.throws(() => streamOf(callOf(admission), source), { status: 503 });
   assert.equal(subscriptions, 0);
+});
+
+Deno.test("a low limit of open files lowers the limit of streams", async () => {
+  await using admission = openAdmission();
+  const call = callOf(admission);
+  // This leaves the port its minimum of 8 connections. One source gets half of the 6 streams.
+  CONNECTIONS.setLimit(0);
+  try {
+    for (let i = 0; i < 3; i++) call.reserveStream(() => {});
+    assert.throws(() => call.reserveStream(() => {}), {
+      status: 503,
+      message: /^3 of 6 streams are open; a higher limit of open files/,
+    });
+  } finally {
+    CONNECTIONS.setLimit(Infinity);
+  }
 });
 
 Deno.test("a quiet stream tells its position every 15 s", async () => {

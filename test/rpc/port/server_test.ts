@@ -4,12 +4,23 @@ import assert from "node:assert/strict";
 import { utf8Text } from "../../../lib/kit/bytes.ts";
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { RpcServer } from "../../../lib/rpc/port/server.ts";
-import { encodeEvent, encodeStream } from "../../tools/rpc/bodies.ts";
+import {
+  encodeAuth,
+  encodeEvent,
+  encodeStream,
+} from "../../tools/rpc/bodies.ts";
 import type { RpcMember } from "../../../lib/rpc/protocol.ts";
 import { freeAddress } from "../../tools/e2e/ports.ts";
-import { FakeTarget, member, userEvent } from "../../tools/fake_agent.ts";
+import {
+  FakeTarget,
+  member,
+  OpenAccess,
+  userEvent,
+} from "../../tools/fake_agent.ts";
 import { until } from "../../tools/until.ts";
-import { dialRpc } from "../../../lib/net/endpoint.ts";
+import { tempFolder } from "../../tools/folder.ts";
+import { dialRpc, type RpcEndpoint } from "../../../lib/net/endpoint.ts";
+import { RPC_LIMITS } from "../../../lib/rpc/limits.ts";
 import { HANDSHAKE, readToEnd, request, send, serving } from "./served.ts";
 
 function names(members: readonly RpcMember[]): string {
@@ -251,3 +262,75 @@ Deno.test("an error that no answer can report ends only its connection", () =>
     );
     assert.deepEqual(await second.members(), []);
   }));
+
+/** Sends requests after a handshake, and returns all that the server writes, as text. */
+async function answersTo(
+  address: string,
+  ...requests: Uint8Array[]
+): Promise<string> {
+  const conn = await dialRpc(address);
+  try {
+    await send(conn, HANDSHAKE, ...requests);
+    await conn.closeWrite();
+    return utf8Text(await readToEnd(conn));
+  } finally {
+    conn.close();
+  }
+}
+
+const AUTH = request("auth", 2, encodeAuth("s3cret"));
+const NO_BUDGET = { perSecond: 0, burst: 0 };
+
+Deno.test("RpcServer refuses a token when too many of its source wait", () =>
+  serving(async ({ target, address }) => {
+    target.access = new OpenAccess("s3cret", {
+      ...RPC_LIMITS,
+      guessesPerSource: NO_BUDGET,
+      waitingTokensPerSourceMax: 0,
+    });
+    assert.match(await answersTo(address, AUTH), /Too many wrong tokens/);
+  }));
+
+/** Whether a client's error is logged although the budget for such lines is used up. */
+async function isErrorLogged(
+  { authKey, sendsToken, at }: {
+    authKey: string;
+    sendsToken: boolean;
+    at?: RpcEndpoint;
+  },
+): Promise<boolean> {
+  let isLogged = false;
+  await serving(
+    async ({ target, address }) => {
+      target.access = new OpenAccess(authKey);
+      await answersTo(
+        address,
+        ...sendsToken ? [AUTH] : [],
+        request("nonsense", 3),
+      );
+      isLogged = /not recognized|before auth/.test(target.logged.join());
+    },
+    at,
+    { ...RPC_LIMITS, errorLines: NO_BUDGET },
+  );
+  return isLogged;
+}
+
+Deno.test("RpcServer limits the logged errors of TCP clients without a token", async () => {
+  assert.ok(await isErrorLogged({ authKey: "s3cret", sendsToken: true }));
+  assert.ok(!await isErrorLogged({ authKey: "s3cret", sendsToken: false }));
+  assert.ok(!await isErrorLogged({ authKey: "", sendsToken: false }));
+});
+
+Deno.test(
+  "RpcServer limits the logged errors at a Unix socket only before authentication",
+  {
+    ignore: Deno.build.os === "windows",
+  },
+  async () => {
+    using folder = tempFolder();
+    const client = { sendsToken: false, at: { path: folder.at("rpc") } };
+    assert.ok(await isErrorLogged({ ...client, authKey: "" }));
+    assert.ok(!await isErrorLogged({ ...client, authKey: "s3cret" }));
+  },
+);
