@@ -112,7 +112,7 @@ export class WebFarm implements AsyncDisposable {
 }
 
 /** Clients that send requests in a loop, each over a new connection. */
-export class Clients {
+export class Clients implements AsyncDisposable {
   readonly #url: string;
   readonly #answers = new Map<string, number>();
   readonly #working: Promise<void>[];
@@ -135,6 +135,10 @@ export class Clients {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.#working);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 
   async #work(): Promise<void> {
