@@ -1,5 +1,5 @@
 /** Our own version, as `serf version` and the agent's statistics report it. */
-export const VERSION = "0.2.14";
+export const VERSION = "0.2.15";
 
 /** `build/bundle.ts` replaces this with the commit when it builds an executable. */
 const COMMIT_MARK = "@commit-of-the-build@";

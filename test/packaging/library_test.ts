@@ -423,6 +423,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       "9984021",
       "ca671f5",
       "9eda123",
+      "9770a4c",
     ]);
   });
   await test.step("the programs do what the page says", async () => {

@@ -21,6 +21,7 @@ export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "9984021": ["http", "control"],
   ca671f5: ["http", "control"],
   "9eda123": ["http", "control"],
+  "9770a4c": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

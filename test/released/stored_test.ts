@@ -49,6 +49,7 @@ const RELEASES = [
   "9984021",
   "ca671f5",
   "9eda123",
+  "9770a4c",
 ];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
