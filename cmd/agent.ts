@@ -148,7 +148,7 @@ export const command: Command = {
 
   async run(args, terminal) {
     const flags = readFlags(command, AGENT_FLAGS, args, {
-      out: (text) => terminal.out(`==> ${text}`),
+      outError: (text) => terminal.outError(`==> ${text}`),
       err: (text) => terminal.err(text),
       env: (name) => terminal.env(name),
     });

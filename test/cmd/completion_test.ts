@@ -150,8 +150,8 @@ Deno.test("serf completion needs exactly one known shell", async () => {
     [["bash", "zsh"], "One shell must be specified, not 2."],
   ];
   for (const [args, complaint] of cases) {
-    const { code, stdout } = await serf(["completion", ...args]);
+    const { code, stderr } = await serf(["completion", ...args]);
     assert.equal(code, 1);
-    assert.ok(stdout.startsWith(`${complaint}\n\nUsage: serf `));
+    assert.ok(stderr.startsWith(`${complaint}\n\nUsage: serf `));
   }
 });

@@ -107,12 +107,12 @@ Deno.test("commands say that HashiCorp's agents lack them", async () => {
     }
   };
   const said = async (...args: string[]) => {
-    const [{ code, stdout }] = await Promise.all([
+    const [{ code, stdout, stderr }] = await Promise.all([
       serf(args, { agent }),
       answer(),
     ]);
     assert.equal(code, 1);
-    return stdout;
+    return args.join(" ") === "metrics" ? stderr : stdout;
   };
   const error = "Error querying agent: Unsupported command: this agent does " +
     "not have the command 'metrics'; HashiCorp's print their metrics on SIGUSR1";

@@ -58,10 +58,15 @@ Deno.test("serf plugin render tests a configuration with saved members", async (
   // Another document must not look like a cluster without members.
   for (const other of ["[]", "{}", '{"members": 5}']) {
     folder.write("members.json", other);
-    assert.match(
-      `${await render("servers-file", ...options)}`,
-      /^1,.*members\.json: there is no list "members"\n/,
-    );
+    const { code, stderr } = await serf([
+      "plugin",
+      "render",
+      "servers-file",
+      ...options,
+      saved,
+    ]);
+    assert.equal(code, 1);
+    assert.match(stderr, /members\.json: there is no list "members"\n/);
   }
   // A person may write a port as a number.
   folder.write(

@@ -124,7 +124,7 @@ function warningsFor(
     args,
     {
       env: () => undefined,
-      out: (text) => assert.fail(text),
+      outError: (text) => assert.fail(text),
       err: (text) => void (stderr += text),
     },
     "after-payload",

@@ -136,7 +136,7 @@ testVirtual(
     assert.match(await push("app"), /add -displace=c0/);
     assert.match(await push("-displace=c0", "app"), /^Config 'app' pushed/);
     const shown = await a.serf("config", "show", "c1");
-    assert.match(shown.stdout, /No member has/);
+    assert.match(shown.stderr, /No member has/);
     await a.restart({ retry_join: ["10.0.0.9"] });
     assert.match(await push("app"), /Nothing was pushed/);
     for (const setting of [{ bodies_dir: "/b" }, { bodies_port: 9_001 }]) {
