@@ -60,7 +60,10 @@ export class Uploads {
     using partial = await this.#store.continue(sha256, size, "new");
     if (offset === 0) await partial.restart();
     if (partial.offset !== offset || !this.#unfinished.has(sha256)) {
-      throw new Error("Another client sends the same payload; try again");
+      throw new Error(
+        "Another client sends the same payload, or this agent has got more " +
+          `than ${UNFINISHED_MAX} large payloads at once; try again`,
+      );
     }
     await partial.append(payload);
     if (partial.offset < size) return false;

@@ -39,7 +39,10 @@ Deno.test("an upload is stored only if it is complete and correct", async () => 
   assert.equal(await add(2, "c"), true);
   const names = [abc, ...others.map((name) => `${name}.new`)];
   assert.deepEqual(namesIn(folder.path), names.sort());
-  await assert.rejects(add(1, "2", oldest), /Another client/);
+  await assert.rejects(
+    add(1, "2", oldest),
+    /more than 4 large payloads at once/,
+  );
   assert.deepEqual(await store.readChunk(abc, 1, 9), utf8Bytes("bc"));
 });
 
