@@ -23,3 +23,17 @@ Deno.test("refreshDown() forgets what a load balancer had down once its agent is
   await balancers.refreshDown();
   assert.deepEqual([...balancers.down], []);
 });
+
+Deno.test("an agent that has ever answered is not taken for HashiCorp's", async () => {
+  const answers = new Map([["lb", hasDown("w1")]]);
+  const balancers = new Balancers({
+    alive: () => Promise.resolve(["lb", "theirs"]),
+    ask: () => Promise.resolve({ acks: new Set(["lb", "theirs"]), answers }),
+  }, () => true);
+  await balancers.refreshDown(["lb"]);
+  answers.clear();
+  const check = balancers.check(true);
+  for (let i = 0; i < 10; i++) {
+    assert.equal(await check(["w2"]), "lb does not answer");
+  }
+});
