@@ -47,7 +47,7 @@ testVirtual(
         "Output of n1:\n    v42 runs\n" +
         "Stopped, because n1 failed: 1 failed, 2 waiting, 1 ok\n" +
         "Failed, but not drained (traffic continues while checks pass): n1\n" +
-        "'serf rollout -resume -retry deploy' also runs it again where it has failed\n" +
+        "'serf rollout -resume -retry -where role=web deploy' also runs it again where it has failed\n" +
         "To go back, roll out the previous release to the same members\n",
     );
     assert.equal(first.code, 1);
@@ -539,7 +539,10 @@ testVirtual(
     fleet.hung.add("n1");
     const begin = ["new app", "v42", "-where=name=n1", "-timeout=1m"];
     const late = await fleet.rollout("n1", ...begin);
-    assert.match(late.stdout, /serf rollout -resume ['"]new app['"]/);
+    assert.match(
+      late.stdout,
+      /serf rollout -resume -where name=n1 ['"]new app['"]/,
+    );
     const refused = await fleet.rollout("n1", ...begin);
     assert.match(refused.stdout, /`serf rollout -abort 'new app'` ends that/);
     assert.equal((await fleet.rollout("n1", "-abort", "new app")).code, 0);

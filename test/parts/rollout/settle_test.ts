@@ -91,7 +91,7 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
   const site = await Site.start(cluster);
   site.releases.set("loop", loop(4, 5)).set("dead", () => 2);
   const advice =
-    "'serf rollout -resume -retry deploy' also runs it again where it has failed\n" +
+    "'serf rollout -resume -retry -where role=web deploy' also runs it again where it has failed\n" +
     "To go back, roll out the previous release to the same members";
   const stopped = "Stopped, because the canary failed: 1 failed, 1 waiting\n";
   const late = await site.deploy("loop", "-drain");
@@ -133,7 +133,7 @@ testVirtual(
     const { stdout } = await site.timed(command);
     assert.match(
       stdout,
-      /: 2 waiting\n'serf rollout -resume deploy' continues, from any node\n$/,
+      /: 2 waiting\n'serf rollout -resume -where role=web deploy' continues, from any node\n$/,
     );
   },
 );
@@ -432,14 +432,19 @@ testVirtual(
     const n1 = cluster.at("n1");
     cluster.install("moved", () => 0);
     const actions: Record<string, () => Promise<unknown>> = {
-      drained: () => n1.serf("drain"),
-      moved: () => n1.reload({ checks: [{ name: "web", exec: ["moved"] }] }),
+      async drained() {
+        await n1.serf("drain");
+        site.releases.set("drained", () => 2);
+      },
+      async moved() {
+        site.releases.set("moved", () => 2);
+        await cluster.pause(2_000);
+        await n1.reload({ checks: [{ name: "web", exec: ["moved"] }] });
+      },
     };
     for (const [release, act] of Object.entries(actions)) {
       const command = site.spawn(release, "-where=name=n1");
       await site.untilAge(release, 3);
-      site.releases.set(release, () => 2);
-      await cluster.pause(2_000);
       await act();
       const { code, stdout } = await site.timed(command);
       assert.equal(code, 0, stdout);

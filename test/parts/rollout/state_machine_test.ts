@@ -259,3 +259,33 @@ Deno.test("at the limit, states of further members are dropped, but updates are 
   const recall = { ...SENDER, do: "recall", nodes: ["n0", "extra"] } as const;
   assert.deepEqual(member.send(recall).notes, { n0: "ok" });
 });
+
+const LATER = { id: "r2", by: "later command", name: "deploy" } as const;
+const OVERTAKEN = "this rollout was overtaken by rollout r2 of deploy";
+
+Deno.test("an expired lease cannot be renewed after another rollout has run", () => {
+  const member = new TestMember(BEGIN);
+  member.nowMs = LEASE_MS;
+  for (const request of [BEGIN, RENEW, END]) {
+    assert.equal(member.send({ ...request, ...LATER }).refused, undefined);
+  }
+  for (const request of [RENEW, RUN, END]) {
+    assert.equal(member.send(request).refused, OVERTAKEN);
+  }
+  assert.deepEqual(member.tasks, []);
+  member.send({ ...BEGIN, by: "resuming command", isResumed: true });
+  assert.equal(
+    member.send({ ...RUN, by: "resuming command" }).state,
+    "running",
+  );
+});
+
+Deno.test("an expired lease cannot be renewed while another rollout begins", () => {
+  const member = new TestMember(BEGIN);
+  member.nowMs = LEASE_MS;
+  member.send({ ...BEGIN, ...LATER });
+  assert.equal(member.send(RUN).refused, OVERTAKEN);
+  assert.deepEqual(member.tasks, []);
+  member.send({ ...END, ...LATER, isCancelled: true });
+  assert.equal(member.send(RUN).state, "running");
+});

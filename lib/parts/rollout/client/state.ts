@@ -1,7 +1,7 @@
 /** The command's view of a rollout, and the rules for when it has not succeeded. */
 
 import { oneLine, shortList } from "../../../kit/visible.ts";
-import { ABORTED_TEXT } from "../state_machine.ts";
+import { ABORTED_TEXT, OVERTAKEN_TEXT } from "../state_machine.ts";
 import type {
   RolloutAnswer,
   RolloutMemberState,
@@ -47,12 +47,15 @@ export class UnverifiedError extends RolloutError {}
 /** The rollout was ended on purpose: with `-abort`, or a staged push by a plain one. */
 export class AbortedError extends RolloutError {}
 
+/** Another rollout has run while the command was suspended or cut off. */
+export class OvertakenError extends AbortedError {}
+
 /** Converts a member's refusal of a request that needs the lease. */
 export function refusalError(node: string, refused: string): RolloutError {
   const text = `${node}: ${refused}`;
-  return refused === ABORTED_TEXT
-    ? new AbortedError(text)
-    : new RolloutError(text);
+  if (refused === ABORTED_TEXT) return new AbortedError(text);
+  if (refused.startsWith(OVERTAKEN_TEXT)) return new OvertakenError(text);
+  return new RolloutError(text);
 }
 
 /** Formats statuses as `web3 (failed), web4 (left)`. */

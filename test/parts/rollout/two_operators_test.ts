@@ -1,0 +1,196 @@
+/** Two operators use rollouts at the same time: whole agents in virtual time. */
+
+import assert from "node:assert/strict";
+import { shellWords } from "../../../lib/kit/shell_words.ts";
+import type { Outcome } from "../../tools/run.ts";
+import { outcomeOf, testVirtual } from "../../tools/virtual/cluster.ts";
+import type { VirtualProcess } from "../../tools/virtual/process.ts";
+import { BALANCER, CHECKED, Fleet, OPERATOR, servers } from "./fleet.ts";
+
+const WEB = "-where=role=web";
+const OVERTAKEN = /^n\d: this rollout was overtaken by rollout \w+ of /m;
+
+/** Starts a rollout of v2, and suspends it after its first wave until its lease has expired. */
+async function suspendedRollout(
+  { cluster }: Fleet,
+  ...flags: string[]
+): Promise<VirtualProcess> {
+  const command = cluster.at("op")
+    .spawn("rollout", "deploy", "v2", WEB, ...flags);
+  await cluster.until("it settles", () => command.stdout.includes("next wave"));
+  command.signal("SIGSTOP");
+  await cluster.pause(16_000);
+  return command;
+}
+
+function continued(command: VirtualProcess): Promise<Outcome> {
+  command.signal("SIGCONT");
+  return outcomeOf(command);
+}
+
+/** The arguments after `serf rollout` of the first command with `-resume` in a report. */
+function advisedResume({ stdout }: Outcome): readonly string[] {
+  const [, , line = ""] = /(['`])serf rollout (-resume .*)\1/.exec(stdout) ??
+    assert.fail(stdout);
+  return shellWords(line).words;
+}
+
+function releasesOf({ deployed }: Fleet): string {
+  return [...deployed].map(([name, { release }]) => `${name} ${release}`)
+    .sort().join(", ");
+}
+
+for (const [kind, settings] of Object.entries({ with: CHECKED, without: {} })) {
+  for (const flags of [[], ["-drain"]]) {
+    testVirtual(
+      `a suspended rollout stops after a later one, ${kind} checks and with [${flags}]`,
+      async (cluster) => {
+        const members = { ...servers(3, settings), op: OPERATOR };
+        const fleet = await Fleet.start(cluster, members);
+        const first = await suspendedRollout(fleet, ...flags);
+        assert.equal((await fleet.rollout("n0", "deploy", "v3", WEB)).code, 0);
+        const { code, stdout } = await continued(first);
+        assert.equal(releasesOf(fleet), "n0 v3, n1 v3, n2 v3");
+        assert.equal(code, 1);
+        assert.match(stdout, OVERTAKEN);
+        // To resume or to go back would act on the later rollout.
+        assert.match(stdout, /waiting\n'serf rollout -status' shows [^\n]+\n$/);
+        assert.deepEqual(await fleet.drainsAt("op"), []);
+      },
+    );
+  }
+}
+
+testVirtual(
+  "a suspended rollout stops while a later one runs, which goes on",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, { ...servers(3), op: OPERATOR });
+    const first = await suspendedRollout(fleet);
+    const second = cluster.at("n0").spawn("rollout", "deploy", "v3", WEB);
+    await cluster.until("v3 has begun", () => fleet.log.includes("n0 v3"));
+    assert.match((await continued(first)).stdout, OVERTAKEN);
+    assert.equal((await outcomeOf(second)).code, 0);
+    assert.deepEqual(fleet.log, ["n0 v2", "n0 v3", "n1 v3", "n2 v3"]);
+  },
+);
+
+testVirtual(
+  "a rollout that one of another name has overtaken can be resumed",
+  async (cluster) => {
+    cluster.install("tidy", () => 0);
+    const op = { ...OPERATOR, event_handlers: ["query:tidy=tidy"] };
+    const fleet = await Fleet.start(cluster, { ...servers(2), op });
+    const first = await suspendedRollout(fleet);
+    assert.equal((await fleet.rollout("n0", "tidy", "-where=name=op")).code, 0);
+    assert.match((await continued(first)).stdout, OVERTAKEN);
+    assert.equal((await fleet.rollout("op", "-resume", "deploy")).code, 0);
+    assert.deepEqual(fleet.log, ["n0 v2", "n1 v2"]);
+  },
+);
+
+testVirtual(
+  "a suspended rollout goes on after a refused one, and after -status",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, { ...servers(2), op: OPERATOR });
+    const first = await suspendedRollout(fleet);
+    assert.equal((await fleet.rollout("n0", "misspelled", WEB)).code, 1);
+    assert.equal((await fleet.rollout("n0", "-status")).code, 0);
+    assert.equal((await continued(first)).code, 0);
+    assert.equal(releasesOf(fleet), "n0 v2, n1 v2");
+  },
+);
+
+testVirtual(
+  "the refusal of a second rollout does not advise to abort the first",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, { ...servers(2), op: OPERATOR });
+    const first = cluster.at("op").spawn("rollout", "deploy", "v2", WEB);
+    await cluster.until("v2 has begun", () => fleet.log.length > 0);
+    const { stdout } = await fleet.rollout("n0", "deploy", "v3", WEB);
+    assert.match(stdout, /busy with rollout \w+ of deploy\. Wait until it has/);
+    assert.doesNotMatch(stdout, /-abort/);
+    assert.equal((await outcomeOf(first)).code, 0);
+    assert.equal((await fleet.rollout("n0", "deploy", "v3", WEB)).code, 0);
+  },
+);
+
+testVirtual(
+  "the advised -resume refuses a later rollout of another role",
+  async (cluster) => {
+    const api = { tags: { role: "api" } };
+    const fleet = await Fleet.start(cluster, { ...servers(2), api });
+    fleet.broken.add("n0");
+    const advice = advisedResume(
+      await fleet.rollout("n0", "deploy", "v2", WEB),
+    );
+    await fleet.rollout("api", "deploy", "v7", "-where=role=api");
+    fleet.broken.clear();
+    const { code, stdout } = await fleet.rollout("n0", ...advice);
+    assert.equal(code, 1);
+    assert.match(stdout, /has -where role=api, not -where role=web\n/);
+    // The advised command has no payload, so it must not be run without -resume.
+    assert.match(stdout, /repeat your first command/);
+    assert.deepEqual(fleet.log, ["n0 v2", "api v7"]);
+  },
+);
+
+testVirtual(
+  "the advised -resume works with any conditions, and hides the payload",
+  async (cluster) => {
+    const tags = { role: "web", note: "it's $HOME", "-odd": "a=b" };
+    const fleet = await Fleet.start(cluster, servers(2, { tags }));
+    const selections = [
+      [],
+      ["name=n0|n1", "role!=db|cache"],
+      ["name=n[0-9]+", "role=web|api", "status=alive"],
+      ["role=web", "role=w.*"],
+      ["role=(w)eb|(a|b)pi"],
+      ["role=(w|x)(eb|y)"],
+      ["role=[w|]eb|api"],
+      ["role=*eb|api", "role!=(d)b|(c)ache"],
+      ["tag.note=it's \\$HOME", "-odd=a=b"],
+    ];
+    for (const [index, conditions] of selections.entries()) {
+      const flags = conditions.map((each) => `-where=${each}`);
+      const release = `secret${index}`;
+      fleet.broken.add("n0");
+      const stopped = await fleet.rollout("n0", "deploy", release, ...flags);
+      assert.doesNotMatch(stopped.stdout, /secret(?!\d runs)/);
+      fleet.broken.clear();
+      const resumed = await fleet.rollout("n0", ...advisedResume(stopped));
+      assert.equal(resumed.code, 0, stopped.stdout + resumed.stdout);
+      assert.equal(releasesOf(fleet), `n0 ${release}, n1 ${release}`);
+    }
+  },
+);
+
+/** Starts four drains a second on one member, and returns their exit codes. */
+async function drainTogether(
+  { cluster }: Fleet,
+  count: number,
+): Promise<Set<number>> {
+  const commands: Promise<Outcome>[] = [];
+  for (let i = 0; i < count; i++) {
+    commands.push(cluster.at("n0").serf("drain", "-wait", `n${1 + i % 2}`));
+    await cluster.pause(250);
+  }
+  return new Set((await Promise.all(commands)).map(({ code }) => code));
+}
+
+const BALANCED = { ...servers(4), lb: { ...OPERATOR, ...BALANCER } };
+
+testVirtual("many drains at once all succeed", async (cluster) => {
+  const fleet = await Fleet.start(cluster, BALANCED);
+  assert.deepEqual(await drainTogether(fleet, 30), new Set([0]));
+  assert.deepEqual(fleet.drained, ["n1", "n2"]);
+});
+
+testVirtual(
+  "none of many drains at once overlooks a load balancer that is stuck",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, BALANCED);
+    await cluster.pause(5_000);
+    fleet.balanceMs = Infinity;
+    assert.deepEqual(await drainTogether(fleet, 60), new Set([1]));
+  },
+);
