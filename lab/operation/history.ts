@@ -94,6 +94,8 @@ export interface ServiceStart {
   readonly cause: "boot" | "reload" | "deploy";
   readonly file: string;
   readonly release: string;
+  /** Whether the service has not come up, so that the command which started it has failed. */
+  readonly hasFailed: boolean;
 }
 
 /** The start of a handler, other than that of rollouts. */

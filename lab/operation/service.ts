@@ -95,20 +95,21 @@ export class Service {
   #start(cause: ServiceStart["cause"]): boolean {
     const { world, recorder, defects } = this.options;
     const [server, file, release] = [this.name, this.file, this.#release];
+    const worksMs = Math.min(
+      ...[file, release].map((value) => defects.get(value) ?? Infinity),
+    );
     recorder.starts.push({
       server,
       atMs: recorder.nowMs(),
       cause,
       file,
       release,
+      hasFailed: worksMs === 0,
     });
     for (const cure of this.#cures) cure();
     const cures: Repair[] = this.#cures = [];
     const fix = this.#awaitedFix;
     if (fix && [file, release].includes(fix.value)) fix.cure();
-    const worksMs = Math.min(
-      ...[file, release].map((value) => defects.get(value) ?? Infinity),
-    );
     if (worksMs < Infinity) {
       world.pause(worksMs).then(() => {
         if (this.#cures === cures) cures.push(this.sicken());

@@ -190,7 +190,7 @@ function checkRestarts(
   findings: Findings,
 ): void {
   const ends = troublesOf(history, server, AGENT_DOWN);
-  let before = { atMs: -Infinity, file: FIRST_VERSION };
+  let before = { atMs: -Infinity, file: FIRST_VERSION, hasFailed: false };
   const deployed = new Set<string>();
   for (const start of startsOf(history, server)) {
     const { atMs, cause, file, release } = start;
@@ -208,7 +208,8 @@ function checkRestarts(
         before.atMs < end.fromMs && end.fromMs < atMs && overlap(end, push)
       )
     );
-    if (cause === "reload" && !isOwed && !hasLostStaged) {
+    // The agent repeats a `reload` that has failed. Source: `docs/reference/plugins.md`.
+    if (cause === "reload" && !isOwed && !hasLostStaged && !before.hasFailed) {
       findings.test(
         "needless restart",
         atMs,

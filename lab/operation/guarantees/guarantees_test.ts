@@ -70,7 +70,15 @@ function start(
   more: Partial<ServiceStart> = {},
 ): ServiceStart {
   const atMs = atS * 1_000;
-  return { server, atMs, cause: "reload", file: "v1", release: "v0", ...more };
+  return {
+    server,
+    atMs,
+    cause: "reload",
+    file: "v1",
+    release: "v0",
+    hasFailed: false,
+    ...more,
+  };
 }
 
 /**
@@ -299,6 +307,12 @@ Deno.test("a service is restarted only for a change, or after its agent has ende
   assertBreaks({ starts, troubles: crashAt(25) }, "needless restart");
   assertBreaks({ starts, troubles: crashAt(10.1) });
   assertBreaks({ starts: [start("w1", 10), start("w1", 30, { file: "v2" })] });
+});
+
+Deno.test("a reload is repeated only until it has worked", () => {
+  const starts = [start("w1", 10, { hasFailed: true }), start("w1", 20)];
+  assertBreaks({ starts });
+  assertBreaks({ starts: [...starts, start("w1", 30)] }, "needless restart");
 });
 
 Deno.test("a server is deployed twice only after -retry", () => {
