@@ -71,6 +71,8 @@ export interface Command extends Span {
   readonly isGoodFix?: boolean;
   /** Whether the operator has cancelled, killed or suspended it. */
   readonly isDisturbed?: boolean;
+  /** When a rollout, a staged push or a resume has printed that it has begun, if it has. */
+  readonly begunMs?: number;
   readonly code: number;
   readonly output: string;
   /** The members of `about` at which the test did not find it done when it had ended. */

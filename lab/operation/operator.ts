@@ -19,6 +19,8 @@ const LOGIN_MS_MAX = 60_000;
 const TIMEOUT_MS = { deploy: 400_000, other: 120_000 } as const;
 const RESUMES_MAX = 4;
 const RESUME_AFTER_MS = 10_000;
+/** How often an operator reads the output of a deploy that has not begun. */
+const READ_EVERY_MS = 50;
 
 /** Matches the id that a rollout, a staged push and their resumes print. */
 const ROLLOUT_ID = /(?<=^Rollout )\w+/m;
@@ -32,6 +34,13 @@ type Order = Omit<
   "fromMs" | "untilMs" | "code" | "output" | "notDoneAt"
 >;
 
+/** What is known of a command when it has ended. */
+type Run = Pick<
+  Command,
+  "fromMs" | "begunMs" | "untilMs" | "code" | "output" | "isDisturbed"
+>;
+
+/** Acts for all operators of a site. They differ only in the machines at which they type. */
 export class Operator {
   /** The commands that have ended, in that order. */
   readonly commands: Command[] = [];
@@ -40,6 +49,8 @@ export class Operator {
   readonly #disturbed = new Set<HostProcess>();
   /** The kind of the last deploy that was begun. */
   #lastKind: DeployKind = "rollout";
+  /** The same for each machine, because operators resume their own deploys. */
+  readonly #lastKindAt = new Map<Name, DeployKind>();
   #versions = 0;
 
   constructor(private readonly site: OperationSite) {}
@@ -108,6 +119,7 @@ export class Operator {
   ): Promise<void> {
     const { kind, at, value } = order;
     this.#lastKind = kind;
+    this.#lastKindAt.set(at, kind);
     // A machine that was replaced has a new member name.
     const typed = flags.map((flag) =>
       flag.replace(
@@ -129,7 +141,7 @@ export class Operator {
 
   /** The command gets the value of the deploy that it has continued; an empty one without any. */
   async resume(at: Name, flags: readonly string[]): Promise<void> {
-    const kind = this.#lastKind;
+    const kind = this.#lastKindAt.get(at) ?? this.#lastKind;
     const name = kind === "rollout" ? "deploy" : "config:app";
     const args = ["rollout", "-resume", ...flags, name];
     const run = await this.#run(at, args, true);
@@ -269,9 +281,7 @@ export class Operator {
     at: Name,
     args: readonly string[],
     isDeploy: boolean,
-  ): Promise<
-    Pick<Command, "fromMs" | "untilMs" | "code" | "output" | "isDisturbed">
-  > {
+  ): Promise<Run> {
     const { world, nowMs } = this.site;
     const here = this.site.machine(at);
     await comesTrue(
@@ -283,9 +293,29 @@ export class Operator {
     const process = here.serf(args);
     killAfter(world, TIMEOUT_MS[isDeploy ? "deploy" : "other"], process);
     if (isDeploy) this.#running.set(process, at);
+    const begunMs = isDeploy ? await this.#awaitBegin(process) : undefined;
     const result = await process.ended;
     this.#running.delete(process);
     const isDisturbed = this.#disturbed.delete(process);
-    return { ...result, fromMs, untilMs: nowMs(), isDisturbed };
+    return {
+      ...result,
+      fromMs,
+      ...(begunMs !== undefined && { begunMs }),
+      untilMs: nowMs(),
+      isDisturbed,
+    };
+  }
+
+  /** @returns when a deploy has printed its id; `undefined` if it has ended without one */
+  async #awaitBegin(process: HostProcess): Promise<number | undefined> {
+    const { world, nowMs } = this.site;
+    while (true) {
+      const end = await Promise.race([
+        process.ended,
+        world.pause(READ_EVERY_MS),
+      ]);
+      if (ROLLOUT_ID.test(process.printed())) return nowMs();
+      if (end !== undefined) return undefined;
+    }
   }
 }

@@ -84,7 +84,7 @@ const DEPLOY_KINDS = [
   "kill",
   /** They are suspended, and continued at the end. */
   "suspend",
-  /** `serf rollout -resume` of the last rollout or staged push. */
+  /** `serf rollout -resume` of the last rollout or staged push of this machine, or else of any. */
   "resume",
   /** The wall clock is ahead from now on, by as many seconds as `-by=60` says. */
   "clock",

@@ -29,9 +29,10 @@ const WEIGHTS: Readonly<
 const ROUNDS = 3;
 
 /**
- * Of 24 seeds in a row, 12 have deploys of two operators, one of them during a long outage. 2 have events while agents restart, 3 have
- * any steps at a site whose machines stay, and in 4 machines come and go. Two have one bad release,
- * and one deploys onto a broken site.
+ * Of 24 seeds in a row, 9 have a series of deploys, one of them during a long outage. In 3, a second
+ * operator works during the deploy of the first. 2 have events while agents restart, 3 have any
+ * steps at a site whose machines stay, and in 4 machines come and go. Two have one bad release, and
+ * one deploys onto a broken site.
  */
 export function planOf(seed: number): Plan {
   return drawPlan(new Random(seed), seed).toSorted((a, b) => a.atS - b.atS);
@@ -39,6 +40,7 @@ export function planOf(seed: number): Plan {
 
 function drawPlan(random: Random, seed: number): Plan {
   if (seed % 24 === 1) return duringOutage(random, deploysPlanOf(random));
+  if (seed % 8 === 7) return twoOperatorsPlanOf(random);
   if (seed % 2 === 1) return deploysPlanOf(random);
   if (seed % 12 === 2) return eventsPlanOf(random);
   if (seed % 24 === 10) {
@@ -167,6 +169,84 @@ function drawDisturbance(random: Random, deploy: Step): Step[] {
     machines: [one(...MACHINES)],
     ...(random.chance(0.5) && { flags: ["-retry"] }),
   }];
+}
+
+/**
+ * One operator deploys. A second one, at another machine, deploys and drains while the first one's
+ * command runs, is suspended, is cut off, or has been killed. The first one may resume.
+ */
+function twoOperatorsPlanOf(random: Random): Plan {
+  const one = chooserOf(random);
+  const first = one<Name>("db", "db", "mon", "lb", one(...SERVERS));
+  const second = one(...MACHINES.filter((name) => name !== first));
+  const deploy = drawStagedDeploy(random, 15, first);
+  const atS = deploy.atS + random.below(12);
+  // Members wait 15 s for a command, and drained members 30 s.
+  const forS = one(10, 20, 25, 40, 60);
+  const resumeAt = (atS: number): Step => ({
+    atS,
+    kind: "resume",
+    machines: [first],
+    ...(random.chance(0.5) && { flags: ["-retry"] }),
+  });
+  const toFirst = { atS, machines: [first] };
+  const withServer = [...new Set([first, one(...SERVERS)])];
+  const interruption = one<Step[]>(
+    [],
+    [{ ...toFirst, kind: "suspend", forS }],
+    [{ ...toFirst, kind: "suspend", forS }],
+    [{ ...toFirst, kind: one("cut", "firewall"), forS }],
+    [{ atS, kind: "cut", machines: withServer, forS }],
+    [{ ...toFirst, kind: "kill" }, resumeAt(atS + 1 + random.below(15))],
+  );
+  // Most can go wrong when the members stop waiting, and when the interruption ends.
+  const drawTimeS = () =>
+    atS + one(
+      random.below(forS + 5),
+      12 + random.below(5),
+      forS - random.below(8),
+    );
+  const deploys = Array.from(
+    { length: one(1, 2, 3) },
+    () => drawStagedDeploy(random, drawTimeS(), second),
+  );
+  const drains = Array.from({ length: one(0, 0, 1, 2) }, (): Step => ({
+    atS: one(drawTimeS(), deploy.atS + random.below(15)),
+    kind: "drain",
+    machines: [one<Name>("w1", ...SERVERS)],
+    via: second,
+    ...(random.chance(0.8) && { forS: one(5, 20, 40) }),
+  }));
+  return [
+    { atS: 0, kind: "push", machines: ["lb"] },
+    deploy,
+    ...interruption,
+    ...deploys,
+    ...drains,
+    ...random.chance(0.3) ? [resumeAt(atS + random.below(forS + 20))] : [],
+  ];
+}
+
+/** A rollout or a staged push, mostly a good one. Some rollouts select only two servers. */
+function drawStagedDeploy(random: Random, atS: number, operator: Name): Step {
+  const one = chooserOf(random);
+  const isPush = random.chance(0.4);
+  const flags = [
+    ...one(["-batch=1"], ["-batch=2"], ["-canary=w1", "-batch=2"]),
+    ...!isPush && random.chance(0.5) ? ["-drain"] : [],
+    ...!isPush && random.chance(0.2) ? ["-where=name=w1|w3"] : [],
+  ];
+  const step = { atS, machines: [operator], flags };
+  if (random.chance(0.2)) {
+    const kind = isPush ? "badpush" : "badrollout";
+    return { ...step, kind, forS: one(0, 1, 6) };
+  }
+  const settle = `-settle=${one(1, 5, 10)}s`;
+  return {
+    ...step,
+    kind: isPush ? "push" : "rollout",
+    flags: [...flags, settle],
+  };
 }
 
 /** Events from one or two machines, and meanwhile slow queries and agents that come and go. */

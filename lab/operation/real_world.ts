@@ -172,7 +172,11 @@ class RealHost implements Host {
       if (log === undefined) await process.ended();
       return { code, output: process.stdout + process.stderr };
     };
-    return { ended: end(), signal: (signal) => process.signal(signal) };
+    return {
+      ended: end(),
+      printed: () => process.stdout,
+      signal: (signal) => process.signal(signal),
+    };
   }
 
   killPrograms(): void {

@@ -5,6 +5,8 @@
  */
 
 import assert from "node:assert/strict";
+import { lacksAbility } from "../../test/tools/programs.ts";
+import { checkCommit } from "../../test/tools/virtual/release.ts";
 import { differencesOf } from "./compare.ts";
 import { violationText } from "./guarantees/findings.ts";
 import { judge } from "./guarantees/mod.ts";
@@ -21,6 +23,37 @@ Deno.test("random plans keep all guarantees in virtual time", async () => {
     assert.deepEqual(violations.map(violationText), [], replay);
     assert.ok(tested.size > 0, replay);
   }
+});
+
+/** In its plan, a rollout is suspended for 20 s, and a second operator begins another one. */
+const OVERTAKING = { seed: 7, plan: planOf(7) };
+const RELEASE_0_2_14 = "9770a4cd";
+
+Deno.test("a rollout that a second operator has overtaken stops", async () => {
+  const { history } = await playVirtually(OVERTAKING);
+  const { violations, tested } = judge(history);
+  assert.deepEqual(violations.map(violationText), []);
+  assert.ok(tested.has("older deploy went on"));
+  const suspended = history.commands.find(({ isDisturbed }) => isDisturbed);
+  assert.equal(suspended?.code, 1);
+});
+
+Deno.test({
+  name: "the same plan finds that an overtaken rollout of 0.2.14 goes on",
+  ignore: lacksAbility(
+    "the history of the repository",
+    await Promise.try(checkCommit, RELEASE_0_2_14).then(
+      () => true,
+      () => false,
+    ),
+  ),
+  async fn() {
+    const job = { ...OVERTAKING, release: RELEASE_0_2_14 };
+    const { violations } = judge((await playVirtually(job)).history);
+    assert.deepEqual(violations.map(({ rule }) => rule), [
+      "older deploy went on",
+    ]);
+  },
 });
 
 Deno.test("a virtual run depends on its seed alone", async () => {

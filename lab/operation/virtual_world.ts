@@ -122,6 +122,7 @@ class VirtualHost implements Host {
         code,
         output: process.stdout + process.stderr,
       })),
+      printed: () => process.stdout,
       signal: (signal) => process.signal(signal),
     };
   }

@@ -71,6 +71,8 @@ export interface StartOptions {
 export interface HostProcess {
   /** `output` is its standard output and error, unless they go to a log. */
   readonly ended: Promise<{ readonly code: number; readonly output: string }>;
+  /** What it has written to standard output so far, unless that goes to a log. */
+  printed(): string;
   signal(signal: Deno.Signal): void;
 }
 

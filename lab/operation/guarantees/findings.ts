@@ -15,7 +15,12 @@ const GUARANTEES = {
     "drain not followed",
     "left drained",
   ],
-  "an operator's change lasts": ["drain ended", "push lost"],
+  "an operator's change lasts": [
+    "drain ended",
+    "push lost",
+    "two deploys at once",
+    "older deploy went on",
+  ],
   "a restarted member is not locked out": ["locked out", "agent ended"],
   "a bad server leaves the server lists": [
     "gone server listed",

@@ -35,6 +35,8 @@ export const GRACE_MS = {
   verification: 22_000,
   /** From the end of a plug-in's command until the agent has noted that on its disk. */
   install: 500,
+  /** From a line of a command's output until the operator has read it. */
+  reading: 100,
   /** After the machine that runs the test was overloaded. Agents suffer more than a timer. */
   stall: 15_000,
 } as const;

@@ -439,6 +439,118 @@ Deno.test("on a broken site, only a fix that works succeeds", () => {
   assertBreaks(fix(true, 1), "good fix refused");
 });
 
+/** A deploy whose command begins at once, and that changes each server at a time, in seconds. */
+function deploy(
+  kind: "rollout" | "push",
+  value: string,
+  [fromS, untilS]: readonly [number, number],
+  changes: Partial<Record<Name, number>>,
+  more: Partial<Command> = {},
+): Pick<History, "commands" | "deploys" | "starts"> {
+  const times = Object.entries(changes) as [Name, number][];
+  return {
+    commands: [command(kind, [], fromS, {
+      args: [kind, "-batch=1"],
+      value,
+      begunMs: fromS * 1_000,
+      untilMs: untilS * 1_000,
+      ...more,
+    })],
+    deploys: kind === "push" ? [] : times.map(([server, atS]) => ({
+      server,
+      release: value,
+      fromMs: atS * 1_000,
+      untilMs: (atS + 1) * 1_000,
+      isFinished: true,
+      requests: 0,
+    })),
+    starts: kind === "rollout"
+      ? []
+      : times.map(([server, atS]) => start(server, atS, { file: value })),
+  };
+}
+
+function together(...all: ReturnType<typeof deploy>[]): Partial<History> {
+  return {
+    commands: all.flatMap(({ commands }) => commands),
+    deploys: all.flatMap(({ deploys }) => deploys),
+    starts: all.flatMap(({ starts }) => starts).sort((a, b) => a.atMs - b.atMs),
+  };
+}
+
+const KIND_PAIRS = [
+  ["rollout", "rollout"],
+  ["rollout", "push"],
+  ["push", "rollout"],
+  ["push", "push"],
+] as const;
+const RESUME = { args: ["rollout", "-resume"] };
+
+Deno.test("two deploys do not change servers at the same time", () => {
+  for (const [first, second] of KIND_PAIRS) {
+    const older = deploy(first, "v1", [0, 60], { w1: 1, w2: 30 });
+    const newerAt = (atS: number) =>
+      together(older, deploy(second, "v2", [20, 40], { w3: atS }));
+    assertBreaks(newerAt(30.1), "two deploys at once");
+    assertBreaks(newerAt(32));
+  }
+  // The members of one wave do.
+  assertBreaks(deploy("rollout", "v1", [0, 60], { w1: 1, w2: 1 }));
+});
+
+Deno.test("an older deploy changes no server after a newer one has", () => {
+  for (const [first, second] of KIND_PAIRS) {
+    const older = deploy(first, "v1", [0, 60], { w1: 1, w2: 50 });
+    const newer = (changes: Partial<Record<Name, number>>) =>
+      together(older, deploy(second, "v2", [20, 40], changes));
+    assertBreaks(newer({ w3: 21 }), "older deploy went on");
+    assertBreaks(newer({}));
+  }
+});
+
+Deno.test("a server that a partition has kept from a newer deploy may follow the older one", () => {
+  const cut = (side: Name[], untilS: number, changes = {}) => ({
+    ...together(
+      deploy("rollout", "v1", [0, 99], { w2: 90 }, { at: "db" }),
+      deploy("rollout", "v2", [60, 80], { w3: 61, ...changes }),
+    ),
+    troubles: [trouble("cut", side, 5, untilS)],
+  });
+  assertBreaks(cut(["db", "w2"], 85));
+  assertBreaks(cut(["db"], 85), "older deploy went on");
+  assertBreaks(cut(["db", "w2"], 20), "older deploy went on");
+  assertBreaks(cut(["db", "w2"], 50, { w2: 70 }), "older deploy went on");
+});
+
+Deno.test("a deploy is as old as its begin, not as its command or its first change", () => {
+  const begunAt = (atS: number) =>
+    together(
+      deploy("rollout", "v1", [0, 60], { w1: 50 }, { begunMs: atS * 1_000 }),
+      deploy("rollout", "v2", [20, 40], { w1: 21 }),
+    );
+  assertBreaks(begunAt(1), "older deploy went on");
+  assertBreaks(begunAt(49));
+});
+
+Deno.test("a resume may follow a newer deploy, unless that has the same name", () => {
+  const resumeAfter = (kind: "rollout" | "push") =>
+    together(
+      deploy("rollout", "v1", [0, 5], { w1: 1 }, { isDisturbed: true }),
+      deploy(kind, "v2", [20, 40], { w1: 21 }),
+      deploy("rollout", "v1", [50, 60], { w2: 51 }, RESUME),
+    );
+  assertBreaks(resumeAfter("push"));
+  assertBreaks(resumeAfter("rollout"), "older deploy went on");
+});
+
+Deno.test("a revert to the file of a push that has ended is no step of that push", () => {
+  assertBreaks(together(
+    deploy("push", "v1", [0, 22], { w1: 1 }),
+    deploy("push", "v2", [20, 40], { w1: 23 }),
+    { commands: [], deploys: [], starts: [start("w1", 30)] },
+  ));
+});
+
 Deno.test("each guarantee is a heading of RELIABILITY.md", () => {
   const url = new URL("../../../RELIABILITY.md", import.meta.url);
   const page = Deno.readTextFileSync(url).toLowerCase();

@@ -10,6 +10,7 @@ import { checkCommands, checkOutcomes } from "./commands.ts";
 import { checkDeploys, checkFinalFiles } from "./deploys.ts";
 import { checkEvents } from "./events.ts";
 import { Findings } from "./findings.ts";
+import { checkDeployOrder } from "./deploy_order.ts";
 import { checkLists } from "./lists.ts";
 
 /** The violations are in the order of their times. One that lasts is reported once. */
@@ -18,6 +19,7 @@ export function judge(history: History): Findings {
   checkLists(history, findings);
   checkCommands(history, findings);
   checkDeploys(history, findings);
+  checkDeployOrder(history, findings);
   findings.violations.sort((a, b) => a.atMs - b.atMs);
   return findings;
 }
