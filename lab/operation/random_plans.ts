@@ -217,13 +217,25 @@ function twoOperatorsPlanOf(random: Random): Plan {
     via: second,
     ...(random.chance(0.8) && { forS: one(5, 20, 40) }),
   }));
+  const resumes = random.chance(0.3)
+    ? [resumeAt(atS + random.below(forS + 20))]
+    : [];
+  // To drain the first server is a natural reaction to a bad release.
+  if (deploy.forS !== undefined && random.chance(0.5)) {
+    drains.push({
+      atS: deploy.atS + deploy.forS + random.below(15),
+      kind: "drain",
+      machines: ["w1"],
+      via: second,
+    });
+  }
   return [
     { atS: 0, kind: "push", machines: ["lb"] },
     deploy,
     ...interruption,
     ...deploys,
     ...drains,
-    ...random.chance(0.3) ? [resumeAt(atS + random.below(forS + 20))] : [],
+    ...resumes,
   ];
 }
 

@@ -88,7 +88,8 @@ function escapesDetection(
   // "A member that you drain after its deploy has begun is not checked any further."
   const isDrained = history.commands.some((drain) =>
     drain.kind === "drain" && drain.about.includes(server) &&
-    overlap(drain, { fromMs: first.fromMs, untilMs })
+    overlap(drain, { fromMs: first.fromMs, untilMs }) &&
+    !isFailedCanary(history, server, [first, ...resumes], drain.fromMs)
   );
   // "A member whose agent has restarted", and in the last wave "a graceful leave is allowed".
   const hasRestarted = first.kind === "rollout" &&
@@ -96,6 +97,25 @@ function escapesDetection(
       overlap(down, during)
     );
   return wasBroken || isDrained || hasRestarted;
+}
+
+/**
+ * Whether a server is the canary, and its check has seen the deploy fail by a time. "A drain does not
+ * excuse an earlier failure", if the check was critical and watched. Source: `docs/reference/rollouts.md`.
+ */
+function isFailedCanary(
+  history: History,
+  server: Name,
+  attempts: readonly [Command, ...Command[]],
+  atMs: number,
+): boolean {
+  const [first] = attempts;
+  const isWatched = attempts.length === 1 && !first.isDisturbed;
+  return flagOf(first, "canary") === server && isWatched &&
+    troublesOf(history, server, ["lenient"]).length === 0 &&
+    troublesOf(history, server, ["sick"]).some(({ fromMs, untilMs }) =>
+      first.fromMs < fromMs && fromMs + GRACE_MS.watch <= atMs && atMs < untilMs
+    );
 }
 
 /**

@@ -33,6 +33,8 @@ export const GRACE_MS = {
   report: 5_000,
   /** From the end of a deploy's handler until its checks have failed for good. */
   verification: 22_000,
+  /** That a server has failed in the settle time, in which its checks run every second. */
+  watch: 2_000,
   /** From the end of a plug-in's command until the agent has noted that on its disk. */
   install: 500,
   /** From a line of a command's output until the operator has read it. */

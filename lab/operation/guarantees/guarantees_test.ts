@@ -429,6 +429,24 @@ Deno.test("a release that fails within the settle time reaches only the first wa
   assertBreaks(badRollout(1, 8, 1, 12), "bad release spread");
 });
 
+Deno.test("a drain excuses a server, unless it is the canary and has failed before", () => {
+  const drainAt = (atS: number, canary: Name): Partial<History> => {
+    const { commands = [], starts = [] } = badRollout(1, 3, 1, 12);
+    const args = ["rollout", `-canary=${canary}`];
+    return {
+      commands: [
+        ...commands.map((rollout) => ({ ...rollout, args })),
+        command("drain", ["w1"], atS, { value: "" }),
+      ],
+      starts,
+      troubles: [trouble("sick", ["w1"], 4, 200)],
+    };
+  };
+  assertBreaks(drainAt(8, "w1"), "bad release spread");
+  assertBreaks(drainAt(3, "w1"));
+  assertBreaks(drainAt(8, "w3"));
+});
+
 Deno.test("on a broken site, only a fix that works succeeds", () => {
   const fix = (isGoodFix: boolean, code: number) => ({
     commands: [command("rollout", [], 10, { isGoodFix, code })],
