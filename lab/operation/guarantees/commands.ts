@@ -60,9 +60,14 @@ function hasRival(history: History, command: Command): boolean {
     (isDrain(command) ? isDrain(other) : other.kind === command.kind)
   );
   if (command.kind === "undo") {
+    // A member's wave can outlast the rollout's command, and an undo in the wave says that it has
+    // left the rollout's drain. Source: `docs/reference/rollouts.md`.
+    const waveMs = command.output.includes("is being deployed")
+      ? GRACE_MS.abandoned
+      : 0;
     rivals.push(
       ...drainingRollouts(history).filter((rollout) =>
-        overlap(rollout, command)
+        overlap(extended(rollout, waveMs), command)
       ),
     );
   }

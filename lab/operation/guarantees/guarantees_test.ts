@@ -212,6 +212,19 @@ Deno.test("of two pushes at once, one is lost", () => {
   assertBreaks({ commands: [push, command("push", MACHINES, 10)] });
 });
 
+Deno.test("an undo may leave the drain of a killed rollout, if it says so", () => {
+  const killed = { ...WITH_DRAIN, code: 137, isDisturbed: true };
+  const undoAt = (atS: number, output: string) => ({
+    commands: [
+      command("rollout", SERVERS, 10, killed),
+      command("undo", ["w1"], atS, { value: "", output, notDoneAt: ["w1"] }),
+    ],
+  });
+  assertBreaks(undoAt(12, "w1 is being deployed"));
+  assertBreaks(undoAt(12, "w1 gets traffic again"), "not done");
+  assertBreaks(undoAt(60, "w1 is being deployed"), "not done");
+});
+
 Deno.test("a drained deploy gets no requests, unless the balancer is named", () => {
   const rollout = (output: string): Partial<History> => ({
     commands: [command("rollout", SERVERS, 10, { ...WITH_DRAIN, output })],
