@@ -227,7 +227,7 @@ testVirtual(
     assert.deepEqual([stopped.waves, stopped.error], ["n0", lastServer("n1")]);
     assert.match(
       stopped.stdout,
-      /-resume -force deploy' continues without one/,
+      /-resume -force -where .* deploy` continues without one/,
     );
     assert.match(
       (await roll(cluster, RESUME)).stdout,
