@@ -194,3 +194,28 @@ testVirtual(
     assert.deepEqual(await drainTogether(fleet, 60), new Set([1]));
   },
 );
+
+testVirtual(
+  "a -resume that waits for its turn stops if a later rollout has run meanwhile",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, { ...servers(2), op: OPERATOR });
+    const op = cluster.at("op");
+    const killed = op.spawn("rollout", "deploy", "v2", WEB);
+    await cluster.until(
+      "it settles",
+      () => killed.stdout.includes("next wave"),
+    );
+    killed.signal("SIGKILL");
+    const resume = op.spawn("rollout", "-resume", "deploy");
+    await cluster.pause(3_000);
+    // The colleague is sure to get the lease first.
+    resume.signal("SIGSTOP");
+    await cluster.pause(12_000);
+    const later = await fleet.rollout("n0", "deploy", "v3", WEB, "-batch=2");
+    assert.equal(later.code, 0, later.stdout);
+    const { code, stdout } = await continued(resume);
+    assert.equal(releasesOf(fleet), "n0 v3, n1 v3");
+    assert.equal(code, 1);
+    assert.match(stdout, /^Rollout \w+ of deploy has begun while this command/);
+  },
+);
