@@ -13,6 +13,8 @@
  * Source: HAProxy's configuration.txt, 5.2.
  */
 
+import { hasFlag } from "./arguments.ts";
+
 /** The arguments without a value. */
 const FLAGS =
   /^(no-.*|force-.*|send-proxy.*|.*sni-auto|agent-check|allow-0rtt|backup|check|check-(reuse-pool|send-proxy|ssl|via-socks4)|(dis|en)abled|(non-)?stick|renegotiate|ssl|ssl-reuse|strict-maxconn|tfo|tls-tickets)$/;
@@ -22,6 +24,8 @@ const OWN =
 /** These say how HAProxy must connect to a server, or check it. */
 const PROTOCOL =
   /^((no-)?(check-)?(ssl|send-proxy.*)|(check-)?(alpn|proto)|addr|ca-file|crt|namespace|port|verify)$/;
+/** A member that differs from its line in one of these serves none of the line's requests. */
+const CHANGES_TRAFFIC = /^(backup|(no-)?(ssl|send-proxy.*)|proto)$/;
 const TUNING =
   /^((down|fast)?inter|error-limit|fall|m(ax|in)conn|maxqueue|observe|on-(error|marked-up)|pool-purge-delay|rise|slowstart|tfo)$/;
 /**
@@ -56,6 +60,26 @@ export function isNeeded(keyword: string): boolean {
     !NEVER_COPIED.test(keyword);
 }
 
+/** Whether requests fail, or go to a backup, if a server has or lacks this argument by mistake. */
+export function changesTraffic(keyword: string): boolean {
+  return CHANGES_TRAFFIC.test(keyword);
+}
+
+/** Whether HAProxy notices the failure of a server with these words. */
+export function isChecked(words: readonly string[]): boolean {
+  return hasFlag(words, "check") || words.includes("track");
+}
+
+/** The arguments that all of these lines have with the same value, and that members can get. */
+export function sharedArguments(lines: readonly Arguments[]): Arguments {
+  return new Map(
+    [...lines[0] ?? []].filter(([keyword, text]) =>
+      PLAIN.test(text) && !NEVER_COPIED.test(keyword) &&
+      lines.every((args) => args.get(keyword) === text)
+    ),
+  );
+}
+
 /** The keywords that any of these lines has, each once. */
 export function keywordsOf(lines: readonly Arguments[]): string[] {
   return [...new Set(lines.flatMap((args) => [...args.keys()]))];
@@ -88,13 +112,8 @@ export function chooseArguments(
 ): ArgumentChoice {
   const keywords = keywordsOf(ofMembers);
   const changesProtocol = keywords.some((keyword) => PROTOCOL.test(keyword));
-  const shared = new Map(
-    [...ofMembers[0] ?? []].filter(([keyword, text]) =>
-      PLAIN.test(text) && ofMembers.every((args) => args.get(keyword) === text)
-    ),
-  );
+  const shared = sharedArguments(ofMembers);
   const canCopy = ([keyword, text]: [string, string]): boolean => {
-    if (NEVER_COPIED.test(keyword)) return false;
     if (isNeeded(keyword) && !changesProtocol) return false;
     if (!TUNING.test(keyword) && !OF_ONE_MACHINE.test(keyword)) return true;
     return all.filter((args) => args.get(keyword) === text).length > 1;

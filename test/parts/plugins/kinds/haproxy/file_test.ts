@@ -1,6 +1,10 @@
 /** The plug-in for HAProxy edits, checks and inspects haproxy.cfg, beside a real HAProxy. */
 
 import assert from "node:assert/strict";
+import { statusText } from "../../../../../cmd/plugin/status.ts";
+import { modeOf } from "../../../../../lib/disk/path_info.ts";
+import { pluginState } from "../../../../../lib/parts/plugins/findings.ts";
+import { NO_PERMISSIONS } from "../../../../../lib/access/permissions.ts";
 import { loadKind } from "../../../../../lib/parts/plugins/registry.ts";
 import { PluginBench } from "../../../../tools/plugins/harness.ts";
 import { until } from "../../../../tools/until.ts";
@@ -197,7 +201,7 @@ testWithHaproxy(
       file,
       socket,
       backend: "web",
-    });
+    }, { given: new Set(), members: () => Promise.resolve([a()]) });
     assert.deepEqual(findings?.map(({ isGood }) => isGood), [
       true,
       false,
@@ -222,6 +226,64 @@ testWithHaproxy(
     assert.equal(await haproxy.get(), "a");
   },
 );
+
+testWithHaproxy(
+  "servers that match no member are a detail for admins",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    await using plugin = await PluginBench.start(entryFor(haproxy), [a()]);
+    await plugin.inStep();
+    const { status, host } = plugin;
+    assert.deepEqual(status.other_servers, ["far", "server-template spare"]);
+    assert.match(
+      statusText([status]),
+      /^ +others +far, server-template spare: /m,
+    );
+    assert.deepEqual(status.warnings, []);
+    assert.equal(pluginState(status).level, "ok");
+    assert.equal(host.report(NO_PERMISSIONS)[0]?.other_servers, undefined);
+  },
+  [
+    "server far 127.0.0.1:9 backup",
+    "server-template spare 2 127.0.0.1:9 backup",
+  ],
+);
+
+testWithHaproxy(
+  "a line that a later file names is kept",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const later = `${haproxy.folder}/later.cfg`;
+    await haproxy.stop();
+    const line = `server s1 127.0.0.1:${a().service.port} check\n`;
+    haproxy.edit("\nbackend web\n", `\nbackend web\n${line}`);
+    Deno.writeTextFileSync(later, "backend b\nserver b :9 track web/s1\n");
+    await haproxy.run([haproxy.file, later]);
+    await using plugin = await PluginBench.start(entryFor(haproxy), [a()]);
+    await plugin.inStep();
+    assert.match(`${plugin.status.warnings}`, /Keep the line .*later\.cfg:2\./);
+  },
+);
+
+testWithHaproxy("the advised socket is open to its group", async (haproxy) => {
+  const kind = await loadKind("haproxy");
+  const adviceFor = async (socket: string): Promise<string> => {
+    const options = { ...PROGRAM, file: haproxy.file, socket };
+    return (await kind.inspect?.(options))?.at(-1)?.advice ?? "";
+  };
+  const socket = `${haproxy.folder}/new.sock`;
+  const advice = await adviceFor(socket);
+  assert.match(advice, /in "global"$/);
+  haproxy.edit("global\n", `global\n${/stats socket [^"]+/.exec(advice)}\n`);
+  await haproxy.stop();
+  await haproxy.run();
+  assert.equal(await modeOf(socket), 0o660);
+  assert.equal(await adviceFor(socket), "");
+  assert.match(
+    await adviceFor(`${haproxy.folder}/none/new.sock`),
+    /needs the directory \S+none at each start$/,
+  );
+});
 
 testWithHaproxy("a socket without level admin is named", async (haproxy) => {
   haproxy.edit(" level admin", "");

@@ -3,7 +3,10 @@ import {
   linesOf,
   lineWarnings,
   type ListedServer,
+  neighboursIn,
+  unmatchedNames,
 } from "../../../../../lib/parts/plugins/kinds/nginx/hand_written.ts";
+import { NginxConfig } from "../../../../../lib/parts/plugins/kinds/nginx/config.ts";
 import { serversOf } from "../../../../../lib/parts/plugins/lists/servers.ts";
 import { viewMember } from "../../../../tools/fake_agent.ts";
 
@@ -12,13 +15,19 @@ function adviceFor(
   lines: Readonly<Record<string, Partial<ListedServer>>>,
   isInSync = true,
 ): string[] {
-  const usual = { isBackup: false, isOff: false, weight: 1, movesKeys: false };
+  const usual = {
+    isBackup: false,
+    isOff: false,
+    weight: 1,
+    movesKeys: false,
+    unknownParameters: [],
+  };
   const listed = new Map(
     Object.entries(lines)
       .map(([name, more]) => [name, { name, ...usual, ...more }]),
   );
   const servers = serversOf([viewMember("web1", { port: "80" })], "");
-  return lineWarnings(linesOf(listed, servers), isInSync).map((text) =>
+  return lineWarnings(linesOf(listed, servers), isInSync, "").map((text) =>
     text.replace("The upstream lists 10.0.0.1:80 a second time. ", "")
   );
 }
@@ -58,4 +67,54 @@ Deno.test("lineWarnings() keeps a host name that also stands for other machines"
     `${adviceFor({ "10.0.0.1:80": app, "[fd00::1]:80": app })}`,
     /^Delete the line "server app"/,
   );
+});
+
+/** What the status says about these lines of an upstream, beside the member web1 at 10.0.0.1:80. */
+async function statusOf(
+  lines: string,
+  serverArgs = "",
+): Promise<{ advice: string; others: string[] }> {
+  const config = new NginxConfig(`# configuration file /nginx.conf:
+http { upstream web { ${lines} include /serf.servers; } }
+
+# configuration file /serf.servers:
+server 10.0.0.1:80;
+
+`);
+  const { listed, endpoints } = await neighboursIn(
+    config,
+    config.files.slice(1),
+  );
+  const servers = serversOf([viewMember("web1", { port: "80" })], "");
+  const found = linesOf(listed, servers);
+  return {
+    advice: lineWarnings(found, true, serverArgs).join(),
+    others: unmatchedNames(endpoints, found),
+  };
+}
+
+Deno.test("lineWarnings() advises a deletion only for parameters that it knows", async () => {
+  const adviceFor = async (lines: string, args?: string): Promise<string> =>
+    (await statusOf(lines, args)).advice;
+  assert.match(
+    await adviceFor("server 10.0.0.1 max_fails=2 max_conns=5 fail_timeout=1s;"),
+    /Delete the line/,
+  );
+  const routed = await adviceFor(
+    "server 10.0.0.1 route=secret; server 10.0.0.1;",
+  );
+  assert.match(routed, /Keep the line .* has "route", but the member does not/);
+  assert.doesNotMatch(routed, /secret/);
+  assert.match(await adviceFor("server 10.0.0.1 drain;"), /Keep the line/);
+  assert.match(
+    await adviceFor("server 10.0.0.1 slow_start=5s;", "slow_start=5s"),
+    /Delete the line/,
+  );
+});
+
+Deno.test("unmatchedNames() names each line that stands for no member", async () => {
+  const { others } = await statusOf(
+    "server 10.0.0.1; server 10.0.0.1:80; server 10.0.0.9:80; server unix:/sorry backup;",
+  );
+  assert.deepEqual(others, ["10.0.0.9:80", "unix:/sorry"]);
 });
