@@ -104,6 +104,12 @@ testWithHaproxy(
       async () =>
         await plugin.host.drainLagText(new Set(["a"]), true) === undefined,
     );
+    // It warns of the file instead, but only for a member of this backend.
+    assert.match(
+      plugin.host.drainWarning(["a"]) ?? "",
+      /^may get requests after a reload, because plug-in haproxy cannot update/,
+    );
+    assert.equal(plugin.host.drainWarning(["c"]), undefined);
     // Nobody claims that an HAProxy which does not run has the members.
     await haproxy.stop();
     await until("the error", () => plugin.status.warnings?.length === 1);
@@ -112,6 +118,7 @@ testWithHaproxy(
     haproxy.edit("blance", "balance");
     await haproxy.run();
     await plugin.inStep();
+    assert.equal(plugin.host.drainWarning(["a"]), undefined);
     assert.match(await Deno.readTextFile(haproxy.file), /server b 127/);
   },
 );
