@@ -1,12 +1,14 @@
 /**
  * Takes over sites that serve already, by the steps of "If the backend has servers already" in
- * `docs/guides/haproxy.md`, and by the advice of the commands. Requests run throughout.
+ * `docs/guides/haproxy.md`, and by the advice of the commands. Then the agents and HAProxy start
+ * again, which shows whether that advice lasts. Requests run throughout.
  *
  * `test/packaging/takeover_test.ts` does the same with the package, systemd and `serf-root`.
  */
 
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
+import { shellWords } from "../../lib/kit/shell_words.ts";
 import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
 import { HaproxyBench } from "../parts/plugins/kinds/haproxy/bench.ts";
 import { CERTIFICATES } from "../parts/plugins/kinds/haproxy/services.ts";
@@ -31,8 +33,9 @@ const SERVICES = {
 };
 type Service = keyof typeof SERVICES;
 
-/** Machine N is 127.0.0.N. The last one has no agent. */
-const MACHINES = ["web1", "web2", "web3", "old"];
+const MEMBERS = ["web1", "web2", "web3"];
+/** Machine N is 127.0.0.N, and also has the address 127.0.1.N. The last one has no agent. */
+const MACHINES = [...MEMBERS, "old"];
 
 interface Site {
   /** The members' service; "http" unless given. */
@@ -42,12 +45,41 @@ interface Site {
   readonly flags?: readonly string[];
   /** What the first installation says when it stops; absent if it must not stop. */
   readonly stop?: RegExp;
+  /** Whether the operator first follows the advice of `-dry-run`. */
+  readonly isRehearsed?: boolean;
+  /** What the operator replaces in the file, once a command has given this advice. */
+  readonly edit?: { advice: RegExp; from: RegExp; to: string };
   /** The hand-written servers that must remain. */
   readonly kept?: readonly string[];
+  /** What the status finally lists as matched to no member. */
+  readonly others?: readonly string[];
   readonly isSticky?: boolean;
 }
 
 const each = (args: string): string[] => [1, 2, 3].map((n) => `${n}: ${args}`);
+
+/** Lines that list the members by their second addresses. */
+const atOtherAddresses = (service: Service, ...args: string[]): string[] =>
+  args.map((each, i) =>
+    `server s${i + 1} 127.0.1.${i + 1}:{${service}} ${each}`
+  );
+
+const templates = (service: Service, args: string): string[] =>
+  [1, 2, 3].map((n) =>
+    `server-template t${n} 1 127.0.0.${n}:{${service}} ${args}`
+  );
+
+const USE_OWN_ADDRESSES = {
+  advice: /put the member's IP address into it/,
+  from: / 127\.0\.1\./g,
+  to: " 127.0.0.",
+};
+const MOVE_DEFAULTS = {
+  advice: /Move that from "default-server" to the lines that need it/,
+  from: /default-server (.*)\n *(server .*)/g,
+  to: "$2 $1",
+};
+const NAMED = /"server s1" .* may be meant by \S+haproxy.cfg:\d+/;
 
 const SITES: Readonly<Record<string, Site>> = {
   "TLS": { service: "tls", lines: each("check ssl verify none") },
@@ -87,10 +119,80 @@ const SITES: Readonly<Record<string, Site>> = {
       "server s4 127.0.0.4:{tls} check ssl verify none",
     ],
     kept: ["s4"],
+    others: ["s4"],
   },
   "another port": {
     lines: [1, 2, 3].map((n) => `server s${n} 127.0.0.${n}:{admin} check`),
     stop: /"server s1" has the port/,
+  },
+  "a line that a rule names": {
+    lines: ["http-request deny unless { srv_is_up(s1) }", ...each("check")],
+    edit: { advice: NAMED, from: /srv_is_up\(s1\)/g, to: "nbsrv(web) gt 0" },
+  },
+  "a line that another machine tracks": {
+    lines: [...each("check"), "4: track s1"],
+    edit: { advice: NAMED, from: /track s1/g, to: "check" },
+    kept: ["s4"],
+    others: ["s4"],
+  },
+  "a computed use-server": {
+    lines: [
+      "use-server %[req.hdr(server)] if { req.hdr(server) -m found }",
+      ...each("check"),
+    ],
+    kept: ["s1", "s2", "s3"],
+  },
+  "a later default-server for an error page": {
+    lines: [...each("check"), "default-server backup", "4:"],
+    stop: /"server s1" lacks "backup"/,
+    edit: MOVE_DEFAULTS,
+    kept: ["s4"],
+    others: ["s4"],
+  },
+  "a later default-server with TLS": {
+    lines: [
+      ...each("check"),
+      "default-server ssl verify none",
+      "server s4 127.0.0.4:{tls} check",
+    ],
+    stop: /"server s1" lacks "ssl"/,
+    edit: MOVE_DEFAULTS,
+    kept: ["s4"],
+    others: ["s4"],
+  },
+  "templates": { lines: templates("http", "check") },
+  "templates with TLS": {
+    service: "tls",
+    lines: templates("tls", "check ssl verify none"),
+    stop: /"server-template t1" has "ssl"/,
+  },
+  "a template of other machines": {
+    lines: [
+      ...each("check"),
+      "server-template t4 1 127.0.0.4:{tls} check ssl verify none",
+    ],
+    kept: ["t41"],
+    others: ["server-template t4"],
+  },
+  "other addresses": {
+    lines: atOtherAddresses("http", "check", "check", "check"),
+    edit: USE_OWN_ADDRESSES,
+  },
+  "other addresses, with the PROXY protocol and a backup": {
+    service: "proxy",
+    lines: atOtherAddresses(
+      "proxy",
+      "check send-proxy",
+      "check send-proxy",
+      "check send-proxy backup",
+    ),
+    isRehearsed: true,
+    edit: USE_OWN_ADDRESSES,
+  },
+  "server_args without check": {
+    service: "proxy",
+    lines: each("check send-proxy"),
+    flags: ["-set=server_args=send-proxy"],
   },
 };
 
@@ -105,6 +207,7 @@ function startServices(cluster: Cluster, ports: Ports): Process {
     Object.entries(SERVICES).map(([service, options]) =>
       `frontend ${machine}_${service}
   bind 127.0.0.${i + 1}:${ports[service as Service]} ${options}
+  bind 127.0.1.${i + 1}:${ports[service as Service]} ${options}
   http-request deny if { path /ready } ${service === "admin" ? "FALSE" : "TRUE"}
   http-request return content-type text/plain string ${machine}/${service}\n`
     )
@@ -118,45 +221,88 @@ function startServices(cluster: Cluster, ports: Ports): Process {
 
 /** An operator at one site, who does what the commands say. */
 class Operator {
+  /** What the installation has said. */
+  #said = "";
+
   constructor(
     private readonly cluster: Cluster,
     private readonly haproxy: HaproxyBench,
     private readonly site: Site,
   ) {}
 
-  /** Installs the plug-in, after following the advice of a stop. */
+  /** Installs the plug-in, after following the advice of a stop or a dry run. */
   async install(): Promise<void> {
-    const { haproxy, site: { stop } } = this;
+    const { haproxy, site: { stop, isRehearsed } } = this;
     const before = Deno.readTextFileSync(haproxy.file);
-    let result = await this.#install([]);
+    let result = await this.#install(isRehearsed ? ["-dry-run"] : []);
     if (stop !== undefined) {
       assert.equal(result.code, 1, result.stdout);
       assert.match(result.stdout, stop);
+    }
+    if (stop !== undefined || isRehearsed) {
       assert.equal(await this.#status(), undefined, "it has been installed");
       assert.equal(Deno.readTextFileSync(haproxy.file), before);
-      await this.#runCommandsIn(result.stdout);
-      const flags = /add: (-set \S+)/.exec(result.stdout)?.[1]?.split(" ");
-      result = await this.#install(flags ?? []);
+      await this.#changeMembers(result.stdout);
+      await this.#editFile(result.stdout);
+      result = await this.#install(flagIn(result.stdout));
     }
     assert.equal(result.code, 0, result.stdout);
+    // The status at its end is out of date soon.
+    this.#said = result.stdout.replace(/^haproxy: .*/ms, "");
   }
 
-  /** Follows the status until it has nothing more to say. */
+  /** Follows the installation and the status, until these only say to keep the site's `kept` lines. */
   followStatus(): Promise<void> {
-    const { cluster, haproxy } = this;
+    const { cluster, haproxy, site: { kept = [], others } } = this;
+    const isKept = (text: string): boolean =>
+      kept.some((name) =>
+        text.includes(`Keep the line "server ${name}" unless`)
+      );
     return cluster.eventually("the status has no advice", async () => {
       const status = await this.#status();
-      const text = [status?.error?.text, ...status?.warnings ?? []].join("\n");
-      if (status?.in_step && text === "") return true;
-      await this.#runCommandsIn(text);
-      const before = Deno.readTextFileSync(haproxy.file);
-      const after = status?.in_step ? edited(before, text) : before;
-      if (after !== before) Deno.writeTextFileSync(haproxy.file, after);
-      if (after !== before || text.includes("reload it once")) {
+      const warnings = status?.warnings?.filter((each) => !isKept(each)) ?? [];
+      const text = [status?.error?.text, ...warnings].join("\n");
+      await this.#changeMembers(text);
+      const flag = flagIn(text);
+      if (flag.length > 0) {
+        await this.remove();
+        assert.equal((await this.#install(flag)).code, 0);
+        await haproxy.reload();
+      } else if (status?.in_step && await this.#editFile(this.#said + text)) {
+        return "the file has changed";
+      } else if (text.includes("reload it once")) {
         await haproxy.reload();
       }
-      return text;
+      // Until the agent has read the changed file, it has no advice for a line with a new address.
+      assert.deepEqual(status?.other_servers, others);
+      return status?.in_step && text === "" || text;
     });
+  }
+
+  /** Restarts one agent after another, and then lets HAProxy read its file again. */
+  async restartAll(): Promise<void> {
+    const { cluster, haproxy } = this;
+    const isSettled = async (): Promise<unknown> => {
+      const members = await agentOf(cluster, "lb").members();
+      const status = await this.#status();
+      return MEMBERS.every((name) => members.get(name)?.Status === "alive") &&
+          status?.in_step || status;
+    };
+    for (const name of [...MEMBERS, "lb"]) {
+      const seed = agentOf(cluster, name === "lb" ? "web1" : "lb");
+      await cluster.restart(agentOf(cluster, name), {
+        join: [seed.gossip.text],
+      });
+      await tagsArrive(cluster, name);
+      await cluster.eventually(`${name} is back`, isSettled);
+    }
+    await haproxy.reload();
+    await cluster.eventually("HAProxy is back", isSettled);
+  }
+
+  async remove(): Promise<void> {
+    await agentOf(this.cluster, "lb")
+      .command("ours", "plugin", ["remove", "haproxy"]);
   }
 
   #install(more: readonly string[]): Promise<CliResult> {
@@ -175,31 +321,83 @@ class Operator {
     return JSON.parse(stdout).plugins[0];
   }
 
-  async #runCommandsIn(text: string): Promise<void> {
-    for (const [, node = "", line = ""] of text.matchAll(COMMAND)) {
-      await changeTags(this.cluster, node, line.split(" "));
+  async #changeMembers(advice: string): Promise<void> {
+    const { cluster } = this;
+    for (
+      const [, key = "", value = "", node = ""] of advice.matchAll(SETTING)
+    ) {
+      storeTags(cluster, node, { [key]: value });
     }
+    for (const [, node = "", line = ""] of advice.matchAll(COMMAND)) {
+      await changeTags(cluster, node, line.split(" "));
+    }
+    for (const [, n] of advice.matchAll(UNMATCHED_BACKUP)) {
+      storeTags(cluster, `web${n}`, { backup: "yes" });
+      await changeTags(cluster, `web${n}`, ["reload"]);
+    }
+  }
+
+  /** Returns whether the advice has changed the file. HAProxy is then reloaded. */
+  async #editFile(advice: string): Promise<boolean> {
+    const { haproxy, site: { edit } } = this;
+    const before = Deno.readTextFileSync(haproxy.file);
+    let after = edited(before, advice);
+    if (edit?.advice.test(advice)) after = after.replace(edit.from, edit.to);
+    if (after === before) return false;
+    Deno.writeTextFileSync(haproxy.file, after);
+    await haproxy.reload();
+    return true;
   }
 }
 
 const COMMAND = /On (web\d), run: serf (.*)/g;
+const SETTING = /Put (\w+)=(\w+) into "tags" in the settings of (web\d)/g;
+const UNMATCHED_BACKUP =
+  /s(\d) \(backup\).*\n.* tag backup=yes .* settings .* reload its agent/g;
+const DELETION = /Delete the line "(server \S+)"/g;
+const TEMPLATE_DELETION = /"(server-template \S+)".*\n *Delete a template/g;
 
-/** Changes HAProxy's file as the warnings say. */
-function edited(file: string, warnings: string): string {
-  if (warnings.includes('Add the word "dynamic"')) {
+/** The words of the flag that the advice says to install with, as a shell would pass them. */
+function flagIn(advice: string): string[] {
+  const [, flag = ""] =
+    /(?:add:|install it with) (-set (?:'.*?'|[^\s,]+))/.exec(advice) ?? [];
+  return [...shellWords(flag).words];
+}
+
+/** Changes HAProxy's file as the advice says. */
+function edited(file: string, advice: string): string {
+  if (advice.includes('Add the word "dynamic"') && !file.includes("dynamic")) {
     return file.replace(
       /^ *cookie .*cache$/m,
       "$& dynamic\ndynamic-cookie-key k",
     );
   }
-  const names = [...warnings.matchAll(/Delete the line "server (\S+)"/g)];
+  const deleted = [DELETION, TEMPLATE_DELETION]
+    .flatMap((pattern) => [...advice.matchAll(pattern)]);
   return file.split("\n")
-    .filter((line) => !names.some(([, name]) => line.includes(` ${name} `)))
+    .filter((line) => !deleted.some(([, start]) => line.includes(`${start} `)))
     .join("\n");
 }
 
+/** A restarted agent is listed once for each of its runs. */
 function agentOf({ agents }: Cluster, name: string): Agent {
-  return agents.find((agent) => agent.name === name) as Agent;
+  return agents.findLast((agent) => agent.name === name) as Agent;
+}
+
+type Tags = Readonly<Record<string, string>>;
+
+/** The tags in each member's settings. */
+const storedTags = new Map<string, Tags>();
+
+/** Writes a member's settings, and returns their path. */
+function writeSettings(cluster: Cluster, node: string, tags: Tags): string {
+  storedTags.set(node, tags);
+  return cluster.writeFile(`${node}/serf.json`, JSON.stringify({ tags }));
+}
+
+/** Adds tags to a member's settings, without telling its agent. */
+function storeTags(cluster: Cluster, node: string, tags: Tags): void {
+  writeSettings(cluster, node, { ...storedTags.get(node), ...tags });
 }
 
 /** Runs a command on a member, and waits until the load balancer's agent has its new tags. */
@@ -210,11 +408,15 @@ async function changeTags(
 ): Promise<void> {
   const result = await agentOf(cluster, node).command("ours", command, args);
   assert.equal(result.code, 0, result.stdout);
+  await tagsArrive(cluster, node);
+}
+
+function tagsArrive(cluster: Cluster, node: string): Promise<void> {
   const tagsAt = async (name: string): Promise<string> => {
     const member = (await agentOf(cluster, name).members()).get(node);
     return Object.entries(member?.Tags ?? {}).sort().join();
   };
-  await cluster.eventually(
+  return cluster.eventually(
     `lb has the tags of ${node}`,
     async () => await tagsAt("lb") === await tagsAt(node),
   );
@@ -267,12 +469,10 @@ async function takeOver(
   site: Site,
 ): Promise<void> {
   const { service = "http", kept = [], isSticky = false } = site;
-  for (const node of MACHINES.slice(0, -1)) {
-    const deleted = ["backup", "drain", "weight"].map((tag) =>
-      `-delete=${tag}`
-    );
-    const port = `-set=port=${ports[service]}`;
-    await changeTags(cluster, node, ["tags", port, ...deleted]);
+  for (const node of MEMBERS) {
+    writeSettings(cluster, node, { role: "web", port: `${ports[service]}` });
+    await changeTags(cluster, node, ["reload"]);
+    await changeTags(cluster, node, ["drain", "-undo"]);
   }
   const lines = site.lines.map((line) =>
     line.replace(/^(\d):/, `server s$1 127.0.0.$1:{${service}}`)
@@ -289,18 +489,25 @@ async function takeOver(
   assert.match(Object.keys(before).join(), /^(\w+\/\w+,?)+$/);
 
   const operator = new Operator(cluster, haproxy, site);
-  const lb = agentOf(cluster, "lb");
   try {
     const answers = await answersDuring(haproxy, async () => {
       await operator.install();
       await operator.followStatus();
+      await operator.restartAll();
     });
     assert.deepEqual([...answers].sort(), Object.keys(before).sort());
     // This begins a new round.
-    await haproxy.reload();
+    await haproxy.stop();
+    await haproxy.run();
     assert.deepEqual(await sharesOf(haproxy), before);
-    const names = Object.keys(await haproxy.column("status"));
-    assert.deepEqual(names.filter((name) => /^s\d$/.test(name)), kept);
+    const rows = await haproxy.statistics();
+    const written = rows.filter(({ svname = "" }) => /^[st]\d+$/.test(svname));
+    assert.deepEqual(written.map(({ svname }) => svname), kept);
+    // HAProxy reports no check for an empty slot.
+    const unchecked = rows.filter((row) =>
+      !written.includes(row) && row.status !== "MAINT" && row.check_rise === ""
+    );
+    assert.deepEqual(unchecked.map(({ svname }) => svname), []);
     if (isSticky) await assertSticky(haproxy);
 
     const drain = await agentOf(cluster, "web1")
@@ -309,7 +516,7 @@ async function takeOver(
     assert.equal(drain.code, 0, output);
     assert.equal(output.match(/sticky clients/g)?.length ?? 0, +isSticky);
   } finally {
-    await lb.command("ours", "plugin", ["remove", "haproxy"]);
+    await operator.remove();
   }
 }
 
@@ -333,12 +540,17 @@ testCluster(
       extraArgs: [`-config-dir=${folder}`],
       env: PATH,
     });
-    for (const [i, name] of MACHINES.slice(0, -1).entries()) {
+    for (const [i, name] of MEMBERS.entries()) {
+      const settings = writeSettings(cluster, name, { role: "web" });
       await cluster.start({
         kind: "ours",
         name,
         host: `127.0.0.${i + 1}`,
-        tags: { role: "web" },
+        extraArgs: [
+          `-config-file=${settings}`,
+          // A drain needs this to outlast a restart.
+          `-snapshot=${dirname(settings)}/snapshot`,
+        ],
         join: [lb.gossip.text],
       });
     }
