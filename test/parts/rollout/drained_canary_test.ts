@@ -174,9 +174,10 @@ testVirtual(
     const { code, stdout } = await outcomeOf(command);
     assert.equal(code, 1);
     assert.match(stdout, CANARY_FAILED);
-    assert.match(stdout, /repeat your first command with another -canary\n$/);
+    assert.match(stdout, /stop its agent, and choose another -canary\n$/);
     assert.ok(!site.fleet.log.includes("n2 new"));
     site.releases.delete("new");
+    await cluster.at("n1").stop("SIGTERM");
     assert.equal((await outcomeOf(push("new", "-canary=n2"))).code, 0);
   },
 );

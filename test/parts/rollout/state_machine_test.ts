@@ -269,7 +269,7 @@ Deno.test("an expired lease cannot be renewed after another rollout has run", ()
   for (const request of [BEGIN, RENEW, END]) {
     assert.equal(member.send({ ...request, ...LATER }).refused, undefined);
   }
-  for (const request of [RENEW, RUN, END]) {
+  for (const request of [RENEW, RUN]) {
     assert.equal(member.send(request).refused, OVERTAKEN);
   }
   assert.deepEqual(member.tasks, []);

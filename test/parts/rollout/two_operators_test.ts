@@ -6,6 +6,7 @@ import type { Outcome } from "../../tools/run.ts";
 import { outcomeOf, testVirtual } from "../../tools/virtual/cluster.ts";
 import type { VirtualProcess } from "../../tools/virtual/process.ts";
 import { BALANCER, CHECKED, Fleet, OPERATOR, servers } from "./fleet.ts";
+import { PUSHED } from "./releases.ts";
 
 const WEB = "-where=role=web";
 const OVERTAKEN = /^n\d: this rollout was overtaken by rollout \w+ of /m;
@@ -217,5 +218,67 @@ testVirtual(
     assert.equal(releasesOf(fleet), "n0 v3, n1 v3");
     assert.equal(code, 1);
     assert.match(stdout, /^Rollout \w+ of deploy has begun while this command/);
+  },
+);
+
+testVirtual(
+  "an overtaken rollout gives back a drained member whose handler has not begun",
+  async (cluster) => {
+    const api = { tags: { role: "api" } };
+    const fleet = await Fleet.start(cluster, {
+      ...servers(2),
+      api,
+      op: OPERATOR,
+    });
+    const first = cluster.at("op").spawn(
+      "rollout",
+      "deploy",
+      "v2",
+      WEB,
+      "-drain",
+      "-drain-wait=1m",
+    );
+    await cluster.until(
+      "n0 is released",
+      () => cluster.at("n0").log.includes("deploys this member"),
+    );
+    first.signal("SIGSTOP");
+    await cluster.pause(16_000);
+    await fleet.rollout("api", "deploy", "v7", "-where=role=api");
+    assert.match((await continued(first)).stdout, OVERTAKEN);
+    await cluster.pause(60_000);
+    assert.deepEqual(fleet.log, ["api v7"]);
+    assert.deepEqual(await fleet.drainsAt("op"), []);
+  },
+);
+
+testVirtual(
+  "a staged push that is overtaken at one member reverts the others in waves",
+  async (cluster) => {
+    const reloads: number[] = [];
+    cluster.install("restart", () => (reloads.push(cluster.nowMs), 0));
+    const fleet = await Fleet.start(cluster, servers(4, PUSHED));
+    const [n0, n3] = [cluster.at("n0"), cluster.at("n3")];
+    const push = (content: string, ...flags: string[]): VirtualProcess => {
+      n0.disk.writeText("/tmp/file", content, 0o644);
+      return n0.spawn("config", "push", ...flags, "app", "/tmp/file");
+    };
+    await outcomeOf(push("old"));
+    const staged = push("new", "-batch=1", "-settle=30s");
+    await cluster.until("it has begun", () => staged.stdout.includes("n0 ok"));
+    const heal = cluster.system.network.cut([n3.machine.ip]);
+    await cluster.pause(25_000);
+    const local = await fleet.rollout("n3", "deploy", "v1", "-where=name=n3");
+    assert.equal(local.code, 0, local.stdout);
+    heal();
+    await cluster.until(
+      "the third wave",
+      () => staged.stdout.includes("n2 ok"),
+    );
+    reloads.length = 0;
+    assert.match((await outcomeOf(staged)).stdout, OVERTAKEN);
+    assert.equal(reloads.length, 3);
+    const gaps = reloads.slice(1).map((ms, i) => ms - (reloads[i] ?? 0));
+    assert.ok(gaps.every((ms) => ms >= 30_000), `${gaps}`);
   },
 );

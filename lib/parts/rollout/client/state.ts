@@ -47,8 +47,8 @@ export class UnverifiedError extends RolloutError {}
 /** The rollout was ended on purpose: with `-abort`, or a staged push by a plain one. */
 export class AbortedError extends RolloutError {}
 
-/** Another rollout has run while the command was suspended or cut off. */
-export class OvertakenError extends AbortedError {}
+/** Another rollout has run at a member. Unlike after an abort, the others may still have the lease. */
+export class OvertakenError extends RolloutError {}
 
 /** Converts a member's refusal of a request that needs the lease. */
 export function refusalError(node: string, refused: string): RolloutError {
