@@ -16,7 +16,7 @@
 import { valueOf } from "./arguments.ts";
 import type { Section, Statement } from "./grammar.ts";
 
-/** Stands for all servers, where a statement computes a name or compares an id. */
+/** Stands for all servers, where a statement computes or sends a name, or compares an id. */
 export const ANY_SERVER = "*";
 const NAME = /^[\w.:-]+$/;
 const WORDS = /[\w.:/-]+/g;
@@ -41,7 +41,7 @@ export function findReferences(
   const places = new Map<string, string>();
   for (const section of all) {
     const isOwn = own.includes(section);
-    const isFrontend = /^(frontend|defaults)$/
+    const isFrontend = /^(frontend|listen|defaults)$/
       .test(section.heading.words[0] ?? "");
     for (const statement of section.body) {
       const text = relevantText(statement);
@@ -75,7 +75,9 @@ function bareNames(statement: Statement, backend: string): string[] {
   const { words } = statement;
   const [keyword = "", first = ""] = words;
   const isComputed = keyword === "use-server" && !NAME.test(first);
-  if (isComputed || words.includes("srv_id")) return [ANY_SERVER];
+  const usesAny = keyword === "http-send-name-header" ||
+    words.includes("srv_id");
+  if (isComputed || usesAny) return [ANY_SERVER];
   const text = relevantText(statement);
   if (!EVERYDAY_KEYWORDS.test(keyword) || text.includes("srv_")) {
     return text.match(WORDS) ?? [];

@@ -37,6 +37,7 @@ import {
   keywordList,
   keywordsOf,
 } from "./line_arguments.ts";
+import type { RunningServer } from "./process.ts";
 
 /**
  * @param lines all lines `server`
@@ -66,10 +67,27 @@ export function unmatchedFindings(
     ...(given.has("server_args")
       ? []
       : uncopiedFindings(uncopied, matched, serverArgs)),
+    ...backupFindings(lines, all),
     ...ofMembers.flatMap((each) =>
       templateFindings(each, { site, all, serverArgs })
     ),
   ];
+}
+
+/** Warns of the backup and disabled lines that differ from their members only beside a template. */
+function backupFindings(
+  lines: readonly HaproxyLine[],
+  all: readonly HaproxyLine[],
+): InspectionFinding[] {
+  if (tagGaps(lines).length > 0) return [];
+  const names = new Set(lines.map(({ name }) => name));
+  return tagGaps(all)
+    .filter(({ name, isForbidden }) => isForbidden && names.has(name))
+    .map(({ name, text, remedy }) => ({
+      isGood: false,
+      text: `The line "server ${name}" ${text}`,
+      advice: remedy,
+    }));
 }
 
 function hasMember(lines: readonly HaproxyLine[]): boolean {
@@ -78,20 +96,28 @@ function hasMember(lines: readonly HaproxyLine[]): boolean {
 
 /**
  * Returns a line for each server that HAProxy has made from a template, or else one without an
- * address. They all have the template's name.
+ * address. They all have the template's name, but the weight and state of the running server: SRV
+ * records and commands on the socket override the file.
  */
 function templateLines(
   template: ListedServer,
   { backend, servers, running }: ExistingSite,
 ): HaproxyLine[] {
   const written = new Set(backend.servers.map(({ name }) => name));
-  const addresses = [...running]
-    .filter(([name]) => isOfTemplate(name, template) && !written.has(name))
-    .map(([, { ip, port }]) => formatEndpoint(ip, port));
   const name = templateName(template);
-  const listed = (addresses.length > 0 ? addresses : [""])
-    .map((address) => ({ ...template, name, address }));
-  return linesOf({ ...backend, servers: listed }, servers, new Map());
+  const linesAt = (addresses: readonly string[]): HaproxyLine[] => {
+    const listed = addresses.map((address) => ({ ...template, name, address }));
+    return linesOf({ ...backend, servers: listed }, servers, new Map());
+  };
+  const made = [...running]
+    .filter(([name]) => isOfTemplate(name, template) && !written.has(name))
+    .map(([, server]) => server);
+  if (made.length === 0) return linesAt([""]);
+  return linesAt(made.map(({ ip, port }) => formatEndpoint(ip, port)))
+    .map((line, i) => {
+      const { weight, mode } = made[i] as RunningServer;
+      return { ...line, weight, isOff: mode !== "ready" || weight === 0 };
+    });
 }
 
 /** @param mayHideMembers false if each member has a line, so that these are other machines */
@@ -172,12 +198,10 @@ function templateFindings(
     serverArgs,
     lines: all.flatMap(({ server, args }) => server ? [args] : []),
   };
-  const ofTags = tagGaps(all);
   const warnings = [
     ...referenceGaps([first]),
     ...portGaps([first]),
     ...cookieGaps(backend, [first]),
-    ...ofTags.filter(({ name }) => name === first.name),
   ];
   const isGiven = given.has("server_args");
   const ofArguments = isGiven
@@ -188,6 +212,9 @@ function templateFindings(
     )
     : uncopiedGaps(first, change);
   const gaps = [...ofArguments, ...defaultGaps([first], members), ...warnings];
+  // A template's servers can change, so they are no reason to advise a tag.
+  const ofTags = tagGaps(all);
+  const differs = ofTags.some(({ name }) => name === first.name);
   const mustStay = gaps.length > 0 ||
     ofTags.some(({ needsOtherLines }) => needsOtherLines);
   const names = new Set(ofMembers.map(({ server }) => server?.member.name));
@@ -199,7 +226,11 @@ function templateFindings(
           [...names].join(", ")
         }`,
       ),
-      advice: mustStay
+      advice: differs
+        ? "Keep it: its servers differ from these members in weight, state or backup. To replace it, " +
+          "write its servers out as lines with their present weights, and reload HAProxy. " +
+          "'serf plugin status' then says what the members lack"
+        : mustStay
         ? "Keep it until this command, with -dry-run, says to delete it"
         : "Delete a template, and reload HAProxy, once all of its servers are members, " +
           "the plug-in is in step, and HAProxy has the members UP" +

@@ -280,7 +280,11 @@ testWithHaproxy("the advised socket is open to its group", async (haproxy) => {
   };
   const socket = `${haproxy.folder}/new.sock`;
   const advice = await adviceFor(socket);
-  assert.match(advice, /in "global"$/);
+  // An HAProxy that is not root may not start with a group.
+  assert.match(
+    advice,
+    /mode 660 level admin" in "global". If it starts as root, add "group"/,
+  );
   haproxy.edit("global\n", `global\n${/stats socket [^"]+/.exec(advice)}\n`);
   await haproxy.stop();
   await haproxy.run();
