@@ -7,7 +7,7 @@
  * Only the user knows, so such a line never stops an installation.
  */
 
-import { formatEndpoint } from "../../../../kit/address.ts";
+import { formatEndpoint, parseIp } from "../../../../kit/address.ts";
 import { oneLine } from "../../../../kit/visible.ts";
 import { type Gap, tagGaps } from "../../lists/hand_written.ts";
 import type { InspectionFinding } from "../../plugin.ts";
@@ -67,27 +67,10 @@ export function unmatchedFindings(
     ...(given.has("server_args")
       ? []
       : uncopiedFindings(uncopied, matched, serverArgs)),
-    ...backupFindings(lines, all),
     ...ofMembers.flatMap((each) =>
       templateFindings(each, { site, all, serverArgs })
     ),
   ];
-}
-
-/** Warns of the backup and disabled lines that differ from their members only beside a template. */
-function backupFindings(
-  lines: readonly HaproxyLine[],
-  all: readonly HaproxyLine[],
-): InspectionFinding[] {
-  if (tagGaps(lines).length > 0) return [];
-  const names = new Set(lines.map(({ name }) => name));
-  return tagGaps(all)
-    .filter(({ name, isForbidden }) => isForbidden && names.has(name))
-    .map(({ name, text, remedy }) => ({
-      isGood: false,
-      text: `The line "server ${name}" ${text}`,
-      advice: remedy,
-    }));
 }
 
 function hasMember(lines: readonly HaproxyLine[]): boolean {
@@ -111,7 +94,9 @@ function templateLines(
   };
   const made = [...running]
     .filter(([name]) => isOfTemplate(name, template) && !written.has(name))
-    .map(([, server]) => server);
+    .map(([, server]) => server)
+    // A spare server has no address, and gets no requests.
+    .filter(({ ip }) => parseIp(ip)?.some((byte) => byte !== 0));
   if (made.length === 0) return linesAt([""]);
   return linesAt(made.map(({ ip, port }) => formatEndpoint(ip, port)))
     .map((line, i) => {
@@ -214,7 +199,10 @@ function templateFindings(
   const gaps = [...ofArguments, ...defaultGaps([first], members), ...warnings];
   // A template's servers can change, so they are no reason to advise a tag.
   const ofTags = tagGaps(all);
-  const differs = ofTags.some(({ name }) => name === first.name);
+  const differs = ofTags.some(({ name }) => name === first.name) ||
+    ofMembers.some(({ isOff, server }) =>
+      !isOff && server?.member.service.isDraining
+    );
   const mustStay = gaps.length > 0 ||
     ofTags.some(({ needsOtherLines }) => needsOtherLines);
   const names = new Set(ofMembers.map(({ server }) => server?.member.name));
@@ -228,7 +216,7 @@ function templateFindings(
       ),
       advice: differs
         ? "Keep it: its servers differ from these members in weight, state or backup. To replace it, " +
-          "write its servers out as lines with their present weights, and reload HAProxy. " +
+          'write its servers out as lines with its arguments, such as "backup", and their present weights and states. Reload HAProxy. ' +
           "'serf plugin status' then says what the members lack"
         : mustStay
         ? "Keep it until this command, with -dry-run, says to delete it"
