@@ -29,7 +29,7 @@ import { formatDuration, parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { Metrics } from "../lib/kit/metrics.ts";
 import { ignoredPart, suspiciousValueAdvice } from "./cli/advice.ts";
-import { checkAgent } from "./agent/check.ts";
+import { agentMessage, checkAgent } from "./agent/check.ts";
 import { type Command, failUsage, readFlags } from "./cli/command.ts";
 import { debuggerGuardError } from "../lib/platform/debugger_guard.ts";
 import {
@@ -156,7 +156,14 @@ export const command: Command = {
     // This comes first, so that no child process inherits the variable.
     const localConfig = takeLocalConfig((name) => terminal.env(name));
     followLocalTime();
-    const console = new AgentConsole(terminal);
+    const console = new AgentConsole({
+      out: (text) => terminal.out(text),
+      err: (text) => terminal.err(text),
+      errRows: (text) => terminal.errRows(text),
+      wrap: (text, indent) => terminal.wrap(text, indent),
+      ...(terminal.isTerminal &&
+        { forPerson: (message) => agentMessage(message, terminal) }),
+    });
     const sources = {
       ...sourcesOf(args, flags),
       localConfig,

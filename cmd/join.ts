@@ -101,7 +101,7 @@ async function nameConflictText(
   if (address === undefined) return undefined;
   const name = quoteText(stats?.get("agent")?.get("name") ?? "");
   return `The agent at ${address} is called ${name}, like this one. ` +
-    "Give one of them another name, with -node or node_name.\n";
+    "Give one of them another name, with -node or node_name, and restart it.\n";
 }
 
 /**

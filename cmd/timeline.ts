@@ -1,17 +1,27 @@
 /** `serf timeline`: prints an agent's journal as readable lines. */
 
 import { oneLine, shortList, visibleEntry } from "../lib/kit/visible.ts";
+import { utf8Bytes } from "../lib/kit/bytes.ts";
+import {
+  decodeFileReference,
+  pushedNameOf,
+} from "../lib/parts/pushed_files/file_reference.ts";
+import { quoteText } from "../lib/kit/quote.ts";
 import type { RpcEventPage } from "../lib/rpc/protocol.ts";
 import {
   isInternalQuery,
   TimelineFormatter,
 } from "../lib/parts/http/ui/event_text.js";
 import { agentCommand, type Command } from "./cli/command.ts";
+import { plainError } from "./cli/plain_error.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
 import { booleanFlag, textFlag } from "./cli/flags.ts";
 
 /** Parses a line of the audit log; see `docs/reference/access.md`. */
 const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
+/** Matches the audit log's line for a request that a command sends for its own bookkeeping. */
+const INTERNAL_CHANGE =
+  / change="(keys habits|query serf-(?:checks|config|drain|drain-note|encrypt|rollout))" result=ok$/;
 
 export const command: Command = agentCommand({
   help: `timeline [options]
@@ -27,7 +37,7 @@ export const command: Command = agentCommand({
       "24h",
     ),
     "internal": booleanFlag(`
-      Also shows the queries that agents answer themselves, such as each
+      Also shows the requests that agents answer themselves, such as each
       step of a rollout. JSON always has them.`),
   },
 
@@ -39,6 +49,10 @@ export const command: Command = agentCommand({
     return await call.withClient("Error reading events", async (client) => {
       const records: TimelineRecord[] = [];
       const formatter = new TimelineFormatter();
+      const repeats = new Repeats();
+      const show = (lines: readonly string[]): void => {
+        for (const line of lines) call.terminal.out(`${line}\n`);
+      };
       let lost = 0;
       let retention: Pick<RpcEventPage, "inMemorySince"> = {};
       for await (const page of pagesOf(client, since)) {
@@ -48,13 +62,12 @@ export const command: Command = agentCommand({
         for (const json of page.records) {
           const record = JSON.parse(json) as TimelineRecord;
           if (format === "json") records.push(record);
-          else {
-            for (const line of timelineLines(record, formatter, internal)) {
-              call.terminal.out(`${line}\n`);
-            }
-          }
+          else {show(
+              repeats.add(record, timelineLines(record, formatter, internal)),
+            );}
         }
       }
+      show(repeats.flush());
       if (format === "json") {
         const { inMemorySince } = retention;
         const json = {
@@ -87,6 +100,9 @@ export function timelineLines(
   showsInternal = false,
 ): string[] {
   const type = String(record["type"]);
+  const isHidden = type === "change" && !showsInternal &&
+    INTERNAL_CHANGE.test(`${record["text"]}`);
+  if (isHidden) return [];
   const texts = formatter.format(type, record)
     ?.map(({ names, text }) => `${shortList(names)} ${text}`) ??
     [whatHappened(type, record)];
@@ -102,7 +118,7 @@ export function timelineLines(
 function whatHappened(type: string, record: TimelineRecord): string {
   switch (type) {
     case "user":
-      return `event ${record["name"]} ${record["payload"] ?? ""}`.trimEnd();
+      return eventLine(`${record["name"]}`, `${record["payload"] ?? ""}`);
     case "query":
       return `query ${record["name"]} from ${record["from"]}`;
     case "start":
@@ -114,10 +130,64 @@ function whatHappened(type: string, record: TimelineRecord): string {
   }
 }
 
+/** The payload of a push only describes its file for the agents. */
+function eventLine(name: string, payload: string): string {
+  const config = pushedNameOf(name);
+  const file = config && decodeFileReference(utf8Bytes(payload));
+  return file
+    ? `config ${config} pushed: ${file.sha256.slice(0, 12)}`
+    : `event ${name} ${payload}`.trimEnd();
+}
+
+/** Counts the repetitions of a request on one connection, such as the polls of a key rotation. */
+class Repeats {
+  #line: string | undefined;
+  #change: string | undefined;
+  #count = 0;
+
+  /** Returns the lines that are complete now. */
+  add(record: TimelineRecord, lines: readonly string[]): readonly string[] {
+    if (lines.length === 0) return [];
+    const change = record["type"] === "change"
+      ? `${record["text"]}`
+      : undefined;
+    if (change !== undefined && change === this.#change) {
+      this.#count++;
+      return [];
+    }
+    const earlier = this.flush();
+    if (change === undefined) return [...earlier, ...lines];
+    [this.#line, this.#change, this.#count] = [lines[0], change, 1];
+    return earlier;
+  }
+
+  flush(): readonly string[] {
+    const line = this.#line;
+    this.#line = this.#change = undefined;
+    if (line === undefined) return [];
+    return [this.#count > 1 ? `${line} (${this.#count} times)` : line];
+  }
+}
+
 /** Rewrites a line of the audit log as a readable sentence. */
 function changeLine(text: string): string {
   const [, token, from, change, result] = CHANGE.exec(text) ?? [];
   if (change === undefined) return `change: ${text}`;
   const by = token === "-" ? from : `${from} with token ${token}`;
-  return `${change}, by ${by}${result === "ok" ? "" : `: ${result}`}`;
+  return `${change}, by ${by}${
+    result === "ok" ? "" : `: ${errorText(result ?? "")}`
+  }`;
+}
+
+/** The audit log has an error in quotes, with escapes for its line breaks. */
+function errorText(quoted: string): string {
+  if (!quoted.includes("\\n")) return quoted;
+  try {
+    return quoteText(
+      plainError(JSON.parse(quoted)).trim().replaceAll(/\s*\n\s*/g, " "),
+    );
+  } catch {
+    // Go's other escapes, such as `\x1b`, are not JSON.
+    return quoted;
+  }
 }

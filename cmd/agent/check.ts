@@ -18,6 +18,7 @@ import {
 import type { GivenSources } from "../../lib/agent/config/settings.ts";
 import { type JsonValue, renderJson } from "../../lib/kit/json_writer.ts";
 import { summarizeSecurity } from "./security.ts";
+import { plainError } from "../cli/plain_error.ts";
 import type { Terminal } from "../cli/terminal.ts";
 
 /**
@@ -64,31 +65,55 @@ export async function checkAgent(
     };
     terminal.out(`${renderJson(document)}\n`);
   } else if (format === "text") {
-    terminal.out(messages(report));
-    if (settings) terminal.out(indented(effectiveText(settings, layers)));
-    if (security) terminal.out(`==> Security\n${indented(security.text)}`);
+    const { isTerminal } = terminal;
+    const rows = settings &&
+      effectiveText(settings, layers, { withDefaults: !isTerminal });
+    const details = indented(rows ?? []) +
+      (security
+        ? `==> Security\n${
+          terminal.wrap(indented(security.text), SECURITY_INDENT)
+        }`
+        : "");
+    const verdict = messages(report).map((each) =>
+      `${agentMessage(each, terminal)}\n`
+    ).join("");
+    const title = settings
+      ? "==> Settings from files and flags; -format=json shows all\n"
+      : "";
+    // On a terminal, the verdict must not scroll away.
+    terminal.out(isTerminal ? title + details + verdict : verdict + details);
   } else {
     terminal.expectJson();
-    if (notes.length + problems.length > 0) terminal.err(messages(report));
+    if (notes.length + problems.length > 0) {
+      terminal.err(messages(report).map((each) => `==> ${each}\n`).join(""));
+    }
     if (file !== undefined) terminal.out(`${renderJson(file)}\n`);
   }
   return file === undefined ? 1 : 0;
 }
 
+/** The column of the values in the table of security. */
+const SECURITY_INDENT = 16;
 const FORMATS: readonly string[] = ["text", "json", "report"];
 
 function indented(lines: readonly string[]): string {
   return lines.map((line) => `    ${line}\n`).join("");
 }
 
-function messages({ notes, problems, merged }: ConfigCheckReport): string {
+function messages({ notes, problems, merged }: ConfigCheckReport): string[] {
   const conclusion = problems.length === 0
     ? `The configuration is valid${warningCount(notes)}`
     : merged === undefined
     ? "The configuration is not valid; there may be more errors in files that cannot be read"
     : "The configuration is not valid";
-  return [...notes, ...problems, conclusion]
-    .map((message) => `==> ${message}\n`).join("");
+  return [...notes, ...problems, conclusion];
+}
+
+/** Puts `==>` before a message of the agent. For a person, it is also shortened and wrapped. */
+export function agentMessage(message: string, terminal: Terminal): string {
+  return terminal.isTerminal
+    ? terminal.wrap(`==> ${plainError(message)}`, 4)
+    : `==> ${message}`;
 }
 
 function warningCount(notes: readonly string[]): string {

@@ -6,6 +6,7 @@
  */
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
+import { oneLine } from "../../lib/kit/visible.ts";
 import { monotonicMs, pause } from "../../lib/system/clock.ts";
 import type { RpcMember } from "../../lib/rpc/protocol.ts";
 import type { Terminal } from "./terminal.ts";
@@ -32,6 +33,8 @@ export interface Wait {
    * appears.
    */
   readonly limitMs: number | (() => Promise<number>);
+  /** Says why the work cannot end yet. Each reason gets a line, because the label may be cut. */
+  readonly reason?: () => string | undefined;
 }
 
 /**
@@ -39,7 +42,7 @@ export interface Wait {
  */
 export async function countDown<Result>(
   terminal: Terminal,
-  { what, limitMs }: Wait,
+  { what, limitMs, reason }: Wait,
   work: () => Promise<Result>,
 ): Promise<Result> {
   if (!terminal.isTerminal) return await work();
@@ -54,7 +57,13 @@ export async function countDown<Result>(
       // reports why.
       limitMs().then((ms) => knownMs = ms).catch(() => {});
     }
+    const shown = new Set<string>();
     while (!over.signal.aborted) {
+      const why = reason?.();
+      if (why !== undefined && !shown.has(why)) {
+        shown.add(why);
+        terminal.err(`Waiting, because ${oneLine(why)}\n`);
+      }
       const text = typeof what === "string" ? what : what();
       terminal.showTimeLeft(text, startMs + knownMs - monotonicMs());
       await pause(STEP_MS, over.signal);

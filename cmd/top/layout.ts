@@ -29,7 +29,7 @@ import {
   type Viewport,
 } from "./model.ts";
 import type { Picture } from "./screen.ts";
-import { fit, pad, widthOf, wrap } from "./width.ts";
+import { fit, pad, widthOf, wrap } from "../cli/width.ts";
 
 /** Everything besides the model that decides what the screen shows. */
 export interface Display extends TerminalSize {

@@ -174,7 +174,11 @@ Deno.test(
       assert.equal(read.stderr, hint, args.join(" "));
       // `reachability` and the version have more lines at a terminal.
       if (args[0] === "reachability" || args.includes("-v")) continue;
-      assert.equal(read.stdout, seen.stdout);
+      // A terminal gets the further lines of an error with an indent of its own.
+      assert.equal(
+        read.stdout.replace("\t* no\n\n\n", "  * no\n"),
+        seen.stdout,
+      );
     }
   },
 );

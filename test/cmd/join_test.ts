@@ -35,7 +35,7 @@ Deno.test("serf join names a conflict of names, until it is solved", async () =>
     serf(["join", ...flags, gossipAddress], { agent: own });
   const warning =
     `The agent at ${twin.gossipAddress} is called "web", like this one. ` +
-    "Give one of them another name, with -node or node_name.\n";
+    "Give one of them another name, with -node or node_name, and restart it.\n";
   const text = await join(twin);
   assert.deepEqual(
     [text.code, text.stdout, text.stderr],

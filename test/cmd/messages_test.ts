@@ -26,8 +26,8 @@ const CERTIFICATES = new URL("../access/certificates/", import.meta.url);
 class PersonsTerminal extends FakeTerminal {
   override isTerminal = true;
 
-  override err(text: string): void {
-    this.out(text);
+  protected override errRaw(text: string): void {
+    this.control(text);
   }
 }
 
@@ -56,8 +56,7 @@ async function seenAfter(lines: readonly string[]): Promise<string[]> {
     certificates,
     "CERTIFICATES",
   )
-    // The settings follow.
-    .replace(/(==> The configuration is valid.*\n)[^]*/, "$1")
+    .replace(/^==> Settings .*\n( .*\n)*==> Security\n( .*\n)*/m, "")
     .split("\n").filter((line) => line !== "");
 }
 

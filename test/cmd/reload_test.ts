@@ -61,7 +61,8 @@ class NamedShell implements AsyncDisposable {
 }
 
 const CHECK_ADVICE =
-  "A reload does not check whether the agent can start with that. First run 'serf agent -check' with its flags\n";
+  "Before the restart, run 'serf agent -check' with the agent's flags\n";
+const ACCESS = "Restart the agent: rpc_addr affects access to this agent";
 const NOTHING: RpcReloadReport = { changed: [], needRestart: [], problems: [] };
 
 Deno.test("serf reload says what has changed, what needs a restart, and what failed", async () => {
@@ -80,10 +81,9 @@ Deno.test("serf reload says what has changed, what needs a restart, and what fai
         "Reloaded. Nothing has changed\nWarning: 'x' is ignored\n",
       ],
       [
-        { needRestart: ["rpc_addr"], problems: ["Restart the agent"] },
+        { needRestart: ["profile", "rpc_addr"], problems: [ACCESS] },
         1,
-        "Reloaded\nUsed only after a restart: rpc_addr\n" + CHECK_ADVICE +
-        "Error reloading: Restart the agent\n",
+        `Error reloading: ${ACCESS}\nUsed only after a restart: profile\n${CHECK_ADVICE}`,
       ],
     ] as const
   ) {

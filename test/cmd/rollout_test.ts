@@ -1,6 +1,7 @@
 /** `serf rollout` in virtual time. More of its rules are in `test/parts/rollout/client/`. */
 
 import assert from "node:assert/strict";
+import { outputsText } from "../../cmd/rollout/output.ts";
 import { BALANCER, CHECKED, Fleet, servers } from "../parts/rollout/fleet.ts";
 import { testVirtual } from "../tools/virtual/cluster.ts";
 
@@ -44,7 +45,6 @@ testVirtual(
         "  n4 ok after T: v42 runs\n" +
         "Wave 2: n1\n" +
         "  n1 failed after T: exit status 1: v42 runs\n" +
-        "Output of n1:\n    v42 runs\n" +
         "Stopped, because n1 failed: 1 failed, 2 waiting, 1 ok\n" +
         "Failed, but not drained (traffic continues while checks pass): n1\n" +
         "'serf rollout -resume -retry -where role=web deploy' also runs it again where it has failed\n" +
@@ -548,3 +548,15 @@ testVirtual(
     assert.equal((await fleet.rollout("n1", "-abort", "new app")).code, 0);
   },
 );
+
+Deno.test("the report has a handler's output, unless the result ends with all of it", () => {
+  const members = new Map([[
+    "n1",
+    { state: "failed", text: "exit status 1: b" } as const,
+  ]]);
+  const shown = (output: string): string =>
+    outputsText(new Map([["n1", { output, stderr: "" }]]), members);
+  assert.equal(shown("b\n"), "");
+  assert.equal(shown("a\nb\n"), "Output of n1:\n    a\n    b\n");
+  assert.equal(shown("c\n"), "Output of n1:\n    c\n");
+});

@@ -56,7 +56,7 @@ Deno.test("a command loads no engine, no package and no Node module", () => {
     );
     assert.deepEqual(heavy, [], name);
     const { size } = new Set(loaded);
-    assert.ok(size <= 70, `${name} loads ${size} files`);
+    assert.ok(size <= 73, `${name} loads ${size} files`);
   }
 });
 
@@ -74,7 +74,9 @@ Deno.test("main.ts loads no command before it knows which one", () => {
   const commands = loaded("cmd/mod.ts")
     .filter((path) => path.startsWith("cmd/"));
   assert.deepEqual([...new Set(commands)].sort(), [
+    "cmd/cli/prose.ts",
     "cmd/cli/terminal.ts",
+    "cmd/cli/width.ts",
     "cmd/mod.ts",
   ]);
 });

@@ -179,3 +179,23 @@ Deno.test("serf timeline shows internal queries only if asked to", () => {
   const names = Object.keys(MEMBER_QUERIES);
   assert.deepEqual(names.filter((name) => !isInternalQuery(name)), []);
 });
+
+Deno.test("serf timeline shows a command's own requests only with -internal, or if they fail", () => {
+  const change = (what: string, result = "ok"): object => (
+    {
+      type: "change",
+      text: `token=- from=[::1]:1 change="${what}" result=${result}`,
+    }
+  );
+  const records = [
+    change("keys habits"),
+    change("query serf-drain"),
+    change("query serf-drain", "refused"),
+    change("query serf-mine"),
+  ];
+  assert.deepEqual(timelineOf(records), [
+    "query serf-drain, by [::1]:1: refused",
+    "query serf-mine, by [::1]:1",
+  ]);
+  assert.equal(timelineOf(records, true).length, 4);
+});

@@ -157,7 +157,7 @@ testCluster(
       stdout,
       "Reloaded. Changed: tags, http.allow_hosts\n" +
         "Used only after a restart: profile\n" +
-        "A reload does not check whether the agent can start with that. First run 'serf agent -check' with its flags\n",
+        "Before the restart, run 'serf agent -check' with the agent's flags\n",
     );
     assert.equal(code, 0);
     assert.equal(await status("serf.example.com"), "200");
@@ -165,7 +165,7 @@ testCluster(
     assert.equal(closed.code, 1);
     assert.match(
       closed.stdout,
-      /^Reloaded\. Changed: rpc_auth\n.*: label\nA reload .*\nWarning: Every user .*\nError reloading: Restart the agent: label affects access/,
+      /^Reloaded\. Changed: rpc_auth\nError reloading: Restart the agent: label affects access.*\nBefore the restart.*\nWarning: Every user /,
     );
     assert.equal(await status("serf.example.com"), "401");
     const event = await agent.command("ours", "event", ["hack"]);

@@ -14,7 +14,8 @@ export class FakeTerminal extends Terminal {
   isMerged = false;
   stdout = "";
   stderr = "";
-  fits: TerminalSize = { columns: 80, rows: 24 };
+  /** By default so wide that no message is wrapped, whatever the length of its temporary paths. */
+  fits: TerminalSize = { columns: 1_000, rows: 24 };
   /** What a person was told to wait for, the latest last. */
   readonly waits: string[] = [];
   isWaitShown = false;

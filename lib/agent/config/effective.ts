@@ -38,12 +38,13 @@ type ConfigObject = Record<string, ConfigValue>;
 export function effectiveText(
   merged: MergedSettings,
   layers: readonly SettingsLayer[],
+  { withDefaults = true } = {},
 ): string[] {
   const rows = SHOWN_SETTINGS.map((setting) => ({
     label: setting.label,
     values: shownValues(setting, merged),
     source: sourceText(setting, layers),
-  }));
+  })).filter(({ source }) => withDefaults || source !== DEFAULT_SOURCE);
   const labelWidth = Math.max(...rows.map(({ label }) => label.length));
   const valueWidth = Math.max(
     ...rows.flatMap(({ values }) => values).map(({ length }) => length)

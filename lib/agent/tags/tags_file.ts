@@ -41,7 +41,8 @@ export function refuseOtherTags(tags: ReadonlyMap<string, string>): void {
   if (tags.size === 0) return;
   throw new SettingError("Tags config not allowed while using tag files", {
     setting: "tags",
-    remedy: 'conflicts with "tags_file"; remove one of them',
+    remedy:
+      'conflicts with "tags_file"; move these tags into that file, or remove "tags_file"',
   });
 }
 

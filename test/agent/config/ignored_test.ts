@@ -148,7 +148,7 @@ Deno.test("-check names the line of a wrong item, and settings that exclude each
         '"keyring_file": "/none"}',
     ),
     [
-      `    ${path}, line 1: "tags" conflicts with "tags_file"; remove one of them`,
+      `    ${path}, line 1: "tags" conflicts with "tags_file"; move these tags into that file, or remove "tags_file"`,
       `    ${path}, line 3: "encrypt_key" conflicts with "keyring_file"; remove one of them`,
     ],
   );

@@ -15,7 +15,7 @@ import {
   withExplanation,
   withKey,
 } from "../../../cmd/top/model.ts";
-import { widthOf, wrap } from "../../../cmd/top/width.ts";
+import { widthOf, wrap } from "../../../cmd/cli/width.ts";
 import type { RolesReport } from "../../../lib/parts/why/roles.ts";
 import type { RoleSummary, SummaryLevel } from "../../../lib/views/summary.ts";
 

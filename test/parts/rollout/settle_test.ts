@@ -102,7 +102,7 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
       "  n1 failed _: was healthy at first, but its check web fails now and then: exit status 2\n" +
       `${stopped}Failed, but not drained (traffic continues while checks pass): n1\n` +
       `${advice}, with -canary n1 unless all other servers are down\n` +
-      "Never force out a version that crashes, not even in a rollback. If this one is good, and servers\n" +
+      "Never force out a version that crashes, not even in a rollback. If this one is good, and servers " +
       "without it fail that check too, run a new command with -settle=0s; -resume ignores it.\n" +
       "That flag lets a crash loop pass, and also ends the pause between waves\n",
   );
