@@ -130,11 +130,12 @@ export class VirtualMachine {
     release: Release,
     args: readonly string[],
     env: Invocation["env"] = {},
+    columns?: number,
   ): VirtualProcess {
     const process = this.newProcess();
     process.after(
       START_MS.serf,
-      () => release.start(globalsOf(this, process, { args, env })),
+      () => release.start(globalsOf(this, process, { args, env, columns })),
     );
     return process;
   }

@@ -28,6 +28,8 @@ export type Globals = Readonly<Record<typeof GLOBAL_NAMES[number], unknown>>;
 export interface Invocation {
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** The width of its terminal, if it has one. The process's `stdout` then has both outputs. */
+  readonly columns?: number | undefined;
 }
 
 export function globalsOf(
@@ -127,8 +129,9 @@ function clocksOf(machine: VirtualMachine, process: VirtualProcess) {
 function processOf(
   machine: VirtualMachine,
   process: VirtualProcess,
-  { args, env }: Invocation,
+  { args, env, columns }: Invocation,
 ): object {
+  const isTerminal = columns !== undefined;
   const variables = new Map(Object.entries(env));
   const outputOf = (stream: "stdout" | "stderr") => {
     const writeSync = (bytes: Uint8Array) => {
@@ -136,7 +139,7 @@ function processOf(
       return bytes.length;
     };
     const write = (bytes: Uint8Array) => Promise.resolve(writeSync(bytes));
-    return { writeSync, write, isTerminal: () => false };
+    return { writeSync, write, isTerminal: () => isTerminal };
   };
   const denied = () => ({ state: "denied" });
   return {
@@ -153,7 +156,8 @@ function processOf(
     },
     stdin: { isTerminal: () => false },
     stdout: outputOf("stdout"),
-    stderr: outputOf("stderr"),
+    stderr: outputOf(isTerminal ? "stdout" : "stderr"),
+    consoleSize: () => ({ columns, rows: 24 }),
     // The program asks only for the rights to call the C library and to find a launcher.
     permissions: { querySync: denied, revokeSync: denied },
     hostname: () => machine.name,
