@@ -9,6 +9,7 @@ import type {
 import { KIND_NAMES, loadKind } from "../../lib/parts/plugins/registry.ts";
 import { renderColumns } from "../cli/format.ts";
 import type { PluginCall } from "./flags.ts";
+import { instructionLines } from "./notes.ts";
 
 export async function listKinds(call: PluginCall): Promise<number> {
   const kinds = await Promise.all(KIND_NAMES.map(loadKind));
@@ -43,7 +44,7 @@ export async function showKind(
       ...renderColumns(rows).split("\n").map((line) => `  ${line}`),
       "",
       "In the other program:",
-      ...instructions.split("\n").map((line) => line && `  ${line}`),
+      ...instructionLines(instructions, call.terminal.columns),
       "",
     ].join("\n"),
     json: { name: kind.name, about: kind.about, options, instructions },

@@ -85,7 +85,7 @@ Deno.test("serf check add writes a file that an agent takes", async () => {
   }]);
   for (
     const [args, problem] of [
-      [["web", url], /check-web\.json exists already/],
+      [["web", url], /the check web exists already.* serf check remove web/],
       [["a", url, "-ttl=5s"], /both "http" and "ttl"/],
       [["a", url, "-set=intervall=5s"], /did you mean 'interval'\?/],
       [["a", url, "-set=text=“ok”"], /'text' begins with U\+201C/],

@@ -1,7 +1,14 @@
 /** What `serf plugin` does without an agent; `test/e2e/plugins_test.ts` has the rest. */
 
 import assert from "node:assert/strict";
+import { instructionLines, notesText } from "../../cmd/plugin/notes.ts";
 import { statusText } from "../../cmd/plugin/status.ts";
+import { shellWords } from "../../lib/kit/shell_words.ts";
+import { listingStep } from "../../lib/parts/plugins/programs/as_root.ts";
+import { loadKind } from "../../lib/parts/plugins/registry.ts";
+import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
+import { FakeTerminal } from "../tools/fake_terminal.ts";
+import { testVirtual } from "../tools/virtual/cluster.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 
@@ -50,10 +57,8 @@ Deno.test("serf plugin render tests a configuration with saved members", async (
     await render("web", `-dir=${folder.at("plugin-web.json")}`),
     expected,
   );
-  assert.match(
-    `${await plugin(...install, ...options)}`,
-    /^1,.*plugin-web\.json exists already/,
-  );
+  const [refusal, advice] = await plugin(...install, ...options);
+  assert.equal(refusal, 1);
 
   // Another document must not look like a cluster without members.
   for (const other of ["[]", "{}", '{"members": 5}']) {
@@ -78,7 +83,9 @@ Deno.test("serf plugin render tests a configuration with saved members", async (
     "10.0.0.1:80\n",
   ]);
   Deno.removeSync(folder.at("members.json"));
-  const [, removed] = await plugin("remove", "web", dir);
+  const [, removal = ""] =
+    /exists already.* run: serf plugin (.*)/.exec(advice) ?? [];
+  const [, removed] = await plugin(...shellWords(removal).words);
   assert.match(removed, /^Removed .*plugin-web\.json/);
   assert.deepEqual([...Deno.readDirSync(folder.path)], []);
 });
@@ -186,4 +193,89 @@ Deno.test("serf plugin install looks in the file that nginx is given with -c", a
     `-set=nginx=${JSON.stringify(["false", "-c", conf])}`,
   );
   assert.ok(text.includes(`ok  ${conf} has include /x/servers`), text);
+});
+
+const IN_STEP: RpcPlugin = {
+  name: "haproxy",
+  use: "haproxy",
+  members: 2,
+  in_step: true,
+  verified: true,
+  held: null,
+  error: null,
+  last_change: { at: "T", diff: [] },
+};
+
+Deno.test("a wrapped status keeps a line for root's list whole", () => {
+  const line = `haproxy -c${" -f /etc/haproxy/more.cfg".repeat(4)}`;
+  const text = `${"word ".repeat(20)}and ${listingStep(line)}`;
+  const error = { text, since: "T" };
+  const lines = statusText([{ ...IN_STEP, error }], { columns: 80 }).split(
+    "\n",
+  );
+  assert.deepEqual(
+    lines.filter(({ length }) => length > 80).map((each) => each.trim()),
+    [line],
+  );
+});
+
+Deno.test("a terminal shows the problems and copied options of a plug-in that is in step", async () => {
+  const terminal = new FakeTerminal();
+  terminal.isTerminal = true;
+  const notes = {
+    kind: await loadKind("haproxy"),
+    findings: [
+      { isGood: true, text: "it answers" },
+      { isGood: true, text: "copied", options: { server_args: "check ssl" } },
+      { isGood: false, text: "no retries", advice: "Add them" },
+    ],
+    rootLines: ["some command"],
+    instructions: "Add a backend",
+  };
+  const shown = "ok  copied\n!!  no retries\n    Add them\n";
+  assert.equal(await notesText(notes, terminal, IN_STEP), shown);
+  // Without a change, nothing has shown that the agent may write the file.
+  assert.match(
+    await notesText(notes, terminal, { ...IN_STEP, last_change: null }),
+    /\n {2}some command\n$/,
+  );
+  assert.match(
+    await notesText(notes, new FakeTerminal(), IN_STEP),
+    /it answers[^]*some command[^]*Add a backend/,
+  );
+});
+
+Deno.test("wrapping changes no line of a sample in the instructions", async () => {
+  const { instructions } = await loadKind("dns-forward");
+  const text = instructions({ address: "127.0.0.1:8600", domain: "serf" });
+  const wrapped = instructionLines(text, 30).map((line) => line.slice(2));
+  const samples = text.split("\n").filter((line) =>
+    !/^\S.*: \/etc\//.test(line)
+  );
+  assert.deepEqual(samples.filter((line) => !wrapped.includes(line)), []);
+});
+
+testVirtual("config-sync says how to make the first push", async (cluster) => {
+  await cluster.start(["a"], () => ({
+    bodies_dir: "/tmp/bodies",
+    plugins: [{ use: "config-sync", config: "web", file: "/tmp/web.json" }],
+  }));
+  await cluster.pause(5_000);
+  const { machine } = cluster.at("a");
+  const run = async (...args: string[]): Promise<string> => {
+    const process = machine.startSerf(cluster.release, args, {});
+    await process.exited;
+    await cluster.pause(5_000);
+    return process.stdout;
+  };
+  const status = await run("plugin", "status");
+  assert.match(
+    status,
+    /^config-sync: NOT in step, waiting for the first push of 'web'\n/,
+  );
+  const [, advice = ""] = /next +serf (.*)/.exec(status) ?? [];
+  machine.disk.writeText("/tmp/new.json", "{}", 0o600);
+  await run(...advice.replace("FILE", "/tmp/new.json").split(" "));
+  assert.equal(machine.disk.readText("/tmp/web.json"), "{}");
+  assert.doesNotMatch(await run("plugin", "status"), /NOT in step/);
 });

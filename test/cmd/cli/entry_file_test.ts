@@ -1,7 +1,11 @@
 /** The files that commands write for an agent: who may read them, and when they change. */
 
 import assert from "node:assert/strict";
-import { addEntry, writeEntry } from "../../../cmd/cli/entry_file.ts";
+import {
+  addEntry,
+  CHECK_ENTRY,
+  writeEntry,
+} from "../../../cmd/cli/entry_file.ts";
 import { configFiles } from "../../../lib/agent/config/files.ts";
 import type { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { serf } from "../../tools/command.ts";
@@ -11,6 +15,10 @@ import { tempFolder } from "../../tools/folder.ts";
 /** The user of an agent, and its group. */
 const AGENT = { uid: 65_534, gid: 65_533 };
 const IS_ROOT = Deno.build.os !== "windows" && Deno.uid() === 0;
+
+function entry(name: string): Parameters<typeof addEntry>[1] {
+  return { kind: CHECK_ENTRY, name, text: "{}" };
+}
 
 async function permissionsOf(path: string) {
   const { mode, uid, gid } = await Deno.stat(path);
@@ -28,16 +36,16 @@ Deno.test("of a new file, only its owner and the agent know the passwords", {
       Promise.resolve({ configPaths: [folder], plugins: [], ...agent }),
     reload: () => Promise.resolve(),
   } as unknown as RpcClient);
-  const own = await addEntry(client({ uid, gid }), "own.json", "{}");
+  const own = await addEntry(client({ uid, gid }), entry("own"));
   assert.deepEqual(await permissionsOf(own.path), { mode: 0o600, uid, gid });
-  const other = await addEntry(client(AGENT), "other.json", "{}");
+  const other = await addEntry(client(AGENT), entry("other"));
   assert.deepEqual(
     await permissionsOf(other.path),
     IS_ROOT ? { mode: 0o640, uid, gid: AGENT.gid } : { mode: 0o600, uid, gid },
   );
   // Agents of earlier releases do not say who they are, and -dir asks none.
-  const earlier = await addEntry(client({}), "earlier.json", "{}");
-  const unasked = await writeEntry(folder, "unasked.json", "{}");
+  const earlier = await addEntry(client({}), entry("earlier"));
+  const unasked = await writeEntry(folder, entry("unasked"));
   for (const path of [earlier.path, unasked]) {
     assert.equal((await permissionsOf(path)).mode & 0o007, 0);
   }
@@ -100,9 +108,10 @@ Deno.test("commands take turns, and the agent reads its files again after an und
         : Promise.resolve();
     },
   } as unknown as RpcClient;
-  const files = ["a.json", "b.json", "c.json"];
+  const names = ["a", "b", "c"];
+  const files = names.map((name) => `check-${name}.json`);
   await Promise.all(
-    files.map((file) => assert.rejects(addEntry(client, file, "{}"), /no/)),
+    names.map((name) => assert.rejects(addEntry(client, entry(name)), /no/)),
   );
   assert.deepEqual(seen.filter((_, i) => i % 2 === 0).sort(), files);
   assert.deepEqual(seen.filter((_, i) => i % 2 === 1), ["", "", ""]);

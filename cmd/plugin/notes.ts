@@ -1,0 +1,120 @@
+/** The text of `serf plugin install` about the other program: findings, and what is left to do. */
+
+import type {
+  InspectionFinding,
+  PluginKind,
+} from "../../lib/parts/plugins/plugin.ts";
+import {
+  ANY_CONTENT,
+  ENABLE_ROOT_SOCKET,
+  missingRootSteps,
+  ROOT_COMMANDS,
+} from "../../lib/parts/plugins/programs/as_root.ts";
+import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
+import { pasteable } from "../cli/pasted.ts";
+import type { Terminal } from "../cli/terminal.ts";
+import { wrappedLines } from "./status.ts";
+
+interface Notes {
+  readonly kind: PluginKind;
+  readonly findings: readonly InspectionFinding[];
+  /** The lines for root's list of allowed commands. */
+  readonly rootLines: readonly string[];
+  readonly instructions: string;
+}
+
+/** Matches a line of instructions that is no prose: empty, indented, `[Unit]`, `key=value`, `key:` or a statement. */
+const SAMPLE = /^($|[ []|\S*=|[\w-]+:$)|[{;]$/;
+
+/**
+ * Renders the notes. A pipe gets all of them, and a terminal only those that need attention.
+ *
+ * @param status the first status of the plug-in, if an agent runs it
+ */
+export async function notesText(
+  { kind, findings, rootLines, instructions }: Notes,
+  { isTerminal, columns }: Terminal,
+  status?: RpcPlugin,
+): Promise<string> {
+  const shown = isTerminal && status ? findings.filter(isNotable) : findings;
+  // Without a change, a plug-in is in step even if it may not write its file.
+  const hasWritten = status?.in_step && status.last_change !== null;
+  const forRoot = isTerminal && hasWritten
+    ? []
+    : await rootAdvice(rootLines, columns);
+  const isSetUp = kind.needsNoSetup || !needsInstructions(findings, status);
+  const setup = isTerminal && isSetUp ? [] : [
+    "In the other program, unless it has this already:",
+    ...instructionLines(instructions, columns),
+  ];
+  return [
+    ...shown.flatMap((finding) => findingLines(finding, columns)),
+    ...(isTerminal ? [...setup, ...forRoot] : [...forRoot, ...setup]),
+  ].map((line) => `${line}\n`).join("");
+}
+
+/** Whether a finding is a problem, has advice, or has set an option. */
+function isNotable({ isGood, advice, options }: InspectionFinding): boolean {
+  return !isGood || advice !== undefined || options !== undefined;
+}
+
+function needsInstructions(
+  findings: readonly InspectionFinding[],
+  status: RpcPlugin | undefined,
+): boolean {
+  // Without an inspection, only the status can show that the program reads the file.
+  if (findings.length === 0) return !status?.verified && !status?.error;
+  return findings.some(({ isGood, advice, needsInstructions }) =>
+    !isGood && (needsInstructions ?? advice === undefined)
+  );
+}
+
+export function findingLines(
+  { isGood, text, advice }: InspectionFinding,
+  columns = Infinity,
+): string[] {
+  const mark = isGood ? "ok" : "!!";
+  return [
+    text,
+    ...advice === undefined ? [] : [pasteable(advice, Deno.build.os)],
+  ]
+    .flatMap((part) => part.split("\n"))
+    .flatMap((line) => wrappedLines(line, columns - 4))
+    .map((line, i) => `${(i > 0 ? "" : mark).padEnd(4)}${line}`);
+}
+
+/** Indents the instructions of a kind. On a terminal, their paragraphs are filled to its width. */
+export function instructionLines(text: string, columns: number): string[] {
+  const lines: string[] = [];
+  for (const line of text.split("\n")) {
+    const continues = columns < Infinity && !SAMPLE.test(line) &&
+      !SAMPLE.test(lines.at(-1) ?? "");
+    lines.push(continues ? `${lines.pop()} ${line}` : line);
+  }
+  return lines
+    .flatMap((line) =>
+      SAMPLE.test(line) ? line : wrappedLines(line, columns - 2)
+    )
+    .map((line) => line && `  ${line}`);
+}
+
+/**
+ * Returns instructions for allowing these commands to run as root, or nothing if they are already
+ * allowed. An `any-content` line is equivalent to root access, so it is omitted: the plug-in's
+ * status suggests a narrower permission if the agent cannot write the file.
+ */
+async function rootAdvice(
+  allLines: readonly string[],
+  columns: number,
+): Promise<string[]> {
+  const lines = allLines.filter((line) => !line.startsWith(ANY_CONTENT));
+  const missing = await Promise.all(
+    lines.map((line) => missingRootSteps(line)),
+  );
+  if (missing.every((steps) => steps === undefined)) return [];
+  return [
+    "Only if the agent's user may not write the file or run these commands,",
+    `run '${ENABLE_ROOT_SOCKET}' once, and add to ${ROOT_COMMANDS}:`,
+    ...lines.map((line) => `  ${line}`),
+  ].flatMap((line) => wrappedLines(line, columns));
+}
