@@ -7,6 +7,7 @@ import type {
 import {
   ANY_CONTENT,
   ENABLE_ROOT_SOCKET,
+  listingStep,
   missingRootSteps,
   ROOT_COMMANDS,
 } from "../../lib/parts/plugins/programs/as_root.ts";
@@ -39,7 +40,10 @@ export async function notesText(
   const shown = isTerminal && status ? findings.filter(isNotable) : findings;
   // Without a change, a plug-in is in step even if it may not write its file.
   const hasWritten = status?.in_step && status.last_change !== null;
-  const forRoot = isTerminal && hasWritten
+  const isInError = rootLines.every((line) =>
+    status?.error?.text.includes(listingStep(line))
+  );
+  const forRoot = isTerminal && (hasWritten || isInError)
     ? []
     : await rootAdvice(rootLines, columns);
   const isSetUp = kind.needsNoSetup || !needsInstructions(findings, status);

@@ -4,9 +4,11 @@ import assert from "node:assert/strict";
 import { instructionLines, notesText } from "../../cmd/plugin/notes.ts";
 import { statusText } from "../../cmd/plugin/status.ts";
 import { shellWords } from "../../lib/kit/shell_words.ts";
+import { readMemberList } from "../../lib/parts/plugins/preview.ts";
 import { listingStep } from "../../lib/parts/plugins/programs/as_root.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import type { RpcPlugin } from "../../lib/rpc/protocol.ts";
+import { viewMemberOf } from "../../lib/views/member.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { testVirtual } from "../tools/virtual/cluster.ts";
 import { serf } from "../tools/command.ts";
@@ -170,7 +172,7 @@ Deno.test("the status tells what is wrong, and what to do", () => {
 nginx: in step, 9 members
   file     /etc/nginx/x
   held     6 of 9 members failed
-           \`serf plugin release nginx\` removes them from all server lists
+           \`serf plugin release nginx\` removes them from all server lists of this agent
   changed  T
            -a
            +b\\nc
@@ -278,4 +280,50 @@ testVirtual("config-sync says how to make the first push", async (cluster) => {
   await run(...advice.replace("FILE", "/tmp/new.json").split(" "));
   assert.equal(machine.disk.readText("/tmp/web.json"), "{}");
   assert.doesNotMatch(await run("plugin", "status"), /NOT in step/);
+});
+
+testVirtual(
+  "a member with the advised tag is in the list, also after a restart",
+  async (cluster) => {
+    const options = { file: "/tmp/servers", format: "lines", port: "admin" };
+    const { instructions } = await loadKind("servers-file");
+    const [, tag = ""] = /the tag "(.*?)"/.exec(instructions(options)) ?? [];
+    await cluster.start(
+      ["lb", "web"],
+      (name) =>
+        name === "lb"
+          ? { plugins: [{ use: "servers-file", ...options }] }
+          : { tags: { [tag]: "81" } },
+    );
+    await cluster.at("web").restart();
+    await cluster.pause(30_000);
+    const { disk } = cluster.at("lb").machine;
+    assert.match(disk.readText(options.file) ?? "", /^[\d.]+:81\n$/);
+  },
+);
+
+Deno.test("the inspection of a pool asks only for tags that its members lack", async () => {
+  using folder = tempFolder({
+    "pool.yml": "cache:\n  servers:\n   - 10.0.0.1:80:1 one\n",
+  });
+  const kind = await loadKind("twemproxy");
+  const options = {
+    pool: "cache",
+    file: folder.at("pool.yml"),
+    port: "",
+    nutcracker: ["false"],
+    restart: ["false"],
+  };
+  const adviceFor = async (tags: Record<string, string>): Promise<string> => {
+    const json = { members: [{ name: "web1", addr: "10.0.0.1", tags }] };
+    const members = readMemberList(JSON.stringify(json))
+      .map((each) => viewMemberOf(each));
+    const findings = await kind.inspect?.(options, {
+      given: new Set(),
+      members: () => Promise.resolve(members),
+    });
+    return findings?.at(-1)?.text ?? "";
+  };
+  const [, slot = ""] = /slot=(\w+)$/.exec(await adviceFor(WEB)) ?? [];
+  assert.match(await adviceFor({ ...WEB, slot }), /no key moves/);
 });

@@ -298,7 +298,8 @@ function httpTarget(options: OptionsOf<typeof HTTP>): HttpCheckTarget {
   if (url.port === "0") throw new SyntaxError('"http" has the port 0');
   if (url.username !== "" || url.password !== "") {
     throw new SyntaxError(
-      '"http" takes no password; write "headers": {"Authorization": "Basic ..."}',
+      '"http" takes no password; write "headers": {"Authorization": "Basic ..."}, ' +
+        "or for 'serf check add', -set 'headers=Authorization=Basic ...'",
     );
   }
   const canPass = rangesIn(status).some(([from, to]) =>

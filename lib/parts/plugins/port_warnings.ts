@@ -19,6 +19,6 @@ export function portWarnings(
     );
     if (isOffered) return [];
     return `Plug-in ${name} now takes its ports from the tag "${tag}", which no selected ` +
-      'member has. Correct its "port" and reload, or set the tag';
+      'member has. Correct its "port" and reload, or put the tag into the settings of the members';
   });
 }

@@ -20,7 +20,7 @@ import { signalByPidFile } from "../programs/pid_file.ts";
 import { ESCAPES } from "../files/escape.ts";
 import { omittable, pathOption, textOption } from "../../../kit/options.ts";
 import type { PluginKind } from "../plugin.ts";
-import { PORT, type Server, serversOf } from "../lists/servers.ts";
+import { PORT, portTagOf, type Server, serversOf } from "../lists/servers.ts";
 
 const { json: toJson, yaml: toYaml } = ESCAPES;
 
@@ -56,10 +56,15 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   about: "A file with the current servers, for applications: JSON, YAML, lines",
   options: OPTIONS,
   purpose: "balancer",
-  instructions: ({ file }) =>
-    `Let your application read ${file}. The file is replaced as a whole, so it\n` +
-    "is complete at any moment. It lists the members that should get traffic\n" +
-    "now, and have a port: `serf tags -set port=8080`.",
+  instructions({ file, port }) {
+    const tag = portTagOf(port);
+    return `Let your application read ${file}. The file is replaced as a whole, so it\n` +
+      "is complete at any moment. It lists the members that should get traffic now." +
+      (tag === undefined
+        ? ""
+        : `\nEach needs its port in the tag "${tag}". Put that tag into its agent's\n` +
+          "settings, so that it survives a restart.");
+  },
 
   open({ file, format, port, reload, pid_file: pidFile, signal }) {
     const write = Object.hasOwn(FORMATS, format) ? FORMATS[format] : undefined;

@@ -242,3 +242,9 @@ export function checksum(text: string): string {
   hash = (hash ^ (hash >>> 13)) >>> 0;
   return hash.toString(16).padStart(8, "0");
 }
+
+/** Returns the tag that a value of the `PORT` option names; `undefined` if the value is a port. */
+export function portTagOf(port: string): string | undefined {
+  if (/^\d+$/.test(port)) return undefined;
+  return port === "" ? "port" : `port.${port}`;
+}
