@@ -112,7 +112,7 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
     /\n {2}a {2}in use\n {2}b {2}refused it: sh: exit status 1: not b\n {5}It is tried again only after 'serf reload'.*\n {2}c {2}in use\n$/;
   assert.equal(toAll.code, 1);
   assert.match(
-    toAll.stdout.split("It is still the current version")[0] ?? "",
+    toAll.stdout.split("Refused by 1 of 3 members that use it\n")[0] ?? "",
     status,
   );
   await hasStatus(fleet.cluster.at(0), 1, status);

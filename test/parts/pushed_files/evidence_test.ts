@@ -205,7 +205,8 @@ testVirtual(
     await fleet.first.reload(syncWith({ check: ["validate", "{file}"] }));
     const current = "It is still the current version.* Push a corrected file";
     const first = await fleet.push("typo\n");
-    assert.match(first.stdout, new RegExp(`\n${current}\n$`));
+    const count = "Refused by 1 of 1 member that uses it";
+    assert.match(first.stdout, new RegExp(`\n${count}\n${current}\n$`));
     await fleet.push("good\n");
     const second = await fleet.push("typo\n");
     assert.match(
@@ -219,6 +220,25 @@ testVirtual(
     assert.equal(fleet.fileOf("a"), "good\n");
     const third = await fleet.push("typo\n");
     assert.match(third.stdout, /refused too, .* 'serf config versions app'\n$/);
+  },
+);
+
+testVirtual(
+  "a push warns once if no member has a plug-in for the name, and counts only members that have one",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, "a", "b");
+    await cluster.start(["carrier"], CARRIER);
+    fleet.first.disk.writeText("/tmp/new", "one\n");
+    const typo = await fleet.config("push", "apq", "/tmp/new");
+    assert.deepEqual(
+      [typo.code, typo.stderr],
+      [0, "Warning: no live member has a plug-in for 'apq'.\n"],
+    );
+    const staged = await fleet.config("push", "-batch=1", "apq", "/tmp/new");
+    assert.equal(staged.stderr.match(/Warning/g)?.length, 1);
+    assert.equal((await fleet.push("one\n")).stderr, "");
+    const { stdout } = await fleet.push("not b\n");
+    assert.match(stdout, /\nRefused by 1 of 2 members that use it\n/);
   },
 );
 
