@@ -8,7 +8,11 @@ import type { QueryFilters } from "../lib/selection/query_filters.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { QueryReply } from "../lib/rpc/records.ts";
 import { monotonicMs } from "../lib/system/clock.ts";
-import { agentCommand, type Command } from "./cli/command.ts";
+import {
+  agentCommand,
+  type Command,
+  NEWER_AGENT_ADVICE,
+} from "./cli/command.ts";
 import {
   booleanFlag,
   durationFlag,
@@ -26,7 +30,7 @@ import { whereFlag } from "./cli/where.ts";
 
 const RELAY_FACTOR_MAX = 255;
 const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
-  "HashiCorp's. No query was sent. Choose another agent with -rpc-addr";
+  `HashiCorp's. No query was sent. ${NEWER_AGENT_ADVICE}`;
 
 /** It must not advise a repeat, because a handler that succeeds without output does not respond. */
 const NO_RESPONSE_HINT =

@@ -123,6 +123,6 @@ Deno.test("commands say that HashiCorp's agents lack them", async () => {
   assert.equal(
     await said("why", "n1"),
     "Error explaining: Unsupported command: HashiCorp's agents and earlier releases lack it. " +
-      "Choose another agent with -rpc-addr\n",
+      "Upgrade this agent, or run the command on a machine whose agent has this release\n",
   );
 });
