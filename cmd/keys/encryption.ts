@@ -18,6 +18,7 @@ import type { EncryptionStage } from "../../lib/parts/keys/encryption_stages.ts"
 import { SETTLE_MS } from "../../lib/parts/keys/rotation.ts";
 import { renderColumns } from "../cli/format.ts";
 import type { KeysCall } from "./flags.ts";
+import { progressText } from "./progress.ts";
 
 const FAILURE = "Error turning on encryption";
 /**
@@ -66,13 +67,13 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
   const { members, stuck, isLate } = await encryptAll(
     client,
     before,
-    (step) => call.progress(`==> ${stepText(step)}...\n`),
+    (step) => call.progress(progressText(call, `${stepText(step)}...`)),
   );
   const survey = { ...before, members };
   if (stuck !== undefined) {
     const text = isLate
       ? "Plaintext is still accepted, because not all members have the key. " +
-        "Then run this again"
+        "Do what is listed for each, and run this again"
       : "No member was cut off. Run this again to continue";
     return stop(call, survey, stuck, text);
   }
@@ -80,7 +81,7 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
   const leftovers = [...members].flatMap(([name, { leftovers = [] }]) =>
     leftovers.map((key) =>
       `${oneLine(`Delete "${key}" from the files of ${name}`)}, ` +
-      "which would apply at its next start\n"
+      "or its next start allows plaintext again\n"
     )
   );
   const unreached = survey.unreached.length === 0
@@ -88,7 +89,8 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
     : "\nThese members were not reached. To come back, they need the key in " +
       `their configuration:\n${shortList(survey.unreached)}\n`;
   return call.print({
-    text: `\n${tableOf(survey)}\n${leftovers.join("")}${unreached}`,
+    text: `\n${tableOf(survey)}\n` +
+      call.terminal.wrap(leftovers.join("") + unreached),
     json: surveyJson(survey, null),
   });
 }
@@ -100,7 +102,7 @@ function preview(call: KeysCall, survey: StageSurvey): number {
     ? "All members encrypt already"
     : `Nothing was changed. The next step: ${stepText(step)}`;
   return call.print({
-    text: `==> ${next}\n\n${tableOf(survey)}\n`,
+    text: `${progressText(call, next)}\n${tableOf(survey)}\n`,
     json: surveyJson(survey, null),
   });
 }
@@ -118,7 +120,8 @@ function stop(
 ): number {
   const rows = [...why].map(([name, reason]) => ["to do:", name, reason]);
   return call.conclude({
-    text: `\n${tableOf(survey)}\n\n${renderColumns(rows)}\n\n${text}\n`,
+    text: `\n${tableOf(survey)}\n\n${renderColumns(rows)}\n\n` +
+      `${call.terminal.wrap(text)}\n`,
     json: { ...surveyJson(survey, text), to_do: Object.fromEntries(why) },
   }, `${FAILURE}: ${text}`);
 }

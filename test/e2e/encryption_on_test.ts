@@ -69,7 +69,7 @@ testCluster(
       );
       assert.match(
         stdout,
-        /to do: {2}hashicorp {2}runs HashiCorp's agent: restart/,
+        /to do: {2}hashicorp {2}runs HashiCorp's agent: put the key into its configuration, and restart/,
       );
       assert.match(stdout, /to do: {2}n3 {9}is away: wait until it is back/);
       const status = await ours(0).command("ours", "keys", ["-status"]);

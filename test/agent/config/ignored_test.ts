@@ -149,7 +149,7 @@ Deno.test("-check names the line of a wrong item, and settings that exclude each
     ),
     [
       `    ${path}, line 1: "tags" conflicts with "tags_file"; move these tags into that file, or remove "tags_file"`,
-      `    ${path}, line 3: "encrypt_key" conflicts with "keyring_file"; remove one of them`,
+      `    ${path}, line 3: "encrypt_key" conflicts with "keyring_file"; keep the one that has the cluster's current key. After a rotation, that is the file`,
     ],
   );
 });

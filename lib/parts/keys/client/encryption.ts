@@ -10,6 +10,7 @@
  */
 
 import type { RpcClient } from "../../../api/rpc_client.ts";
+import { inlineCommand, shellOperand } from "../../../kit/shell_words.ts";
 import { pause, wallMs } from "../../../system/clock.ts";
 import { type EncryptionStage, stageOf, STAGES } from "../encryption_stages.ts";
 import { SETTLE_MS } from "../rotation.ts";
@@ -28,9 +29,9 @@ const ROUNDS = 3;
 const HASHICORP_CAPABILITIES = { isEncrypting: true, acceptsPlaintext: false };
 
 const HASHICORP_REMEDY =
-  "runs HashiCorp's agent: restart it with this key, -encrypt=KEY or -keyring-file=FILE";
+  "runs HashiCorp's agent: put the key into its configuration, and restart it";
 const EARLIER_RELEASE_REMEDY =
-  "has an earlier release: restart it with this one, and with the key";
+  "has an earlier release: upgrade it, put the key into its configuration, and restart it";
 
 /** The stage of a live member, and the fingerprint of the key that it uses or will use. */
 export interface MemberStage extends StepAnswer {
@@ -128,7 +129,7 @@ export function nextStep(
           : []
       ),
       ...[...failed, ...recentlyLeft].map((name) =>
-        [name, ABSENT_REMEDY] as const
+        [name, absentRemedy(name)] as const
       ),
     ];
     return { stage, members: behind, late: new Map(late) };
@@ -136,8 +137,12 @@ export function nextStep(
   return undefined;
 }
 
-const ABSENT_REMEDY =
-  "is away: wait until it is back, or remove it with `serf force-leave`";
+function absentRemedy(name: string): string {
+  const command = `serf force-leave ${shellOperand(name)}`;
+  return `is away: wait until it is back. If it will not return, run ${
+    inlineCommand(command)
+  }`;
+}
 
 /**
  * Takes all remaining steps, and calls `onStep` before each.
