@@ -1,15 +1,26 @@
 /** `serf doctor`: checks an agent, and says what to do about each problem. */
 
 import { oneLine } from "../lib/kit/visible.ts";
-import type { DoctorReport, Level } from "../lib/parts/why/check.ts";
+import type { Check, DoctorReport, Level } from "../lib/parts/why/check.ts";
 import { agentCommand, type Command } from "./cli/command.ts";
 import { booleanFlag } from "./cli/flags.ts";
+import { wrapProse } from "./cli/prose.ts";
 
 /** The longest time that the agent needs to list the keys and query other members. */
 const EXAMINATION_MS_MAX = 5_000;
 
 /** The exit code for the worst level among the checks. */
 const EXIT_CODES: Readonly<Record<Level, number>> = { ok: 0, warn: 1, fail: 2 };
+
+/** The kinds of problems, worst first. A check that passes and has advice is a note. */
+const KINDS = [
+  { level: "fail", mark: "FAIL", noun: "failure" },
+  { level: "warn", mark: "WARN", noun: "warning" },
+  { level: "ok", mark: "NOTE", noun: "note" },
+] as const;
+
+/** The length of the longest name of a check. */
+const NAME_WIDTH = 11;
 
 export const command: Command = agentCommand({
   help: `doctor [options]
@@ -34,7 +45,7 @@ export const command: Command = agentCommand({
       const report = await client.doctor({ all: call.values.all });
       const { node, level, checks } = report;
       call.print({
-        text: doctorText(report),
+        text: doctorText(report, call.terminal.columns),
         json: { node, level, checks: checks.map((check) => ({ ...check })) },
       });
       worst = level;
@@ -50,26 +61,54 @@ export const command: Command = agentCommand({
 });
 
 /**
- * Renders failures, then warnings, then notes. Each keeps its number from the
- * full list of checks.
+ * Renders the counts, and then failures, warnings and notes.
+ *
+ * @param columns the width at which sentences are wrapped
  */
-export function doctorText({ checks }: DoctorReport): string {
-  const numbered = checks.map((check, i) => ({ ...check, number: i + 1 }));
-  const problems = (["fail", "warn", "ok"] as const).flatMap((worst) =>
-    numbered.filter(({ level, advice }) =>
-      level === worst && (level !== "ok" || advice !== "")
-    )
-  );
-  const lines = problems.flatMap(({ number, name, level, text, advice }) => {
-    const [first, ...more] = text.split("\n");
-    const word = level === "ok" ? "NOTE" : level.toUpperCase();
-    const mark = `${String(number).padStart(2)}  ${word}`;
-    return [
-      `${mark}  ${name.padEnd(11)}  ${first}`,
-      ...[...more, advice].map((line) => `${" ".repeat(23)}${line}`),
+export function doctorText(
+  { checks }: DoctorReport,
+  columns = Infinity,
+): string {
+  const groups = KINDS.map((kind) => ({
+    ...kind,
+    found: checks.filter(({ level, advice }) =>
+      level === kind.level && (level !== "ok" || advice !== "")
+    ),
+  })).filter(({ found }) => found.length > 0);
+  const counts = groups.map(({ found, noun }) => counted(found.length, noun));
+  const passed = checks.length - groups.flatMap(({ found }) => found).length;
+  const passedText = `${counted(passed, "check")} passed`;
+  const lines = [
+    counts.length === 0 ? passedText : `${counts.join(", ")}; ${passedText}`,
+    ...groups.flatMap(({ found, mark }) =>
+      found.flatMap((check) => problemLines(mark, check, columns))
+    ),
+  ];
+  return `${lines.join("\n")}\n`;
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Only the first line begins at the margin, so the agent's text cannot imitate another problem. */
+function problemLines(
+  mark: string,
+  { name, text, advice }: Check,
+  columns: number,
+): string[] {
+  const label = `${mark}  ${oneLine(name).padEnd(NAME_WIDTH)}  `;
+  const indent = " ".repeat(label.length);
+  const prose = (start: string, line: string): string =>
+    wrapProse(start + oneLine(line), columns, indent.length);
+  const [first = "", ...more] = text.split("\n");
+  // The agent lists its newest error first.
+  const newestError = name === "log" ? more[0] : undefined;
+  const found = newestError === undefined
+    ? [prose(label, first), ...more.map((line) => prose(indent, line))]
+    : [
+      prose(label, first.replace(/:$/, ". Newest:")),
+      indent + oneLine(newestError),
     ];
-  });
-  const passed = checks.length - problems.length;
-  lines.push(`${passed} ${passed === 1 ? "check" : "checks"} passed`);
-  return `${lines.map(oneLine).join("\n")}\n`;
+  return [...found, prose(indent, advice)];
 }

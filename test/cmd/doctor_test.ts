@@ -25,7 +25,7 @@ Deno.test("serf doctor finds what is wrong, and says of failed members what serf
   assert.equal(alone.code, 2);
   assert.match(
     alone.stdout,
-    /^ 5 {2}FAIL {2}members {6}This agent is alone\n {23}Look[^]*\n\d+ checks passed\n$/,
+    /^1 failure, .*; \d+ checks passed\nFAIL {2}members {6}This agent is alone\n {19}Look/,
   );
 
   await b.agent.join([a.gossipAddress], false);
@@ -60,10 +60,8 @@ Deno.test("serf doctor finds what is wrong, and says of failed members what serf
   assert.match(verdict, /^The agent of b_b has crashed or was stopped/);
   const { code, stdout } = await doctor(a);
   assert.equal(code, 2);
-  const first = ` 5  FAIL  members      ${verdict}\n${
-    " ".repeat(23)
-  }${advice}\n`;
-  assert.ok(stdout.startsWith(first), stdout);
+  const first = `FAIL  members      ${verdict}\n${" ".repeat(19)}${advice}\n`;
+  assert.ok(stdout.replace(/^.*\n/, "").startsWith(first), stdout);
   assert.doesNotMatch(stdout, /its network/);
   await a.agent.shutdown();
   assert.equal((await doctor(a)).code, 2, "it does not answer");
