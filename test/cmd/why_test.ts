@@ -31,7 +31,7 @@ Deno.test("serf why tells a member that is healthy from one that has left or cra
     // Only a healthy verdict has this line.
     assert.match(
       well.stdout,
-      /^Checked: the network paths from a \(\d+ of \d+ pings .* Not checked: /m,
+      /^Checked from a: \d+ of \d+ pings.*, other members\.$/m,
     );
   }
   assert.match(well.stdout, /\n\nSeen by a, b, c:\n/);

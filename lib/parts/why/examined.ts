@@ -6,6 +6,33 @@
 import type { DiagnosisInput } from "./evidence.ts";
 import { type ConnectivityResult, isAnswered, isLate } from "./symptoms.ts";
 
+const CHECKS = "the results of its checks, if it has any";
+const OWN_RECORDS = "what it recorded itself";
+const OBSERVERS = "what the other members saw";
+const BALANCERS = "what load balancers report";
+const NOT_CHECKED = " Not checked: ";
+
+/** The short form of each phrase of `examinedText`. A test that had a bad result keeps its words. */
+const SHORT_FORMS: readonly (readonly [string | RegExp, string])[] = [
+  [/^Checked: the network paths from (.*) \((.*)\)/, "Checked from $1: $2"],
+  ["pings answered, a long ping too", "pings"],
+  ["TCP works", "TCP"],
+  [CHECKS, "its checks"],
+  [OWN_RECORDS, "its own records"],
+  [OBSERVERS, "other members"],
+  [BALANCERS, "load balancers"],
+  [/; /g, ", "],
+];
+
+/** Shortens a result of `examinedText` to what was checked. Agents send only the long form. */
+export function shortExaminedText(examined: string): string {
+  const [checked = ""] = examined.split(NOT_CHECKED);
+  return SHORT_FORMS.reduce(
+    (text, [long, short]) => text.replace(long, short),
+    checked,
+  );
+}
+
 export function examinedText(given: DiagnosisInput): string {
   const { subject, originator, observations, balancers = [] } = given;
   const testResults = given.testResults ??
@@ -25,15 +52,15 @@ export function examinedText(given: DiagnosisInput): string {
     }
     unseen.push("the network paths from other members to it");
   }
-  seen.push("the results of its checks, if it has any");
-  (observations.has(subject) ? seen : unseen).push("what it recorded itself");
+  seen.push(CHECKS);
+  (observations.has(subject) ? seen : unseen).push(OWN_RECORDS);
   const hasObservers = observations.keys().some((name) =>
     name !== subject && name !== originator
   );
-  (hasObservers ? seen : unseen).push("what the other members saw");
-  (balancers.length > 0 ? seen : unseen).push("what load balancers report");
+  (hasObservers ? seen : unseen).push(OBSERVERS);
+  (balancers.length > 0 ? seen : unseen).push(BALANCERS);
   unseen.push("its disk and log");
-  return `Checked: ${seen.join("; ")}. Not checked: ${unseen.join("; ")}.`;
+  return `Checked: ${seen.join("; ")}.${NOT_CHECKED}${unseen.join("; ")}.`;
 }
 
 function pathText(testResult: ConnectivityResult): string {

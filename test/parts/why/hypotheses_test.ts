@@ -1,6 +1,7 @@
 /** The rules by which `serf why` judges. The agent a is asked about x; b and c are companions. */
 
 import assert from "node:assert/strict";
+import { shortExaminedText } from "../../../lib/parts/why/examined.ts";
 import { FactKind, type FactName } from "../../../lib/facts/kinds.ts";
 import type { Testimony, TimedFact } from "../../../lib/facts/observations.ts";
 import type { DiagnosisInput } from "../../../lib/parts/why/evidence.ts";
@@ -232,6 +233,16 @@ Deno.test("is healthy says what was looked at", () => {
   );
   assert.equal(ask({ x: { ...GOOD, stream: "connected" } }).certain, false);
   assert.equal(ask({ x: REFUSED }).examined, undefined);
+  assert.equal(
+    shortExaminedText(ask({ x: GOOD }).examined ?? ""),
+    "Checked from a: 20 of 20 pings, TCP, its checks.",
+  );
+  assert.match(
+    shortExaminedText(
+      ask({ x: { ...GOOD, stream: "connected" } }).examined ?? "",
+    ),
+    /pings, no answer over TCP, /,
+  );
 });
 
 Deno.test("a planned or an old restart needs no action", () => {
