@@ -29,6 +29,8 @@ export interface ListedTraffic extends DescribedTraffic {
    * the originator has lists, and none of them selects the subject.
    */
   readonly emptyLists?: readonly string[];
+  /** The originator's plug-ins whose lists select the subject, but give it no traffic. */
+  readonly idleLists?: readonly string[];
 }
 
 /** Everything that was collected for one diagnosis. */

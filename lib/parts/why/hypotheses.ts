@@ -486,9 +486,7 @@ function trafficHypothesis(cause: WorkCause): Hypothesis {
     beats: ["slow", ...BACKGROUND],
     holds(e) {
       const usual = e.answers ? explainTraffic(e) : undefined;
-      const verdict = isInPool(e.balancers)
-        ? verdictInPool(usual, e.check)
-        : usual;
+      const verdict = isInPool(e.balancers) ? verdictInPool(usual, e) : usual;
       return verdict?.cause === cause ? verdict : undefined;
     },
   };

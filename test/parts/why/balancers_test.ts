@@ -231,3 +231,24 @@ Deno.test("a member of a cache pool keeps its traffic in spite of a drain", () =
     text: "The cache pool retains it (plug-in web at lb2)",
   });
 });
+
+Deno.test("the advice for a member of a pool covers the other lists", () => {
+  const agent = "lb";
+  const pool = { ...UP, agent, plugin: "cache", isPool: true } as const;
+  const adviceWith = (
+    idleLists: string[],
+    ...balancers: AgentFinding[]
+  ): string =>
+    reportWith({
+      traffic: { getsTraffic: false, obstacle: "drain", lists: [], idleLists },
+      balancers,
+    }).advice;
+  assert.match(adviceWith([], pool), /force-leave -prune x/);
+  const both = adviceWith(["web"], pool);
+  assert.match(both, /no new traffic \(plug-in web at lb\)\. .*drain -undo x/);
+  assert.doesNotMatch(both, /force-leave/);
+  const behind = { ...UP, agent, plugin: "web", level: "warn" } as const;
+  assert.doesNotMatch(adviceWith(["web"], pool, behind), /no new traffic/);
+  // This agent does not know the other lists of the pool's agent.
+  assert.doesNotMatch(adviceWith([], { ...pool, agent: "lb2" }), /force-leave/);
+});
