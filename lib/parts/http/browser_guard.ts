@@ -29,7 +29,9 @@ export function refuseForeignPages(
   const { headers, peer } = request;
   const host = headers.get("host");
   const name = hostnameOf(host ?? "");
-  const isAllowedHost = hosts.has(name) || parseIp(name) !== undefined ||
+  const isOwnName = (each: string): boolean =>
+    hosts.has(each) || parseIp(each) !== undefined;
+  const isAllowedHost = isOwnName(name) ||
     // Every browser sends `Host`, but the health checks of load balancers may not.
     host === undefined ||
     // Browsers cannot open a Unix socket, and other clients send an arbitrary name there.
@@ -38,7 +40,7 @@ export function refuseForeignPages(
     throw new HttpProblem(
       421,
       `This agent does not accept the host name ${name}. Use its IP address, or ` +
-        `add the name to http.allow_hosts in its configuration`,
+        `add the name to http.allow_hosts in its configuration, and reload the agent`,
     );
   }
   const origin = headers.get("origin");
@@ -53,10 +55,14 @@ export function refuseForeignPages(
   if (from === host?.toLowerCase()) return;
   // A reverse proxy may have changed `Host`. Pages cannot set this header.
   if (headers.get("sec-fetch-site") === "same-origin") return;
+  const alsoAllow = isOwnName(hostnameOf(from))
+    ? ""
+    : ". Also add the proxy's name to http.allow_hosts, and reload the agent";
   throw new HttpProblem(
     403,
     `A web page of ${origin} may not use this agent, only pages of ${host}. ` +
-      'A reverse proxy must pass Host unchanged; in nginx, add "proxy_set_header Host $http_host;"',
+      'A reverse proxy must pass Host unchanged; in nginx, add "proxy_set_header Host $http_host;"' +
+      alsoAllow,
   );
 }
 
