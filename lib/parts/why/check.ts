@@ -47,6 +47,14 @@ export function listed(names: readonly string[], separator = ", "): string {
     (omitted > 0 ? ` and ${omitted} more` : "");
 }
 
+/** Matches a name that any shell reads as one word. Other members choose their names. */
+const PLAIN_NAME = /^\w[\w.-]*$/;
+
+/** A member's name for a command to paste; `NODE` if there is no name that is safe there. */
+export function nodeArgument(name = ""): string {
+  return PLAIN_NAME.test(name) ? name : "NODE";
+}
+
 /**
  * A count with the matching form of a verb: `1 member answers`, `2 members
  * answer`.

@@ -5,7 +5,7 @@
 
 import { factName } from "../../facts/kinds.ts";
 import { type AgentFinding, findingsText, isInPool } from "./balancers.ts";
-import { listed } from "./check.ts";
+import { listed, nodeArgument } from "./check.ts";
 import type { DiagnosisInput, ListedTraffic } from "./evidence.ts";
 import { examinedText } from "./examined.ts";
 import { explain } from "./hypotheses.ts";
@@ -83,13 +83,10 @@ export interface WhyReport {
 const MERGE_WITHIN_MS = 15_000;
 const LINES_MAX = 100;
 
-/** Matches a name that any shell reads as one word. Other members choose their names. */
-const PLAIN_NAME = /^\w[\w.-]*$/;
-
 /** @param isShared whether the advice is also for other members, so that it says `NODE` */
 export function reportOf(given: DiagnosisInput, isShared = false): WhyReport {
   const { subject, observations, traffic, balancers = [] } = given;
-  const node = !isShared && PLAIN_NAME.test(subject) ? subject : "NODE";
+  const node = isShared ? "NODE" : nodeArgument(subject);
   const [verdict, ...further] = explain(given);
   const also = further.map((each) => ({
     cause: each.cause,

@@ -25,7 +25,13 @@ import {
   pluginState,
   worstFinding,
 } from "../plugins/findings.ts";
-import { type Check, check, type DoctorProblem, listed } from "./check.ts";
+import {
+  type Check,
+  check,
+  type DoctorProblem,
+  listed,
+  nodeArgument,
+} from "./check.ts";
 
 /** The state of the roles and of the plug-ins, as one agent sees it. */
 export interface RolesReport {
@@ -190,7 +196,8 @@ export function rolesCheck(roles: readonly RoleSummary[]): Check {
     listed(unhealthy.map(roleText), "\n"),
     advice,
   ];
-  const why = "`serf why NODE` explains a member.";
+  const worst = nodeArgument(unhealthy[0]?.members[0]?.name);
+  const why = `\`serf why ${worst}\` explains a member.`;
   const broken = unhealthy.flatMap(({ members }) => members.filter(isBroken));
   const isOnlyDamped = broken.length > 0 &&
     broken.every(({ state }) => state === "damped");

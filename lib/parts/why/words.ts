@@ -164,7 +164,8 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       detail === ""
         ? `${blamed} has other encryption keys than the others`
         : `${blamed} (${detail}) has other encryption keys than this agent`,
-    advice: "Compare the keyrings; `serf keys -list` shows who has which.",
+    advice:
+      "Give the member with the wrong keys the keyring file or `encrypt_key` of the others, and restart its agent.",
   },
   labelDiffers: {
     says: (_, { detail, blamed }) =>
@@ -172,13 +173,13 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
         detail && ` (${detail})`
       } uses another label, so it belongs to another cluster`,
     advice:
-      "Give it the label of this cluster, or the seeds of its own cluster.",
+      "Give it the label of this cluster, or the seeds of its own cluster, and restart it.",
   },
   claimed: {
     says: (who, { detail }) =>
       `Two agents claim the name ${who}: the one that this agent knows, and ${detail}`,
     advice:
-      "Names must be unique. Rename one; if the old one is dead, force it out with -prune.",
+      "Names must be unique. Rename one; if the old one is dead, run `serf force-leave -prune NODE`.",
   },
   moved: {
     says: (who, { detail }) =>
@@ -276,7 +277,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   flaps: {
     says: (who, { detail }) => `${who} is healthy again, but it ${detail}`,
     advice:
-      "Find out what fails again and again; `serf timeline` shows when. To restore its traffic now, run `serf plugin release NAME` with the name of the plug-in.",
+      "Find out what fails again and again; `serf timeline` shows when. To restore its traffic now, run `serf plugin release NAME` with the name of the plug-in, on each load balancer.",
   },
   leaving: {
     says: (who) => `${who} answers, but this agent lists it as leaving`,
@@ -286,13 +287,13 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   drained: {
     says: (who, { detail }) => `${who} gets no traffic: ${detail}`,
     advice:
-      "If no rollout is under way, `serf drain -undo NODE` ends that. `serf timeline` there says who asked for it.",
+      "If no rollout is under way, `serf drain -undo NODE` ends that; without `allow_drain`, run it on that member. `serf timeline` there says who asked for it.",
   },
   // The member is unhealthy, but the traffic policy retains it in the server lists.
   held: {
     says: (who, { detail }) => `${who} still gets traffic, although ${detail}`,
     advice:
-      "Repair the service, or a dependency that the failing servers share, such as a database. Until then, `serf drain NODE` takes a server out of service.",
+      "Repair the service, or a dependency that the failing servers share, such as a database. Until then, `serf drain NODE` takes a server out of service; without `allow_drain`, run it on that member.",
   },
   balancerDown: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
@@ -307,7 +308,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   noPort: {
     says: (who) => `${who} gets no traffic: it has no port in its tags`,
     advice:
-      "If it should serve, run `serf tags -set port=PORT` there, or set the tag port.NAME that the list uses.",
+      "If it should serve, add `port`, or the port.NAME that the list uses, to `tags` in its settings, and run `serf reload` there. With a tags file, run `serf tags -set port=PORT` there instead.",
   },
   unselected: {
     says: (who, { detail }) =>
