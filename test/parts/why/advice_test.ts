@@ -345,3 +345,16 @@ testVirtual("an unfinished change of keys ends as advised", async (cluster) => {
   assert.equal((await a.serf("keys", "-rotate")).code, 0);
   assert.equal((await doctor(a, "keys")).level, "ok");
 });
+
+testVirtual(
+  "a name that DNS cannot show is replaced as advised",
+  async (cluster) => {
+    const [a, b] = await cluster.start(["a", "b_b"]);
+    const { advice } = await doctor(a, "names");
+    await b.stop("SIGINT");
+    await b.restart({ node_name: "b-b" });
+    await follow(a, advice, "force-leave");
+    await cluster.pause(SETTLE_MS);
+    assert.equal((await doctor(a, "names")).level, "ok");
+  },
+);
