@@ -12,7 +12,12 @@
 
 import assert from "node:assert/strict";
 import { shellWords } from "../../lib/kit/shell_words.ts";
-import { COLUMNS, screenLines, withoutChance } from "../tools/screen.ts";
+import {
+  COLUMNS,
+  screenLines,
+  unreadableLines,
+  withoutChance,
+} from "../tools/screen.ts";
 import {
   commandsOf,
   parseTranscript,
@@ -145,5 +150,5 @@ testVirtual("an operator sees what first_week.txt shows", async (cluster) => {
     );
     assert.deepEqual(actual, expected);
   }
-  assert.ok(!now.includes("\\n"));
+  assert.deepEqual(unreadableLines(seen.flatMap(({ output }) => output)), []);
 });
