@@ -18,6 +18,7 @@ import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { lacks } from "../tools/programs.ts";
 import type { Outcome } from "../tools/run.ts";
 import {
+  COLUMNS,
   screenLines,
   unreadableLines,
   withoutChance,
@@ -38,6 +39,7 @@ const SLOWDOWN = 20;
 /** A person's terminal, with both streams in the order in which they were written. */
 class PersonsTerminal extends FakeTerminal {
   override isTerminal = true;
+  override fits = { columns: COLUMNS, rows: 24 };
 
   protected override errRaw(text: string): void {
     this.control(text);

@@ -173,7 +173,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
         detail && ` (${detail})`
       } uses another label, so it belongs to another cluster`,
     advice:
-      "Give it the label of this cluster, or the seeds of its own cluster, and restart it.",
+      "If it belongs to this cluster, give it the same label. If not, correct its join addresses. Then restart it.",
   },
   claimed: {
     says: (who, { detail }) =>

@@ -232,7 +232,10 @@ testVirtual(
     const typo = await fleet.config("push", "apq", "/tmp/new");
     assert.deepEqual(
       [typo.code, typo.stderr],
-      [0, "Warning: no live member has a plug-in for 'apq'.\n"],
+      [
+        0,
+        "Warning: no live member has a plug-in for 'apq'. If the name is wrong, push the file again with the right one.\n",
+      ],
     );
     const staged = await fleet.config("push", "-batch=1", "apq", "/tmp/new");
     assert.equal(staged.stderr.match(/Warning/g)?.length, 1);
