@@ -9,14 +9,16 @@ import { widthOf } from "./width.ts";
 
 /** A text in quotes. An apostrophe within a word neither begins nor ends one. */
 const QUOTED = String.raw`\x60[^\x60]*\x60|"[^"]*"|'(?:[^']|'(?=\w))*'`;
-/** A command without quotes, after a colon or "run". It reaches to the end of its clause. */
+/** A command without quotes, at the start of a clause or after "run". It reaches to the clause's end. */
 const COMMAND = String
-  .raw`(?<=^ *|: |\b[Rr]un )serf (?:${QUOTED}|[^'"\x60])*?(?:[.,;](?= )|$)`;
+  .raw`(?<=^ *|[:;] |\b[Rr]un )(?:serf|openssl) (?:${QUOTED}|[^'"\x60])*?(?:[.,;](?= )|$)`;
+/** A line for another file, such as root's list of commands. Nothing marks its end. */
+const FILE_LINE = String.raw`(?<=\b(?:[Aa]dd to|[Dd]elete from) /\S+: ).+`;
 /** A flag, if its value in quotes or its `KEY=VALUE` follows. */
 const FLAG = String.raw`-[a-z-]+ (?=['"]|[^ =]+=)`;
 /** Matches the spaces before a piece that must not be broken, and that piece. */
 const PIECE = new RegExp(
-  `( *)(${COMMAND}|(?:${FLAG})?(?:(?<![\\p{L}\\p{N}])(?:${QUOTED})|[^ ])+)`,
+  `( *)(${FILE_LINE}|${COMMAND}|(?:${FLAG})?(?:(?<![\\p{L}\\p{N}])(?:${QUOTED})|[^ ])+)`,
   "gu",
 );
 /** A longer line is not wrapped. Only an agent's text can be this long, and `PIECE` would be slow. */

@@ -33,6 +33,18 @@ const CASES: Readonly<
     "  serf tags -set a=b.",
     "  Then go on",
   ],
+  "keeps commands of openssl": [
+    "To compare, run: openssl pkey -in a.key; openssl x509 -in a.pem",
+    "To compare, run:",
+    "  openssl pkey -in a.key;",
+    "  openssl x509 -in a.pem",
+  ],
+  "keeps a line for another file": [
+    "Then add to /etc/list: haproxy -c -f /a, b",
+    "Then add to",
+    "  /etc/list:",
+    "  haproxy -c -f /a, b",
+  ],
   "keeps a line that is a command": [
     "  serf plugin install hosts -where role=web",
   ],
