@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { PLUGIN_METRICS } from "../../../../lib/parts/plugins/metrics.ts";
+import { KIND } from "../../../../lib/parts/plugins/kinds/twemproxy.ts";
+import { tempFolder } from "../../../tools/folder.ts";
 import { lacks } from "../../../tools/programs.ts";
 import { type CacheKind, Caches } from "../../../../demo/caches.ts";
 import { DemoSandbox, pathOf } from "../../../../demo/sandbox.ts";
@@ -447,4 +449,33 @@ Deno.test("twemproxy: the copies of a private file are private", {
   ]);
   await plugin.verified();
   assert.equal((Deno.statSync(copy).mode ?? 0) & 0o777, 0o600);
+});
+
+Deno.test("twemproxy: an inspection says to keep the pool's servers, because nothing writes others yet", async () => {
+  using folder = tempFolder();
+  const file = `${folder.path}/pool.yml`;
+  Deno.writeTextFileSync(
+    file,
+    "cache:\n  servers:\n   - 127.0.0.1:11211:1 c1\n",
+  );
+  const findings = await KIND.inspect?.(
+    {
+      pool: "cache",
+      file,
+      port: "",
+      nutcracker: ["nutcracker"],
+      restart: ["true"],
+      restart_every: 0,
+      stats_port: 22_222,
+      pid_file: "",
+    },
+    {
+      given: new Set(),
+      members: () => Promise.resolve([cacheAt(11211, "c1")]),
+    },
+  );
+  assert.match(
+    `${findings?.at(-1)?.text}`,
+    /no key moves\. Keep that list until 'serf plugin status' says to delete it$/,
+  );
 });

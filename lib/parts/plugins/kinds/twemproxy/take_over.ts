@@ -62,11 +62,15 @@ export async function resolveHosts(
   );
 }
 
-/** @param servers those that the plug-in would write instead */
+/**
+ * @param servers those that the plug-in would write instead
+ * @param deletion how to advise the deletion of the list, if it is due
+ */
 export function takeOverText(
   listed: readonly ListedServer[],
   servers: readonly Server[],
   resolved: Resolved = new Map(),
+  deletion = "Delete that list",
 ): string {
   const intro = 'The pool has "servers" already.';
   const isPossible = listed.every(({ name, port, weight }) =>
@@ -93,8 +97,8 @@ export function takeOverText(
     !listed.some(({ name }) => name === server.name)
   );
   return added.length === 0
-    ? `${intro} The members have the same names and weights, so no key moves. Delete that list`
-    : `${intro} Delete that list. Some keys then move to new servers, such as ${
+    ? `${intro} The members have the same names and weights, so no key moves. ${deletion}`
+    : `${intro} ${deletion}. Some keys then move to new servers, such as ${
       added[0]?.name
     }`;
 }
