@@ -21,7 +21,7 @@ import { booleanFlag, textFlag } from "./cli/flags.ts";
 const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
 /** Matches the audit log's line for a request that a command sends for its own bookkeeping. */
 const INTERNAL_CHANGE =
-  / change="(keys habits|query serf-(?:checks|config|drain|drain-note|encrypt|rollout))" result=ok$/;
+  / change="(keys habits|query serf-(?:checks|config|drain-note|rollout))" result=ok$/;
 
 export const command: Command = agentCommand({
   help: `timeline [options]

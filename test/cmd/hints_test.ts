@@ -19,7 +19,7 @@ const DASH =
   'write "$(cat FILE)".\n';
 const selection = (flag: string): string =>
   `Warning: -${flag} becomes the payload, and all members get the event. ` +
-  `An event cannot select members; 'serf query -results -${flag} ...' can.\n`;
+  `An event cannot select members; 'serf query -results -${flag} ...' can, with a handler for query:NAME.\n`;
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [

@@ -61,7 +61,7 @@ class NamedShell implements AsyncDisposable {
 }
 
 const CHECK_ADVICE =
-  "Before the restart, run 'serf agent -check' with the agent's flags\n";
+  "Before the restart, run 'serf agent -check' with the agent's flags. As root, add -user=USER with the agent's user\n";
 const ACCESS = "Restart the agent: rpc_addr affects access to this agent";
 const NOTHING: RpcReloadReport = { changed: [], needRestart: [], problems: [] };
 

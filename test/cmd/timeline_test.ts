@@ -189,13 +189,14 @@ Deno.test("serf timeline shows a command's own requests only with -internal, or 
   );
   const records = [
     change("keys habits"),
+    change("query serf-checks"),
+    change("query serf-checks", "refused"),
+    // Only this line names the token that has drained another member.
     change("query serf-drain"),
-    change("query serf-drain", "refused"),
-    change("query serf-mine"),
   ];
   assert.deepEqual(timelineOf(records), [
-    "query serf-drain, by [::1]:1: refused",
-    "query serf-mine, by [::1]:1",
+    "query serf-checks, by [::1]:1: refused",
+    "query serf-drain, by [::1]:1",
   ]);
   assert.equal(timelineOf(records, true).length, 4);
 });

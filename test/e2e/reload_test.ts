@@ -157,7 +157,7 @@ testCluster(
       stdout,
       "Reloaded. Changed: tags, http.allow_hosts\n" +
         "Used only after a restart: profile\n" +
-        "Before the restart, run 'serf agent -check' with the agent's flags\n",
+        "Before the restart, run 'serf agent -check' with the agent's flags. As root, add -user=USER with the agent's user\n",
     );
     assert.equal(code, 0);
     assert.equal(await status("serf.example.com"), "200");

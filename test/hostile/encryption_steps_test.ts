@@ -68,7 +68,7 @@ testCluster(
       const { problem } = await unknownPeer.ask(agent, "plain");
       assert.equal(
         problem,
-        "its configuration cannot be used: `serf agent -check` there, with the agent's flags, says why",
+        "its configuration cannot be used: `serf agent -check` there, with the agent's flags and as its user, says why",
         "a stranger learns neither the path nor the mistake",
       );
     });

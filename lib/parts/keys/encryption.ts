@@ -256,7 +256,7 @@ function macOf(
 }
 
 const UNREADABLE =
-  "its configuration cannot be used: `serf agent -check` there, with the agent's flags, says why";
+  "its configuration cannot be used: `serf agent -check` there, with the agent's flags and as its user, says why";
 
 /** Names the settings that would make the agent accept or send plaintext after its next start. */
 function leftoversIn(
