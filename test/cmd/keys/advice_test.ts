@@ -277,6 +277,69 @@ for (const [flag, key] of [["-resume", NEW_KEY], ["-abort", KEY]] as const) {
   );
 }
 
+for (const [flag, key] of [["-resume", NEW_KEY], ["-abort", KEY]] as const) {
+  testVirtual(
+    `a rotation that a full disk has stopped ends with ${flag}, as advised`,
+    async (cluster) => {
+      const pair = await startWithKeyrings(cluster);
+      const [a, b] = pair;
+      b.disk.fullDirectory = "/tmp";
+      const stuck = await a.serf("keys", "-rotate", `-new=${NEW_KEY}`);
+      assert.match(stuck.stdout, new RegExp(`did not install .* ${flag}`));
+      b.disk.fullDirectory = undefined;
+      const second = await a.serf("keys", "-rotate");
+      assert.match(second.stdout, new RegExp(`is under way.* ${flag}`));
+      await succeed(a, "keys", "-rotate", flag);
+      await assertUnited(cluster, pair);
+      assert.deepEqual(JSON.parse(b.disk.readText(KEYRING) as string), [key]);
+    },
+  );
+}
+
+testVirtual(
+  "a rotation that has replaced another one is continued as advised",
+  async (cluster) => {
+    const pair = await startWithKeyrings(cluster);
+    const [a, b] = pair;
+    const first = a.spawn("keys", "-rotate");
+    await cluster.until("it waits", () => first.stdout.includes("Waiting 10s"));
+    first.signal("SIGSTOP");
+    const second = b.spawn("keys", "-rotate", `-new=${NEW_KEY}`);
+    await cluster.until(
+      "the second waits",
+      () => second.stdout.includes("Waiting 10s"),
+    );
+    second.signal("SIGKILL");
+    first.signal("SIGCONT");
+    assert.match(
+      (await outcomeOf(first)).stdout,
+      /has replaced this one.* continue it with -rotate -resume/,
+    );
+    await succeed(a, "keys", "-rotate", "-resume");
+    await assertUnited(cluster, pair);
+    assert.deepEqual(JSON.parse(a.disk.readText(KEYRING) as string), [NEW_KEY]);
+  },
+);
+
+testVirtual(
+  "a rotation whose key has reached no member is begun again as advised",
+  async (cluster) => {
+    const pair = await startWithKeyrings(cluster);
+    const [a] = pair;
+    const lost = a.spawn("keys", "-rotate");
+    // The first key request follows this line within a few milliseconds.
+    while (!lost.stdout.includes("Changing the key")) await cluster.pause(0.1);
+    lost.signal("SIGKILL");
+    assert.match(
+      (await a.serf("keys", "-rotate", "-resume")).stdout,
+      /Begin again with -rotate/,
+    );
+    await succeed(a, "keys", "-rotate", `-new=${NEW_KEY}`);
+    await assertUnited(cluster, pair);
+    assert.deepEqual(JSON.parse(a.disk.readText(KEYRING) as string), [NEW_KEY]);
+  },
+);
+
 testVirtual(
   "members whose keys differ get the same one as advised",
   async (cluster) => {
@@ -388,6 +451,49 @@ for (const signal of ["SIGKILL", "SIGINT"] as const) {
       await succeed(a, ...line.split(" "));
       await succeed(a, "keys", "-encrypt");
       await assertUnited(cluster, [a, b]);
+    },
+  );
+}
+
+testVirtual(
+  "a first keyring file takes effect as serf reload advises",
+  async (cluster) => {
+    const pair = await cluster.start(["a", "b"]);
+    const [a] = pair;
+    for (const member of pair) giveKeyring(member);
+    assert.match(
+      (await a.serf("reload")).stdout,
+      /run `serf keys -encrypt` instead/,
+    );
+    await succeed(a, "keys", "-encrypt");
+    await succeed(a, "reload");
+    await assertUnited(cluster, pair);
+  },
+);
+
+for (
+  const [verb, encrypt_verify_outgoing, command, advice] of [
+    ["send", false, `-install=${NEW_KEY}`, /`serf keys -encrypt` ends that/],
+    ["send", false, "-rotate", /Run `serf keys -encrypt` first/],
+    ["accept", true, `-install=${NEW_KEY}`, /`serf keys -encrypt` sees to/],
+  ] as const
+) {
+  const [flag] = command.split("=");
+  testVirtual(
+    `keys ${flag} works after its advice to members that ${verb} plaintext`,
+    async (cluster) => {
+      const pair = await startWithKeyrings(cluster);
+      const [a] = pair;
+      for (const member of pair) {
+        await member.restart({ encrypt_verify_incoming: false });
+      }
+      for (const member of pair) {
+        await member.restart({ encrypt_verify_outgoing });
+      }
+      await cluster.spread();
+      assert.match((await a.serf("keys", command)).stdout, advice);
+      await succeed(a, "keys", "-encrypt");
+      await succeed(a, "keys", command);
     },
   );
 }
