@@ -12,7 +12,7 @@ import { ownMember } from "./cli/progress.ts";
 const CHANGE_MS_MAX = 5_000;
 
 const LOST_AT_RESTART =
-  'this change is lost when the agent restarts. Put the tags into "tags" of its settings too';
+  'this change is lost when the agent restarts. Make the same change in "tags" of its settings';
 
 export const command: Command = agentCommand({
   help: `tags [options] ...
