@@ -476,6 +476,6 @@ Deno.test("twemproxy: an inspection says to keep the pool's servers, because not
   );
   assert.match(
     `${findings?.at(-1)?.text}`,
-    /no key moves\. Keep that list until 'serf plugin status' says to delete it$/,
+    /no key moves\. When 'serf plugin status' says so, delete that list$/,
   );
 });
