@@ -215,7 +215,8 @@ function templateFindings(
         }`,
       ),
       advice: differs
-        ? "Keep it: its servers differ from these members in weight, state or backup. To replace it, " +
+        ? "Keep it: its servers differ from these members in weight, state or backup. " +
+          "The members also get requests as their own tags say, so one without backup=yes is active. To replace it, " +
           'write its servers out as lines with its arguments, such as "backup", and their present weights and states. Reload HAProxy. ' +
           "'serf plugin status' then says what the members lack"
         : mustStay
