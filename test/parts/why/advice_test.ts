@@ -210,7 +210,7 @@ testVirtual("a member with other keys returns as advised", async (cluster) => {
     await adviceFor(cluster, "b", "keyDiffers"),
     /the keyring file/,
   );
-  assert.match((await doctor(a, "keys")).advice, /^Give it the keys/);
+  assert.match((await doctor(a, "keys")).advice, /give it the same keys/);
   b.disk.writeText(KEYRING, a.disk.readText(KEYRING) ?? "", 0o600);
   await b.restart();
   await cluster.pause(SETTLE_MS);
