@@ -1,6 +1,8 @@
 /** The programs of releases that need agents, and the cluster that they expect. */
 
-import { type Cluster, randomKey } from "../tools/e2e/harness.ts";
+import { RpcClient } from "../../lib/api/rpc_client.ts";
+import { type Agent, type Cluster, randomKey } from "../tools/e2e/harness.ts";
+import { untilTrue } from "../tools/until.ts";
 
 /** Programs for a cluster, in the order in which one can take them. */
 export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
@@ -56,8 +58,22 @@ export async function runAgentPrograms(
   });
   const join = [a.gossip.text];
   await cluster.start({ kind: "ours", name: "b", encrypt, join });
+  await untilLogHasTwoRecords(a);
   for (const name of names) {
     const at = name === "http" ? [http.text] : [a.rpc.text, a.gossip.text];
     await run(`programs/${name}.ts`, ...at);
   }
+}
+
+/**
+ * The programs read one record of the event log, and expect more. The second record, the joins, comes
+ * only after a quiet second, and readers get it only when it is on disk.
+ */
+async function untilLogHasTwoRecords(agent: Agent): Promise<void> {
+  using client = await RpcClient.connect({ address: agent.rpc.text });
+  await untilTrue(
+    "the event log has two records",
+    async () =>
+      (await client.readEvents({ since: "1h", max: 1 })).hasMore === true,
+  );
 }
