@@ -20,6 +20,7 @@ export const PROMETHEUS: Target = {
   programs: ["prometheus"],
   entry: { use: "prometheus", file: "$DIR/a.json", url: PROMETHEUS_URL },
   async start(site) {
+    for (const name of ["a", "b"]) site.sandbox.makeFolder(name);
     site.write(
       "$DIR/prometheus.yml",
       `scrape_configs:
@@ -54,14 +55,16 @@ export const PROMETHEUS: Target = {
   rows: [
     WHERE,
     PORT,
+    // Prometheus 2.42 keeps the old file's targets if anything changes in that file's directory
+    // during a reload (prometheus/prometheus#13622). So each file has a directory of its own.
     {
       option: "file",
-      a: "$DIR/a.json",
-      b: "$DIR/b.json",
+      a: "$DIR/a/a.json",
+      b: "$DIR/b/b.json",
       advice: [{
         from: /Prometheus does not read \S+b\.json/,
         async follow(site) {
-          site.edit("$DIR/prometheus.yml", "a.json", "b.json");
+          site.edit("$DIR/prometheus.yml", "a/a.json", "b/b.json");
           const url = site.fill(`${PROMETHEUS_URL}/-/reload`);
           await (await fetch(url, { method: "POST" })).text();
         },
