@@ -148,13 +148,21 @@ Deno.test({
       );
       assert.equal(await machine.call("cat /var/lib/serf/keys"), keys);
       await snapshot();
-      await machine.call("apt-get purge --yes serf");
+      await machine.call(`
+        echo {} | install -m 640 -g serf /dev/stdin /etc/serf/secret.json
+        apt-get purge --yes serf`);
       const left = await machine.call(
         "ls -d /etc/*/serf* /etc/systemd/system/serf* /var/*/serf /usr/*/serf " +
           "/etc/rc2.d/*serf 2> /dev/null || true",
       );
       assert.equal(left, "/etc/serf/serf.json\n");
-      await machine.call("! grep serf /etc/passwd /etc/group");
+    });
+
+    await step("no later account inherits what a purge has left", async () => {
+      await machine.call(`
+        adduser --system --group --quiet --no-create-home next
+        setpriv --reuid=serf --regid=serf --clear-groups cat /etc/serf/secret.json
+        [ -z "$(find /etc -user next -o -group next -o -nouser -o -nogroup)" ]`);
     });
   },
 });

@@ -302,6 +302,7 @@ Deno.test({
       await rpm.machine.call(`
         rpm -e serf
         test -s /var/lib/serf/snapshot
+        [ $(stat -c %U:%G /var/lib/serf) = serf:serf ]
         test ! -e /var/cache/serf`);
       await rpm.shows(/left/);
     });
