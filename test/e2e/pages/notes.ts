@@ -30,6 +30,8 @@ export interface Page {
    * last, because it may break things.
    */
   readonly continuesGuide?: string;
+  /** Whether the page removes the agents, so that the `after` of that guide cannot run. */
+  readonly endsCluster?: boolean;
   /** Whether those machines have Debian's package of HashiCorp's Serf. */
   readonly hasDebiansSerf?: boolean;
   /** What the reader has done before, as commands; on each of the `machines`. */

@@ -184,6 +184,7 @@ async function followOnMachines(
     await follow(guide, blocksOf(read(path)), readers);
   }
   await follow(page, blocks, readers);
+  if (page.endsCluster) return;
   for (const path of guides.toReversed()) {
     await follow({ after: PAGES[path]?.after ?? [] }, [], readers);
   }
