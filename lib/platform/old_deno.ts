@@ -6,7 +6,7 @@
 /** The version that the tests use. */
 const TESTED_DENO = "2.9.6";
 
-/** The oldest Deno that is known to do each job. */
+/** Below these versions, we warn. `docs/reference/install.md` has what later ones still lack. */
 export const OLDEST_DENO = {
   // Keys need `Uint8Array.fromBase64`.
   run: "2.5.0",
