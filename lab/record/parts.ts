@@ -1,5 +1,6 @@
 /**
- * What `deno task lab record` measures: the tables of docs/benchmarks.md.
+ * What `deno task lab record` measures: the tables of docs/benchmarks.md and
+ * docs/internals/simulations.md.
  *
  * A command prints Markdown tables on standard output. Tables with the same header become one, also
  * across commands. A command that exits with an error has found a violated guarantee, and changes
@@ -12,7 +13,15 @@
 import type { Table } from "../../build/markdown.ts";
 import { columns, rows, rowsWith, transpose } from "./tables.ts";
 
-/** A measurement, which fills the slot of the same name in the page. */
+/** The pages whose tables are all measurements. */
+export const MEASURED_PAGES = [
+  "docs/benchmarks.md",
+  "docs/internals/simulations.md",
+];
+/** The pages that a record fills. */
+export const PAGES = [...MEASURED_PAGES, "README.md"];
+
+/** A measurement, which fills the slot of the same name in one of the pages. */
 export interface RecordPart {
   readonly commands: readonly string[];
   /** The commands at their smallest size, for `-quick`. Absent if they have only one size. */

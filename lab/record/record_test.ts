@@ -7,7 +7,7 @@ import { untilTrue } from "../../test/tools/until.ts";
 import { ROWS } from "../bench/cluster/results.ts";
 import { fill } from "./fill.ts";
 import { filled, slotsOf, textIn } from "./slots.ts";
-import { PARTS, type RecordPart } from "./parts.ts";
+import { MEASURED_PAGES, PAGES, PARTS, type RecordPart } from "./parts.ts";
 import { measure, resultOf } from "./record.ts";
 import { SUMMARIES, type Summary } from "./summaries.ts";
 import { columns, rows, rowsWith, transpose } from "./tables.ts";
@@ -171,20 +171,23 @@ Deno.test("parts run beside each other, but not beside those that need a calm ma
 });
 
 Deno.test("each part and each summary has one slot in the pages", () => {
-  const slots = ["docs/benchmarks.md", "README.md"]
+  const slots = PAGES
     .flatMap((page) => slotsOf(Deno.readTextFileSync(ROOT + page)));
   const names = Object.keys({ ...PARTS, ...SUMMARIES });
   assert.deepEqual(slots.toSorted(), names.toSorted());
 });
 
 Deno.test("each table of the measurements is in a slot, so that no record skips it", () => {
-  const page = Deno.readTextFileSync(`${ROOT}docs/benchmarks.md`);
-  assert.deepEqual(tablesOf(filled(page, () => "")), []);
+  for (const path of MEASURED_PAGES) {
+    const page = Deno.readTextFileSync(ROOT + path);
+    assert.deepEqual(tablesOf(filled(page, () => "")), [], path);
+  }
 });
 
 Deno.test("the summaries in the pages agree with the tables of the parts", () => {
-  const page = Deno.readTextFileSync(`${ROOT}docs/benchmarks.md`);
-  const pages = page + Deno.readTextFileSync(`${ROOT}README.md`);
+  const pages = PAGES.map((page) => Deno.readTextFileSync(ROOT + page)).join(
+    "\n",
+  );
   const shown = (slot: string) => tablesOf(textIn(pages, slot));
   for (const [name, summary] of Object.entries(SUMMARIES)) {
     assert.deepEqual(shown(name), [summary.show(shown(summary.part))], name);
