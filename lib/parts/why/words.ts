@@ -179,7 +179,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who, { detail }) =>
       `Two agents claim the name ${who}: the one that this agent knows, and ${detail}`,
     advice:
-      "Names must be unique. Rename one; if the old one is dead, run `serf force-leave -prune NODE`.",
+      "Names must be unique. Rename one, and restart it; if the old one is dead, run `serf force-leave -prune NODE`.",
   },
   moved: {
     says: (who, { detail }) =>
@@ -190,7 +190,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who, { detail }) =>
       `${who} sends from ${detail}, but announces another address`,
     advice:
-      "Restart its agent; if it has -advertise, give it the address that its machine has.",
+      "If it has -advertise, give it the address that its machine has. In any case, restart its agent.",
   },
   cut: {
     says: (who, { detail }) =>
@@ -358,7 +358,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
         ? ""
         : `, and had to prove ${detail} times that it is alive`),
     advice:
-      "Look at its load, memory and CPU limits, and at its link. With the default profile, round trips above 500 ms need -profile=wan.",
+      "Look at its load, memory and CPU limits, and at its link. With the default profile, round trips above 500 ms need -profile=wan: restart all members with it.",
   },
   keysChanged: {
     says: (who, { detail }) =>

@@ -297,6 +297,22 @@ testVirtual("a remembered member is removed as advised", async (cluster) => {
 });
 
 testVirtual(
+  "a member that announces a wrong address gets traffic again as advised",
+  async (cluster) => {
+    const [, , web2] = await startSite(cluster);
+    await web2.stop("SIGINT");
+    await web2.restart({ advertise: "10.0.0.99" });
+    assert.match(
+      (await doctor(web2, "reachable")).advice,
+      /Correct -advertise or -bind and restart the agent/,
+    );
+    await web2.restart({ advertise: web2.machine.ip });
+    assert.deepEqual(await serving(cluster), ["web1", "web2"]);
+    assert.equal((await doctor(web2, "reachable")).level, "ok");
+  },
+);
+
+testVirtual(
   "a member with another label returns as advised",
   async (cluster) => {
     const [a, b] = await cluster.start(["a", "b", "c"], { label: "one" });
