@@ -161,3 +161,19 @@ Deno.test("agents with one keyring file change keys together, but not alone", as
   await ofB.installKey(NEW_KEY);
   assert.deepEqual(JSON.parse(folder.read("keys")), [OLD_KEY, NEW_KEY]);
 });
+
+Deno.test("an agent with a shared keyring file saves its keys once it has its own, as advised", async () => {
+  const ring = JSON.stringify([OLD_KEY]);
+  using folder = tempFolder({ keys: ring, own: ring });
+  const keyringFile = folder.at("keys");
+  await using _a = await TestAgent.start("a", { keyringFile });
+  {
+    await using b = await TestAgent.start("b", { keyringFile });
+    assert.match(b.lines.join("\n"), /Give each agent its own file/);
+  }
+  await using b = await TestAgent.start("b", { keyringFile: folder.at("own") });
+  using client = await b.connect();
+  await client.installKey(NEW_KEY);
+  assert.deepEqual(JSON.parse(folder.read("own")), [OLD_KEY, NEW_KEY]);
+  assert.equal(folder.read("keys"), ring);
+});

@@ -297,6 +297,32 @@ for (const [flag, key] of [["-resume", NEW_KEY], ["-abort", KEY]] as const) {
 }
 
 testVirtual(
+  "a rotation for which a member lists no keys is continued as advised",
+  async (cluster) => {
+    const pair = await startWithKeyrings(cluster);
+    const [a, b] = pair;
+    const rotation = a.spawn("keys", "-rotate", `-new=${NEW_KEY}`);
+    await cluster.until(
+      "all have the key",
+      () => rotation.stdout.includes("Waiting 10s"),
+    );
+    rotation.signal("SIGKILL");
+    // No answer fits into this limit, but the member stays alive.
+    await a.reload({ query_response_size_limit: 10 });
+    for (const member of pair) {
+      assert.match(
+        (await member.serf("keys", "-rotate", "-resume")).stdout,
+        /failed: +a .* on another member .* repair the members that it lists/s,
+      );
+    }
+    await a.reload({ query_response_size_limit: 1_024 });
+    await succeed(b, "keys", "-rotate", "-resume");
+    await assertUnited(cluster, pair);
+    assert.deepEqual(JSON.parse(a.disk.readText(KEYRING) as string), [NEW_KEY]);
+  },
+);
+
+testVirtual(
   "a rotation that has replaced another one is continued as advised",
   async (cluster) => {
     const pair = await startWithKeyrings(cluster);
@@ -379,14 +405,14 @@ testVirtual(
     for (const flag of ["-list", "-status"]) {
       assert.match(
         (await a.serf("keys", flag)).stderr,
-        /Raise their query_response_size_limit/,
+        /Raise their query_response_size_limit, and restart them/,
       );
     }
     for (const member of pair) {
-      await member.reload({
-        query_response_size_limit: 2_048,
-      });
+      member.configure({ query_response_size_limit: 2_048 });
+      await member.restart();
     }
+    await cluster.spread();
     for (const flag of ["-list", "-status"]) {
       assert.equal(
         (await a.serf("keys", flag)).stderr,
