@@ -167,12 +167,11 @@ export class Admission {
       : [...this.#streams.values()].filter((each) => each === source).length;
     if (this.#streams.size >= streamsMax || ofSource >= streamsMax / 2) {
       const remedy = streamsMax < wanted
-        ? "a higher limit of open files for the agent"
-        : "http.max_streams in the agent's configuration";
+        ? "a higher limit of open files for the agent allows more, after a restart"
+        : "http.max_streams in the agent's configuration allows more, after `serf reload`";
       throw new HttpProblem(
         503,
-        `${this.#streams.size} of ${streamsMax} streams are open; ` +
-          `${remedy} allows more`,
+        `${this.#streams.size} of ${streamsMax} streams are open; ${remedy}`,
         { headers: { "Retry-After": RETRY_AFTER } },
       );
     }

@@ -321,7 +321,7 @@ function missingScopesText(missing, isLocalOnly = false) {
   const needs = `Needs the ${noun} ${listText(missing)}.`;
   return isLocalOnly
     ? `${needs} This agent has no tokens, so only a browser on its own machine may make changes. ` +
-      "Use an SSH tunnel, or give the agent tokens."
+      "Use an SSH tunnel to 127.0.0.1, if the agent listens there, or give the agent tokens."
     : needs;
 }
 
