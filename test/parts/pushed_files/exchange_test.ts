@@ -155,11 +155,12 @@ Deno.test("an agent without bodies_dir says so", async () => {
   assert.deepEqual(await run(agent, configCommand, ["push"], ...push), {
     code: 1,
     stdout:
-      "Error pushing config: This agent does not accept large payloads; see bodies_dir\n",
+      "Error pushing config: This agent does not accept large payloads; set bodies_dir on each member, and restart them\n",
   });
   assert.deepEqual(await run(agent, configCommand, ["status"]), {
     code: 1,
-    stdout: "This agent does not accept configs; see bodies_dir\n",
+    stdout:
+      "This agent does not accept configs; set bodies_dir on each member, and restart them\n",
   });
 });
 
