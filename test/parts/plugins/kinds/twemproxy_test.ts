@@ -398,7 +398,9 @@ Deno.test(
     await until(
       "the next step",
       () =>
-        /no key moves\. Delete that list/.test(plugin.status.error?.text ?? ""),
+        /no key moves\..* stop your twemproxy, and delete that list/.test(
+          plugin.status.error?.text ?? "",
+        ),
     );
     await stage.stop(old);
     await Deno.writeTextFile(caches.file, pool);

@@ -3,8 +3,14 @@
 import { unitProperty } from "../../programs/inspect.ts";
 import type { InspectionFinding } from "../../plugin.ts";
 
-/** Returns the problems only, so nothing on a machine without systemd. */
-export async function systemdFindings(): Promise<InspectionFinding[]> {
+/**
+ * Returns the problems only, so nothing on a machine without systemd.
+ *
+ * @param hasOwnServers whether the pool has hand-written servers. The agent starts no twemproxy then
+ */
+export async function systemdFindings(
+  hasOwnServers: boolean,
+): Promise<InspectionFinding[]> {
   const [debiansUnit, agentsUnit, killMode, keepsDirectory] = await Promise.all(
     [
       unitProperty("nutcracker", "UnitFileState"),
@@ -19,7 +25,9 @@ export async function systemdFindings(): Promise<InspectionFinding[]> {
       isGood: false,
       text:
         "nutcracker.service is enabled, but the agent runs twemproxy itself",
-      advice: "Run 'systemctl disable --now nutcracker'",
+      advice: (hasOwnServers
+        ? "When 'serf plugin status' says to stop it, run"
+        : "Run") + " 'systemctl disable --now nutcracker'",
     });
   }
   if (
@@ -29,7 +37,7 @@ export async function systemdFindings(): Promise<InspectionFinding[]> {
       isGood: false,
       text: "twemproxy would stop at each restart of serf.service",
       advice:
-        "Add KillMode=process and RuntimeDirectoryPreserve=yes with 'systemctl edit serf'",
+        "Add the lines [Service], KillMode=process and RuntimeDirectoryPreserve=yes with 'systemctl edit serf'",
     });
   }
   return findings;

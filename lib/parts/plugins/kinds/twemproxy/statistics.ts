@@ -110,7 +110,7 @@ export async function fetchStatistics(
   } catch (cause) {
     if (!(cause instanceof ResponseTimeoutError)) return undefined;
     throw new PluginError(
-      `twemproxy does not answer at 127.0.0.1:${port}. Kill or restart it`,
+      `twemproxy does not answer at 127.0.0.1:${port}. End it with kill -9, or restart it`,
       { cause },
     );
   }

@@ -89,9 +89,9 @@ export function takeOverText(
     );
     return `${intro} Deleting that list now moves keys. A member has the same tags in all its pools, ` +
       "so changing them moves keys in any other pool. To keep this pool's keys, first put these tags into the " +
-      `settings of the members: ${steps.join("; ")}${
-        missing.length > STEPS_MAX ? "; and more" : ""
-      }`;
+      `settings of the members, and run 'serf reload' there: ${
+        steps.join("; ")
+      }${missing.length > STEPS_MAX ? "; and more" : ""}`;
   }
   const added = servers.filter((server) =>
     !listed.some(({ name }) => name === server.name)
