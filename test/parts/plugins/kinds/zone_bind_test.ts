@@ -100,13 +100,29 @@ Deno.test("zone: a first zone with too many records of a name is loaded too", {
   await using stage = new DemoSandbox();
   const { port, options, start } = prepareBind(stage, ZONE.zone);
   start();
-  await using plugin = await PluginBench.start(
-    { use: "zone", zone: ZONE.zone, shared_name: "web", ...options },
-    Array.from({ length: 110 }, (_, i) => viewMember(`n${i}`, {}, at(i))),
-  );
-  await plugin.verified();
+  const runAgent = async (): Promise<string> => {
+    await using plugin = await PluginBench.start(
+      { use: "zone", zone: ZONE.zone, shared_name: "web", ...options },
+      Array.from({ length: 110 }, (_, i) => viewMember(`n${i}`, {}, at(i))),
+    );
+    await plugin.verified();
+    return `${plugin.status.warnings}`;
+  };
+  const advice = await runAgent();
   assert.equal(await askDns(port, "n109.serf.example"), "10.0.0.109");
-  assert.match(`${plugin.status.warnings}`, /^web has 100 of 110 members/);
+  assert.match(advice, /^web has 100 of 110 members/);
+
+  const config = Deno.readTextFileSync(`${stage.folder}/named.conf`);
+  stage.write(
+    "named.conf",
+    config.replace("primary;", "$& max-records-per-type 0;"),
+  );
+  if (advice.includes("rndc reconfig")) {
+    await run([...options.rndc, "reconfig"]);
+  }
+  assert.equal(await runAgent(), "");
+  const shared = await askDns(port, "web.serf.example");
+  assert.equal(shared.split(" ").length, 110);
 });
 
 Deno.test("zone: a zone in several views is loaded when they are named", {
