@@ -331,7 +331,7 @@ test("an upstream with host names is handed over by its messages", async (nginx)
   await plugin.verified();
   assert.match(
     `${plugin.status.warnings}`,
-    /Delete the line "server localhost:\d+", .* moves keys or clients$/,
+    /Delete the line "server localhost:\d+" and reload nginx, .* moves keys or clients$/,
   );
   Deno.writeTextFileSync(config, text);
   await run([pathOf("nginx"), ...nginx.command.slice(1), "-s", "reload"]);

@@ -35,7 +35,7 @@ function adviceFor(
 Deno.test("lineWarnings() advises a deletion only while nginx has the members", () => {
   const lines = { "10.0.0.1:80": {}, "10.0.0.9:80": {} };
   assert.deepEqual(adviceFor(lines), [
-    'Delete the line "server 10.0.0.1:80", or it gets requests after it has left',
+    'Delete the line "server 10.0.0.1:80" and reload nginx, or it gets requests after it has left',
   ]);
   assert.deepEqual(adviceFor(lines, false), [
     'Keep the line "server 10.0.0.1:80" until the plug-in is in step',
