@@ -45,6 +45,8 @@ interface Site {
   readonly flags?: readonly string[];
   /** What the first installation says when it stops; absent if it must not stop. */
   readonly stop?: RegExp;
+  /** What the operator adds to `server_args`, if the stop asks for what suits all members. */
+  readonly suitsAll?: string;
   /** Whether the operator first follows the advice of `-dry-run`. */
   readonly isRehearsed?: boolean;
   /** What the operator replaces in the file, once a command has given this advice. */
@@ -125,6 +127,16 @@ const SITES: Readonly<Record<string, Site>> = {
     lines: [1, 2, 3].map((n) => `server s${n} 127.0.0.${n}:{admin} check`),
     stop: /"server s1" has the port/,
   },
+  "another port of one member": {
+    lines: ["1: check", "2: check", "server s3 127.0.0.3:{admin} check"],
+    stop: /"server s3" has the port/,
+  },
+  "an argument that differs": {
+    service: "tls",
+    lines: [1, 2, 3].map((n) => `${n}: check ssl verify none sni str(s${n})`),
+    stop: /cannot get each line's "sni"/,
+    suitsAll: "sni str(web)",
+  },
   "a line that a rule names": {
     lines: ["http-request deny unless { srv_is_up(s1) }", ...each("check")],
     edit: { advice: NAMED, from: /srv_is_up\(s1\)/g, to: "nbsrv(web) gt 0" },
@@ -165,6 +177,17 @@ const SITES: Readonly<Record<string, Site>> = {
     service: "tls",
     lines: templates("tls", "check ssl verify none"),
     stop: /"server-template t1" has "ssl"/,
+  },
+  "templates with weights": {
+    lines: templates("http", "check").with(
+      0,
+      "server-template t1 1 127.0.0.1:{http} check weight 4",
+    ),
+    edit: {
+      advice: /write its servers out as lines/,
+      from: /server-template t(\d) 1/g,
+      to: "server s$1",
+    },
   },
   "a template of other machines": {
     lines: [
@@ -232,7 +255,7 @@ class Operator {
 
   /** Installs the plug-in, after following the advice of a stop or a dry run. */
   async install(): Promise<void> {
-    const { haproxy, site: { stop, isRehearsed } } = this;
+    const { haproxy, site: { stop, isRehearsed, suitsAll } } = this;
     const before = Deno.readTextFileSync(haproxy.file);
     let result = await this.#install(isRehearsed ? ["-dry-run"] : []);
     if (stop !== undefined) {
@@ -244,7 +267,7 @@ class Operator {
       assert.equal(Deno.readTextFileSync(haproxy.file), before);
       await this.#changeMembers(result.stdout);
       await this.#editFile(result.stdout);
-      result = await this.#install(flagIn(result.stdout));
+      result = await this.#install(flagIn(result.stdout, suitsAll));
     }
     assert.equal(result.code, 0, result.stdout);
     // The status at its end is out of date soon.
@@ -358,7 +381,9 @@ const DELETION = /Delete the line "(server \S+)"/g;
 const TEMPLATE_DELETION = /"(server-template \S+)".*\n *Delete a template/g;
 
 /** The words of the flag that the advice says to install with, as a shell would pass them. */
-function flagIn(advice: string): string[] {
+function flagIn(advice: string, suitsAll = ""): string[] {
+  const [, value] = /Add what suits all .* -set '(.*)'/.exec(advice) ?? [];
+  if (value !== undefined) return ["-set", `${value} ${suitsAll}`];
   const [, flag = ""] =
     /(?:add:|install it with) (-set (?:'.*?'|[^\s,]+))/.exec(advice) ?? [];
   return [...shellWords(flag).words];

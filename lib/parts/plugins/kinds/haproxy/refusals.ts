@@ -2,7 +2,7 @@
 
 /** The remedy if HAProxy cannot add servers while it runs. */
 export const SLOTS_ADVICE =
-  'Set "slots" to the largest number of servers that you expect';
+  `Set "slots" to the largest number of servers that you expect, run 'serf reload', and reload HAProxy once`;
 /** The remedy if HAProxy answers commands with "Permission denied". */
 export const LEVEL_ADVICE =
   'Add "level admin" to its line "stats socket", and reload HAProxy';
@@ -72,9 +72,9 @@ function adviceFor(text: string): string {
   }
   if (text.includes("Permission denied")) return `. ${LEVEL_ADVICE}`;
   if (text.includes(NOT_ADDED) || NOT_DYNAMIC.test(text)) {
-    return `. ${SLOTS_ADVICE}, and reload HAProxy once`;
+    return `. ${SLOTS_ADVICE}`;
   }
   return /dynamic load balancing/.test(text)
-    ? '. Set "slots", add "hash-type consistent", or use another "balance"'
+    ? `. Set "slots" and run 'serf reload', add "hash-type consistent", or use another "balance". Then reload HAProxy`
     : "";
 }

@@ -147,6 +147,11 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
     return this.#web.serve(name, wait);
   }
 
+  /** A free port of 127.0.0.1. */
+  takePort(): string {
+    return `${this.#web.ports.take("127.0.0.1").port}`;
+  }
+
   get(): Promise<string> {
     return get(this.url);
   }

@@ -20,7 +20,7 @@ testWithHaproxy(
     assert.equal(
       await plugin.failure(),
       'HAProxy lacks a: cannot be added at runtime, because the backend has "option external-check". ' +
-        'Set "slots" to the largest number of servers that you expect, and reload HAProxy once',
+        `Set "slots" to the largest number of servers that you expect, run 'serf reload', and reload HAProxy once`,
     );
     // The file has the member, so a reload brings it in.
     await haproxy.reload();
@@ -114,7 +114,7 @@ testWithHaproxy(
     assert.equal(await haproxy.get(), "b");
     assert.deepEqual(plugin.status.warnings, [
       "HAProxy prefers the backup b to a, and the opposite after a reload. " +
-      'Reload it, or add "option allbackups"',
+      'Reload it. To use all backups, add "option allbackups" first',
     ]);
     await haproxy.reload();
     assert.equal(await haproxy.get(), "a");
