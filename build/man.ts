@@ -130,6 +130,7 @@ function overviewPage(commands: readonly CommandHelp[]): string {
     asPart(sectionOf(docs, "Environment")),
     asPart(sectionOf(docs, "In scripts")),
     asPart(sectionOf(docs, "Exit codes")),
+    asPart(sectionOf(docs, "Timeouts and keep-alives")),
     asPart(sectionOf(read("install.md"), "Files")),
     {
       title: "Output in JSON",

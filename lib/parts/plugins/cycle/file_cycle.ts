@@ -66,6 +66,8 @@ interface FileVersions {
  * How often the reload of a restored pushed file is tried while it fails. The backoff spreads this
  * over 30 s, because systemd refuses to start a unit for 10 s after it has crashed repeatedly. A
  * list has no such limit, because it must follow the members soon after its program is back.
+ * The count begins again after each attempt with the new file. Those attempts keep their own
+ * schedule (`retry_rule.ts`) while the reload is repeated.
  */
 const RELOADS_MAX = 6;
 
