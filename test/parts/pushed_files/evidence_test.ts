@@ -219,7 +219,10 @@ testVirtual(
     assert.equal((await fleet.config("rollback", "-version=3", "app")).code, 0);
     assert.equal(fleet.fileOf("a"), "good\n");
     const third = await fleet.push("typo\n");
-    assert.match(third.stdout, /refused too, .* 'serf config versions app'\n$/);
+    assert.match(
+      third.stdout,
+      /refused too, .* 'serf config versions app', and roll back with -version=N\n$/,
+    );
   },
 );
 
