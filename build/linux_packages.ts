@@ -218,7 +218,9 @@ function initScript(): Uint8Array {
   return new TextEncoder().encode(script.replace(
     user,
     `${user}# Debian's own package ran the agent as this user, if it was there before.\n` +
-      "! getent passwd _serf > /dev/null || RUN_AS=_serf\n",
+      "# An installation after a purge begins anew, with a directory of the user serf.\n" +
+      '! getent passwd _serf > /dev/null || [ -n "$(find /var/lib/serf -prune -user serf 2> /dev/null)" ] ||\n' +
+      "  RUN_AS=_serf\n",
   ));
 }
 

@@ -164,5 +164,17 @@ Deno.test({
         setpriv --reuid=serf --regid=serf --clear-groups cat /etc/serf/secret.json
         [ -z "$(find /etc -user next -o -group next -o -nouser -o -nogroup)" ]`);
     });
+
+    await step(
+      "a new installation runs as serf, and reads those files",
+      async () => {
+        await machine.call(`
+        rm /etc/serf/serf.json
+        echo '{ "bind": "127.0.0.2" }' > /etc/serf/secret.json
+        ${INSTALL} /opt/serf.deb
+        service serf restart
+        [ $(ps -o user= -p $(cat /run/serf.pid)) = serf ]`);
+      },
+    );
   },
 });
