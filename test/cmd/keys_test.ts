@@ -122,6 +122,6 @@ Deno.test("serf keys -list warns only if a member has cut its list", async () =>
   assert.equal(
     cut.stderr,
     `Warning: the key lists of 2 member(s) are incomplete (n2: ${message}). ` +
-      "Raise their query_response_size_limit, and restart them.\n",
+      "Raise their query_response_size_limit, and run `serf reload` there.\n",
   );
 });

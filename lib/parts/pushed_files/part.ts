@@ -21,7 +21,7 @@ export const pushedFiles = {
   requests: { eventPart, keepConfig, configVersions, configContent },
   refusal: (request: string): string =>
     request === "eventPart"
-      ? "This agent does not accept large payloads; set bodies_dir on each member, and restart them"
+      ? "This agent does not accept large payloads; see bodies_dir"
       : "This agent does not accept configs; set bodies_dir on each member, and restart them",
   load: () => import("./open.ts"),
 } as const satisfies Part;

@@ -405,12 +405,12 @@ testVirtual(
     for (const flag of ["-list", "-status"]) {
       assert.match(
         (await a.serf("keys", flag)).stderr,
-        /Raise their query_response_size_limit, and restart them/,
+        /Raise their query_response_size_limit, and run `serf reload` there/,
       );
     }
     for (const member of pair) {
       member.configure({ query_response_size_limit: 2_048 });
-      await member.restart();
+      await succeed(member, "reload");
     }
     await cluster.spread();
     for (const flag of ["-list", "-status"]) {

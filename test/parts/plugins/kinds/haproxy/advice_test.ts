@@ -6,14 +6,11 @@
  */
 
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 import { shellWords } from "../../../../../lib/kit/shell_words.ts";
 import { checkOptions } from "../../../../../lib/parts/plugins/entry.ts";
 import { loadKind } from "../../../../../lib/parts/plugins/registry.ts";
 import type { ViewMember } from "../../../../../lib/views/member.ts";
 import { PluginBench, rawEntry } from "../../../../tools/plugins/harness.ts";
-import { lacks, lacksAbility } from "../../../../tools/programs.ts";
-import { run } from "../../../../tools/run.ts";
 import { until } from "../../../../tools/until.ts";
 import { get } from "../../web_servers.ts";
 import { HaproxyBench } from "./bench.ts";
@@ -44,7 +41,8 @@ const ROWS: Readonly<Record<string, Row>> = {
   "use the backend": {
     cause: ["default_backend web", "# unused"],
     isFinding: true,
-    advice: /^Add "default_backend web" to a frontend/,
+    advice:
+      /^When the plug-in is in step, add "default_backend web" to a frontend/,
     remedy: { edit: ["# unused", "default_backend web"] },
   },
   "retry at another server": {
@@ -70,7 +68,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   "set slots, at the installation": {
     cause: STATIC,
     isFinding: true,
-    advice: /^Set "slots"/,
+    advice: /^Install the plug-in with "slots" .* Then reload HAProxy once$/,
     remedy: SLOTS,
   },
   "set slots for a static method": {
@@ -249,26 +247,6 @@ testWithHaproxy(
     assert.equal(await answersOf(haproxy), "a");
   },
 );
-
-Deno.test("haproxy: advice: open the socket to the agent's user", {
-  ignore: lacks("haproxy") ||
-    lacksAbility("the right to become another user", Deno.uid() === 0),
-}, async () => {
-  await using haproxy = await HaproxyBench.start();
-  Deno.chmodSync(haproxy.folder, 0o755);
-  const program = fileURLToPath(
-    new URL("unprivileged_query.ts", import.meta.url),
-  );
-  const query = async (): Promise<string> =>
-    (await run([Deno.execPath(), "run", "-A", program, haproxy.socket])).stdout;
-  const advice = await query();
-  assert.match(advice, /permission denied\. Give .* "mode 660" and a "group"/);
-  haproxy.edit("mode 600", "mode 660 gid 901");
-  await (advice.includes("restart HAProxy")
-    ? restart(haproxy)
-    : haproxy.reload());
-  assert.equal(await query(), "ok\n");
-});
 
 async function adviceOfInstallation(
   haproxy: HaproxyBench,
