@@ -84,7 +84,7 @@ Deno.test("serf keys -rotate says that a cluster does not encrypt", async () => 
   assert.equal(
     stdout,
     "Error changing the key: the cluster does not encrypt. `serf keys -encrypt` " +
-      "turns it on\n",
+      "turns it on, once the settings of each agent name a keyring_file with the same key\n",
   );
 });
 
