@@ -219,7 +219,7 @@ function initScript(): Uint8Array {
     user,
     `${user}# Debian's own package ran the agent as this user, if it was there before.\n` +
       "# An installation after a purge begins anew, with a directory of the user serf.\n" +
-      '! getent passwd _serf > /dev/null || [ -n "$(find /var/lib/serf -prune -user serf 2> /dev/null)" ] ||\n' +
+      '! getent passwd _serf > /dev/null || [ -n "$(find -H /var/lib/serf -prune -user serf 2> /dev/null)" ] ||\n' +
       "  RUN_AS=_serf\n",
   ));
 }
