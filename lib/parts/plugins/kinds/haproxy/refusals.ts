@@ -3,9 +3,6 @@
 /** The remedy if HAProxy cannot add servers while it runs. */
 export const SLOTS_ADVICE =
   `Set "slots" to the largest number of servers that you expect, run 'serf reload', and reload HAProxy once`;
-/** The same remedy during an installation. */
-export const INSTALL_WITH_SLOTS =
-  'Install the plug-in with "slots" set to the largest number of servers that you expect. Then reload HAProxy once';
 /** The remedy if HAProxy answers commands with "Permission denied". */
 export const LEVEL_ADVICE =
   'Add "level admin" to its line "stats socket", and reload HAProxy';

@@ -68,7 +68,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   "set slots, at the installation": {
     cause: STATIC,
     isFinding: true,
-    advice: /^Install the plug-in with "slots" .* Then reload HAProxy once$/,
+    advice: /^Set "slots"/,
     remedy: SLOTS,
   },
   "set slots for a static method": {
