@@ -18,9 +18,13 @@ const FLAGS = ["--no-check", "--preload=./lab/mutations/probe.ts"];
 const MUTANT_VARIABLE = "__STRYKER_ACTIVE_MUTANT__";
 /** Most mutants fail one of the first tests, so few files are loaded at first. */
 const FIRST_FILES = 3;
-/** A test hangs if it takes this many times its usual time, plus the time for loading. */
+/**
+ * A test hangs if it takes this many times its usual time, plus the time for loading. The limit is
+ * for each test, and a failure is tried twice, so a mutant that hangs ends after about a minute.
+ */
 const SLOWDOWN_MAX = 4;
-const LOADING_MS = 30_000;
+const LOADING_MS = 20_000;
+const POLL_MS = 1_000;
 /** The name of a failed test in Deno's output. The place after it is only that of the probe. */
 const FAILED_TEST = /\S.*(?= => \S+\.ts:\d+:\d+$)/gm;
 
@@ -88,24 +92,22 @@ export class MutationTests implements Disposable {
   ): Promise<TestRun | undefined> {
     const imports = new Set(tests.map(({ file }) => `import "${file}";\n`));
     const entry = this.#newFile([...imports].join(""));
-    const limitMs = LOADING_MS + SLOWDOWN_MAX * totalMs(tests);
     const { code, runs } = await this.#test(
-      [entry, "--fail-fast", `--job-limit=${Math.ceil(limitMs / 1_000)}`],
+      [entry, "--fail-fast"],
       { mutantIds: [], tests },
       id,
     );
     if (code === 0) return undefined;
-    const last = runs.at(-1);
     // If no test has begun, a file has failed to load.
-    return tests.find(({ file, name }) =>
-      file === last?.file && name === last.name
-    ) ?? tests[0];
+    return lastBegun(tests, runs) ?? tests[0];
   }
 
   /** Runs the test command with the probe, and with the mutant of this id if one is given. */
   async #test(
     args: readonly string[],
-    order: Omit<ProbeOrder, "log">,
+    order: Pick<ProbeOrder, "mutantIds"> & {
+      readonly tests?: readonly TestRun[];
+    },
     id?: string,
   ): Promise<Outcome & { readonly runs: readonly TestRun[] }> {
     const log = this.#newFile("");
@@ -115,13 +117,17 @@ export class MutationTests implements Disposable {
       // An executable could not read that variable.
       SERF_UNDER_TEST: "deno run -A main.ts",
     };
+    using hang = order.tests && watchForHang(log, order.tests);
+    const signal = AbortSignal.any([
+      this.#signal,
+      ...hang ? [hang.signal] : [],
+    ]);
     const outcome = await run(
       [Deno.execPath(), "run", "-A", "test/run.ts", ...FLAGS, ...args],
-      { cwd: this.#project, env, signal: this.#signal },
+      { cwd: this.#project, env, signal },
     );
     this.#signal.throwIfAborted();
-    const lines = Deno.readTextFileSync(log).split("\n").slice(0, -1);
-    return { ...outcome, runs: lines.map((line) => JSON.parse(line)) };
+    return { ...outcome, runs: readRuns(log) };
   }
 
   #newFile(text: string): string {
@@ -136,6 +142,45 @@ export class MutationTests implements Disposable {
   [Symbol.dispose](): void {
     this.#scratch[Symbol.dispose]();
   }
+}
+
+/** Aborts its signal when one of the tests hangs, which shows as a pause in the probe's log. */
+function watchForHang(
+  log: string,
+  tests: readonly TestRun[],
+): Disposable & { readonly signal: AbortSignal } {
+  const controller = new AbortController();
+  let runCount = 0;
+  let deadlineMs = performance.now() + LOADING_MS;
+  const timer = setInterval(() => {
+    const runs = readRuns(log);
+    if (runs.length > runCount) {
+      runCount = runs.length;
+      const usualMs = lastBegun(tests, runs)?.ms ?? 0;
+      deadlineMs = performance.now() + LOADING_MS + SLOWDOWN_MAX * usualMs;
+    }
+    if (performance.now() > deadlineMs) controller.abort();
+  }, POLL_MS);
+  return {
+    signal: controller.signal,
+    [Symbol.dispose]: () => clearInterval(timer),
+  };
+}
+
+/** Reads the complete lines of the probe's log. */
+function readRuns(log: string): TestRun[] {
+  const lines = Deno.readTextFileSync(log).split("\n").slice(0, -1);
+  return lines.map((line) => JSON.parse(line));
+}
+
+function lastBegun(
+  tests: readonly TestRun[],
+  runs: readonly TestRun[],
+): TestRun | undefined {
+  const last = runs.at(-1);
+  return tests.find(({ file, name }) =>
+    file === last?.file && name === last.name
+  );
 }
 
 function totalMs(tests: readonly TestRun[]): number {
