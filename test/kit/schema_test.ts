@@ -6,6 +6,7 @@ import {
   object,
   openObject,
   optional,
+  record,
   text,
 } from "../../lib/kit/schema.ts";
 
@@ -41,4 +42,16 @@ Deno.test("decodeJson() lets members of later releases say more", () => {
   const json = '{"name":"web","rack":4}';
   assert.deepEqual(decodeJson(openObject(NODE), json), JSON.parse(json));
   assert.equal(decodeJson(openObject(NODE), '{"rack":4}'), undefined);
+});
+
+Deno.test("decodeJson() treats a key that every object inherits like any other key", () => {
+  for (const key of ["constructor", "toString", "__proto__"]) {
+    const tags = record(text("A tag"), "Tags");
+    const json = `{"${key}":"web"}`;
+    assert.deepEqual(decodeJson(tags, json), JSON.parse(json), key);
+    assert.equal(decodeJson(tags, `{"${key}":1}`), undefined, key);
+    const node = `{"name":"web","${key}":4}`;
+    assert.deepEqual(decodeJson(openObject(NODE), node), JSON.parse(node), key);
+    assert.equal(decodeJson(object(NODE), node), undefined, key);
+  }
 });
