@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import { limitLookups, type Lookup } from "../../lib/net/lookup.ts";
+import {
+  guardHiddenLookup,
+  limitLookups,
+  type Lookup,
+} from "../../lib/net/lookup.ts";
 
 type Call = PromiseWithResolvers<readonly string[]> & { readonly host: string };
 
@@ -57,4 +61,26 @@ Deno.test("those who wait for a slow name get its first answer", async () => {
   calls[0]?.resolve(["10.0.0.1"]);
   assert.deepEqual(await found.at(-1), ["10.0.0.1"]);
   assert.equal(calls.length, 16);
+});
+
+Deno.test("each aborted request delays the next one, also after a lookup has failed", async () => {
+  // The system refuses this name without asking a name server.
+  const host = "no..host";
+  /** Makes a request, and aborts it at once. Returns whether it was sent. */
+  const isSent = (): Promise<boolean> => {
+    const abort = new AbortController();
+    const send = () => Promise.resolve(true);
+    const request = guardHiddenLookup(host, abort.signal, send);
+    abort.abort();
+    return request.catch(() => false);
+  };
+  for (const round of ["at first", "after the failure"]) {
+    const sent = [await isSent(), await isSent()];
+    // A request that is not aborted is sent when the lookup has failed.
+    const { signal } = new AbortController();
+    sent.push(
+      await guardHiddenLookup(host, signal, () => Promise.resolve(true)),
+    );
+    assert.deepEqual(sent, [true, false, true], round);
+  }
 });
