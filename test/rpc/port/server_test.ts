@@ -21,6 +21,7 @@ import { until } from "../../tools/until.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { dialRpc, type RpcEndpoint } from "../../../lib/net/endpoint.ts";
 import { RPC_LIMITS } from "../../../lib/rpc/limits.ts";
+import { REFUSALS_MAX } from "../../../lib/rpc/port/connection.ts";
 import { HANDSHAKE, readToEnd, request, send, serving } from "./served.ts";
 
 function names(members: readonly RpcMember[]): string {
@@ -160,6 +161,24 @@ Deno.test("RpcServer closes after an unknown command, but sends the whole answer
       conn.close();
     }
   }));
+
+Deno.test("RpcServer tells a refused client why, however many it has refused before", () =>
+  serving(
+    async ({ address }) => {
+      const first = await RpcClient.connect({ address });
+      try {
+        for (let i = 0; i <= REFUSALS_MAX; i++) {
+          await assert.rejects(RpcClient.connect({ address }), {
+            message: "Too many clients of this agent",
+          });
+        }
+      } finally {
+        first.close();
+      }
+    },
+    undefined,
+    { ...RPC_LIMITS, clientsMax: 1 },
+  ));
 
 Deno.test("RpcClient.connect() fails in Go's words", async () => {
   // `test/cmd/captures_test.ts` has those that the upstream commands print.
