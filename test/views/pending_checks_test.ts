@@ -23,6 +23,11 @@ Deno.test("restarts that wait for a first result do not make a member flap", () 
   };
   assert.equal(after(PENDING), "a b c");
   assert.equal(after({ check: "critical:web" }), "a b c!");
+  assert.equal(
+    after({ check: "critical:web", "check.admin": PENDING.check }),
+    "a b c!",
+    "a check without a result does not excuse one that fails",
+  );
 });
 
 Deno.test("a role notes a member without a result, and does not warn", () => {
