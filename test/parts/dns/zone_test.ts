@@ -58,6 +58,16 @@ Deno.test("after any changes, a zone equals one that is built from scratch", () 
   }));
 });
 
+Deno.test("the same members get names in the domain of each zone", () => {
+  const members = manyMembers(1);
+  for (const domain of ["serf", "corp.example", "serf"]) {
+    const zone = zoneOf(members, { domain });
+    const names = JSON.stringify([...zone.recordSets()])
+      .match(/web0\.node\.[a-z.]+/g);
+    assert.deepEqual(new Set(names), new Set([`web0.node.${domain}`]));
+  }
+});
+
 Deno.test("a change indexes the tags of the changed member only", () => {
   const indexed = new Set<string>();
   const watched = (member: ViewMember): ViewMember => ({
