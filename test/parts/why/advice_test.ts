@@ -218,6 +218,23 @@ testVirtual("a member with other keys returns as advised", async (cluster) => {
   assert.equal((await doctor(a, "keys")).level, "ok");
 });
 
+testVirtual(
+  "a member that refuses to list its keys does not count as one with other keys",
+  async (cluster) => {
+    // Halfway to encryption, b has the key, but still sends plaintext, so it does not reveal it.
+    const [a] = await cluster.start(["a", "b"], (name) => ({
+      encrypt_key: KEY,
+      encrypt_verify_incoming: false,
+      encrypt_verify_outgoing: name === "a",
+    }));
+    const { level, text } = await doctor(a, "keys");
+    assert.deepEqual([level, text], [
+      "warn",
+      "1 member has not reported any keys",
+    ]);
+  },
+);
+
 testVirtual("a lost keyring file is restored as advised", async (cluster) => {
   const [a, b] = await startEncrypted(cluster);
   for (const isCopied of [true, false]) {
