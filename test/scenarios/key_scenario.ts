@@ -14,6 +14,12 @@ import { startPlan } from "../../lib/sim/runs/simulate.ts";
 
 export const OLD_KEY = new Uint8Array(16).fill(1);
 
+/**
+ * The virtual time after which an operator fails its test. A rotation waits a whole day for a member
+ * that does not come back, and simulating that day would look like a hang.
+ */
+const OPERATOR_LIMIT_MS = 1_800_000;
+
 export class KeyScenario {
   readonly cluster: Cluster;
   readonly views: Views;
@@ -49,13 +55,22 @@ export class KeyScenario {
   operatorAt(index: number): KeyRotator {
     const { cluster } = this;
     const node = cluster.node(index);
+    const limitMs = cluster.nowMs + OPERATOR_LIMIT_MS;
+    const run = (ms: number, isDone?: () => boolean): void => {
+      const endMs = cluster.nowMs + ms;
+      assert.ok(
+        endMs <= limitMs,
+        `the operator at ${node.name} does not finish`,
+      );
+      cluster.runUntil(endMs, isDone);
+    };
     const ask = (params: KeyRequestParams): Promise<KeyReport> => {
       let key = "";
       cluster.call(node, (engine, nowMs) => {
         const operation = engine.changeKeys(params, nowMs);
         key = `${node.name} ${node.life} ${operation}`;
       });
-      cluster.runUntil(cluster.nowMs + 120_000, () => this.#ended.has(key));
+      run(120_000, () => this.#ended.has(key));
       const { keys, error } = this.#ended.get(key) ?? {};
       assert.ok(keys !== undefined);
       return error === undefined
@@ -78,7 +93,7 @@ export class KeyScenario {
     return new KeyRotator(client, {
       nowMs: () => cluster.nowMs,
       pause: (ms) => {
-        cluster.runUntil(cluster.nowMs + ms);
+        run(ms);
         return Promise.resolve(true);
       },
     });
