@@ -168,3 +168,17 @@ Deno.test("streamDeadlineMs() is short for a silent stream and longer for one th
   bench.receive(added, 1_000_000);
   assert.equal(streamDeadlineMs(added, 10_000), 10_000);
 });
+
+Deno.test("unknown peers can connect while the address of a member floods us", () => {
+  const bench = new Bench("10.0.0.1");
+  const unknown = bench.fill("192.0.2.1", SILENT_STREAMS_MAX / 2);
+  bench.fill("10.0.0.1", 2 * SILENT_STREAMS_MAX);
+  assert.ok(unknown.every((stream) => bench.open.has(stream)));
+});
+
+Deno.test("a stream is not closed for its first byte, even if it has made the least progress", () => {
+  const bench = new Bench();
+  const [slow, ...others] = bench.fill("10.0.0.1", INBOUND_STREAMS_MAX + 1);
+  for (const stream of others) bench.receive(stream, 1);
+  assert.deepEqual(bench.receive(slow as InboundStream, 1), [others[0]]);
+});

@@ -10,6 +10,7 @@ import { SWIM_LIMITS, type SwimLimits } from "../../../lib/swim/limits.ts";
 import { Descriptor } from "../../../lib/swim/protocol/member.ts";
 import type { ReplyLimiter } from "../../../lib/swim/transport/replies.ts";
 import { aliveOf, coreOf } from "../arena.ts";
+import { addressOf, Driver, member, ping } from "./driver.ts";
 import { NO_SWIM_LIMITS } from "../../tools/swim/no_limits.ts";
 
 const FROM = "10.9.9.9:7946";
@@ -65,6 +66,11 @@ Deno.test("ReplyLimiter.replyAddress() trusts the address of a member, otherwise
       `${UNKNOWN_PEER.address} coordinate`,
     ],
     [source(""), FROM, `${FROM} coordinate`],
+    [
+      { ...source("x", 8), sourceAddr: new Uint8Array(16).fill(1) },
+      FROM,
+      `${FROM} nothing`,
+    ],
     // A port of 0 or an address of no known length is none.
     [{ ...source("b", 2), sourcePort: 0 }, FROM, `${FROM} coordinate`],
     [
@@ -174,5 +180,28 @@ Deno.test("ReplyLimiter.admitHostReply() has a budget per kind, and a smaller on
       const count = countOf(() => replies.admitHostReply(kind, unknownPeer));
       assert.ok(count <= perDestination.burst, kind);
     }
+  }
+});
+
+Deno.test("ReplyLimiter counts each request that it refuses, and no other", () => {
+  const requests: ((replies: ReplyLimiter) => boolean)[] = [
+    (replies) => replies.admitRelayedPing(FROM, B),
+    (replies) => replies.admitStaleClaim(B.address),
+    (replies) => replies.admitHostReply("queryReplies", B),
+  ];
+  for (const request of requests) {
+    const { replies, metrics } = coreWithMembers();
+    assert.ok(countPackets(replies, () => request(replies)) > 1);
+    assert.equal(metrics.repliesRefused.value, 1);
+  }
+});
+
+Deno.test("an ack carries gossip to a member, but not to an unknown peer", () => {
+  for (const [number, hasGossip] of [[1, true], [2, false]] as const) {
+    const a = new Driver().know(member(1));
+    a.advance(1);
+    a.hear(ping({ sourceNode: `m${number}` }), {}, addressOf(number));
+    const answer = a.packets.find(({ kinds }) => kinds[0] === "ack");
+    assert.equal(answer?.kinds.includes("alive"), hasGossip);
   }
 });

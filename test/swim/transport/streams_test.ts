@@ -8,6 +8,7 @@ import {
 import { decodeMessage, encodeMessage } from "../../../lib/wire/messages.ts";
 import { encodeStreamMessage } from "../../../lib/wire/stream_frame.ts";
 import { Arena } from "../arena.ts";
+import { Driver, ping } from "./driver.ts";
 import { codecConfig } from "../../tools/wire/vectors.ts";
 import { sealStream } from "../../tools/wire/whole.ts";
 
@@ -113,3 +114,10 @@ for (const isCompressed of [true, false]) {
     assert(Math.max(...steps) <= 128);
   });
 }
+
+Deno.test("a ping over a stream does not wait for a large state", () => {
+  const a = new Driver();
+  a.connect().send(stateOf(1_000, false));
+  assert.equal(a.engine.hasChores, true);
+  assert.deepEqual(a.connect().send(ping()).kinds, ["ack"]);
+});
