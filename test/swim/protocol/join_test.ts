@@ -1,7 +1,10 @@
 /** Tests for joining a cluster. */
 
 import assert from "node:assert/strict";
-import { isBusyError } from "../../../lib/swim/protocol/join.ts";
+import {
+  isBusyError,
+  isUnansweredError,
+} from "../../../lib/swim/protocol/join.ts";
 import { FIRST_BYTE_MS } from "../../../lib/swim/transport/inbound_streams.ts";
 import { aliveOf, Arena, feed, type Node } from "../arena.ts";
 
@@ -107,4 +110,19 @@ Deno.test("join() tells a busy seed from a program that closes the connection at
   assert.equal(isBusyError(errorAfter(50)), false);
   assert.equal(isBusyError(errorAfter(FIRST_BYTE_MS)), true);
   assert.equal(isBusyError(errorAfter(11_000)), true);
+});
+
+Deno.test("isUnansweredError() tells silence from an answer that refuses us", () => {
+  const cases: [why: string, isUnanswered: boolean][] = [
+    ["dial tcp 10.0.0.2:7946: connect: connection refused", true],
+    ["read tcp 10.0.0.2:7946: i/o timeout", true],
+    ["EOF", true],
+    ["remote error: no installed keys could decrypt the message", false],
+    ["No installed keys could decrypt the message", false],
+  ];
+  for (const [why, isUnanswered] of cases) {
+    const error = `Failed to join 10.0.0.2: ${why}`;
+    assert.equal(isUnansweredError(error), isUnanswered, why);
+  }
+  assert.ok(isUnansweredError("Failed to resolve seed: no such host"));
 });
