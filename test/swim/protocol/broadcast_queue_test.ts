@@ -260,3 +260,25 @@ Deno.test("BroadcastQueue.queue() of a message that waits already changes nothin
   assert.equal(queue.size, 0);
   assert.equal(queue.hasFresh, false);
 });
+
+Deno.test("BroadcastQueue.expire() drops each message from its own instant on", () => {
+  const queue = new BroadcastQueue<number>({ retransmitMult: 4, depthMax: 8 });
+  for (const expiresMs of [10, 20]) {
+    const options = { token: expiresMs, expiresMs };
+    queue.queue(Uint8Array.of(expiresMs), "others", options);
+  }
+  const dropped = [9, 10, 19, 20].map((nowMs) => {
+    queue.expire(nowMs);
+    return queue.drainFinished();
+  });
+  assert.deepEqual(dropped, [[], [10], [], [20]]);
+});
+
+Deno.test("BroadcastQueue.ownFreshCount counts our own messages until they are sent", () => {
+  const queue = new BroadcastQueue<number>({ retransmitMult: 4, depthMax: 8 });
+  queue.queue(Uint8Array.of(1), "own");
+  queue.queue(Uint8Array.of(2), "others");
+  assert.equal(queue.ownFreshCount, 1);
+  queue.take(takeOptions(100, 9));
+  assert.equal(queue.ownFreshCount, 0);
+});

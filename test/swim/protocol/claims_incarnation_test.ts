@@ -27,6 +27,7 @@ Deno.test("isNewer() agrees with the order in which incarnations are announced",
   }
   assert.ok(isOlder(INCARNATION_MAX - 1, INCARNATION_MAX));
   assert.ok(isNewer(1, INCARNATION_MAX));
+  assert.ok(!isNewer(0, INCARNATION_MAX), "0 means unknown");
   assert.ok(isNewer(2 ** 31, 1) && isOlder(1, 2 ** 31));
 });
 

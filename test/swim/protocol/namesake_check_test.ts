@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { aliveOf, Arena, feed, type Node } from "../arena.ts";
+import { alive, LoneEngine, pingFrom, suspect } from "./lone_engine.ts";
 
 const OTHER_IP = "10.0.0.9";
 const OUTDATED = aliveOf("web", 1, [10, 0, 0, 9]);
@@ -82,4 +83,21 @@ Deno.test("a former address that still leads to us is no conflict", () => {
   arena.advance(MINUTE_MS);
   assert.deepEqual(sentTo, [forwarder.address, web.address]);
   assert.deepEqual(conflictsOf(web), []);
+});
+
+Deno.test("a member's ping with the same sequence number does not end the check", () => {
+  const a = new LoneEngine("b", { profile: { probeIntervalMs: 0 } });
+  a.receive([suspect("a", 1), alive("a", 1, { port: 8000 })]);
+  const ping = a.nextPing();
+  a.receive(pingFrom("b", ping.seqNo));
+  a.ack(ping);
+  assert.equal(a.logs(/Conflicting address/).length, 1);
+});
+
+Deno.test("a ping without a sender's name does not cancel our probe with the same number", () => {
+  const a = new LoneEngine("b");
+  const ping = a.nextPing();
+  a.receive({ ...pingFrom("b", ping.seqNo), sourceNode: "" });
+  a.ack(ping);
+  assert.equal(a.outputs("pingCompleted").length, 1);
 });
