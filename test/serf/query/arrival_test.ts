@@ -3,8 +3,10 @@ import { compileExpression } from "../../../lib/selection/re2.ts";
 import {
   decodeSerfMessage,
   encodeFilter,
+  QueryFlag,
 } from "../../../lib/wire/serf_messages.ts";
 import { Parts } from "../../tools/serf/parts.ts";
+import { joinedNode } from "../scripted_node.ts";
 import { ORIGINATOR, query } from "./queries.ts";
 
 const byRole = (expr: string) => [
@@ -96,4 +98,52 @@ Deno.test("ArrivedQueries accepts any duration of a query", () => {
   });
   const late = "failed to respond to key query: response is past the deadline";
   assert.deepEqual(outcomes, [late, late, "answered", "answered"]);
+});
+
+Deno.test("a query that waits for the compiler keeps its filter when its packet is overwritten", () => {
+  const node = joinedNode({ tags: new Map([["role", "web"]]) });
+  // Unlike a short message, a long one is decoded in place.
+  const payload = new Uint8Array(700);
+  for (const [id, expr] of ["w.b", "d.b"].entries()) {
+    node.receive(query(5n, id, { filters: byRole(expr), payload }));
+  }
+  node.call((engine, nowMs) =>
+    engine.provideCompiler(compileExpression, nowMs)
+  );
+  const ids = node.takeEvents()
+    .map((event) => event.type === "query" && event.id);
+  assert.deepEqual(ids, [0]);
+});
+
+Deno.test("the limit of 64 expressions starts again with each packet", () => {
+  const node = joinedNode({ tags: new Map([["role", "web"]]) });
+  node.call((engine, nowMs) =>
+    engine.provideCompiler(compileExpression, nowMs)
+  );
+  for (let id = 0; id < 70; id++) {
+    node.receive(query(5n, id, { filters: byRole("w.b") }));
+  }
+  assert.equal(node.takeDelivered().length, 70);
+});
+
+Deno.test("our own query for results selects its members with the provided compiler", () => {
+  const node = joinedNode({ tags: new Map([["role", "web"]]) });
+  node.call((engine, nowMs) => {
+    engine.provideCompiler(compileExpression, nowMs);
+    const filterTags = new Map([["role", "w.b"]]);
+    engine.query({ name: "load", filterTags, wantsResults: true }, nowMs);
+  });
+  assert.deepEqual(node.takeDelivered(), ["query: load@1="]);
+});
+
+Deno.test("in a large cluster, the ack of a plain query waits, but not that of a query for results", () => {
+  const node = joinedNode();
+  for (let i = 0; i < 200; i++) node.meet(`m${i}`);
+  node.receive(
+    query(5n, 1, { flags: QueryFlag.ack }),
+    query(5n, 2, { flags: QueryFlag.ack | QueryFlag.results }),
+  );
+  assert.deepEqual(node.takeSent("queryResponse").map(({ id }) => id), [2]);
+  node.run(1_000);
+  assert.deepEqual(node.takeSent("queryResponse").map(({ id }) => id), [1]);
 });
