@@ -385,3 +385,67 @@ Deno.test("MemberTable.changes grows with every change of the members, also with
   memberTable.leaveIntent(leave("z", 7n));
   assert.equal(memberTable.changes, seen.changes);
 });
+
+Deno.test("MemberTable passes on a leave intent about a known member once", () => {
+  const { memberTable } = start();
+  memberTable.joined(nodeOf("b"));
+  assert.equal(memberTable.leaveIntent(leave("b", 5n)), "new");
+  assert.equal(memberTable.leaveIntent(leave("b", 5n)), "known");
+});
+
+Deno.test("MemberTable.joinIntent() does not revive a member that is gone", () => {
+  const { memberTable } = start();
+  memberTable.joined(nodeOf("b"));
+  memberTable.gone("b");
+  assert.equal(memberTable.joinIntent("b", 5n), true);
+  assert.equal(memberTable.member("b")?.status, "failed");
+});
+
+Deno.test("MemberTable counts a quick return as a flap only after a failure", () => {
+  const { memberTable, core } = start();
+  memberTable.joined(nodeOf("b"));
+  for (const hasLeft of [true, false]) {
+    memberTable.gone("b", hasLeft);
+    memberTable.joined(nodeOf("b"));
+    assert.equal(core.metrics.memberFlap.value, hasLeft ? 0 : 1);
+  }
+});
+
+Deno.test("MemberTable logs a join and an update in the words of HashiCorp's agents", () => {
+  const parts = start();
+  parts.memberTable.joined(nodeOf("b", 2));
+  parts.memberTable.updated(nodeOf("b", 2));
+  assert.deepEqual(parts.takeLog(), [
+    "[INFO] serf: EventMemberJoin: b 10.0.0.2",
+    "[INFO] serf: EventMemberUpdate: b",
+  ]);
+});
+
+Deno.test("MemberTable.reap() lets our own leave take longer than a minute", () => {
+  const parts = start();
+  parts.core.become("leaving");
+  parts.memberTable.leaveIntent(leave(SELF, 5n));
+  parts.nowMs = 90_000;
+  parts.memberTable.reap();
+  assert.equal(parts.memberTable.member(SELF)?.status, "leaving");
+});
+
+Deno.test("MemberTable prunes a member that has refuted an earlier prune", () => {
+  const parts = start();
+  const { memberTable } = parts;
+  memberTable.joined(nodeOf("y"));
+  memberTable.leaveIntent(leave("y", 30n, true));
+  memberTable.joinIntent("y", 31n);
+  memberTable.leaveIntent(leave("y", 32n, true));
+  parts.nowMs = 60_000;
+  parts.core.handleDue();
+  assert.equal(memberTable.member("y"), undefined);
+});
+
+Deno.test("MemberTable.gone() reports a departure once", () => {
+  const parts = start();
+  parts.memberTable.joined(nodeOf("b"));
+  parts.takeEvents();
+  for (let i = 0; i < 2; i++) parts.memberTable.gone("b", true);
+  assert.deepEqual(parts.takeEvents(), ["member-leave: b(left)"]);
+});
