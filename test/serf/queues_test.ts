@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { userMessage } from "../../lib/serf/queues.ts";
+import { BOTH_SIDES } from "../../lib/swim/ring/hash_ring.ts";
 import { bodyOf, Parts, takeOptions } from "../tools/serf/parts.ts";
 
 /** What a packet spends on each part. */
@@ -166,4 +167,36 @@ Deno.test("Queues drops an event that has no member to go to", () => {
   assert.equal(queues.depth("Event"), 1);
   queues.expire({ hasGossipTargets: false });
   assert.equal(queues.depth("Event"), 0);
+});
+
+Deno.test("Queues gives events the whole packet while no intent waits", () => {
+  const { queues } = new Parts();
+  for (let i = 0; i < 4; i++) queues.put("Event", message(10, 3, i), "own");
+  assert.equal(queues.take(takeOptions(4 * 13)).length, 4);
+});
+
+Deno.test("Queues tells the eager push what waits for a first or second transmission", () => {
+  const { queues } = new Parts();
+  const waiting = (): unknown[] => [
+    queues.hasFreshPriority,
+    queues.unsentEvents,
+    queues.unackedSides,
+  ];
+  queues.put("Intent", message(10, 1), "own");
+  assert.deepEqual(waiting(), [false, 0, 0]);
+  queues.put("Event", message(10, 2), "own");
+  queues.put("Event", message(10, 3), "others");
+  assert.deepEqual(waiting(), [true, 1, 0]);
+  queues.take(takeOptions(1_000));
+  assert.deepEqual(waiting(), [false, 0, BOTH_SIDES]);
+});
+
+Deno.test("Queues.takeUrgent() repeats leaves of others beside any news about others", () => {
+  const { queues, core } = new Parts();
+  queues.putLeave("others", message(10, 1));
+  const counts = (["own", "others", "others", "own"] as const).map((which) =>
+    queues.takeUrgent({ ...takeOptions(1_000), which }).length
+  );
+  assert.deepEqual(counts, [0, 1, 1, 0]);
+  assert.equal(core.metrics.msgsSent.count, 2);
 });
