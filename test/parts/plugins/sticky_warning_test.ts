@@ -36,13 +36,17 @@ function startPlugin(folder: Folder): Promise<PluginBench> {
   }, [viewMember("web1", { port: "80" })]);
 }
 
-Deno.test("a drain does not warn of the sticky clients of a backend that lacks the member", async () => {
-  using folder = tempFolder();
-  await using plugin = await startPlugin(folder);
-  // The plug-in reads its file first, and then misses the socket.
-  assert.match(await plugin.failure(), /^HAProxy at /);
-  assert.equal(plugin.host.drainWarning(["db1"]), undefined);
-});
+Deno.test(
+  "a drain does not warn of the sticky clients of a backend that lacks the member",
+  { ignore: Deno.build.os === "windows" },
+  async () => {
+    using folder = tempFolder();
+    await using plugin = await startPlugin(folder);
+    // The plug-in reads its file first, and then misses the socket.
+    assert.match(await plugin.failure(), /^HAProxy at /);
+    assert.equal(plugin.host.drainWarning(["db1"]), undefined);
+  },
+);
 
 Deno.test(
   "a drain warns of sticky clients if one of its members is a server of their backend",

@@ -45,6 +45,7 @@ Deno.test("MemberTable.pickRelays() spreads its choice over all other members", 
   assert.equal(new Set(picked.flat()).size, 3);
 });
 
+// A member that is leaving is sent with its time minus 1, which must not become negative.
 Deno.test("MemberTable.statusLTimes() has no time before 0", () => {
   const { memberTable } = start();
   memberTable.leaveIntent({ node: "b", ltime: 0n, prune: false });

@@ -25,6 +25,7 @@ Deno.test("our own pause does not count towards a suspicion, up to the longest t
   for (const [pauseMs, deadAtMs] of [[1_500, 5_500], [22_000, 24_000]]) {
     const a = new LoneEngine("bc", { hasExtensions: true });
     a.receive(suspect("b", 1));
+    // The engine gets no input until long after its next deadline, as in a stopped process.
     a.nowMs = (a.engine.nextDeadlineMs() as number) + (pauseMs as number);
     a.until(() => a.stateOf("b") === "dead");
     assert.equal(a.nowMs, deadAtMs);
