@@ -398,9 +398,10 @@ Deno.test(
     await until(
       "the next step",
       () =>
-        /no key moves\..* stop your twemproxy, and delete that list/.test(
-          plugin.status.error?.text ?? "",
-        ),
+        /no key moves\..* stop your twemproxy, unless it is the one that the agent runs, and delete that list/
+          .test(
+            plugin.status.error?.text ?? "",
+          ),
     );
     await stage.stop(old);
     await Deno.writeTextFile(caches.file, pool);
