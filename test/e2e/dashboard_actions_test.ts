@@ -101,12 +101,13 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     dialog.getByRole("button", { name, exact: true }).click();
   const select = (name: string) =>
     page.locator("#members").getByRole("button", { name, exact: true }).click();
-  /** Opens the panel of a member in a fresh page, without a token. */
-  const visit = async (name: string, address = guarded) => {
+  /** Opens the panel of a member in a fresh page, by default without a token. */
+  const visit = async (name: string, url = `http://${guarded.text}/ui/`) => {
     if (page.url() !== "about:blank") {
       await page.evaluate("sessionStorage.clear()");
     }
-    await page.goto(`http://${address.text}/ui/`);
+    await page.goto("about:blank");
+    await page.goto(url);
     await select(name);
   };
   const useToken = async (token: string) => {
@@ -149,6 +150,26 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     });
     assert.match((await answer.json()).detail, /not allow query:serf-drain/);
     assert.equal(await tagOf(web), undefined);
+  });
+  await step("it takes a token from its address, and hides it", async () => {
+    const address = (token = "") =>
+      `http://${guarded.text}/ui/#${new URLSearchParams({
+        token,
+        member: WEB,
+      })}`;
+    await page.goto("about:blank");
+    await page.goto(address(tokens.get("drainer")));
+    await panel.locator("> button:enabled").waitFor();
+    assert.match(page.url(), /#member=[^&]+$/);
+    // Only the fragment changes, so the page is not loaded again.
+    await page.goto(address(tokens.get("local")));
+    await lacksRight("Drain…", "query:serf-drain");
+    assert.match(page.url(), /#member=[^&]+$/);
+    // As after a restart of the agent, whose credentials end with it.
+    await page.evaluate(`sessionStorage.setItem("serf-token", "unknown")`);
+    await page.reload();
+    await panel.getByText("Run serf ui again").waitFor();
+    await page.getByText("Live", { exact: true }).waitFor();
   });
   await step("it warns first, and Escape changes nothing", async () => {
     await useToken("drainer");
@@ -298,10 +319,9 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
   );
   await step("without tokens, other machines may not act", async () => {
     await page.setExtraHTTPHeaders({ "x-forwarded-for": "192.0.2.1" });
-    await visit("db", open);
+    await visit("db", `http://${open.text}/ui/`);
     await lacksRight("Drain…", "tags:drain");
-    await panel.getByText("only a browser on its own machine").waitFor();
-    assert.equal(await panel.getByLabel("Token").count(), 0);
+    await panel.getByText("Open the address that serf ui prints").waitFor();
     await page.setExtraHTTPHeaders({});
   });
   await step("another site cannot act, even without tokens", async () => {
@@ -334,7 +354,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     assert.doesNotMatch(db.output, /change="drain/);
   });
   await step("it reports a load balancer that misses the drain", async () => {
-    await visit("db", open);
+    await visit("db", (await db.succeed("ours", "ui")).trim());
     await button("Drain…").click();
     await press("Drain");
     await dialog.getByText("db is drained, but may still get traffic")

@@ -79,7 +79,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
 
   await step("it lists the members, with markup as text", async () => {
     const url = await n1.succeed("ours", "ui");
-    assert.equal(url, `http://${http.text}/ui/\n`);
+    assert.ok(url.startsWith(`http://${http.text}/ui/`), url);
     await page.goto(url.trim());
     for (const name of ["n1", "n2", "n3"]) {
       await row(name).getByText("alive").waitFor();
@@ -169,8 +169,9 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     await dialog.getByLabel("Name").fill("deploy");
     await dialog.getByLabel("Payload").fill("v42");
     await dialog.getByRole("button", { name: "Send event" }).click();
-    await dialog.getByText("This needs a token").waitFor();
     await dialog.getByLabel("Token").fill(token);
+    await dialog.getByRole("button", { name: "Use token" }).click();
+    await dialog.getByLabel("Token").waitFor({ state: "detached" });
     await dialog.getByRole("button", { name: "Send event" }).click();
     await dialog.getByText("Sent deploy").waitFor();
     await page.keyboard.press("Escape");

@@ -6,7 +6,8 @@
 import { Component } from "preact";
 import { listText } from "./format.js";
 import { html } from "./html.js";
-import { ask, failureOf, retry, storeToken, userToken } from "./stream.js";
+import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
+import { TokenForm } from "./token_form.js";
 
 /**
  * @typedef {"drain" | "undo" | "forget"} Action
@@ -19,7 +20,6 @@ import { ask, failureOf, retry, storeToken, userToken } from "./stream.js";
  *
  * @typedef {object} Offers
  * @property {readonly Offer[]} actions
- * @property {boolean} local_only
  *
  * @typedef {object} Choice what the user has chosen in a panel
  * @property {string} name of the member
@@ -77,11 +77,13 @@ export class Actions extends Component {
 
   componentDidMount() {
     addEventListener(FINISHED, this.#reload);
+    addEventListener(TOKEN_CHANGE, this.#reload);
     this.#load();
   }
 
   componentWillUnmount() {
     removeEventListener(FINISHED, this.#reload);
+    removeEventListener(TOKEN_CHANGE, this.#reload);
     this.#requests++;
   }
 
@@ -130,20 +132,6 @@ export class Actions extends Component {
     dispatchEvent(new CustomEvent(CHOSEN, { detail }));
   }
 
-  /**
-   * Keeps a token only if the agent accepts it, because the whole page would send a wrong one.
-   *
-   * @param {SubmitEvent} event
-   */
-  #tryToken = async (event) => {
-    event.preventDefault();
-    const fields = new FormData(/** @type {HTMLFormElement} */ (event.target));
-    const before = userToken();
-    storeToken(String(fields.get("token")).trim());
-    if (await this.#load() === undefined) storeToken(before);
-    retry();
-  };
-
   render() {
     const { offers, error, isAsking } = this.state;
     const actions = offers?.actions ?? [];
@@ -162,19 +150,8 @@ export class Actions extends Component {
         )}
         ${isAsking && html`<p role="status">Asking the cluster…</p>`}
         ${missing.length > 0 && html`
-          <p id="missing-rights">${missingScopesText(
-            missing,
-            offers?.local_only,
-          )}</p>
-        `}
-        ${missing.length > 0 && !offers?.local_only && html`
-          <form onSubmit=${this.#tryToken}>
-            <input
-              name="token" type="password" autocomplete="off" required
-              aria-label="Token" placeholder="Token"
-            />
-            <button type="submit">Use token</button>
-          </form>
+          <p id="missing-rights">${missingScopesText(missing)}</p>
+          <${TokenForm} />
         `}
         ${error !== "" && html`<p class="error" role="alert">${error}</p>`}
       </div>
@@ -312,17 +289,10 @@ function pathOf(name) {
   return `v1/members/${encodeURIComponent(name)}/actions`;
 }
 
-/**
- * @param {readonly string[]} missing
- * @param {boolean} isLocalOnly
- */
-function missingScopesText(missing, isLocalOnly = false) {
+/** @param {readonly string[]} missing */
+function missingScopesText(missing) {
   const noun = missing.length === 1 ? "scope" : "scopes";
-  const needs = `Needs the ${noun} ${listText(missing)}.`;
-  return isLocalOnly
-    ? `${needs} This agent has no tokens, so only a browser on its own machine may make changes. ` +
-      "Use an SSH tunnel to 127.0.0.1, if the agent listens there, or give the agent tokens."
-    : needs;
+  return `Needs the ${noun} ${listText(missing)}.`;
 }
 
 /**

@@ -28,14 +28,9 @@ import { Problems } from "./problems.js";
 import { Roles } from "./roles.js";
 import { SendDialog } from "./send.js";
 import { INITIAL } from "./state.js";
-import {
-  ask,
-  failureOf,
-  follow,
-  keepToken,
-  retry,
-  userToken,
-} from "./stream.js";
+import { ask, failureOf, useTokenInAddress } from "./requests.js";
+import { follow } from "./stream.js";
+import { TokenForm } from "./token_form.js";
 import { TimelineFormatter } from "./event_text.js";
 import { chartEnd, Timeline, withEntries } from "./timeline.js";
 import { overallStatusOf, problemsOf } from "./overall_status.js";
@@ -311,7 +306,7 @@ async function read(path) {
 /**
  * Shows why the page is disconnected, and asks for a token if one is needed.
  *
- * @param {import("./stream.js").Failure} props
+ * @param {import("./requests.js").Failure} props
  */
 function Disconnected({ text, needsToken }) {
   if (!needsToken) {
@@ -321,23 +316,14 @@ function Disconnected({ text, needsToken }) {
       </p>
     `;
   }
-  /** @param {SubmitEvent} event */
-  const submit = (event) => {
-    event.preventDefault();
-    retry();
-  };
   return html`
-    <form class="notice lost" onSubmit=${submit}>
+    <div class="notice lost">
       <p role="alert">${text}.</p>
-      <label>Token
-        <input
-          type="password" autocomplete="off"
-          value=${userToken()} onInput=${keepToken}
-        />
-      </label>
-      <button type="submit" class="main">Connect</button>
-    </form>
+      <${TokenForm} />
+    </div>
   `;
 }
 
+addEventListener("hashchange", useTokenInAddress);
+await useTokenInAddress();
 render(html`<${App} />`, document.body);

@@ -4,7 +4,7 @@ import { Component } from "preact";
 import { ageText, clockText } from "./format.js";
 import { html } from "./html.js";
 import { Mark } from "./marks.js";
-import { ask, failureOf } from "./stream.js";
+import { ask, failureOf } from "./requests.js";
 
 /**
  * @typedef {object} Props

@@ -23,6 +23,7 @@ import page from "./index.html" with { type: "text" };
 import layout from "./layout.js" with { type: "text" };
 import preact from "preact" with { type: "text" };
 import problems from "./problems.js" with { type: "text" };
+import requests from "./requests.js" with { type: "text" };
 import roles from "./roles.js" with { type: "text" };
 import rolesStyle from "./roles.css" with { type: "text" };
 import send from "./send.js" with { type: "text" };
@@ -32,6 +33,7 @@ import eventText from "./event_text.js" with { type: "text" };
 import stream from "./stream.js" with { type: "text" };
 import style from "./style.css" with { type: "text" };
 import timeline from "./timeline.js" with { type: "text" };
+import tokenForm from "./token_form.js" with { type: "text" };
 import overallStatus from "./overall_status.js" with { type: "text" };
 import where from "./where.js" with { type: "text" };
 import whyStyle from "./why.css" with { type: "text" };
@@ -55,6 +57,7 @@ const SCRIPTS = {
   "layout.js": layout,
   "preact.js": preact,
   "problems.js": problems,
+  "requests.js": requests,
   "roles.js": roles,
   "send.js": send,
   "state.js": state,
@@ -62,6 +65,7 @@ const SCRIPTS = {
   "event_text.js": eventText,
   "stream.js": stream,
   "timeline.js": timeline,
+  "token_form.js": tokenForm,
   "overall_status.js": overallStatus,
   "where.js": where,
   "why.js": why,

@@ -4,7 +4,8 @@ import { Component } from "preact";
 import { countText, listText } from "./format.js";
 import { html } from "./html.js";
 import { Mark } from "./marks.js";
-import { ask, failureOf, keepToken, userToken } from "./stream.js";
+import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
+import { TokenForm } from "./token_form.js";
 import { conditionOf, whereOf } from "./where.js";
 
 /**
@@ -29,13 +30,19 @@ import { conditionOf, whereOf } from "./where.js";
  * @property {boolean} isSending
  * @property {string} result
  * @property {boolean} hasFailed
+ * @property {boolean} needsToken
  * @property {readonly Answer[]} answers
  */
 
 /** How long after the last keystroke the dialog asks which members would get the query, ms. */
 const TYPING_MS = 150;
 
-const NO_RESULT = { result: "", hasFailed: false, answers: [] };
+const NO_RESULT = {
+  result: "",
+  hasFailed: false,
+  needsToken: false,
+  answers: [],
+};
 
 /** @extends {Component<Props, Progress>} */
 export class SendDialog extends Component {
@@ -53,6 +60,12 @@ export class SendDialog extends Component {
     isSending: false,
     ...NO_RESULT,
   };
+
+  componentDidMount() {
+    addEventListener(TOKEN_CHANGE, () => {
+      if (this.state.needsToken) this.setState(NO_RESULT);
+    });
+  }
 
   /** @param {Props} before */
   componentDidUpdate(before) {
@@ -89,7 +102,8 @@ export class SendDialog extends Component {
         this.#show(await (await post("v1/queries/results", body)).json());
       }
     } catch (error) {
-      this.setState({ result: errorText(error), hasFailed: true });
+      const { needsToken } = failureOf(error);
+      this.setState({ result: errorText(error), hasFailed: true, needsToken });
     }
     this.setState({ isSending: false });
   };
@@ -172,13 +186,6 @@ export class SendDialog extends Component {
               </label>
               <p class="note targets">${this.state.targets}</p>
             `}
-          <label>Token
-            <input
-              name="token" type="password" autocomplete="off"
-              placeholder="Not needed on the agent's own machine, unless it has tokens"
-              value=${userToken()} onInput=${keepToken}
-            />
-          </label>
           <footer>
             <p role="status" class=${hasFailed ? "failed" : ""}>${result}</p>
             <button type="submit" class="main" disabled=${isSending}>
@@ -187,6 +194,7 @@ export class SendDialog extends Component {
           </footer>
           <${Answers} answers=${answers} />
         </form>
+        ${this.state.needsToken && html`<${TokenForm} />`}
       </dialog>
     `;
   }
@@ -222,6 +230,8 @@ function post(path, body) {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify(body),
+    // A query ends by its own timeout.
+    signal: null,
   });
 }
 

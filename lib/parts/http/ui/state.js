@@ -52,7 +52,7 @@
  * @property {ReadonlyMap<string, Member>} members
  * @property {boolean} isLoaded whether the members have arrived
  * @property {Held | undefined} held
- * @property {import("./stream.js").Failure | undefined} failure why the page is
+ * @property {import("./requests.js").Failure | undefined} failure why the page is
  * disconnected
  * @property {string | undefined} eventsError why events are missing
  * @property {string} self the name of the agent

@@ -1,10 +1,9 @@
 /**
- * Sends requests to the agent with the user's token, and follows its streams. A stream reconnects
- * by itself, with a backoff:
+ * Follows the agent's streams. A stream reconnects by itself, with a backoff:
  *
  *     connecting ──answer──▶ live ──end, error, or 40 s of silence──▶ waiting
  *         ▲                                                             │
- *         └──── 1 s to 10 s, or sooner: page visible, `retry()` ◀───────┘
+ *         └──── 1 s to 10 s, or sooner: page visible, new token ◀───────┘
  *
  * A hidden page closes its streams, and resumes them when it is visible again. Browsers open only
  * six connections to a server, and all tabs share them.
@@ -13,76 +12,25 @@
  * cannot send a token, and gives up after some errors.
  */
 
+import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
+
 const BACKOFF_FIRST_MS = 1_000;
 const BACKOFF_MAX_MS = 10_000;
 /** The agent sends a record at least every 15 s, so longer silence means a dead connection. */
 const SILENCE_MAX_MS = 40_000;
 
-/** The token is in session storage, so the browser forgets it when the tab closes. */
-const TOKEN_KEY = "serf-token";
-
 const VISIBILITY_CHANGE = "visibilitychange";
-const RETRY = "serf-retry";
 /** The abort reason of a connection that was closed because the page is hidden. */
 const HIDDEN = "hidden";
 
 /**
- * @typedef {object} Failure why there is no connection
- * @property {string} text for people
- * @property {boolean} needsToken
+ * @typedef {import("./requests.js").Failure} Failure
  *
  * @typedef {object} Message
  * @property {string} event its type
  * @property {string | undefined} id
  * @property {any} data
  */
-
-/**
- * Returns the token that the user has entered.
- *
- * @returns {string} empty if there is none
- */
-export function userToken() {
-  return sessionStorage.getItem(TOKEN_KEY) ?? "";
-}
-
-/**
- * Stores the token whenever the user edits it.
- *
- * @param {Event} event the input event of its field
- */
-export function keepToken(event) {
-  const { value } = /** @type {HTMLInputElement} */ (event.target);
-  storeToken(value);
-}
-
-/** @param {string} token */
-export function storeToken(token) {
-  sessionStorage.setItem(TOKEN_KEY, token);
-}
-
-/**
- * @param {string} path
- * @param {RequestInit & { headers?: Record<string, string> }} options
- * @param {number} [otherStatus] an error status whose response is returned instead of thrown
- * @throws {HttpStatusError}
- */
-export async function ask(path, { headers, ...options } = {}, otherStatus) {
-  const token = userToken();
-  const answer = await fetch(`../${path}`, {
-    ...options,
-    headers: {
-      ...headers,
-      ...(token !== "" && { authorization: `Bearer ${token}` }),
-    },
-  });
-  if (answer.ok || answer.status === otherStatus) return answer;
-  const problem = await answer.json().catch(() => ({}));
-  throw new HttpStatusError(
-    problem.detail ?? `The agent answers ${answer.status}`,
-    answer.status,
-  );
-}
 
 /**
  * Follows a stream as long as the page is open.
@@ -129,40 +77,10 @@ export async function follow(path, onMessage, onState) {
     ending.abort();
     onState(failureOf(error));
     // The backoff ends early when the page becomes visible or the network returns.
-    const wakers = [VISIBILITY_CHANGE, "online", RETRY];
+    const wakers = [VISIBILITY_CHANGE, "online", TOKEN_CHANGE];
     await next(wakers, AbortSignal.timeout(backoffMs));
     backoffMs = Math.min(2 * backoffMs, BACKOFF_MAX_MS);
   }
-}
-
-/** Makes all waiting streams connect now. */
-export function retry() {
-  globalThis.dispatchEvent(new Event(RETRY));
-}
-
-/** The agent has answered with an error. The message is for the user. */
-export class HttpStatusError extends Error {
-  /**
-   * @param {string} message
-   * @param {number} status
-   */
-  constructor(message, status) {
-    super(message);
-    this.status = status;
-  }
-}
-
-/**
- * @param {unknown} error
- * @returns {Failure}
- */
-export function failureOf(error) {
-  return error instanceof HttpStatusError
-    ? {
-      text: error.message,
-      needsToken: error.status === 401 || error.status === 403,
-    }
-    : { text: "The agent does not answer", needsToken: false };
 }
 
 /**

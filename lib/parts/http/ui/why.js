@@ -5,7 +5,7 @@ import { Actions } from "./actions.js";
 import { Checks } from "./checks.js";
 import { ageText, listText } from "./format.js";
 import { html, prose } from "./html.js";
-import { ask, failureOf } from "./stream.js";
+import { ask, failureOf } from "./requests.js";
 
 /** The maximum number of lines of the member's history that are shown. */
 const LINES_MAX = 8;

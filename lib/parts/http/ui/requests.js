@@ -1,0 +1,135 @@
+/**
+ * Sends requests to the agent, with the user's token. The token comes from the address that
+ * `serf ui` prints, or from a form. The page keeps it only while the agent accepts it, and then goes
+ * on without one.
+ */
+
+/** The token is in session storage, so the browser forgets it when the tab closes. */
+const TOKEN_KEY = "serf-token";
+/** The window's event after the page has got a new token. */
+export const TOKEN_CHANGE = "serf-token-change";
+const TIMEOUT_MS = 20_000;
+
+/**
+ * @typedef {object} Failure why a request has failed
+ * @property {string} text for people
+ * @property {boolean} needsToken
+ *
+ * @typedef {RequestInit & { headers?: Record<string, string> }} Options
+ */
+
+/** Whether the agent has refused a token that the user had no reason to doubt. */
+let isTokenLost = false;
+
+/** The agent, or a proxy before it, has answered with an error. The message is for the user. */
+export class HttpStatusError extends Error {
+  /**
+   * @param {number} status
+   * @param {any} problem the agent's problem document; empty if a proxy has answered
+   */
+  constructor(status, problem) {
+    super(problem.detail ?? `The agent does not answer (HTTP ${status})`);
+    this.status = status;
+    this.problem = problem;
+  }
+}
+
+/**
+ * @param {string} path
+ * @param {Options} options
+ * @param {number} [otherStatus] an error status whose response is returned instead of thrown
+ * @returns {Promise<Response>}
+ * @throws {HttpStatusError}
+ */
+export async function ask(path, options = {}, otherStatus) {
+  const token = sessionStorage.getItem(TOKEN_KEY) ?? "";
+  try {
+    return await askWith(token, path, options, otherStatus);
+  } catch (error) {
+    const isRefused = error instanceof HttpStatusError && error.status === 401;
+    if (!isRefused || token === "") throw error;
+    if (sessionStorage.getItem(TOKEN_KEY) === token) {
+      sessionStorage.removeItem(TOKEN_KEY);
+      isTokenLost = true;
+    }
+    return await ask(path, options, otherStatus);
+  }
+}
+
+/**
+ * @param {string} token empty for none
+ * @param {string} path
+ * @param {Options} options
+ * @param {number} [otherStatus]
+ */
+async function askWith(token, path, options = {}, otherStatus) {
+  const answer = await fetch(`../${path}`, {
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+    ...options,
+    headers: {
+      ...options.headers,
+      ...(token !== "" && { authorization: `Bearer ${token}` }),
+    },
+  });
+  if (answer.ok || answer.status === otherStatus) return answer;
+  const problem = await answer.json().catch(() => ({}));
+  throw new HttpStatusError(answer.status, problem);
+}
+
+/**
+ * Replaces the page's token, if the agent lets the new one read.
+ *
+ * @param {string} token
+ * @returns {Promise<string | undefined>} why the token was not accepted
+ */
+export async function useToken(token) {
+  // A header cannot hold other characters.
+  if (!/^[!-~]+$/.test(token)) {
+    return "A token has no spaces, curly quotes or other special characters";
+  }
+  try {
+    await askWith(token, "v1/agent");
+  } catch (error) {
+    return /** @type {HttpStatusError} */ (error).problem?.detail ??
+      failureOf(error).text;
+  }
+  sessionStorage.setItem(TOKEN_KEY, token);
+  isTokenLost = false;
+  dispatchEvent(new Event(TOKEN_CHANGE));
+  return undefined;
+}
+
+/** Takes the token out of an address such as `/ui/#token=TOKEN`, and out of the tab's history. */
+export async function useTokenInAddress() {
+  const fields = new URLSearchParams(location.hash.slice(1));
+  const token = fields.get("token");
+  if (token === null) return;
+  fields.delete("token");
+  const rest = fields.size === 0 ? location.pathname : `#${fields}`;
+  history.replaceState(null, "", rest);
+  isTokenLost = await useToken(token) !== undefined;
+}
+
+/** Tells the user how to get more rights. Commands are in backticks. */
+export function tokenAdvice() {
+  return isTokenLost
+    ? "Your token was revoked or has expired, or the agent has restarted. " +
+      "Run `serf ui` again and open its address, or enter a token."
+    : "Open the address that `serf ui` prints, or enter a token.";
+}
+
+/**
+ * @param {unknown} error
+ * @returns {Failure}
+ */
+export function failureOf(error) {
+  if (!(error instanceof HttpStatusError)) {
+    return { text: "The agent does not answer", needsToken: false };
+  }
+  const { status, message } = error;
+  return {
+    // The agent's text for 401 is for programs.
+    text: status === 401 ? "This needs a token" : message,
+    needsToken: status === 401 || status === 403,
+  };
+}

@@ -1,0 +1,31 @@
+/** The form that asks for a token, wherever the page lacks a right. */
+
+import { Component } from "preact";
+import { html, prose } from "./html.js";
+import { tokenAdvice, useToken } from "./requests.js";
+
+/** @extends {Component<{}, { error: string | undefined }>} */
+export class TokenForm extends Component {
+  /** @param {SubmitEvent} event */
+  #submit = async (event) => {
+    event.preventDefault();
+    const fields = new FormData(/** @type {HTMLFormElement} */ (event.target));
+    const error = await useToken(String(fields.get("token")).trim());
+    this.setState({ error });
+  };
+
+  render() {
+    const { error } = this.state;
+    return html`
+      <form class="token" onSubmit=${this.#submit}>
+        <p>${prose(tokenAdvice())}</p>
+        <input
+          name="token" type="password" autocomplete="off" required
+          aria-label="Token" placeholder="Token"
+        />
+        <button type="submit">Use token</button>
+        ${error && html`<p class="error" role="alert">${error}.</p>`}
+      </form>
+    `;
+  }
+}
