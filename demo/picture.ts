@@ -64,7 +64,8 @@ async function record(): Promise<string> {
  * @throws {Error} if the demo has not come to its last report
  */
 export function framesOf(output: string): Frame[] {
-  const pages = output.replaceAll("\r", "").split(ERASE);
+  const pages = output.replaceAll("\r", "")
+    .replaceAll(/(?<=#token=serf_ui_)\S+/g, "...").split(ERASE);
   const last = pages.findIndex((page) => page.includes(LAST_REPORT));
   // Deno may have written escape sequences of its own before this line.
   const greeting = /Starting \d+ .*/.exec(output)?.[0];

@@ -21,6 +21,8 @@ import {
   integerFlag,
   parseFlags,
 } from "../cmd/cli/flags.ts";
+import { findDashboard, linkOf } from "../cmd/ui.ts";
+import { RpcClient } from "../lib/api/rpc_client.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { warnOfOldDeno } from "../lib/platform/old_deno.ts";
 import { pause, runChaos } from "./chaos.ts";
@@ -82,6 +84,7 @@ class Demo implements AsyncDisposable {
   readonly #cluster: DemoCluster;
   readonly #first: Slot;
   #httpAddress = ANY_PORT;
+  #dashboard = "";
 
   constructor(options: DemoOptions) {
     this.#options = options;
@@ -119,6 +122,9 @@ class Demo implements AsyncDisposable {
         http: ANY_PORT,
       });
     }
+    const address = this.#first.rpcAddress;
+    using client = await RpcClient.connect({ address });
+    this.#dashboard = linkOf(await findDashboard(client, address));
     showProgress(1);
     await this.#cluster.start(showProgress);
   }
@@ -144,13 +150,12 @@ class Demo implements AsyncDisposable {
     this.#first.rpcAddress = rpc;
     this.#httpAddress = http;
     await this.#cluster.launch(this.#first);
-    this.#httpAddress = this.#first.process?.httpAddress ?? http;
   }
 
   #tour(): string[] {
     return renderTour({
       rpcAddress: this.#first.rpcAddress,
-      httpAddress: this.#httpAddress,
+      dashboard: this.#dashboard,
       hasChaos: this.#options.chaos,
       // The first agent takes the user's commands.
       victim: observersOf(this.#cluster).slice(1).at(-1),

@@ -93,7 +93,8 @@ export interface TourEnvironment {
 /** The agents that the commands name. */
 export interface TourTargets {
   readonly rpcAddress: string;
-  readonly httpAddress: string;
+  /** The address that `serf ui` prints. */
+  readonly dashboard: string;
   /** Whether the demo kills agents itself, which would stop a rollout. */
   readonly hasChaos: boolean;
   /** The agent that the user may kill. It has no pid once it has ended. */
@@ -102,13 +103,13 @@ export interface TourTargets {
 
 /** The lines below the table: the dashboard, and commands to copy. */
 export function renderTour(
-  { rpcAddress, httpAddress, hasChaos, victim }: TourTargets,
+  { rpcAddress, dashboard, hasChaos, victim }: TourTargets,
   { serf, folder, addressVariable }: TourEnvironment,
 ): string[] {
   const isDefault = rpcAddress === DEFAULT_RPC_ADDRESS && !addressVariable;
   const flag = isDefault ? "" : ` -rpc-addr=${rpcAddress}`;
   const lines = [
-    `Dashboard: http://${httpAddress}/ui/`,
+    `Dashboard: ${dashboard}`,
     `Try these in another terminal, in ${folder ?? "this folder"}:`,
     `  ${serf} members${flag}`,
     `  ${serf} query${flag} -results -where role=web load`,

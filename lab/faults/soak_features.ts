@@ -47,6 +47,7 @@ export class Features {
     this.#eventLog = `${dirname(hosts)}/events`;
     const config = {
       http_addr: address,
+      http: { trust_local: true },
       event_log: this.#eventLog,
       event_handlers: [
         "member-join,member-leave,member-failed,user=" +

@@ -7,10 +7,11 @@
  *          ▲                             │ lost
  *     reload, expiry ────────────────────┴─▶ subscribers end its streams
  *
- * An agent without any token lets every client read. Over RPC, every client may
- * also do everything else, as with HashiCorp's agents; over HTTP, only programs
- * on this machine may. If the agent has tokens, a client without one may do
- * what the `anonymous` entry allows.
+ * An RPC client without a token may do everything if the agent has no tokens, as
+ * with HashiCorp's agents, and otherwise what the `anonymous` entry allows. An
+ * HTTP client without a token gets only `read` and `stream` of that, because a
+ * proxy on this machine can make any client look local. It gets the rest only
+ * on a Unix socket, or from this machine with `http.trust_local`.
  */
 
 import {
@@ -18,7 +19,6 @@ import {
   type Author,
   type Caller,
   NO_PERMISSIONS,
-  type Permissions,
   PROXY_PREFIX,
   type Refusal,
   type Scope,
@@ -34,17 +34,13 @@ import { RPC_METRICS, type RpcMetrics } from "../net/metrics.ts";
 import { ClientLogLimiter } from "../rpc/port/client_log_limiter.ts";
 import { UNIX_SCHEME } from "../net/endpoint.ts";
 import { AuthRateLimiter } from "../rpc/port/auth_rate_limiter.ts";
-import {
-  holderOf,
-  holderWithoutToken,
-  isOpenToAll,
-  NO_TOKEN,
-} from "../rpc/auth.ts";
+import { holderOf, holderWithoutToken, NO_TOKEN } from "../rpc/auth.ts";
 import { sourceOf } from "../rpc/client_slots.ts";
 import { RPC_LIMITS, type RpcLimits } from "../rpc/limits.ts";
 import type { RpcAccess } from "../rpc/port/rpc_handlers.ts";
 import type { AgentLog } from "../log/log.ts";
 import { reachOfHost } from "./open_ports.ts";
+import { UiTokens } from "./ui_tokens.ts";
 import { runStartupStep, setupText } from "../system/start_error.ts";
 
 /**
@@ -55,18 +51,18 @@ const CLOCK_CHECK_MS = 60_000;
 /** The maximum number of characters of a change's description in the log. */
 const CHANGE_LENGTH_MAX = 256;
 
-/** The permissions of HTTP clients on other machines, if the agent has no tokens. */
-const READ_ONLY: Permissions = {
-  allows: (scope) => scope === "read" || scope === "stream",
-};
+/** The only scopes that an HTTP client can have without a token, unless it is trusted. */
+const READING_SCOPES: readonly Scope[] = ["read", "stream"];
 
 interface AccessSettings {
   readonly rpcAuth: string;
   readonly tokensFile: string;
+  readonly httpTrustLocal?: boolean;
 }
 
 export class AgentAccess implements AccessControl, RpcAccess {
   readonly authLimiter: AuthRateLimiter;
+  readonly uiTokens: UiTokens = new UiTokens(this);
 
   #settings: AccessSettings = { rpcAuth: "", tokensFile: "" };
   /**
@@ -155,9 +151,8 @@ export class AgentAccess implements AccessControl, RpcAccess {
   ): Promise<Caller | Refusal> {
     const isLocal = from.startsWith(UNIX_SCHEME) ||
       reachOfHost(ipOfEndpoint(from)) === "this machine";
-    const holder = token === undefined
-      ? this.#holderWithoutToken(isLocal)
-      : await this.#holderWhenAllowed(token, from);
+    if (token === undefined) return this.#callerWithoutToken(from, isLocal);
+    const holder = await this.#holderWhenAllowed(token, from);
     return "refused" in holder ? holder : { ...holder, from, isLocal };
   }
 
@@ -188,12 +183,21 @@ export class AgentAccess implements AccessControl, RpcAccess {
     this.#lines.close();
   }
 
-  #holderWithoutToken(isLocal: boolean): TokenHolder {
-    const { permissions = NO_PERMISSIONS } = holderWithoutToken(this) ?? {};
-    if (isLocal) return { name: NO_TOKEN, permissions };
-    const current = () => isOpenToAll(this) ? READ_ONLY : permissions;
-    const allows = (scope: Scope) => current().allows(scope);
-    return { name: NO_TOKEN, permissions: { allows } };
+  #callerWithoutToken(from: string, isLocal: boolean): Caller {
+    const ifTrusted = holderWithoutToken(this)?.permissions ?? NO_PERMISSIONS;
+    const isTrusted = () =>
+      from.startsWith(UNIX_SCHEME) ||
+      isLocal && this.#settings.httpTrustLocal === true;
+    const allows = (scope: Scope) =>
+      (READING_SCOPES.includes(scope) || isTrusted()) &&
+      ifTrusted.allows(scope);
+    return {
+      name: NO_TOKEN,
+      permissions: { allows },
+      from,
+      isLocal,
+      ifTrusted,
+    };
   }
 
   #holderWhenAllowed(
@@ -216,7 +220,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
   }
 
   #compare(token: string, from: string, source: string): TokenHolder | Refusal {
-    const found = holderOf(token, this);
+    const found = this.uiTokens.find(token) ?? holderOf(token, this);
     if (typeof found !== "string") return found;
     this.#counts.wrongTokens.add();
     this.authLimiter.onWrong(source);
@@ -227,6 +231,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
 
   /** Notifies the subscribers now, and again when the next token expires. */
   #onPermissionsLost(): void {
+    this.uiTokens.removeEnded();
     for (const listener of this.#listeners) listener();
     this.#awaitExpiry();
   }

@@ -48,6 +48,8 @@ export const NO_PERMISSIONS: Permissions = { allows: () => false };
 export interface TokenHolder {
   /** The name of the token; `-` for a client without one. */
   readonly name: string;
+  /** Identifies a token of the tokens file, whose name may pass to another token. */
+  readonly id?: string;
   readonly permissions: Permissions;
 }
 
@@ -56,6 +58,8 @@ export interface Caller extends TokenHolder {
   readonly from: string;
   /** Whether the request came from this machine: loopback or a Unix socket. */
   readonly isLocal: boolean;
+  /** For a client without a token: the permissions that it would have on the RPC port. */
+  readonly ifTrusted?: Permissions;
 }
 
 /** Who has made a change, for the audit log. */
@@ -76,7 +80,7 @@ export const PROXY_PREFIX = "proxy:";
 /** What a port needs from the agent. */
 export interface AccessControl {
   /**
-   * Identifies a client. After many wrong tokens from one source, further
+   * Identifies an HTTP client. After many wrong tokens from one source, further
    * tokens from it must wait.
    *
    * @param token the token as the client sent it; `undefined` if it sent none

@@ -80,7 +80,7 @@ export class TokenRegistry {
     if (found === undefined) return "wrong";
     const id = idOf(found.digest);
     if (!this.#isValid(id)) return "expired";
-    return { name: found.name, permissions: this.#permissionsOf(id) };
+    return { name: found.name, id, permissions: this.#permissionsOf(id) };
   }
 
   #permissionsOf(id: string): Permissions {

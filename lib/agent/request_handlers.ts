@@ -12,6 +12,7 @@ import { KeyError } from "../net/key_error.ts";
 import { NO_PEERS_YET } from "../parts/absent_members.ts";
 import { checkQueryName, PING_QUERY } from "../serf/query/member_queries.ts";
 import { KEY_REQUEST_NAMES, keyRequestOf } from "./key_request.ts";
+import { defined } from "../kit/assert.ts";
 import { EMPTY_BYTES, utf8Text } from "../kit/bytes.ts";
 import type { OpenParts } from "./open_parts.ts";
 import { quoteText } from "../kit/quote.ts";
@@ -227,6 +228,9 @@ export function requestHandlersOf(
     tags: (changes) => agent.tags.change(changes),
     stats: (_, { permissions }) => shownStats(agent.stats(), permissions),
     metrics: (_, { permissions }) => agent.process.recentMetrics(permissions),
+
+    uiToken: (_, { tokenHolder }) =>
+      agent.access.uiTokens.issue(defined(tokenHolder, "the RPC client")),
 
     async seeds(_, { permissions }) {
       const { process, aliveCount } = agent;

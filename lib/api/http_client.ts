@@ -40,7 +40,10 @@ import {
 export interface HttpClientOptions {
   /** `http://HOST:PORT` (or just `HOST:PORT`), `https://HOST:PORT` or `unix:///PATH`. */
   readonly address: string;
-  /** The access token, if the agent requires one. */
+  /**
+   * The access token. Over TCP, changes need one unless the agent has `http.trust_local`. Reading
+   * needs one only if the agent has tokens.
+   */
   readonly token?: string;
 }
 

@@ -464,6 +464,12 @@ const sections: Type<RpcStats> = map(lossyStr, map(lossyStr, lossyStr));
 
 export const stats = request("stats", { answer: sections, scope: "read" });
 
+/** Answers with a token that gives HTTP requests this client's permissions. */
+export const uiToken = request("ui-token", {
+  answer: only("Token", str),
+  scope: "read",
+});
+
 const metricTally: Type<RpcMetricTally> = struct({
   kind: ["Kind", lossyStr as Type<RpcMetricTally["kind"]>],
   name: ["Name", lossyStr],

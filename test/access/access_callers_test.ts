@@ -54,7 +54,8 @@ Deno.test("callers lose their permissions at a reload, and at each expiry by the
     timers.fire();
     return `${reviews}: ${callers.map((scopes) => scopes()).join(" ")}`;
   };
-  assert.match(stateIn("2025"), /^0:( read,stream,leave){2}( read,stream){2}$/);
+  const [reads, all] = ["read,stream", "read,stream,leave"];
+  assert.equal(stateIn("2025"), `0: ${reads} ${all} ${reads} ${reads}`);
   const reload = async () =>
     (await access.read({ ...OPEN, tokensFile: folder.at("tokens") }))();
   assert.deepEqual([await reload(), await reload()], [true, false]);
@@ -93,4 +94,34 @@ Deno.test("changes and wrong tokens are logged and counted, and guesses must wai
   const { changes, denials, wrongTokens: wrong } = metrics.of(RPC_METRICS);
   assert.deepEqual([changes.value, denials.value, wrong.value], [2, 1, 1]);
   assert.match(lines.join(), /=ok,.*="not\\nnow",.*=refused,.*Wrong/);
+});
+
+Deno.test("only a socket and http.trust_local give more than reading without a token", async () => {
+  using folder = tempFolder({
+    tokens: JSON.stringify([{ name: "anonymous", allow: ["read", "leave"] }]),
+  });
+  const access = await AgentAccess.open(OPEN, recordedLog().log, new Metrics());
+  const socket = "unix:///serf.sock";
+  const peers = [
+    socket,
+    NEAR,
+    "[::1]:5",
+    FAR,
+    `proxy:${NEAR}`,
+    `proxy:${socket}`,
+  ];
+  const callers = await Promise.all(peers.map((at) => callerOf(access, at)));
+  const mayLeave = async (more: object) => {
+    (await access.read({ ...OPEN, ...more }))();
+    return peers.filter((_, i) => callers[i]?.().includes("leave"));
+  };
+  const tokensFile = folder.at("tokens");
+  for (const tokens of [{}, { tokensFile }]) {
+    const trusting = { ...tokens, httpTrustLocal: true };
+    assert.deepEqual(await mayLeave(trusting), peers.slice(0, 3));
+    assert.deepEqual(await mayLeave(tokens), [socket]);
+  }
+  assert.equal(callers[1]?.(), "read");
+  assert.deepEqual(await mayLeave({ rpcAuth: "x", httpTrustLocal: true }), []);
+  access.close();
 });

@@ -146,7 +146,7 @@ Deno.test("a reload closes an open agent, also for clients that are connected", 
   ) {
     await using a = await TestAgent.start("a");
     const { access } = a.agent;
-    const near = await access.identify(undefined, "127.0.0.1:5");
+    const near = await access.identify(undefined, "unix:///http.sock");
     assert.ok("permissions" in near && near.permissions.allows("leave"));
     using streaming = await a.connect();
     await streaming.stream("*", () => {});
@@ -192,8 +192,8 @@ Deno.test("identify() gives HTTP the same tokens, and clients without one their 
   await using open = await TestAgent.start("a");
   for (
     const [token, from, expected] of [
-      [undefined, near, "-: read stream leave"],
-      [undefined, "[::1]:5", "-: read stream leave"],
+      [undefined, near, "-: read stream"],
+      [undefined, "[::1]:5", "-: read stream"],
       [undefined, socket, "-: read stream leave"],
       [undefined, far, "-: read stream"],
       [undefined, `proxy:${near}`, "-: read stream"],

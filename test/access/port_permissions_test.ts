@@ -39,7 +39,8 @@ class Target extends FakeTarget {
 /** The settings with which a client without a token has these scopes. */
 function allowing(folder: Folder, allow: readonly Scope[]) {
   const tokens = JSON.stringify([{ name: "anonymous", allow }]);
-  return { rpcAuth: "", tokensFile: folder.write("tokens", tokens) };
+  const tokensFile = folder.write("tokens", tokens);
+  return { rpcAuth: "", tokensFile, httpTrustLocal: true };
 }
 
 async function withScopes(

@@ -26,7 +26,10 @@ for (const role of ["web", "w[a-e]+b"]) {
   });
 
   Deno.test(`the HTTP port refuses an oversized query for role=${role}`, async () => {
-    await using a = await TestAgent.start("a", settings);
+    await using a = await TestAgent.start("a", {
+      ...settings,
+      httpTrustLocal: true,
+    });
     await using port = await servePort(a.agent);
     await using nodes = new Nodes();
     const b = await nodes.start("b", WEB);

@@ -181,7 +181,7 @@ Deno.test("agent lists all its ports, who may use them, and what is open to othe
   );
   assert.deepEqual(lines.filter((line) => line.includes("agent: Open ")), [
     `    [INFO] agent: Open RPC port: ${open}, reachable at ${all}; ${forAll}`,
-    `    [INFO] agent: Open HTTP port: ${http}, only for this machine; ${forAll}`,
+    `    [INFO] agent: Open HTTP port: ${http}, only for this machine; no token: anyone may read`,
     `    [INFO] agent: Open gossip: ${bind}, only for this machine; no key: anyone may join`,
   ]);
 });

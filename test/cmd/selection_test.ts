@@ -86,6 +86,7 @@ async function startFleet(tags: readonly Tags[]) {
   const folder = ends.use(tempFolder({}));
   const agent = ends.use(
     await TestAgent.start("agent", {
+      httpTrustLocal: true,
       tags: new Map([["port", "80"]]),
       eventHandlers: ["query:job=true"],
     }),

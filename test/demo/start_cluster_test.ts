@@ -119,12 +119,18 @@ Deno.test(
 
     const dashboard = /Dashboard: (.*)/.exec(demo.stdout)?.[1] ?? "";
     assert.match(await (await fetch(dashboard)).text(), /<html/);
+    const token = new URLSearchParams(new URL(dashboard).hash.slice(1)).get(
+      "token",
+    );
     const press = async (action: string): Promise<void> => {
       const response = await fetch(
         new URL("/v1/members/n2/actions", dashboard),
         {
           method: "POST",
-          headers: { "Content-Type": "application/json" },
+          headers: {
+            "Content-Type": "application/json",
+            Authorization: `Bearer ${token}`,
+          },
           body: JSON.stringify({ action }),
         },
       );

@@ -5,7 +5,7 @@ import { tempFolder } from "../tools/folder.ts";
 
 const TARGETS: TourTargets = {
   rpcAddress: "127.0.0.1:7373",
-  httpAddress: "127.0.0.1:7380",
+  dashboard: "http://127.0.0.1:7380/ui/#token=serf_ui_x",
   hasChaos: false,
   victim: { name: "n5", pid: 4711 },
 };

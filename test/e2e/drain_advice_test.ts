@@ -11,7 +11,12 @@ testCluster(
       kind: "ours",
       name: "lb",
       profile: "local",
-      extraArgs: [`-http-addr=${http}`],
+      extraArgs: [
+        `-http-addr=${http}`,
+        `-config-file=${
+          cluster.writeFile("lb.json", '{"http": {"trust_local": true}}')
+        }`,
+      ],
     });
     const configure = (tags: string): string =>
       cluster.writeFile("old.json", `{"tags": {${tags}}}`);

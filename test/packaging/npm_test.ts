@@ -154,7 +154,11 @@ testCluster(
         `-join=${theirs.gossip.text}`,
       ], {
         program: [serf],
-        env: { ...env, SERF_LOCAL_CONFIG: '{"node_name": "ours"}' },
+        env: {
+          ...env,
+          SERF_LOCAL_CONFIG:
+            '{"node_name": "ours", "http": {"trust_local": true}}',
+        },
       });
       const ask = async (...args: string[]) => {
         const { stdout } = await new Deno.Command(serf, {

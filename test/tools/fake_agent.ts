@@ -34,6 +34,7 @@ import { type PartRpcHandlers, PARTS } from "../../lib/parts/list.ts";
 import type { Part } from "../../lib/parts/part.ts";
 import { answersOf as pluginAnswersOf } from "../../lib/parts/plugins/open.ts";
 import type { RpcLimits } from "../../lib/rpc/limits.ts";
+import { UiTokens } from "../../lib/access/ui_tokens.ts";
 import { AuthRateLimiter } from "../../lib/rpc/port/auth_rate_limiter.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
 import type {
@@ -132,6 +133,7 @@ export function viewMember(
 export class OpenAccess implements AccessControl, RpcAccess {
   readonly lines: string[] = [];
   readonly authLimiter: AuthRateLimiter;
+  readonly uiTokens: UiTokens = new UiTokens(this);
 
   constructor(readonly authKey = "", limits?: RpcLimits) {
     this.authLimiter = new AuthRateLimiter(limits);

@@ -33,6 +33,7 @@ export async function servePort(
   const http = await openHttpPort(target, {
     httpAddr: address,
     httpAllowHosts: allowHosts,
+    httpTrustLocal: false,
     httpMaxStreams: streamsMax,
     tlsCertFile: "",
     tlsKeyFile: "",

@@ -112,6 +112,7 @@ export class Settings {
       rpc_tls_addr: optional(local(ports.rpcTls)),
       dns_addr: optional(local(ports.dns)),
       http_addr: optional((hasHttps ? "https://" : "") + local(ports.http)),
+      http: { trust_local: true },
       // Nothing listens on these two ports.
       statsd_addr: local(8_125),
       statsite_addr: local(isChanged() ? 8_126 : this.#servers.sink),

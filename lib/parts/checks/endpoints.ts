@@ -44,6 +44,7 @@ export function addEndpoints(app: App): void {
   app.add("PUT", "/v1/checks/{name}", {
     about: 'Report the health of an application, for its check with "ttl"',
     forwards: requests.reportCheck,
+    trustsLocal: true,
     body: object({
       state: oneOf(LEVELS, "Its health"),
       output: optional(text("The reason, as free text")),
@@ -61,6 +62,7 @@ export function addEndpoints(app: App): void {
     app.add("PUT", consulPaths(`/agent/check/${verb}/{id}`), {
       about: `Report that an application is ${state}, as Consul does`,
       forwards: requests.reportCheck,
+      trustsLocal: true,
       query: {
         ...CLIENT_QUERY,
         note: optional(text("The reason, as free text")),
@@ -76,6 +78,7 @@ export function addEndpoints(app: App): void {
   app.add("PUT", consulPaths("/agent/check/update/{id}"), {
     about: "Report an application's health, as Consul does",
     forwards: requests.reportCheck,
+    trustsLocal: true,
     query: CLIENT_QUERY,
     isQueryLenient: true,
     // Like Consul, accept any `Content-Type`, and body keys in any case.

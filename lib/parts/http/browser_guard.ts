@@ -44,7 +44,9 @@ export function refuseForeignPages(
     );
   }
   const origin = headers.get("origin");
-  if (origin === undefined) {
+  // Browsers send `Origin` for the dashboard's own modules, and behind a proxy it may differ from
+  // `Host`. These files are the same on every agent, so they reveal nothing.
+  if (origin === undefined || isDashboardFile(request)) {
     if (!isSentByForeignPage(request)) return;
     throw new HttpProblem(
       403,
@@ -68,6 +70,10 @@ export function refuseForeignPages(
 
 /** The paths at which a browser opens the dashboard. */
 const DASHBOARD = /^\/(ui\/?)?(\?|$)/;
+
+function isDashboardFile({ method, target }: HttpRequest): boolean {
+  return method === "GET" && target.startsWith("/ui/");
+}
 
 /**
  * Classifies a request without `Origin`. Other sites may navigate to the dashboard, and a user may

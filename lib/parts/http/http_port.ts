@@ -16,7 +16,12 @@ import {
   certificateWarnings,
 } from "../certificate.ts";
 import { sourceOf } from "../../rpc/client_slots.ts";
-import { isExposed, reachOf, whereText } from "../../access/open_ports.ts";
+import {
+  isExposed,
+  type Reach,
+  reachOf,
+  whereText,
+} from "../../access/open_ports.ts";
 import type { LoadedPart, OpenPart } from "../part.ts";
 import { Admission } from "./admission.ts";
 import { makeApi, type PartEndpoints } from "./api.ts";
@@ -48,17 +53,14 @@ export const part: LoadedPart<Settings, AgentWithEndpoints> = {
   },
 
   async port(settings, tokens) {
-    const { httpAddr } = settings;
+    const { httpAddr, httpTrustLocal } = settings;
     const reach = await reachOf(addressOf(settings));
     return {
       name: "http",
       title: "HTTP port",
       address: httpAddr,
       reach,
-      users: tokens ||
-        (isExposed(reach)
-          ? "no token: others may read, this machine may do everything"
-          : "no token: anyone may do everything"),
+      users: tokens || `no token: ${usersText(reach, httpTrustLocal)}`,
       ...(tokens === "" && {
         danger:
           `Anyone who can reach ${httpAddr} can read members, events and metrics: ` +
@@ -127,6 +129,14 @@ export async function openHttpPort(
       await closing;
     },
   };
+}
+
+/** Says what clients may do on an agent without tokens. */
+function usersText(reach: Reach, trustsLocal: boolean): string {
+  if (reach !== "owner" && !trustsLocal) return "anyone may read";
+  return isExposed(reach)
+    ? "others may read, this machine may do everything"
+    : "anyone may do everything";
 }
 
 /** Returns the host names by which browsers may reach this agent, in lower case. */

@@ -24,6 +24,14 @@ export const SETTINGS = {
       "Host names that browsers may use for the HTTP port, besides IP addresses, `localhost` and the machine's name",
     appliedBy: "reload",
   },
+  httpTrustLocal: {
+    kind: "boolean",
+    key: "http.trust_local",
+    effect:
+      "Whether HTTP requests from this machine may, without a token, do all that RPC clients may. Never set it behind a proxy that sends no `X-Forwarded-For`",
+    limitsAccess: true,
+    appliedBy: "reload",
+  },
   httpMaxStreams: {
     kind: "integer",
     default: 256,

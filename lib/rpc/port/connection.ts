@@ -385,6 +385,7 @@ export class RpcConnection {
     try {
       const pending = dispatchRequest(incoming, target.rpcHandlers, {
         permissions: tokenHolder.permissions,
+        tokenHolder,
         pendingQuery: (id) => streams.pendingQuery(id),
         openQuery: (start) => this.#openQuery(start),
       });

@@ -3,7 +3,11 @@
  * requests. The agent's side is in `lib/agent/request_handlers.ts`.
  */
 
-import type { AccessControl, Permissions } from "../../access/permissions.ts";
+import type {
+  AccessControl,
+  Permissions,
+  TokenHolder,
+} from "../../access/permissions.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import type { KnownTokens } from "../auth.ts";
@@ -27,6 +31,8 @@ export type QueryStart = (listener: QueryListener) => () => void;
 /** The client that sent a request: its permissions, and access to its connection. */
 export interface RequestContext {
   readonly permissions: Permissions;
+  /** Who has these permissions; only for a client of the RPC port. */
+  readonly tokenHolder?: TokenHolder;
   /**
    * Finds a query that this client received under this number, and can still
    * answer.

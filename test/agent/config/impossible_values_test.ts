@@ -74,6 +74,7 @@ const SETTINGS: Readonly<Record<string, Values>> = {
   http_addr: [...NO_PORT],
   "http.allow_hosts": [["https://serf.example.com"], ["a b"]],
   "http.max_streams": [0, -1],
+  "http.trust_local": [],
   dns_addr: NO_PORT,
   "dns.domain": ["a b", "-", "http://a"],
   "dns.transfer": [["ns1"], ["10.0.0.0/99"]],

@@ -219,7 +219,10 @@ Deno.test("programs learn that a drain will not last, in JSON and over HTTP", as
   using folder = tempFolder({});
   for (const snapshotPath of ["", folder.at("snap")]) {
     const expected = snapshotPath === "" ? /has no snapshot/ : /^$/;
-    await using agent = await TestAgent.start("a", { snapshotPath });
+    await using agent = await TestAgent.start("a", {
+      snapshotPath,
+      httpTrustLocal: true,
+    });
     for (const args of [["drain"], ["tags", "-set", "drain=yes"]]) {
       const { stdout } = await serf([...args, "-format=json"], { agent });
       assert.match(JSON.parse(stdout).warnings?.join() ?? "", expected);

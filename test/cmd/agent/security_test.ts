@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { DEFAULT_SETTINGS } from "../../../lib/agent/config/table.ts";
 import { summarizeSecurity } from "../../../cmd/agent/security.ts";
+import { tempFolder } from "../../tools/folder.ts";
 import type { Outcome } from "../../tools/run.ts";
 import { check, KEY, messages } from "./check.ts";
 
@@ -157,12 +158,24 @@ Deno.test("-check says for each port who may use it", async () => {
   );
   assert.deepEqual(securityOf(open).slice(1, 6), [
     "RPC port    127.0.0.1:7373, only for this machine; no token: anyone may do everything",
-    "HTTP port   0.0.0.0:7380, reachable at all addresses of this machine; " +
-    "no token: others may read, this machine may do everything",
+    "HTTP port   0.0.0.0:7380, reachable at all addresses of this machine; no token: anyone may read",
     "DNS port    127.0.0.1:7353, only for this machine; anyone may ask for members",
     "file port   127.0.0.1:7001, only for this machine; no key: anyone may send files",
     "gossip      127.0.0.1:7000, only for this machine; no key: anyone may join",
   ]);
+  using folder = tempFolder({ trusting: '{"http": {"trust_local": true}}' });
+  const trusting = `-config-file=${folder.at("trusting")}`;
+  for (
+    const [more, users] of [
+      [[trusting], "others may read, this machine may do everything"],
+      [[trusting, "-http-addr=127.0.0.1:7380"], "anyone may do everything"],
+      [["-http-addr=unix://DIR/http.sock"], "anyone may do everything"],
+    ] as const
+  ) {
+    const row = securityOf(await check([...flags, ...more]))
+      .find((line) => line.startsWith("HTTP port"));
+    assert.equal(row?.split("; ")[1], `no token: ${users}`);
+  }
   const certificate = fileURLToPath(
     new URL("../../access/certificates/one", import.meta.url),
   );

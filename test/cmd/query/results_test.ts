@@ -228,6 +228,7 @@ Deno.test("a filter never reaches more than was meant", async (t) => {
   const start = (name: string, role: string) =>
     TestAgent.start(name, {
       tags: new Map([["role", role]]),
+      httpTrustLocal: true,
       eventHandlers: [
         `query:job=echo $SERF_SELF_NAME >> ${folder.path}/log`,
         "query:kind=echo ${SERF_TAG_ROLE%hook}; test $SERF_SELF_NAME != db1",
@@ -364,6 +365,7 @@ Deno.test("statuses and many long names select members at every entry point", as
     ends.use(
       await TestAgent.start(name, {
         tags: new Map([["role", name.slice(0, 3)]]),
+        httpTrustLocal: true,
         eventHandlers: [
           `query:job=echo ${name.slice(0, 4)} | tee -a ${folder.path}/log`,
         ],

@@ -47,7 +47,7 @@ export const REFERENCE: Readonly<Record<string, Page>> = {
     },
   },
   "docs/reference/http.md": {
-    needs: ["curl"],
+    needs: ["curl", "jq"],
     // Answers with an error status count as failures.
     before: `
       printf 'fail-with-body\\nsilent\\nshow-error\\n' > .curlrc
@@ -63,21 +63,21 @@ END`,
           machine n1 2 -tag role=web -join=10.0.0.1 -encrypt=${KEY}
           serf event deploy
           while sleep 1; do
-            curl --json '{"name": "load", "timeout": "20s"}' \\
-              http://127.0.0.1:7380/v1/queries > /dev/null 2>&1 &
+            serf query -timeout=20s load > /dev/null 2>&1 &
           done &`,
       },
-      "curl -N 'http://127.0.0.1:7380/v1/queries?": {
+      [`curl -H "$AUTH" -N 'http://127.0.0.1:7380/v1/queries?`]: {
         stays: /event: query\nid: /,
       },
-      [`curl --json '{"payload": "0.31"}'`]: {
+      [`curl -H "$AUTH" --json '{"payload": "0.31"}'`]: {
         fill: {
           ID: "$(grep -A 1 'event: query' $terminal | tail -n 1 | cut -c5-)",
         },
       },
-      "curl http://127.0.0.1:7380/v1/keys": {
+      'curl -H "$AUTH" http://127.0.0.1:7380/v1/keys': {
         first: `
-          machine web1 1 -http-addr=127.0.0.1:7380 -join=10.0.0.2 ${HTTP_AGENT}`,
+          machine web1 1 -http-addr=127.0.0.1:7380 -join=10.0.0.2 ${HTTP_AGENT}
+          AUTH="Authorization: Bearer $(serf ui -format=json | jq -r .token)"`,
       },
       'curl -H "Authorization': {
         first: `
@@ -85,7 +85,7 @@ END`,
           TOKEN=secret
           machine web1 1 -http-addr=127.0.0.1:7380 -rpc-auth=secret`,
       },
-      [`curl --json '{"action"`]: { fill: { '"KEY"': `"${KEY}"` } },
+      [`curl -H "$AUTH" --json '{"action"`]: { fill: { '"KEY"': `"${KEY}"` } },
     },
   },
   "docs/reference/keys.md": {

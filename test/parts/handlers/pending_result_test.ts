@@ -30,6 +30,7 @@ function rows(results: readonly Shown[]): string[] {
 Deno.test("a node, a client and the HTTP port get the same results", async (t) => {
   const address = freeAddress().text;
   await using agent = await TestAgent.start("agent", {
+    httpTrustLocal: true,
     eventHandlers: [
       "query:job=echo 1",
       "query:two=echo first",

@@ -1,6 +1,7 @@
 /** Requests to the whole port, as clients see it. */
 
 import assert from "node:assert/strict";
+import { ROWS } from "../../access/request_table.ts";
 import { problemOf } from "./answers.ts";
 import { FakeTarget } from "../../tools/fake_agent.ts";
 import { servePort } from "../../tools/http_port.ts";
@@ -18,6 +19,12 @@ POST /v1/members/x/force-leave | 404 There is no member x
 POST /v1/members/%FF/force-leave | 400 %FF is not a valid part of a path
 PATCH /v1/tags {"a": 1} | 400 a must be a string or null, not a whole number
 POST /v1/keys {"action": "delete", "key": "AAEC"} | 400 action must be install, use or remove
+
+POST /v1/members/release {"role": "db"} | 400 /v1/members/release takes no body; its parameters belong in the URL: status, name, role
+POST /v1/members/release?rol=db | 400 Parameter rol is unknown
+POST /v1/members/n1/force-leave {"prune": true} | 400 /v1/members/n1/force-leave takes no body
+POST /v1/drain {"undo": true, "reason": "x"} | 400 A reason is for a drain
+POST /v1/drain?undo=true {} | 400 Parameter undo is unknown
 
 POST /v1/events {} | 400 name is missing
 POST /v1/events {"name": ""} | 400 name is empty
@@ -73,6 +80,32 @@ Deno.test("invalid requests are refused with the reason, and do nothing", async 
     assert.ok(problem.startsWith(wanted), `${request}: ${problem}`);
   }
   assert.deepEqual(target.calls, []);
+});
+
+Deno.test("each change of our own refuses what it would not use, and Consul's ignore it", async () => {
+  await using port = await servePort(new FakeTarget());
+  const changes = ROWS.filter(({ method }) => !["GET", "RPC"].includes(method));
+  for (const { method, what, body: usual } of changes) {
+    const isRefused = async (search: string, body: string) => {
+      const url = port.url + what.replace(/\{\w+\}/, "x") + search;
+      const headers = { "Content-Type": "application/json" };
+      const answer = await fetch(url, { method, headers, body });
+      await answer.body?.cancel();
+      return answer.status === 400;
+    };
+    const isOwn = !what.includes("/agent/check/");
+    assert.equal(await isRefused("?unused=1", usual), isOwn, what);
+    if (usual !== "") {
+      assert.equal(await isRefused("", `\ufeff${usual}`), false, what);
+      continue;
+    }
+    for (const body of ['{"role": "db"}', "role=db", "[]", "{}{}"]) {
+      assert.equal(await isRefused("", body), isOwn, `${what} ${body}`);
+    }
+    for (const body of ["", "{}", "\ufeff{ }\r\n"]) {
+      assert.equal(await isRefused("", body), false, `${what} ${body}`);
+    }
+  }
 });
 
 Deno.test("OPTIONS and a refusal name the methods of a path", async () => {

@@ -130,9 +130,12 @@ export function addAgent(app: App): void {
     }),
     change: ({ body }) => body.undo ? "drain -undo" : "drain",
   }, async ({ ask, caller, body: { undo = false, reason = "" } }) => {
+    if (undo && reason !== "") {
+      throw new HttpProblem(400, "A reason is for a drain, not for its undo");
+    }
     await perform(() => checkDrainReason(reason));
     const set = new Map(undo ? [] : [[DRAIN_TAG, "yes"]]);
-    if (!undo && reason !== "") set.set(DRAIN_REASON_TAG, reason);
+    if (reason !== "") set.set(DRAIN_REASON_TAG, reason);
     const changes = { set, delete: undo ? [DRAIN_TAG] : [] };
     await explainTimeout(ask(requests.tags, changes), TAGS_CHANGED);
     return { status: 204, headers: await drainHeaders(app, caller), body: "" };

@@ -32,7 +32,7 @@ Deno.test("PATCH /v1/tags sets tags and deletes those that are null", async () =
   await client.request("POST", "/v1/drain", {});
   assert.deepEqual([tags.get("drain"), tags.size], ["yes", 3]);
   await client.request("POST", "/v1/drain", { reason: "disk" });
-  await client.request("POST", "/v1/drain", { undo: true, reason: "other" });
+  await client.request("POST", "/v1/drain", { undo: true });
   assert.equal(tags.get("drain.reason"), "disk");
   assert.equal(tags.has("drain"), false);
   await assert.rejects(
