@@ -54,6 +54,7 @@ class SlowAgent {
 }
 
 Deno.test("AgentEvents reads once for all queries of members that wait", async () => {
+  using _clock = new HeldClock();
   const agent = new SlowAgent();
   for (const id of [1, 2, 3]) agent.ask("serf-encrypt", id);
   await agent.endReading();

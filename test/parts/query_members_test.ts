@@ -5,6 +5,7 @@ import { QueryReplies } from "../../lib/api/query_replies.ts";
 import type { QueryOptions } from "../../lib/api/requests.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import { queryMembers } from "../../lib/parts/query_members.ts";
+import { HeldTime } from "../tools/held_time.ts";
 
 const QUESTION = {
   name: "question",
@@ -76,10 +77,15 @@ Deno.test("queryMembers() tells members that do not know the question by their a
 Deno.test("queryMembers() sends many groups over the time that their replies need", async () => {
   const cluster = new AnsweringCluster(() => 1);
   const targets = Array.from({ length: 500 }, (_, i) => `member-${i}`);
-  const startMs = performance.now();
+  const askedCount = () =>
+    cluster.queries.flatMap(({ nodes }) => nodes ?? []).length;
+  using time = new HeldTime();
   const asking = queryMembers(cluster, QUESTION, "?", { targets });
-  const atOnce = cluster.queries.flatMap(({ nodes }) => nodes ?? []).length;
+  const atOnce = askedCount();
   assert.ok(atOnce > 0 && 2 * atOnce <= 256, `${atOnce} members at once`);
+  time.pass(300);
+  await time.turn();
+  assert.ok(askedCount() > atOnce && askedCount() < 500, `${askedCount()}`);
+  time.pass(1_000);
   assert.equal((await asking).answers.size, 500);
-  assert.ok(performance.now() - startMs > 300);
 });

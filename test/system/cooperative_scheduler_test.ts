@@ -7,6 +7,7 @@ import {
   yieldToSockets,
 } from "../../lib/system/cooperative_scheduler.ts";
 import { piecesBetweenPackets, work } from "../net/busy.ts";
+import { HeldClock } from "../net/held_clock.ts";
 
 Deno.test("what has arrived is handled between the pieces of several jobs", async () => {
   const most = await piecesBetweenPackets((piece) => {
@@ -49,7 +50,10 @@ Deno.test("mapInChunks() keeps the order, and lets packets in", async () => {
   assert.ok(most <= 4, `${most} pieces without a packet`);
 });
 
-Deno.test("jobs take turns, and short pieces follow each other", async () => {
+Deno.test("jobs take turns", async () => {
+  // In what is left of the previous test's turn, the second job could begin first.
+  await socketsPolled();
+  work(6);
   const order: string[] = [];
   const job = async (name: string, pieceMs: number) => {
     for (let piece = 0; piece < 3; piece++) {
@@ -60,11 +64,23 @@ Deno.test("jobs take turns, and short pieces follow each other", async () => {
   };
   await Promise.all([job("a", 6), job("b", 6)]);
   assert.equal(order.join(""), "ababab");
-  let timers = 0;
-  const timer = setInterval(() => timers++);
-  for (let piece = 0; piece < 1_000; piece++) await yieldToSockets();
-  clearInterval(timer);
-  assert.ok(timers < 100, `${timers} rests for work that took no time`);
+});
+
+Deno.test("short pieces follow each other until the turn is over", async () => {
+  await socketsPolled();
+  using clock = new HeldClock();
+  await yieldToSockets();
+  let hasRested = false;
+  setTimeout(() => hasRested = true);
+  for (let piece = 0; piece < 1_000; piece++) {
+    clock.pass(0.004);
+    await yieldToSockets();
+  }
+  assert.equal(hasRested, false, "after 4 ms");
+  clock.pass(2);
+  await yieldToSockets();
+  assert.equal(hasRested, true, "after 6 ms");
+  await socketsPolled();
 });
 
 Deno.test("what has arrived is handled between the answers to many clients", async () => {

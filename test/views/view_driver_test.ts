@@ -10,6 +10,7 @@ import { viewRules } from "../../lib/views/agent_views.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { monotonicMs } from "../../lib/system/clock.ts";
+import { socketsPolled } from "../../lib/system/cooperative_scheduler.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -273,12 +274,16 @@ Deno.test("a member that flaps is logged, and stays out until it is released", a
 Deno.test("the first view of a large cluster has what changes while it is made", async () => {
   const names = Array.from({ length: 1_000 }, (_, i) => `${1_000 + i}`);
   let status: MemberStatus = "alive";
-  const { views } = viewsOf(() =>
-    names.map((name) => member(name, { status }))
-  );
-  let turns = 0;
-  const timer = setInterval(() => {
-    if (++turns > 1) return;
+  let reads = 0;
+  const { views } = viewsOf(() => {
+    reads++;
+    return names.map((name) => member(name, { status }));
+  });
+  // No turn of the scheduler is running now, so the first slice ends with a wait for timers.
+  await socketsPolled();
+  let readsBeforeTimer = Infinity;
+  setTimeout(() => {
+    readsBeforeTimer = reads;
     status = "left";
     views.membersChanged(new Set(names));
   });
@@ -286,8 +291,10 @@ Deno.test("the first view of a large cluster has what changes while it is made",
     views.open({}),
     views.open({ name: "1.*" }),
   ]);
-  clearInterval(timer);
-  assert.ok(turns > 1, "the agent does other work meanwhile");
+  assert.ok(
+    readsBeforeTimer > 1 && readsBeforeTimer < names.length,
+    `the agent did other work after ${readsBeforeTimer} reads`,
+  );
   for (const { published: { members } } of opened) {
     assert.equal(members.length, names.length);
     assert.ok(members.every((member) => member.status === "left"));

@@ -3,9 +3,11 @@
 import assert from "node:assert/strict";
 import { decodeQuery, type DnsQuery } from "../../../lib/wire/dns/query.ts";
 import { Transfers } from "../../../lib/parts/dns/secondaries.ts";
+import { HeldClock } from "../../net/held_clock.ts";
 import { zoneOf } from "../../tools/dns/answers.ts";
 import { question } from "../../tools/dns/dns_packet.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
+import { pause } from "../../tools/until.ts";
 
 const WEB = { role: "web", port: "80" };
 const ZONE = zoneOf(
@@ -14,20 +16,20 @@ const ZONE = zoneOf(
 const QUERY = decodeQuery(question("serf", "AXFR")) as DnsQuery;
 
 Deno.test("between packets, the agent does its other work", async () => {
+  using clock = new HeldClock();
   const transfers = new Transfers();
-  /** How often the runtime has come to the end of what was to do. */
-  let turns = 0;
-  const timer = setInterval(() => turns++, 0);
-  let packets = 0;
+  /** For each packet, how many had been sent when the runtime next ran a timer. */
+  const sent: Promise<number>[] = [];
   const take = async () => {
     for await (const _ of transfers.send(QUERY, 0, () => ZONE, () => false)) {
-      packets++;
+      // Each packet takes longer than a turn of the scheduler.
+      clock.pass(6);
+      sent.push(pause(0).then(() => sent.length));
     }
   };
   await Promise.all([take(), take(), take()]);
-  clearInterval(timer);
-  assert.ok(packets > 15);
-  assert.ok(turns > packets / 2, `${turns} turns for ${packets} packets`);
+  assert.ok(sent.length > 15);
+  assert.deepEqual(await Promise.all(sent), sent.map((_, i) => i + 1));
 });
 
 Deno.test("ten transfers hold a zone, however many secondaries are slow", async () => {
