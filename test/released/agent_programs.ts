@@ -40,7 +40,9 @@ export async function runAgentPrograms(
   const names = AGENT_PROGRAMS[release] ?? [];
   const encrypt = randomKey(16);
   const http = cluster.takeAddress();
-  const checks = cluster.writeFile("checks.json", CHECKS);
+  // The upgrade step for programs that make changes over HTTP without a token.
+  const settings = { ...JSON.parse(CHECKS), http: { trust_local: true } };
+  const checks = cluster.writeFile("checks.json", JSON.stringify(settings));
   const folder = checks.slice(0, checks.lastIndexOf("/"));
   const a = await cluster.start({
     kind: "ours",

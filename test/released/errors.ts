@@ -128,9 +128,13 @@ export async function errorsOf(root: string): Promise<Errors> {
   await stopped.shutdown();
   const rpc = await library.RpcClient.connect({ address: agents.a.rpc.text });
   stack.defer(() => rpc.close());
-  // The first release has no such client.
+  // The first release has no such client. Up to 0.2.15, there is no token, and none is needed.
   const http = library.HttpClient &&
-    new library.HttpClient({ address: `http://${agents.http}` });
+    new library.HttpClient({
+      address: `http://${agents.http}`,
+      token: JSON.parse(await agents.a.succeed("ours", "ui", ["-format=json"]))
+        .token,
+    });
   const unused = cluster.takeAddress().text;
   const context = { library, node, stopped, rpc, http, unused };
 
