@@ -1,7 +1,7 @@
 /** What the tests of Docker and Kubernetes share: the engine, the images, the page and requests. */
 
 import assert from "node:assert/strict";
-import { readReleases } from "../released/releases.ts";
+import { hasRelease, LAST_RELEASE } from "../released/releases.ts";
 import {
   EngineHost,
   fetched,
@@ -18,17 +18,10 @@ const SOURCES = { current: "/run/checkout", released: "~/builds/source" };
 
 type Version = keyof typeof SOURCES;
 
-/** The commit of the last release; empty without the history. */
-async function lastRelease(): Promise<string> {
-  const commits = readReleases("surface.json").map(([commit]) => commit);
-  const { stdout } = await run(["git", "rev-list", "--no-walk", ...commits]);
-  return stdout.split("\n")[0] ?? "";
-}
-
 /** Whether this machine cannot run `startDocker`, which is noted. */
 export async function lacksDocker(): Promise<boolean> {
   return lacksEngines() ||
-    lacksAbility("the Git history", await lastRelease() !== "");
+    lacksAbility("the Git history", await hasRelease(LAST_RELEASE));
 }
 
 /** The blocks of commands that follow a heading of the page. */
@@ -77,7 +70,7 @@ async function compileBoth(folder: string): Promise<void> {
     git archive --prefix=source/ "$3" | tar -x -C "$2"
     cd "$2/source"
     "$1" ${compile} -output="$2/released/out/serf"`;
-  const args = [Deno.execPath(), folder, await lastRelease()];
+  const args = [Deno.execPath(), folder, LAST_RELEASE];
   const { code, stderr } = await run(["sh", "-ec", script, "sh", ...args]);
   assert.equal(code, 0, stderr);
 }

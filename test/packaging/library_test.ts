@@ -1,11 +1,12 @@
 /**
  * The library as its users have it: from the packed file, on Node, Bun and Deno.
  *
- * The programs are those of its two pages, as they stand there. Most run as three
- * processes that form a cluster, and must do what the page says of it.
+ * The programs are those of its two pages, as they stand there today and in the last release. Most
+ * run as three processes that form a cluster, and must do what the page says of it.
  */
 
-import { checkPrograms } from "../released/releases.ts";
+import { checkPrograms, readRecorded } from "../released/releases.ts";
+import { type ManualPrograms, programsOfManual } from "../released/manual.ts";
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -14,7 +15,6 @@ import config from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { writeLibrary } from "../../build/library.ts";
 import { SerfNode } from "../../lib/mod.ts";
-import { blocksOf } from "../e2e/pages/page.ts";
 import { Cluster } from "../tools/e2e/harness.ts";
 import { Process } from "../tools/process.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
@@ -29,20 +29,12 @@ import {
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { endProcess } from "../tools/process_tree.ts";
-import { read, serf } from "./tools.ts";
+import { serf } from "./tools.ts";
 
 const DENO = [Deno.execPath(), "run", "-A", "--unstable-net", "--cached-only"];
 /** Reads the packed file. */
 const CHECKER = ["npm:publint@0.3.25", "--strict"];
-const PAGES = [
-  "docs/reference/library.md",
-  "docs/reference/library-programs.md",
-];
-/** The first line of a program names it. */
-const NAMED = /^\/\/ (\w+\.mjs) /;
-/** The one program without a name has this text. */
-const EMBEDS = 'node.respondTo("load"';
-const EMBEDDING = "embedding.mjs";
+const PROGRAMS = programsOfManual(ROOT);
 const HOURS_AGO = new Date(Date.now() - 7_200_000);
 
 /**
@@ -68,8 +60,12 @@ async function pack(folder: string): Promise<string> {
   return join(folder, stdout.trim());
 }
 
-/** Makes a project that has the package and the programs of the page. */
-async function makeProject(folder: string, packed: string): Promise<void> {
+/** Makes a project that has the package and these programs. */
+async function makeProject(
+  folder: string,
+  packed: string,
+  programs: ManualPrograms = {},
+): Promise<void> {
   copyPackages(folder);
   const place = join(folder, "node_modules", manifest.name);
   Deno.mkdirSync(place, { recursive: true });
@@ -78,10 +74,8 @@ async function makeProject(folder: string, packed: string): Promise<void> {
   );
   assert.equal(code, 0, stderr);
   Deno.writeTextFileSync(join(folder, "package.json"), '{"type":"module"}');
-  for (const { kind, text } of PAGES.map(read).flatMap(blocksOf)) {
-    if (kind !== "text") continue;
-    const name = text.includes(EMBEDS) ? EMBEDDING : NAMED.exec(text)?.[1];
-    if (name !== undefined) Deno.writeTextFileSync(join(folder, name), text);
+  for (const [name, text] of Object.entries(programs)) {
+    Deno.writeTextFileSync(join(folder, name), text);
   }
 }
 
@@ -234,12 +228,42 @@ type Scenario = (command: readonly string[], folder: string) => Promise<void>;
 
 /** What the page says of each program. */
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
-  async [EMBEDDING](command, folder) {
-    const { code, stdout, stderr } = await run([...command, EMBEDDING], {
+  async "embedding.mjs"(command, folder) {
+    const { code, stdout, stderr } = await run(command, {
       cwd: folder,
     });
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^deploy: v42\n.*load of web1: 0\.31/);
+  },
+
+  async "simulation.mjs"(command, folder) {
+    const { code, stdout, stderr } = await run(command, {
+      cwd: folder,
+      env: { NO_COLOR: "1" },
+    });
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /^true [\d.]+\n$/);
+  },
+
+  async "driver.mjs"(command, folder) {
+    const { code, stdout, stderr } = await run(command, { cwd: folder });
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /member-join/);
+  },
+
+  async "control.mjs"(command, folder) {
+    await using cluster = new Cluster();
+    const { rpc } = await cluster.start({ kind: "ours", name: "web1" });
+    // The program has the default address, which another program of the machine may use.
+    const path = join(folder, "control.mjs");
+    const text = Deno.readTextFileSync(path);
+    Deno.writeTextFileSync(path, text.replace("127.0.0.1:7373", rpc.text));
+    const { code, stdout, stderr } = await run(command, {
+      cwd: folder,
+      env: { NO_COLOR: "1" },
+    });
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /^\[ .web1. \]\nready: .*web1/);
   },
 
   async "follow.mjs"(command, folder) {
@@ -356,11 +380,32 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
 };
 
+/** Plays the scenario of each program in a new project. The runtimes in `commands` take turns. */
+async function playAll(
+  packed: string,
+  programs: ManualPrograms,
+  commands: readonly (readonly string[])[],
+): Promise<void> {
+  using project = tempFolder();
+  await makeProject(project.path, packed, programs);
+  // All of them end before this does, whatever happens.
+  const outcomes = await Promise.allSettled(
+    Object.keys(programs).map(async (name, i) => {
+      const play = SCENARIOS[name] ?? assert.fail(`${name} has no scenario`);
+      await play([...commands[i % commands.length] ?? [], name], project.path);
+    }),
+  );
+  const errors = outcomes.flatMap((outcome) =>
+    outcome.status === "rejected" ? [outcome.reason] : []
+  );
+  if (errors.length > 0) throw new AggregateError(errors);
+}
+
 Deno.test("the packed library works on each runtime", async (test) => {
   using packing = tempFolder();
   const packed = await pack(packing.path);
   using project = tempFolder();
-  await makeProject(project.path, packed);
+  await makeProject(project.path, packed, PROGRAMS);
   await test.step({
     name: "a checker of packages finds no mistake",
     ignore: await lacksRegistry(),
@@ -389,7 +434,7 @@ Deno.test("the packed library works on each runtime", async (test) => {
       assert.ok(resolvedModule?.resolvedFileName.endsWith(types), name);
     }
   });
-  await test.step("programs of the releases that had a package work with it", async () => {
+  await test.step("programs of the last release work with it", async () => {
     using outsider = tempFolder({
       "deno.json": '{ "unstable": ["net"] }',
       "package.json": JSON.stringify({
@@ -407,41 +452,23 @@ Deno.test("the packed library works on each runtime", async (test) => {
       fileURLToPath(types),
       outsider.at("node_modules/@types/node"),
     ]);
-    await checkPrograms(outsider.path, [
-      "ea336f8",
-      "276e419",
-      "ade7060",
-      "10dfaf4",
-      "12b2982",
-      "fc65753",
-      "981f77a",
-      "e94782d",
-      "f45a4df",
-      "963e507",
-      "60c679b",
-      "f53a4a3",
-      "9984021",
-      "ca671f5",
-      "9eda123",
-      "9770a4c",
-    ]);
+    await checkPrograms(outsider.path);
   });
-  await test.step("the programs do what the page says", async () => {
-    const names = HAS_RUN_TIMES ? RUN_TIMES : [];
-    const others = await Promise.all(names.map(async (name) => [
-      await pathOf(name),
-    ]));
+  const names = HAS_RUN_TIMES ? RUN_TIMES : [];
+  const others = await Promise.all(names.map(async (name) => [
+    await pathOf(name),
+  ]));
+  await test.step("the programs do what the page says", () =>
     // Each runtime has some; `npm_test.ts` has the same program on all.
-    const commands = [DENO, ...others];
-    // All of them end before this does, whatever happens.
-    const outcomes = await Promise.allSettled(
-      Object.entries(SCENARIOS).map(([program, play], i) =>
-        play([...commands[i % commands.length] ?? [], program], project.path)
-      ),
-    );
-    const errors = outcomes.flatMap((outcome) =>
-      outcome.status === "rejected" ? [outcome.reason] : []
-    );
-    if (errors.length > 0) throw new AggregateError(errors);
-  });
+    playAll(packed, PROGRAMS, [DENO, ...others]));
+  for (const name of ["Deno", "Node 20"] as const) {
+    await test.step({
+      name: `the programs in the manual of the last release work on ${name}`,
+      ignore: name !== "Deno" && !HAS_RUN_TIMES,
+      async fn() {
+        const command = name === "Deno" ? DENO : [await pathOf(name)];
+        await playAll(packed, readRecorded("manual.json"), [command]);
+      },
+    });
+  }
 });

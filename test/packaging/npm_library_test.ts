@@ -4,7 +4,6 @@
  */
 
 import assert from "node:assert/strict";
-import { relative } from "node:path";
 import { join } from "node:path";
 import ts from "typescript";
 import { RpcClient } from "../../lib/client.ts";
@@ -16,11 +15,8 @@ import {
   type RunTime,
   withDenoNames,
 } from "../platform/run_times.ts";
-import {
-  AGENT_PROGRAMS,
-  runAgentPrograms,
-} from "../released/agent_programs.ts";
-import { recordedPath, SELF_CONTAINED } from "../released/releases.ts";
+import { runAgentPrograms } from "../released/agent_programs.ts";
+import { LAST_RELEASE, SELF_CONTAINED } from "../released/releases.ts";
 import { Cluster, randomKey } from "../tools/e2e/harness.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
@@ -36,12 +32,6 @@ const TOKEN = "sesame";
 const HISTORY_EVENTS = 400;
 /** Longer than any program takes on a busy machine. */
 const LIMIT_MS = 180_000;
-
-/** The programs of releases whose own code needs a built-in that a runtime lacks. */
-const TOO_NEW: Readonly<Partial<Record<RunTime, readonly string[]>>> = {
-  // It calls `Promise.withResolvers`.
-  "Node 20": ["e901f2f/programs/control.ts"],
-};
 
 /** The argument of `USER`. The addresses are listed by their kind. */
 interface Settings {
@@ -190,29 +180,23 @@ function compiled(path: string): string {
   }).outputText;
 }
 
-/** Runs the programs of a release, except those that have only types or are too new. */
+/** Runs the programs of the last release. */
 async function runRelease(
-  release: string,
   runTime: RunTime,
   project: Folder,
 ): Promise<void> {
   const names = project.write("deno_names.js", compiled(DENO_NAMES));
   const program = await pathOf(runTime);
-  const runOne = async (name: string, ...args: string[]): Promise<void> => {
-    const path = relative(`${ROOT}/test/released`, recordedPath(release, name));
-    if (TOO_NEW[runTime]?.includes(path)) return;
+  const runOne = async (path: string, ...args: string[]): Promise<void> => {
     const script = project.write(
       path.replace(/ts$/, "js"),
-      withDenoNames(compiled(`test/released/${path}`), names),
+      withDenoNames(compiled(`test/released/${LAST_RELEASE}/${path}`), names),
     );
     await outputOf([program, script, ...args], project);
   };
-  for (const { name } of Deno.readDirSync(recordedPath(release, "programs"))) {
-    const path = `programs/${name}`;
-    if (SELF_CONTAINED.test(path)) await runOne(path);
-  }
+  for (const path of SELF_CONTAINED) await runOne(path);
   await using cluster = new Cluster();
-  await runAgentPrograms(cluster, release, runOne);
+  await runAgentPrograms(cluster, runOne);
 }
 
 Deno.test({
@@ -242,12 +226,10 @@ Deno.test({
     }
 
     for (const name of ["Node 20", "Bun"] as const) {
-      for (const release of Object.keys(AGENT_PROGRAMS)) {
-        await t.step(
-          `the programs of ${release} on ${name}`,
-          () => runRelease(release, name, project),
-        );
-      }
+      await t.step(
+        `the programs of the last release on ${name}`,
+        () => runRelease(name, project),
+      );
     }
   },
 });

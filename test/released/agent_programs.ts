@@ -1,43 +1,20 @@
-/** The programs of releases that need agents, and the cluster that they expect. */
+/** The programs of the last release that need agents, and the cluster that they expect. */
 
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { type Agent, type Cluster, randomKey } from "../tools/e2e/harness.ts";
 import { untilTrue } from "../tools/until.ts";
 
-/** Programs for a cluster, in the order in which one can take them. */
-export const AGENT_PROGRAMS: Readonly<Record<string, readonly string[]>> = {
-  e901f2f: ["control"],
-  "4d971d7": ["http", "control"],
-  ea336f8: ["http", "control"],
-  "276e419": ["http", "control"],
-  ade7060: ["http", "control"],
-  "10dfaf4": ["http", "control"],
-  "12b2982": ["http", "control"],
-  fc65753: ["http", "control"],
-  "981f77a": ["http", "control"],
-  e94782d: ["http", "control"],
-  f45a4df: ["http", "control"],
-  "963e507": ["http", "control"],
-  "60c679b": ["http", "control"],
-  f53a4a3: ["http", "control"],
-  "9984021": ["http", "control"],
-  ca671f5: ["http", "control"],
-  "9eda123": ["http", "control"],
-  "9770a4c": ["http", "control"],
-};
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 
 /**
- * Starts the agents in an empty cluster, and runs the programs of a release against them.
+ * Starts the agents in an empty cluster, and runs the programs against them.
  *
  * @param run gets a program's path in its release, such as `programs/http.ts`, and its arguments
  */
 export async function runAgentPrograms(
   cluster: Cluster,
-  release: string,
   run: (path: string, ...args: readonly string[]) => Promise<void>,
 ): Promise<void> {
-  const names = AGENT_PROGRAMS[release] ?? [];
   const encrypt = randomKey(16);
   const http = cluster.takeAddress();
   // The upgrade step for programs that make changes over HTTP without a token.
@@ -49,8 +26,7 @@ export async function runAgentPrograms(
     name: "a",
     encrypt,
     tags: { role: "web" },
-    // The first release had only the RPC port.
-    extraArgs: !names.includes("http") ? [] : [
+    extraArgs: [
       `-config-file=${checks}`,
       `-http-addr=${http.text}`,
       `-event-log=${folder}/log`,
@@ -61,10 +37,9 @@ export async function runAgentPrograms(
   const join = [a.gossip.text];
   await cluster.start({ kind: "ours", name: "b", encrypt, join });
   await untilLogHasTwoRecords(a);
-  for (const name of names) {
-    const at = name === "http" ? [http.text] : [a.rpc.text, a.gossip.text];
-    await run(`programs/${name}.ts`, ...at);
-  }
+  await run("programs/http.ts", http.text);
+  // It ends with a leave.
+  await run("programs/control.ts", a.rpc.text, a.gossip.text);
 }
 
 /**

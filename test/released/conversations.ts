@@ -5,7 +5,7 @@
  */
 
 import { Cluster, runCli } from "../tools/e2e/harness.ts";
-import { callsOf, startAgents } from "./surface.ts";
+import { CALLS, startAgents } from "./surface.ts";
 
 export interface Conversation {
   /** The command line, without where the agent is. */
@@ -19,12 +19,10 @@ export interface Conversation {
 }
 
 /** Has the program under test talk to itself, and listens. */
-export async function recordConversations(
-  commands: readonly string[],
-): Promise<Conversation[]> {
+export async function recordConversations(): Promise<Conversation[]> {
   await using cluster = new Cluster();
-  const { a } = await startAgents(cluster, commands);
-  return await Array.fromAsync(callsOf(commands), async ([, args]) => {
+  const { a } = await startAgents(cluster);
+  return await Array.fromAsync(CALLS, async ([, args]) => {
     using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     const heard = listen(listener, a.rpc);
     const { stdout } = await runCli("ours", args, {

@@ -8,7 +8,7 @@
 import { pathToFileURL } from "node:url";
 import type * as Library from "../../lib/mod.ts";
 import { Cluster } from "../tools/e2e/harness.ts";
-import { commandsOfProgram, startAgents } from "./surface.ts";
+import { startAgents } from "./surface.ts";
 
 /** What a program can find out about an error. */
 export interface Thrown {
@@ -113,7 +113,7 @@ const CALLS: Readonly<Record<string, (context: Context) => unknown>> = {
 
 /**
  * Makes each call with the library in `root`, against the program under test (see
- * `test/tools/serf.ts`). It leaves out the methods that this library does not have.
+ * `test/tools/serf.ts`).
  */
 export async function errorsOf(root: string): Promise<Errors> {
   const library: typeof Library = await import(
@@ -121,28 +121,25 @@ export async function errorsOf(root: string): Promise<Errors> {
   );
   await using cluster = new Cluster();
   await using stack = new AsyncDisposableStack();
-  const agents = await startAgents(cluster, await commandsOfProgram());
+  const agents = await startAgents(cluster);
   const node = await library.SerfNode.start({ bind, name: "node" });
   stack.defer(() => node.shutdown());
   const stopped = await library.SerfNode.start({ bind, name: "stopped" });
   await stopped.shutdown();
   const rpc = await library.RpcClient.connect({ address: agents.a.rpc.text });
   stack.defer(() => rpc.close());
-  // The first release has no such client. Up to 0.2.15, there is no token, and none is needed.
-  const http = library.HttpClient &&
-    new library.HttpClient({
-      address: `http://${agents.http}`,
-      token: JSON.parse(await agents.a.succeed("ours", "ui", ["-format=json"]))
-        .token,
-    });
+  const { token } = JSON.parse(
+    await agents.a.succeed("ours", "ui", ["-format=json"]),
+  );
+  const http = new library.HttpClient({
+    address: `http://${agents.http}`,
+    token,
+  });
   const unused = cluster.takeAddress().text;
   const context = { library, node, stopped, rpc, http, unused };
 
   const errors: Record<string, Thrown> = {};
   for (const [name, call] of Object.entries(CALLS)) {
-    const [owner = "", method = ""] = name.split(/[.,]/);
-    const made = Reflect.get(library, owner);
-    if (!(made?.[method] ?? made?.prototype[method])) continue;
     try {
       const result = await call(context);
       if (result instanceof library.SerfNode) await result.shutdown();

@@ -1,19 +1,15 @@
 #!/usr/bin/env bash
 # Makes the files in RELEASE/stored by running that release: make_stored.sh RELEASE. Needs
-# Linux, root and git. Run `deno task released RELEASE` first. The files stay only if they say
-# something new (repeats.ts).
+# Linux, root and git.
 #
 # The agent is killed while its handler runs for the event e2, so e2 and e3 still wait.
-# Since 0.2.1 a second agent, which has no tags file, adds a drain and the servers of a list.
-# Since 0.2.3 a proxy adds its pool file and its snapshot, with a live, a failed and a left cache.
+# A second agent, which has no tags file, adds a drain and the servers of a list.
+# A proxy adds its pool file and its snapshot, with a live, a failed and a left cache.
 set -euo pipefail
 # The name that `record.ts` gives the directory.
 release=$(git -C "$(dirname "$0")" rev-parse --short=7 "$1^{commit}")
 here=$(cd "$(dirname "$0")" && pwd)/$release/stored
-if [ "${2:-}" != inside ]; then
-  unshare -n "$0" "$release" inside
-  exec deno run -A "$(dirname "$0")/repeats.ts" "$release"
-fi
+[ "${2:-}" = inside ] || exec unshare -n "$0" "$release" inside
 mkdir -p "$here"
 ip link set lo up
 work=$(mktemp -d)
@@ -54,7 +50,6 @@ rm -rf "$here"/{events,bodies,keyring*,tags,snapshot,tokens}
 mv bodies/configs.json bodies/configs
 cp -r events bodies keyring* tags snapshot tokens "$here"
 
-[ -e src/lib/views/servers_memory.ts ] || [ -e src/lib/views/server_store.ts ] || exit 0
 cat > second.json <<J
 {
   "node_name": "n1", "bind": "127.0.0.1:7946", "snapshot_path": "second",
@@ -72,7 +67,6 @@ kill -9 "$agent"
 wait "$agent" || true
 cp second.drain "$here/snapshot.drain"
 
-[ -e src/lib/parts/plugins/member_store.ts ] || [ -e src/lib/parts/plugins/lists/member_store.ts ] || exit 0
 mkdir proxy
 printf 'cache:\n  listen: 127.0.0.1:22121\n' > nutcracker.yml
 cat > proxy.json <<J

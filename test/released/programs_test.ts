@@ -1,12 +1,12 @@
 /**
- * Programs as users of each release wrote them still work. Each checks what it gets. Their
+ * Programs as users of the last release wrote them still work. Each checks what it gets. Their
  * types are checked in `outsider_test.ts`, which also runs those that need no agent.
  * `test/packaging/npm_library_test.ts` runs them on Node and Bun.
  */
 
 import assert from "node:assert/strict";
 import { testCluster } from "../tools/e2e/harness.ts";
-import { AGENT_PROGRAMS, runAgentPrograms } from "./agent_programs.ts";
+import { runAgentPrograms } from "./agent_programs.ts";
 import { recordedPath } from "./releases.ts";
 
 /** Longer than any of them takes on a busy machine. */
@@ -24,14 +24,11 @@ async function run(path: string, ...args: readonly string[]): Promise<void> {
   assert.ok(success, `${path}\n${out}${err}`);
 }
 
-for (const release of Object.keys(AGENT_PROGRAMS)) {
-  testCluster(
-    `programs for the agents of ${release} work`,
-    (cluster) =>
-      runAgentPrograms(
-        cluster,
-        release,
-        (path, ...args) => run(recordedPath(release, path), ...args),
-      ),
-  );
-}
+testCluster(
+  "programs for the agents of the last release work",
+  (cluster) =>
+    runAgentPrograms(
+      cluster,
+      (path, ...args) => run(recordedPath(path), ...args),
+    ),
+);

@@ -1,9 +1,7 @@
 /**
  * Writes down what a release offers, so that tests can see whether later versions still do:
  * `deno task released COMMIT` makes `test/released/COMMIT/` with `surface.json`,
- * `conversations.json` and `errors.json`. The surface is stored as its difference from the
- * release before; a commit that has no directory yet counts as the newest release. The other
- * two files stay only if they say something new (`repeats.ts`).
+ * `conversations.json`, `errors.json`, and the programs of its manual in `manual.json`.
  *
  * The program of that commit runs from a checkout of its own, which is removed afterwards.
  */
@@ -31,27 +29,22 @@ try {
   const program = `${Deno.execPath()} run -A --config ${root}/deno.json`;
   Deno.env.set("SERF_UNDER_TEST", `${program} ${root}/main.ts`);
   // These modules read the variable when they are loaded.
-  const { commandsOfProgram, surfaceOf } = await import("./surface.ts");
+  const { surfaceOf } = await import("./surface.ts");
   const { recordConversations } = await import("./conversations.ts");
   const { errorsOf } = await import("./errors.ts");
-  const { readSurfaces, writeSurfaces } = await import("./stored_surfaces.ts");
-  const { deleteRepeats } = await import("./repeats.ts");
-  const surfaces = readSurfaces();
-  const before = surfaces.get(name) ?? [...surfaces.values()].at(-1);
-  surfaces.set(name, await surfaceOf(root, before?.exports ?? {}));
+  const { programsOfManual } = await import("./manual.ts");
   const files = {
-    "conversations.json": await recordConversations(await commandsOfProgram()),
+    "surface.json": await surfaceOf(root),
+    "conversations.json": await recordConversations(),
     "errors.json": await errorsOf(root),
+    "manual.json": programsOfManual(root),
   };
   Deno.mkdirSync(`${FOLDER}/${name}`, { recursive: true });
-  writeSurfaces(surfaces);
-  console.info(`${FOLDER}/${name}/surface.json`);
   for (const [file, content] of Object.entries(files)) {
     const path = `${FOLDER}/${name}/${file}`;
     Deno.writeTextFileSync(path, `${JSON.stringify(content, null, 2)}\n`);
     console.info(path);
   }
-  deleteRepeats(name);
 } finally {
   await git("worktree", "remove", "--force", root);
 }

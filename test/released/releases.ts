@@ -1,8 +1,7 @@
-/** The directories of releases, and their programs. */
+/** The list of releases, the recordings of the last one, and the program of each. */
 
 import { run } from "../tools/run.ts";
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { lacks } from "../tools/programs.ts";
 
@@ -10,62 +9,71 @@ const FOLDER = import.meta.dirname ?? "";
 
 export type Program = readonly [path: string, ...args: string[]];
 
-/** The commit of the release before this one; `undefined` for the first. */
-export function releaseBefore(release: string): string | undefined {
-  const path = `${FOLDER}/${release}/surface.json`;
-  return JSON.parse(Deno.readTextFileSync(path)).after;
-}
+/** The release whose interface, responses and programs are recorded, and promised. */
+export const LAST_RELEASE = "1f131ee";
+
+/** The commits of all releases, oldest first. The files that they store must open. */
+export const RELEASES: readonly string[] = [
+  "e901f2f",
+  "4d971d7",
+  "ea336f8",
+  "276e419",
+  "ade7060",
+  "10dfaf4",
+  "12b2982",
+  "fc65753",
+  "981f77a",
+  "e94782d",
+  "f45a4df",
+  "963e507",
+  "60c679b",
+  "f53a4a3",
+  "9984021",
+  "ca671f5",
+  "9eda123",
+  "9770a4c",
+  LAST_RELEASE,
+];
 
 /**
- * The path of a release's file or directory. A release without it uses that of the nearest earlier
- * release. If no release has it, the path does not exist.
+ * The path of a recording of the last release.
  *
- * @param name such as `errors.json`, `stored` or `programs/http.ts`
+ * @param name such as `errors.json` or `programs/http.ts`
  */
-export function recordedPath(release: string, name: string): string {
-  const path = `${FOLDER}/${release}/${name}`;
-  const before = existsSync(path) ? undefined : releaseBefore(release);
-  return before === undefined ? path : recordedPath(before, name);
+export function recordedPath(name: string): string {
+  return `${FOLDER}/${LAST_RELEASE}/${name}`;
 }
 
-/** A file of each release, by its commit. */
-export function readReleases<Content>(
-  file: string,
-): readonly (readonly [release: string, Content])[] {
-  return [...Deno.readDirSync(FOLDER)].filter(({ isDirectory }) => isDirectory)
-    .map(({ name }) => name).sort()
-    .map((name) => [
-      name,
-      JSON.parse(Deno.readTextFileSync(recordedPath(name, file))),
-    ]);
+/** Reads a recording of the last release that is in JSON. */
+export function readRecorded<Content>(name: string): Content {
+  return JSON.parse(Deno.readTextFileSync(recordedPath(name)));
 }
 
 /** The programs that need no agent. */
-export const SELF_CONTAINED: RegExp = /\/(embed|engine)\.ts$/;
+export const SELF_CONTAINED: readonly string[] = [
+  "programs/embed.ts",
+  "programs/engine.ts",
+  "programs/sim.ts",
+];
 
 /**
- * Copies the programs of some releases into a project outside of this repository. Checks their
+ * Copies the programs of the last release into a project outside of this repository. Checks their
  * types there, and runs those that need no agent. Nothing is downloaded.
  */
-export async function checkPrograms(
-  project: string,
-  releases: readonly string[],
-): Promise<void> {
-  const programs = releases.flatMap((release) => {
-    const source = recordedPath(release, "programs");
-    Deno.mkdirSync(`${project}/${release}`);
-    return [...Deno.readDirSync(source)].map(({ name }) => {
-      Deno.copyFileSync(`${source}/${name}`, `${project}/${release}/${name}`);
-      return `${release}/${name}`;
-    });
-  });
+export async function checkPrograms(project: string): Promise<void> {
+  const programs = [...Deno.readDirSync(recordedPath("programs"))]
+    .map(({ name }) => `programs/${name}`);
+  Deno.mkdirSync(`${project}/programs`);
+  for (const path of programs) {
+    Deno.copyFileSync(recordedPath(path), `${project}/${path}`);
+  }
   const deno = async (...args: readonly string[]): Promise<void> => {
     const options = { cwd: project, env: { NO_COLOR: "1" } };
     const { code, stderr } = await run([Deno.execPath(), ...args], options);
     assert.equal(code, 0, `deno ${args.join(" ")}\n${stderr}`);
   };
   await deno("check", "--cached-only", ...programs);
-  for (const program of programs.filter((path) => SELF_CONTAINED.test(path))) {
+  for (const program of SELF_CONTAINED) {
     await deno("run", "--cached-only", "-A", program);
   }
 }

@@ -1,8 +1,8 @@
 /**
- * The RPC port between releases: today's agent gives the clients of each release what
- * they got from their own agent, and today's commands understand the agents of each.
+ * The RPC port between releases: today's agent gives the clients of the last release what
+ * they got from their own agent, and today's commands understand that agent.
  *
- * What a release says is in its `conversations.json`.
+ * What the release says is in its `conversations.json`.
  */
 
 import assert from "node:assert/strict";
@@ -11,10 +11,12 @@ import { COMMANDS } from "../../cmd/mod.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 import type { Conversation } from "./conversations.ts";
-import { readReleases } from "./releases.ts";
+import { readRecorded } from "./releases.ts";
 import { pathsIn, pathsOf, startAgents } from "./surface.ts";
 
-const RELEASES = readReleases<readonly Conversation[]>("conversations.json");
+const CONVERSATIONS = readRecorded<readonly Conversation[]>(
+  "conversations.json",
+);
 
 /** Longest wait for all answers to a client, ms. */
 const ANSWER_MS_MAX = 20_000;
@@ -103,15 +105,16 @@ async function replay(
   return missing(bytes);
 }
 
-for (const [release, conversations] of RELEASES) {
-  testCluster(`an agent answers the clients of ${release}`, async (cluster) => {
-    const { a } = await startAgents(cluster, [...COMMANDS.keys()]);
-    for (const conversation of conversations) {
+testCluster(
+  "an agent answers the clients of the last release",
+  async (cluster) => {
+    const { a } = await startAgents(cluster);
+    for (const conversation of CONVERSATIONS) {
       const missing = await replay(conversation, a);
       assert.deepEqual(missing, [], conversation.args.join(" "));
     }
-  });
-}
+  },
+);
 
 /** Counts the members that have replied to a query. */
 function countSenders(messages: readonly Message[]): number {
@@ -190,16 +193,14 @@ class OldAgent implements Disposable {
   }
 }
 
-for (const [release, conversations] of RELEASES) {
-  Deno.test(`commands understand the agents of ${release}`, async () => {
-    for (const conversation of conversations) {
-      const { args: [name = "", ...args], printed } = conversation;
-      using agent = new OldAgent([...conversations, conversation]);
-      const terminal = new FakeTerminal({ SERF_RPC_ADDR: agent.address });
-      await (await COMMANDS.get(name)?.())?.run(args, terminal);
-      const now = new Set(pathsIn(terminal.stdout));
-      const missing = pathsIn(printed).filter((path) => !now.has(path));
-      assert.deepEqual(missing, [], `${name}: ${terminal.stdout}`);
-    }
-  });
-}
+Deno.test("commands understand the agent of the last release", async () => {
+  for (const conversation of CONVERSATIONS) {
+    const { args: [name = "", ...args], printed } = conversation;
+    using agent = new OldAgent([...CONVERSATIONS, conversation]);
+    const terminal = new FakeTerminal({ SERF_RPC_ADDR: agent.address });
+    await (await COMMANDS.get(name)?.())?.run(args, terminal);
+    const now = new Set(pathsIn(terminal.stdout));
+    const missing = pathsIn(printed).filter((path) => !now.has(path));
+    assert.deepEqual(missing, [], `${name}: ${terminal.stdout}`);
+  }
+});

@@ -7,6 +7,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { relative } from "node:path";
 import { readTokensFile } from "../../lib/access/access_file.ts";
 import { PushedFileKeeper } from "../../lib/parts/pushed_files/pushed_files.ts";
@@ -30,27 +31,12 @@ import { MemberStore } from "../../lib/parts/plugins/lists/member_store.ts";
 import { compileSelection } from "../../lib/selection/selection.ts";
 import { FakeViews, NO_OTHERS } from "../tools/fake_views.ts";
 import { until } from "../tools/until.ts";
-import { recordedPath } from "./releases.ts";
+import { RELEASES as ALL_RELEASES } from "./releases.ts";
 
-const RELEASES = [
-  "4d971d7",
-  "ea336f8",
-  "276e419",
-  "ade7060",
-  "10dfaf4",
-  "12b2982",
-  "fc65753",
-  "981f77a",
-  "e94782d",
-  "f45a4df",
-  "963e507",
-  "60c679b",
-  "f53a4a3",
-  "9984021",
-  "ca671f5",
-  "9eda123",
-  "9770a4c",
-];
+/** A release has no files here if it stored the same as the release before it. */
+const RELEASES = ALL_RELEASES.filter((release) =>
+  existsSync(storedBy(release))
+);
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
 /** The releases that store a pool file, and tags in the snapshot. */
@@ -211,6 +197,10 @@ const ROWS: Readonly<Record<string, Row>> = {
   },
 };
 
+function storedBy(release: string): string {
+  return `${import.meta.dirname}/${release}/stored`;
+}
+
 /** An agent's directory with the files of a release. */
 class Folder implements AsyncDisposable {
   readonly #root = Deno.makeTempDirSync({ prefix: "serf_stored_" });
@@ -229,7 +219,7 @@ class Folder implements AsyncDisposable {
       relative: relative(".", real),
       linked: `${this.#root}/link`,
     }[spelling];
-    const from = recordedPath(release, "stored");
+    const from = storedBy(release);
     for (const directory of ["", "events", "bodies"]) {
       Deno.mkdirSync(`${this.path}/${directory}`, { recursive: true });
       for (const { name, isFile } of Deno.readDirSync(`${from}/${directory}`)) {

@@ -6,7 +6,6 @@
  * still there.
  */
 
-import { existsSync } from "node:fs";
 import { type Agent, Cluster, runCli } from "../tools/e2e/harness.ts";
 
 /** Names of things, each with the names of what belongs to it. */
@@ -19,7 +18,7 @@ export interface Surface {
   readonly settings: readonly string[];
   /** The paths in the JSON documents of commands: `members[].name`. */
   readonly documents: Names;
-  /** Methods, parameters and answers of each route; none before there was an HTTP port. */
+  /** Methods, parameters and answers of each route. */
   readonly routes: Names;
   readonly metrics: readonly string[];
   /**
@@ -29,10 +28,7 @@ export interface Surface {
   readonly exports: Names;
 }
 
-/**
- * Commands, some with an action, and their arguments; those that a release lacks are left
- * out.
- */
+/** Commands, some with an action, and their arguments. */
 const DOCUMENTS: Readonly<Record<string, readonly string[]>> = {
   "version": [],
   "keygen": [],
@@ -64,14 +60,13 @@ const DOCUMENTS: Readonly<Record<string, readonly string[]>> = {
   "reload": [],
   "leave": [],
 };
-/** Where this or an earlier release has its reference. */
-const FOLDERS_OF_PAGES = [
-  "docs",
-  "docs/reference",
-  "docs/protocol",
-  "docs/internals",
-  "docs/internals/protocol",
-];
+/** The command lines of `DOCUMENTS`, by their names there. Each prints one or more documents. */
+export const CALLS:
+  readonly (readonly [call: string, args: readonly string[]])[] = Object
+    .entries(DOCUMENTS).map(([call, args]) => [
+      call,
+      [...call.split(" "), "-format=json", ...args],
+    ]);
 /** Objects of these paths have names of members, tags and so on as their keys. */
 const MAPS = /(^|\.)(tags|set|responses|errors|messages|keys)$/i;
 
@@ -79,15 +74,10 @@ const MAPS = /(^|\.)(tags|set|responses|errors|messages|keys)$/i;
 export const ENGINE_ENTRIES: readonly string[] = ["./engine", "./sim"];
 
 /**
- * Asks the program under test (see `test/tools/serf.ts`), whose files are in `root`.
- *
- * @param promised the exports of the release before. A name of `ENGINE_ENTRIES` that is marked
- *   `@internal` is left out, unless it is among them.
+ * Asks the program under test (see `test/tools/serf.ts`), whose files are in `root`. Names of
+ * `ENGINE_ENTRIES` that are marked `@internal` are left out.
  */
-export async function surfaceOf(
-  root: string,
-  promised: Names,
-): Promise<Surface> {
+export async function surfaceOf(root: string): Promise<Surface> {
   const commands = await commandsOfProgram();
   const flags = await Promise.all(commands.map(async (name) => {
     const { stdout, stderr } = await runCli("ours", [name, "-h"]);
@@ -98,14 +88,17 @@ export async function surfaceOf(
   }));
   return {
     flags: Object.fromEntries(flags),
-    settings: namesInTables(root, ["configuration.md", "handlers.md"]),
-    ...await seenAtAgents(commands),
-    metrics: namesInTables(root, ["metrics.md"]),
-    exports: await exportsOf(root, promised),
+    settings: namesInTables(root, [
+      "reference/configuration.md",
+      "reference/handlers.md",
+    ]),
+    ...await seenAtAgents(),
+    metrics: namesInTables(root, ["internals/metrics.md"]),
+    exports: await exportsOf(root),
   };
 }
 
-export async function commandsOfProgram(): Promise<string[]> {
+async function commandsOfProgram(): Promise<string[]> {
   const overview = (await runCli("ours", ["help"])).stdout;
   return [...overview.matchAll(/^ {4}([\w-]+) {2,}/gm)]
     .map(([, name = ""]) => name);
@@ -114,26 +107,22 @@ export async function commandsOfProgram(): Promise<string[]> {
 /**
  * What the tables of pages explain: their first columns.
  *
- * @param pages names of files in any directory of `docs/`; a version may lack some
+ * @param pages paths in `docs/`
  */
 function namesInTables(root: string, pages: readonly string[]): string[] {
-  return FOLDERS_OF_PAGES
-    .flatMap((folder) => pages.map((page) => `${root}/${folder}/${page}`))
-    .filter(existsSync)
+  return pages.map((page) => `${root}/docs/${page}`)
     .flatMap((path) => [
       ...Deno.readTextFileSync(path).matchAll(/^\| `([a-z_.]+)` /gm),
     ])
     .map(([, name = ""]) => name);
 }
 
-async function seenAtAgents(
-  commands: readonly string[],
-): Promise<Pick<Surface, "documents" | "routes">> {
+async function seenAtAgents(): Promise<Pick<Surface, "documents" | "routes">> {
   await using cluster = new Cluster();
-  const { a, http } = await startAgents(cluster, commands);
-  const routes = http === undefined ? {} : await routesAt(http);
+  const { a, http } = await startAgents(cluster);
+  const routes = await routesAt(http);
   const documents = await Array.fromAsync(
-    callsOf(commands),
+    CALLS,
     async ([call, args]) => {
       const { stdout } = await runCli("ours", args, {
         env: { SERF_RPC_ADDR: a.rpc.text },
@@ -147,14 +136,12 @@ async function seenAtAgents(
 /**
  * Starts two members that answer all the calls, and waits until they can.
  *
- * @param commands those of the release
- * @returns the first member, and the address of its HTTP port if it has one
+ * @returns the first member, and the address of its HTTP port
  */
 export async function startAgents(
   cluster: Cluster,
-  commands: readonly string[],
-): Promise<{ a: Agent; http: string | undefined }> {
-  const http = commands.includes("ui") ? cluster.takeAddress().text : undefined;
+): Promise<{ a: Agent; http: string }> {
+  const http = cluster.takeAddress().text;
   const handler = "-event-handler=query:load=echo 1";
   const folder = cluster.writeFile("x", "").slice(0, -2);
   const checks = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
@@ -164,15 +151,11 @@ export async function startAgents(
     tags: { role: "web" },
     extraArgs: [
       handler,
-      ...(http === undefined ? [] : [`-http-addr=${http}`]),
-      ...(commands.includes("events") ? [`-event-log=${folder}/log`] : []),
-      ...(commands.includes("check")
-        ? [
-          `-config-file=${cluster.writeFile("checks.json", checks)}`,
-          `-bodies-dir=${folder}/bodies`,
-          `-bodies-port=${cluster.takeAddress().port}`,
-        ]
-        : []),
+      `-http-addr=${http}`,
+      `-event-log=${folder}/log`,
+      `-config-file=${cluster.writeFile("checks.json", checks)}`,
+      `-bodies-dir=${folder}/bodies`,
+      `-bodies-port=${cluster.takeAddress().port}`,
     ],
   });
   await cluster.start({
@@ -185,27 +168,11 @@ export async function startAgents(
     "they know where they are",
     async () => (await a.command("ours", "rtt", ["a", "b"])).code === 0,
   );
-  if (commands.includes("metrics")) {
-    await cluster.eventually("an interval of metrics is over", async () => {
-      const text = await a.succeed("ours", "metrics", ["-format=json"]);
-      return JSON.parse(text).intervals.length > 0;
-    });
-  }
+  await cluster.eventually("an interval of metrics is over", async () => {
+    const text = await a.succeed("ours", "metrics", ["-format=json"]);
+    return JSON.parse(text).intervals.length > 0;
+  });
   return { a, http };
-}
-
-/**
- * Command lines that print one or more documents, for the commands of a release, by their
- * names in `DOCUMENTS`.
- */
-export function callsOf(
-  commands: readonly string[],
-): (readonly [call: string, args: readonly string[]])[] {
-  return Object.entries(DOCUMENTS)
-    .map(([call, args]) =>
-      [call, [...call.split(" "), "-format=json", ...args]] as const
-    )
-    .filter(([, [name = ""]]) => commands.includes(name));
 }
 
 /** The paths in what a command has printed: one document, or one on each line. */
@@ -314,7 +281,7 @@ function isInternal({ jsDoc }: Documented): boolean {
 }
 
 /** Asks Deno for the exports of all entries in `deno.json`. */
-async function exportsOf(root: string, promised: Names): Promise<Names> {
+async function exportsOf(root: string): Promise<Names> {
   const { exports } = JSON.parse(Deno.readTextFileSync(`${root}/deno.json`));
   const names: Record<string, string[]> = {};
   for (const [entry, file] of Object.entries<string>(exports)) {
@@ -338,15 +305,11 @@ async function exportsOf(root: string, promised: Names): Promise<Names> {
       const place = `${entry} ${name}`;
       const isHidden = (each: Documented): boolean =>
         ENGINE_ENTRIES.includes(entry) && isInternal(each);
-      const isWholeHidden = declarations.every(isHidden);
-      if (!isExported || isWholeHidden && !(place in promised)) continue;
+      if (!isExported || declarations.every(isHidden)) continue;
       names[place] = declarations.flatMap(({ kind, def }) => [
         `${kind} ${def?.typeParams?.length ?? 0}`,
         ...[...def?.methods ?? [], ...def?.properties ?? []]
-          .filter((member) =>
-            promised[place]?.includes(member.name) ||
-            !(isWholeHidden || isHidden(member))
-          )
+          .filter((member) => !isHidden(member))
           .map((member) => member.name),
       ]);
     }

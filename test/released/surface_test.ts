@@ -1,30 +1,12 @@
-/** Everything that a release offers is still there, and the engine promises nothing new by chance. */
+/** Everything that the last release offers is still there, and the engine promises nothing new by chance. */
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { sourceFiles } from "../tools/sources.ts";
-import { readSurfaces } from "./stored_surfaces.ts";
+import { readRecorded } from "./releases.ts";
 import { ENGINE_ENTRIES, type Surface, surfaceOf } from "./surface.ts";
 
 const ROOT = new URL("../..", import.meta.url);
-const RELEASES = [...readSurfaces()];
-
-/**
- * What a release has and today's version does not: a line for each, in the form of
- * `missingFrom`, with the reason.
- */
-const GONE: ReadonlySet<string> = new Set<string>([
-  // The same parameters. The document now has them as the object `tag`, since generated
-  // clients sent the literal name `tag.NAME`.
-  "routes: /v1/members get ?tag.NAME",
-  "routes: /v1/watch/members get ?tag.NAME",
-  "routes: /v1/members/release post ?tag.NAME",
-  "routes: /v1/sd/prometheus get ?tag.NAME",
-]);
-
-/** Fields that releases have marked as internal, and that left their public types since. */
-const INTERNAL_FIELDS = /^(isReliable|areNodesMatched|statuses|onResult)$/;
+const RELEASED = readRecorded<Surface>("surface.json");
 
 /** One line for each thing in `old` that `now` lacks, besides exports. */
 function missingFrom(now: Surface, old: Surface): string[] {
@@ -111,9 +93,6 @@ function programWith(
     return [
       type,
       ...parts.filter((part) => !isKind(part))
-        .filter((member) =>
-          !(/^Query\w*Options$/.test(`${name}`) && INTERNAL_FIELDS.test(member))
-        )
         .map((member) =>
           member.startsWith("[")
             ? `${type}[typeof ${member.slice(1, -1)}]`
@@ -125,14 +104,14 @@ function programWith(
     .join("\n");
 }
 
-Deno.test("programs can import everything that a release exports", async () => {
+Deno.test("programs can import everything that the last release exports", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "serf_released_" });
   try {
     const { exports } = JSON.parse(
       Deno.readTextFileSync(new URL("deno.json", ROOT)),
     );
     const mutated = { exports: { "./rpc PlantedRemoval": ["interface 0"] } };
-    const all = [...RELEASES, ["planted", mutated]] as const;
+    const all = [["released", RELEASED], ["planted", mutated]] as const;
     for (const [release, surface] of all) {
       const program = programWith(surface, exports);
       Deno.writeTextFileSync(`${folder}/${release}.ts`, program);
@@ -155,51 +134,29 @@ Deno.test("programs can import everything that a release exports", async () => {
   }
 });
 
-Deno.test("a program of a release writes out each deprecated type", () => {
-  // `outsider_test.ts` compiles these programs, so such a type cannot gain a required field.
-  const programs = RELEASES.map(([release]) =>
-    `${import.meta.dirname}/${release}/programs/types.ts`
-  ).filter(existsSync).map((path) => Deno.readTextFileSync(path)).join();
-  const deprecated = [...sourceFiles("lib")].flatMap(({ text }) => [
-    ...text.matchAll(/@deprecated[^/]*\/\nexport (?:type|interface) (\w+)/g),
-  ]).map(([, name = ""]) => name);
-  assert.ok(deprecated.includes("MemberFilter"));
-  const words = new Set(programs.split(/\W+/));
-  assert.deepEqual(deprecated.filter((name) => !words.has(name)), []);
-});
-
 Deno.test("a flag, a setting, a field or a route that is gone is noticed", () => {
-  for (const [, old] of RELEASES) {
-    const now = structuredClone(old) as Surface & {
-      flags: { members: string[] };
-      settings: string[];
-      documents: { members: string[] };
-      routes: Record<string, string[]>;
-    };
-    const flag = now.flags.members.shift();
-    const setting = now.settings.pop();
-    const field = now.documents.members.pop();
-    const expected = [
-      `flags: members ${flag}`,
-      `settings: ${setting}`,
-      `documents: members ${field}`,
-    ];
-    if (Object.keys(now.routes).length > 0) {
-      delete now.routes["/v1/why/{name}"];
-      expected.push("routes: /v1/why/{name}");
-    }
-    assert.deepEqual(missingFrom(now, old), expected);
-  }
+  const now = structuredClone(RELEASED) as Surface & {
+    flags: { members: string[] };
+    settings: string[];
+    documents: { members: string[] };
+    routes: Record<string, string[]>;
+  };
+  const flag = now.flags.members.shift();
+  const setting = now.settings.pop();
+  const field = now.documents.members.pop();
+  delete now.routes["/v1/why/{name}"];
+  assert.deepEqual(missingFrom(now, RELEASED), [
+    `flags: members ${flag}`,
+    `settings: ${setting}`,
+    `documents: members ${field}`,
+    "routes: /v1/why/{name}",
+  ]);
 });
 
-Deno.test("everything that a release offers is still there", async () => {
-  const promised = RELEASES.at(-1)?.[1].exports ?? {};
-  const now = await surfaceOf(fileURLToPath(ROOT), promised);
-  assert.ok(RELEASES.length > 0);
-  for (const [release, old] of RELEASES) {
-    const missing = missingFrom(now, old).filter((line) => !GONE.has(line));
-    assert.deepEqual(missing, [], release);
-  }
+Deno.test("everything that the last release offers is still there", async () => {
+  const promised = RELEASED.exports;
+  const now = await surfaceOf(fileURLToPath(ROOT));
+  assert.deepEqual(missingFrom(now, RELEASED), []);
   const unneeded = unneededIn(now.exports, promised);
   assert.deepEqual(
     unneeded,

@@ -11,8 +11,12 @@ import { until } from "../tools/until.ts";
 import { lacksAbility } from "../tools/programs.ts";
 import { PortSource } from "../tools/e2e/ports.ts";
 import { SERF } from "../tools/serf.ts";
-import { hasRelease, type Program, ReleasedProgram } from "./releases.ts";
-import { readSurfaces } from "./stored_surfaces.ts";
+import {
+  hasRelease,
+  type Program,
+  ReleasedProgram,
+  RELEASES,
+} from "./releases.ts";
 
 /** The files that an agent lives in, and the calls that a life consists of. */
 class Home implements AsyncDisposable {
@@ -23,15 +27,14 @@ class Home implements AsyncDisposable {
   #command: Program = SERF;
   #agent: SerfProcess | undefined;
 
-  /** @param known the settings of the release */
-  constructor(known: readonly string[]) {
+  /** @param isFirst whether it is the first release, which has no event log and no pushed files */
+  constructor(isFirst: boolean) {
     const { folder } = this;
     const key = crypto.getRandomValues(new Uint8Array(32)).toBase64();
     Deno.writeTextFileSync(`${folder}/keyring`, JSON.stringify([key]));
     Deno.writeTextFileSync(`${folder}/heard`, "");
     Deno.symlinkSync(".", `${folder}/link`);
     const script = `echo $SERF_USER_EVENT >> ${folder}/heard`;
-    const canResume = known.includes("resume");
     const settings = {
       node_name: "a",
       bind: this.#ports.take("127.0.0.1").text,
@@ -39,19 +42,14 @@ class Home implements AsyncDisposable {
       snapshot_path: "snapshot",
       tags_file: "tags",
       keyring_file: "keyring",
-      event_log: "link/events",
-      bodies_dir: "link/bodies",
-      bodies_port: this.#ports.take("127.0.0.1").port,
-      event_handlers: canResume
-        ? [{ filter: "user", script, resume: "heard" }]
-        : [`user=${script}`],
+      ...(isFirst ? { event_handlers: [`user=${script}`] } : {
+        event_log: "link/events",
+        bodies_dir: "link/bodies",
+        bodies_port: this.#ports.take("127.0.0.1").port,
+        event_handlers: [{ filter: "user", script, resume: "heard" }],
+      }),
     };
-    const entries = Object.entries(settings)
-      .filter(([name]) => known.includes(name));
-    Deno.writeTextFileSync(
-      this.#config,
-      JSON.stringify(Object.fromEntries(entries)),
-    );
+    Deno.writeTextFileSync(this.#config, JSON.stringify(settings));
   }
 
   /** Kills the agent, if one runs, and starts the next. */
@@ -107,7 +105,8 @@ class Home implements AsyncDisposable {
   }
 }
 
-for (const [release, { settings, flags }] of readSurfaces()) {
+for (const release of RELEASES) {
+  const isFirst = release === RELEASES[0];
   const isKnown = await hasRelease(release);
   Deno.test({
     name: `an upgrade from ${release}, and the way back`,
@@ -115,7 +114,7 @@ for (const [release, { settings, flags }] of readSurfaces()) {
     async fn() {
       await using released = await ReleasedProgram.of(release);
       const old = released.program;
-      await using home = new Home(settings);
+      await using home = new Home(isFirst);
       const keys: string[] = [];
       for (const [life, command] of [old, SERF, old].entries()) {
         await home.start(command);
@@ -126,11 +125,11 @@ for (const [release, { settings, flags }] of readSurfaces()) {
         for (const key of keys) assert.ok(list.includes(key));
         const events = Array.from({ length: life }, (_, n) => `e${n}`);
         assert.deepEqual(home.heard(), events);
-        if ("events" in flags) {
+        if (!isFirst) {
           const log = await home.call("events", "-since=1h");
           for (const name of events) assert.match(log, RegExp(name));
         }
-        if ("config" in flags && life > 0) {
+        if (!isFirst && life > 0) {
           const status = await home.call("config", "status");
           assert.match(status, /app/);
         }
@@ -142,7 +141,7 @@ for (const [release, { settings, flags }] of readSurfaces()) {
         await home.call("tags", `-set=t${life}=x`);
         // 0.2.1 refuses a second change of a tags file that it has created.
         if (life > 0) await home.call("tags", `-set=again=${life}`);
-        if ("config" in flags) {
+        if (!isFirst) {
           Deno.writeTextFileSync(`${home.folder}/app.conf`, `life ${life}`);
           await home.call("config", "push", "app", `${home.folder}/app.conf`);
         }
