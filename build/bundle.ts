@@ -38,7 +38,6 @@ function joinedFiles(): CodeSplittingGroup[] {
   let shared: Set<string> | undefined;
   const isLate = modules(
     "lib/agent/forced_leaves",
-    "lib/rpc/port/whole_page",
     "lib/agent/providers/resolve",
     "lib/agent/providers/dns",
     "lib/views/view_driver",

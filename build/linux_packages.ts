@@ -9,7 +9,7 @@
  * Sources: deb-control(5), deb-conffiles(5), rpm-spec(5)
  */
 
-import { dirname, join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import type { Archive, Release } from "./package.ts";
 import { gzip, MODIFIED_SECONDS, type TarFile, textFile } from "./tar.ts";
 
@@ -23,8 +23,6 @@ const INIT_SCRIPT = "etc/init.d/serf";
 const UNITS = "usr/lib/systemd/system";
 /** With SELinux, systemd confines a program below /usr/lib so that it cannot write to /etc. */
 const SERF_ROOT = "usr/libexec/serf/serf-root";
-/** Its path until 0.2.4, which is now a link. */
-const OLD_SERF_ROOT = "usr/lib/serf/serf-root";
 /** Higher than any version of Debian's own package, which has no epoch. */
 const EPOCH = "1:";
 
@@ -252,10 +250,6 @@ function stage(folder: string, files: readonly TarFile[]): void {
     Deno.writeFileSync(path, bytes);
     Deno.chmodSync(path, isExecutable ? 0o755 : 0o644);
   }
-  Deno.symlinkSync(
-    relative(dirname(OLD_SERF_ROOT), SERF_ROOT),
-    join(folder, OLD_SERF_ROOT),
-  );
 }
 
 class MissingTool extends Error {

@@ -5,10 +5,9 @@
  * @module
  */
 
-export * from "./api/compat_client.ts";
+export { RpcClient } from "./api/checked_client.ts";
 export {
   KeyError,
-  RpcClient as RpcRequests,
   type RpcClientOptions,
   type RpcMemberSelection,
   UnsupportedCommandError,

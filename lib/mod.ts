@@ -81,11 +81,3 @@ export { SnapshotError } from "./disk/snapshot_error.ts";
 export { StateError } from "./serf/engine.ts";
 
 export { VERSION } from "./kit/version.ts";
-
-// --- Kept for backward compatibility ----------------------------------------------
-
-// Import these from `@serf/serf/engine`.
-export * from "./engine.ts";
-export { LOG_LEVELS } from "./kit/log.ts";
-export { type HostPort } from "./kit/address.ts";
-export { utf8Bytes, utf8Text } from "./kit/bytes.ts";

@@ -106,10 +106,8 @@ interface Declaration extends Documented {
   readonly def: { readonly methods?: Documented[]; properties?: Documented[] };
 }
 
-/** Of an earlier name, only the present one is said. */
 function isExplained(jsDoc: Documented["jsDoc"]): boolean {
-  const isEarlier = jsDoc?.tags?.some(({ kind }) => kind === "deprecated");
-  return Boolean(jsDoc?.doc) || Boolean(isEarlier);
+  return Boolean(jsDoc?.doc);
 }
 
 /** Classes and interfaces whose members must all be documented. */

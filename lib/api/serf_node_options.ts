@@ -44,10 +44,6 @@ const DEFAULT_PORT = 7_946;
  */
 export type NodeSettings = Partial<
   & Omit<SerfConfig, "savesKeyring" | "snapshot" | "swim" | "tags">
-  & {
-    /** @deprecated It has no effect, because a `SerfNode` never saves its keyring. */
-    readonly savesKeyring: boolean;
-  }
   & Pick<
     SwimConfig,
     | "compression"

@@ -174,18 +174,6 @@ export class Cluster {
     return defined(this.nodes[index], `node ${index}`);
   }
 
-  // --- Kept for backward compatibility ----------------------------------------
-
-  /** @deprecated Look at `keyring` of a node. */
-  get isEncrypted(): boolean {
-    return this.#options.keys !== undefined;
-  }
-
-  /** @deprecated Set `savedKeys` of the node. */
-  writeKeys(node: SimNode, keys: readonly Uint8Array[]): void {
-    node.savedKeys = keys;
-  }
-
   // --- Processes ------------------------------------------------------------
 
   /** Starts a node that is down. It tries to join the given nodes until it reaches one. */

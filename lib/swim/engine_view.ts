@@ -37,8 +37,6 @@ export interface SwimView {
    * unreachability detection was started.
    */
   isUnreachable(name: string): boolean;
-  /** @deprecated Always false. A member is reachable again as soon as its suspicion ends. */
-  isOnProbation(name: string): boolean;
   /** The names of all unreachable members, in no particular order. */
   unreachableNames(): string[];
   /** Names of the members whose crash check has neither a timer nor a dial, which is a bug. */

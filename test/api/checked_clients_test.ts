@@ -36,13 +36,6 @@ Deno.test("a client takes objects with more fields than it needs", async () => {
   await using port = new FakeRpcPort(agent);
   const login = { address: port.rpcAddress, token: "for HTTP", cb: "x" };
   using client = await RpcClient.connect(login);
-  class Collector {
-    readonly replies: unknown[] = [];
-    onReply(reply: unknown): void {
-      this.replies.push(reply);
-    }
-  }
-  await client.query({ name: "load" }, new Collector());
   const context = { signal, requestId: "r1" };
   await (await client.query("load", context)).collect();
   const event = userEvent();

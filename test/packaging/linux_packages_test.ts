@@ -10,7 +10,7 @@ import { tempFolder } from "../tools/folder.ts";
 /** Some files that both have. */
 const FILES = [
   ...["/usr/bin/serf", "/etc/serf/00-service.json"],
-  ...["/usr/lib/systemd/system/serf.service", "/usr/lib/serf/serf-root"],
+  "/usr/lib/systemd/system/serf.service",
   ...["/usr/libexec/serf/serf-root", "/usr/libexec/serf/upgrade"],
   ...["/usr/share/man/man1/serf.1.gz", "/usr/share/man/man5/serf-config.5.gz"],
   "/usr/share/bash-completion/completions/serf",

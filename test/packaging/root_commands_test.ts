@@ -157,12 +157,12 @@ Deno.test({
     });
 
     await t.step("an upgrade", async () => {
-      // Pages of earlier releases gave such files to the agent.
+      // The agent could put anything into a file that it owns, and root would load it.
       const said = await machine.call(`
         chown serf /etc/nginx/serf.servers
         dpkg --install /opt/next.deb 2>&1`);
       const [, remedy] = /then run: (.*)/.exec(said) ?? assert.fail(said);
-      await machine.call(`${remedy} && /usr/lib/serf/serf-root --review`);
+      await machine.call(`${remedy} && /usr/libexec/serf/serf-root --review`);
       assert.equal(await machine.call(owner), "serf\n");
       await machine.call(`
         until serf members | grep -c 'web. .* alive' | grep -q 2; do sleep 0.1; done`);

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { readRecorded } from "./releases.ts";
+import { isRemoved } from "./removed.ts";
 import { ENGINE_ENTRIES, type Surface, surfaceOf } from "./surface.ts";
 
 const ROOT = new URL("../..", import.meta.url);
@@ -82,7 +83,8 @@ function programWith(
     )}";`
   );
   const types = Object.entries(old.exports).flatMap(([place, parts]) => {
-    const [entry = "", name] = place.split(" ");
+    const [entry = "", name = ""] = place.split(" ");
+    if (isRemoved(entry, name)) return [];
     const path = `e${names.indexOf(entry)}.${name}`;
     const [kind = "", count] = parts.find(isKind)?.split(" ") ?? [];
     if (["variable", "function"].includes(kind)) return [`typeof ${path}`];
@@ -93,6 +95,7 @@ function programWith(
     return [
       type,
       ...parts.filter((part) => !isKind(part))
+        .filter((member) => !isRemoved(entry, `${name}.${member}`))
         .map((member) =>
           member.startsWith("[")
             ? `${type}[typeof ${member.slice(1, -1)}]`

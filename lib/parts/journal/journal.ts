@@ -159,9 +159,6 @@ export interface JournalOptions {
 }
 
 export class Journal {
-  /** The largest `bytesMax` that a client may ask of `read`. */
-  readonly pageBytesMax: number = PAGE_LENGTH;
-
   readonly #options: JournalOptions;
   /**
    * The id of this run of the agent, with which the ids of new records begin.
@@ -374,11 +371,9 @@ export class Journal {
     }
     const last = this.#written;
     let wanted = Math.max(1, Math.min(max, PAGE_MAX));
-    // A client without `bytesMax` counts the lines of a page, so each must hold
-    // one record.
-    const packedMax = !mayBePacked ? 0 : bytesMax === undefined ? 1 : wanted;
+    const packedMax = mayBePacked ? wanted : 0;
     const records: string[] = [];
-    let left = bytesMax ?? PAGE_LENGTH;
+    let left = Math.min(bytesMax ?? Infinity, PAGE_LENGTH);
     let lost = 0;
     do {
       if (next > last) break;
@@ -393,7 +388,7 @@ export class Journal {
       next = page.next;
       // Filling up the page would split the next packed line, which we would
       // have to unpack.
-      if (packedMax > 1 && records.length > 0) break;
+      if (mayBePacked && records.length > 0) break;
     } while (wanted > 0 && left > 0);
     const [oldest] = this.#recent;
     return {

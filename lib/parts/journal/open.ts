@@ -41,14 +41,7 @@ export const part: LoadedPart<EventLogSettings, ProcessContext, Journal> = {
 
 function answersOf(journal: Journal): Pick<RpcHandlers, "readEvents"> {
   return {
-    async readEvents(query) {
-      if (query.bytesMax !== undefined) {
-        const bytesMax = Math.min(query.bytesMax, journal.pageBytesMax);
-        return await journal.read({ ...query, bytesMax });
-      }
-      const { wholePage } = await import("../../rpc/port/whole_page.ts");
-      return await wholePage(query, (query) => journal.read(query));
-    },
+    readEvents: (query) => journal.read(query),
   };
 }
 

@@ -50,7 +50,7 @@ export class EncodedResponse {
 type Result<Name, Request> =
   | AnswerOf<Request>
   // Only these responses can be long enough to need encoding in chunks.
-  | (Name extends "readEvents" | "members" | "membersFiltered" ? EncodedResponse
+  | (Name extends "members" | "membersFiltered" ? EncodedResponse
     : never);
 
 /**

@@ -87,44 +87,6 @@ export interface EngineDependencies {
   readonly preformedMembers?: NonNullable<SharedMembers["preformedMembers"]>;
 }
 
-/** @deprecated Use `EngineDependencies`. */
-export interface EngineSeeds {
-  readonly random: Random;
-  nextNonce(): Uint8Array;
-  /** @internal */
-  readonly without?: ReadonlySet<string>;
-  /** @internal */
-  readonly internNode?: NonNullable<SharedMembers["internNode"]>;
-  /**
-   * The earlier name of `internMemberEntry`.
-   *
-   * @internal
-   */
-  readonly shareRow?: NonNullable<SharedMembers["internMemberEntry"]>;
-  /**
-   * The earlier name of `preformedMembers`.
-   *
-   * @internal
-   */
-  readonly formed?: NonNullable<SharedMembers["preformedMembers"]>;
-}
-
-/** Selects what the member table shares, under its present or its earlier name. */
-function sharedMembersOf(
-  given: EngineDependencies & EngineSeeds,
-): SharedMembers {
-  const {
-    internNode,
-    internMemberEntry = given.shareRow,
-    preformedMembers = given.formed,
-  } = given;
-  return {
-    ...(internNode && { internNode }),
-    ...(internMemberEntry && { internMemberEntry }),
-    ...(preformedMembers && { preformedMembers }),
-  };
-}
-
 /**
  * Transmissions of a claim beyond memberlist's limit. The first two go to the same two members each
  * time, which may be dead when half of the cluster has just died, so these two do not count.
@@ -198,7 +160,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     this.members = new Membership(dependencies.random, config.name, {
       onLiveChange: (before, after) => this.hooks.onLiveChange(before, after),
       onForgotten: (member) => this.hooks.onForgotten(member),
-    }, sharedMembersOf(dependencies));
+    }, dependencies);
     this.awareness = new Awareness(
       config.profile.awarenessMaxMultiplier,
       this.metrics.healthScore,
