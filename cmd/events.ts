@@ -42,10 +42,13 @@ export async function* pagesOf(
   let page: RpcEventPage | undefined;
   do {
     page = await client.readEvents({ ...query, since: page?.next ?? since });
+    if (page.hasMore === undefined) {
+      throw new Error(
+        "the agent is too old to say whether it has more events; upgrade it",
+      );
+    }
     yield page;
-    // Older releases do not send `hasMore`, but fill every page except the
-    // last.
-  } while (follow || (page.hasMore ?? page.records.length === PAGE_SIZE));
+  } while (follow || page.hasMore);
 }
 
 /**

@@ -29,8 +29,8 @@ import { untilInterrupted } from "./cli/watch.ts";
 import { whereFlag } from "./cli/where.ts";
 
 const RELAY_FACTOR_MAX = 255;
-const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
-  `HashiCorp's. No query was sent. ${NEWER_AGENT_ADVICE}`;
+const NO_RESULTS =
+  `-results needs our agent, and not HashiCorp's. No query was sent. ${NEWER_AGENT_ADVICE}`;
 
 /** It must not advise a repeat, because a handler that succeeds without output does not respond. */
 const NO_RESPONSE_HINT =

@@ -20,17 +20,6 @@ export function isYes(text: string | undefined): boolean {
 }
 
 /**
- * Lists the `backup` and `drain` tags whose value means yes but is not spelled `yes`, for a log
- * line. Empty if there are none.
- */
-export function looseYesTags(tags: ReadonlyMap<string, string>): string {
-  return ["backup", "drain"].flatMap((tag) => {
-    const value = tags.get(tag);
-    return value !== "yes" && isYes(value) ? quoteText(`${tag}=${value}`) : [];
-  }).join(" and ");
-}
-
-/**
  * Whether a string is a host name or an IP address, as the `addr` tag requires. `0.0.0.0` and `::`
  * are not, because a service only listens on them.
  */

@@ -9,8 +9,6 @@
  *                ──retransmission request──▶          if something is missing
  *                ◀──reports─────────────────          further chunks, or whether it still runs
  *
- * Members that run release 0.2.1 send an ack instead of a lease request.
- *
  * A report is the payload of a response with `ResponseFlag.report`. A retransmission request is the
  * payload of a query that goes directly to one member. Its filter matches no member, so agents that
  * do not support it drop it without a log line. Lease requests and lease responses are query

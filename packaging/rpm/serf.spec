@@ -2,7 +2,6 @@
 # the directory `staged`.
 
 %global upgrade [ ! -d /run/systemd/system ] || /usr/libexec/serf/upgrade systemctl try-restart serf.service || :
-%global overrides /run/systemd/system/serf.service.d
 
 Name: serf
 Version: @VERSION@
@@ -53,8 +52,7 @@ systemctl daemon-reload > /dev/null 2>&1 || :
 /usr/libexec/serf/serf-root --review >&2 || :
 
 %preun
-# At an upgrade, the other version is already installed, and the script is its own. After a
-# downgrade to 0.2.4, which has no script and does not restart the agent, ours is still there.
+# At an upgrade, the other version is already installed, and the script is its own.
 if [ $1 -eq 0 ]; then
   systemctl disable --now serf.service serf-root.socket > /dev/null 2>&1 || :
 else
@@ -64,16 +62,3 @@ fi
 %postun
 systemctl daemon-reload > /dev/null 2>&1 || :
 [ $1 -gt 0 ] || rm -rf /var/cache/serf || :
-
-%triggerun -- serf <= 0.2.4
-# When such a package is replaced, it restarts the agent without a check. systemd refuses that
-# until the next trigger. This one also runs at a downgrade, which has replaced our link.
-if [ -d /run/systemd/system ] && [ -h /usr/lib/serf/serf-root ]; then
-  mkdir -p %{overrides}
-  printf '[Unit]\nRefuseManualStop=yes\n' > %{overrides}/zz-upgrade.conf || :
-fi
-
-%triggerpostun -- serf <= 0.2.4
-rm -f %{overrides}/zz-upgrade.conf
-systemctl daemon-reload > /dev/null 2>&1 || :
-%{upgrade}

@@ -157,7 +157,10 @@ Deno.test("root trusts nothing that the agent owns, in whatever word", {
 });
 
 function writeAsRoot(check: readonly string[], text: string) {
-  return runAsRoot(["write", ...check], { content: utf8Bytes(text) });
+  const content = utf8Bytes(text);
+  return runAsRoot(["write-file", `${content.length}`, "644", ...check], {
+    content,
+  });
 }
 
 const HAPROXY = `global

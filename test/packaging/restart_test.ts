@@ -75,15 +75,6 @@ Deno.test(
       });
     }
 
-    await t.step(
-      "an upgrade from 0.2.3 keeps a ttl check passing",
-      async () => {
-        await web.call("/var/lib/dpkg/info/serf.postinst configure 1:0.2.3");
-        await web.call("serf tags -set step=old");
-        await shows(/alive +step=old\s*$/);
-      },
-    );
-
     await t.step("a reboot leaves, and forgets the result", async () => {
       const { length } = await changes();
       await web.run("systemctl reboot");

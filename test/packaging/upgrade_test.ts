@@ -48,34 +48,6 @@ const OLD_SYSTEMCTL = `#!/bin/sh
 case $* in show*Bind*) echo "BindPaths=[unprintable]" ;; esac
 exec /bin/systemctl "$@"`;
 
-/** Makes /opt/old.rpm: our files in the places of 0.2.4, and the scriptlet that restarted there. */
-const OLD_RPM = `
-mkdir /opt/old
-cd /opt/old
-rpm2archive -n - < /opt/serf.rpm | tar -x
-mv usr/libexec/serf/serf-root usr/lib/serf/
-rm -r usr/libexec usr/share
-cat > /opt/old.spec << 'END'
-Name: serf
-Version: 0.2.4
-Release: 1
-Summary: serf
-License: MIT
-AutoReqProv: no
-%description
-%install
-cp -a /opt/old/. %{buildroot}
-%files
-/etc/serf
-/usr/bin/*
-/usr/lib/*/*
-%postun
-systemctl daemon-reload > /dev/null 2>&1 || :
-[ $1 -eq 0 ] || systemctl try-restart serf.service > /dev/null 2>&1 || :
-END
-rpmbuild -bb --quiet -D '_rpmdir /opt' -D '_rpmfilename old.rpm' \\
-  -D '_binary_payload w0.ufdio' -D '__os_install_post %{nil}' /opt/old.spec`;
-
 /** Writes the packages of this version and of the next to /opt of their machines. */
 async function addPackages(cluster: DebianCluster): Promise<void> {
   using shop = await Workshop.open();
@@ -174,7 +146,7 @@ Deno.test({
         await install("serf");
         await machine.call(`
           systemctl enable --now serf
-          /usr/lib/serf/serf-root --review`);
+          /usr/libexec/serf/serf-root --review`);
       }));
       await deb.shows(/alive/);
       await rpm.shows(/alive/);
@@ -290,14 +262,6 @@ Deno.test({
       },
     );
 
-    await step("rpm: to 0.2.4, and from there", async () => {
-      await rpm.machine.call(OLD_RPM);
-      await rpm.restarts("old", VERSION);
-      await rpm.keepsRunning("next");
-      await rpm.install("old");
-      await rpm.restarts("next", NEXT);
-    });
-
     await step("rpm: removal is a leave, and keeps the data", async () => {
       await rpm.machine.call(`
         rpm -e serf
@@ -310,7 +274,6 @@ Deno.test({
     await step("rpm: without a running systemd", async () => {
       const said = await rpm.machine.call(`unshare -m sh -ec '
         mount -t tmpfs none /run
-        ${KINDS.rpm.install} /opt/old.rpm
         ${KINDS.rpm.install} /opt/serf.rpm
         ${KINDS.rpm.install} /opt/next.rpm
         test ! -e /run/systemd/system' 2>&1`);

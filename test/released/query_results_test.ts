@@ -1,7 +1,7 @@
 /**
  * `serf query -results` with real agents and scripts: each thing that can happen to a query is
- * told from the others, first among our agents and then beside HashiCorp's and 0.2.0.
- * The engine of that release also takes part in a simulation with lost packets.
+ * told from the others, first among our agents and then beside HashiCorp's. Simulations with lost
+ * packets have the engines of other releases.
  */
 
 import assert from "node:assert/strict";
@@ -13,11 +13,9 @@ import {
   prints,
   ResultCluster,
 } from "../serf/query/result_cluster.ts";
-import { serf } from "../tools/command.ts";
-import { SerfProcess } from "../tools/process.ts";
-import { hasRelease, ReleasedProgram } from "./releases.ts";
+import { hasRelease, LAST_RELEASE, ReleasedProgram } from "./releases.ts";
 
-/** The last release without results. */
+/** The last release without results. It answers as HashiCorp's agent does, which cannot be simulated. */
 const RELEASE = "276e419";
 const ignore = !await hasRelease(RELEASE);
 
@@ -133,26 +131,14 @@ testCluster(
       });
     });
 
-    await using release = await ReleasedProgram.of(RELEASE);
-    const oldRpc = cluster.takeAddress().text;
-    await using oldAgent = new SerfProcess([
-      "agent",
-      "-node=old",
-      "-profile=local",
-      `-bind=${cluster.takeAddress().text}`,
-      `-rpc-addr=${oldRpc}`,
-      `-retry-join=${a.gossip.text}`,
-      "-retry-interval=1s",
-      ...handlers(runs),
-    ], { program: release.program });
     const go = await start("hashicorp", "go", [a.gossip.text]);
     await cluster.eventually(
       "all have joined",
       async () =>
-        (await a.members()).size === 4 && (await go.members()).size === 4,
+        (await a.members()).size === 3 && (await go.members()).size === 3,
     );
 
-    await step("beside HashiCorp's agent and 0.2.0", async () => {
+    await step("beside HashiCorp's agent", async () => {
       const answered = {
         state: "ok",
         exit_code: null,
@@ -161,7 +147,6 @@ testCluster(
       expect(await ask(a, "-timeout=30s", "version"), 0, {
         ...both({ state: "ok" }),
         go: answered,
-        old: answered,
       });
       Deno.writeTextFileSync(runs, "");
       const unknown = { state: "unknown", exit_code: null } as const;
@@ -169,32 +154,23 @@ testCluster(
         a: SILENT,
         b: FAILED,
         go: unknown,
-        old: unknown,
       });
       await cluster.eventually(
         "each has run once",
         () =>
           Deno.readTextFileSync(runs).split("\n").sort().join(" ") ===
-            " a b go old",
+            " a b go",
       );
     });
 
-    await step(
-      "their control ports refuse it, and send no query",
-      async () => {
-        for (const rpcAddress of [go.rpc.text, oldRpc]) {
-          const args = ["query", "-results", "refused"];
-          const { code, stdout } = await serf(args, {
-            agent: { rpcAddress },
-          });
-          assert.equal(code, 1);
-          assert.match(
-            stdout,
-            /needs an agent of 0\.2\.1 or later.*No query was sent/,
-          );
-        }
-      },
-    );
+    await step("its RPC port refuses it, and sends no query", async () => {
+      const { code, stdout } = await go.command("ours", "query", [
+        "-results",
+        "refused",
+      ]);
+      assert.equal(code, 1);
+      assert.match(stdout, /not HashiCorp's.*No query was sent/);
+    });
 
     await step(
       "members that are silent, or have failed, are named",
@@ -227,14 +203,12 @@ testCluster(
       /\[(WARN|ERR)\] serf|Received event: query: _serf/,
     );
     assert.doesNotMatch(a.output, /query: refused/);
-    await oldAgent.kill();
-    assert.doesNotMatch(oldAgent.stdout, /\[(WARN|ERR)\] serf/);
   },
-  { ignore, needs: ["serf"] },
+  { needs: ["serf"] },
 );
 
 Deno.test(
-  "with a fifth of all packets lost, members of 0.2.0 run once and never seem to succeed",
+  "with a fifth of all packets lost, members without results run once and never seem to succeed",
   { ignore },
   async () => {
     await using release = await ReleasedProgram.of(RELEASE);
@@ -278,10 +252,10 @@ Deno.test(
 );
 
 Deno.test(
-  "agents of 0.2.1 get and give long outputs, also when packets are lost",
+  "agents of the last release get and give long outputs, also when packets are lost",
   { ignore },
   async () => {
-    await using release = await ReleasedProgram.of("ade7060");
+    await using release = await ReleasedProgram.of(LAST_RELEASE);
     const earlier = await import(release.moduleUrl("lib/engine.ts"));
     for (const names of [["n0", "n1"], ["n2", "n3"]]) {
       const cluster = new ResultCluster(4, {

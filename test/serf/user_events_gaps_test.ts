@@ -57,7 +57,10 @@ Deno.test("a node asks about a gap after a second, and again until a member has 
   const [first] = node.take("dial");
   assert.ok(first);
   node.call((engine, nowMs) =>
-    engine.handleDialFailed(first.streamId, "no route", nowMs)
+    engine.handleDialFailed(first.streamId, {
+      why: "no route",
+      isRefused: false,
+    }, nowMs)
   );
   node.receive(userEvent(3n));
   node.run(999);

@@ -385,22 +385,11 @@ Deno.test("viewRules() waits for one other member if it knows of any", () => {
   assert.equal(expected("a b c d e f g", "", 3), 3);
 });
 
-Deno.test("the log names a tag that earlier releases ignore, once", async () => {
-  const members = [
-    member("a", { tags: { backup: "yes" } }),
-    member("b", { tags: { backup: "true", drain: "no" } }),
-  ];
-  const { views, lines } = viewsOf(() => members);
+Deno.test("only plug-ins get a list for a status that no member has", async () => {
+  const { views } = viewsOf(() => [member("a")]);
   try {
-    await views.open({});
-    views.membersChanged(new Set(["b"]));
-    // Only plug-ins get a list for a status that no member has.
     await assert.rejects(views.open({ status: "up" }), SyntaxError);
     await views.open({ status: "up" }, { takesAnyStatus: true });
-    assert.deepEqual(lines.filter((line) => line.includes("counts as yes")), [
-      'agent: "b" has the tag "backup=true", which counts as yes and takes ' +
-      'traffic away from it. Agents before 0.2.0 take only "yes"',
-    ]);
   } finally {
     await views.close();
   }

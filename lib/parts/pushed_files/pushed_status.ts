@@ -41,24 +41,18 @@ export interface PushedStatus {
    * `none` state, what went wrong when a staged version was reverted.
    */
   readonly problem?: string;
-  /** What happens next after a refusal. Releases up to 0.2.5 leave it out. */
+  /** What happens next after a refusal. */
   readonly next?: string;
-  /**
-   * Set if the plug-ins' files have their last good content despite the problem. Releases up to
-   * 0.2.3 leave it out.
-   */
+  /** Set if the plug-ins' files have their last good content despite the problem. */
   readonly isRestored?: boolean;
-  /**
-   * Whether the version is staged, and not yet pushed to all members. Releases that cannot stage a
-   * version leave this out.
-   */
+  /** Whether the version is staged, and not yet pushed to all members. */
   readonly isTrial?: boolean;
   /**
    * In the `kept` state, whether a plug-in will use the version. In the `none` state, whether one is
-   * still restoring its file. Earlier releases leave it out.
+   * still restoring its file.
    */
   readonly hasPlugin?: boolean;
-  /** Whether the member has a plug-in for the config. Releases up to 0.2.2 leave it out. */
+  /** Whether the member has a plug-in for the config. */
   readonly isWanted?: boolean;
 }
 

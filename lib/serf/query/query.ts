@@ -243,7 +243,6 @@ export class Queries {
     const end = (mayBegin: boolean) =>
       core.finish(operation, mayBegin ? {} : { error: "The query is over" });
     if (core.nowMs >= query.deadlineMs) end(false);
-    else if (!this.#resultStore.needsLease(query)) end(true);
     else {
       // Limit the wait, because other handlers may be queued behind this handler.
       const limitMs = core.nowMs + this.#running.timeoutMs(undefined);

@@ -12,7 +12,7 @@
  * | ----------------- | --------------------------------------------- | ------------ |
  * | silent            | the response timeout expires                  | `no-answer`  |
  * | received, foreign | the response timeout expires                  | `unknown`    |
- * | running           | the query ends; a 0.2.1 agent gets `timeout`  | `unknown`    |
+ * | running           | the query ends                                | `unknown`    |
  * | fetching          | the query ends, or the member fails or leaves | `incomplete` |
  * | any other         | the member fails or leaves                    | `no-answer`  |
  *
@@ -34,7 +34,6 @@
 import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import { formatEndpoint } from "../../kit/address.ts";
 import type { Timer } from "../../kit/deadlines.ts";
-import { formatDuration } from "../../kit/duration.ts";
 import { NAME_LENGTH_MAX } from "../../swim/config.ts";
 import {
   bareResult,
@@ -350,12 +349,7 @@ export class ResultCollector {
       }
       member.tries = 0;
       member.hasReported = true;
-      // A 0.2.1 agent sends nothing further. Later versions respond to the final retransmission
-      // request with a result header.
-      const isLast = this.#finalCollectionAgeMs !== undefined &&
-        member.firstLeaseMs === undefined && member.name !== this.#core.name;
-      if (isLast) this.#conclude(member, this.#substitute(member));
-      else this.#pause(member);
+      this.#pause(member);
     }
   }
 
@@ -542,20 +536,12 @@ export class ResultCollector {
         );
       case "foreign":
         return bareResult("unknown", UNANSWERED.byForeignAgent);
-      case "running": {
+      case "running":
         // Members also report queued handlers as running.
-        if (firstLeaseMs !== undefined) {
-          return bareResult(
-            "unknown",
-            "it has the query, but has stopped answering",
-          );
-        }
-        const ms = Math.round(this.#finalCollectionAgeMs ?? this.#ageMs);
-        const error =
-          `still running after ${formatDuration(ms)}, or waiting: ` +
-          "an agent of 0.2.1 may begin it later";
-        return bareResult("timeout", error);
-      }
+        return bareResult(
+          "unknown",
+          "it has the query, but has stopped answering",
+        );
     }
   }
 

@@ -110,8 +110,6 @@ interface Entry {
   readonly key: string;
   /** When the query arrived, or when it reached the handlers after its lease was granted. */
   arrivedMs: number;
-  /** Whether the originator grants leases. */
-  readonly usesLeases: boolean;
   /** Removes the entry. */
   readonly timer: Timer;
   progress: "received" | "running" | Handling;
@@ -139,7 +137,7 @@ export class ResultStore {
   }
 
   /** Returns the entry of a matching query for results, and creates it if there is none. */
-  open(query: QueryEvent, flags = 0): Entry {
+  open(query: QueryEvent): Entry {
     const { deadlines, nowMs } = this.#core;
     const key = keyOf(query);
     const known = this.#entries.get(key);
@@ -147,7 +145,6 @@ export class ResultStore {
     const entry: Entry = {
       key,
       arrivedMs: nowMs,
-      usesLeases: (flags & QueryFlag.requiresLease) !== 0,
       timer: deadlines.add(
         query.deadlineMs + RETENTION_MS,
         () => this.#forget(entry),
@@ -157,11 +154,6 @@ export class ResultStore {
     this.#entries.set(key, entry);
     this.#makeRoom(entry);
     return entry;
-  }
-
-  /** Whether a handler of this query needs a lease to begin. A forgotten query may need one. */
-  needsLease(query: QueryEvent): boolean {
-    return this.#entries.get(keyOf(query))?.usesLeases ?? true;
   }
 
   hasResult(query: QueryEvent): boolean {
@@ -214,8 +206,6 @@ export class ResultStore {
     }
     const result = this.#store(entry, progress);
     this.#replySender.markAnswered(query);
-    // An originator running 0.2.1 would log a warning about a late report.
-    if (isOver && !entry.usesLeases) return;
     this.#replySender.announce(query, encodeReport(chunkOf(result, 0)));
   }
 
@@ -253,9 +243,10 @@ export class ResultStore {
     if (entry === undefined) {
       const missed = query.length > 0 ? this.#missedQuery(request) : undefined;
       const mayBeOlder = core.nowMs - this.#startedMs < ageMs + TRANSIT_MS;
-      // An originator running 0.2.1 grants no lease, so we cannot determine the query's exact age.
-      const usesLeases = ((missed?.flags ?? 0) & QueryFlag.requiresLease) !== 0;
-      if (usesLeases || !mayBeOlder && query.length > 0) return missed;
+      // Its lease tells the exact age of a missed query.
+      if (missed !== undefined || !mayBeOlder && query.length > 0) {
+        return missed;
+      }
       const why = mayBeOlder ? JUST_STARTED : FORGOTTEN;
       send(chunkOf(lostResult(why), 0));
       return undefined;

@@ -122,7 +122,7 @@ Deno.test("coordinating a rollout needs the scope of what it runs", () => {
       "rollout:deploy",
       "rollout -abort deploy",
     ],
-    // Commands of earlier releases do not send the name.
+    // A request without a name needs the scope for all rollouts.
     [{ do: "run", ...from }, "rollout"],
     [{ do: "look" }, "rollout"],
     // A rollout of a config replaces files, as a push does.

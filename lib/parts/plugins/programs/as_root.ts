@@ -17,7 +17,6 @@ import { readForeignFile } from "../../../disk/read_user_file.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import { setPeerTimeout } from "../../../system/clock.ts";
 import { closeQuietly, writeAll } from "../../../system/io.ts";
-import { OTHERS_READ } from "../files/file_access.ts";
 
 /** The file that lists the allowed commands, one per line. */
 export const ROOT_COMMANDS = "/etc/serf/root-commands";
@@ -125,11 +124,7 @@ export async function writeAsRoot(
 ): Promise<RootResult> {
   const mode = newMode.toString(8).padStart(3, "0");
   const request = ["write-file", `${content.length}`, mode, ...check];
-  const result = await runAsRoot(request, { content });
-  // The script of 0.2.6 knows only `write`, and lets all users read a new file.
-  return isUnanswered(result) && (newMode & OTHERS_READ) !== 0
-    ? await runAsRoot(["write", ...check], { content })
-    : result;
+  return await runAsRoot(request, { content });
 }
 
 /**

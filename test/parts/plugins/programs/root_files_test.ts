@@ -3,17 +3,14 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { utf8Bytes } from "../../../../lib/kit/bytes.ts";
-import { writeAll } from "../../../../lib/system/io.ts";
 import {
-  ROOT_SOCKET,
   runAsRoot,
   writeAsRoot,
 } from "../../../../lib/parts/plugins/programs/as_root.ts";
 import { checkEntries } from "../../../../lib/parts/plugins/entry.ts";
 import { installFile } from "../../../../lib/parts/plugins/files/install_file.ts";
 import type { FilePlugin } from "../../../../lib/parts/plugins/plugin.ts";
-import { hasRelease } from "../../../released/releases.ts";
-import { publicFolder, tempFolder } from "../../../tools/folder.ts";
+import { publicFolder } from "../../../tools/folder.ts";
 import { rawEntry } from "../../../tools/plugins/harness.ts";
 import { lacks } from "../../../tools/programs.ts";
 import { run } from "../../../tools/run.ts";
@@ -25,7 +22,6 @@ import {
   SCRIPT,
 } from "./root_side.ts";
 
-const RELEASE_0_2_6 = "e94782d";
 const STRANGER = 54_321;
 
 /** Allows any content for the file `app`, and returns its check. */
@@ -124,50 +120,8 @@ Deno.test("root does not install the beginning of a file", {
     await runAsRoot(["write-file", "8", "644", ...check], { content }),
     { code: undefined, output: `${file}: only 4 of 8 bytes have arrived` },
   );
-
-  // An agent of 0.2.6 sends no length, and is killed.
-  const conn = await Deno.connect({ transport: "unix", ...ROOT_SOCKET });
-  await writeAll(conn, utf8Bytes(`write ${check.join(" ")}\nhalf`));
-  await root.untilRequests(1);
-  conn.close();
-  await root.untilRequests(0);
   assert.equal(Deno.readTextFileSync(file), "good");
-
-  // One that is not killed is served as before.
-  assert.deepEqual(await runAsRoot(["write", ...check], { content }), {
-    code: 0,
-    output: "",
-  });
-  assert.equal(Deno.readTextFileSync(file), "half");
 });
-
-Deno.test(
-  "the script of 0.2.6 writes for this agent, but creates no private file",
-  {
-    ignore: lacksRootSide() || !await hasRelease(RELEASE_0_2_6),
-  },
-  async () => {
-    const path = `${RELEASE_0_2_6}:packaging/root/serf-root`;
-    using folder = tempFolder({
-      old: (await run(["git", "show", path])).stdout,
-    });
-    Deno.chmodSync(folder.at("old"), 0o755);
-    await using root = await RootSide.start(folder.at("old"));
-    const file = `${root.folder}/app`;
-    allowAnyContent(root);
-    await assert.rejects(push(file, "0600", "secret"), /Upgrade that script/);
-    assert.throws(() => Deno.statSync(file), Deno.errors.NotFound);
-
-    const large = "x".repeat(2_000_000);
-    await push(file, "0644", large);
-    assert.equal(Deno.readTextFileSync(file), large);
-    Deno.chownSync(file, 0, NOBODY);
-    Deno.chmodSync(file, 0o640);
-    await push(file, "0600", "secret");
-    assert.equal(Deno.readTextFileSync(file), "secret");
-    assert.equal(accessOf(file), `0:${NOBODY} 640`);
-  },
-);
 
 Deno.test("root replaces servers in a file that was saved with CRLF", {
   ignore: lacksRootSide(),

@@ -165,7 +165,7 @@ Deno.test(
 );
 
 Deno.test(
-  "root does not even check what a killed agent has sent without a length",
+  "root does not even check what a killed agent has sent in part",
   {
     ignore: lacksRootSide(),
   },
@@ -175,7 +175,10 @@ Deno.test(
     const check = ["touch", marker, `${root.folder}/.app.serf.new`];
     root.allow(check);
     const conn = await Deno.connect({ transport: "unix", ...ROOT_SOCKET });
-    await writeAll(conn, utf8Bytes(`write ${check.join(" ")}\n# half`));
+    await writeAll(
+      conn,
+      utf8Bytes(`write-file 100 644 ${check.join(" ")}\n# half`),
+    );
     await root.untilRequests(1);
     conn.close();
     await root.untilRequests(0);

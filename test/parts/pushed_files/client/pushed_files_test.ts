@@ -1,4 +1,4 @@
-/** What `serf config` concludes from each answer of a member, also of an earlier release. */
+/** What `serf config` concludes from each answer of a member. */
 
 import assert from "node:assert/strict";
 import { digestOf } from "../../../../lib/api/event_parts.ts";
@@ -30,7 +30,7 @@ const tags = new Map([["bodies", "7947"]]);
  * An agent whose only member `a` has this status. A pause takes a minute and no real time, and sets
  * `isAwaited`.
  */
-function agentWith(status: Status, queryMs = 0, versions?: object[]) {
+function agentWith(status: Status, versions?: object[]) {
   const clock = new HeldClock();
   const { setTimeout: realTimeout } = globalThis;
   const agent = {
@@ -40,7 +40,6 @@ function agentWith(status: Status, queryMs = 0, versions?: object[]) {
     call: () =>
       versions ? Promise.resolve(versions) : Promise.reject(new Error()),
     query() {
-      clock.pass(queryMs);
       const payload = encodePushedStatus({ state: "kept", ...status });
       return status ? [{ kind: "response", from: "a", payload }] : [];
     },
@@ -71,7 +70,7 @@ Deno.test("awaitUse() waits until a member has decided, and notices a later push
     [{ ...OURS, hasPlugin: false }, "kept ok"],
     [{ ...OURS, hasPlugin: true }, "refused late"],
     [{ ...OURS, state: "fetching", hasPlugin: false }, "refused late"],
-    [OURS, "kept late ok"],
+    [OURS, "refused late"],
     [{ ...OURS, state: "used", pushedMs: 4 }, "used late"],
     [{ ...OURS, state: "used", pushedMs: 6 }, "used ok"],
     [{ ...OURS, state: "used", isTrial: true }, "used late"],
@@ -83,10 +82,9 @@ Deno.test("awaitUse() waits until a member has decided, and notices a later push
     [{ ...OTHER, isTrial: true }, "kept late"],
   ];
   for (const [status, outcome] of rows) {
-    const found = await outcomeOf(status, 0, [OTHER, OURS]);
+    const found = await outcomeOf(status, [OTHER, OURS]);
     assert.equal(found, outcome, JSON.stringify(status));
   }
-  assert.equal(await outcomeOf(OURS, 5_000), "kept ok");
   // Without the time of our push, no version counts as later.
   assert.equal(await outcomeOf(OTHER), "kept late");
 });
@@ -100,8 +98,7 @@ Deno.test("awaitRollback() trusts only a member that says that its file is back"
     [{ ...back, problem: "full" }, /^soon false full$/],
     [{ ...back, isRestored: true }, /^soon true .*last pushed/],
     [{ ...back, state: "none", isRestored: true }, /^soon true .*the revert/],
-    [{ isTrial: false, state: "none" }, /^soon false .*0\.2\.3/],
-    [{ isTrial: false, state: "none", isWanted: false }, /^soon$/],
+    [{ isTrial: false, state: "none" }, /^late false .*not finished/],
     [{ isTrial: false, state: "used" }, /^soon$/],
     [{ ...back, state: "none" }, /^soon$/],
   ];
@@ -114,21 +111,20 @@ Deno.test("awaitRollback() trusts only a member that says that its file is back"
 });
 
 Deno.test("a member is in the waves unless it denies it, and has tried only what it uses", async () => {
-  const rows: [Status, [canStage: number, inWaves: number, tried: boolean]][] =
+  const rows: [Status, [receives: number, inWaves: number, tried: boolean]][] =
     [
       [undefined, [1, 1, false]],
-      [{ ...OURS, state: "used" }, [0, 0, true]],
+      [{ ...OURS, state: "used" }, [1, 1, true]],
       [{ ...OTHER, state: "used", isTrial: false }, [1, 1, false]],
       [{ ...OURS, isTrial: true, hasPlugin: true }, [1, 1, false]],
-      [{ isTrial: false, hasPlugin: false }, [1, 0, false]],
       [{ isTrial: false, hasPlugin: false, state: "none" }, [1, 1, false]],
       [{ isTrial: false, isWanted: false }, [1, 0, false]],
     ];
   for (const [status, outcome] of rows) {
     using agent = agentWith(status);
-    const { stagingCapable, withPlugin } = await stagingMembers(agent, "app");
+    const { receivers, withPlugin } = await stagingMembers(agent, "app");
     const isTried = await isTriedAt(agent, { name: "app", ...OURS }, ["a"]);
-    assert.deepEqual([stagingCapable.size, withPlugin.size, isTried], outcome);
+    assert.deepEqual([receivers.size, withPlugin.size, isTried], outcome);
   }
 });
 

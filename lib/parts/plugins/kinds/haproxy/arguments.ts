@@ -124,7 +124,7 @@ export function valueOf(
  * The flags that make a health check use TLS and the PROXY protocol, as the traffic does. A server
  * in the file gets them implicitly, unless its check has a port or an address of its own.
  */
-export function inheritedCheckFlags(args: readonly string[]): string[] {
+function inheritedCheckFlags(args: readonly string[]): string[] {
   if (!hasFlag(args, "check")) return [];
   if (args.includes("port") || args.includes("addr")) return [];
   const isTlsImplicit = hasFlag(args, "ssl") && !args.includes("check-ssl") &&

@@ -10,7 +10,7 @@
  * servers apart after a restart otherwise. Other arguments wait for a reload (`reload_reminder.ts`).
  */
 
-import { inheritedCheckFlags, obstacleToAdding } from "./arguments.ts";
+import { obstacleToAdding } from "./arguments.ts";
 import type { Backend } from "./config.ts";
 import { replacementId } from "./ids.ts";
 import type { ObservedProcess } from "./observed.ts";
@@ -80,11 +80,10 @@ function withSuffix(server: HaproxyServer, suffix: number): HaproxyServer {
  * Whether the running server of this name differs in something that cannot change at runtime.
  *
  * A replacement moves the clients in stick tables, so another id counts only where it does harm:
- * on a hash ring, and where it shows that version 0.2.2 or earlier has added the server without
- * the flags that its check needs. Elsewhere, the next reload brings the id from the file.
+ * on a hash ring. Elsewhere, the next reload brings the id from the file.
  */
 export function needsReplacement(
-  { name, id, fixedArgs, allArgs }: HaproxyServer,
+  { name, id, fixedArgs }: HaproxyServer,
   observed: KnownServers,
   balancing: Backend["balancing"] | undefined,
 ): boolean {
@@ -92,7 +91,5 @@ export function needsReplacement(
   if (args === undefined) return false;
   if (args !== fixedArgs) return true;
   if (id === undefined || observed.running.get(name)?.id === id) return false;
-  // With a static method, all servers come from the file.
-  return balancing === "ring" ||
-    balancing === "other" && inheritedCheckFlags(allArgs).length > 0;
+  return balancing === "ring";
 }
