@@ -13,7 +13,7 @@ const JOIN_ITEM =
 const DECODING =
   /Error decoding '(.*)': \d+ error\(s\) decoding:\n\n((?:\* .*\n)+)((?: {4}.*\n?)+)/;
 /** Matches Go's words for a file that is not JSON, before our hint, which has the place and the cause. */
-const SYNTAX = /Error decoding '(.*?)': .*\n {4}(?=\1, line )/;
+const SYNTAX = /Error decoding '(.*?)': .*\n {4}(?=\1, )/;
 const UNKNOWN_KEYS = /^'' has invalid keys: /;
 const SUGGESTION = /did you mean (".*") instead of (".*")\?$/;
 

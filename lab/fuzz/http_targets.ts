@@ -4,11 +4,10 @@ import assert from "node:assert/strict";
 import { refuseForeignPages } from "../../lib/parts/http/browser_guard.ts";
 import { parseHead } from "../../lib/parts/http/head.ts";
 import { HttpProblem } from "../../lib/parts/http/problem.ts";
-import { utf8Bytes } from "../../lib/kit/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
 import type { FuzzTarget } from "./target.ts";
 
-const LATIN_1 = new TextDecoder("latin1");
 const HOSTS = new Set(["localhost"]);
 const PEER = { from: "10.0.0.1:1", source: "10.0.0.1" };
 
@@ -24,7 +23,7 @@ export const HTTP_TARGETS: readonly FuzzTarget[] = [
       ].map(utf8Bytes),
     run(bytes) {
       try {
-        const head = parseHead(LATIN_1.decode(bytes));
+        const head = parseHead(utf8Text(bytes));
         assert.match(head.target, /^\/[^\s\p{Cc}]*$/u);
         for (const [name, value] of head.headers) {
           assert.match(name, /^[^\s:A-Z]+$/);

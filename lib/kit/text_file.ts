@@ -1,17 +1,11 @@
 /**
- * Decodes a user-edited text file, whichever encoding and line endings the editor used.
- *
- *     UTF-8, UTF-16 with or without a byte-order mark     the same text
- *     CRLF                                                 a line feed
- *     another encoding, such as ISO 8859-1                 an error with its position
+ * Decodes a text file that a user has written. It is in UTF-8, unless a byte-order mark says UTF-16.
  *
  * Every file that people write comes through here: replacing invalid bytes would silently
  * give a member or a tag another name than in the file.
  *
  * This is not used for payloads, whose bytes are kept, or for files that only the agent writes.
  */
-
-import { utf8Bytes, utf8Text } from "./bytes.ts";
 
 /** A syntax error in user-written text, with its position. */
 export class TextSyntaxError extends SyntaxError {
@@ -48,55 +42,39 @@ export function inOneLine(text: string): string {
   return text.replaceAll("\n    ", "; ");
 }
 
+/** The file is in another encoding. That concerns the whole file, so its position is not shown. */
+class EncodingError extends TextSyntaxError {
+  constructor() {
+    super("text that is not UTF-8", 1, 1, "save the file as UTF-8");
+  }
+
+  override get position(): string {
+    return `in another encoding: ${this.remedy}`;
+  }
+}
+
 /**
- * Decodes a text file, and converts CRLF to line feeds.
+ * Decodes a text file without its byte-order mark, and converts CRLF to line feeds.
  *
- * @throws {TextSyntaxError} for the first byte that belongs to another encoding
+ * @throws {TextSyntaxError} if it is in another encoding
  */
 export function decodeTextFile(bytes: Uint8Array): string {
-  const encoding = encodingOf(bytes);
+  if (beginsWithWideCharacter(bytes)) throw new EncodingError();
   try {
-    // Leaves out a byte-order mark.
-    const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
-    return text.includes("\r") ? text.replaceAll("\r\n", "\n") : text;
+    return new TextDecoder(markedEncoding(bytes), { fatal: true }).decode(bytes)
+      .replaceAll("\r\n", "\n");
   } catch {
-    if (encoding !== "utf-8") {
-      const remedy = "save the file as UTF-8";
-      throw new TextSyntaxError("text in damaged UTF-16", 1, 1, remedy);
-    }
-    throw invalidByte(bytes);
+    throw new EncodingError();
   }
 }
 
-/** Guesses the encoding from the first two bytes. Text contains no NUL, so a NUL means UTF-16. */
-export function encodingOf([first, second]: Uint8Array): string {
+/** The encoding that a byte-order mark names. Without a mark, it is UTF-8. */
+export function markedEncoding([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe) return "utf-16le";
-  if (first === 0xfe && second === 0xff) return "utf-16be";
-  if (first && second === 0) return "utf-16le";
-  return first === 0 && second ? "utf-16be" : "utf-8";
+  return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
 }
 
-function invalidByte(bytes: Uint8Array): TextSyntaxError {
-  const text = utf8Text(bytes);
-  let end = text.indexOf("\ufffd");
-  let at = utf8Bytes(text.slice(0, end)).length;
-  // Skip replacement characters that the file really contains.
-  while (isReplacement(bytes, at)) {
-    const next = text.indexOf("\ufffd", end + 1);
-    at += utf8Bytes(text.slice(end, next)).length;
-    end = next;
-  }
-  const lines = text.slice(0, end).split("\n");
-  const byte = (bytes[at] as number).toString(16).toUpperCase();
-  return new TextSyntaxError(
-    "text that is not UTF-8",
-    lines.length,
-    (lines.at(-1) as string).length + 1,
-    `the byte ${byte} is from another encoding, such as ISO 8859-1 or ` +
-      "Windows-1252; save the file as UTF-8",
-  );
-}
-
-function isReplacement(bytes: Uint8Array, at: number): boolean {
-  return bytes[at] === 0xef && bytes[at + 1] === 0xbf && bytes[at + 2] === 0xbd;
+/** UTF-16 without a mark can be valid UTF-8, with a NUL beside each letter. It must be refused. */
+export function beginsWithWideCharacter([first, second]: Uint8Array): boolean {
+  return (first === 0) !== (second === 0);
 }

@@ -8,9 +8,8 @@
  * The text around such blocks is ignored, and may be in any encoding.
  */
 
-import { utf8Text } from "../kit/bytes.ts";
 import { shellWord } from "../kit/shell_words.ts";
-import { decodeTextFile } from "../kit/text_file.ts";
+import { markedEncoding } from "../kit/text_file.ts";
 import { readLimited } from "../disk/read_user_file.ts";
 
 /** A certificate, or the key that belongs to one. */
@@ -84,7 +83,9 @@ export async function readPem(
   { mayBePipe = false }: { readonly mayBePipe?: boolean } = {},
 ): Promise<string> {
   const bytes = await readLimited(path, { mayBePipe });
-  const text = textOf(bytes);
+  const text = withoutPasteDamage(
+    new TextDecoder(markedEncoding(bytes)).decode(bytes),
+  );
   if (text.trim() === "") throw new PemError(path, "is empty");
   const labels = [...text.matchAll(/^-----BEGIN ([A-Z0-9 ]+)-----/gm)]
     .map(([, label]) => label as string);
@@ -105,17 +106,11 @@ export async function readPem(
 }
 
 /**
- * Decodes the file and repairs pasted text: it removes indentation, replaces non-breaking
- * spaces, turns the `\n` escapes of JSON into line breaks, and separates blocks that `cat` has joined.
+ * Repairs pasted text: it removes indentation, replaces non-breaking spaces, turns CRLF and the `\n`
+ * escapes of JSON into line feeds, and separates blocks that `cat` has joined.
  */
-function textOf(bytes: Uint8Array): string {
-  let text: string;
-  try {
-    text = decodeTextFile(bytes);
-  } catch {
-    text = utf8Text(bytes);
-  }
-  return text.replaceAll("\\n", "\n").replace(/^[^\S\n]+/gm, "")
+function withoutPasteDamage(text: string): string {
+  return text.replace(/\\n|\r\n/g, "\n").replace(/^[^\S\n]+/gm, "")
     .replaceAll("\u00a0", " ")
     .replaceAll("----------BEGIN ", "-----\n-----BEGIN ");
 }

@@ -76,8 +76,7 @@ type Causes = Partial<Record<Form, RegExp>>;
 const ALWAYS: Causes = { "as a folder": /is a directory/ };
 const IN_TEXT: Causes = {
   ...ALWAYS,
-  "in ISO 8859-1":
-    /line \d+, column \d+: the byte E9 .* save the file as UTF-8/,
+  "in ISO 8859-1": /in another encoding: save the file as UTF-8/,
 };
 const IN_JSON: Causes = {
   ...ALWAYS,

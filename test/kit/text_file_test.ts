@@ -19,8 +19,6 @@ Deno.test("decodeTextFile() gives the same text however it was saved", () => {
     "with CRLF": utf8Bytes(CLEAN.replaceAll("\n", "\r\n")),
     "UTF-16 of Windows": utf16(`\ufeff${CLEAN.replaceAll("\n", "\r\n")}`, true),
     "UTF-16, big-endian": utf16(`\ufeff${CLEAN}`, false),
-    "UTF-16 without a mark": utf16(CLEAN, true),
-    "UTF-16, big-endian, without a mark": utf16(CLEAN, false),
   };
   for (const [form, bytes] of Object.entries(forms)) {
     assert.equal(decodeTextFile(bytes), CLEAN, form);
@@ -28,16 +26,24 @@ Deno.test("decodeTextFile() gives the same text however it was saved", () => {
   assert.equal(decodeTextFile(new Uint8Array(0)), "");
 });
 
-Deno.test("decodeTextFile() names the byte of another encoding", () => {
-  const bytes = concatBytes([
-    utf8Bytes('{\n  "a": "\ufffd'),
-    Uint8Array.of(0xe4, 0x22),
-  ]);
-  assert.throws(() => decodeTextFile(bytes), (error: TextSyntaxError) => {
-    assert.deepEqual([error.line, error.column], [2, 10]);
-    assert.match(error.remedy, /the byte E4 .* save the file as UTF-8/);
-    return true;
-  });
+Deno.test("decodeTextFile() refuses other encodings, and says to save the file as UTF-8", () => {
+  const forms: Record<string, Uint8Array> = {
+    "ISO 8859-1": concatBytes([
+      utf8Bytes('{"a": "'),
+      Uint8Array.of(0xe4, 0x22),
+    ]),
+    "UTF-16 without a mark": utf16("role=web", true),
+    "UTF-16, big-endian, without a mark": utf16("role=web", false),
+    "damaged UTF-16": utf16("\ufeffa\ud800", true),
+  };
+  for (const [form, bytes] of Object.entries(forms)) {
+    assert.throws(
+      () => decodeTextFile(bytes),
+      (error: TextSyntaxError) =>
+        /a\.json, .*save the file as UTF-8$/.test(error.textIn("a.json")),
+      form,
+    );
+  }
 });
 
 Deno.test("decodeTextFile() finds an error in any bytes, or reads them", () => {

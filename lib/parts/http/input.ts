@@ -4,6 +4,7 @@
  * Source: RFC 9112, sections 2.2 and 7.1.
  */
 
+import { utf8Text } from "../../kit/bytes.ts";
 import { HttpProblem } from "./problem.ts";
 
 /** The initial size of the buffer. It doubles when a head needs more. */
@@ -13,6 +14,9 @@ const LINE_BYTES_MAX = 256;
 const CHUNK_SIZE = /^([\da-f]{1,8})[ \t]*(;.*)?$/i;
 /** The maximum number of trailer lines after the last chunk. */
 const TRAILERS_MAX = 16;
+const CR = 0x0d;
+const LINE_END = [CR, 0x0a];
+const HEAD_END = [...LINE_END, ...LINE_END];
 
 /** The client ended the connection in the middle of a request. */
 export class ClientGone extends Error {
@@ -75,7 +79,7 @@ export class RequestInput {
   }
 
   /**
-   * Reads the next head, and returns it without its empty line, one character for each byte.
+   * Reads the next head, and returns it without its empty line. Invalid UTF-8 becomes U+FFFD.
    *
    * @throws {HttpProblem} 431 if it is too long
    * @throws {ClientGone} if the connection ends first
@@ -83,7 +87,7 @@ export class RequestInput {
   async head(bytesMax: number): Promise<string> {
     let head: string | undefined;
     do {
-      const text = await this.#textBefore("\r\n\r\n", bytesMax);
+      const text = await this.#textBefore(HEAD_END, bytesMax);
       // Empty lines before a request are allowed.
       head = text?.replace(/^(\r\n)+/, "");
     } while (head === "");
@@ -138,7 +142,7 @@ export class RequestInput {
   }
 
   async #line(): Promise<string> {
-    const line = await this.#textBefore("\r\n", LINE_BYTES_MAX);
+    const line = await this.#textBefore(LINE_END, LINE_BYTES_MAX);
     if (line === undefined || line.includes("\n")) throw malformedChunk();
     return line;
   }
@@ -149,25 +153,32 @@ export class RequestInput {
    * @returns the text before the delimiter, or `undefined` if that is longer than `bytesMax`
    */
   async #textBefore(
-    mark: string,
+    mark: readonly number[],
     bytesMax: number,
   ): Promise<string | undefined> {
     const most = bytesMax + mark.length;
     while (true) {
       const end = Math.min(this.#end, this.#start + most);
-      const text = LATIN_1.decode(this.#buffer.subarray(this.#start, end));
-      const length = text.indexOf(mark);
+      const bytes = this.#buffer.subarray(this.#start, end);
+      const length = indexOfMark(bytes, mark);
       if (length >= 0) {
         this.#start += length + mark.length;
-        return text.slice(0, length);
+        return utf8Text(bytes.subarray(0, length));
       }
-      if (text.length === most) return undefined;
+      if (bytes.length === most) return undefined;
       if (!await this.fill()) throw new ClientGone();
     }
   }
 }
 
-const LATIN_1 = new TextDecoder("latin1");
+/** Finds a delimiter, which begins with a carriage return. Returns -1 if there is none. */
+function indexOfMark(bytes: Uint8Array, mark: readonly number[]): number {
+  let at = bytes.indexOf(CR);
+  while (at >= 0 && !mark.every((byte, i) => bytes[at + i] === byte)) {
+    at = bytes.indexOf(CR, at + 1);
+  }
+  return at;
+}
 
 export function tooLong(bytesMax: number): HttpProblem {
   return new HttpProblem(413, `A body may have at most ${bytesMax} bytes`);

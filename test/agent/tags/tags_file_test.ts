@@ -35,7 +35,7 @@ Deno.test("readTagsFile() distinguishes a missing file from an unreadable one", 
   );
   const reasons: Record<string, RegExp> = {
     latin1:
-      /^Failed to decode tags file: text that is not UTF-8\n {4}\S+latin1, line 1, column 3: /,
+      /^Failed to decode tags file: text that is not UTF-8\n {4}\S+latin1, in another encoding: save /,
     "": /^Failed to read tags file: read \S+: is a directory$/,
     huge: /^Failed to read tags file: .* longer than 1048576 bytes$/,
   };

@@ -43,9 +43,7 @@ for (const entry of FILES) {
       const expected = entry.decoded[key] as Replay;
       const snapshot = readSnapshot(bytes, { rejoinAfterLeave });
       assert.deepEqual(stateOf(snapshot), {
-        // Serf keeps the rest of a CRLF, with which it reaches nobody.
-        alive: Object.entries(expected.alive)
-          .map(([name, address]) => [name, address.replace(/\r$/, "")]).sort(),
+        alive: Object.entries(expected.alive).sort(),
         clock: exactly(expected.clock),
         eventClock: exactly(expected.event_clock),
         queryClock: exactly(expected.query_clock),
@@ -119,20 +117,7 @@ Deno.test("readSnapshot() never shows a line of another file", () => {
   ]);
 });
 
-Deno.test("readSnapshot() reads a file that an editor has saved", () => {
-  const lines = ["alive: a 1.1.1.1:1", "event-clock: 11", "clock: 12", ""];
-  const plain = readText(lines.join("\n"));
-  for (
-    const [start, end] of [["\uFEFF", "\n"], ["", "\r\n"], ["\uFEFF", "\r\n"]]
-  ) {
-    const saved = readText(start + lines.join(end));
-    assert.deepEqual(stateOf(saved), stateOf(plain));
-    assert.deepEqual(logOf(saved), []);
-    // The agent has continued it.
-    const continued = readText(`${start}${lines.join(end)}not-alive: a\n`);
-    assert.equal(continued.members.size, 0);
-  }
-  // In a file of the agent itself, this character belongs to the name.
+Deno.test("readSnapshot() takes a carriage return for a part of the name", () => {
   const odd = readText("alive: a\r 1.1.1.1:1\nnot-alive: a\r\n");
   assert.equal(odd.members.size, 0);
 });
@@ -153,7 +138,7 @@ Deno.test("isForeign() recognizes files that were never a snapshot", () => {
   }
   const own = [
     ...["", "\n", "\0\0\0", "ali", "alive: a 1.1", "clo\0\0\0\n", "leave\n"],
-    ...["garbage\nclock: 3\n", "\uFEFFclock: 3\r\n", "# failed: a 1.1.1.1:1\n"],
+    ...["garbage\nclock: 3\n", "# failed: a 1.1.1.1:1\n"],
     "# left: a 1\n",
     ...["cl\0\0x\nnot-alive: a\n"],
   ];

@@ -7,7 +7,10 @@
  */
 
 import { decodeLossless, encodeLossless } from "../../../kit/lossless_text.ts";
-import { encodingOf } from "../../../kit/text_file.ts";
+import {
+  beginsWithWideCharacter,
+  markedEncoding,
+} from "../../../kit/text_file.ts";
 import {
   isOnlyWritable,
   overwriteFile,
@@ -41,7 +44,7 @@ const IS_WINDOWS = Deno.build.os === "windows";
 export async function readTarget(path: string): Promise<string | undefined> {
   const bytes = await readTargetBytes(path);
   if (bytes === undefined) return undefined;
-  if (encodingOf(bytes) !== "utf-8") {
+  if (markedEncoding(bytes) !== "utf-8" || beginsWithWideCharacter(bytes)) {
     throw new PluginError(
       `${path} is in UTF-16, which the program that reads it does not know; ` +
         "save the file as UTF-8",
