@@ -90,8 +90,8 @@ export const command: Command = agentCommand({
 });
 
 /**
- * Whether the agent reports that a restart would undo a change to these tags. Earlier releases and
- * HashiCorp's agent do not report this.
+ * Whether the agent reports that a restart would undo a change to these tags. HashiCorp's
+ * agent does not report this.
  */
 async function areLostAtRestart(
   client: RpcClient,

@@ -25,7 +25,7 @@ type Where = RolloutPlan["where"];
 
 /**
  * Converts the values of `-where` for a plan. `name` and `status` mean tags if members have such
- * tags, as they did before 0.2.2.
+ * tags, as the manual says.
  *
  * @throws {FlagError} for a malformed or empty condition
  */

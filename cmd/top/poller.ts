@@ -19,7 +19,7 @@ import type { RolesReport } from "../../lib/parts/why/roles.ts";
  */
 const COORDINATES_PER_POLL = 50;
 
-/** Whether the agent summarizes roles. HashiCorp's agents and our releases before 0.2.2 do not. */
+/** Whether the agent summarizes roles. HashiCorp's agents do not. */
 export async function supportsRoles(client: RpcClient): Promise<boolean> {
   try {
     await client.call(roles);
@@ -151,7 +151,7 @@ export class ClusterPoller {
 
 type Row = Frame["members"][number];
 
-/** The released order of the report: by state, then by descending round trip time, then by name. */
+/** The order of the report: by state, then by descending round trip time, then by name. */
 function byAttention(a: Row, b: Row): number {
   return rankOf(stateOf(a)) - rankOf(stateOf(b)) ||
     (b.rtt_ms ?? -1) - (a.rtt_ms ?? -1) || (a.name < b.name ? -1 : 1);

@@ -226,15 +226,14 @@ interface ExclusivePath {
 }
 
 /**
- * Looks for a process that locks the snapshot file itself instead of a lock file, as agents up to
- * version 0.2.0 and nodes embedded through the library do. It waits a moment for such a process to
- * end.
+ * Looks for a process that locks the snapshot file itself instead of a lock file, as a node that is
+ * embedded through the library does. It waits a moment for such a process to end.
  */
 async function legacyHolderOf(snapshot: string): Promise<string | undefined> {
   const endMs = monotonicMs() + RELEASE_WAIT_MS;
   while (await isLockedDirectly(snapshot)) {
     if (monotonicMs() >= endMs) {
-      return "another process, such as an agent of an earlier release";
+      return "another process, such as a program that embeds a node";
     }
     await pause(POLL_INTERVAL_MS);
   }

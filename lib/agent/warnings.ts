@@ -2,8 +2,8 @@
  * Collects all warnings about a configuration with which an agent can start.
  *
  * The agent logs them at each start and reload, and `serf agent -check`, `serf reload` and `serf
- * doctor` show them. A new check of something that an earlier release accepted must not prevent the
- * start, so it belongs in one of the sources below.
+ * doctor` show them. A warning is for a setting whose result is right, but probably not meant. See
+ * "Warn or refuse" in `CONTRIBUTING.md`.
  */
 
 import { ignoredImageFiles } from "./config/image_files.ts";

@@ -12,7 +12,7 @@
  * `change` detects that.
  *
  * Agents keep each other out with `file_lock.ts`. The snapshot itself is locked, too, for
- * programs that do not see that lock file: earlier releases, embedded nodes, and
+ * programs that do not see that lock file: embedded nodes, and
  * containers that mount only this file. On Windows it is not locked, because a lock would keep
  * readers out.
  *

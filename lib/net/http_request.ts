@@ -9,15 +9,8 @@
  * certificate that `openssl req -x509` has made, and verifies the name in the URL instead of the
  * Host header. So `direct_http.ts` has a small client for direct requests.
  *
- * The small client does not exist to save resources. The table shows private memory after the
- * first request, and CPU time for each further one (Deno 2.9.6, loopback):
- *
- *                     HTTP             HTTPS
- *     fetch           1.2 MB, 0.5 ms   1.3 MB, 1.2 ms
- *     bare sockets    0.1 MB, 0.2 ms   0.2 MB, 1.7 ms
- *
- * A direct HTTPS request takes about 3 ms in total. That includes the loopback proxy (`relay.ts`)
- * that lets us abort a TLS handshake.
+ * A direct HTTPS request goes through a loopback proxy (`relay.ts`), which lets us abort a TLS
+ * handshake.
  */
 
 import { concatBytes } from "../kit/bytes.ts";

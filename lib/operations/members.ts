@@ -18,10 +18,7 @@ import {
 } from "../parts/absent_members.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
 
-/**
- * The prefix of rollout plan keys that are not tags. `-where` cannot name such tags, and commands
- * of earlier releases find no member that has them.
- */
+/** The prefix of rollout plan keys that are not tags. `-where` cannot name such tags. */
 const SPECIAL = "=";
 const NAME_KEY = `${SPECIAL}name`;
 const STATUS_KEY = `${SPECIAL}status`;
@@ -29,8 +26,7 @@ const STATUS_KEY = `${SPECIAL}status`;
 /**
  * Converts conditions for the plan of a rollout, which has one expression for each key. A negated
  * or a second condition is written out in a key, such as `=tag.role!=web`. Its value is `yes`,
- * because an expression such as `^$` would let the command of an earlier release select every
- * member.
+ * so that a reader who takes the key for a tag selects nobody.
  */
 export function planConditions(
   conditions: readonly Condition[],

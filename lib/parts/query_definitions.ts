@@ -78,8 +78,7 @@ export const DRAIN: AgentQueryDefinition<boolean, string> = {
 
 /**
  * Follows `DRAIN`: sends the reason, if it is not empty, and requests the drain status. It is a
- * separate query, because earlier releases treat any `DRAIN` payload other than "yes" as the end of
- * the drain.
+ * separate query, because any `DRAIN` payload other than "yes" ends the drain.
  */
 export const DRAIN_REASON_QUERY: AgentQueryDefinition<string, DrainReport> = {
   name: "serf-drain-note",

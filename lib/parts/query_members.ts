@@ -9,7 +9,7 @@
  * The filter of a query has space for only a few names, so the names are split into groups. One
  * query to all members may then be cheaper. A member sees only the size of its own group, and
  * replies at once, so many groups are sent over the time that their replies need. HashiCorp's
- * agents and earlier releases do not know these queries, and only send an ack.
+ * agents do not know these queries, and only send an ack.
  */
 
 import { withInternal } from "../kit/internal_options.ts";

@@ -4,7 +4,7 @@
  * members.
  *
  * With the payload `all N`, the query asks for all checks, beginning at index N. The response is a
- * `ChecksPage`. Releases up to 0.2.2 ignore the payload.
+ * `ChecksPage`.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";

@@ -1,7 +1,6 @@
 /**
  * The JSON form of members, which the HTTP port, plug-ins and the library
- * share. Clients of earlier releases read it, so its fields must keep their
- * names.
+ * share. The manual names its fields, so they must keep their names.
  */
 
 import type { Member, MemberStatus } from "../serf/member/member.ts";

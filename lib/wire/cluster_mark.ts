@@ -3,7 +3,7 @@
  *
  *     compound message │ c1 │ CRC-32 of the name, 4 bytes
  *
- * memberlist ignores what follows the last part of a compound, and so do our earlier releases.
+ * memberlist ignores what follows the last part of a compound.
  * Unlike a label, the mark can therefore be used in a cluster in which not all members know it.
  * It prevents accidents, not attacks. `lib/swim/cluster_name/cluster_guard.ts` has the rules.
  */

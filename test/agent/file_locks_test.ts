@@ -71,7 +71,7 @@ Deno.test("a start that fails at any port writes nothing", async (t) => {
   }
 });
 
-Deno.test("an agent of an earlier release, which locks the snapshot itself, is noticed", async () => {
+Deno.test("an embedded node, which locks the snapshot itself, is noticed", async () => {
   using folder = tempFolder({ snapshot: "clock: 4\nalive: b" });
   const snapshotPath = folder.at("snapshot");
   {
@@ -79,7 +79,7 @@ Deno.test("an agent of an earlier release, which locks the snapshot itself, is n
     await file.lock(true);
     await assert.rejects(
       TestAgent.start("a", { snapshotPath }),
-      /in use by another process, such as an agent of an earlier release$/,
+      /in use by another process, such as a program that embeds a node$/,
     );
   }
   assert.equal(folder.read("snapshot"), "clock: 4\nalive: b");

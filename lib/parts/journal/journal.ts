@@ -326,7 +326,7 @@ export class Journal {
     if (run !== undefined) {
       const next = disk?.runs.after(run, Number(number)) ??
         (run === this.#run ? Number(number) + 1 : Infinity);
-      // Earlier releases could register a new run while an older run was still
+      // In a stored log, a run may have been registered while the run before it was still
       // writing. The list of runs (`runs.ts`) then wrongly suggests that the
       // reader's record was lost, so we check the disk.
       const goesBack = next <= Number(number);

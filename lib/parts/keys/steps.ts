@@ -33,7 +33,7 @@ const STEP = openObject({
     STAGES,
     "The target stage; `plain` only requests the current stage",
   ),
-  proof: optional(text("Absent from the command, and from earlier releases")),
+  proof: optional(text("Absent from the command")),
 });
 
 /** A member's stage, and what keeps it from taking the next step. */

@@ -179,7 +179,6 @@ function entryOf({ name, before = [], ...push }: PushedVersion) {
   return {
     name,
     ...encodePush(push),
-    // Earlier releases ignore this field.
     ...(before.length > 0 && { before: before.map(encodePush) }),
   };
 }

@@ -3,7 +3,7 @@
  *
  * - The subject is the member that `serf why` explains.
  * - The originator is the agent that runs the diagnosis.
- * - An observer is a member that has responded to the query. Its observations (the released type
+ * - An observer is a member that has responded to the query. Its observations (the type
  *   `Testimony`) are the facts that it recorded about the subject.
  * - The originator runs a connectivity test against the subject. Reference members are other
  *   members that are tested at the same time, for comparison.

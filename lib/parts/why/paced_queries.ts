@@ -2,10 +2,9 @@
  * Limits the queries and connectivity tests that clients with the `read` scope can make this agent
  * send.
  *
- * Every query uses gossip bandwidth, and members answer only a few a second for each agent. Members
- * of earlier releases have one budget for queries that read and queries that change something, so
- * many reads could block a change. Therefore clients that make the same request share one query,
- * and different requests wait in a queue.
+ * Every query uses gossip bandwidth, and members answer only a few a second for each agent.
+ * Therefore clients that make the same request share one query, and different requests wait in a
+ * queue.
  */
 
 import { Budget, type BudgetRate } from "../../kit/budget.ts";

@@ -60,7 +60,6 @@ export interface RotationRecord {
   readonly keepOldMs: number;
   /**
    * How long after its leave a member counts as temporarily absent, ms; `RECENTLY_LEFT_MS` if absent.
-   * Agents of earlier releases drop this field from their copy of the record.
    */
   readonly keepLeftMs?: number;
   readonly isDone: boolean;
@@ -114,9 +113,9 @@ export interface KeyCapabilities {
   /** Whether it can turn on encryption step by step while it runs (`serf keys -encrypt`). */
   readonly takesSteps: boolean;
   readonly record: RotationRecord | undefined;
-  /** Absent if it has no keyring file, or runs an earlier release that does not report the file. */
+  /** Absent if it has no keyring file. */
   readonly file: KeyFile | undefined;
-  /** Absent from earlier releases, and if not even one name fits into the response. */
+  /** Absent if not even one name fits into the response. */
   readonly away?: AbsentMemberList;
 }
 
@@ -186,7 +185,7 @@ function recordIn(value: unknown): RotationRecord | undefined {
 
 /**
  * Drops unknown fields and fixes the order of the others, because members compare records as text.
- * In this order, a record with `keepLeftMs` sorts after the copy that an earlier release keeps.
+ * In this order, a record with `keepLeftMs` sorts after a stored copy without it.
  */
 function normalized(record: RotationRecord): RotationRecord {
   const { revision, to, from, startedMs, keepOldMs, keepLeftMs } = record;

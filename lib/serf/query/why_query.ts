@@ -4,7 +4,7 @@
  *
  * Its payload is the name of that member; with an empty payload, each member reports on itself.
  * `facts/observations.ts` defines the response, a JSON array. Its last item has the wall clock of the
- * member, which earlier releases neither send nor read:
+ * member:
  *
  *     [1, 1, 3, ..., {"wallMs": 1798040000000}]
  *

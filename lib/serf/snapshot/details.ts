@@ -7,7 +7,7 @@
  *     # left: web2 1767225600000
  *     # details: {"tags":{"role":"web"},"address":"10.0.0.6:7946"}
  *
- * HashiCorp's agent and our releases before 0.2.3 treat it as a comment. If they record a member
+ * HashiCorp's agent treats it as a comment. If it records a member
  * again, no details follow, so outdated details are never used. The tags of a member without
  * details are unknown, and details that we add to it later have no `tags`.
  */

@@ -8,8 +8,8 @@
  * The file stays as it is until the node has met another member. So a second start still has the
  * addresses, and a machine that boots once without its network and its name loses nothing.
  *
- * HashiCorp's agent and our releases before 0.2.6 treat the line as a comment. They keep it when
- * they append, and drop it when they compact. A file without an owner belongs to its reader.
+ * HashiCorp's agent treats the line as a comment. It keeps the line when it appends, and drops it
+ * when it compacts. A file without an owner belongs to its reader.
  */
 
 export const OWNER_PREFIX = "# owner: ";

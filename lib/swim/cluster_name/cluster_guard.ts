@@ -9,7 +9,7 @@
  *     another mark    dropped
  *     no mark         accepted while we know a member that does not mark its packets
  *
- * HashiCorp's agents, our earlier releases and nodes without a cluster name do not mark their
+ * HashiCorp's agents and nodes without a cluster name do not mark their
  * packets. Such a node joins by a push/pull, and the other members learn of it in marked packets.
  * Until then, they answer its pings, but ignore its claims about other members.
  *

@@ -213,8 +213,8 @@ export class EagerPush {
 
   /**
    * Returns our legacy peers, or a random sample if there are very many. The two members right next
-   * to us on the hash ring are always included: some of our earlier releases push eagerly without
-   * announcing it, and rely on the members next to them.
+   * to us on the hash ring are always included: a member may push eagerly without announcing it,
+   * and then relies on the members next to it.
    */
   #pickLegacyPeers(): Descriptor[] {
     const { self, members, random, config } = this.#core;

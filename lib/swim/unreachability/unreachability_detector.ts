@@ -56,7 +56,7 @@ const CONTROLS = 3;
  */
 const FIRST_CONTROL_STEP = STEPS - STEPS_PER_WAIT;
 /**
- * HashiCorp's agents and our earlier releases do not say whether their dial was answered. Up to
+ * HashiCorp's agents do not say whether their dial was answered. Up to
  * this many members we check their suspects all the same. Any listen queue holds that many dials.
  */
 const SMALL_CLUSTER = 32;

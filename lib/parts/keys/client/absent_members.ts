@@ -30,7 +30,7 @@ export interface Absences {
  * Merges the reports of the members with our own list. A member that we see alive is not absent.
  *
  * @param members the member list of our own agent
- * @param reported the current reports; HashiCorp's agents and earlier releases send none
+ * @param reported the current reports; HashiCorp's agents send none
  * @param before the result of the previous call. Without reports, a leave counts from the call that
  *   first saw it.
  */

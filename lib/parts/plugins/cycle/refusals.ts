@@ -7,7 +7,7 @@
  *
  *     {"refusals": [[KEY, REASON, ATTEMPTS, FORCED], ...]}
  *
- * Release 0.2.5 writes and reads only the first two fields, and 0.2.6 the first three.
+ * A stored entry may have only the first two or three fields.
  */
 
 import { utf8Bytes } from "../../../kit/bytes.ts";
@@ -32,7 +32,7 @@ import { readTarget, siblingPath } from "../files/target_file.ts";
 const PRIVATE_MODE = 0o600;
 /** How many refusals are remembered. The oldest is dropped. */
 const REFUSALS_MAX = 8;
-/** A refusal of 0.2.5 was final, and an upgrade must not restart a service. It waits for the operator. */
+/** A refusal without `ATTEMPTS` was stored as final, and an upgrade must not restart a service. It waits for the operator. */
 const USED_UP: Attempts = {
   count: Infinity,
   failure: "refused",
@@ -136,7 +136,7 @@ export class Refusals {
   ): Promise<void> {
     const { attempts: earlier, forced } = this.#entries.get(id.key) ?? {};
     const isForced = this.waiting(id) !== undefined;
-    // A list that 0.2.5 has refused gets the automatic retries from now on.
+    // The refusal of a list is never final, so it gets the automatic retries.
     const isFirst = earlier === undefined || keepsNewFile(earlier) ||
       earlier === USED_UP && id.kind === "list";
     const attempts = isFirst

@@ -51,7 +51,7 @@ export class Rechecks {
     this.#unchecked = new Set(earlier);
   }
 
-  /** Whether any member can repeat its checks. Agents of earlier releases cannot. */
+  /** Whether any member can repeat its checks. */
   get isPossible(): boolean {
     return [...this.#deployed].some((node) => this.#canRepeat(node));
   }

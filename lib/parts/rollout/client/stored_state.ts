@@ -222,8 +222,7 @@ export function notedReport(state: RolloutMemberState): MemberReport {
 /**
  * Ends the rollouts with a name on all members, whichever command runs them.
  *
- * @returns the states of the members that took part. Agents of earlier releases cannot abort, so
- *   they may still be `draining` or `running`.
+ * @returns the states of the members that took part.
  * @throws {RolloutError} if a live member cannot be reached
  */
 export async function abortRollouts(
