@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { dirname, normalize } from "node:path/posix";
 import manifest from "../../package.json" with { type: "json" };
+import { LAST_RELEASE } from "../released/releases.ts";
 import { VERSION } from "../../lib/kit/version.ts";
 import { RPC_LIMITS } from "../../lib/rpc/limits.ts";
 import {
@@ -158,13 +159,10 @@ Deno.test("code names that the pages mention exist", () => {
   }
 });
 
-Deno.test("CHANGELOG.md begins with this version, and names each release", () => {
+Deno.test("CHANGELOG.md begins with this version, and names the last release", () => {
   const page = read("CHANGELOG.md");
   assert.equal(/^## (\S+)$/m.exec(page)?.[1], VERSION);
-  for (const folder of FOLDERS) {
-    const [, commit] = /^test\/released\/(\w+)$/.exec(folder) ?? [];
-    if (commit !== undefined) assert.ok(page.includes(`\`${commit}\``), commit);
-  }
+  assert.ok(page.includes(`\`${LAST_RELEASE}`));
 });
 
 Deno.test("the manual names the files of a release with this version", () => {

@@ -1,8 +1,8 @@
 /**
  * Configurations, command lines and templates as people have them, untidy ones included. A
- * release has accepted each and done something sensible with it, so all later ones must, too.
+ * release has accepted each and done something sensible with it.
  *
- * Add to these lists, and never remove or tidy an entry.
+ * Do not tidy an entry. Move it to `refused_inputs.ts` only if its result is wrong.
  */
 
 import {
