@@ -8,6 +8,8 @@
 export { RpcClient } from "./api/checked_client.ts";
 export {
   KeyError,
+  // The base class of `RpcClient`, which documents its methods.
+  type RpcClient as RpcRequests,
   type RpcClientOptions,
   type RpcMemberSelection,
   UnsupportedCommandError,

@@ -34,6 +34,17 @@ export type {
   SerfNodeOptions,
   SnapshotOptions,
 } from "./api/serf_node_options.ts";
+// `NodeSettings` is made of these.
+export type {
+  Keyring,
+  RestoredSnapshot,
+  SerfConfig,
+  SerfLimits,
+  SnapshotComplaint,
+  SnapshotConfig,
+  SwimConfig,
+  SwimLimits,
+} from "./serf/mod.ts";
 export type { EncryptKey } from "./api/keyring_loader.ts";
 export type { MemberSelection, TextPattern } from "./api/member_selection.ts";
 export {

@@ -388,7 +388,12 @@ export class Metrics {
 }
 
 /** The read-only part of `Metrics`. */
-export type MetricsView = Pick<Metrics, "read" | "subscribe">;
+export interface MetricsView {
+  /** The current values of all metrics, zeros included. */
+  read(): Reading[];
+  /** Calls the listener for every change from now on, until the returned function is called. */
+  subscribe(listener: MetricListener): () => void;
+}
 
 function* readingsOf(instrument: Instrument): Generator<Reading> {
   if (instrument instanceof CounterFamily) {

@@ -5,15 +5,14 @@
 
 /** They are only in `./engine`. */
 const ENGINE = `
-  loadKeyring GivenSwim LiveSettings SerfConfig serfConfig SnapshotConfig SerfLimits
-  readSnapshot ReadSnapshotOptions RestoredSnapshot SnapshotComplaint MemberDetails
-  RequiredSwimConfig SwimConfig SwimMember SwimMetrics ReplyRates SwimLimits DialFailure
-  DriverOutput OperationId StreamId TrialResult Fact FactRing SeenState Tally Testimony
-  TimedFact FactKind FactName Engine Timed LogOutput SealOptions EncryptionRules NodeDescriptor
-  NodeStateName EncryptionVersion Keyring BudgetRate CompileExpression Matcher Counter Gauge
-  Metrics Sample Random RotationRecord SerfSeeds Obstacles SeedOptions Handling Outcome Progress
-  KeyRequestParams QueryParams EngineDependencies JoinTarget SwimView SerfView SerfEngine
-  QueryEvent SerfEvent isMemberEvent OperationResult PersistOutput Output`;
+  loadKeyring GivenSwim LiveSettings serfConfig readSnapshot ReadSnapshotOptions MemberDetails
+  RequiredSwimConfig SwimMember SwimMetrics ReplyRates DialFailure DriverOutput OperationId
+  StreamId TrialResult Fact FactRing SeenState Tally Testimony TimedFact FactKind FactName
+  Engine Timed LogOutput SealOptions EncryptionRules NodeDescriptor NodeStateName
+  EncryptionVersion BudgetRate CompileExpression Matcher Counter Gauge Metrics Sample Random
+  RotationRecord SerfSeeds Obstacles SeedOptions Handling Outcome Progress KeyRequestParams
+  QueryParams EngineDependencies JoinTarget SwimView SerfView SerfEngine QueryEvent SerfEvent
+  isMemberEvent OperationResult PersistOutput Output`;
 /** Second names for what has another name. */
 const CLIENT = `
   CoordinateRecord KeyRequestError MemberFilter MsgpackText MsgpackValue NewerRequests RpcQuery

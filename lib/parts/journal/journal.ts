@@ -159,6 +159,9 @@ export interface JournalOptions {
 }
 
 export class Journal {
+  /** The largest `bytesMax` that a client may ask of `read`. */
+  readonly pageBytesMax: number = PAGE_LENGTH;
+
   readonly #options: JournalOptions;
   /**
    * The id of this run of the agent, with which the ids of new records begin.
@@ -373,7 +376,7 @@ export class Journal {
     let wanted = Math.max(1, Math.min(max, PAGE_MAX));
     const packedMax = mayBePacked ? wanted : 0;
     const records: string[] = [];
-    let left = Math.min(bytesMax ?? Infinity, PAGE_LENGTH);
+    let left = bytesMax ?? PAGE_LENGTH;
     let lost = 0;
     do {
       if (next > last) break;

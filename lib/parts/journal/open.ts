@@ -41,7 +41,12 @@ export const part: LoadedPart<EventLogSettings, ProcessContext, Journal> = {
 
 function answersOf(journal: Journal): Pick<RpcHandlers, "readEvents"> {
   return {
-    readEvents: (query) => journal.read(query),
+    readEvents({ bytesMax = Infinity, ...query }) {
+      return journal.read({
+        ...query,
+        bytesMax: Math.min(bytesMax, journal.pageBytesMax),
+      });
+    },
   };
 }
 

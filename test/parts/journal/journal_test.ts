@@ -332,7 +332,6 @@ Deno.test("Journal.read() ends a page that is long enough, and says that there i
   assert.deepEqual(pages.flat(), numbers);
   assert.deepEqual(pages.slice(0, 4), [[1, 2], [3, 4], [5], [6, 7]]);
   assert.deepEqual(pages.at(-1), [40]);
-  assert.deepEqual(await pagesOf({ bytesMax: 100 * PAGE_LENGTH }), pages);
   assert.deepEqual((await pagesOf({ bytesMax: 1 })).length, 40);
   await log.close();
 });

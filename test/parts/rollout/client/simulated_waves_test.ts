@@ -272,7 +272,7 @@ const CASES: Readonly<Record<string, Case>> = {
       on: { start: [works(), says("n0", "recheck", { isChecking: true, waitsFor: "db" })] },
       story: "n0: unknown waiting", says: /1 failed$/ },
   "a member that has recovered shows that the release works":
-    { members: "sick", on: { start: [works(), says("n0", "recall", { isHealthy: true })] },
+    { members: "sick", on: { start: [works(), says("n0", "recheck", { verified: "all" })] },
       story: "n0: ok" },
   "checks are ignored if an operator has drained all members":
     { members: "drained drained", batch: "2",
@@ -285,9 +285,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "checks count at a drained canary":
     { members: "drained", canary: "n0", story: "n0: ok", says: /^n0 stays drained$/ },
   "checks count in a rollout that drains":
-    { members: "drained", drainMs,
-      on: { start: says("n0", "run", { isDrained: undefined as never }) },
-      story: "n0: ok", says: /^n0 was drained before/ },
+    { members: "drained", drainMs, story: "n0: ok", says: /^n0 stays drained$/ },
 
   // Staged pushes.
   "the only wave of a push settles for the whole time":

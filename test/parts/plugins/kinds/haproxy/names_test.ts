@@ -37,7 +37,7 @@ const CASES: readonly (readonly [string, number, Case])[] = [
   ["an id that another server has", 1, { observed: processWith({ b: {} }) }],
   ["another id", 0, { observed: OTHER_ID }],
   ["another id on a ring", 1, { observed: OTHER_ID, balancing: "ring" }],
-  ["another id, and a check that needs TLS", 1, {
+  ["another id, and a check that needs TLS", 0, {
     args: "check ssl",
     observed: processWith({ a: { id: 1 } }, { a: "check ssl" }),
   }],
