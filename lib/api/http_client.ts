@@ -191,7 +191,7 @@ export class HttpClient implements Disposable {
    * packets are retransmitted, and no handler runs twice.
    *
    * @returns sorted by name; empty if no member matches, and then nothing was sent
-   * @throws {HttpClientError} if it is refused; with status 404 by an agent older than 0.2.1
+   * @throws {HttpClientError} if it is refused
    * @throws {RangeError} if the expression for a tag is empty
    */
   async queryResults(
@@ -205,7 +205,6 @@ export class HttpClient implements Disposable {
     await checkResultFilters(textMap(tags)).catch((error) => {
       if (!(error instanceof SyntaxError)) throw error;
     });
-    // A 0.2.1 agent would treat an empty list as all members.
     if (nodes?.length === 0) return [];
     const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + REQUEST_TIMEOUT_MS;
     const limit = AbortSignal.timeout(Math.min(limitMs, TIMER_MS_MAX));

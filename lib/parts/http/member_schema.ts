@@ -48,7 +48,7 @@ export const MEMBER = object({
     )),
   }, "What the tags say about the member's service"),
   gets_work: optional(flag(
-    "Whether programs that follow the list send it traffic; absent in earlier releases",
+    "Whether programs that follow the list send it traffic",
   )),
   unreachable: optional(flag(
     "Present if it is alive, but no member can reach its machine; it then has the critical check `unreachable`",
