@@ -4,10 +4,11 @@
  * members.
  *
  * With the payload `all N`, the query asks for all checks, beginning at index N. The response is a
- * `ChecksPage`.
+ * `ChecksPage`, which has only the beginning of each output. With `output N OFFSET`, it asks for an
+ * `OutputPart` of check N. A member that does not know a payload ignores it.
  */
 
-import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { hashOfText, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { parseJson } from "../kit/schema.ts";
 import { cutText } from "../kit/short_text.ts";
 
@@ -72,7 +73,7 @@ export function pageStartOf(payload: Uint8Array): number | undefined {
   return start === undefined ? undefined : Number(start);
 }
 
-/** Encodes the checks from index `start`. The output of passing checks is not sent. */
+/** Encodes the checks from index `start`. */
 export function encodePage(
   all: readonly FailedCheck[],
   start: number,
@@ -85,7 +86,7 @@ export function encodePage(
     state,
     since,
     held_until,
-    output: state === "passing" ? "" : cutText(output, PAGE_OUTPUT_CHARS),
+    output: cutText(sharedOutput({ state, output }), PAGE_OUTPUT_CHARS),
   }));
   for (;; checks.pop()) {
     const bytes = utf8Bytes(JSON.stringify({ total: all.length, checks }));
@@ -99,6 +100,60 @@ export function decodePage(payload: Uint8Array): ChecksPage {
   return Number.isInteger(total) && Array.isArray(checks)
     ? { total, checks: checks.filter(isFailedCheck) }
     : { checks: decodeFailed(payload) };
+}
+
+/** Whether the output of a check in a page may have been cut. */
+export function mayBeCut({ output }: FailedCheck): boolean {
+  // A cut never divides a surrogate pair.
+  return output.length >= PAGE_OUTPUT_CHARS - 1;
+}
+
+/** As much of the output of one check as fits into a response. */
+export interface OutputPart {
+  readonly text: string;
+  readonly isLast: boolean;
+  /** Of the whole output, which may change between two queries. */
+  readonly hash: number;
+}
+
+/** The payload of a query for the output of the check with this index, from `offset` on. */
+export function outputRequest(index: number, offset: number): Uint8Array {
+  return utf8Bytes(`output ${index} ${offset}`);
+}
+
+/** @returns `undefined` if the payload asks for something else */
+export function encodeOutputPart(
+  all: readonly FailedCheck[],
+  payload: Uint8Array,
+): Uint8Array | undefined {
+  const request = String.fromCharCode(...payload.subarray(0, 20));
+  const [, index, offset] = /^output (\d{1,3}) (\d{1,5})$/.exec(request) ?? [];
+  const check = all[Number(index)];
+  if (check === undefined) return undefined;
+  const output = sharedOutput(check);
+  const rest = output.slice(Number(offset));
+  const hash = hashOfText(output);
+  for (let charsMax = ANSWER_BYTES_MAX;; charsMax -= 50) {
+    const text = cutText(rest, charsMax);
+    const part: OutputPart = { text, isLast: text === rest, hash };
+    const bytes = utf8Bytes(JSON.stringify(part));
+    if (bytes.length <= ANSWER_BYTES_MAX) return bytes;
+  }
+}
+
+/** @returns `undefined` if the member has sent something else */
+export function decodeOutputPart(payload: Uint8Array): OutputPart | undefined {
+  const { text, isLast, hash } = Object(jsonIn(payload));
+  return typeof text === "string" && typeof hash === "number"
+    ? { text, isLast: isLast === true, hash }
+    : undefined;
+}
+
+/** The output of a passing check is not sent. */
+function sharedOutput(
+  { state, output }: Pick<FailedCheck, "state" | "output">,
+): string {
+  return state === "passing" ? "" : output;
 }
 
 /** Decodes a response. Any member can send one, so malformed entries are dropped. */

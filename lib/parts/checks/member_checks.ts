@@ -19,7 +19,11 @@ import type {
 } from "../part.ts";
 import { waitAtMost } from "../../system/clock.ts";
 import { ConfigError } from "../../system/start_error.ts";
-import { encodePage, pageStartOf } from "../../views/failed_check.ts";
+import {
+  encodeOutputPart,
+  encodePage,
+  pageStartOf,
+} from "../../views/failed_check.ts";
 import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
 import { initialLevels } from "./initial_levels.ts";
@@ -75,7 +79,8 @@ export const part: LoadedPart<
         agent.answer(
           query,
           start === undefined
-            ? driver.encodeFailedChecks()
+            ? encodeOutputPart(driver.reports(), query.payload) ??
+              driver.encodeFailedChecks()
             : encodePage(driver.reports(), start),
         );
       },

@@ -1,14 +1,17 @@
 /**
  * Asks one member for all its checks, including the passing checks, which no tag shows. A query
- * response is small, so a member with many checks is asked several times.
+ * response is small, so a member with many checks or long outputs is asked several times.
  */
 
 import type { BudgetRate } from "../../kit/budget.ts";
+import { EMPTY_BYTES, utf8Text } from "../../kit/bytes.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import {
-  type ChecksPage,
+  decodeOutputPart,
   decodePage,
   type FailedCheck,
+  mayBeCut,
+  outputRequest,
   pageRequest,
 } from "../../views/failed_check.ts";
 import { PacedQueries } from "./paced_queries.ts";
@@ -16,18 +19,26 @@ import { PacedQueries } from "./paced_queries.ts";
 const RATE: BudgetRate = { perSecond: 2, burst: 12 };
 const TIMEOUT_MS = 2_000;
 /** The maximum number of queries for one request, whatever total the member claims. */
-const PAGES_MAX = 32;
+const QUERIES_MAX = 32;
+
+interface MemberCheck extends FailedCheck {
+  /** Set if `output` may be only the beginning. */
+  readonly truncated?: true;
+}
+
+/** Sends a query to the member. The response is empty if there is none. */
+type Ask = (payload: Uint8Array) => Promise<Uint8Array>;
 
 export interface MemberChecks {
   /** In the configured order. */
-  readonly checks: readonly FailedCheck[];
+  readonly checks: readonly MemberCheck[];
   /** False if the member did not answer, or its release reports only failing checks. */
   readonly complete: boolean;
 }
 
 export class AllChecks {
   readonly #stop = new AbortController();
-  readonly #pages = new PacedQueries<ChecksPage>(RATE, this.#stop.signal);
+  readonly #queries = new PacedQueries<Uint8Array>(RATE, this.#stop.signal);
 
   constructor(readonly driver: NodeDriver) {}
 
@@ -37,40 +48,72 @@ export class AllChecks {
    * @throws {StateError} if too many other queries are waiting
    */
   async of(name: string): Promise<MemberChecks> {
-    const checks: FailedCheck[] = [];
-    for (let count = 0; count < PAGES_MAX; count++) {
-      if (this.driver.engine.member(name)?.status !== "alive") break;
-      const start = checks.length;
-      const page = await this.#pages.resultFor(
-        `${start} ${name}`,
-        () => this.#ask(name, start),
-      );
-      checks.push(...page.checks);
-      if (page.total === undefined) break;
-      if (checks.length >= page.total) return { checks, complete: true };
-      if (page.checks.length === 0) break;
+    let queriesLeft = QUERIES_MAX;
+    const ask: Ask = (payload) =>
+      queriesLeft-- > 0 && this.driver.engine.member(name)?.status === "alive"
+        ? this.#queries.resultFor(
+          `${utf8Text(payload)} of ${name}`,
+          () => this.#send(name, payload),
+        )
+        : Promise.resolve(EMPTY_BYTES);
+    const { checks, complete } = await listChecks(ask);
+    const whole: MemberCheck[] = [];
+    for (const [index, check] of checks.entries()) {
+      whole.push(mayBeCut(check) ? await withOutput(check, index, ask) : check);
     }
-    return { checks, complete: false };
+    return { checks: whole, complete };
   }
 
   close(): void {
     this.#stop.abort();
   }
 
-  #ask(name: string, start: number): Promise<ChecksPage> {
+  #send(name: string, payload: Uint8Array): Promise<Uint8Array> {
     return new Promise((resolve) =>
       this.driver.query({
         name: "serf-checks",
-        payload: pageRequest(start),
+        payload,
         filterNodes: [name],
         timeoutMs: TIMEOUT_MS,
       }, {
         onReply(reply) {
           if (reply.kind !== "response" || reply.from !== name) return;
-          resolve(decodePage(reply.payload));
+          resolve(reply.payload.slice());
         },
-        onDone: () => resolve({ checks: [] }),
+        onDone: () => resolve(EMPTY_BYTES),
       })
     );
+  }
+}
+
+async function listChecks(ask: Ask): Promise<MemberChecks> {
+  const checks: FailedCheck[] = [];
+  while (true) {
+    const page = decodePage(await ask(pageRequest(checks.length)));
+    checks.push(...page.checks);
+    const complete = page.total !== undefined && checks.length >= page.total;
+    if (complete || page.total === undefined || page.checks.length === 0) {
+      return { checks, complete };
+    }
+  }
+}
+
+/** Fetches the whole output of a check, or as much of one result as the member gives. */
+async function withOutput(
+  check: FailedCheck,
+  index: number,
+  ask: Ask,
+): Promise<MemberCheck> {
+  let output = "";
+  let hash: number | undefined;
+  while (true) {
+    const part = decodeOutputPart(
+      await ask(outputRequest(index, output.length)),
+    );
+    if (part === undefined || part.hash !== (hash ??= part.hash)) {
+      return { ...check, output: output || check.output, truncated: true };
+    }
+    output += part.text;
+    if (part.isLast) return { ...check, output };
   }
 }

@@ -5,6 +5,7 @@ import {
   type MemberChecks,
 } from "../../../lib/parts/why/all_checks.ts";
 import {
+  encodeOutputPart,
   encodePage,
   type FailedCheck,
   pageStartOf,
@@ -14,14 +15,18 @@ import {
 async function ask(
   checks: readonly FailedCheck[],
   answersMax = Infinity,
+  onAnswer: (count: number) => void = () => {},
 ): Promise<MemberChecks> {
   let queries = 0;
   const driver = {
     engine: { member: () => ({ status: "alive" }) },
     query(request: { payload: Uint8Array }, listener: QueryListener): void {
       if (++queries <= answersMax) {
-        const payload = encodePage(checks, pageStartOf(request.payload) ?? 0);
+        const payload = encodeOutputPart(checks, request.payload) ??
+          encodePage(checks, pageStartOf(request.payload) ?? 0);
+        assert.ok(payload.length <= 800, `${payload.length}`);
         listener.onReply({ kind: "response", from: "a", payload });
+        onAnswer(queries);
       }
       listener.onDone();
     },
@@ -46,4 +51,29 @@ Deno.test("a member's checks are complete when all their pages have arrived", as
   const firstPage = await ask(checks, 1);
   assert.equal(firstPage.complete, false);
   assert.deepEqual(firstPage.checks[0], checks[0]);
+});
+
+Deno.test("an output arrives whole, or is marked as cut", async () => {
+  const since = "2026-12-21T14:02:00.000Z";
+  const long = {
+    name: "a",
+    state: "critical",
+    since,
+    output: '😀"é'.repeat(500),
+  };
+  const checks = [{ ...long, output: "short" }, long];
+  assert.deepEqual(await ask(checks), { checks, complete: true });
+  const passing = await ask([{ ...long, state: "passing" }]);
+  assert.equal(passing.checks[0]?.output, "");
+
+  const whole = long.output;
+  const change = (count: number) => {
+    if (count === 2) long.output = "x".repeat(2_000);
+  };
+  // The member falls silent, or has a new result after the first part.
+  for (const [max, onAnswer] of [[1], [2], [Infinity, change]] as const) {
+    const [, cut] = (await ask(checks, max, onAnswer)).checks;
+    assert.ok(cut?.truncated && cut.output !== "");
+    assert.ok(whole.startsWith(cut.output), cut.output);
+  }
 });

@@ -89,7 +89,8 @@ const CHECKS = object({
       held_until: optional(
         text("Until when it counts as failed, although it passes again"),
       ),
-      output: text("The beginning of its output; empty if it passes"),
+      output: text("Its output; empty if it passes"),
+      truncated: optional(flag("Present if output may be only the beginning")),
     }),
     "The member's checks, in the configured order",
   ),
