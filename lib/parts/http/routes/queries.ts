@@ -26,15 +26,17 @@ import type { RpcQuery } from "../../../rpc/protocol.ts";
 import {
   haveAllSucceeded,
   listJson,
+  resultJson,
   ResultList,
 } from "../../../rpc/member_results.ts";
 import { RESULT_STATES } from "../../../wire/query_results.ts";
-import { json } from "../message.ts";
+import { type HttpResponse, json } from "../message.ts";
 import { type App, perform } from "../app.ts";
 import { readEvents } from "../journal_reader.ts";
 import { PAYLOAD, payloadOf } from "../payload.ts";
 import { HttpProblem } from "../problem.ts";
-import { queryRecords } from "../query_replies.ts";
+import { QueryRecords } from "../query_replies.ts";
+import { RecordQueue } from "../record_queue.ts";
 import {
   flag,
   integer,
@@ -47,10 +49,17 @@ import {
   text,
   type ValueOf,
 } from "../../../kit/schema.ts";
-import { conditionsIn, SELECTION } from "../selection.ts";
+import { conditionsIn, parseConditions, SELECTION } from "../selection.ts";
 import { RESUMABLE, STREAM_TYPES, streamOf } from "../streams.ts";
 import type { HttpPortAgent } from "../endpoint.ts";
 import { readDuration } from "../wait.ts";
+
+const CONDITIONS = optional(
+  list(
+    text("Such as role!=web"),
+    "Further conditions, each written as after -where. Several may have the same key",
+  ),
+);
 
 const QUERY = object({
   name: text("Name of the query", { minLength: 1 }),
@@ -67,6 +76,7 @@ const QUERY = object({
       "Conditions as after -where. A key is name, status, or a tag; a ! after it excludes the members that match",
     ),
   ),
+  conditions: CONDITIONS,
   tags: optional(
     record(
       text("Expression (RE2)"),
@@ -92,7 +102,7 @@ const WARNINGS = list(
 );
 
 const TARGETS = object({
-  names: list(text("A name"), "The members that match, unless they have left"),
+  names: list(text("A name"), "The members that match"),
   warnings: WARNINGS,
 });
 
@@ -139,21 +149,17 @@ export function addQueries(app: App): void {
     args: ({ body }) => queryOf(body),
   }, async (call) => {
     const { query, hasNoTargets } = await resolve(call.body, app.agent, false);
-    const replies = queryRecords(
+    const replies = new QueryRecords(
       hasNoTargets ? [] : await expectedResponders(query, app.agent),
     );
     let giveUp = () => {};
-    // The stream comes first, so that a query is not sent and then refused for lack of a slot.
-    const answer = streamOf(call, replies, () => giveUp());
-    try {
-      await call.ask(requests.query, query, {
-        openQuery: (start) => void (giveUp = start(replies)),
-      });
-    } catch (error) {
-      answer.body.close();
-      throw error;
-    }
-    return answer;
+    return await streamOfQuery(
+      streamOf(call, replies, () => giveUp()),
+      () =>
+        call.ask(requests.query, query, {
+          openQuery: (start) => void (giveUp = start(replies)),
+        }),
+    );
   });
 
   app.add("POST", "/v1/queries/results", {
@@ -161,54 +167,87 @@ export function addQueries(app: App): void {
     forwards: requests.queryResults,
     sendsQuery: true,
     needs: "query:NAME",
+    query: {
+      stream: optional(flag(
+        "Whether to stream a record `asked` for each member, `result` for each result, and `done` with the whole answer",
+      )),
+    },
     body: QUERY,
     answer: RESULTS,
+    types: STREAM_TYPES,
     args: ({ body }) => queryOf(body),
-  }, async ({ ask, body, caller, reserveStream, request }) => {
+  }, async (call) => {
     const { query, hasNoTargets, warnings } = await resolve(
-      body,
+      call.body,
       app.agent,
       true,
     );
     const list = new ResultList();
-    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
-    const release = reserveStream(() => end());
-    request.onGone(end);
+    const summary = () => ({
+      ok: haveAllSucceeded(list.sorted()),
+      ...listJson(list),
+      // Warnings name members and their tags.
+      ...(warnings.length > 0 && call.caller.permissions.allows("read") &&
+        { warnings }),
+    });
     let giveUp = () => {};
-    try {
-      await ask(requests.queryResults, { ...query, wantsAway: true }, {
+    const send = (onDone: () => void, records?: RecordQueue) =>
+      call.ask(requests.queryResults, { ...query, wantsAway: true }, {
         openQuery(start) {
           // The scopes are checked and the request is audited, even if no member is targeted.
-          if (hasNoTargets) return end();
-          giveUp = start({ onReply: (reply) => list.add(reply), onDone: end });
+          if (hasNoTargets) return onDone();
+          giveUp = start({
+            onReply(reply) {
+              const result = list.add(reply);
+              if (result) records?.add("result", resultJson(result));
+              if (reply.kind === "ack") {
+                records?.add("asked", { node: reply.from });
+              }
+            },
+            onDone,
+          });
         },
       });
+    if (call.query.stream) {
+      const records = new RecordQueue();
+      return await streamOfQuery(
+        streamOf(call, records, () => giveUp()),
+        () => send(() => records.end("done", summary()), records),
+      );
+    }
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    const release = call.reserveStream(() => end());
+    call.request.onGone(end);
+    try {
+      await send(end);
       await ended;
     } finally {
       giveUp();
       release();
     }
-    return json({
-      ok: haveAllSucceeded(list.sorted()),
-      ...listJson(list),
-      // Warnings name members and their tags.
-      ...(warnings.length > 0 && caller.permissions.allows("read") &&
-        { warnings }),
-    });
+    return json(summary());
   });
 
   app.add("GET", "/v1/queries/targets", {
     about: "List the members that a query with these conditions would ask",
     scope: "read",
-    query: SELECTION,
+    query: {
+      ...SELECTION,
+      conditions: CONDITIONS,
+      left: optional(flag("Whether to list members that have left, too")),
+    },
     answer: TARGETS,
   }, ({ query }) =>
     perform(async () => {
-      const where = conditionsIn(query);
+      const where = [
+        ...conditionsIn(query),
+        ...parseConditions(query.conditions),
+      ];
       const known = await knownOf(app.agent.members());
       const { warnings } = review({ where }, known);
       const names = selectMembers(known.members, where, known.compile)
-        .filter(({ status }) => status !== "left").map(({ name }) => name);
+        .filter(({ status }) => query.left || status !== "left")
+        .map(({ name }) => name);
       return json({ names, warnings });
     }));
 
@@ -250,6 +289,20 @@ export function addQueries(app: App): void {
   });
 }
 
+/** Sends a query once its stream is open, so that it is not sent and then refused for lack of a slot. */
+async function streamOfQuery(
+  stream: ReturnType<typeof streamOf>,
+  send: () => Promise<unknown>,
+): Promise<HttpResponse> {
+  try {
+    await send();
+  } catch (error) {
+    stream.body.close();
+    throw error;
+  }
+  return stream;
+}
+
 function queryOf(body: ValueOf<typeof QUERY>): RpcQuery {
   const { name, nodes = [], tags = {}, relay = 0, timeout } = body;
   return {
@@ -282,7 +335,10 @@ async function resolve(
 ): Promise<ResolvedQuery> {
   const query = queryOf(body);
   const nodes = wantsResults || body.nodes?.length ? body.nodes : undefined;
-  const where = conditionsFrom(Object.entries(body.where ?? {}));
+  const where = [
+    ...conditionsFrom(Object.entries(body.where ?? {})),
+    ...parseConditions(body.conditions),
+  ];
   if (where.length === 0) {
     return { query, hasNoTargets: nodes?.length === 0, warnings: [] };
   }

@@ -122,6 +122,33 @@ Deno.test("a query goes to the members that its conditions select, and expects t
   assert.deepEqual(await results({ where: nobody }), [200, undefined, false]);
 });
 
+Deno.test("conditions are read as -where reads them", async () => {
+  const target = new FakeTarget({
+    memberList: [
+      member("a", { tags: { role: "web" } }),
+      member("b", { tags: { role: "lb" } }),
+      member("c", { tags: { role: "x=y" } }),
+      member("d", { status: "left" }),
+    ],
+  });
+  await using port = await servePort(target);
+  const names = async (search: string) => {
+    const answer = await fetch(`${port.url}/v1/queries/targets?${search}`);
+    return (await answer.json()).names ?? answer.status;
+  };
+  const others = "conditions=role!%3Dweb&conditions=role!%3Dlb";
+  assert.deepEqual(await names(others), ["c"]);
+  assert.deepEqual(await names(`${others}&left=true`), ["c", "d"]);
+  assert.deepEqual(await names("conditions=role%3Dx%3Dy"), ["c"]);
+  for (const bad of ["web", "=web", "role="]) {
+    assert.equal(await names(`conditions=${bad}`), 400, bad);
+    const body = { name: "x", conditions: [bad] };
+    const answer = await post(port, "/v1/queries/results?stream=true", body);
+    assert.deepEqual([answer.status, (await answer.json()).sent], [400, false]);
+  }
+  assert.deepEqual(target.calls, []);
+});
+
 Deno.test("a query ends when its caller disconnects", async () => {
   const target = new FakeTarget({ onQuery: () => {} });
   await using port = await servePort(target);
@@ -134,6 +161,9 @@ Deno.test("a query ends when its caller disconnects", async () => {
   end.abort();
   await assert.rejects(results);
   await until("its end", () => target.givenUp === 2);
+  const path = "/v1/queries/results?stream=true";
+  await (await post(port, path, { name: "x" })).body?.cancel();
+  await until("its end", () => target.givenUp === 3);
   assert.equal(port.metrics.streams.value, 0);
 });
 
