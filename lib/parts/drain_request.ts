@@ -119,21 +119,15 @@ export async function setDrain(
   return { node, isHeldByRollout, isUnhealthy, warnings };
 }
 
-/**
- * Returns the warnings that `drain` would give, as far as they are known before anything has
- * changed.
- *
- * @param asksBalancers whether to query all members for the servers that they have marked down
- */
+/** Returns the warnings that `drain` would give, as far as the members' tags show them. */
 export async function warningsBefore(
   client: DrainClient,
   node: string,
   isDraining: boolean,
-  asksBalancers: boolean,
 ): Promise<string[]> {
   if (isDraining) {
     const members = await listMembers(client);
-    const group = await groupThatLoses(client, node, members, asksBalancers);
+    const group = await groupThatLoses(client, node, members, false);
     return group === undefined
       ? []
       : [lastServerWarning(node, group, "before")];
@@ -241,7 +235,7 @@ async function groupThatLoses(
 }
 
 /** @param when whether the operator reads the warning before or after the drain */
-function lastServerWarning(
+export function lastServerWarning(
   node: string,
   group: string,
   when: "before" | "after" = "after",

@@ -15,9 +15,11 @@ import {
 } from "../../../kit/schema.ts";
 import { DRAIN_TAG } from "../../../views/member.ts";
 import { type App, perform } from "../app.ts";
-import type { MemberAction } from "../member_actions.ts";
+import type { ActionOutcome, MemberAction } from "../member_actions.ts";
 import { json } from "../message.ts";
 import { HttpProblem } from "../problem.ts";
+import { RecordQueue } from "../record_queue.ts";
+import { STREAM_TYPES, streamOf } from "../streams.ts";
 
 const PATH = "/v1/members/{name}/actions";
 
@@ -62,6 +64,10 @@ const COMMANDS: Readonly<Record<MemberAction, string>> = {
   undo: "drain -undo",
   forget: "force-leave -prune",
 };
+
+function changeText(action: MemberAction, name: string): string {
+  return `${COMMANDS[action]} ${name}`;
+}
 
 export function addActions(app: App): void {
   const { agent } = app;
@@ -117,24 +123,50 @@ export function addActions(app: App): void {
     body: object({
       action: ACTION,
       reason: optional(text("Why it is drained, in a short line")),
+      accepted_warnings: optional(list(
+        text("A warning, as the list of actions with `all` has it"),
+        "If there is any other warning, nothing is done. Without this field, no warning stops the action",
+      )),
     }),
+    query: {
+      stream: optional(flag(
+        "Whether to stream `waiting` records, and then `done` with the answer or `failed` with the problem",
+      )),
+    },
     scope: ({ body, path }) => scopesFor(body.action, path.name),
     needs:
       "force-leave to forget; otherwise read, and query:serf-drain or for this agent tags:drain",
-    change: ({ body, path }) => `${COMMANDS[body.action]} ${path.name}`,
+    // A stream begins before the result is known, so it writes its own line.
+    change: ({ body, path, query }) =>
+      query.stream ? undefined : changeText(body.action, path.name),
     answer: OUTCOME,
+    types: STREAM_TYPES,
   }, async (call) => {
-    const { body: { action, reason = "" }, path: { name } } = call;
-    if (action !== "drain" && reason !== "") {
-      throw new HttpProblem(400, "Only the action drain takes a reason");
-    }
-    await perform(() => checkDrainReason(reason));
+    const { action, reason = "", accepted_warnings: accepted } = call.body;
+    const { name } = call.path;
     const { changeDrain, forget } = await load();
-    const order = { node: name, isDraining: action === "drain", reason };
-    return json(
-      action === "forget"
-        ? await forget(agent, call, name)
-        : await changeDrain(agent, call, order),
-    );
+    const records = new RecordQueue();
+    const act = async (): Promise<ActionOutcome> => {
+      if (action !== "drain" && reason !== "") {
+        throw new HttpProblem(400, "Only the action drain takes a reason");
+      }
+      checkDrainReason(reason);
+      if (action === "forget") return await forget(agent, call, name, accepted);
+      const order = { node: name, isDraining: action === "drain", reason };
+      const onWait = (text: string) => records.add("waiting", { text });
+      return await changeDrain(agent, call, order, accepted, onWait);
+    };
+    if (!call.query.stream) return json(await perform(act));
+    const stream = streamOf(call, records);
+    const audit = (result: string) =>
+      agent.access.audit(call.caller, changeText(action, name), result);
+    perform(act).then((outcome) => {
+      audit("ok");
+      records.end("done", outcome);
+    }, ({ status = 500, message, options }: HttpProblem) => {
+      audit(message);
+      records.end("failed", { status, detail: message, ...options?.more });
+    });
+    return stream;
   });
 }

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { HttpClient } from "../../../../lib/api/http_client.ts";
+import type { AnyCall } from "../../../../lib/parts/http/endpoint.ts";
+import { changeDrain } from "../../../../lib/parts/http/member_actions.ts";
+import { BALANCERS_MS } from "../../../../lib/parts/rollout/balancers.ts";
+import { encodeMessage } from "../../../../lib/parts/rollout/messages.ts";
 import { FakeTarget, member } from "../../../tools/fake_agent.ts";
+import { HeldTime } from "../../../tools/held_time.ts";
 import { servePort } from "../../../tools/http_port.ts";
 
 Deno.test("the offers name the missing scopes, and only those who may act cause queries", async () => {
@@ -32,10 +37,20 @@ Deno.test("the offers name the missing scopes, and only those who may act cause 
   }
 });
 
+/** Answers the queries for load balancers as agents without plug-ins do. */
+const onQuery: FakeTarget["onQuery"] = ({ filterNodes }, listener) => {
+  const payload = encodeMessage({ id: "", state: "ok", plugins: "none" });
+  for (const from of filterNodes) {
+    listener.onReply({ kind: "response", from, payload });
+  }
+  listener.onDone();
+};
+
 Deno.test("each action does what its name says", async () => {
   const target: FakeTarget = new FakeTarget({
     memberList: [member("n1"), member("n2", { status: "failed" })],
     statistics: new Map([["agent", new Map([["name", "n1"]])]]),
+    onQuery,
     changeTags({ set }) {
       target.memberList[0] = member("n1", { tags: Object.fromEntries(set) });
       return Promise.resolve();
@@ -54,4 +69,79 @@ Deno.test("each action does what its name says", async () => {
   assert.deepEqual(await tagsAfter("n1", "drain", "disk"), ["yes,disk", ""]);
   assert.deepEqual(await tagsAfter("n1", "undo"), ["", ""]);
   assert.deepEqual(await tagsAfter("n2", "forget"), [""]);
+});
+
+Deno.test("only a warning that the caller has not accepted stops an action", async () => {
+  const web = { role: "web", port: "80" };
+  const target: FakeTarget = new FakeTarget({
+    memberList: [
+      member("n1", { tags: web }),
+      member("n2", { status: "failed" }),
+    ],
+    statistics: new Map([["agent", new Map([["name", "n1"]])]]),
+    onQuery,
+    changeTags({ set }) {
+      const tags = { ...web, ...Object.fromEntries(set) };
+      target.memberList[0] = member("n1", { tags });
+      return Promise.resolve();
+    },
+    forceLeave: () => Promise.resolve(void target.memberList.pop()),
+  });
+  await using port = await servePort(target);
+  const post = async (name: string, action: string, accepted?: string[]) => {
+    const answer = await fetch(`${port.url}/v1/members/${name}/actions`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ action, accepted_warnings: accepted }),
+    });
+    const { warnings } = await answer.json();
+    const { memberList } = target;
+    const isDrained = memberList[0]?.tags.has("drain");
+    return { warnings, facts: [answer.status, isDrained, memberList.length] };
+  };
+  const { warnings, facts } = await post("n1", "drain", []);
+  assert.deepEqual(facts, [409, false, 2]);
+  assert.match(warnings.join(), /is the last server.*load balancer at n2/);
+  const stopped = await post("n1", "drain", warnings.slice(0, 1));
+  assert.deepEqual(stopped.facts, [409, false, 2]);
+  assert.deepEqual((await post("n1", "drain", warnings)).facts, [200, true, 2]);
+  assert.deepEqual((await post("n1", "undo")).facts, [200, false, 2]);
+  const unasked = await post("n1", "drain");
+  assert.deepEqual(unasked.facts, [200, true, 2]);
+  assert.match(unasked.warnings[0], /was the last server/);
+
+  const kept = await post("n2", "forget", []);
+  assert.deepEqual(kept.facts, [409, true, 2]);
+  const forgotten = await post("n2", "forget", kept.warnings);
+  assert.deepEqual(forgotten.facts, [200, true, 1]);
+});
+
+Deno.test("a drain fails if a load balancer does not apply it", async () => {
+  using time = new HeldTime();
+  const target: FakeTarget = new FakeTarget({
+    memberList: [member("n1")],
+    statistics: new Map([["agent", new Map([["name", "n1"]])]]),
+    onQuery(_, listener) {
+      const payload = encodeMessage({ id: "", state: "ok", plugins: "late" });
+      if (target.calls.some((call) => call.startsWith("changeTags"))) {
+        time.pass(BALANCERS_MS);
+      }
+      listener.onReply({ kind: "response", from: "n1", payload });
+    },
+  });
+  const permissions = { allows: () => true };
+  const ask: AnyCall["ask"] = ({ command }, args, more) => {
+    const handler = target.commands.get(command)?.name as "stats";
+    return Promise.resolve(
+      target.rpcHandlers[handler](
+        args as never,
+        { permissions, ...more } as never,
+      ) as never,
+    );
+  };
+  const order = { node: "n1", isDraining: true, reason: "" };
+  await assert.rejects(
+    changeDrain(target, { ask }, order, undefined, () => {}),
+    { status: 502, message: /^n1 is drained, but after 1m.*has not applied/ },
+  );
 });
