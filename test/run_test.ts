@@ -349,7 +349,10 @@ Deno.test("needsBrowser() finds the tests that use Chromium", () => {
     "lab/faults/troubles_test.ts",
     "lab/screenshots/screenshots_test.ts",
     "test/e2e/dashboard_actions_test.ts",
+    "test/e2e/dashboard_incidents_test.ts",
     "test/e2e/dashboard_test.ts",
+    "test/faults/dashboard_test.ts",
+    "test/parts/http/ui/large_cluster_test.ts",
     "test/parts/http/ui/outage_test.ts",
   ]);
 });

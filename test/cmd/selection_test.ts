@@ -14,7 +14,7 @@ import { conditionsFrom } from "../../lib/selection/conditions.ts";
 import type { JsonRead } from "../../lib/kit/json_reader.ts";
 import { HttpClient } from "../../lib/mod.ts";
 import { listMembers, planConditions } from "../../lib/operations/members.ts";
-import { whereOf } from "../../lib/parts/http/ui/where.js";
+import { targetsPath, wordsOf } from "../../lib/parts/http/ui/where.js";
 import { TestAgent } from "../agent/test_agent.ts";
 import { Nodes } from "../api/serf_nodes.ts";
 import fc from "../properties.ts";
@@ -138,9 +138,7 @@ const nodesOf = (list: readonly { node: string }[]) =>
 /** The entry points that list members. */
 function listsOf({ run, node, client, http }: Fleet, pairs: readonly Pair[]) {
   const where = Object.fromEntries(pairs);
-  const typed = whereOf(pairs.map((pair) => pair.join("=")).join(" "));
-  const get = <T>(path: string, parameters: Tags) =>
-    http.request<T>("GET", `${path}?${new URLSearchParams(parameters)}`);
+  const typed = wordsOf(pairs.map((pair) => pair.join("=")).join(" "));
   return {
     "serf members": async () => {
       const { stdout } = await run(
@@ -159,7 +157,10 @@ function listsOf({ run, node, client, http }: Fleet, pairs: readonly Pair[]) {
       return namesOf(current ?? members);
     },
     "the dashboard": async () =>
-      (await get<{ names: string[] }>("/v1/queries/targets", typed)).names,
+      (await http.request<{ names: string[] }>(
+        "GET",
+        `/${targetsPath(typed, true)}`,
+      )).names,
   };
 }
 

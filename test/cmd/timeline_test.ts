@@ -78,6 +78,32 @@ Deno.test("serf timeline says what a change of tags means", () => {
   );
 });
 
+Deno.test("serf timeline lists a check that recovers while another still fails", () => {
+  const lastLine = (...values: string[]) =>
+    timelineOf(values.map((check) => (
+      { type: "member-update", members: [{ name: "a", tags: { check } }] }
+    ))).at(-1);
+  const cases = [
+    [
+      "critical:x+y",
+      "critical:y",
+      "no longer fails its check x; fails its check y",
+    ],
+    ["critical:x", "warning:x", "has a warning from its check x"],
+    [
+      "warning:x+y",
+      "warning:y",
+      "passes its check x; has a warning from its check y",
+    ],
+    // In these, the tag may only hide x.
+    ["warning:x", "critical:y", "fails its check y"],
+    ["critical:x", "critical:y+more", "fails its checks y, more"],
+  ] as const;
+  for (const [before, after, text] of cases) {
+    assert.equal(lastLine(before, after), `a ${text}`);
+  }
+});
+
 Deno.test("serf timeline uses the plural for members with the same change", () => {
   const record = (type: string, tags: object) => ({
     type,

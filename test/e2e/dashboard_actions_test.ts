@@ -187,7 +187,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     assert.equal(await tagOf(web), undefined);
     await dialog.getByLabel("Reason").fill(MARKUP);
     await page.keyboard.press("Enter");
-    await dialog.getByText(`${WEB} is drained`).waitFor();
+    await dialog.getByText(`${WEB} gets no new traffic`).waitFor();
     assert.equal(await tagOf(web), "yes");
     assert.equal(await tagOf(web, "drain.reason"), MARKUP);
     await audited("drainer", `drain ${WEB}`, "ok");
@@ -208,7 +208,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await useToken("drainer");
     await button("Undo drain…").click();
     await press("Undo drain");
-    await dialog.getByText(`${WEB} is no longer drained`).waitFor();
+    await dialog.getByText(`${WEB} gets traffic again`).waitFor();
     assert.equal(await tagOf(web), undefined);
     assert.equal(await tagOf(web, "drain.reason"), undefined);
     await audited("drainer", `drain -undo ${WEB}`, "ok");
@@ -238,15 +238,25 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
       undefined,
     ]);
   });
+  await step("HashiCorp's agent ends its drain as advised", async () => {
+    await old.succeed("hashicorp", "tags", ["-set", "drain=yes"]);
+    await button("Undo drain…").click();
+    await press("Undo drain");
+    await dialog.getByText("Run this on old: serf tags -delete drain")
+      .waitFor();
+    assert.equal(await tagOf(old), "yes");
+    await press("Close");
+    await old.succeed("hashicorp", "tags", ["-delete", "drain"]);
+    await panel.getByText("Drain…", { exact: true }).waitFor();
+  });
   await step("the agent drains itself, but its pool keeps it", async () => {
     await select("cache");
     await lacksRight("Drain…", "tags:drain");
     await useToken("local");
     await button("Drain…").click();
     await press("Drain");
-    await dialog.getByText("cache is drained, but still gets traffic")
+    await dialog.getByText("a cache pool retains cache, and still sends")
       .waitFor();
-    await dialog.getByText("The cache pool retains it").waitFor();
     assert.equal(await tagOf(cache), "yes");
     await audited("local", "drain cache", "ok");
   });
@@ -280,17 +290,30 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await press("Close");
   });
   await step("a failed member is forgotten everywhere", async () => {
+    await panel.getByText("Drain…", { exact: true }).waitFor();
     await web.process.kill();
     await button("Forget…").click();
     await press("Forget");
     await dialog.getByText(`${WEB} is forgotten`).waitFor();
-    for (const agent of [cache, db]) {
+    for (const agent of [cache, db, old]) {
       await cluster.eventually(
         `${agent.name} forgets it`,
         async () => !(await agent.members()).has(WEB),
       );
     }
     await audited("cleaner", `force-leave -prune ${WEB}`, "ok");
+    await press("Close");
+  });
+  await step("so is one of HashiCorp's", async () => {
+    await old.process.kill();
+    await select("old");
+    await button("Forget…").click();
+    await press("Forget");
+    await dialog.getByText("old is forgotten").waitFor();
+    await cluster.eventually(
+      "db forgets it",
+      async () => !(await db.members()).has("old"),
+    );
   });
   await step(
     "it warns that a forgotten cache server loses its keys",
@@ -353,21 +376,16 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     assert.equal(await tagOf(db), undefined);
     assert.doesNotMatch(db.output, /change="drain/);
   });
-  await step("it reports a load balancer that misses the drain", async () => {
+  await step("it waits for a load balancer that misses the drain", async () => {
     await visit("db", (await db.succeed("ours", "ui")).trim());
     await button("Drain…").click();
     await press("Drain");
-    await dialog.getByText("db is drained, but may still get traffic")
+    await dialog.getByText("Waiting: cache has not applied the drain")
       .waitFor();
-    await dialog.getByText("plug-in servers-file at cache").waitFor();
     assert.equal(await tagOf(db), "yes");
-    await press("Close");
   });
   await step("it does not claim an outcome without an answer", async () => {
-    await button("Undo drain…").click();
-    await dialog.waitFor();
     await db.process.kill();
-    await press("Undo drain");
     await dialog.getByText("It is unknown whether the action").waitFor();
   });
   await step("it warns before it forgets a retained server", async () => {

@@ -91,7 +91,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     async () => {
       const hidden = (value: boolean) =>
         `Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
-      document.dispatchEvent(new Event("visibilitychange"));`;
+      document.dispatchEvent(new Event("visibilitychange", { bubbles: true }));`;
       const hasStreams = (wanted: number) =>
         cluster.eventually(`${wanted} streams`, async () => {
           const answer = await fetch(`http://${http.text}/metrics`);
@@ -100,7 +100,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
               [];
           return Number(streams) === wanted || `${streams}`;
         });
-      await hasStreams(2);
+      await hasStreams(1);
       await page.evaluate(hidden(true));
       const tab = await context.newPage();
       await tab.addInitScript({ content: hidden(true) });
@@ -112,7 +112,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await hasStreams(0);
       await tab.close();
       await page.evaluate(hidden(false));
-      await hasStreams(2);
+      await hasStreams(1);
     },
   );
   await step("a member dies and returns without a reload", async () => {
@@ -169,9 +169,14 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     await dialog.getByLabel("Name").fill("deploy");
     await dialog.getByLabel("Payload").fill("v42");
     await dialog.getByRole("button", { name: "Send event" }).click();
+    for (const [wrong, error] of [["typo", "not known"], ["“x”", "curly"]]) {
+      await dialog.getByLabel("Token").fill(`${wrong}`);
+      await dialog.getByRole("button", { name: "Use token" }).click();
+      await dialog.getByRole("alert").getByText(`${error}`).waitFor();
+    }
     await dialog.getByLabel("Token").fill(token);
     await dialog.getByRole("button", { name: "Use token" }).click();
-    await dialog.getByLabel("Token").waitFor({ state: "detached" });
+    await dialog.getByText("The page uses this token now").waitFor();
     await dialog.getByRole("button", { name: "Send event" }).click();
     await dialog.getByText("Sent deploy").waitFor();
     await page.keyboard.press("Escape");
@@ -220,11 +225,31 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     // Not every browser focuses a scrolling list that has no `tabindex`.
     assert.equal(await page.locator("#events ol[tabindex]:focus").count(), 1);
   });
+  await step("it calls a revoked token revoked, and reads on", async () => {
+    await runCli("ours", [
+      "token",
+      "revoke",
+      "ci",
+      `-tokens-file=${tokensFile}`,
+    ]);
+    n1.signal("SIGHUP");
+    await cluster.eventually("its end", async () => {
+      const headers = { authorization: `Bearer ${token}` };
+      const url = `http://${http.text}/v1/agent`;
+      return (await fetch(url, { method: "HEAD", headers })).status === 401;
+    });
+    await page.keyboard.press("s");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByRole("button", { name: "Send query" }).click();
+    await dialog.getByText("Your token was revoked").waitFor();
+    await page.keyboard.press("Escape");
+    await page.getByText("Live", { exact: true }).waitFor();
+  });
   await step("it is not live while the agent gives no report", async () => {
-    // As with a frozen agent, the streams stay open.
+    // As with a frozen agent, the stream stays open.
     await page.route("**/v1/roles/examined", () => {});
     await header.getByText("The state is unknown").waitFor();
-    assert.equal(await page.locator(".bar .link").innerText(), "Waiting");
+    assert.equal(await page.locator(".bar .link").innerText(), "Disconnected");
     await page.unrouteAll();
     await page.getByText("Live", { exact: true }).waitFor();
   });

@@ -7,7 +7,7 @@ export const PLAYWRIGHT = "playwright-core@1.66.0";
 type Pattern = string | RegExp;
 
 /** What the tests use of Playwright, whose own types would be fetched for each build. */
-interface Locator {
+export interface Locator {
   getByRole(
     role: string,
     options?: { readonly name: Pattern; readonly exact?: boolean },
@@ -29,9 +29,11 @@ interface Locator {
   fill(text: string): Promise<void>;
   count(): Promise<number>;
   innerText(): Promise<string>;
+  inputValue(): Promise<string>;
+  first(): Locator;
 }
 
-interface Page
+export interface Page
   extends Pick<Locator, "getByRole" | "getByText" | "getByLabel" | "locator"> {
   readonly keyboard: Readonly<
     Record<"press" | "type", (text: string) => Promise<void>>
@@ -54,7 +56,10 @@ interface Page
   ): Promise<void>;
   setExtraHTTPHeaders(headers: Readonly<Record<string, string>>): Promise<void>;
   waitForResponse(url: string): Promise<{ status(): number }>;
-  route(url: string, handler: () => void): Promise<unknown>;
+  route(
+    url: string,
+    handler: (route: Record<"fetch" | "abort", () => Promise<unknown>>) => void,
+  ): Promise<unknown>;
   unrouteAll(): Promise<void>;
   frames(): readonly Pick<Page, "title">[];
   url(): string;
@@ -81,5 +86,12 @@ export async function openBrowser(): Promise<Browser> {
     executablePath: "/usr/bin/chromium",
     // As root, and in containers, its sandbox does not work.
     args: ["--no-sandbox", "--disable-lcd-text"],
+  });
+}
+
+/** The row of a member in the dashboard. */
+export function memberRow(page: Page, name: string): Locator {
+  return page.locator("tr.member").filter({
+    has: page.getByRole("button", { name, exact: true }),
   });
 }

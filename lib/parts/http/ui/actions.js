@@ -6,7 +6,15 @@
 import { Component } from "preact";
 import { listText } from "./format.js";
 import { html } from "./html.js";
-import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
+import { Polled } from "./polled.js";
+import {
+  ask,
+  failureOf,
+  HttpStatusError,
+  isOutcomeKnown,
+  postOf,
+} from "./requests.js";
+import { streamOf } from "./stream.js";
 import { TokenForm } from "./token_form.js";
 
 /**
@@ -18,9 +26,6 @@ import { TokenForm } from "./token_form.js";
  * @property {readonly string[]} warnings
  * @property {Pick<Outcome, "text" | "remedies">} [refusal]
  *
- * @typedef {object} Offers
- * @property {readonly Offer[]} actions
- *
  * @typedef {object} Choice what the user has chosen in a panel
  * @property {string} name of the member
  * @property {Offer} offer
@@ -28,18 +33,14 @@ import { TokenForm } from "./token_form.js";
  * @typedef {object} Outcome
  * @property {boolean} hasFailed
  * @property {string} text
- * @property {readonly string[]} [warnings]
+ * @property {boolean} [needsToken]
+ * @property {readonly string[]} [warnings] after a failure, those that the user must confirm
  * @property {readonly { text: string, code: string }[]} [remedies]
  */
 
 /** The window's event that opens the dialog. Its `detail` is a `Choice`. */
 const CHOSEN = "serf-action-chosen";
-/** The window's event after an action, which may have changed the available actions. */
-const FINISHED = "serf-action-finished";
-
-const OFFERS_TIMEOUT_MS = 20_000;
-/** Longer than the agent waits for a member that does not answer. */
-const ACTION_TIMEOUT_MS = 60_000;
+const OFFERS_MS = 30_000;
 
 const WORDS = {
   drain: {
@@ -58,104 +59,73 @@ const WORDS = {
     label: "Forget",
     question: "Forget",
     effect:
-      "All members remove it from their lists, and stop trying to reach it. It returns only if its agent joins again.",
+      "The members that this agent reaches remove it from their lists, and stop trying to reach it. It returns only if its agent joins again.",
   },
 };
 
 /**
- * The buttons in the panel of a member. They are fetched again when `status` changes.
+ * The buttons in the panel of a member. They are fetched again when `version` changes.
  *
- * @typedef {{ name: string, status: string }} Props
- * @typedef {{ offers: Offers | undefined, error: string, isAsking: boolean }} Loaded
- * @extends {Component<Props, Loaded>}
+ * @extends {Component<{ name: string, version: string }, { note: string }>}
  */
 export class Actions extends Component {
-  /** @type {Loaded} */
-  state = { offers: undefined, error: "", isAsking: false };
-  /** Counts the requests, so that a late answer does not replace a newer one. */
-  #requests = 0;
-
-  componentDidMount() {
-    addEventListener(FINISHED, this.#reload);
-    addEventListener(TOKEN_CHANGE, this.#reload);
-    this.#load();
-  }
-
-  componentWillUnmount() {
-    removeEventListener(FINISHED, this.#reload);
-    removeEventListener(TOKEN_CHANGE, this.#reload);
-    this.#requests++;
-  }
-
-  /** @param {Props} before */
-  componentDidUpdate({ name, status }) {
-    if (this.props.name !== name) this.setState({ offers: undefined });
-    if (this.props.name !== name || this.props.status !== status) this.#load();
-  }
-
-  #reload = () => this.#load();
+  state = { note: "" };
 
   /**
-   * Fetches and shows the available actions. Returns them, or `undefined` after an error.
+   * Opens the dialog with the warnings of the member and the load balancers.
    *
-   * @param {boolean} asksAll whether the agent asks the member and the load balancers
+   * @param {Offer} shown
    */
-  async #load(asksAll = false) {
-    const request = ++this.#requests;
-    try {
-      const signal = AbortSignal.timeout(OFFERS_TIMEOUT_MS);
-      const path = pathOf(this.props.name) + (asksAll ? "?all=true" : "");
-      /** @type {Offers} */
-      const offers = await (await ask(path, { signal })).json();
-      if (request === this.#requests) this.setState({ offers, error: "" });
-      return offers;
-    } catch (error) {
-      const { text } = failureOf(error);
-      if (request === this.#requests) this.setState({ error: `${text}.` });
-      return undefined;
-    }
-  }
-
-  /**
-   * Opens the dialog with fresh warnings, because other members may have failed meanwhile.
-   *
-   * @param {Action} action
-   */
-  async #choose(action) {
+  async #choose(shown) {
     const { name } = this.props;
-    this.setState({ isAsking: true });
-    const offer = (await this.#load(true))?.actions
-      .find((each) => each.action === action);
-    this.setState({ isAsking: false });
-    if (offer?.missing_rights.length !== 0) return;
-    const detail = { name, offer };
-    dispatchEvent(new CustomEvent(CHOSEN, { detail }));
+    this.setState({ note: "Asking the cluster…" });
+    /** @type {Offer} */
+    const offer = await ask(`${pathOf(name)}?all=true`)
+      .then(async (answer) => (await answer.json()).actions)
+      .then((/** @type {Offer[]} */ all) =>
+        all.find(({ action }) => action === shown.action) ??
+          { ...shown, refusal: { text: `${name} has changed meanwhile` } }
+      )
+      .catch((error) => ({ ...shown, refusal: failureOf(error) }));
+    this.setState({ note: "" });
+    dispatchEvent(new CustomEvent(CHOSEN, { detail: { name, offer } }));
   }
 
-  render() {
-    const { offers, error, isAsking } = this.state;
-    const actions = offers?.actions ?? [];
-    const missing = actions.flatMap((offer) => offer.missing_rights);
+  /** @param {import("./polled.js").Latest} latest */
+  #draw = ({ answer, error }) => {
+    /** @type {readonly Offer[]} */
+    const offers = answer?.actions ?? [];
+    const missing = offers.flatMap((offer) => offer.missing_rights);
+    const { note } = this.state;
     // The buttons have no keys, so that the focus stays when one action replaces another.
     return html`
       <div class="actions">
-        ${actions.map(({ action, missing_rights: { length } }) =>
+        ${offers.map((offer) =>
           html`
             <button
-              type="button" aria-haspopup="dialog" disabled=${length > 0}
-              aria-describedby=${length > 0 ? "missing-rights" : undefined}
-              onClick=${() => this.#choose(action)}
-            >${WORDS[action].label}…</button>
+              type="button" aria-haspopup="dialog" disabled=${missing.length >
+                0}
+              aria-describedby=${missing.length > 0
+                ? "missing-rights"
+                : undefined}
+              onClick=${() => this.#choose(offer)}
+            >${WORDS[offer.action].label}…</button>
           `
         )}
-        ${isAsking && html`<p role="status">Asking the cluster…</p>`}
+        ${note !== "" && html`<p role="status">${note}</p>`}
         ${missing.length > 0 && html`
           <p id="missing-rights">${missingScopesText(missing)}</p>
           <${TokenForm} />
         `}
-        ${error !== "" && html`<p class="error" role="alert">${error}</p>`}
+        ${error && html`<p class="error" role="alert">${error}.</p>`}
       </div>
     `;
+  };
+
+  render() {
+    const { name, version } = this.props;
+    const props = { path: pathOf(name), version, everyMs: OFFERS_MS };
+    return html`<${Polled} ...${props} draw=${this.#draw} />`;
   }
 }
 
@@ -165,20 +135,20 @@ export class Actions extends Component {
  *
  * @typedef {object} Progress
  * @property {Choice | undefined} choice absent while the dialog is closed
- * @property {boolean} isActing
+ * @property {string | undefined} waiting what the running action waits for
  * @property {Outcome | undefined} outcome
  * @extends {Component<{}, Progress>}
  */
 export class ActionDialog extends Component {
   /** @type {Progress} */
-  state = { choice: undefined, isActing: false, outcome: undefined };
+  state = { choice: undefined, waiting: undefined, outcome: undefined };
   /** @type {HTMLDialogElement | null} */
   #dialog = null;
 
   componentDidMount() {
     addEventListener(CHOSEN, (event) => {
       // The dialog shows one action until its outcome is known.
-      if (this.state.isActing) return this.#show();
+      if (this.state.waiting) return this.#show();
       const choice = /** @type {CustomEvent<Choice>} */ (event).detail;
       const { refusal } = choice.offer;
       const outcome = refusal && { hasFailed: true, ...refusal };
@@ -191,7 +161,7 @@ export class ActionDialog extends Component {
   };
 
   #onClose = () => {
-    if (this.state.isActing || this.#dialog?.open) return;
+    if (this.state.waiting || this.#dialog?.open) return;
     this.setState({ choice: undefined }, () => {
       // The browser returns the focus to the button, unless its row has moved or is gone.
       if (document.activeElement !== document.body) return;
@@ -204,15 +174,24 @@ export class ActionDialog extends Component {
   /** @param {SubmitEvent} event */
   #act = async (event) => {
     event.preventDefault();
-    const { choice, isActing } = this.state;
-    if (choice === undefined || isActing) return;
+    const { choice, waiting } = this.state;
+    if (choice === undefined || waiting) return;
     const fields = new FormData(/** @type {HTMLFormElement} */ (event.target));
     const reason = String(fields.get("reason") ?? "").trim();
-    this.setState({ isActing: true, outcome: undefined }, this.#focusClose);
-    const outcome = await carryOut(choice, reason);
+    this.setState(
+      { waiting: "Waiting for the cluster…", outcome: undefined },
+      this.#focusClose,
+    );
+    const outcome = await carryOut(
+      choice,
+      reason,
+      (text) => this.setState({ waiting: `Waiting: ${text}…` }),
+    );
+    // The next attempt confirms the warnings that the dialog shows now.
+    const { warnings = choice.offer.warnings } = outcome;
+    const next = { ...choice, offer: { ...choice.offer, warnings } };
     // The outcome appears even if the user has closed the dialog meanwhile.
-    this.setState({ isActing: false, outcome }, this.#show);
-    dispatchEvent(new Event(FINISHED));
+    this.setState({ choice: next, waiting: undefined, outcome }, this.#show);
   };
 
   #focusClose = () => document.getElementById("action-close")?.focus();
@@ -231,7 +210,8 @@ export class ActionDialog extends Component {
 
   /** @param {Choice} choice */
   #form({ name, offer: { action, warnings } }) {
-    const { isActing, outcome } = this.state;
+    const { waiting, outcome } = this.state;
+    const isActing = waiting !== undefined;
     const { label, question, effect } = WORDS[action];
     const isDone = outcome?.hasFailed === false;
     const isAsking = !isActing && outcome === undefined;
@@ -242,9 +222,9 @@ export class ActionDialog extends Component {
         </h2>
         <div id="action-status" role="status">
           ${isAsking && html`<p>${effect}</p>`}
-          ${isActing && html`<p>Waiting for the cluster…</p>`}
+          ${isActing && html`<p>${waiting}</p>`}
           ${outcome && html`<${Result} ...${outcome} />`}
-          <${Warnings} texts=${isDone ? outcome.warnings ?? [] : warnings} />
+          <${Warnings} texts=${warnings} />
         </div>
         ${action === "drain" && !isDone && html`
           <label>Reason (optional)
@@ -258,11 +238,16 @@ export class ActionDialog extends Component {
           >${isAsking ? "Cancel" : "Close"}</button>
           ${!isDone && html`
             <button type="submit" class="main" disabled=${isActing}>
-              ${outcome === undefined ? label : "Try again"}
+              ${outcome === undefined
+                ? label
+                : outcome.warnings?.length
+                ? `${label} anyway`
+                : "Try again"}
             </button>
           `}
         </footer>
       </form>
+      ${outcome?.needsToken && html`<${TokenForm} />`}
     `;
   }
 }
@@ -298,29 +283,24 @@ function missingScopesText(missing) {
 /**
  * @param {Choice} choice
  * @param {string} reason
+ * @param {(text: string) => void} onWait
  * @returns {Promise<Outcome>}
  */
-async function carryOut({ name, offer: { action } }, reason) {
-  const unknown = {
-    hasFailed: true,
-    text:
-      "The agent does not answer. It is unknown whether the action was carried out",
-  };
+async function carryOut({ name, offer: { action, warnings } }, reason, onWait) {
+  const path = `${pathOf(name)}?stream=true`;
+  const body = { action, reason, accepted_warnings: warnings };
   try {
-    // A 502 response includes remedies, unless it comes from a proxy.
-    const answer = await ask(pathOf(name), {
-      method: "POST",
-      headers: { "content-type": "application/json" },
-      body: JSON.stringify({ action, reason }),
-      signal: AbortSignal.timeout(ACTION_TIMEOUT_MS),
-    }, 502);
-    const { text, warnings, detail, remedies } = await answer.json();
-    if (answer.ok) return { hasFailed: false, text, warnings };
-    return detail ? { hasFailed: true, text: detail, remedies } : unknown;
+    for await (const { event, data } of await streamOf(path, postOf(body))) {
+      if (event === "waiting") onWait(data.text);
+      if (event === "done") return { ...data, hasFailed: false };
+      if (event === "failed") throw new HttpStatusError(data.status, data);
+    }
   } catch (error) {
-    const { status = 500 } = /** @type {{ status?: number }} */ (error);
-    return status < 500
-      ? { hasFailed: true, text: failureOf(error).text }
-      : unknown;
+    if (isOutcomeKnown(error)) {
+      return { ...error.problem, ...failureOf(error), hasFailed: true };
+    }
   }
+  const text =
+    "The agent does not answer. It is unknown whether the action was carried out";
+  return { text, hasFailed: true };
 }

@@ -3,8 +3,12 @@
  *
  * The agent reports only since when a member has had its status, and a member that is critical,
  * drained or unreachable is still `alive`. So the page takes these times from the events, and from
- * the changes that it sees itself. If neither has the time, the row has no age.
+ * the changes that it sees itself. If neither has the time, the row has no age. That is also the
+ * case for the members that the agent found when it joined, because they were there before.
  */
+
+/** The members that an agent lists within this time of the first one were there before it, ms. */
+const FIRST_CONTACT_MS = 2_000;
 
 /** @typedef {import("./state.js").Member} Member */
 
@@ -12,7 +16,7 @@ export class Ages {
   /**
    * For each member, the state derived from its tags, and when it began according to the events.
    *
-   * @type {Map<string, { kind: string, ms: number | undefined }>}
+   * @type {Map<string, { kind: string, ms: number | undefined, isJoin: boolean }>}
    */
   #byTags = new Map();
   /**
@@ -21,6 +25,8 @@ export class Ages {
    * @type {Map<string, number>}
    */
   #reachabilityMs = new Map();
+  /** Since when the agent has known the oldest of the other live members. */
+  #firstContactMs = -Infinity;
 
   /**
    * Handles an event. Events must be passed in order.
@@ -38,30 +44,32 @@ export class Ages {
         this.#reachabilityMs.delete(name);
       } else if (before?.kind !== kind) {
         // The first event about a member may repeat an older state.
-        const isChange = before !== undefined || event === "member-join";
-        const ms = isChange ? Date.parse(data.at) : undefined;
-        this.#byTags.set(name, { kind, ms });
+        const isJoin = event === "member-join";
+        const ms = before && !isJoin ? Date.parse(data.at) : undefined;
+        this.#byTags.set(name, { kind, ms, isJoin });
       }
     }
   }
 
   /**
-   * Handles a change in the member list.
+   * Handles a new list of the members.
    *
-   * @param {Member | undefined} before
-   * @param {Member} after
+   * @param {ReadonlyMap<string, Member> | undefined} before absent if changes may have been missed
+   * @param {ReadonlyMap<string, Member>} after
+   * @param {string} self the name of the agent
    * @param {number} nowMs
    */
-  seeChange(before, after, nowMs) {
-    const was = before?.kind === "unreachable";
-    if (before !== undefined && was !== (after.kind === "unreachable")) {
-      this.#reachabilityMs.set(after.name, nowMs);
+  seeMembers(before, after, self, nowMs) {
+    if (before === undefined) this.#reachabilityMs.clear();
+    this.#firstContactMs = Infinity;
+    for (const { name, status, kind, sinceMs } of after.values()) {
+      const was = before?.get(name)?.kind ?? kind;
+      if ((was === "unreachable") !== (kind === "unreachable")) {
+        this.#reachabilityMs.set(name, nowMs);
+      }
+      if (status !== "alive" || name === self) continue;
+      this.#firstContactMs = Math.min(this.#firstContactMs, sinceMs);
     }
-  }
-
-  /** Call this with each new list of all members, because changes may have been missed. */
-  forgetChanges() {
-    this.#reachabilityMs.clear();
   }
 
   /**
@@ -72,9 +80,15 @@ export class Ages {
     if (status !== "alive") return sinceMs;
     const seenMs = this.#reachabilityMs.get(name);
     if (kind === "unreachable") return seenMs;
+    const afterMs = sinceMs - this.#firstContactMs;
+    const wasThere = afterMs >= 0 && afterMs <= FIRST_CONTACT_MS;
+    const joinedMs = wasThere ? undefined : sinceMs;
     const known = this.#byTags.get(name);
-    if (kind !== "alive") return known?.kind === kind ? known.ms : undefined;
-    return Math.max(sinceMs, seenMs ?? 0, known?.ms ?? 0);
+    if (kind === "alive") {
+      return Math.max(joinedMs ?? 0, seenMs ?? 0, known?.ms ?? 0) || undefined;
+    }
+    if (known?.kind !== kind) return undefined;
+    return known.isJoin ? joinedMs : known.ms;
   }
 }
 

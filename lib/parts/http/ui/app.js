@@ -2,8 +2,9 @@
  * The root component of the dashboard. It uses the public endpoints, so it can only see and do what
  * its token allows:
  *
- *     /v1/watch/members, /v1/events ──────────────────────────▶ state ──▶ page
- *     /v1/roles, /v1/coordinates, /v1/agent, /readyz, /healthz ──┘
+ *     /v1/events, as a stream ──────────────────────────┐
+ *     /v1/members and /v1/roles, every 2 s ─────────────┼─▶ state ──▶ page
+ *     /v1/agent, /v1/coordinates, /readyz, /healthz ────┘
  */
 
 import { Component, render } from "preact";
@@ -19,7 +20,7 @@ import {
   summaryOf,
   withRemarks,
 } from "./answers.js";
-import { visible } from "./format.js";
+import { clockText, dayText, visible } from "./format.js";
 import { html } from "./html.js";
 import { ClusterMap } from "./map.js";
 import { LEVEL_MARKS, Mark } from "./marks.js";
@@ -28,7 +29,7 @@ import { Problems } from "./problems.js";
 import { Roles } from "./roles.js";
 import { SendDialog } from "./send.js";
 import { INITIAL } from "./state.js";
-import { ask, failureOf, useTokenInAddress } from "./requests.js";
+import { ask, failureOf, TOKEN_CHANGE, useTokenInAddress } from "./requests.js";
 import { follow } from "./stream.js";
 import { TokenForm } from "./token_form.js";
 import { TimelineFormatter } from "./event_text.js";
@@ -37,10 +38,11 @@ import { overallStatusOf, problemsOf } from "./overall_status.js";
 
 /** @typedef {import("./state.js").State} State */
 
-const POLL_INTERVAL_MS = 10_000;
-const REPORT_INTERVAL_MS = 2_000;
-/** If the report takes longer, the page shows the state as unknown. */
-const REPORT_TIMEOUT_MS = 10_000;
+const POLL_MS = 2_000;
+/** If a poll takes longer, the page marks its data as old. */
+const LATE_MS = 6_000;
+/** How often a hidden page polls, and how often any page asks for what rarely changes. */
+const SLOW_POLL_MS = 10_000;
 /** All events that an agent keeps in memory. Most of them may be internal queries. */
 const RECENT_EVENTS = 1_024;
 const TABS = /** @type {const} */ ([
@@ -55,30 +57,27 @@ class App extends Component {
   /** @type {State} */
   state = { ...INITIAL, ...choiceOf(location.hash) };
   #ages = new Ages();
-  #isAskingForReport = false;
   #formatter = new TimelineFormatter();
+  /** The ETag of the members. */
+  #tag = "";
+  #detailsMs = 0;
+  /** Ends the pause between two polls. */
+  #wake = () => {};
 
   componentDidMount() {
-    follow(
-      "v1/watch/members?current=true",
-      (message) => this.#onMembers(message),
-      (failure) => {
-        this.setState({ failure });
-        if (failure === undefined) this.#poll();
-      },
-    );
+    this.#pollForever();
     follow(
       `v1/events?recent=${RECENT_EVENTS}`,
       (message) => this.#onEvent(message),
-      (failure) => this.setState({ eventsError: failure?.text }),
+      (failure) => {
+        this.setState({ eventsError: failure?.text });
+        this.#wake();
+      },
     );
     setInterval(() => this.setState({ nowMs: Date.now() }), 1_000);
-    setInterval(() => this.#poll(), POLL_INTERVAL_MS);
-    setInterval(
-      () => document.hidden || this.#pollReport(),
-      REPORT_INTERVAL_MS,
-    );
-    if (document.hidden) this.#poll();
+    for (const type of [TOKEN_CHANGE, "visibilitychange"]) {
+      addEventListener(type, () => this.#wake());
+    }
     addEventListener(
       "hashchange",
       () => this.setState(choiceOf(location.hash)),
@@ -101,31 +100,6 @@ class App extends Component {
   }
 
   /** @param {import("./stream.js").Message} message */
-  #onMembers({ event, data }) {
-    if (event === "snapshot") {
-      const members = new Map(
-        data.members.map((
-          /** @type {any} */ each,
-        ) => [each.name, memberOf(each)]),
-      );
-      this.#ages.forgetChanges();
-      this.setState({ members, isLoaded: true, held: heldOf(data.held) });
-    } else if (event === "put" || event === "delete") {
-      this.setState(({ members }) => {
-        const next = new Map(members);
-        if (event === "put") {
-          const member = memberOf(data);
-          this.#ages.seeChange(members.get(data.name), member, Date.now());
-          next.set(data.name, member);
-        } else next.delete(data.name);
-        return { members: next };
-      });
-    } else if (event === "held") {
-      this.setState({ held: heldOf(data) });
-    }
-  }
-
-  /** @param {import("./stream.js").Message} message */
   #onEvent(message) {
     this.#ages.seeEvent(message);
     const added = entriesOf(message, this.#formatter);
@@ -136,52 +110,61 @@ class App extends Component {
   #toggleInternal = () =>
     this.setState(({ showsInternal }) => ({ showsInternal: !showsInternal }));
 
-  /** Polls the endpoints that have no stream. */
+  async #pollForever() {
+    while (true) {
+      const woken = Promise.withResolvers();
+      this.#wake = () => woken.resolve(undefined);
+      /** @param {unknown} [error] */
+      const fail = (error) => this.setState({ failure: failureOf(error) });
+      const late = setTimeout(fail, LATE_MS);
+      await this.#poll().catch(fail);
+      clearTimeout(late);
+      setTimeout(woken.resolve, document.hidden ? SLOW_POLL_MS : POLL_MS);
+      await woken.promise;
+    }
+  }
+
+  /** Changes the state in one step, so that the header and the rows agree. */
   async #poll() {
-    this.#pollReport();
-    if (document.hidden) return await this.#pollHidden();
-    try {
-      const [agent, ready, health, coordinates] = await Promise.all(
-        ["v1/agent", "readyz", "healthz", "v1/coordinates"].map(read),
-      );
-      this.setState({
-        self: agent.name,
-        facts: factsOf(agent),
-        checks: [...ready.checks, ...summaryOf(health)],
-        coordinates: new Map(Object.entries(coordinates)),
-      });
-    } catch {
-      // The stream of members already reports an agent that does not answer.
-    }
-  }
-
-  async #pollReport() {
-    if (this.#isAskingForReport) return;
-    this.#isAskingForReport = true;
-    const signal = AbortSignal.timeout(REPORT_TIMEOUT_MS);
+    const { failure, members: before, report: last } = this.state;
     // `examined` costs a query while a member is critical, and a hidden page only counts problems.
-    const path = document.hidden ? "v1/roles" : "v1/roles/examined";
-    const report = await ask(path, { signal })
-      .then((answer) => answer.json()).catch(() => undefined);
-    this.#isAskingForReport = false;
-    if (JSON.stringify(report) === JSON.stringify(this.state.report)) return;
-    this.setState({ report });
-    // The agent's own checks usually change together with the report.
-    if (report !== undefined) this.#poll();
-  }
-
-  /** A hidden page closes its streams. It polls, so that its title still counts problems. */
-  async #pollHidden() {
-    try {
-      const [agent, list] = await Promise.all(
-        ["v1/agent", "v1/members"].map(read),
-      );
-      const data = { ...list, members: list.current ?? list.members };
-      this.#onMembers({ event: "snapshot", id: undefined, data });
-      this.setState({ self: agent.name, failure: undefined });
-    } catch (error) {
-      this.setState({ failure: failureOf(error) });
+    const report = await read(
+      document.hidden ? "v1/roles" : "v1/roles/examined",
+    );
+    const headers = { "if-none-match": this.#tag };
+    const answer = await ask("v1/members", {
+      headers,
+      alsoStatus: 304,
+    });
+    const list = answer.ok ? await answer.json() : undefined;
+    const isSame = JSON.stringify(report) === JSON.stringify(last);
+    /** @type {Partial<State>} */
+    const changes = { failure: undefined, report: isSame ? last : report };
+    // The agent's own checks usually change together with the members or the report.
+    if (list || !isSame || Date.now() - this.#detailsMs >= SLOW_POLL_MS) {
+      const [agent, coordinates, ready, health] = await Promise.all([
+        read("v1/agent"),
+        read("v1/coordinates"),
+        read("readyz"),
+        read("healthz"),
+      ]);
+      this.#detailsMs = Date.now();
+      changes.self = agent.name;
+      changes.facts = factsOf(agent);
+      changes.checks = [...ready.checks, ...summaryOf(health)];
+      changes.coordinates = new Map(Object.entries(coordinates));
     }
+    if (list) {
+      this.#tag = answer.headers.get("etag") ?? "";
+      changes.held = heldOf(list.held);
+      changes.members = new Map((list.current ?? list.members).map(
+        (/** @type {any} */ each) => [each.name, memberOf(each)],
+      ));
+      const known = failure === undefined ? before : undefined;
+      const { members, self = "" } = changes;
+      this.#ages.seeMembers(known, members, self, Date.now());
+    }
+    this.setState({ ...changes, heardMs: Date.now() });
   }
 
   /** @param {KeyboardEvent} event */
@@ -221,12 +204,14 @@ class App extends Component {
   #change = (changes) => this.setState(changes);
 
   render() {
-    const state = { ...this.state, members: this.#members() };
+    const { failure, heardMs } = this.state;
+    // The ages of old data stand still.
+    const nowMs = failure && heardMs || this.state.nowMs;
+    const state = { ...this.state, nowMs, members: this.#members() };
     const { report, role } = state;
-    const { failure, self, tab, isSending, nowMs } = state;
+    const { self, tab, isSending } = state;
     const { members, coordinates, selected, checks, facts } = state;
     const { entries, eventsError } = state;
-    // The streams of a frozen agent stay open for longer than its report may take.
     const linkText = report === undefined ? "Waiting" : "Live";
     const change = this.#change;
     const map = { coordinates, members, self, selected, change };
@@ -252,14 +237,18 @@ class App extends Component {
             onClick=${() => this.setState({ isSending: true })}
           >Send…</button>
         </header>
-        ${failure !== undefined && html`<${Disconnected} ...${failure} />`}
+        ${failure !== undefined &&
+          html`<${Disconnected} ...${{ ...failure, heardMs }} />`}
         <nav aria-label="Panels">
           ${TABS.map(([name, title]) =>
             html`
               <button
                 key=${name} type="button"
                 aria-current=${name === tab ? "page" : "false"}
-                onClick=${() => change({ tab: name })}
+                onClick=${() => {
+                  scrollTo(0, 0);
+                  change({ tab: name });
+                }}
               >${title}</button>
             `
           )}
@@ -300,26 +289,28 @@ function OverallStatus({ level, text }) {
  */
 async function read(path) {
   // An unhealthy agent answers with 503 and a normal report.
-  return (await ask(path, {}, 503)).json();
+  const isProbe = path === "readyz" || path === "healthz";
+  return (await ask(path, isProbe ? { alsoStatus: 503 } : {})).json();
 }
 
 /**
  * Shows why the page is disconnected, and asks for a token if one is needed.
  *
- * @param {import("./requests.js").Failure} props
+ * @param {import("./requests.js").Failure & Pick<State, "heardMs">} props
  */
-function Disconnected({ text, needsToken }) {
-  if (!needsToken) {
-    return html`
-      <p class="notice lost" role="alert">
-        ${text}. Reconnecting; the page shows the last known state.
-      </p>
-    `;
-  }
+function Disconnected({ text, needsToken, heardMs }) {
+  const age = heardMs &&
+    `The page shows the state of ${dayText(heardMs)} ${
+      clockText(heardMs)
+    } UTC.`;
   return html`
     <div class="notice lost">
-      <p role="alert">${text}.</p>
-      <${TokenForm} />
+      <p role="alert">${text}. ${age}</p>
+      ${needsToken ? html`<${TokenForm} />` : html`
+        <p class="note">
+          It tries again by itself. A browser can keep at most five windows of one dashboard live.
+        </p>
+      `}
     </div>
   `;
 }

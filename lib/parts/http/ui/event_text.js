@@ -270,8 +270,9 @@ function changeOf(known, tags, words) {
   for (const tag of changed) {
     const value = after.get(tag);
     const check = checkChangeOf(tag, before.get(tag), value, words);
-    if (check !== undefined) parts.push(check);
-    else if (DRAIN_TAG.test(tag)) continue;
+    if (check !== undefined) {
+      parts.push(...recoveryOf(before.get(tag), value, words), check);
+    } else if (DRAIN_TAG.test(tag)) continue;
     else others.push(value === undefined ? `no ${tag}` : `${tag}=${value}`);
   }
   if (isDraining(after) && !isDraining(before)) {
@@ -303,12 +304,9 @@ function changeOf(known, tags, words) {
  */
 function checkChangeOf(tag, before, after, words) {
   const [isCheck, service] = CHECK_TAG.exec(tag) ?? [];
-  const [, level, list] =
-    /^(warning|critical):(.+)$/s.exec(after ?? before ?? "") ?? [];
-  if (isCheck === undefined || list === undefined) return undefined;
-  const names = list.replace(/\+no-result$/, "").split("+");
-  const checks =
-    `${words.its} check${names.length > 1 ? "s" : ""} ${names.join(", ")}` +
+  const { level, names } = failingIn(after ?? before);
+  if (isCheck === undefined || level === undefined) return undefined;
+  const checks = checksText(names, words) +
     (service === undefined ? "" : ` of the service ${service}`);
   if (after === undefined) {
     return { kind: "ok", text: `${words.passes} ${checks}` };
@@ -322,6 +320,47 @@ function checkChangeOf(tag, before, after, words) {
   return level === "critical"
     ? { kind: "critical", text: `${words.fails} ${checks}` }
     : { kind: "warning", text: `${words.has} a warning from ${checks}` };
+}
+
+/**
+ * Describes the checks that have left a tag which remains. A tag names only the checks of the worst
+ * level, and `more` stands for names that do not fit, so either can hide a check that still fails.
+ *
+ * @param {string | undefined} before
+ * @param {string | undefined} after
+ * @param {typeof SINGULAR} words
+ * @returns {Omit<Line, "names">[]}
+ */
+function recoveryOf(before, after, words) {
+  const [was, is] = [failingIn(before), failingIn(after)];
+  // The `-` stands for all names.
+  const isHidden = is.level === undefined || is.names.includes("more") ||
+    is.names.includes("-") ||
+    was.level === "warning" && is.level === "critical" ||
+    `${before} ${after}`.includes("+no-result");
+  const gone = was.names
+    .filter((name) =>
+      name !== "more" && name !== "-" && !is.names.includes(name)
+    );
+  if (isHidden || gone.length === 0) return [];
+  const verb = was.level === "warning"
+    ? words.passes
+    : `no longer ${words.fails}`;
+  return [{ kind: "ok", text: `${verb} ${checksText(gone, words)}` }];
+}
+
+/** @param {string} value of a check's tag, such as `critical:web+db` */
+function failingIn(value = "") {
+  const [, level, list] = /^(warning|critical):(.+)$/s.exec(value) ?? [];
+  return { level, names: list?.replace(/\+no-result$/, "").split("+") ?? [] };
+}
+
+/**
+ * @param {readonly string[]} names
+ * @param {typeof SINGULAR} words
+ */
+function checksText(names, words) {
+  return `${words.its} check${names.length > 1 ? "s" : ""} ${names.join(", ")}`;
 }
 
 /** @param {ReadonlyMap<string, string>} tags */

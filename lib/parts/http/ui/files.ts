@@ -21,6 +21,7 @@ import members from "./members.js" with { type: "text" };
 import panels from "./panels.css" with { type: "text" };
 import page from "./index.html" with { type: "text" };
 import layout from "./layout.js" with { type: "text" };
+import polled from "./polled.js" with { type: "text" };
 import preact from "preact" with { type: "text" };
 import problems from "./problems.js" with { type: "text" };
 import requests from "./requests.js" with { type: "text" };
@@ -55,6 +56,7 @@ const SCRIPTS = {
   "marks.js": marks,
   "members.js": members,
   "layout.js": layout,
+  "polled.js": polled,
   "preact.js": preact,
   "problems.js": problems,
   "requests.js": requests,

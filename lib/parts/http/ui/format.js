@@ -28,12 +28,21 @@ export function rttText(ms) {
 }
 
 /**
- * The time of day, in the user's time zone: `14:03:59`.
+ * The time of day, in UTC, as the agent's own sentences have it: `14:03:59`.
  *
  * @param {number} ms since 1970
  */
 export function clockText(ms) {
-  return new Date(ms).toTimeString().slice(0, 8);
+  return new Date(ms).toISOString().slice(11, 19);
+}
+
+/**
+ * The date in UTC: `2026-12-21`.
+ *
+ * @param {number} ms since 1970
+ */
+export function dayText(ms) {
+  return new Date(ms).toISOString().slice(0, 10);
 }
 
 /**

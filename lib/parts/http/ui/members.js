@@ -1,11 +1,14 @@
 /** The list of members, with its filter. */
 
+import { Component } from "preact";
 import { moveFocus, tabIndexOf } from "./arrows.js";
-import { ageText, countText, rttText } from "./format.js";
+import { ageText, clockText, countText, dayText, rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
 import { hasDistance, rttMsOf } from "./layout.js";
+import { Polled } from "./polled.js";
 import { byStateAndName, severityOf, STATES } from "./states.js";
+import { targetsPath, wordsOf } from "./where.js";
 import { Why } from "./why.js";
 
 /**
@@ -15,27 +18,18 @@ import { Why } from "./why.js";
 
 /** The maximum number of rows shown. Longer lists are slow to draw, and too long to read. */
 const ROWS_MAX = 500;
+/** How often the agent is asked which members fulfil the conditions of the filter. */
+const CONDITIONS_MS = 2_000;
 
 /**
- * The members that match the filter, in the order of the list.
- *
- * @param {readonly Member[]} members
- * @param {Pick<State, "filter" | "hidden">} state
+ * @param {Member} a
+ * @param {Member} b
  */
-function visibleMembers(members, { filter, hidden }) {
-  const words = filter.toLowerCase().split(/\s+/).filter((word) => word !== "");
-  return members
-    .filter((member) => !hidden.has(member.kind))
-    .filter((member) => {
-      const text = searchText(member);
-      return words.every((word) => text.includes(word));
-    })
-    .sort((a, b) =>
-      byStateAndName({ state: a.kind, name: a.name }, {
-        state: b.kind,
-        name: b.name,
-      })
-    );
+function inListOrder(a, b) {
+  return byStateAndName({ state: a.kind, name: a.name }, {
+    state: b.kind,
+    name: b.name,
+  });
 }
 
 /** @param {Member} member */
@@ -52,14 +46,86 @@ function searchText({ name, addr, port, status, kind, traffic, tags }) {
  * @property {(changes: Partial<State>) => void} change
  */
 
-/** @param {Props} props */
-export function Members({ state, ages, change }) {
-  const { role, filter, hidden } = state;
+/**
+ * A word of the filter with `=` is a condition, which the agent applies. Other words search.
+ *
+ * @extends {Component<Props>}
+ */
+export class Members extends Component {
+  /** What decides where the selected member's panel is. */
+  #place = "";
+
+  /** Brings the panel into view when it opens or moves, or else the note that there is none. */
+  componentDidUpdate() {
+    const { members, selected, tab } = this.props.state;
+    const member = selected === undefined ? undefined : members.get(selected);
+    const place = `${tab} ${member?.kind} ${selected}`;
+    if (place === this.#place) return;
+    this.#place = place;
+    if (selected === undefined) return;
+    document.querySelector(member ? "tr.selected" : "#members .empty")
+      ?.scrollIntoView({ block: "nearest" });
+  }
+
+  render() {
+    const all = wordsOf(this.props.state.filter);
+    const conditions = all.filter((word) => word.includes("="));
+    const words = all.filter((word) => !word.includes("="));
+    return html`
+      <${Polled}
+        path=${conditions.length > 0
+          ? targetsPath(conditions, true)
+          : undefined}
+        everyMs=${CONDITIONS_MS}
+        draw=${(/** @type {import("./polled.js").Latest} */ latest) =>
+          panel(this.props, words, conditions.length > 0 ? latest : undefined)}
+      />
+    `;
+  }
+}
+
+/**
+ * @param {Props} props
+ * @param {readonly string[]} words to search for
+ * @param {import("./polled.js").Latest | undefined} targets the agent's answer to the conditions
+ */
+function panel({ state, ages, change }, words, targets) {
+  const { role, filter, hidden, selected, heardMs } = state;
   const members = [...state.members.values()].filter(({ tags }) =>
     role === undefined || (tags.role ?? "") === role
   );
-  const visible = visibleMembers(members, state);
-  const hiddenCount = visible.length - ROWS_MAX;
+  const names = targets && new Set(targets.answer?.names);
+  const matching = members.filter((member) =>
+    !hidden.has(member.kind) && (names?.has(member.name) ?? true) &&
+    words.every((word) => searchText(member).includes(word.toLowerCase()))
+  ).sort(inListOrder);
+  const visible = matching.slice(0, ROWS_MAX);
+  const hiddenCount = matching.length - visible.length;
+  // An open panel stays, also if its member no longer matches.
+  const open = selected === undefined ? undefined : state.members.get(selected);
+  if (open && !visible.includes(open)) visible.push(open);
+  const isCounted = heardMs !== undefined && targets?.isCurrent !== false;
+  const count = filter.trim() === ""
+    ? ""
+    : isCounted
+    ? `${matching.length} of ${members.length}`
+    : "…";
+  const notes = [
+    heardMs === undefined && "Waiting for the agent…",
+    heardMs && selected !== undefined && !open &&
+    `There is no member ${selected}.`,
+    isCounted && matching.length === 0 && !targets?.error &&
+    "No member matches the filter.",
+    ...isCounted ? [targets?.error, ...targets?.answer?.warnings ?? []] : [],
+  ].filter(Boolean);
+  /** @param {KeyboardEvent} event */
+  const leaveFilter = ({ key }) => {
+    if (key !== "ArrowDown" && key !== "Enter" || !isCounted) return;
+    const first = document.querySelector("tr.member button");
+    // Later, so that the key does not also press the button or scroll the page.
+    setTimeout(() => /** @type {HTMLElement | null} */ (first)?.focus());
+    if (key === "Enter" && matching[0]) change({ selected: matching[0].name });
+  };
   return html`
     <section id="members" class="panel" aria-labelledby="members-title">
       <header>
@@ -71,19 +137,18 @@ export function Members({ state, ages, change }) {
           ><i>role</i> <bdi>${role || "(none)"}</bdi> ✕</button>
         `}
         <input
-          id="filter" type="search" placeholder="Filter by name, address or tag"
+          id="filter" type="search" placeholder="Search, or role=web dc!=eu"
           aria-label="Filter members" aria-keyshortcuts="/"
           autocomplete="off" spellcheck="false"
-          value=${filter}
+          value=${filter} onKeyDown=${leaveFilter}
           onInput=${(/** @type {any} */ event) =>
             change({ filter: event.target.value })}
         />
+        <output for="filter">${count}</output>
         <${Toggles} ...${{ members, hidden, change }} />
       </header>
+      ${notes.length > 0 && html`<p class="empty">${notes.join(" ")}</p>`}
       <${Table} ...${{ state, ages, change, visible }} />
-      ${visible.length === 0 && html`
-        <p class="empty">${emptyText(state)}</p>
-      `}
       ${hiddenCount > 0 && html`
         <p class="empty">
           ${countText(hiddenCount, "more member")}: narrow the filter.
@@ -118,7 +183,7 @@ function Table({ state, ages, visible, change }) {
         </tr>
       </thead>
       <tbody onKeyDown=${moveFocus}>
-        ${visible.slice(0, ROWS_MAX).map((member, index) => {
+        ${visible.flatMap((member, index) => {
           const { name } = member;
           const sinceMs = ages.sinceMsOf(member);
           const props = {
@@ -131,13 +196,12 @@ function Table({ state, ages, visible, change }) {
             isSelected: name === selected,
             change,
           };
-          const status = `${member.kind} ${member.traffic}`;
-          return html`
-            <${Row} key=${name} ...${props} />
-            ${name === selected && html`
-              <${Why} key=${`why ${name}`} ...${{ name, status, member }} />
-            `}
-          `;
+          // Both have keys, so that the panel keeps its state when the member moves.
+          return [
+            html`<${Row} key=${`row ${name}`} ...${props} />`,
+            name === selected &&
+            html`<${Why} key=${`why ${name}`} ...${{ member, nowMs }} />`,
+          ];
         })}
       </tbody>
     </table>
@@ -173,14 +237,6 @@ function Toggles({ members, hidden, change }) {
   `;
 }
 
-/** @param {State} state */
-function emptyText({ members, isLoaded }) {
-  if (!isLoaded) return "Waiting for the agent…";
-  return members.size === 0
-    ? "The agent knows no members yet."
-    : "No member matches the filter.";
-}
-
 /**
  * @typedef {object} RowProps
  * @property {number} index in the list
@@ -198,7 +254,7 @@ const Row = pure((/** @type {RowProps} */ props) => {
   const { name, addr, port, kind, traffic, tags } = member;
   const address = addr.includes(":") ? `[${addr}]:${port}` : `${addr}:${port}`;
   const since = props.sinceMs &&
-    `since ${new Date(props.sinceMs).toLocaleString()}`;
+    `since ${dayText(props.sinceMs)} ${clockText(props.sinceMs)} UTC`;
   /** @param {MouseEvent} event also comes from Enter or Space on the name, with `detail` 0 */
   const select = (event) => {
     const row = /** @type {Node} */ (event.currentTarget);

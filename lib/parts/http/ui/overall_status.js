@@ -4,6 +4,7 @@
  */
 
 import { countText, listText } from "./format.js";
+import { severityOf } from "./states.js";
 
 /**
  * @typedef {import("./state.js").State} State
@@ -84,11 +85,15 @@ export function overallStatusOf(state) {
     return { level: isFail ? "fail" : "warn", text, count };
   }
   const present = [...members.values()].filter((m) => m.status !== "left");
-  // The members arrive in a stream, so they can be seconds ahead of the report.
-  const silent = present.filter(isUnexpectedlySilent).length;
-  if (silent > 0) {
-    const text = `No answer from ${countText(silent, "member")}`;
+  // The list of members can be ahead of the report.
+  const broken = present.filter(isUnexpectedlyBroken).length;
+  if (broken > 0) {
+    const text = `${countText(broken, "member")} with a fault`;
     return { level: "warn", text, count: 1 };
+  }
+  // An agent that has restarted without seeds cannot know whether it has a cluster.
+  if (members.size <= 1) {
+    return { level: "unknown", text: "No other member is known", count };
   }
   const text = report.level === "ok"
     ? `All is well: ${countText(present.length, "member")}`
@@ -97,13 +102,12 @@ export function overallStatusOf(state) {
 }
 
 /**
- * Whether a member's agent does not answer. That is no problem if the member is drained.
+ * Whether a member has a fault. That is no problem if the member is drained.
  *
  * @param {import("./state.js").Member} member
  */
-function isUnexpectedlySilent({ kind, tags }) {
-  return (kind === "failed" || kind === "unreachable") &&
-    tags.drain === undefined;
+function isUnexpectedlyBroken({ kind, tags }) {
+  return severityOf(kind) === "broken" && tags.drain === undefined;
 }
 
 /**

@@ -15,7 +15,9 @@ const TIMEOUT_MS = 20_000;
  * @property {string} text for people
  * @property {boolean} needsToken
  *
- * @typedef {RequestInit & { headers?: Record<string, string> }} Options
+ * @typedef {Omit<RequestInit, "headers"> & {
+ *   headers?: Record<string, string>, timeoutMs?: number, alsoStatus?: number,
+ * }} Options `alsoStatus` is a status whose response is returned, although it is no success
  */
 
 /** Whether the agent has refused a token that the user had no reason to doubt. */
@@ -37,14 +39,13 @@ export class HttpStatusError extends Error {
 /**
  * @param {string} path
  * @param {Options} options
- * @param {number} [otherStatus] an error status whose response is returned instead of thrown
  * @returns {Promise<Response>}
  * @throws {HttpStatusError}
  */
-export async function ask(path, options = {}, otherStatus) {
+export async function ask(path, options = {}) {
   const token = sessionStorage.getItem(TOKEN_KEY) ?? "";
   try {
-    return await askWith(token, path, options, otherStatus);
+    return await askWith(token, path, options);
   } catch (error) {
     const isRefused = error instanceof HttpStatusError && error.status === 401;
     if (!isRefused || token === "") throw error;
@@ -52,7 +53,7 @@ export async function ask(path, options = {}, otherStatus) {
       sessionStorage.removeItem(TOKEN_KEY);
       isTokenLost = true;
     }
-    return await ask(path, options, otherStatus);
+    return await ask(path, options);
   }
 }
 
@@ -60,20 +61,34 @@ export async function ask(path, options = {}, otherStatus) {
  * @param {string} token empty for none
  * @param {string} path
  * @param {Options} options
- * @param {number} [otherStatus]
  */
-async function askWith(token, path, options = {}, otherStatus) {
+async function askWith(token, path, options = {}) {
+  const { headers, signal, timeoutMs = TIMEOUT_MS, alsoStatus } = options;
   const answer = await fetch(`../${path}`, {
-    signal: AbortSignal.timeout(TIMEOUT_MS),
     ...options,
+    cache: "no-store",
+    signal: AbortSignal.any([
+      ...signal ? [signal] : [],
+      ...timeoutMs < Infinity ? [AbortSignal.timeout(timeoutMs)] : [],
+    ]),
     headers: {
-      ...options.headers,
+      ...headers,
       ...(token !== "" && { authorization: `Bearer ${token}` }),
     },
   });
-  if (answer.ok || answer.status === otherStatus) return answer;
+  if (answer.ok || answer.status === alsoStatus) return answer;
   const problem = await answer.json().catch(() => ({}));
   throw new HttpStatusError(answer.status, problem);
+}
+
+/**
+ * @param {object} body
+ * @param {AbortSignal | null} signal
+ * @returns {Options}
+ */
+export function postOf(body, signal = null) {
+  const headers = { "content-type": "application/json" };
+  return { method: "POST", headers, body: JSON.stringify(body), signal };
 }
 
 /**
@@ -132,4 +147,16 @@ export function failureOf(error) {
     text: status === 401 ? "This needs a token" : message,
     needsToken: status === 401 || status === 403,
   };
+}
+
+/**
+ * Whether a failed request is known to have had no effect but what its error says. After a lost
+ * connection or a proxy's timeout, the agent may have carried it out.
+ *
+ * @param {unknown} error
+ * @returns {error is HttpStatusError}
+ */
+export function isOutcomeKnown(error) {
+  return error instanceof HttpStatusError &&
+    (error.status < 500 || error.problem.detail !== undefined);
 }

@@ -33,7 +33,7 @@ export const Roles = pure((/** @type {Props} */ props) => {
           <button
             key=${`role ${role}`} type="button" class=${`card ${level}`}
             aria-pressed=${role === chosen ? "true" : "false"}
-            title="Show only its members"
+            title=${`Show only the members of ${role || "no role"}`}
             onClick=${() =>
               change({ role: role === chosen ? undefined : role })}
           >
@@ -44,7 +44,7 @@ export const Roles = pure((/** @type {Props} */ props) => {
             </span>
             <${Bar} summary=${summary} />
             ${details.map((detail) =>
-              html`<span key=${detail} class="detail">${detail}</span>`
+              html`<span key=${detail} class="detail" title=${detail}>${detail}</span>`
             )}
           </button>
         `;

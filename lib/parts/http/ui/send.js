@@ -1,12 +1,14 @@
-/** The dialog that sends an event or a query. */
+/** The dialog that sends an event or a query. It keeps its fields and its results until "Clear". */
 
 import { Component } from "preact";
 import { countText, listText } from "./format.js";
-import { html } from "./html.js";
+import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
-import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
+import { Polled } from "./polled.js";
+import { ask, failureOf, isOutcomeKnown, postOf } from "./requests.js";
+import { streamOf } from "./stream.js";
 import { TokenForm } from "./token_form.js";
-import { conditionOf, whereOf } from "./where.js";
+import { conditionOf, targetsPath, wordsOf } from "./where.js";
 
 /**
  * @typedef {object} Props
@@ -17,138 +19,110 @@ import { conditionOf, whereOf } from "./where.js";
  *
  * @typedef {object} Answer the result of a member, as `/v1/queries/results` has it
  * @property {string} node
- * @property {string} state
- * @property {string} output
- * @property {string} stderr
- * @property {string} error
- * @property {boolean} truncated
+ * @property {string} state or `waiting`
+ * @property {string} [output]
+ * @property {string} [stderr]
+ * @property {string} [error]
+ * @property {boolean} [truncated]
  *
- * @typedef {object} Progress
+ * @typedef {object} Outcome
+ * @property {string} text
+ * @property {boolean} [hasFailed]
+ * @property {boolean} [needsToken]
+ * @property {readonly Answer[]} [answers]
+ *
+ * @typedef {object} Form
  * @property {"event" | "query"} kind
- * @property {string} where the members that a query is for
- * @property {string} targets who would get the query, or what is wrong with `where`
- * @property {boolean} isSending
- * @property {string} result
- * @property {boolean} hasFailed
- * @property {boolean} needsToken
- * @property {readonly Answer[]} answers
+ * @property {string} name
+ * @property {string} payload
+ * @property {string | undefined} where the members of a query; by default the page's selection
+ * @property {AbortController | undefined} sending ends the wait for the outcome
+ * @property {Outcome | undefined} event the outcome of the last event
+ * @property {Outcome | undefined} query
  */
 
-/** How long after the last keystroke the dialog asks which members would get the query, ms. */
-const TYPING_MS = 150;
+const TARGETS_MS = 2_000;
 
-const NO_RESULT = {
-  result: "",
-  hasFailed: false,
-  needsToken: false,
-  answers: [],
+const EMPTY = {
+  name: "",
+  payload: "",
+  where: undefined,
+  event: undefined,
+  query: undefined,
 };
 
-/** @extends {Component<Props, Progress>} */
+/** @extends {Component<Props, Form>} */
 export class SendDialog extends Component {
   /** @type {HTMLDialogElement | null} */
   #dialog = null;
 
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #timer;
-
-  /** @type {Progress} */
-  state = {
-    kind: "event",
-    where: "",
-    targets: "",
-    isSending: false,
-    ...NO_RESULT,
-  };
-
-  componentDidMount() {
-    addEventListener(TOKEN_CHANGE, () => {
-      if (this.state.needsToken) this.setState(NO_RESULT);
-    });
-  }
+  /** @type {Form} */
+  state = { kind: "event", sending: undefined, ...EMPTY };
 
   /** @param {Props} before */
   componentDidUpdate(before) {
     if (this.props.isOpen === before.isOpen) return;
-    if (!this.props.isOpen) return this.#dialog?.close();
-    const { role, selected } = this.props;
-    const where = selected !== undefined
-      ? conditionOf("name", selected)
-      : role !== undefined
-      ? conditionOf("role", role)
-      : "";
-    // While a query is running, keep its conditions, so that they match the results.
-    if (!this.state.isSending) {
-      this.setState(NO_RESULT);
-      this.#setWhere(where);
-    }
-    this.#dialog?.showModal();
+    if (this.props.isOpen) this.#dialog?.showModal();
+    else this.#dialog?.close();
   }
+
+  /** This event comes late: `s` may have opened the dialog again since Escape. */
+  #onClosed = () => this.#dialog?.open || this.props.onClose();
+
+  #where() {
+    const { role, selected } = this.props;
+    if (this.state.where !== undefined) return this.state.where;
+    if (selected !== undefined) return conditionOf("name", selected);
+    return role === undefined ? "" : conditionOf("role", role);
+  }
+
+  /**
+   * Any edit also fixes the members, so that the page's selection no longer changes them.
+   *
+   * @param {{ target: HTMLInputElement }} event
+   */
+  #edit = ({ target }) =>
+    this.setState({ where: this.#where(), [target.name]: target.value });
 
   /** @param {SubmitEvent} event */
   #send = async (event) => {
     event.preventDefault();
-    const fields = new FormData(/** @type {HTMLFormElement} */ (event.target));
-    const { name, payload } = Object.fromEntries(fields);
-    const { kind, where } = this.state;
-    this.setState({ isSending: true, ...NO_RESULT });
+    const { kind, payload } = this.state;
+    const name = this.state.name.trim();
+    const sending = new AbortController();
+    /** @type {Outcome} */
+    let last = { text: `Sending ${name}…` };
+    /** @param {Outcome} outcome */
+    const show = (outcome) => this.setState({ [kind]: last = outcome });
+    this.setState({ name, sending, [kind]: last });
     try {
       if (kind === "event") {
-        await post("v1/events", { name, payload });
-        this.setState({ result: `Sent ${name}` });
+        const body = { name, payload, coalesce: false };
+        await ask("v1/events", postOf(body, sending.signal));
+        show({ text: `Sent ${name}` });
       } else {
-        const body = { name, payload, where: whereOf(where) };
-        this.setState({ result: "Waiting for the results…" });
-        this.#show(await (await post("v1/queries/results", body)).json());
+        const body = { name, payload, conditions: wordsOf(this.#where()) };
+        await runQuery(body, sending.signal, show);
       }
     } catch (error) {
-      const { needsToken } = failureOf(error);
-      this.setState({ result: errorText(error), hasFailed: true, needsToken });
+      show(failedOutcome(name, error, last.answers));
     }
-    this.setState({ isSending: false });
+    this.setState({ sending: undefined });
   };
 
-  /**
-   * Shows the result of each member, failures first.
-   *
-   * @param {{ ok: boolean, sent: boolean, results: Answer[], away: { name: string }[] }} list
-   */
-  #show({ ok, sent, results, away }) {
-    const good = results.filter(({ state }) => state === "ok");
-    const bad = results.filter(({ state }) => state !== "ok");
-    const count = sent
-      ? `${good.length} of ${results.length} succeeded`
-      : "No live member matches, so nothing was sent";
-    const left = away.length === 0
-      ? ""
-      : `; not asked, because they just left: ${
-        listText(away.map((m) => m.name))
-      }`;
-    const answers = [...bad, ...good];
-    this.setState({ result: count + left, hasFailed: !ok, answers });
-  }
-
-  /** @param {string} where */
-  #setWhere(where) {
-    this.setState({ where, targets: "…" });
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(async () => {
-      const targets = await targetsText(where).catch(errorText);
-      if (this.state.where === where) this.setState({ targets });
-    }, TYPING_MS);
-  }
-
   render() {
-    const { onClose } = this.props;
-    const { kind, where, isSending, result, hasFailed, answers } = this.state;
+    const { isOpen, onClose } = this.props;
+    const { kind, name, payload, sending, [kind]: outcome } = this.state;
+    const where = this.#where();
     return html`
       <dialog
-        aria-labelledby="send-title" onClose=${onClose}
+        aria-labelledby="send-title" onCancel=${onClose} onClose=${this
+          .#onClosed}
         ref=${(/** @type {HTMLDialogElement | null} */ dialog) => {
           this.#dialog = dialog;
         }}
       >
-        <form onSubmit=${this.#send}>
+        <form onSubmit=${this.#send} onInput=${this.#edit}>
           <header>
             <h2 id="send-title">Send to the cluster</h2>
             <button
@@ -158,104 +132,161 @@ export class SendDialog extends Component {
           </header>
           <fieldset class="toggles">
             <legend class="hidden">What to send</legend>
-            ${/** @type {const} */ (["event", "query"]).map((each) =>
+            ${["event", "query"].map((each) =>
               html`
                 <label key=${each}>
                   <input
-                    type="radio" name="kind" value=${each} checked=${kind ===
-                      each}
-                    onChange=${() => this.setState({ kind: each })}
+                    type="radio" name="kind" value=${each}
+                    checked=${kind === each}
                   />${each === "event" ? "Event" : "Query"}
                 </label>
               `
             )}
           </fieldset>
-          <label>Name <input name="name" required autocomplete="off" autocapitalize="none" autofocus /></label>
-          <label>Payload <textarea name="payload" rows="2"></textarea></label>
+          <label>Name
+            <input
+              name="name" value=${name} required autofocus
+              autocomplete="off" autocapitalize="none"
+            />
+          </label>
+          <label>Payload <textarea name="payload" rows="2" value=${payload} /></label>
           ${kind === "event"
             ? html`<p class="note">An event goes to all members.</p>`
             : html`
               <label>Members
                 <input
-                  name="where" autocomplete="off" autocapitalize="none" spellcheck="false"
+                  name="where" value=${where}
+                  autocomplete="off" autocapitalize="none" spellcheck="false"
                   placeholder="All, or such as role=web dc!=eu, or name=web1|web2"
-                  value=${where}
-                  onInput=${(/** @type {any} */ event) =>
-                    this.#setWhere(event.target.value)}
                 />
               </label>
-              <p class="note targets">${this.state.targets}</p>
+              <${Polled}
+                path=${isOpen ? targetsPath(wordsOf(where), false) : undefined}
+                everyMs=${TARGETS_MS} draw=${targets}
+              />
             `}
           <footer>
-            <p role="status" class=${hasFailed ? "failed" : ""}>${result}</p>
-            <button type="submit" class="main" disabled=${isSending}>
+            <p role="status" class=${outcome?.hasFailed ? "failed" : ""}>
+              ${outcome?.text}
+            </p>
+            <button
+              type="button"
+              onClick=${() => sending ? sending.abort() : this.setState(EMPTY)}
+            >${sending ? "Stop waiting" : "Clear"}</button>
+            <button type="submit" class="main" disabled=${sending !==
+              undefined}>
               Send ${kind}
             </button>
           </footer>
-          <${Answers} answers=${answers} />
+          <${Answers} answers=${outcome?.answers} />
         </form>
-        ${this.state.needsToken && html`<${TokenForm} />`}
+        ${outcome?.needsToken && html`<${TokenForm} />`}
       </dialog>
     `;
   }
 }
 
-/**
- * Asks the agent which members would get the query.
- *
- * @param {string} where
- */
-async function targetsText(where) {
-  const parameters = new URLSearchParams(whereOf(where));
-  /** @type {{ names: string[], warnings: string[] }} */
-  const { names, warnings } =
-    await (await ask(`v1/queries/targets?${parameters}`)).json();
-  const count = names.length === 0
-    ? "No member matches"
-    : `${countText(names.length, "member")}: ${listText(names)}`;
-  return [count, warnings.join(" ")].filter((text) => text !== "").join(". ");
-}
-
-/** @param {unknown} error */
-function errorText(error) {
-  return error instanceof SyntaxError ? error.message : failureOf(error).text;
-}
-
-/**
- * @param {string} path
- * @param {object} body
- */
-function post(path, body) {
-  return ask(path, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify(body),
-    // A query ends by its own timeout.
-    signal: null,
-  });
-}
-
-/** @param {Pick<Progress, "answers">} props */
-function Answers({ answers }) {
-  return answers.length > 0 && html`
-    <ul class="answers" tabindex="0" aria-label="Results">
-      ${answers.map(({ node, state, output, stderr, error, truncated }) => {
-        const text = [
-          output,
-          stderr,
-          truncated ? "(some output is missing)" : "",
-        ]
-          .map((each) => each.trimEnd()).filter((each) => each !== "").join(
-            "\n",
-          );
-        return html`
-          <li key=${node}>
-            <${Mark} kind=${state === "ok" ? "ok" : "missing"} />
-            <b><bdi>${node}</bdi></b> ${state} <i>${error}</i>
-            ${text !== "" && html`<pre>${text}</pre>`}
-          </li>
-        `;
-      })}
-    </ul>
+/** @param {import("./polled.js").Latest} latest who would get the query */
+function targets({ answer, error, isCurrent }) {
+  const { names, warnings = [] } = answer ?? {};
+  const count = names?.length > 0
+    ? `${countText(names.length, "member")}: ${listText(names)}.`
+    : names && "No member matches.";
+  return html`
+    <p class="note targets">
+      ${isCurrent ? error ?? [count, ...warnings].join(" ") : "…"}
+    </p>
   `;
 }
+
+/**
+ * Sends a query, and shows its results as they arrive.
+ *
+ * @param {{ name: string }} body
+ * @param {AbortSignal} signal
+ * @param {(outcome: Outcome) => void} show
+ * @throws if the stream ends before the query
+ */
+async function runQuery(body, signal, show) {
+  /** @type {Map<string, Answer>} */
+  const answers = new Map();
+  const path = "v1/queries/results?stream=true";
+  for await (
+    const { event, data } of await streamOf(path, postOf(body, signal))
+  ) {
+    if (event === "done") return show(finalOutcome(body.name, data));
+    if (event !== "asked" && event !== "result") continue;
+    answers.set(data.node, { state: "waiting", ...data });
+    const all = [...answers.values()];
+    const count = all.filter(({ state }) => state === "waiting").length;
+    const text = `${body.name}: waiting for ${count} of ${all.length}…`;
+    show({ text, answers: all });
+  }
+  throw new Error("The stream has ended early");
+}
+
+/**
+ * @param {string} name
+ * @param {{ ok: boolean, sent: boolean, results: Answer[], away: { name: string }[] }} list
+ * @returns {Outcome}
+ */
+function finalOutcome(name, { ok, sent, results, away }) {
+  const good = results.filter(({ state }) => state === "ok");
+  const count = sent
+    ? `${name}: ${good.length} of ${results.length} succeeded`
+    : "No live member matches, so nothing was sent";
+  const left = away.length === 0
+    ? ""
+    : `; not asked, because they just left: ${
+      listText(away.map((m) => m.name))
+    }`;
+  return { text: count + left, hasFailed: !ok, answers: results };
+}
+
+/**
+ * @param {string} name
+ * @param {unknown} error
+ * @param {readonly Answer[] | undefined} answers what has arrived before the error
+ * @returns {Outcome}
+ */
+function failedOutcome(name, error, answers) {
+  if (isOutcomeKnown(error)) return { ...failureOf(error), hasFailed: true };
+  return {
+    text: answers === undefined
+      ? `It is unknown whether ${name} was sent. Its handlers may have run`
+      : `${name} was sent, but some results are unknown. Handlers that have begun go on`,
+    hasFailed: true,
+    answers: (answers ?? []).map((each) =>
+      each.state === "waiting" ? { ...each, state: "unknown" } : each
+    ),
+  };
+}
+
+/** Lists the members that need attention first. */
+const Answers = pure(
+  (/** @type {Pick<Outcome, "answers">} */ { answers = [] }) => {
+    const sorted = answers.toSorted((a, b) =>
+      Number(a.state === "ok") - Number(b.state === "ok")
+    );
+    return html`
+      <ul class="answers" tabindex="0" aria-label="Results">
+        ${sorted.map((answer) =>
+          html`<${AnswerRow} key=${answer.node} answer=${answer} />`
+        )}
+      </ul>
+    `;
+  },
+);
+
+const AnswerRow = pure((/** @type {{ answer: Answer }} */ { answer }) => {
+  const { node, state, output = "", stderr = "", error, truncated } = answer;
+  const text = [output, stderr, truncated ? "(some output is missing)" : ""]
+    .map((each) => each.trimEnd()).filter((each) => each !== "").join("\n");
+  return html`
+    <li>
+      <${Mark} kind=${{ ok: "ok", waiting: "gap" }[state] ?? "missing"} />
+      <b><bdi>${node}</bdi></b> ${state} <i>${error}</i>
+      ${text !== "" && html`<pre>${text}</pre>`}
+    </li>
+  `;
+});

@@ -47,10 +47,10 @@
  * @property {readonly { name: string, level: Level, text: string, caused_by_role?: string }[]} plugins
  *
  * @typedef {object} State
- * @property {Report | undefined} report absent until it arrives, and while the agent gives none
+ * @property {Report | undefined} report absent until it arrives
  * @property {string | undefined} role the only role whose members are listed
  * @property {ReadonlyMap<string, Member>} members
- * @property {boolean} isLoaded whether the members have arrived
+ * @property {number | undefined} heardMs when the members and the report last arrived
  * @property {Held | undefined} held
  * @property {import("./requests.js").Failure | undefined} failure why the page is
  * disconnected
@@ -74,7 +74,7 @@ export const INITIAL = {
   report: undefined,
   role: undefined,
   members: new Map(),
-  isLoaded: false,
+  heardMs: undefined,
   held: undefined,
   failure: undefined,
   eventsError: undefined,

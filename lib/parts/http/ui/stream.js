@@ -1,12 +1,12 @@
 /**
  * Follows the agent's streams. A stream reconnects by itself, with a backoff:
  *
- *     connecting ──answer──▶ live ──end, error, or 40 s of silence──▶ waiting
+ *     connecting ──answer──▶ live ──end, error, or 25 s of silence──▶ waiting
  *         ▲                                                             │
  *         └──── 1 s to 10 s, or sooner: page visible, new token ◀───────┘
  *
- * A hidden page closes its streams, and resumes them when it is visible again. Browsers open only
- * six connections to a server, and all tabs share them.
+ * Browsers open only six connections to a server, and all tabs share them. So a page follows only
+ * one stream, and closes it while it is hidden.
  *
  * It reads Server-Sent Events with `fetch`, because the browser's `EventSource`
  * cannot send a token, and gives up after some errors.
@@ -17,7 +17,7 @@ import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
 const BACKOFF_FIRST_MS = 1_000;
 const BACKOFF_MAX_MS = 10_000;
 /** The agent sends a record at least every 15 s, so longer silence means a dead connection. */
-const SILENCE_MAX_MS = 40_000;
+const SILENCE_MAX_MS = 25_000;
 
 const VISIBILITY_CHANGE = "visibilitychange";
 /** The abort reason of a connection that was closed because the page is hidden. */
@@ -47,24 +47,13 @@ export async function follow(path, onMessage, onState) {
     const { signal } = ending;
     if (document.hidden) await next([VISIBILITY_CHANGE], signal);
     next([VISIBILITY_CHANGE], signal).then(() => ending.abort(HIDDEN));
-    let silence = setTimeout(() => ending.abort(), SILENCE_MAX_MS);
-    const restart = () => {
-      clearTimeout(silence);
-      silence = setTimeout(() => ending.abort(), SILENCE_MAX_MS);
-    };
     /** @type {unknown} */
     let error;
     try {
-      const answer = await ask(path, {
-        headers: {
-          accept: "text/event-stream",
-          ...(lastId !== "" && { "last-event-id": lastId }),
-        },
-        cache: "no-store",
-        signal,
-      });
+      const headers = lastId === "" ? {} : { "last-event-id": lastId };
+      const messages = await streamOf(path, { headers, signal });
       onState(undefined);
-      for await (const message of messagesOf(answer, restart)) {
+      for await (const message of messages) {
         lastId = message.id ?? lastId;
         onMessage(message);
         backoffMs = BACKOFF_FIRST_MS;
@@ -72,7 +61,6 @@ export async function follow(path, onMessage, onState) {
     } catch (reason) {
       error = reason;
     }
-    clearTimeout(silence);
     if (signal.reason === HIDDEN) continue;
     ending.abort();
     onState(failureOf(error));
@@ -81,6 +69,24 @@ export async function follow(path, onMessage, onState) {
     await next(wakers, AbortSignal.timeout(backoffMs));
     backoffMs = Math.min(2 * backoffMs, BACKOFF_MAX_MS);
   }
+}
+
+/**
+ * Opens a stream. Reading it fails after `SILENCE_MAX_MS` without a byte.
+ *
+ * @param {string} path
+ * @param {import("./requests.js").Options} options
+ */
+export async function streamOf(path, options) {
+  const ending = new AbortController();
+  options.signal?.addEventListener("abort", () => ending.abort());
+  let silence = setTimeout(() => ending.abort(), SILENCE_MAX_MS);
+  const { signal } = ending;
+  const answer = await ask(path, { ...options, signal, timeoutMs: Infinity });
+  return messagesOf(answer, () => {
+    clearTimeout(silence);
+    silence = setTimeout(() => ending.abort(), SILENCE_MAX_MS);
+  });
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The timeline: the events that the agent has seen in the cluster, as a chart and a list. */
 
-import { clockText, listText } from "./format.js";
+import { clockText, dayText, listText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
 
@@ -65,29 +65,36 @@ export const Timeline = pure((/** @type {Props} */ props) => {
         </p>
       `}
       <ol tabindex="0" aria-label="Recent events">
-        ${entries.map((entry) =>
-          html`<${Row} key=${entry.id} entry=${entry} />`
-        )}
+        ${entries.map((entry, i) => {
+          const day = dayText(entry.ms);
+          const above = entries[i - 1];
+          const beginsDay = above === undefined || dayText(above.ms) !== day;
+          const props = { entry, day: beginsDay ? day : undefined };
+          return html`<${Row} key=${entry.id} ...${props} />`;
+        })}
       </ol>
     </section>
   `;
 });
 
-const Row = pure((/** @type {{ entry: Entry }} */ { entry }) => {
-  const { ms, kind, names, text } = entry;
-  const isCustom = kind === "event" || kind === "query";
-  return html`
-    <li class=${kind}>
-      <time datetime=${new Date(ms).toISOString()}>${clockText(ms)}</time>
-      <${Mark} kind=${kind} />
-      <span>
-        ${isCustom && html`<i>${kind}</i>${" "}`}
-        <b title=${names.join(", ")}><bdi>${listText(names)}</bdi></b>${" "}
-        <span class=${isCustom ? "payload" : ""}><bdi>${text}</bdi></span>
-      </span>
-    </li>
-  `;
-});
+const Row = pure(
+  (/** @type {{ entry: Entry, day?: string }} */ { entry, day }) => {
+    const { ms, kind, names, text } = entry;
+    const isCustom = kind === "event" || kind === "query";
+    return html`
+      ${day && html`<li class="day">${day}, UTC</li>`}
+      <li class=${kind}>
+        <time datetime=${new Date(ms).toISOString()}>${clockText(ms)}</time>
+        <${Mark} kind=${kind} />
+        <span>
+          ${isCustom && html`<i>${kind}</i>${" "}`}
+          <b title=${names.join(", ")}><bdi>${listText(names)}</bdi></b>${" "}
+          <span class=${isCustom ? "payload" : ""}><bdi>${text}</bdi></span>
+        </span>
+      </li>
+    `;
+  },
+);
 
 /**
  * Bars for the last minutes. The list below has the same facts, so screen readers

@@ -4,18 +4,18 @@ import { Component } from "preact";
 import { html, prose } from "./html.js";
 import { tokenAdvice, useToken } from "./requests.js";
 
-/** @extends {Component<{}, { error: string | undefined }>} */
+/** @extends {Component<{}, { error: string | undefined, isUsed: boolean }>} */
 export class TokenForm extends Component {
   /** @param {SubmitEvent} event */
   #submit = async (event) => {
     event.preventDefault();
     const fields = new FormData(/** @type {HTMLFormElement} */ (event.target));
     const error = await useToken(String(fields.get("token")).trim());
-    this.setState({ error });
+    this.setState({ error, isUsed: error === undefined });
   };
 
   render() {
-    const { error } = this.state;
+    const { error, isUsed } = this.state;
     return html`
       <form class="token" onSubmit=${this.#submit}>
         <p>${prose(tokenAdvice())}</p>
@@ -25,6 +25,7 @@ export class TokenForm extends Component {
         />
         <button type="submit">Use token</button>
         ${error && html`<p class="error" role="alert">${error}.</p>`}
+        ${isUsed && html`<p role="status">The page uses this token now.</p>`}
       </form>
     `;
   }

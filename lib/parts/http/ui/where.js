@@ -1,31 +1,25 @@
 /**
- * The members that a query is for, written as in `-where`: `role=web dc!=eu name=web[12]`. The
- * agent checks and applies the conditions, so that they mean the same as everywhere else.
+ * Conditions on members, written as after `-where`: `role=web dc!=eu name=web[12]`. The agent reads
+ * and applies them, so that they mean the same as everywhere else.
  */
 
+/** @param {string} text */
+export function wordsOf(text) {
+  return text.split(/\s+/).filter((word) => word !== "");
+}
+
 /**
- * Converts the conditions into the `where` field of a query.
+ * The request for the names of the members that fulfil all conditions.
  *
- * @param {string} text conditions with spaces between them; empty for all members
- * @returns {Record<string, string>} its keys also serve as parameters of `/v1/queries/targets`
- * @throws {SyntaxError} with a message for the user
+ * @param {readonly string[]} conditions
+ * @param {boolean} left whether members that have left count too
  */
-export function whereOf(text) {
-  /** @type {Map<string, string>} */
-  const where = new Map();
-  for (const condition of text.split(/\s+/).filter((each) => each !== "")) {
-    const [, given, expression] = /^([^=]+)=(.*)$/.exec(condition) ?? [];
-    if (given === undefined || expression === undefined) {
-      throw new SyntaxError(`Write ${condition} as KEY=EXPRESSION`);
-    }
-    const isComplete = /^((name|status)!?$|tag\.)/.test(given);
-    const key = isComplete ? given : `tag.${given}`;
-    if (where.has(key)) {
-      throw new SyntaxError(`Give only one condition with ${given}=`);
-    }
-    where.set(key, expression);
-  }
-  return Object.fromEntries(where);
+export function targetsPath(conditions, left) {
+  const fields = conditions.map((each) => ["conditions", each]);
+  return `v1/queries/targets?${new URLSearchParams([...fields, [
+    "left",
+    `${left}`,
+  ]])}`;
 }
 
 /**

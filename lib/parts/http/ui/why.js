@@ -1,113 +1,84 @@
 /** The row below a selected member, which explains its state as `serf why` does, and has its checks. */
 
-import { Component } from "preact";
 import { Actions } from "./actions.js";
-import { Checks } from "./checks.js";
+import { checkList } from "./checks.js";
 import { ageText, listText } from "./format.js";
 import { html, prose } from "./html.js";
-import { ask, failureOf } from "./requests.js";
+import { Polled } from "./polled.js";
 
 /** The maximum number of lines of the member's history that are shown. */
 const LINES_MAX = 8;
+/** Each request sends a query through the whole cluster, so a member that stays the same is asked rarely. */
+const QUIET_MS = 30_000;
+/** The output of a failing check can change without any change of the member. */
+const FAILING_MS = 5_000;
 
-/**
- * @typedef {object} Props
- * @property {string} name of the member
- * @property {string} status the explanation is fetched again when this changes
- * @property {import("./state.js").Member} member
- *
- * @typedef {object} Line
- * @property {number} ago_ms
- * @property {number} count
- * @property {string} text
- *
- * @typedef {object} Answer
- * @property {string} text
- * @property {string} advice
- * @property {string} traffic whether the member gets traffic, if `text` does not say so
- * @property {readonly string[]} witnesses
- * @property {readonly Line[]} lines
- */
+/** @typedef {import("./polled.js").Latest} Latest */
 
-/** @type {Answer} */
-const WAITING = {
-  text: "Asking the members…",
-  advice: "",
-  traffic: "",
-  witnesses: [],
-  lines: [],
-};
-
-/** @param {{ verdict: string, advice: string }} further another cause that also applies */
-function alsoText({ verdict, advice }) {
-  return `Also: ${verdict}. ${advice}`;
+/** @param {{ member: import("./state.js").Member, nowMs: number }} props */
+export function Why({ member, nowMs }) {
+  const { name, status, kind, traffic, tags, sinceMs } = member;
+  const version = JSON.stringify([kind, traffic, tags, sinceMs]);
+  const path = `v1/why/${encodeURIComponent(name)}`;
+  const isFailing = Object.keys(tags).some((key) => /^check(\.|$)/.test(key));
+  /** @param {Latest} checks the diagnosis follows them, because it quotes them */
+  const drawAll = (checks) =>
+    html`
+      <${Polled}
+        path=${`${path}?all=true`} everyMs=${QUIET_MS}
+        version=${version + JSON.stringify(checks.answer)}
+        draw=${(/** @type {Latest} */ why) =>
+          diagnosis(why, status === "alive" && checkList(checks, nowMs), nowMs)}
+      />
+    `;
+  return html`
+    <tr class="why">
+      <td colspan="5">
+        <${Actions} ...${{ name, version }} />
+        <${Polled}
+          path=${status === "alive" ? `${path}/checks` : undefined}
+          everyMs=${isFailing ? FAILING_MS : QUIET_MS}
+          version=${version} draw=${drawAll}
+        />
+      </td>
+    </tr>
+  `;
 }
 
-/** @extends {Component<Props, { answer?: Answer }>} */
-export class Why extends Component {
-  componentDidMount() {
-    this.#ask();
-  }
-
-  /** @param {Props} before */
-  componentDidUpdate({ name, status }) {
-    const { props } = this;
-    if (props.name !== name || props.status !== status) this.#ask();
-  }
-
-  async #ask() {
-    const { name } = this.props;
-    /** @type {Answer} */
-    let answer;
-    try {
-      const path = `v1/why/${encodeURIComponent(name)}?all=true`;
-      const report = await (await ask(path)).json();
-      answer = {
-        text: `${report.certain ? "" : "Most likely: "}${report.verdict}.`,
-        advice: [
-          report.advice,
-          ...(report.also ?? []).map(alsoText),
-          report.examined ?? "",
-        ].join(" "),
-        traffic: report.work?.text ? `${report.work.text}.` : "",
-        witnesses: report.witnesses,
-        lines: report.timeline.slice(-LINES_MAX),
-      };
-    } catch (error) {
-      const { text } = failureOf(error);
-      answer = { ...WAITING, text };
-    }
-    if (this.props.name === name) this.setState({ answer });
-  }
-
-  render() {
-    const { name, status, member } = this.props;
-    const { text, advice, traffic, witnesses, lines } = this.state.answer ??
-      WAITING;
-    const checkTags = Object.entries(member.tags)
-      .filter(([key]) => /^check(\.|$)/.test(key));
-    return html`
-      <tr class="why">
-        <td colspan="5">
-          <${Actions} name=${name} status=${status} />
-          <p role="status"><b>${prose(text)}</b></p>
-          <p>${prose(`${advice} ${traffic}`)}</p>
-          ${member.status === "alive" && html`
-            <${Checks} name=${name} version=${`${status} ${checkTags}`} />
-          `}
-          ${lines.length > 0 && html`<h3>History</h3>`}
-          <ol>
-            ${lines.map((line) =>
-              html`<li key=${line.text}>
-                <time>${ageText(line.ago_ms)} ago</time> ${line.text}
-                ${line.count > 1 && ` (${line.count} times)`}
-              </li>`
-            )}
-          </ol>
-          ${witnesses.length > 0 &&
-            html`<p class="note">Seen by ${listText(witnesses)}</p>`}
-        </td>
-      </tr>
-    `;
-  }
+/**
+ * @param {Latest} latest the response of `/v1/why/NAME`
+ * @param {unknown} checks
+ * @param {number} nowMs
+ */
+function diagnosis({ answer: report, error, atMs, isCurrent }, checks, nowMs) {
+  const text = report === undefined
+    ? error ?? "Asking the members…"
+    : `${report.certain ? "" : "Most likely: "}${report.verdict}.`;
+  const { also = [], timeline = [], witnesses = [], work } = report ?? {};
+  const advice = [
+    report?.advice,
+    ...also.map((/** @type {any} */ each) =>
+      `Also: ${each.verdict}. ${each.advice}`
+    ),
+    report?.examined,
+    work?.text && `${work.text}.`,
+  ].join(" ");
+  return html`
+    <div aria-busy=${!isCurrent}>
+      <p role="status"><b>${prose(text)}</b></p>
+      <p>${prose(advice)}</p>
+    </div>
+    ${checks}
+    ${timeline.length > 0 && html`<h3>History</h3>`}
+    <ol>
+      ${timeline.slice(-LINES_MAX).map((/** @type {any} */ line) =>
+        html`<li>
+          <time>${ageText(line.ago_ms + nowMs - atMs)} ago</time> ${line.text}
+          ${line.count > 1 && ` (${line.count} times)`}
+        </li>`
+      )}
+    </ol>
+    ${witnesses.length > 0 &&
+      html`<p class="note">Seen by ${listText(witnesses)}</p>`}
+  `;
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { choiceOf, hashOf } from "../../../../lib/parts/http/ui/address.js";
 import { Ages } from "../../../../lib/parts/http/ui/ages.js";
 import { overallStatusOf } from "../../../../lib/parts/http/ui/overall_status.js";
-import { conditionOf, whereOf } from "../../../../lib/parts/http/ui/where.js";
+import { conditionOf } from "../../../../lib/parts/http/ui/where.js";
 
 function member(
   name: string,
@@ -21,6 +21,10 @@ function member(
     port: 1,
     traffic: "",
   };
+}
+
+function mapOf(...members: ReturnType<typeof member>[]) {
+  return new Map(members.map((each) => [each.name, each]));
 }
 
 Deno.test("the address keeps any role, filter and member", () => {
@@ -53,8 +57,25 @@ Deno.test("an age belongs to the state beside it, or is absent", () => {
   see("member-update", 9_000, "b", { drain: "yes" });
   assert.equal(ages.sinceMsOf(member("b", "drained")), undefined);
   assert.equal(ages.sinceMsOf(member("a", "unreachable")), undefined);
-  ages.seeChange(member("a"), member("a", "unreachable"), 12_000);
+  ages.seeMembers(
+    mapOf(member("a")),
+    mapOf(member("a", "unreachable")),
+    "a",
+    12_000,
+  );
   assert.equal(ages.sinceMsOf(member("a", "unreachable")), 12_000);
+});
+
+Deno.test("the members that the agent found when it joined have no age", () => {
+  const members = [0, 5_000, 5_100, 60_000].map((ms, i) => (
+    { ...member(`n${i}`), sinceMs: 1_000 + ms }
+  ));
+  const ages = new Ages();
+  ages.seeMembers(undefined, mapOf(...members), "n0", 0);
+  assert.deepEqual(
+    members.map((each) => ages.sinceMsOf(each)),
+    [1_000, undefined, undefined, 61_000],
+  );
 });
 
 Deno.test("the header is green only if the page knows that all is well", () => {
@@ -64,15 +85,16 @@ Deno.test("the header is green only if the page knows that all is well", () => {
     failure: undefined,
     held: undefined,
     checks: [],
-    members: new Map(),
+    members: mapOf(member("a"), member("b")),
   };
   const levels = [
     {},
     { report: undefined },
     { failure: { text: "", needsToken: false } },
     { checks: [{ name: "alone", ok: false, text: "Is alone" }] },
+    { members: mapOf(member("a")) },
   ].map((change) => overallStatusOf({ ...well, ...change }).level);
-  assert.deepEqual(levels, ["ok", "unknown", "unknown", "warn"]);
+  assert.deepEqual(levels, ["ok", "unknown", "unknown", "warn", "unknown"]);
 });
 
 Deno.test("the header shows failed members before the report has them", () => {
@@ -82,11 +104,11 @@ Deno.test("the header shows failed members before the report has them", () => {
       failure: undefined,
       held: undefined,
       checks: [],
-      members: new Map(members.map((each) => [each.name, each])),
+      members: mapOf(...members),
     }).text;
   assert.equal(
-    textWith(member("a"), member("b", "failed"), member("c", "unreachable")),
-    "No answer from 2 members",
+    textWith(member("a"), member("b", "failed"), member("c", "critical")),
+    "2 members with a fault",
   );
   assert.equal(
     textWith(member("a"), member("b", "failed", { drain: "yes" })),
@@ -94,18 +116,7 @@ Deno.test("the header shows failed members before the report has them", () => {
   );
 });
 
-Deno.test("the dialog passes its conditions to the agent unchanged", () => {
-  assert.deepEqual(whereOf(" role=web|api dc!=eu name!=a status=alive"), {
-    "tag.role": "web|api",
-    "tag.dc!": "eu",
-    "name!": "a",
-    "status": "alive",
-  });
-  assert.deepEqual(whereOf(conditionOf("role", "")), { "tag.role": "^$" });
-  assert.deepEqual(whereOf(conditionOf("name", "w. 1")), {
-    name: "w\\.\\x{20}1",
-  });
-  for (const bad of ["web", "role=a tag.role=b"]) {
-    assert.throws(() => whereOf(bad), SyntaxError, bad);
-  }
+Deno.test("conditionOf() selects exactly one value", () => {
+  assert.equal(conditionOf("role", ""), "role=^$");
+  assert.equal(conditionOf("name", "w. 1"), "name=w\\.\\x{20}1");
 });

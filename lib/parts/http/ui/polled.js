@@ -1,0 +1,76 @@
+/** Keeps the answer to a request up to date, for as long as the page shows it. */
+
+import { Component } from "preact";
+import { ask, failureOf, TOKEN_CHANGE } from "./requests.js";
+
+/** The pause before the first repeat, ms. The agent caches what members say for 5 s. */
+const FIRST_PAUSE_MS = 6_000;
+const ERROR_PAUSE_MS = 2_000;
+const WAKERS = [TOKEN_CHANGE, "visibilitychange"];
+
+/**
+ * @typedef {object} Latest
+ * @property {any} [answer] absent before the first one, and after an error
+ * @property {string} [error]
+ * @property {number} atMs when it arrived
+ * @property {boolean} isCurrent false while it is for an earlier `path` or `version`
+ *
+ * @typedef {object} Props
+ * @property {string | undefined} path nothing is asked without one
+ * @property {string} [version] a change makes it ask at once
+ * @property {number} everyMs the pause between two requests
+ * @property {(latest: Latest) => unknown} draw
+ */
+
+/** @extends {Component<Props, { key: string, result: Omit<Latest, "isCurrent"> }>} */
+export class Polled extends Component {
+  state = { key: "", result: { atMs: 0 } };
+  /** Ends the running loop. */
+  #ending = new AbortController();
+
+  componentDidMount() {
+    for (const type of WAKERS) addEventListener(type, this.#restart);
+    this.#restart();
+  }
+
+  /** @param {Props} before */
+  componentDidUpdate(before) {
+    if (keyOf(before) !== keyOf(this.props)) this.#restart();
+  }
+
+  componentWillUnmount() {
+    for (const type of WAKERS) removeEventListener(type, this.#restart);
+    this.#ending.abort();
+  }
+
+  #restart = async () => {
+    this.#ending.abort();
+    const { signal } = this.#ending = new AbortController();
+    const { path, everyMs } = this.props;
+    const key = keyOf(this.props);
+    let pauseMs = Math.min(everyMs, FIRST_PAUSE_MS);
+    if (path === undefined) this.setState({ key, result: { atMs: 0 } });
+    while (path !== undefined && !signal.aborted && !document.hidden) {
+      /** @type {Pick<Latest, "answer" | "error">} */
+      const result = await ask(path, { signal })
+        .then(async (response) => ({ answer: await response.json() }))
+        .catch((error) => ({ error: failureOf(error).text }));
+      if (signal.aborted) return;
+      this.setState({ key, result: { ...result, atMs: Date.now() } });
+      const ms = result.error === undefined ? pauseMs : ERROR_PAUSE_MS;
+      await new Promise((resolve) => setTimeout(resolve, ms));
+      pauseMs = everyMs;
+    }
+  };
+
+  render() {
+    const { key, result } = this.state;
+    const latest = { ...result, isCurrent: key === keyOf(this.props) };
+    return /** @type {import("preact").VNode} */ (this.props.draw(latest));
+  }
+}
+
+/** @param {Props} props */
+function keyOf({ path, version }) {
+  return `${path} ${version}`;
+}
