@@ -78,12 +78,6 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     extraArgs: [`-http-addr=${open.text}`],
     join,
   });
-  const old = await cluster.start({
-    ...options,
-    kind: "hashicorp",
-    name: "old",
-    join,
-  });
 
   await using browser = await openBrowser();
   const page = await (await browser.newContext()).newPage();
@@ -215,8 +209,27 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await press("Close");
     await page.setViewportSize({ width: 1280, height: 720 });
   });
+  await step("the agent drains itself, but its pool keeps it", async () => {
+    await select("cache");
+    await lacksRight("Drain…", "tags:drain");
+    await useToken("local");
+    await button("Drain…").click();
+    await press("Drain");
+    await dialog.getByText("a cache pool retains cache, and still sends")
+      .waitFor();
+    assert.equal(await tagOf(cache), "yes");
+    await audited("local", "drain cache", "ok");
+  });
+  // It joins late, because each drain waits until it is known to have no plug-ins.
+  const old = await cluster.start({
+    ...options,
+    kind: "hashicorp",
+    name: "old",
+    join,
+  });
   await step("a member that refuses says what to do instead", async () => {
-    await select("db");
+    await visit("db");
+    await useToken("drainer");
     await button("Drain…").click();
     // It has said so before anything was confirmed.
     for (const text of ["Run this on db: serf drain", '"allow_drain": true']) {
@@ -248,17 +261,6 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await press("Close");
     await old.succeed("hashicorp", "tags", ["-delete", "drain"]);
     await panel.getByText("Drain…", { exact: true }).waitFor();
-  });
-  await step("the agent drains itself, but its pool keeps it", async () => {
-    await select("cache");
-    await lacksRight("Drain…", "tags:drain");
-    await useToken("local");
-    await button("Drain…").click();
-    await press("Drain");
-    await dialog.getByText("a cache pool retains cache, and still sends")
-      .waitFor();
-    assert.equal(await tagOf(cache), "yes");
-    await audited("local", "drain cache", "ok");
   });
   await step("a member that dies meanwhile is not drained", async () => {
     await visit(WEB);
