@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import process from "node:process";
-import { pause, setPeerTimeout, waitAtMost } from "../../lib/system/clock.ts";
+import {
+  pause,
+  setPeerTimeout,
+  TIMER_MS_MAX,
+  waitAtMost,
+} from "../../lib/system/clock.ts";
 import { HeldTime } from "../tools/held_time.ts";
 
 Deno.test("setPeerTimeout() does not count the time in which this process stood still", () => {
@@ -29,6 +34,21 @@ Deno.test("setPeerTimeout() does not double a long timeout after a stall", () =>
     performance.now = now;
   }
   assert.deepEqual(timers.map(({ ms }) => ms), [3_600_000, 5_000]);
+});
+
+Deno.test("setPeerTimeout() gives the runtime only delays that it can keep", () => {
+  const { setTimeout: set } = globalThis;
+  const timers: { run(): void; ms: number }[] = [];
+  const hold = (run: () => void, ms: number) => timers.push({ run, ms });
+  try {
+    Object.assign(globalThis, { setTimeout: hold });
+    setPeerTimeout(-2_000, assert.fail);
+    setPeerTimeout(TIMER_MS_MAX + 60_000, assert.fail);
+    timers[1]?.run();
+  } finally {
+    globalThis.setTimeout = set;
+  }
+  assert.deepEqual(timers.map(({ ms }) => ms), [0, TIMER_MS_MAX, 60_000]);
 });
 
 Deno.test("setPeerTimeout() can be cancelled", async () => {
