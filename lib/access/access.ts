@@ -34,7 +34,12 @@ import { RPC_METRICS, type RpcMetrics } from "../net/metrics.ts";
 import { ClientLogLimiter } from "../rpc/port/client_log_limiter.ts";
 import { UNIX_SCHEME } from "../net/endpoint.ts";
 import { AuthRateLimiter } from "../rpc/port/auth_rate_limiter.ts";
-import { holderOf, holderWithoutToken, NO_TOKEN } from "../rpc/auth.ts";
+import {
+  holderOf,
+  holderWithoutToken,
+  isOpenToAll,
+  NO_TOKEN,
+} from "../rpc/auth.ts";
 import { sourceOf } from "../rpc/client_slots.ts";
 import { RPC_LIMITS, type RpcLimits } from "../rpc/limits.ts";
 import type { RpcAccess } from "../rpc/port/rpc_handlers.ts";
@@ -197,6 +202,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
       from,
       isLocal,
       ifTrusted,
+      isAnonymousEntry: !isOpenToAll(this),
     };
   }
 

@@ -60,6 +60,8 @@ export interface Caller extends TokenHolder {
   readonly isLocal: boolean;
   /** For a client without a token: the permissions that it would have on the RPC port. */
   readonly ifTrusted?: Permissions;
+  /** Whether `ifTrusted` is what the entry `anonymous` grants, and not the lack of any tokens. */
+  readonly isAnonymousEntry?: boolean;
 }
 
 /** Who has made a change, for the audit log. */

@@ -9,7 +9,7 @@
  */
 
 import { shellWord } from "../kit/shell_words.ts";
-import { markedEncoding } from "../kit/text_file.ts";
+import { beginsWithWideCharacter, markedEncoding } from "../kit/text_file.ts";
 import { readLimited } from "../disk/read_user_file.ts";
 
 /** A certificate, or the key that belongs to one. */
@@ -101,6 +101,9 @@ export async function readPem(
   if (labels.some((label) => WANTED[kind].test(label))) return text;
   if (labels.length === 0 && bytes[0] === DER_SEQUENCE) {
     throw derError(path, bytes);
+  }
+  if (beginsWithWideCharacter(bytes)) {
+    throw new PemError(path, "is in another encoding: save the file as UTF-8");
   }
   throw otherError(path, kind, labels);
 }

@@ -26,7 +26,7 @@ import { groupThatNeeds } from "./rollout/last_server.ts";
 
 /** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;
-/** Timeout for a report, which agents give at once, ms. Earlier releases send none. */
+/** Timeout for a report, which agents give at once, ms. HashiCorp's send none. */
 const REPORT_MS_MAX = 2_000;
 
 /** The requests to an agent that a drain needs. An `RpcClient` has them. */
@@ -105,12 +105,11 @@ export async function setDrain(
     : await drainOther(client, node, order);
   const warnings = report === undefined ? [] : drainWarnings(report, true);
   if (report === undefined && isDraining) {
-    const lost = reason === "" || node === own
-      ? ""
-      : ", and does not store a reason";
+    const cause = node === own
+      ? ". HashiCorp's agent forgets it at a restart unless it has a tags file"
+      : reason && ", or that it has stored the reason";
     warnings.push(
-      "the agent did not confirm that the drain survives a restart. An agent before " +
-        `0.2.1 forgets it at a restart unless it has a tags file${lost}`,
+      `the agent did not confirm that the drain survives a restart${cause}`,
     );
   }
   const isUnhealthy = critical.length > 0;
@@ -136,7 +135,7 @@ export async function warningsBefore(
   return critical.length === 0 ? [] : [criticalWarning(node, critical)];
 }
 
-/** Whether another member says that it would refuse a drain. Agents up to 0.2.3 do not say so. */
+/** Whether another member says that it would refuse a drain. */
 export async function refusesDrains(
   client: DrainClient,
   node: string,
@@ -249,7 +248,7 @@ export function lastServerWarning(
   );
 }
 
-/** Returns `undefined` if the agent is not drained, or if its release has no such report. */
+/** Returns `undefined` if the agent is not drained, or is HashiCorp's. */
 export async function ownDrainReport(
   client: DrainClient,
 ): Promise<DrainReport | undefined> {
@@ -280,8 +279,8 @@ export function drainWarnings(
 /**
  * Changes the tags of the client's own agent.
  *
- * @param hasReason whether the member has a reason tag, which earlier releases do not delete by
- *   themselves
+ * @param hasReason whether the member has a reason tag, which HashiCorp's agent does not delete by
+ *   itself
  */
 async function drainOwn(
   client: DrainClient,

@@ -232,7 +232,7 @@ function countLines(counts, title) {
 }
 
 /**
- * @param {any} request the `end` request. Commands of earlier releases send no outcome
+ * @param {any} request the `end` request, which may have no outcome
  * @returns {Omit<Line, "names">}
  */
 function endOf({ isCancelled, outcome }) {

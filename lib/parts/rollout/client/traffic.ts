@@ -292,7 +292,7 @@ export class RolloutTraffic {
 
   /**
    * Finds deployed members whose checks stay critical, by their tags. This is for members that
-   * cannot repeat their checks, because their agents have restarted or are of an earlier release.
+   * cannot repeat their checks, because their agents have restarted.
    *
    * @returns the reason for each unhealthy member, by name
    */
