@@ -73,7 +73,8 @@ async function askWith(token, path, options = {}) {
     ]),
     headers: {
       ...headers,
-      ...(token !== "" && { authorization: `Bearer ${token}` }),
+      // `Authorization` stays free for the password of a proxy.
+      ...(token !== "" && { "x-consul-token": token }),
     },
   });
   if (answer.ok || answer.status === alsoStatus) return answer;
