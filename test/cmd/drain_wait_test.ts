@@ -83,6 +83,30 @@ testVirtual(
   },
 );
 
+for (const [first, second] of [[[], ["-undo"]], [["-undo"], []]] as const) {
+  testVirtual(
+    `${
+      ["serf drain -wait", ...first].join(" ")
+    } fails if somebody reverses it while it waits`,
+    async (cluster) => {
+      const lb = await startSite(cluster, { w1: {}, w2: {} }, [{
+        use: "exec",
+        command: ["balance"],
+      }]);
+      const w1 = cluster.at("w1");
+      await lb.serf("drain", "-wait", ...second, "w1");
+      cluster.install("balance", ({ pause }) => pause(10_000).then(() => 0));
+      const waiting = lb.serf("drain", "-wait", ...first, "w1");
+      await cluster.pause(5_000);
+      await w1.serf("drain", ...second);
+      const { code, stdout } = await waiting;
+      assert.equal(code, 1);
+      assert.match(stdout, /w1 .* while the command waited/);
+      assert.equal(await isDrained(w1), second.length === 0);
+    },
+  );
+}
+
 testVirtual(
   "of two drains that wait at once, one server stays",
   async (cluster) => {
