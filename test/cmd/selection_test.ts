@@ -231,7 +231,7 @@ Deno.test("every entry point selects the same members", async (t) => {
         ["where", new Map(pairs)],
       ])
     );
-    await agent.reload({ plugins });
+    await agent.reload({ plugins, httpTrustLocal: true });
     for (const [i, pairs] of cases.entries()) {
       const file = `-set=file=${folder.at("preview")}`;
       const flags = flagsOf(pairs);
