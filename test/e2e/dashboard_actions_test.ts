@@ -10,12 +10,14 @@ const DEADLINE_MS = 60_000;
 const MARKUP = "<img src=x onerror=alert(1)>";
 /** A name that needs escaping in a page and in a path. */
 const WEB = "<i>web/1?";
+const READING = ["read", "stream"];
 const TOKENS = {
-  anonymous: [],
-  local: ["tags:drain"],
-  drainer: ["query:serf-drain"],
-  cleaner: ["force-leave"],
-} as const;
+  anonymous: READING,
+  local: [...READING, "tags:drain"],
+  drainer: [...READING, "query:serf-drain"],
+  cleaner: [...READING, "force-leave"],
+  sender: ["event:deploy"],
+};
 
 testCluster("the dashboard acts on members", async (cluster, step) => {
   const tokensFile = cluster.writeFile("tokens", "");
@@ -24,7 +26,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
   for (const [name, scopes] of Object.entries(TOKENS)) {
     const { code, stdout } = await runCli("ours", [
       ...["token", "create", name, `-tokens-file=${tokensFile}`],
-      ...["read", "stream", ...scopes].map((scope) => `-allow=${scope}`),
+      ...scopes.map((scope) => `-allow=${scope}`),
     ]);
     assert.equal(code, 0, stdout);
     tokens.set(name, stdout.trim());
@@ -145,6 +147,20 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     assert.match((await answer.json()).detail, /not allow query:serf-drain/);
     assert.equal(await tagOf(web), undefined);
   });
+  await step(
+    "a token that may only send does so, and the page reads without it",
+    async () => {
+      await visit(WEB);
+      await useToken("sender");
+      await panel.getByText("The page uses this token now").waitFor();
+      await page.getByRole("button", { name: "Send…" }).click();
+      await dialog.getByLabel("Name").fill("deploy");
+      await press("Send event");
+      await dialog.getByText("Sent deploy").waitFor();
+      await page.reload();
+      await page.getByText("Live", { exact: true }).waitFor();
+    },
+  );
   await step("it takes a token from its address, and hides it", async () => {
     const address = (token = "") =>
       `http://${guarded.text}/ui/#${new URLSearchParams({

@@ -36,7 +36,7 @@ backend web
   balance roundrobin
 `,
   );
-  await using _haproxy = new Process(["haproxy", "-db", "-f", haproxyFile]);
+  await using haproxy = new Process(["haproxy", "-db", "-f", haproxyFile]);
   const temporaries = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
     .map((kind) => `${kind}_temp_path ${folder}/${kind};`).join(" ");
   const nginxFile = cluster.writeFile(
@@ -187,6 +187,14 @@ backend web
     }
     await handled("api\nworker\n");
   });
+  await step("an event does not fix the members of a later query", async () => {
+    await visit();
+    await fillSend("Event", "restart");
+    await page.keyboard.press("Escape");
+    await select("web2");
+    await fillSend("Query", "mark");
+    assert.equal(await dialog.getByLabel("Members").inputValue(), "name=web2");
+  });
   await step("a lost response is not called a failure", async () => {
     await visit();
     await page.route("**/v1/events", async (route) => {
@@ -247,12 +255,32 @@ backend web
     await checks.getByText("queue is full").waitFor();
     await verdict.getByText("queue is full").waitFor();
     await report(web1, "warn", "disk", "no space");
-    await page.locator("#events").getByText("checks app, disk").waitFor();
+    await page.locator("#events").getByText(
+      "a warning from its checks app, disk",
+    ).waitFor();
     await report(web1, "pass", "app");
     await verdict.getByText("queue is full").waitFor({ state: "detached" });
     await verdict.getByText("no space").waitFor();
     await page.locator("#events").getByText("passes its check app; has a")
       .waitFor();
+  });
+  await step("a changing output does not start diagnoses", async () => {
+    await visit();
+    await select("web1");
+    await verdict.getByText("no space").waitFor();
+    await page.evaluate("performance.clearResourceTimings()");
+    const startMs = performance.now();
+    for (const ms of [1, 2, 3, 4]) {
+      await report(web1, "warn", "disk", `no space after ${ms} ms`);
+      await checks.getByText(`after ${ms} ms`).waitFor();
+    }
+    const diagnoses = await page.evaluate(
+      `performance.getEntriesByType("resource")
+      .filter(({ name }) => name.includes("why/web1?all")).length`,
+    );
+    // The diagnosis repeats itself once soon, and then every 30 s.
+    const most = 2 + (performance.now() - startMs) / 30_000;
+    assert.ok(Number(diagnoses) <= most, `${diagnoses} diagnoses`);
   });
   await step("a panel recovers from the limit on diagnoses", async () => {
     await report(web1, "pass", "disk");
@@ -297,6 +325,30 @@ backend web
     await press("Undo drain");
     await dialog.getByText("web2 gets traffic again").waitFor();
     assert.equal(await siteStatus(), 200);
+  });
+
+  await step("a drain that waits can be undone, and then fails", async () => {
+    await undrain(web1);
+    await visit();
+    await allIsWell();
+    await select("web2");
+    await panel.getByRole("button", { name: "Drain…" }).click();
+    await dialog.waitFor();
+    // The plug-in cannot confirm the drain while HAProxy does not answer.
+    haproxy.signal("SIGSTOP");
+    try {
+      await press("Drain");
+      await dialog.getByText("lb has not applied").waitFor();
+      await press("Close");
+      await panel.getByRole("button", { name: "Undo drain…" }).click();
+      await press("Undo drain");
+      await cluster.prints(ops, "while the command waited");
+    } finally {
+      haproxy.signal("SIGCONT");
+    }
+    await dialog.getByText("web2 gets traffic again").waitFor();
+    await press("Close");
+    await dialog.getByText("The drain of web2 has ended while").waitFor();
   });
 
   await step("a frozen agent's data is marked as old", async () => {

@@ -144,15 +144,20 @@ export class ActionDialog extends Component {
   state = { choice: undefined, waiting: undefined, outcome: undefined };
   /** @type {HTMLDialogElement | null} */
   #dialog = null;
+  /**
+   * The actions that have ended while the dialog had another one.
+   *
+   * @type {Progress[]}
+   */
+  #ended = [];
 
   componentDidMount() {
     addEventListener(CHOSEN, (event) => {
-      // The dialog shows one action until its outcome is known.
-      if (this.state.waiting) return this.#show();
       const choice = /** @type {CustomEvent<Choice>} */ (event).detail;
       const { refusal } = choice.offer;
       const outcome = refusal && { hasFailed: true, ...refusal };
-      this.setState({ choice, outcome }, this.#show);
+      // An action that still waits goes on, and shows its outcome later.
+      this.setState({ choice, waiting: undefined, outcome }, this.#show);
     });
   }
 
@@ -162,6 +167,8 @@ export class ActionDialog extends Component {
 
   #onClose = () => {
     if (this.state.waiting || this.#dialog?.open) return;
+    const ended = this.#ended.shift();
+    if (ended !== undefined) return this.setState(ended, this.#show);
     this.setState({ choice: undefined }, () => {
       // The browser returns the focus to the button, unless its row has moved or is gone.
       if (document.activeElement !== document.body) return;
@@ -182,16 +189,19 @@ export class ActionDialog extends Component {
       { waiting: "Waiting for the cluster…", outcome: undefined },
       this.#focusClose,
     );
+    const isShown = () => this.state.choice === choice;
     const outcome = await carryOut(
       choice,
       reason,
-      (text) => this.setState({ waiting: `Waiting: ${text}…` }),
+      (text) => isShown() && this.setState({ waiting: `Waiting: ${text}…` }),
     );
     // The next attempt confirms the warnings that the dialog shows now.
     const { warnings = choice.offer.warnings } = outcome;
     const next = { ...choice, offer: { ...choice.offer, warnings } };
     // The outcome appears even if the user has closed the dialog meanwhile.
-    this.setState({ choice: next, waiting: undefined, outcome }, this.#show);
+    const ended = { choice: next, waiting: undefined, outcome };
+    if (isShown() || !this.state.choice) this.setState(ended, this.#show);
+    else this.#ended.push(ended);
   };
 
   #focusClose = () => document.getElementById("action-close")?.focus();
@@ -277,7 +287,9 @@ function pathOf(name) {
 /** @param {readonly string[]} missing */
 function missingScopesText(missing) {
   const noun = missing.length === 1 ? "scope" : "scopes";
-  return `Needs the ${noun} ${listText(missing)}.`;
+  return `Needs the ${noun} ${
+    listText(missing)
+  }. A token for it must also allow read.`;
 }
 
 /**

@@ -19,6 +19,7 @@ const WAKERS = [TOKEN_CHANGE, "visibilitychange"];
  * @property {string | undefined} path nothing is asked without one
  * @property {string} [version] a change makes it ask at once
  * @property {number} everyMs the pause between two requests
+ * @property {(answer: any) => number} [costOf] multiplies the pause after an expensive answer
  * @property {(latest: Latest) => unknown} draw
  */
 
@@ -46,7 +47,7 @@ export class Polled extends Component {
   #restart = async () => {
     this.#ending.abort();
     const { signal } = this.#ending = new AbortController();
-    const { path, everyMs } = this.props;
+    const { path, everyMs, costOf = () => 1 } = this.props;
     const key = keyOf(this.props);
     let pauseMs = Math.min(everyMs, FIRST_PAUSE_MS);
     if (path === undefined) this.setState({ key, result: { atMs: 0 } });
@@ -57,7 +58,9 @@ export class Polled extends Component {
         .catch((error) => ({ error: failureOf(error).text }));
       if (signal.aborted) return;
       this.setState({ key, result: { ...result, atMs: Date.now() } });
-      const ms = result.error === undefined ? pauseMs : ERROR_PAUSE_MS;
+      const ms = result.error === undefined
+        ? pauseMs * costOf(result.answer)
+        : ERROR_PAUSE_MS;
       await new Promise((resolve) => setTimeout(resolve, ms));
       pauseMs = everyMs;
     }

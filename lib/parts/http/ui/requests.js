@@ -45,7 +45,7 @@ export class HttpStatusError extends Error {
 export async function ask(path, options = {}) {
   const token = sessionStorage.getItem(TOKEN_KEY) ?? "";
   try {
-    return await askWith(token, path, options);
+    return await askOrReadWithout(token, path, options);
   } catch (error) {
     const isRefused = error instanceof HttpStatusError && error.status === 401;
     if (!isRefused || token === "") throw error;
@@ -54,6 +54,24 @@ export async function ask(path, options = {}) {
       isTokenLost = true;
     }
     return await ask(path, options);
+  }
+}
+
+/**
+ * A token may allow only changes, on an agent that lets everybody read. The page then reads
+ * without it.
+ *
+ * @param {string} token
+ * @param {string} path
+ * @param {Options} options
+ */
+async function askOrReadWithout(token, path, options = {}) {
+  try {
+    return await askWith(token, path, options);
+  } catch (error) {
+    const lacksScope = error instanceof HttpStatusError && error.status === 403;
+    if (!lacksScope || token === "" || options.method === "POST") throw error;
+    return await askWith("", path, options).catch(() => Promise.reject(error));
   }
 }
 
@@ -93,7 +111,7 @@ export function postOf(body, signal = null) {
 }
 
 /**
- * Replaces the page's token, if the agent lets the new one read.
+ * Replaces the page's token, if the agent knows the new one, and the page can still read.
  *
  * @param {string} token
  * @returns {Promise<string | undefined>} why the token was not accepted
@@ -104,7 +122,7 @@ export async function useToken(token) {
     return "A token has no spaces, curly quotes or other special characters";
   }
   try {
-    await askWith(token, "v1/agent");
+    await askOrReadWithout(token, "v1/agent");
   } catch (error) {
     return /** @type {HttpStatusError} */ (error).problem?.detail ??
       failureOf(error).text;

@@ -77,12 +77,15 @@ export class SendDialog extends Component {
   }
 
   /**
-   * Any edit also fixes the members, so that the page's selection no longer changes them.
+   * An edit of a query also fixes its members, so that the page's selection no longer changes them.
    *
    * @param {{ target: HTMLInputElement }} event
    */
   #edit = ({ target }) =>
-    this.setState({ where: this.#where(), [target.name]: target.value });
+    this.setState({
+      ...this.state.kind === "query" && { where: this.#where() },
+      [target.name]: target.value,
+    });
 
   /** @param {SubmitEvent} event */
   #send = async (event) => {
@@ -94,7 +97,8 @@ export class SendDialog extends Component {
     let last = { text: `Sending ${name}…` };
     /** @param {Outcome} outcome */
     const show = (outcome) => this.setState({ [kind]: last = outcome });
-    this.setState({ name, sending, [kind]: last });
+    const where = kind === "query" ? this.#where() : this.state.where;
+    this.setState({ name, where, sending, [kind]: last });
     try {
       if (kind === "event") {
         const body = { name, payload, coalesce: false };

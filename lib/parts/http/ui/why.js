@@ -13,7 +13,25 @@ const QUIET_MS = 30_000;
 /** The output of a failing check can change without any change of the member. */
 const FAILING_MS = 5_000;
 
+/** The agent needs about one query for this much of the checks' outputs. */
+const CHARS_PER_QUERY = 700;
+
 /** @typedef {import("./polled.js").Latest} Latest */
+
+/** @param {{ checks: import("./checks.js").Check[] }} answer */
+function queriesFor({ checks }) {
+  const chars = checks.reduce((sum, { output }) => sum + output.length, 0);
+  return 1 + Math.floor(chars / CHARS_PER_QUERY);
+}
+
+/**
+ * Leaves out the outputs, which may change with each run.
+ *
+ * @param {{ checks: import("./checks.js").Check[] } | undefined} answer
+ */
+function statesText(answer) {
+  return JSON.stringify(answer?.checks.map(({ name, state }) => [name, state]));
+}
 
 /** @param {{ member: import("./state.js").Member, nowMs: number }} props */
 export function Why({ member, nowMs }) {
@@ -21,12 +39,12 @@ export function Why({ member, nowMs }) {
   const version = JSON.stringify([kind, traffic, tags, sinceMs]);
   const path = `v1/why/${encodeURIComponent(name)}`;
   const isFailing = Object.keys(tags).some((key) => /^check(\.|$)/.test(key));
-  /** @param {Latest} checks the diagnosis follows them, because it quotes them */
+  /** @param {Latest} checks the diagnosis follows their states */
   const drawAll = (checks) =>
     html`
       <${Polled}
         path=${`${path}?all=true`} everyMs=${QUIET_MS}
-        version=${version + JSON.stringify(checks.answer)}
+        version=${version + statesText(checks.answer)}
         draw=${(/** @type {Latest} */ why) =>
           diagnosis(why, status === "alive" && checkList(checks, nowMs), nowMs)}
       />
@@ -38,7 +56,7 @@ export function Why({ member, nowMs }) {
         <${Polled}
           path=${status === "alive" ? `${path}/checks` : undefined}
           everyMs=${isFailing ? FAILING_MS : QUIET_MS}
-          version=${version} draw=${drawAll}
+          costOf=${queriesFor} version=${version} draw=${drawAll}
         />
       </td>
     </tr>
