@@ -83,29 +83,49 @@ testVirtual(
   },
 );
 
-for (const [first, second] of [[[], ["-undo"]], [["-undo"], []]] as const) {
+for (const afterMs of [100, 5_000]) {
   testVirtual(
-    `${
-      ["serf drain -wait", ...first].join(" ")
-    } fails if somebody reverses it while it waits`,
+    `serf drain -wait fails if somebody undoes the drain after ${afterMs} ms`,
     async (cluster) => {
       const lb = await startSite(cluster, { w1: {}, w2: {} }, [{
         use: "exec",
         command: ["balance"],
       }]);
       const w1 = cluster.at("w1");
-      await lb.serf("drain", "-wait", ...second, "w1");
       cluster.install("balance", ({ pause }) => pause(10_000).then(() => 0));
-      const waiting = lb.serf("drain", "-wait", ...first, "w1");
-      await cluster.pause(5_000);
-      await w1.serf("drain", ...second);
+      const waiting = lb.serf("drain", "-wait", "w1");
+      await cluster.until("the drain", () => isDrained(w1));
+      await cluster.pause(afterMs);
+      await w1.serf("drain", "-undo");
       const { code, stdout } = await waiting;
       assert.equal(code, 1);
-      assert.match(stdout, /w1 .* while the command waited/);
-      assert.equal(await isDrained(w1), second.length === 0);
+      assert.match(
+        stdout,
+        /drain of w1 has ended|may have undone it/,
+      );
     },
   );
 }
+
+testVirtual(
+  "serf drain -wait -undo waits for a rollout that repairs the server",
+  async (cluster) => {
+    const lb = await startSite(cluster, {
+      w1: { check: "critical:web" },
+      w2: {},
+    });
+    const w1 = cluster.at("w1");
+    await lb.serf("drain", "w1");
+    const undo = lb.serf("drain", "-wait", "-undo", "w1");
+    await cluster.pause(5_000);
+    cluster.install("deploy", ({ pause }) => pause(5_000).then(() => 0));
+    const rollout = lb.serf("rollout", "-drain", "-where=name=w1", "deploy");
+    await cluster.until("the rollout's drain", () => isDrained(w1));
+    await cluster.pause(3_000);
+    await w1.serf("tags", "-delete=check");
+    assert.deepEqual([(await rollout).code, (await undo).code], [0, 0]);
+  },
+);
 
 testVirtual(
   "of two drains that wait at once, one server stays",

@@ -121,11 +121,13 @@ Deno.test("a drain fails if a load balancer does not apply it", async () => {
   const target: FakeTarget = new FakeTarget({
     memberList: [member("n1")],
     statistics: new Map([["agent", new Map([["name", "n1"]])]]),
+    changeTags({ set }) {
+      target.memberList[0] = member("n1", { tags: Object.fromEntries(set) });
+      return Promise.resolve();
+    },
     onQuery(_, listener) {
       const payload = encodeMessage({ id: "", state: "ok", plugins: "late" });
-      if (target.calls.some((call) => call.startsWith("changeTags"))) {
-        time.pass(BALANCERS_MS);
-      }
+      if (target.memberList[0]?.tags.has("drain")) time.pass(BALANCERS_MS);
       listener.onReply({ kind: "response", from: "n1", payload });
     },
   });
