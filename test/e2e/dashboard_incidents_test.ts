@@ -327,7 +327,7 @@ backend web
     assert.equal(await siteStatus(), 200);
   });
 
-  await step("a drain that waits can be undone, and then fails", async () => {
+  await step("a drain that waits blocks no other action", async () => {
     await undrain(web1);
     await visit();
     await allIsWell();
@@ -337,9 +337,16 @@ backend web
     // The plug-in cannot confirm the drain while HAProxy does not answer.
     haproxy.signal("SIGSTOP");
     try {
+      await dialog.getByLabel("Reason").fill("bad disk");
       await press("Drain");
       await dialog.getByText("lb has not applied").waitFor();
       await press("Close");
+      await select("web1");
+      await panel.getByRole("button", { name: "Drain…" }).click();
+      await dialog.getByText("Drain web1?").waitFor();
+      assert.equal(await dialog.getByLabel("Reason").inputValue(), "");
+      await press("Cancel");
+      await select("web2");
       await panel.getByRole("button", { name: "Undo drain…" }).click();
       await press("Undo drain");
       await cluster.prints(ops, "while the command waited");
@@ -348,7 +355,8 @@ backend web
     }
     await dialog.getByText("web2 gets traffic again").waitFor();
     await press("Close");
-    await dialog.getByText("The drain of web2 has ended while").waitFor();
+    // The outcome of the drain is obsolete, so it does not follow.
+    await page.locator("dialog.action form").waitFor({ state: "detached" });
   });
 
   await step("a frozen agent's data is marked as old", async () => {

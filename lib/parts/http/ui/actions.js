@@ -29,6 +29,7 @@ import { TokenForm } from "./token_form.js";
  * @typedef {object} Choice what the user has chosen in a panel
  * @property {string} name of the member
  * @property {Offer} offer
+ * @property {string} [reason] that of the last attempt
  *
  * @typedef {object} Outcome
  * @property {boolean} hasFailed
@@ -150,9 +151,19 @@ export class ActionDialog extends Component {
    * @type {Progress[]}
    */
   #ended = [];
+  /**
+   * The running action of each member. A later action makes the outcome of an earlier one obsolete.
+   *
+   * @type {Map<string, Choice>}
+   */
+  #running = new Map();
 
   componentDidMount() {
     addEventListener(CHOSEN, (event) => {
+      // An outcome may have opened the dialog while the panel asked the cluster.
+      if (this.#dialog?.open && this.state.outcome) {
+        this.#ended.push(this.state);
+      }
       const choice = /** @type {CustomEvent<Choice>} */ (event).detail;
       const { refusal } = choice.offer;
       const outcome = refusal && { hasFailed: true, ...refusal };
@@ -189,15 +200,20 @@ export class ActionDialog extends Component {
       { waiting: "Waiting for the cluster…", outcome: undefined },
       this.#focusClose,
     );
+    const { name } = choice;
+    this.#running.set(name, choice);
+    this.#ended = this.#ended.filter((each) => each.choice?.name !== name);
     const isShown = () => this.state.choice === choice;
     const outcome = await carryOut(
       choice,
       reason,
       (text) => isShown() && this.setState({ waiting: `Waiting: ${text}…` }),
     );
+    if (this.#running.get(name) !== choice) return;
+    this.#running.delete(name);
     // The next attempt confirms the warnings that the dialog shows now.
     const { warnings = choice.offer.warnings } = outcome;
-    const next = { ...choice, offer: { ...choice.offer, warnings } };
+    const next = { ...choice, reason, offer: { ...choice.offer, warnings } };
     // The outcome appears even if the user has closed the dialog meanwhile.
     const ended = { choice: next, waiting: undefined, outcome };
     if (isShown() || !this.state.choice) this.setState(ended, this.#show);
@@ -219,14 +235,14 @@ export class ActionDialog extends Component {
   }
 
   /** @param {Choice} choice */
-  #form({ name, offer: { action, warnings } }) {
+  #form({ name, reason = "", offer: { action, warnings } }) {
     const { waiting, outcome } = this.state;
     const isActing = waiting !== undefined;
     const { label, question, effect } = WORDS[action];
     const isDone = outcome?.hasFailed === false;
     const isAsking = !isActing && outcome === undefined;
     return html`
-      <form onSubmit=${this.#act}>
+      <form key=${`${action} ${name}`} onSubmit=${this.#act}>
         <h2 id="action-title">
           ${question} <bdi>${name}</bdi>${isAsking && "?"}
         </h2>
@@ -238,7 +254,10 @@ export class ActionDialog extends Component {
         </div>
         ${action === "drain" && !isDone && html`
           <label>Reason (optional)
-            <input name="reason" autocomplete="off" readonly=${isActing} />
+            <input
+              name="reason" defaultValue=${reason} autocomplete="off"
+              readonly=${isActing}
+            />
           </label>
         `}
         <footer>
