@@ -13,6 +13,7 @@ import {
   optional,
   text,
 } from "../../../kit/schema.ts";
+import { reportError } from "../../../platform/mod.ts";
 import { DRAIN_TAG } from "../../../views/member.ts";
 import { type App, perform } from "../app.ts";
 import type { ActionOutcome, MemberAction } from "../member_actions.ts";
@@ -166,7 +167,7 @@ export function addActions(app: App): void {
     }, ({ status = 500, message, options }: HttpProblem) => {
       audit(message);
       records.end("failed", { status, detail: message, ...options?.more });
-    });
+    }).catch(reportError);
     return stream;
   });
 }
