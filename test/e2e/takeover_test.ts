@@ -139,7 +139,8 @@ const SITES: Readonly<Record<string, Site>> = {
   },
   "a line that a rule names": {
     lines: ["http-request deny unless { srv_is_up(s1) }", ...each("check")],
-    edit: { advice: NAMED, from: /srv_is_up\(s1\)/g, to: "nbsrv(web) gt 0" },
+    // Not `nbsrv`: during a reload, the old process of HAProxy 2.6 counts no servers.
+    edit: { advice: NAMED, from: /srv_is_up\(s1\)/g, to: "always_true" },
   },
   "a line that another machine tracks": {
     lines: [...each("check"), "4: track s1"],
