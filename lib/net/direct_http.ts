@@ -102,9 +102,10 @@ async function readResponse(
     try {
       count = await conn.read(buffer).catch(endWithoutNotice) ?? 0;
     } catch (error) {
-      // A server that answers without reading the request ends with a reset.
+      // A server that answers without reading the request ends with a reset, as scripts behind
+      // inetd do. So a reset counts as a close, and ends a body that has no stated length.
       if (signal.aborted || !STATUS.test(LATIN_1.decode(bytes))) throw error;
-      return parseResponse(bytes, "reset") as HttpGetResponse;
+      return parseResponse(bytes, "closed") as HttpGetResponse;
     }
     // Our own close may look like the end of the answer.
     signal.throwIfAborted();
@@ -138,7 +139,7 @@ function endWithoutNotice(error: Error): null {
  */
 function parseResponse(
   bytes: Uint8Array,
-  input: "open" | "closed" | "reset" | "full",
+  input: "open" | "closed" | "full",
 ): HttpGetResponse | undefined {
   const isEnd = input !== "open";
   const text = LATIN_1.decode(bytes) + (isEnd ? "\r\n\r\n" : "");

@@ -194,8 +194,14 @@ Deno.test("all clients trust what the machine trusts", async () => {
   }
 });
 
-for (const answer of ["HTTP/1.1 200 OK\r\n\r\nsynced", "HTTP/1.1 20"]) {
-  Deno.test(`a reset leaves a complete status valid: ${JSON.stringify(answer)}`, async () => {
+for (
+  const [answer, expected] of [
+    ["HTTP/1.1 200 OK\r\n\r\nsynced", "whole"],
+    ["HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nsynced", "brokenOff"],
+    ["HTTP/1.1 20"],
+  ] as const
+) {
+  Deno.test(`a reset ends a response as a close does: ${JSON.stringify(answer)}`, async () => {
     const server = createTcpServer((socket) =>
       socket.once(
         "data",
@@ -213,12 +219,12 @@ for (const answer of ["HTTP/1.1 200 OK\r\n\r\nsynced", "HTTP/1.1 20"]) {
       signal: AbortSignal.timeout(60_000),
       bytesMax: 65_536,
     });
-    if (answer.includes("OK")) {
+    if (expected !== undefined) {
       const { status, body, end } = await response;
       assert.deepEqual([status, utf8Text(body), end], [
         200,
         "synced",
-        "brokenOff",
+        expected,
       ]);
     } else await assert.rejects(response);
   });

@@ -2,7 +2,8 @@
  * Performs one HTTP check: sends a GET request, and judges the status and the body.
  *
  * A redirect is not followed, because a login page or another machine can be healthy while
- * this service is not.
+ * this service is not. A response that breaks off is critical, because clients fail on it too. A
+ * body that exceeds our limit has not broken off; we only stop reading it.
  */
 
 import { type HttpCheckTarget, shownLocation } from "./entry.ts";
@@ -32,11 +33,15 @@ export async function checkHttp(
   stop: AbortSignal,
 ): Promise<CheckResult> {
   const answer = await ask(target, stop);
-  const { status, location } = answer;
+  const { status, statusText, location } = answer;
   const body = utf8Text(answer.body);
-  const statusText = answer.statusText +
-    (answer.end === "brokenOff" ? " (broken off)" : "");
+  // The body of a redirect is not shown, because it repeats the location with its query.
   const shownBody = body.trim() === "" ? "" : `: ${body.trim()}`;
+  if (answer.end === "brokenOff") {
+    const shown = location === undefined ? shownBody : "";
+    const output = `${statusText}, but the response broke off${shown}`;
+    return { level: "critical", output };
+  }
   if (isInRange(status, target.status)) {
     const { text = "" } = target;
     return body.includes(text)
@@ -47,7 +52,6 @@ export async function checkHttp(
           shownBody,
       };
   }
-  // The body of a redirect is not shown, because it repeats the location with its query.
   const reason = location === undefined
     ? shownBody
     : `, a redirect to ${

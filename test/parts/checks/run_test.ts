@@ -56,11 +56,6 @@ const ANSWERS: Readonly<
   passing: [
     ["200 OK: ok", ["HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"]],
     ["200: fine", ["HTTP/1.0 200\r\n\r\nfine", ""]],
-    ["200 OK (broken off): ok", [
-      "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok",
-      "",
-    ]],
-    ["200 O (broken off)", ["HTTP/1.1 200 O", ""]],
     ["204 No Content", ["HTTP/1.1 204 No Content\r\n\r\n"]],
     ["200 OK", [
       `HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n${EMPTY}`,
@@ -76,6 +71,20 @@ const ANSWERS: Readonly<
     ["429 Too Many Requests", [`HTTP/1.1 429 Too Many Requests\r\n${EMPTY}`]],
   ],
   critical: [
+    ["200 OK, but the response broke off: ok", [
+      "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok",
+      "",
+    ], { text: "ok" }],
+    ["200 OK, but the response broke off: all", [CHUNKED, "3\r\nall\r\n", ""]],
+    ["200 O, but the response broke off", ["HTTP/1.1 200 O", ""]],
+    ["429 Busy, but the response broke off", [
+      "HTTP/1.1 429 Busy\r\nContent-Length: 9\r\n\r\n",
+      "",
+    ]],
+    ["302 Found, but the response broke off", [
+      "HTTP/1.1 302 Found\r\nLocation: /?token=a\r\nContent-Length: 99\r\n\r\n/?token=a",
+      "",
+    ], { status: 302 }],
     ["503 Service Unavailable: no\\x1b", [
       "HTTP/1.1 503 Service Unavailable\r\ncontent-length:3\r\n\r\n",
       "no\x1b",
@@ -118,15 +127,20 @@ Deno.test("an HTTP check sends the headers of its entry", async () => {
   assert.match(request, /\r\nauthorization: me\r\nconnection: close\r\n\r\n$/);
 });
 
-Deno.test("an HTTP check reads no endless answer", async () => {
+Deno.test("an HTTP check passes a large or endless answer, and does not read all of it", async () => {
   const line = `${"x".repeat(1_023)}\n`;
-  await using server = serve(
-    "HTTP/1.1 200 OK\r\n\r\n",
-    ...Array.from({ length: 100 }, () => line),
-  );
-  const { level, output } = await run({ http: server.url });
-  assert.equal(level, "passing");
-  assert.equal(output.length, 4_096);
+  for (
+    const [head, part] of [
+      ["HTTP/1.1 200 OK\r\n\r\n", line],
+      ["HTTP/1.1 200 OK\r\nContent-Length: 999999999\r\n\r\n", line],
+      [CHUNKED, `400\r\n${line}\r\n`],
+    ] as const
+  ) {
+    await using server = serve(head, part.repeat(32), part.repeat(33));
+    const { level, output } = await run({ http: server.url });
+    assert.equal(level, "passing", head);
+    assert.equal(output.length, 4_096);
+  }
 });
 
 Deno.test("a server that hangs or is gone is critical", async () => {
