@@ -25,7 +25,7 @@ import type { AgentSettings, PlainSettings } from "./agent_settings.ts";
 import type { MergedSettings, SettingName } from "./table.ts";
 
 interface EngineParts {
-  readonly addedTags?: ReadonlyMap<string, string>;
+  readonly startTags?: ReadonlyMap<string, string>;
   readonly keyring?: Keyring | undefined;
   readonly keyRecord?: RotationRecord | undefined;
   readonly exchange?:
@@ -51,13 +51,12 @@ export function fixedTags(
  */
 export function engineConfig(
   settings: AgentSettings,
-  { keyring, keyRecord, exchange, addedTags }: EngineParts,
+  { keyring, keyRecord, exchange, startTags }: EngineParts,
 ): DriverConfig {
   return {
     ...pickValues(SERF_SETTINGS, settings),
     tags: new Map([
-      ...settings.tags,
-      ...addedTags ?? [],
+      ...startTags ?? settings.tags,
       ...fixedTags(settings, exchange),
     ]),
     ...AGENT_COALESCING,
