@@ -66,9 +66,9 @@ const CALLS: readonly Call[] = [
   {
     args: ["info"],
     stdout: /^agent:\n\tname = \.\.\.\nevent_handlers:\n\tquery:load = echo /,
-    // HashiCorp's agent lacks this key.
+    // HashiCorp's agent lacks these keys.
     normalise: (text) =>
-      withoutValues(text.replace(/\tserf_release = .*\n/, "")),
+      withoutValues(text.replace(/\t(serf_release|drain_storage) = .*\n/g, "")),
   },
   {
     args: ["event", "deploy", "v1"],

@@ -29,8 +29,9 @@ async function settingsIn(agent: Agent): Promise<unknown> {
   const text = await agent.succeed("hashicorp", "info", ["-format=json"]);
   const { agent: self, tags, serf } = JSON.parse(text);
   const { encrypted, members } = serf;
-  // HashiCorp's agent lacks this key.
+  // HashiCorp's agent lacks these keys.
   delete self.serf_release;
+  delete self.drain_storage;
   return { self, tags, encrypted, members };
 }
 

@@ -42,6 +42,9 @@ const REPORT = openObject({
   rollout: optional(text("The name of a rollout that drains it now")),
   failedRollout: optional(text("The name of a rollout that left it drained")),
   warning: optional(text("Why a restart of the agent may change the drain")),
+  storage: optional(text(
+    "`none` if the agent can store no drain, and `failed` if it could not store this one",
+  )),
   isAllowed: optional(flag("False if other members may not change the drain")),
   refused: optional(text("Why the reason for the drain was not taken")),
 });
@@ -72,11 +75,13 @@ export function drainReportOf(
   const rollout = section.get("rollout");
   const failedRollout = section.get("failed_rollout");
   const warning = section.get("warning");
+  const storage = section.get("storage");
   return {
     isByOperator: section.has("operator"),
     ...(rollout !== undefined && { rollout }),
     ...(failedRollout !== undefined && { failedRollout }),
     ...(warning !== undefined && { warning }),
+    ...(storage !== undefined && { storage }),
   };
 }
 

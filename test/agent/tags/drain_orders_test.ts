@@ -80,25 +80,67 @@ testVirtual(
   },
 );
 
+/** The ways in which an agent notices that its tags file has changed. */
+const NOTICES: Readonly<
+  Record<string, (member: VirtualMember) => Promise<unknown>>
+> = {
+  "a reload": (member) => member.serf("reload"),
+  "a change of tags": (member) => member.serf("tags", "-delete", "none"),
+  "a start": (member) => member.restart(),
+};
+
+function rewrite({ disk }: VirtualMember, tags: object): void {
+  disk.writeText(TAGS_FILE, JSON.stringify(tags));
+}
+
+for (const settings of [SNAPSHOT, { snapshot_path: "" }]) {
+  const where = settings === SNAPSHOT ? "with" : "without";
+  testVirtual(
+    `a rewritten tags file does not end a command's drain, ${where} a snapshot`,
+    async (cluster) => {
+      const [a] = await cluster.start(["a"], {
+        ...settings,
+        tags_file: TAGS_FILE,
+      });
+      for (const [what, notice] of Object.entries(NOTICES)) {
+        for (const more of [{}, { drain: "no" }]) {
+          const edited = { ...WEB, zone: what };
+          const warnings = await warningsOf(a, "drain", "-reason=disk");
+          assert.doesNotMatch(warnings, /the drain/);
+          rewrite(a, { ...edited, ...more });
+          await notice(a);
+          const drained = { ...edited, drain: "yes", "drain.reason": "disk" };
+          assert.deepEqual(await a.tags(), drained, what);
+          await a.restart();
+          assert.deepEqual(await a.tags(), drained, `${what}, and a start`);
+          assert.equal(await warningsOf(a, "drain", "-undo"), "");
+          await a.restart();
+          assert.deepEqual(await a.tags(), edited, `${what}, and an undo`);
+        }
+      }
+      assert.equal(countEndedDrains(a), 0);
+    },
+  );
+}
+
 testVirtual(
-  "the log says if a rewritten tags file ends a drain",
+  "a drain that came from the tags file ends there, or by an undo",
   async (cluster) => {
     const [a] = await cluster.start(["a"], {
       ...SNAPSHOT,
       tags_file: TAGS_FILE,
     });
-    const rewrite = (tags: object): void =>
-      a.disk.writeText(TAGS_FILE, JSON.stringify(tags));
-    const reload = async (): Promise<string> => (await a.serf("reload")).stdout;
-    const notices: Record<string, () => Promise<unknown>> = {
-      "a reload": async () => assert.match(await reload(), /Changed: tags\n/),
-      "a change of tags": () => a.serf("tags", "-delete", "zone"),
-      "a start": () => a.restart(),
+    const drainByFile = async (): Promise<void> => {
+      rewrite(a, DRAINED);
+      // The second start reads what the first has stored.
+      await a.restart();
+      await a.restart();
+      assert.deepEqual(await a.tags(), DRAINED);
     };
-    for (const [i, [what, notice]] of Object.entries(notices).entries()) {
-      await a.serf("drain");
-      rewrite(WEB);
-      await notice();
+    for (const [i, [what, notice]] of Object.entries(NOTICES).entries()) {
+      await drainByFile();
+      rewrite(a, WEB);
+      await notice(a);
       assert.deepEqual(
         [await a.tags(), countEndedDrains(a)],
         [WEB, i + 1],
@@ -106,13 +148,16 @@ testVirtual(
       );
     }
 
-    // Neither an edit that keeps the drain, nor an undo, nor a later start is reported.
-    await a.serf("drain");
-    rewrite({ ...DRAINED, zone: "b" });
-    assert.match(await reload(), /Changed: tags\n/);
+    await drainByFile();
     assert.equal(await warningsOf(a, "drain", "-undo"), "");
-    assert.match(await reload(), /Nothing has changed/);
     await a.restart();
-    assert.equal(countEndedDrains(a), 3);
+    assert.deepEqual([await a.tags(), countEndedDrains(a)], [WEB, 3]);
+
+    // A command makes it the operator's own.
+    await drainByFile();
+    await a.serf("drain");
+    rewrite(a, WEB);
+    await a.restart();
+    assert.deepEqual(await a.tags(), DRAINED);
   },
 );

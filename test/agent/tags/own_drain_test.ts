@@ -122,10 +122,43 @@ Deno.test("a restored drain is logged, and lasts over reloads and further restar
     await a.agent.tags.change({ set: new Map([["x", "1"]]), delete: [] });
     assert.equal(drainOf(a), "yes");
   }
-  // A tags file takes it over.
+  // A new tags file does not end it.
   const tagsFile = folder.at("tags");
   assert.equal(await drainAtStart({ ...layer, tagsFile }), "yes");
-  assert.deepEqual(JSON.parse(folder.read("tags")), { drain: "yes" });
+  assert.equal(await drainAtStart({ ...layer, tagsFile }), "yes");
+});
+
+Deno.test("the tags file has a copy of the drain, which outlasts the drain file", async () => {
+  using folder = tempFolder({});
+  const layer = { tagsFile: folder.at("tags") };
+  {
+    await using a = await TestAgent.start("a", layer);
+    await a.agent.tags.change(drainChanges(true, "disk"));
+  }
+  Deno.removeSync(folder.at("tags.drain"));
+  assert.equal(await drainAtStart(layer), "disk");
+});
+
+Deno.test("a drain that 0.2.15 has stored in the tags file lasts, unless it had ended", async () => {
+  const marker = '{"in_tags_file":true,"node":"a","format":1,"serf":"0.2.15"}';
+  const drained = '{"drain":"yes","drain.reason":"disk"}';
+  for (const base of ["snap", "tags"]) {
+    for (const [tags, expected] of [[drained, "disk"], ["{}", "no"]] as const) {
+      using folder = tempFolder({ tags, [`${base}.drain`]: marker });
+      const layer = {
+        tagsFile: folder.at("tags"),
+        snapshotPath: base === "snap" ? folder.at("snap") : "",
+      };
+      assert.equal(await drainAtStart(layer), expected);
+      folder.write("tags", "{}");
+      {
+        await using a = await TestAgent.start("a", layer);
+        assert.equal(drainOf(a), expected, "after a rewrite");
+        await a.agent.tags.change(drainChanges(false));
+      }
+      assert.equal(await drainAtStart(layer), "no");
+    }
+  }
 });
 
 Deno.test("a drain in the settings is not stored", async () => {
