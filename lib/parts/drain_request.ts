@@ -21,8 +21,11 @@ import {
   type DrainReport,
   drainReportOf,
 } from "./rollout/drain.ts";
-import { Balancers } from "./rollout/balancers.ts";
+import { Balancers, type Coverage } from "./rollout/balancers.ts";
+import { listsText } from "./rollout/coverage_text.ts";
 import { groupThatNeeds } from "./rollout/last_server.ts";
+
+export { uncoveredNotes } from "./rollout/coverage_text.ts";
 
 /** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;
@@ -63,6 +66,8 @@ export interface DrainOutcome {
   readonly isUnhealthy: boolean;
   /** Warnings for the operator, each one line without a period. */
   readonly warnings: readonly string[];
+  /** Present if the load balancers have confirmed the change. */
+  readonly coverage?: Coverage;
 }
 
 /**
@@ -143,23 +148,23 @@ export async function refusesDrains(
   return (await askForReport(client, node, "", 1))?.isAllowed === false;
 }
 
-/**
- * Describes the outcome of a drain, or of its end, in one line without a period.
- *
- * @param isApplied whether the load balancers have confirmed the change
- */
+/** Describes the outcome of a drain, or of its end, in one line without a period. */
 export function outcomeText(
-  { node, isHeldByRollout, isUnhealthy }: DrainOutcome,
+  { node, isHeldByRollout, isUnhealthy, coverage }: DrainOutcome,
   isDraining: boolean,
-  isApplied = false,
 ): string {
+  const lists = listsText(coverage?.lists ?? []);
   const result = isDraining
-    ? isApplied ? "gets no new traffic from load balancers" : "is drained"
+    ? lists !== ""
+      ? `gets no new traffic from ${lists}`
+      : coverage?.ignored.length === 0
+      ? "is drained, and no plug-in has it in a list"
+      : "is drained"
     : isHeldByRollout
     ? "is being deployed, and gets traffic again when that has succeeded"
-    : isUnhealthy || !isApplied
+    : isUnhealthy || coverage === undefined
     ? "is no longer drained"
-    : "gets traffic again";
+    : `gets traffic again${lists && ` from ${lists}`}`;
   return `${oneLine(node)} ${result}`;
 }
 
@@ -217,13 +222,14 @@ async function groupThatLoses(
   const alive = members.filter(({ status }) => status === "alive")
     .map(({ name }) => name);
   const balancers = new Balancers({
-    alive: () => Promise.resolve(alive),
+    members: () => Promise.resolve(members),
+    recentlyLeft: (names) => Promise.resolve(names),
     ask: (request, options) =>
       queryMembers(client, ROLLOUT, { ...request, name: DRAIN.name }, {
         ...options,
         timeoutMs: REPORT_MS_MAX,
       }),
-  }, () => false);
+  }, { isAwaited: () => false });
   try {
     await balancers.refreshDown(alive);
     return await groupThatNeeds(node, members, balancers);

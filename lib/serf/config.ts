@@ -209,6 +209,12 @@ export interface SerfConfig {
    */
   readonly clusterName: string;
   /**
+   * What we announce as `Member.hasBalancer`.
+   *
+   * @internal
+   */
+  readonly hasBalancer?: boolean | undefined;
+  /**
    * Maximum number of broadcasts in each queue; beyond this, the most-sent one is dropped.
    *
    * @default {4096}

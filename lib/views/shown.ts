@@ -133,6 +133,7 @@ const IS_VISIBLE: Readonly<Record<keyof ViewMember, boolean>> = {
   addr: false,
   service: false,
   // These are not shown.
+  hasBalancer: false,
   protocolMin: false,
   protocolMax: false,
   protocolCur: false,

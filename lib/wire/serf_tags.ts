@@ -4,10 +4,10 @@
  * Since protocol 3, meta is the byte ff and a map from text to text. In protocol 2,
  * which has only the tag `role`, meta is its value. The first byte tells them apart.
  *
- * After the map, our agents append marks that announce two capabilities: *ring forwarding*, which
- * sends each new broadcast at once to the neighbours on the hash ring
- * (`lib/swim/ring/hash_ring.ts`), and the cluster mark. HashiCorp's Serf ignores what follows the
- * map.
+ * After the map, our agents append up to three marks, in this order: whether the agent has a load
+ * balancer, the cluster mark, and *ring forwarding*, which sends each new broadcast at once to the
+ * neighbours on the hash ring (`lib/swim/ring/hash_ring.ts`). HashiCorp's Serf ignores what follows
+ * the map.
  *
  * Source: serf `serf.go` (`encodeTags`, `decodeTags`) and `query.go`.
  */
@@ -31,6 +31,9 @@ const ROLE = "role";
 const RING_FORWARDING_MARK = 0xc1;
 /** Follows the map, before that byte, if the node marks its packets (`cluster_mark.ts`). */
 const MARKS_PACKETS = [0xc1, 0x6e] as const;
+
+/** Follows the map directly: 0xc1, and then one of these bytes. See `Member.hasBalancer`. */
+const BALANCER_MARK = { with: 0x62, without: 0x70 } as const;
 
 const FilterType = { node: 0, tag: 1 } as const;
 const NODE_FILTER = slice(anyName);
@@ -101,6 +104,30 @@ function readTags(meta: Uint8Array, tags: Map<string, string>): void {
   }
   if (unreadable === undefined) return;
   throw msgpackError(`${unreadable} is not valid UTF-8`);
+}
+
+/**
+ * Announces whether the agent has a load balancer, if the meta has room for all marks. Call it
+ * first.
+ */
+export function announceBalancer(
+  meta: Uint8Array,
+  hasBalancer: boolean,
+  bytesMax: number,
+): Uint8Array {
+  const mark = [0xc1, BALANCER_MARK[hasBalancer ? "with" : "without"]];
+  const hasRoom = meta[0] === TAGS_MAGIC &&
+    meta.length + mark.length + MARKS_PACKETS.length < bytesMax;
+  return hasRoom ? Uint8Array.of(...meta, ...mark) : meta;
+}
+
+/** What `announceBalancer` has put into a meta; `undefined` if nothing. */
+export function announcedBalancer(meta: Uint8Array): boolean | undefined {
+  const end = meta.length - Number(hasRingForwarding(meta)) -
+    (marksPackets(meta) ? MARKS_PACKETS.length : 0);
+  if (meta[0] !== TAGS_MAGIC || meta[end - 2] !== 0xc1) return undefined;
+  if (meta[end - 1] === BALANCER_MARK.with) return true;
+  return meta[end - 1] === BALANCER_MARK.without ? false : undefined;
 }
 
 /** Appends the mark that announces ring forwarding, if the meta has room for it. */

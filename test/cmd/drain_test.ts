@@ -158,7 +158,7 @@ Deno.test("serf drain speaks of traffic only if it has waited for the load balan
   assert.deepEqual(lines, [
     "a is drained\n",
     "a is no longer drained\n",
-    "a gets no new traffic from load balancers\n",
+    "a is drained, and no plug-in has it in a list\n",
     "a gets traffic again\n",
   ]);
 });

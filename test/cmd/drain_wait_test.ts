@@ -127,20 +127,61 @@ testVirtual(
   },
 );
 
+for (const lateMs of [0, 1, 3, 20]) {
+  testVirtual(
+    `of two drains that begin ${lateMs} ms apart, only one reaches the lists`,
+    async (cluster) => {
+      const plugins = [{ use: "exec", command: ["balance"] }];
+      await startSite(cluster, { w1: {}, w2: {} }, plugins);
+      await cluster.start(["lb2"], { plugins });
+      let drainedMax = 0;
+      cluster.install("balance", ({ input }) => {
+        const drained = JSON.parse(input).members.filter((
+          { service }: { service: { drain: boolean } },
+        ) => service.drain);
+        drainedMax = Math.max(drainedMax, drained.length);
+        return 0;
+      });
+      const codes = await Promise.all(["w1", "w2"].map(async (name, i) => {
+        await cluster.pause(i * lateMs);
+        return (await cluster.at(name).serf("drain", "-wait")).code;
+      }));
+      assert.deepEqual([codes.sort(), drainedMax], [[0, 1], 1]);
+    },
+  );
+}
+
 testVirtual(
-  "of two drains that wait at once, one server stays",
+  "a drain that its member has refused does not delay the drain of the other server",
   async (cluster) => {
     const lb = await startSite(cluster, { w1: {}, w2: {} }, [{
-      use: "exec",
-      command: ["balance"],
+      use: "servers-file",
+      file: "/tmp/servers",
     }]);
-    const outcomes = await Promise.all(
-      ["w1", "w2"].map((name) => lb.serf("drain", "-wait", name)),
-    );
-    assert.ok(outcomes.some(({ code }) => code === 1));
-    assert.ok(
-      !await isDrained(cluster.at("w1")) || !await isDrained(cluster.at("w2")),
-    );
+    await cluster.at("w1").reload({ allow_drain: false });
+    assert.equal((await lb.serf("drain", "-wait", "w1")).code, 1);
+    const startMs = cluster.nowMs;
+    assert.equal((await lb.serf("drain", "-wait", "w2")).code, 0);
+    assert.ok(cluster.nowMs - startMs < 4_000);
+  },
+);
+
+testVirtual(
+  "a drain is undone if the partner on a named port dies during the wait",
+  async (cluster) => {
+    const api = { "port.api": "9000" };
+    const lb = await startSite(cluster, { w1: api, w2: api }, [
+      { use: "servers-file", file: "/tmp/servers", port: "api" },
+      { use: "exec", command: ["balance"] },
+    ]);
+    cluster.install("balance", ({ pause }) => pause(20_000).then(() => 0));
+    const waiting = lb.serf("drain", "-wait", "w2");
+    await cluster.until("the drain", () => isDrained(cluster.at("w2")));
+    await cluster.at("w1").serf("tags", "-set=check.api=critical:api");
+    const { code, stdout } = await waiting;
+    assert.equal(code, 1);
+    assert.match(stdout, /last available server of plug-in servers-file/);
+    assert.equal(await isDrained(cluster.at("w2")), false);
   },
 );
 
@@ -165,14 +206,15 @@ testVirtual(
 );
 
 testVirtual(
-  "serf drain -wait names an absent member that may run a load balancer",
+  "serf drain -wait warns of an absent member with a list that enforces no drains",
   async (cluster) => {
     const lb = await startSite(cluster, {
       w1: {},
       w2: {},
       w3: {},
-      lb2: { role: "lb" },
     });
+    const plugins = [{ use: "exec", command: ["balance"] }];
+    await cluster.start(["lb2"], { plugins });
     for (const name of ["w3", "lb2"]) await cluster.at(name).serf("leave");
     await cluster.spread();
     const { code, stderr } = await lb.serf("drain", "-wait", "w1");

@@ -414,24 +414,27 @@ backend web
   );
 
   await step(
-    "a drain without the balancer's agent ends as the command",
+    "a drain without the balancer's agent fails as the command does, and its remedy works",
     async () => {
       await visit();
       await lb.process.kill();
       await row("lb").getByText("failed").waitFor();
       await select("web1");
       await panel.getByRole("button", { name: "Drain…" }).click();
-      await press("Drain");
-      await dialog.getByText(/^web1 (gets|is)/).first().waitFor();
-      await dialog.getByLabel("Reason").waitFor({ state: "detached" });
-      const shown = await dialog.locator("#action-status p").allInnerTexts();
-      const { stdout, stderr } = await ops.command("ours", "drain", [
+      await dialog.getByText(/the agent of lb is down/).waitFor();
+      await press("Drain anyway");
+      await dialog.getByText(/^web1 is drained, but/).waitFor();
+      const shown = await dialog.innerText();
+      const { code, stdout } = await ops.command("ours", "drain", [
         "-wait",
         "web1",
       ]);
-      assert.match(stderr, /a load balancer at lb would not learn of drains/);
-      const lines = `${stdout.trim()}.\n${stderr.trim()}`.split("\n");
-      assert.deepEqual(shown.filter((text) => lines.includes(text)), lines);
+      assert.equal(code, 1);
+      const cause = /web1 is drained, but .*the agent of lb is down.*/;
+      assert.ok(shown.includes(cause.exec(stdout)?.[0] ?? assert.fail(stdout)));
+      const advised = /serf drain (-wait .*)/.exec(shown)?.[1] ??
+        assert.fail(shown);
+      await ops.succeed("ours", "drain", advised.split(" "));
     },
   );
   assert.deepEqual(troubles, []);

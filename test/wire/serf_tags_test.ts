@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import {
+  announceBalancer,
+  announcedBalancer,
+  announceMarks,
+  announceRingForwarding,
   decodeFilter,
   decodeTags,
   encodeFilter,
   encodeTags,
   type Filter,
+  marksPackets,
 } from "../../lib/wire/serf_tags.ts";
 import { serfEntries, withTrailing } from "../tools/wire/vectors.ts";
 
@@ -99,5 +104,23 @@ Deno.test("decodeFilter() has the error messages of Serf's log", () => {
       name: "WireError",
       detail,
     });
+  }
+});
+
+Deno.test("the mark for load balancers is read beside the other marks, and never takes their room", () => {
+  for (const hasBalancer of [true, false]) {
+    for (let length = 185; length < 512; length++) {
+      const tags = new Map([["a", "b".repeat(length)]]);
+      const plain = encodeTags(tags, 5);
+      assert.equal(announcedBalancer(plain), undefined);
+      const marked = announceBalancer(plain, hasBalancer, 512);
+      const full = announceRingForwarding(announceMarks(marked, 512), 512);
+      const wanted = plain.length <= 507 ? hasBalancer : undefined;
+      for (const meta of [marked, announceRingForwarding(marked, 512), full]) {
+        assert.equal(announcedBalancer(meta), wanted);
+        assert.deepEqual([...decodeTags(meta).tags], [...tags]);
+      }
+      assert.equal(marksPackets(full), plain.length <= 509);
+    }
   }
 });

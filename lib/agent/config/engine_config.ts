@@ -59,6 +59,7 @@ export function engineConfig(
       ...startTags ?? settings.tags,
       ...fixedTags(settings, exchange),
     ]),
+    hasBalancer: settings.hasBalancer,
     ...AGENT_COALESCING,
     enableNameConflictResolution: !settings.disableNameResolution,
     enableCoordinates: !settings.disableCoordinates,

@@ -13,16 +13,19 @@ interface Settings {
 
 export interface ParsedPlugins {
   readonly plugins: readonly CheckedEntry[];
+  /** See `Member.hasBalancer`. */
+  readonly hasBalancer?: boolean | undefined;
 }
 
 /** @throws {ConfigError} for the first invalid entry */
 export async function parsePlugins(
   { plugins }: Settings,
 ): Promise<ParsedPlugins> {
-  if (plugins.length === 0) return { plugins: [] };
+  if (plugins.length === 0) return { plugins: [], hasBalancer: false };
   const { checkEntries } = await import("./entry.ts");
   try {
-    return { plugins: await checkEntries(plugins) };
+    const entries = await checkEntries(plugins);
+    return { plugins: entries, hasBalancer: hasBalancer(entries) };
   } catch (cause) {
     throw new ConfigError(`Invalid plug-in: ${(cause as Error).message}`, {
       cause,
@@ -30,6 +33,15 @@ export async function parsePlugins(
       remedy: "has this plug-in",
     });
   }
+}
+
+function hasBalancer(entries: readonly CheckedEntry[]): boolean | undefined {
+  if (entries.some(({ kind }) => kind.enforcesDrains)) return true;
+  // No drain waits for the programs of these purposes to stop their requests.
+  const hasNoLists = entries.every(({ purpose }) =>
+    ["file", "monitor", "pool"].includes(purpose)
+  );
+  return hasNoLists ? false : undefined;
 }
 
 /**

@@ -27,7 +27,10 @@ interface HostingAgent
 export const part: LoadedPart<
   ParsedPlugins & StatePaths & Timeouts,
   HostingAgent,
-  AgentPlugins
+  AgentPlugins & {
+    /** How many of the plug-ins in the settings enforce drains, even before they start. */
+    readonly balancerCount: number;
+  }
 > = {
   open(agent, settings) {
     let timeouts: Timeouts = settings;
@@ -43,8 +46,13 @@ export const part: LoadedPart<
       stateDirectory: stateDirectoryOf(settings),
       log: (level, text) => agent.log(level, text),
     });
+    const countOf = ({ plugins }: ParsedPlugins) =>
+      plugins.filter(({ kind }) => kind.enforcesDrains).length;
+    const service = Object.assign(plugins, {
+      balancerCount: countOf(settings),
+    });
     return {
-      service: plugins,
+      service,
       answers: answersOf(plugins, agent),
       whyNotes: (subject) => plugins.findings(subject),
       // Plug-ins start after the join, because until then the member list has only the local
@@ -52,6 +60,10 @@ export const part: LoadedPart<
       start: () => plugins.replace(settings.plugins),
       reload: (next) => () => {
         timeouts = next;
+        service.balancerCount = countOf(next);
+        agent.node.callEngine((engine, nowMs) =>
+          engine.announceBalancer(next.hasBalancer, nowMs)
+        );
         // The reload does not wait, because a busy plug-in may take long to stop.
         plugins.replace(next.plugins).catch((error) =>
           agent.log(

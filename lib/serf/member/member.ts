@@ -9,7 +9,7 @@ import { META_BYTES_MAX, type SwimConfig, vsnOf } from "../../swim/config.ts";
 import { Descriptor } from "../../swim/protocol/member.ts";
 import { Memo } from "../../wire/message_codec.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
-import { decodeTags } from "../../wire/serf_messages.ts";
+import { announcedBalancer, decodeTags } from "../../wire/serf_messages.ts";
 import type { WireError } from "../../wire/wire_error.ts";
 
 /** Serf's names for the statuses; `none` means that a member has not joined yet. */
@@ -36,6 +36,13 @@ export interface Member {
   readonly port: number;
   /** The tags that the member has announced. */
   readonly tags: ReadonlyMap<string, string>;
+  /**
+   * True if its agent has a plug-in that enforces drains, and false if it has no server list at all.
+   * It is absent otherwise, and if the member does not say.
+   *
+   * @internal
+   */
+  readonly hasBalancer?: boolean | undefined;
   /** As this node sees it. */
   readonly status: MemberStatus;
   /** Oldest version of the gossip protocol that it understands. */
@@ -100,6 +107,7 @@ export function memberOf(node: NodeDescriptor, status: MemberStatus): Member {
   if (facts.member?.status === status) return facts.member;
   const { ip, tags } = facts;
   const { vsn } = node;
+  const hasBalancer = announcedBalancer(node.meta);
   return facts.member = {
     name: node.name,
     addr: node.addr,
@@ -113,6 +121,7 @@ export function memberOf(node: NodeDescriptor, status: MemberStatus): Member {
     delegateMin: vsn[3] ?? 0,
     delegateMax: vsn[4] ?? 0,
     delegateCur: vsn[5] ?? 0,
+    ...(hasBalancer !== undefined && { hasBalancer }),
   };
 }
 

@@ -8,6 +8,7 @@
 import { META_BYTES_MAX, pushesEagerly } from "../../swim/config.ts";
 import type { OperationId } from "../../swim/output.ts";
 import {
+  announceBalancer,
   announceMarks,
   announceRingForwarding,
   encodeTags,
@@ -53,8 +54,12 @@ export class AnnouncedTags {
   }
 
   #encode(tags: ReadonlyMap<string, string>): Uint8Array {
-    const { clusterName, protocolVersion, swim } = this.#core.config;
+    const { clusterName, hasBalancer, protocolVersion, swim } =
+      this.#core.config;
     let meta = metaOf(tags, protocolVersion);
+    if (hasBalancer !== undefined) {
+      meta = announceBalancer(meta, hasBalancer, META_BYTES_MAX);
+    }
     if (clusterName !== "") meta = announceMarks(meta, META_BYTES_MAX);
     return pushesEagerly(swim)
       ? announceRingForwarding(meta, META_BYTES_MAX)

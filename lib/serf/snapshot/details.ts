@@ -3,7 +3,7 @@
  * HashiCorp's format lacks to list that member after a restart:
  *
  *     alive: web1 10.0.0.5:7946
- *     # details: {"tags":{"role":"web"}}
+ *     # details: {"tags":{"role":"web"},"balancer":false}
  *     # left: web2 1767225600000
  *     # details: {"tags":{"role":"web"},"address":"10.0.0.6:7946"}
  *
@@ -24,6 +24,8 @@ export const DETAILS_PREFIX = "# details: ";
 export interface MemberDetails {
   /** Its last tags. */
   readonly tags: ReadonlyMap<string, string>;
+  /** See `Member.hasBalancer`. */
+  readonly hasBalancer?: boolean | undefined;
   /** `ip:port` of a member that has left. The other lines have an address themselves. */
   readonly address?: string;
   /** When it failed, or when we first started without finding it, ms since 1970. */
@@ -32,11 +34,12 @@ export interface MemberDetails {
 
 /** Formats the line; `undefined` if there is nothing to record. */
 export function detailsLine(details: MemberDetails): string | undefined {
-  const { tags, address, failedMs } = details;
+  const { tags, hasBalancer, address, failedMs } = details;
   const hasTags = tags !== UNKNOWN_TAGS;
   if (!hasTags && (address ?? failedMs) === undefined) return undefined;
   return DETAILS_PREFIX + JSON.stringify({
     tags: hasTags ? Object.fromEntries(tags) : undefined,
+    balancer: hasBalancer,
     address,
     failed_ms: failedMs,
   });
@@ -51,12 +54,13 @@ export function parseDetails(line: string): MemberDetails | undefined {
     return undefined;
   }
   if (typeof json !== "object" || json === null) return undefined;
-  const { tags, address, failed_ms: failedMs } = json;
+  const { tags, balancer, address, failed_ms: failedMs } = json;
   const hasTags = typeof tags === "object" && tags !== null;
   const pairs = hasTags ? Object.entries(tags) : [];
   if (pairs.some(([, value]) => typeof value !== "string")) return undefined;
   return {
     tags: hasTags ? new Map(pairs) : UNKNOWN_TAGS,
+    ...(typeof balancer === "boolean" && { hasBalancer: balancer }),
     ...(typeof address === "string" && { address }),
     ...(typeof failedMs === "number" && { failedMs }),
   };

@@ -1,17 +1,29 @@
 import assert from "node:assert/strict";
+import type { BalancerQueries } from "../../../lib/parts/rollout/absent_balancers.ts";
 import { Balancers } from "../../../lib/parts/rollout/balancers.ts";
+import { pollBalancers } from "../../../lib/parts/rollout/client/balancer_polling.ts";
 import type { RolloutAnswer } from "../../../lib/parts/rollout/messages.ts";
 
 function hasDown(server: string): RolloutAnswer {
   return { id: "", state: "unknown", plugins: "ready", down: [server] };
 }
 
+function listing(
+  alive: () => readonly string[],
+): Omit<BalancerQueries, "ask"> {
+  return {
+    members: () =>
+      Promise.resolve(alive().map((name) => ({ name, status: "alive" }))),
+    recentlyLeft: (names) => Promise.resolve(names),
+  };
+}
+
 Deno.test("refreshDown() forgets what a load balancer had down once its agent is gone", async () => {
   const answers = new Map([["lb1", hasDown("w1")], ["lb2", hasDown("w2")]]);
   const balancers = new Balancers({
-    alive: () => Promise.resolve([...answers.keys()]),
+    ...listing(() => [...answers.keys()]),
     ask: () => Promise.resolve({ acks: new Set(answers.keys()), answers }),
-  }, () => true);
+  }, { isAwaited: () => true });
   await balancers.refreshDown(["lb1", "lb2"]);
   assert.deepEqual([...balancers.down], ["w1", "w2"]);
 
@@ -27,13 +39,33 @@ Deno.test("refreshDown() forgets what a load balancer had down once its agent is
 Deno.test("an agent that has ever answered is not taken for HashiCorp's", async () => {
   const answers = new Map([["lb", hasDown("w1")]]);
   const balancers = new Balancers({
-    alive: () => Promise.resolve(["lb", "theirs"]),
+    ...listing(() => ["lb", "theirs"]),
     ask: () => Promise.resolve({ acks: new Set(["lb", "theirs"]), answers }),
-  }, () => true);
+  }, { isAwaited: () => true });
   await balancers.refreshDown(["lb"]);
   answers.clear();
   const check = balancers.check(true);
   for (let i = 0; i < 10; i++) {
-    assert.equal(await check(["w2"]), "lb does not answer");
+    assert.equal((await check(["w2"]))?.text, "lb does not answer");
   }
+});
+
+Deno.test("a load balancer that cannot follow ends the wait at once, even if another is late", async () => {
+  const late = { id: "", state: "unknown", plugins: "late" } as const;
+  const answers = new Map<string, RolloutAnswer>([
+    ["lb1", { ...late, isStuck: true, text: "line 7 lists it" }],
+    ["lb2", late],
+  ]);
+  const check = new Balancers({
+    ...listing(() => [...answers.keys()]),
+    ask: () => Promise.resolve({ acks: new Set(answers.keys()), answers }),
+  }, { isAwaited: () => true }).check(true);
+  const wait = await pollBalancers(() => check(["w1"]), {
+    now: () => 0,
+    pause: () => assert.fail("It has waited"),
+  });
+  assert.deepEqual([wait?.text, wait?.agents], [
+    "lb1 can still send requests: line 7 lists it",
+    ["lb1"],
+  ]);
 });

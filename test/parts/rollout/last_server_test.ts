@@ -17,7 +17,8 @@ async function balancersWith(
 ): Promise<Balancers> {
   const answer = { id: "", state: "unknown", plugins: "ready", down } as const;
   const balancers = new Balancers({
-    alive: () => Promise.resolve(["lb"]),
+    members: () => Promise.resolve([{ name: "lb", status: "alive" }]),
+    recentlyLeft: (names) => Promise.resolve(names),
     ask: (request) =>
       Promise.resolve({
         acks: new Set(["lb"]),
@@ -26,7 +27,7 @@ async function balancersWith(
           ...("asks" in request && afterDrain),
         }]]),
       }),
-  }, () => true);
+  }, { isAwaited: () => true });
   await balancers.refreshDown(["lb"]);
   return balancers;
 }

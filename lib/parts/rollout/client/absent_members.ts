@@ -44,8 +44,8 @@ export function missedMembers(
 }
 
 /**
- * Finds the members outside a rollout that are absent. Only a live agent can report whether it has
- * plug-ins, so each of them may run a load balancer that is not notified of drains.
+ * Finds the members outside a rollout that are absent. Each of them may run a load balancer that is
+ * not notified of drains; see `Balancers.unconfirmed`.
  *
  * @returns their statuses, sorted by name
  */

@@ -1,6 +1,7 @@
 /** The command's view of a rollout, and the rules for when it has not succeeded. */
 
 import { oneLine, shortList } from "../../../kit/visible.ts";
+import type { BalancerWait } from "../balancers.ts";
 import { ABORTED_TEXT, OVERTAKEN_TEXT } from "../state_machine.ts";
 import type {
   RolloutAnswer,
@@ -39,6 +40,13 @@ export class RolloutError extends Error {
 /** The rollout has stopped, because its next step would leave no server. `-force` overrides it. */
 export class LastServerError extends RolloutError {
   override name = "LastServerError";
+}
+
+/** A load balancer has not confirmed a drain, or its end. */
+export class BalancerError extends RolloutError {
+  constructor(message: string, readonly wait: BalancerWait) {
+    super(message);
+  }
 }
 
 /** No deployed member has shown that the release works. `-force` overrides it. */

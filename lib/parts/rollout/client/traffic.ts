@@ -16,12 +16,12 @@
  */
 
 import { DRAIN_REASON_TAG, failedRolloutIn } from "../../../kit/drain_tags.ts";
-import { formatDuration } from "../../../kit/duration.ts";
 import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import { GET_NOTES, type RolloutAnswer } from "../messages.ts";
 import { batchSize } from "../waves.ts";
 import { healthOf, isLeaving, type ViewMember } from "../../../views/member.ts";
-import { Balancers, BALANCERS_MS } from "../balancers.ts";
+import { Balancers, type BalancerWait, type Coverage } from "../balancers.ts";
+import { pollBalancers, waitedText } from "./balancer_polling.ts";
 import { listText, OTHER_SERVER_MS, roleText } from "../last_server.ts";
 import { pollUntilClear } from "../../../operations/polling.ts";
 import {
@@ -32,10 +32,10 @@ import {
 } from "./absent_members.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import {
+  BalancerError,
   LastServerError,
   namesIn,
   type Rollout,
-  RolloutError,
   statusList,
 } from "./state.ts";
 import { type MemberSnapshot, Roles, type Wave } from "../roles.ts";
@@ -61,19 +61,27 @@ export class RolloutTraffic {
   readonly #unconfirmed = new Map<string, string>();
   #isMaintenance = false;
 
-  /** @param warn receives each warning, as a sentence without its period */
+  /**
+   * @param warn receives each warning, as a sentence without its period
+   * @param ignored the agents whose load balancers count for nothing
+   */
   constructor(
     private readonly cluster: RolloutCluster,
     private readonly rollout: Rollout,
     private readonly isForced: boolean,
     private readonly warn: (text: string) => void,
+    ignored?: readonly string[],
   ) {
     this.#isConfig = pushedNameOf(rollout.plan.name) !== undefined;
-    this.#balancers = new Balancers(
-      cluster,
-      (agent) => !isForced && !rollout.members.has(agent),
+    this.#balancers = new Balancers(cluster, {
+      isAwaited: (agent) => !isForced && !rollout.members.has(agent),
+      ignored,
       warn,
-    );
+    });
+  }
+
+  get coverage(): Coverage {
+    return this.#balancers.coverage;
   }
 
   /** The result of `missed` when the rollout began. */
@@ -123,8 +131,8 @@ export class RolloutTraffic {
       );
     }
     if (!this.#drains) return await this.#balancers.refreshDown(ours);
-    this.#warnOfAbsentBalancers();
     await this.awaitTrafficRestored([]);
+    await this.#warnOfAbsentBalancers();
   }
 
   /**
@@ -187,7 +195,7 @@ export class RolloutTraffic {
     this.#isMaintenance &&= this.#areAllDrained;
     const drained = this.#snapshot.members.filter(isDrained);
     this.#drainedBefore = new Set(drained.map(({ name }) => name));
-    if (this.#drains) this.#warnOfAbsentBalancers();
+    if (this.#drains) await this.#warnOfAbsentBalancers();
     return nodes;
   }
 
@@ -201,7 +209,7 @@ export class RolloutTraffic {
     const ours = drained.filter((node) => !this.wasDrained(node));
     if (ours.length === 0 || this.isForced) return;
     const roles = new Roles(await this.#refreshSnapshot());
-    this.#warnOfAbsentBalancers();
+    await this.#warnOfAbsentBalancers();
     const stop = (node: string, list: string) =>
       new LastServerError(
         `Stopped, because no other server${list} gets traffic any more, ` +
@@ -215,7 +223,7 @@ export class RolloutTraffic {
   }
 
   /** See `Balancers.check`. */
-  drainCheck(): (nodes: readonly string[]) => Promise<string | undefined> {
+  drainCheck(): ReturnType<Balancers["check"]> {
     return this.#balancers.check(true);
   }
 
@@ -231,7 +239,10 @@ export class RolloutTraffic {
       const unheard = [...answers].find(([, each]) => each.isDrained === false);
       if (unheard !== undefined) {
         const [node] = unheard;
-        return `this agent has not yet learned that the drain of ${node} has ended`;
+        return {
+          text:
+            `this agent has not yet learned that the drain of ${node} has ended`,
+        };
       }
       const names = namesOf(alive);
       return await check(names.filter((name) => !answers.get(name)?.isDrained));
@@ -242,15 +253,15 @@ export class RolloutTraffic {
    * Polls until the load balancers are ready.
    *
    * @param waitReason polls once, and returns the reason to keep waiting, if any
-   * @throws {RolloutError} if there is still a reason after `BALANCERS_MS`
+   * @throws {BalancerError} if a reason outlasts its limit
    */
   async awaitBalancers(
-    waitReason: () => Promise<string | undefined>,
+    waitReason: () => Promise<BalancerWait | undefined>,
   ): Promise<void> {
-    const text = await pollUntilClear(BALANCERS_MS, waitReason, this.cluster);
-    if (text === undefined) return;
-    const limit = formatDuration(BALANCERS_MS);
-    throw new RolloutError(`Stopped after ${limit}, because ${text}`);
+    const wait = await pollBalancers(waitReason, this.cluster);
+    if (wait === undefined) return;
+    const message = `Stopped${waitedText(wait)}, because ${wait.text}`;
+    throw new BalancerError(message, wait);
   }
 
   /**
@@ -353,6 +364,7 @@ export class RolloutTraffic {
         .neededServer(
           wave.nodes.filter((node) => !roles.isSingle(node)),
           false,
+          true,
         );
       if (needed === undefined) return wave;
       lists.set(needed.node, listText(needed));
@@ -371,16 +383,18 @@ export class RolloutTraffic {
     );
   }
 
-  /** Warns once of each absent member that may run a load balancer. */
-  #warnOfAbsentBalancers(): void {
-    const fresh = new Map(
-      [...absentNonTargets(this.#snapshot)].filter(([name]) =>
-        !this.unconfirmed.has(name) && !this.#balancers.hasNoLists(name)
-      ),
-    );
-    if (fresh.size === 0) return;
-    for (const [name, status] of fresh) this.#unconfirmed.set(name, status);
-    this.warn(absentBalancersText([...fresh.keys()]));
+  /** Warns once of each absent member that may run a load balancer, but does not stop the rollout. */
+  async #warnOfAbsentBalancers(): Promise<void> {
+    const absent = absentNonTargets(this.#snapshot);
+    const fresh = await this.#balancers
+      .unconfirmed(
+        [...absent.keys()].filter((name) => !this.unconfirmed.has(name)),
+      );
+    if (fresh.length === 0) return;
+    for (const [name, status] of absent) {
+      if (fresh.includes(name)) this.#unconfirmed.set(name, status);
+    }
+    this.warn(absentBalancersText(fresh));
   }
 
   async #refreshSnapshot(): Promise<MemberSnapshot> {

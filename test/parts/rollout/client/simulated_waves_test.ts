@@ -160,7 +160,7 @@ const CASES: Readonly<Record<string, Case>> = {
       story: "n0: waiting waiting", says: /b1 does not answer$/ },
   "it stops for a load balancer whose agent is down":
     { drainMs, on: { n0: crash("b1") },
-      story: "n0: waiting waiting", says: /b1 has plug-ins, and its agent is down/ },
+      story: "n0: waiting waiting", says: /the agent of b1 is down, so/ },
   "it only warns of that load balancer if it is forced":
     { drainMs, isForced: true, on: { n0: crash("b1") },
       story: "n0, n1: ok ok", says: /^a load balancer at b1 [^;]*; unconfirmed b1,failed$/ },

@@ -316,7 +316,10 @@ testVirtual(
     const { error } = await roll(cluster, DRAINING, {
       1: () => cluster.at("b1").stop("SIGKILL"),
     });
-    assert.match(error, /because b1 has plug-ins, and its agent is down$/);
+    assert.match(
+      error,
+      /because the agent of b1 is down, so its load balancer has the old list$/,
+    );
     assert.deepEqual(fleet.log, []);
   },
 );

@@ -1,0 +1,164 @@
+/**
+ * An agent's answers to the request `check`: whether its plug-ins have followed the drain of other
+ * members, whether their lists can spare those members, and which absent members have a load
+ * balancer. `balancers.ts` is the side that asks.
+ */
+
+import { utf8Bytes } from "../../kit/bytes.ts";
+import { groupsOf } from "../../kit/name_groups.ts";
+import { cutText } from "../../kit/short_text.ts";
+import type { SerfView } from "../../serf/engine.ts";
+import { recentlyLeft } from "../../serf/query/target_members.ts";
+import { monotonicMs } from "../../system/clock.ts";
+import type { AgentPlugins, DrainVerdict } from "../plugins/agent_plugins.ts";
+import { AgreedDrains } from "./agreed_drains.ts";
+import type { RolloutAnswer, RolloutRequest } from "./messages.ts";
+import { emptiedListWarning } from "./servers.ts";
+import { TEXT_MAX } from "./state_machine.ts";
+
+/** The space in an answer for all of its lists of names, bytes. */
+const NAMES_BYTES_MAX = 500;
+/** The part of that space for each of `lists`, `unmanaged` and `absent`, bytes. */
+const LIST_BYTES_MAX = 130;
+/** The longest name of a server list, characters. */
+const LIST_NAME_MAX = 60;
+/** The longest text of an obstacle, characters. */
+const OBSTACLE_MAX = 500;
+
+type CheckRequest = Extract<RolloutRequest, { do: "check" }>;
+type Fields = Partial<RolloutAnswer>;
+
+export interface AnsweringAgent {
+  readonly engine: Pick<SerfView, "awaySince" | "member">;
+  readonly plugins:
+    & Pick<
+      AgentPlugins,
+      "areLoaded" | "drainVerdict" | "drainWarning" | "downMembers" | "lists"
+    >
+    & { readonly balancerCount: number };
+}
+
+export class CheckAnswers {
+  readonly #agreed = new AgreedDrains();
+
+  async answer(
+    agent: AnsweringAgent,
+    request: CheckRequest,
+  ): Promise<RolloutAnswer> {
+    const { plugins } = agent;
+    const { balancerCount } = plugins;
+    const { nodes, isDraining, asks, asksMarks } = request;
+    const names = new Set(nodes);
+    const verdict = await plugins.drainVerdict(names, isDraining);
+    const progress = progressOf(agent, verdict);
+    const answer: RolloutAnswer = {
+      id: "",
+      state: "unknown",
+      ...progress,
+      hasLists: balancerCount > 0 || plugins.lists().length > 0,
+      balancers: balancerCount,
+    };
+    // These requests leave no space for further names.
+    if (asksMarks) return { ...answer, ...marksOf(agent, nodes) };
+    if (asks === "away") {
+      const away = awayAt(agent, "left").filter((name) => names.has(name));
+      return { ...answer, away };
+    }
+    if (asks === "needed") {
+      const needed = this.#agreed.needed(plugins, request, monotonicMs());
+      return withDown(agent, { ...answer, ...(needed && { needed }) });
+    }
+    const isReady = progress.plugins === "ready";
+    if (!isDraining) this.#agreed.forget(nodes);
+    else if (isReady) this.#agreed.noteApplied(nodes);
+    if (progress.isStuck) return answer;
+    const [absent] = groupsOf(absentBalancers(agent), LIST_BYTES_MAX);
+    return withDown(agent, {
+      ...answer,
+      ...(isReady && nodes.length > 0 && confirmation(agent, request, verdict)),
+      ...(absent && { absent }),
+    });
+  }
+}
+
+function progressOf(
+  { plugins }: AnsweringAgent,
+  { lag, obstacle }: DrainVerdict,
+): Fields {
+  if (!plugins.areLoaded) {
+    // Plug-ins start after the join, and their load balancers have the old lists until then.
+    return plugins.balancerCount === 0
+      ? { plugins: "none" }
+      : { plugins: "late", text: "its plug-ins have not started yet" };
+  }
+  if (obstacle !== undefined) {
+    const text = cutText(obstacle, OBSTACLE_MAX);
+    return { plugins: "late", isStuck: true, text };
+  }
+  return lag === undefined
+    ? { plugins: "ready" }
+    : { plugins: "late", text: cutText(lag, TEXT_MAX) };
+}
+
+/** Names the lists that have followed, and what the operator should know in spite of that. */
+function confirmation(
+  agent: AnsweringAgent,
+  { nodes, isDraining }: CheckRequest,
+  verdict: DrainVerdict,
+): Fields {
+  const lists = fewNames(verdict.lists.map(({ name }) => name));
+  if (!isDraining) return { lists };
+  const left = new Set(awayAt(agent, "left"));
+  const text = [
+    emptiedListWarning(agent.plugins.lists(), new Set(nodes), left),
+    agent.plugins.drainWarning(nodes),
+  ].filter(Boolean).join(", and ");
+  const unmanaged = fewNames(verdict.unmanaged);
+  return {
+    lists,
+    ...(unmanaged.length > 0 && { unmanaged }),
+    ...(text !== "" && { text: cutText(text, TEXT_MAX) }),
+  };
+}
+
+/** Returns the names of lists that fit into an answer. The others are counted. */
+function fewNames(all: readonly string[]): string[] {
+  const names = [...new Set(all)].map((name) => cutText(name, LIST_NAME_MAX));
+  const [first = []] = groupsOf(names, LIST_BYTES_MAX);
+  const rest = names.length - first.length;
+  return rest === 0 ? first : [...first, `${rest} more`];
+}
+
+/** Adds the members that a load balancer has marked down, as far as the answer has space. */
+function withDown(
+  { plugins }: AnsweringAgent,
+  answer: RolloutAnswer,
+): RolloutAnswer {
+  const { lists, unmanaged, absent } = answer;
+  const usedBytes =
+    utf8Bytes(JSON.stringify([lists, unmanaged, absent])).length;
+  const [down] = groupsOf(plugins.downMembers(), NAMES_BYTES_MAX - usedBytes);
+  return down === undefined ? answer : { ...answer, down };
+}
+
+/** Says what these members have announced about their plug-ins, if this agent knows it. */
+function marksOf({ engine }: AnsweringAgent, nodes: readonly string[]): Fields {
+  const marked = (hasBalancer: boolean) =>
+    nodes.filter((name) => engine.member(name)?.hasBalancer === hasBalancer);
+  return { withBalancer: marked(true), withoutLists: marked(false) };
+}
+
+function absentBalancers(agent: AnsweringAgent): string[] {
+  return [...awayAt(agent, "failed"), ...awayAt(agent, "left")]
+    .filter((name) => agent.engine.member(name)?.hasBalancer);
+}
+
+/** The members with this status that a rollout counts as absent. */
+function awayAt(
+  { engine }: AnsweringAgent,
+  status: "failed" | "left",
+): string[] {
+  return status === "left"
+    ? recentlyLeft(engine, monotonicMs())
+    : [...engine.awaySince(status)].map(([name]) => name);
+}
