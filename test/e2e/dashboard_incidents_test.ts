@@ -422,7 +422,7 @@ backend web
       await select("web1");
       await panel.getByRole("button", { name: "Drain…" }).click();
       await dialog.getByText(/the agent of lb is down/).waitFor();
-      await press("Drain anyway");
+      await press("Drain");
       await dialog.getByText(/^web1 is drained, but/).waitFor();
       const shown = await dialog.innerText();
       const { code, stdout } = await ops.command("ours", "drain", [
