@@ -18,7 +18,8 @@ const DNS_QUESTION = dnsPacket.encode({
 });
 
 /**
- * Sends requests to a port of HAProxy, each on a connection of its own, for ever.
+ * Sends requests to a port of HAProxy, each on a connection of its own, for ever. The path of a
+ * request has that port and its time.
  *
  * @returns the requests that have ended; it grows
  */
@@ -32,7 +33,7 @@ export function sendRequests(
     const fromMs = nowMs();
     const answer = await exchange(
       Deno.connect({ hostname: ipOf("lb"), port }),
-      `GET /${port} HTTP/1.0\r\nHost: site\r\n\r\n`,
+      `GET /${port}/${fromMs} HTTP/1.0\r\nHost: site\r\n\r\n`,
       REQUEST_MS_MAX,
     ).catch(() => "");
     const status = Number(/^HTTP\/1\.\d (\d+)/.exec(answer)?.[1] ?? 0);

@@ -145,6 +145,13 @@ export interface Request extends Span {
   readonly status: number;
 }
 
+/** A request through the recipe's backend that has reached a server. */
+export interface Arrival {
+  readonly server: Name;
+  /** When the client began to send it. */
+  readonly sentMs: number;
+}
+
 /** A machine at the end, when all faults are over and the cluster has had time. */
 export interface Outcome {
   readonly machine: Name;
@@ -170,6 +177,7 @@ export interface History {
   readonly failures: readonly Failure[];
   readonly lists: readonly List[];
   readonly requests: readonly Request[];
+  readonly arrivals: readonly Arrival[];
   readonly outcomes: readonly Outcome[];
 }
 

@@ -56,9 +56,14 @@ export class Operator {
   constructor(private readonly site: OperationSite) {}
 
   /** @param via where it is typed */
-  async drain(kind: "drain" | "undo", server: Name, via: Name): Promise<void> {
+  async drain(
+    kind: "drain" | "undo",
+    server: Name,
+    via: Name,
+    flags: readonly string[] = [],
+  ): Promise<void> {
     const { nodeName } = this.site.machine(server);
-    const args = ["drain", ...(kind === "undo" ? ["-undo"] : []), nodeName];
+    const args = ["drain", ...(kind === "undo" ? ["-undo"] : flags), nodeName];
     await this.#type(
       { kind, at: via, args, about: [server], value: "" },
       async (machine) => {

@@ -12,7 +12,7 @@ import { type CheckKind, CHECKS } from "./settings.ts";
 
 /** The kinds of steps at a site whose machines stay. */
 export const FIXED_KINDS = [
-  /** `serf drain` for servers, and `serf drain -undo` at the end, if the step has one. */
+  /** `serf drain` for servers, with flags such as `-wait`, and `serf drain -undo` at the end, if the step has one. */
   "drain",
   /** `serf rollout` to all servers, or to those of `-where`, typed at the machine. */
   "rollout",
@@ -135,7 +135,7 @@ const LASTING: readonly Kind[] = [
   ...["backup", "badrollout", "badpush", "fixrollout", "fixpush"] as const,
   "suspend",
 ];
-const WITH_FLAGS = /rollout|push|resume|clock|checks|terminate|retire/;
+const WITH_FLAGS = /drain|rollout|push|resume|clock|checks|terminate|retire/;
 const OF_SERVERS: readonly Kind[] = [
   "drain",
   "sick",

@@ -57,7 +57,7 @@ export async function play(
   await world.pause(aftermathMs);
   const historyNow = async (): Promise<History> => {
     const outcomes = await site.outcomes();
-    const { deploys, starts, handlerRuns, failures } = site.recorder;
+    const { deploys, starts, handlerRuns, failures, arrivals } = site.recorder;
     const endMs = site.nowMs();
     const troubles = site.recorder.troubles.map((trouble) => ({
       ...trouble,
@@ -74,6 +74,7 @@ export async function play(
       commands: operator.commands,
       lists: site.lists,
       requests,
+      arrivals,
       outcomes,
     };
   };
@@ -105,7 +106,7 @@ async function perform(
   switch (kind) {
     case "drain":
       return await atEach(async (name) => {
-        await operator.drain("drain", name, via ?? name);
+        await operator.drain("drain", name, via ?? name, flags);
         if (forS === undefined) return;
         await untilItsEnd();
         await operator.drain("undo", name, via ?? name);

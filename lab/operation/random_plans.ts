@@ -29,10 +29,10 @@ const WEIGHTS: Readonly<
 const ROUNDS = 3;
 
 /**
- * Of 24 seeds in a row, 9 have a series of deploys, one of them during a long outage. In 3, a second
+ * Of 24 seeds in a row, 8 have a series of deploys, one of them during a long outage. In 3, a second
  * operator works during the deploy of the first. 2 have events while agents restart, 3 have any
- * steps at a site whose machines stay, and in 4 machines come and go. Two have one bad release, and
- * one deploys onto a broken site.
+ * steps at a site whose machines stay, and in 4 machines come and go. Two have one bad release,
+ * one deploys onto a broken site, and one drains servers while the balancer's agent is away.
  */
 export function planOf(seed: number): Plan {
   return drawPlan(new Random(seed), seed).toSorted((a, b) => a.atS - b.atS);
@@ -40,6 +40,7 @@ export function planOf(seed: number): Plan {
 
 function drawPlan(random: Random, seed: number): Plan {
   if (seed % 24 === 1) return duringOutage(random, deploysPlanOf(random));
+  if (seed % 24 === 5) return drainsPlanOf(random);
   if (seed % 8 === 7) return twoOperatorsPlanOf(random);
   if (seed % 2 === 1) return deploysPlanOf(random);
   if (seed % 12 === 2) return eventsPlanOf(random);
@@ -261,6 +262,41 @@ function drawStagedDeploy(random: Random, atS: number, operator: Name): Step {
   };
 }
 
+/**
+ * Three rounds, each with a `drain -wait` or a `rollout -drain` while an agent is away. In the first,
+ * the balancer's agent has crashed, and HAProxy runs on. In one of the others, only the database's
+ * agent is away, which must block nothing.
+ */
+function drainsPlanOf(random: Random): Plan {
+  const one = chooserOf(random);
+  const later: Name[] = ["lb", "db"];
+  random.shuffle(later);
+  return (["lb", ...later] as const).flatMap((machine, round): Step[] => {
+    const atS = 2 + round * 45;
+    const kind = round === 0
+      ? "crash"
+      : one<Kind>("crash", "crash", "stop", "firewall");
+    // The command begins just before the fault, before the agents notice it, or afterwards.
+    const commandS = atS + (round === 0 ? one(1, 14) : one(-1, 0, 1, 14));
+    const command: Step = random.chance(0.65)
+      ? {
+        atS: commandS,
+        kind: "drain",
+        machines: [one<Name>(...SERVERS)],
+        ...(random.chance(0.5) && { via: "mon" }),
+        forS: 20,
+        flags: ["-wait"],
+      }
+      : {
+        atS: commandS,
+        kind: "rollout",
+        machines: ["mon"],
+        flags: ["-drain", "-batch=2"],
+      };
+    return [{ atS, kind, machines: [machine], forS: 30 }, command];
+  });
+}
+
 /** Events from one or two machines, and meanwhile slow queries and agents that come and go. */
 function eventsPlanOf(random: Random): Plan {
   const one = chooserOf(random);
@@ -424,6 +460,7 @@ function drawStep(
         machines: some(SERVERS, 3),
         ...(random.chance(0.6) && { via: one(READERS) }),
         ...(random.chance(0.8) && { forS }),
+        ...(atS % 2 === 0 && { flags: ["-wait"] }),
       };
     case "rollout": {
       const batch = `-batch=${one(["1", "2", "1/2", "3", "4"])}`;

@@ -1,6 +1,7 @@
 /** Collects what happens on the machines of a site, for its history. */
 
 import type {
+  Arrival,
   Deploy,
   Failure,
   HandlerRun,
@@ -18,6 +19,7 @@ export class Recorder {
   readonly deploys: Mutable<Deploy>[] = [];
   readonly starts: ServiceStart[] = [];
   readonly handlerRuns: HandlerRun[] = [];
+  readonly arrivals: Arrival[] = [];
   readonly failures: Failure[] = [];
   #originMs: number;
 

@@ -59,7 +59,11 @@ export class Service {
 
   boot(): void {
     this.#server = this.host.serveHttp(PORTS.web, async (path) => {
-      if (path === `/${PORTS.recipe}`) this.#requestCount++;
+      const [, port, sentMs] = path.split("/").map(Number);
+      if (port === PORTS.recipe && sentMs !== undefined) {
+        this.#requestCount++;
+        this.options.recorder.arrivals.push({ server: this.name, sentMs });
+      }
       await this.options.world.pause(DURATION_MS.request);
       return this.#sick.isAny ? 500 : 200;
     });

@@ -8,11 +8,13 @@ import {
   isWithin,
   overlap,
   serversAt,
+  type Trouble,
 } from "../history.ts";
-import { MACHINES, type Name } from "../names.ts";
+import { MACHINES, type Name, SERVERS } from "../names.ts";
 import type { Findings } from "./findings.ts";
 import {
   certainDrains,
+  disruptionsOf,
   drainingRollouts,
   extended,
   GRACE_MS,
@@ -27,6 +29,10 @@ export function checkCommands(history: History, findings: Findings): void {
   for (const command of history.commands) {
     checkEffect(history, command, findings);
     checkGoodChange(history, command, findings);
+    if (command.kind === "drain" && command.args.includes("-wait")) {
+      checkGoodDrain(history, command, findings);
+      checkRequestsAfter(history, command, findings);
+    }
   }
   checkTraffic(history, findings);
   for (const { program, code, atMs } of history.failures) {
@@ -125,6 +131,14 @@ export function isGoodChange(command: Command): boolean {
     !isResume(command);
 }
 
+/** Whether another deploy or a key rotation runs during a command, or still holds members. */
+function meetsChange({ commands }: History, command: Command): boolean {
+  return commands.some((other) =>
+    other !== command && ["push", "rollout", "rotate"].includes(other.kind) &&
+    overlap(extended(other, other.code === 0 ? 0 : GRACE_MS.abandoned), command)
+  );
+}
+
 /** A good change succeeds if nothing is wrong, no server is drained, and no other change runs. */
 function checkGoodChange(
   history: History,
@@ -136,10 +150,7 @@ function checkGoodChange(
     trouble.kind !== "clock" && trouble.kind !== "lenient" &&
     overlap(withGrace(trouble), command)
   );
-  const isBusy = history.commands.some((other) =>
-    other !== command && ["push", "rollout", "rotate"].includes(other.kind) &&
-    overlap(extended(other, other.code === 0 ? 0 : GRACE_MS.abandoned), command)
-  );
+  const isBusy = meetsChange(history, command);
   const drains = MACHINES.flatMap((name) => possibleDrains(history, name));
   const isDrained = drains.some((drain) => overlap(drain, command));
   const isStalled = history.stalls.some((stall) => overlap(stall, command));
@@ -157,13 +168,90 @@ function checkGoodChange(
   );
 }
 
-/** A rollout with `-drain` deploys without traffic, or names the balancer. */
+/** A `drain -wait` succeeds if another server is left, and only agents without a balancer are away. */
+function checkGoodDrain(
+  history: History,
+  command: Command,
+  findings: Findings,
+): void {
+  const { at, about, code, untilMs } = command;
+  const isHarmless = ({ kind, machines }: Trouble): boolean =>
+    kind === "clock" || kind === "lenient" ||
+    kind === "agentDown" &&
+      machines.every((name) =>
+        name !== at && (name === "db" || name === "mon")
+      );
+  const isWrong = history.troubles.some((trouble) =>
+    !isHarmless(trouble) && overlap(withGrace(trouble), command)
+  );
+  const isBusy = meetsChange(history, command);
+  const isLast = SERVERS.every((name) =>
+    about.includes(name) ||
+    possibleDrains(history, name).some((drain) =>
+      overlap(extended(drain, GRACE_MS.gossip), command)
+    )
+  );
+  const isStalled = history.stalls.some((stall) => overlap(stall, command));
+  if (isWrong || isBusy || isLast || isStalled) return;
+  if (hasRival(history, command)) return;
+  findings.test(
+    "good drain refused",
+    untilMs,
+    code !== 0 && `${commandText(command)} exited with ${code}`,
+  );
+}
+
+/** Whether a command need not wait for the balancer: it was told so, or cannot know of it. */
+function isFreeOfBalancer(history: History, command: Command): boolean {
+  return command.args.some((arg) => arg.startsWith("-ignore-balancer=")) ||
+    isUnknown(history, command, "lb");
+}
+
+/** No request that is sent after a successful `drain -wait` reaches the server, until the undo. */
+function checkRequestsAfter(
+  history: History,
+  command: Command,
+  findings: Findings,
+): void {
+  const { about: [server], code, untilMs } = command;
+  if (server === undefined || code !== 0) return;
+  if (isFreeOfBalancer(history, command)) return;
+  const drain = certainDrains(history, server)
+    .find(({ fromMs }) => fromMs === untilMs);
+  // HAProxy starts with what its file has, which a full disk may have kept from changing.
+  const isFileStale = disruptionsOf(history, "lb", ["full"])
+    .some((full) => overlap(full, command));
+  const restarts = isFileStale
+    ? troublesOf(history, "lb", ["off", "gone"])
+    : [];
+  const endMs = Math.min(
+    drain?.untilMs ?? untilMs,
+    ...restarts.map(({ fromMs }) => fromMs).filter((ms) => ms > untilMs),
+  );
+  const since = history.arrivals
+    .filter(({ sentMs }) =>
+      untilMs < sentMs && sentMs < endMs - GRACE_MS.request
+    );
+  if (since.length === 0) return;
+  const late = since.filter((arrival) => arrival.server === server);
+  findings.test(
+    "request after drain",
+    late[0]?.sentMs ?? 0,
+    late.length > 0 && `${commandText(command)} exited with 0, but ${server} ` +
+        `got ${late.length} of the next ${since.length} requests`,
+  );
+}
+
+/**
+ * A rollout with `-drain` deploys without requests. A list that is no balancer's may lag if its
+ * agent is away, and the output says so.
+ */
 function checkTraffic(history: History, findings: Findings): void {
   const list = history.lists.find(({ kind, reader }) =>
     kind === "servers-file" && reader === "lb"
   );
   for (const rollout of drainingRollouts(history)) {
-    if (rollout.code !== 0 || names(rollout, "lb")) continue;
+    if (rollout.code !== 0 || isFreeOfBalancer(history, rollout)) continue;
     for (const deploy of history.deploys) {
       const { server, release, requests, fromMs } = deploy;
       const isUndone = history.commands.some((undo) =>
@@ -173,7 +261,8 @@ function checkTraffic(history: History, findings: Findings): void {
       if (release !== rollout.value || !overlap(deploy, rollout) || isUndone) {
         continue;
       }
-      const isListed = list && serversAt(list, fromMs)?.includes(server);
+      const isListed = list && !names(rollout, "lb") &&
+        serversAt(list, fromMs)?.includes(server);
       findings.test(
         "deploy under traffic",
         fromMs,

@@ -12,6 +12,7 @@ const GUARANTEES = {
   "a successful command has taken effect": [
     "not done",
     "deploy under traffic",
+    "request after drain",
     "drain not followed",
     "left drained",
   ],
@@ -32,7 +33,11 @@ const GUARANTEES = {
     "bad release spread",
     "bad file stays",
   ],
-  "a good change succeeds": ["good fix refused", "good change refused"],
+  "a good change succeeds": [
+    "good fix refused",
+    "good change refused",
+    "good drain refused",
+  ],
   "a service restarts only for a change": [
     "needless restart",
     "deployed twice",

@@ -37,6 +37,8 @@ export const GRACE_MS = {
   watch: 2_000,
   /** From the end of a plug-in's command until the agent has noted that on its disk. */
   install: 500,
+  /** From the sending of a request until HAProxy has chosen its server, with its retries. */
+  request: 3_000,
   /** From a line of a command's output until the operator has read it. */
   reading: 100,
   /** After the machine that runs the test was overloaded. Agents suffer more than a timer. */

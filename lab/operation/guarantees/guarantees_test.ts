@@ -26,6 +26,7 @@ function assertBreaks(parts: Partial<History>, ...rules: Rule[]): void {
     failures: [],
     lists: [],
     requests: [],
+    arrivals: [],
     outcomes: [],
     ...parts,
   });
@@ -225,7 +226,7 @@ Deno.test("an undo may leave the drain of a killed rollout, if it says so", () =
   assertBreaks(undoAt(60, "w1 is being deployed"), "not done");
 });
 
-Deno.test("a drained deploy gets no requests, unless the balancer is named", () => {
+Deno.test("a drained deploy gets no requests, even if the balancer is named", () => {
   const rollout = (output: string): Partial<History> => ({
     commands: [command("rollout", SERVERS, 10, { ...WITH_DRAIN, output })],
     deploys: [
@@ -240,7 +241,42 @@ Deno.test("a drained deploy gets no requests, unless the balancer is named", () 
     ],
   });
   assertBreaks(rollout("Done"), "deploy under traffic");
-  assertBreaks(rollout("Away, with plug-ins: lb"));
+  assertBreaks(rollout("Away, with plug-ins: lb"), "deploy under traffic");
+});
+
+const WAIT = { args: ["drain", "-wait"] };
+
+Deno.test("no request reaches a server from a successful drain -wait until its undo", () => {
+  const requestAt = (
+    atS: number,
+    more: Partial<Command>,
+    server: Name = "w1",
+  ) => ({
+    troubles: [trouble("agentDown", ["lb"], 5, 60)],
+    commands: [command("drain", ["w1"], 10, more), command("undo", ["w1"], 40)],
+    arrivals: [{ server, sentMs: atS * 1_000 }],
+  });
+  const warned = { ...WAIT, output: "Warning: lb has failed" };
+  assertBreaks(requestAt(11.1, warned), "request after drain");
+  assertBreaks(requestAt(30, WAIT), "request after drain");
+  assertBreaks(requestAt(10.9, WAIT));
+  assertBreaks(requestAt(41, WAIT));
+  assertBreaks(requestAt(30, WAIT, "w2"));
+  assertBreaks(requestAt(30, {}));
+  assertBreaks(requestAt(30, { ...WAIT, code: 1 }));
+  assertBreaks(requestAt(30, { args: [...WAIT.args, "-ignore-balancer=lb"] }));
+});
+
+Deno.test("an absent balancer may fail a drain, and an absent database may not", () => {
+  const failsWithout = (name: Name) => ({
+    troubles: [trouble("agentDown", [name], 5, 60)],
+    commands: [command("drain", ["w1"], 10, { ...WAIT, code: 1 })],
+  });
+  assertBreaks(failsWithout("lb"));
+  assertBreaks(failsWithout("db"), "good drain refused");
+  const lastOne = failsWithout("db");
+  lastOne.commands.unshift(command("drain", OTHERS, 1));
+  assertBreaks(lastOne);
 });
 
 Deno.test("a drain gets into each list that can hear of it", () => {
