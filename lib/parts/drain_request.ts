@@ -64,6 +64,8 @@ export interface DrainOutcome {
   readonly isHeldByRollout: boolean;
   /** Whether a critical health check may keep traffic away, although the drain has ended. */
   readonly isUnhealthy: boolean;
+  /** Present if the agent says that the drain will end with it. Its `warning` is also in `warnings`. */
+  readonly temporary?: { readonly storage: string; readonly warning: string };
   /** Warnings for the operator, each one line without a period. */
   readonly warnings: readonly string[];
   /** Present if the load balancers have confirmed the change. */
@@ -120,7 +122,15 @@ export async function setDrain(
   const isUnhealthy = critical.length > 0;
   if (isUnhealthy) warnings.push(criticalWarning(node, critical));
   const isHeldByRollout = !isDraining && report?.rollout !== undefined;
-  return { node, isHeldByRollout, isUnhealthy, warnings };
+  const { storage, warning = "" } = report ?? {};
+  return {
+    node,
+    isHeldByRollout,
+    isUnhealthy,
+    ...(isDraining && storage &&
+      { temporary: { storage, warning: oneLine(warning) } }),
+    warnings,
+  };
 }
 
 /** Returns the warnings that `drain` would give, as far as the members' tags show them. */
@@ -148,18 +158,35 @@ export async function refusesDrains(
   return (await askForReport(client, node, "", 1))?.isAllowed === false;
 }
 
+/**
+ * Asks whether a member's agent can store a drain, and changes nothing.
+ *
+ * @returns see `storage` in `DrainReport`; `undefined` also if the agent does not say
+ */
+export async function drainStorageOf(
+  client: DrainClient,
+  node: string,
+): Promise<string | undefined> {
+  const stats = await client.stats();
+  const report = node === stats.get("agent")?.get("name")
+    ? reportIn(stats)
+    : await askForReport(client, node, "", 1);
+  return report?.storage;
+}
+
 /** Describes the outcome of a drain, or of its end, in one line without a period. */
 export function outcomeText(
-  { node, isHeldByRollout, isUnhealthy, coverage }: DrainOutcome,
+  { node, isHeldByRollout, isUnhealthy, temporary, coverage }: DrainOutcome,
   isDraining: boolean,
 ): string {
   const lists = listsText(coverage?.lists ?? []);
+  const until = temporary === undefined ? "" : " until its agent stops";
   const result = isDraining
     ? lists !== ""
-      ? `gets no new traffic from ${lists}`
+      ? `gets no new traffic from ${lists}${until}`
       : coverage?.ignored.length === 0
-      ? "is drained, and no plug-in has it in a list"
-      : "is drained"
+      ? `is drained${until}, and no plug-in has it in a list`
+      : `is drained${until}`
     : isHeldByRollout
     ? "is being deployed, and gets traffic again when that has succeeded"
     : isUnhealthy || coverage === undefined
@@ -254,12 +281,18 @@ export function lastServerWarning(
   );
 }
 
-/** Returns `undefined` if the agent is not drained, or is HashiCorp's. */
+/** Returns `undefined` if the agent has nothing to report, or is HashiCorp's. */
 export async function ownDrainReport(
   client: DrainClient,
 ): Promise<DrainReport | undefined> {
-  const section = (await client.stats()).get("drain");
-  return section && drainReportOf(section);
+  return reportIn(await client.stats());
+}
+
+function reportIn(stats: RpcStats): DrainReport | undefined {
+  const lines = new Map(stats.get("drain"));
+  const storage = stats.get("agent")?.get("drain_storage");
+  if (storage !== undefined) lines.set("storage", storage);
+  return lines.size === 0 ? undefined : drainReportOf(lines);
 }
 
 /**

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
+import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
 
 async function drain(
@@ -76,7 +77,7 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   await using a = await TestAgent.start("a");
   assert.deepEqual(await drain(a), [
     0,
-    "a is drained\n",
+    "a is drained until its agent stops\n",
   ]);
   assert.equal(drainTag(a, "a"), "yes");
   assert.deepEqual(await drain(a, "-undo", "-format=json", "a"), [
@@ -95,7 +96,7 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
   }
   assert.deepEqual(await drain(a, "willing"), [
     0,
-    "willing is drained\n",
+    "willing is drained until its agent stops\n",
   ]);
   await until("the tag", () => drainTag(a, "willing") === "yes");
   const explained = await serf(["drain", "-reason=new disk", "willing"], {
@@ -150,7 +151,10 @@ Deno.test("serf drain of a dead member names the next step", async () => {
 });
 
 Deno.test("serf drain speaks of traffic only if it has waited for the load balancers", async () => {
-  await using a = await TestAgent.start("a");
+  using folder = tempFolder({});
+  await using a = await TestAgent.start("a", {
+    snapshotPath: folder.at("snap"),
+  });
   const lines: string[] = [];
   for (const args of [[], ["-undo"], ["-wait", "-force"], ["-wait", "-undo"]]) {
     lines.push((await drain(a, ...args))[1]);

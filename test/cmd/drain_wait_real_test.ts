@@ -14,13 +14,14 @@ import { until } from "../tools/until.ts";
 
 Deno.test("serf drain -wait ends when a slow load balancer has the change", async () => {
   using folder = tempFolder({});
-  const server = (more: Record<string, string>) => ({
+  const server = (name: string, more: Record<string, string>) => ({
+    snapshotPath: folder.at(`${name}.snapshot`),
     allowDrain: true,
     tags: new Map(Object.entries({ role: "web", port: "8080", ...more })),
   });
   await using agent = await TestAgent.start("lb");
-  await using w1 = await TestAgent.start("w1", server({}));
-  await using w2 = await TestAgent.start("w2", server({ backup: "yes" }));
+  await using w1 = await TestAgent.start("w1", server("w1", {}));
+  await using w2 = await TestAgent.start("w2", server("w2", { backup: "yes" }));
   await agent.agent.join([w1.gossipAddress, w2.gossipAddress], false);
   await until(
     "all know all",

@@ -25,6 +25,7 @@ async function startSite(
     Object.keys(servers),
     (name) => ({
       allow_drain: true,
+      snapshot_path: "/tmp/snapshot",
       event_handlers: ["query:deploy=deploy"],
       tags: { role: "web", port: "8080", ...servers[name] },
     }),

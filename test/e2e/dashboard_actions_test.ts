@@ -185,6 +185,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await useToken("drainer");
     await button("Drain…").click();
     await dialog.getByText(`${WEB} is the last server of role web`).waitFor();
+    await dialog.getByText("so a restart would end the drain").waitFor();
     await page.keyboard.press("Escape");
     await dialog.waitFor({ state: "detached" });
     assert.equal(await tagOf(web), undefined);
@@ -203,10 +204,7 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     await audited("drainer", `drain ${WEB}`, "ok");
     const shown = await dialog.innerText();
     assert.match(shown, /was the last server of role web/);
-    // The command has the same warning about a restart.
-    const { stderr } = await db.command("ours", "drain", [WEB]);
-    assert.match(stderr, /^Warning: the drain ends with the agent/);
-    assert.ok(shown.includes(stderr.trim()), shown);
+    assert.match(shown, /until its agent stops/);
     await page.keyboard.press("Enter");
     await dialog.waitFor({ state: "detached" });
     await panel.locator("button:focus").getByText("Undo drain…").waitFor();

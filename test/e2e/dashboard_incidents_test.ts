@@ -54,7 +54,7 @@ backend web
 
   const start = (name: string, config: object, join: string[]) => {
     const file = cluster.writeFile(`${name}.json`, JSON.stringify(config));
-    const extraArgs = [`-config-file=${file}`];
+    const extraArgs = [`-config-file=${file}`, `-snapshot=${file}.snapshot`];
     const profile = "local";
     return cluster.start({ kind: "ours", name, profile, extraArgs, join });
   };

@@ -307,7 +307,7 @@ backend ${list.name}
       kind: "ours",
       name,
       join: cluster.agents.map(({ gossip }) => gossip.text),
-      extraArgs: [`-config-file=${file}`],
+      extraArgs: [`-config-file=${file}`, `-snapshot=${file}.snapshot`],
       env: PATH,
     });
   }

@@ -119,6 +119,7 @@ export class Site implements AsyncDisposable {
       node_name: name,
       bind: `${AGENTS[name]}:${GOSSIP_PORT}`,
       rpc_addr: rpcAddressOf(name),
+      snapshot_path: this.#folder.at(`${name}.snapshot`),
       ...settings,
     });
     const file = this.#folder.write(`${name}.json`, config);

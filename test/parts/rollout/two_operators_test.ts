@@ -178,7 +178,10 @@ async function drainTogether(
   return new Set((await Promise.all(commands)).map(({ code }) => code));
 }
 
-const BALANCED = { ...servers(4), lb: { ...OPERATOR, ...BALANCER } };
+const BALANCED = {
+  ...servers(4, { snapshot_path: "/tmp/snapshot" }),
+  lb: { ...OPERATOR, ...BALANCER },
+};
 
 testVirtual("many drains at once all succeed", async (cluster) => {
   const fleet = await Fleet.start(cluster, BALANCED);

@@ -4,6 +4,7 @@ import type { AnyCall } from "../../../../lib/parts/http/endpoint.ts";
 import { changeDrain } from "../../../../lib/parts/http/member_actions.ts";
 import { BALANCERS_MS } from "../../../../lib/parts/rollout/balancers.ts";
 import { encodeMessage } from "../../../../lib/parts/rollout/messages.ts";
+import { TestAgent } from "../../../agent/test_agent.ts";
 import { FakeTarget, member } from "../../../tools/fake_agent.ts";
 import { HeldTime } from "../../../tools/held_time.ts";
 import { servePort } from "../../../tools/http_port.ts";
@@ -146,4 +147,24 @@ Deno.test("a drain fails if a load balancer does not apply it", async () => {
     changeDrain(target, { ask }, order, undefined, () => {}),
     { status: 502, message: /^n1 is drained, but after 1m.*has not applied/ },
   );
+});
+
+Deno.test("a drain that would not last is a warning, which the caller must accept", async () => {
+  await using a = await TestAgent.start("a", { httpTrustLocal: true });
+  await using port = await servePort(a.agent);
+  const drain = async (accepted: readonly string[]) => {
+    const answer = await fetch(`${port.url}/v1/members/a/actions`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ action: "drain", accepted_warnings: accepted }),
+    });
+    const isDrained = a.agent.node.engine.localMember().tags.has("drain");
+    return { ...await answer.json(), facts: [answer.status, isDrained] };
+  };
+  const refused = await drain([]);
+  assert.deepEqual(refused.facts, [409, false]);
+  assert.match(refused.warnings.join(), /has no snapshot_path/);
+  const accepted = await drain(refused.warnings);
+  assert.deepEqual(accepted.facts, [200, true]);
+  assert.match(accepted.text, /until its agent stops/);
 });

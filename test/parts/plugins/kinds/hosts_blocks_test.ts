@@ -50,7 +50,7 @@ testVirtual(
     await a.restart(withBlocks(["new"], SHARED));
     const [b] = await cluster.start(["b"]);
     assert.deepEqual(await warnedBlocks(cluster), ["old"]);
-    const drained = await a.serf("drain", "-wait");
+    const drained = await a.serf("drain", "-wait", "-temporary");
     assert.deepEqual(
       [drained.code, drained.stderr.match(/.*may still.*/)?.[0]],
       [
@@ -60,7 +60,7 @@ testVirtual(
       ],
     );
     const undone = await a.serf("drain", "-wait", "-undo");
-    const notInBlock = await b.serf("drain", "-wait");
+    const notInBlock = await b.serf("drain", "-wait", "-temporary");
     for (const { code, stderr } of [undone, notInBlock]) {
       assert.equal(code, 0);
       assert.doesNotMatch(stderr, /may still/);
