@@ -420,30 +420,12 @@ const AGENT_CHECK = {
   server_args: `check agent-check agent-port ${freeAddress().port}`,
 };
 
-testSite("one warning of a load balancer does not hide another", {
-  tags: ZONES,
-  lists: [
-    {
-      name: "a",
-      options: { ...ZONE_A, ...AGENT_CHECK },
-      serving: ["w1", "w2"],
-    },
-  ],
-}, async (site) => {
-  await site.leave("w2");
-  const { stderr } = await site.serf("drain", "-wait", "w1");
-  assert.match(stderr, /last server of plug-in a, and may still get requests/);
-});
-
-testSite("a drain warns of an agent check, and a rollout does so once", {
+testSite("a rollout and a drain succeed beside an agent check", {
   lists: [{ name: "web", options: AGENT_CHECK, serving: SERVERS }],
 }, async (site) => {
   const results = [await site.rollout(), await site.drain("w1")];
   for (const { code, stdout, stderr } of results) {
     assert.equal(code, 0, stdout);
-    assert.deepEqual(stderr.match(/.*agent-check.* on lb/g), [
-      "Warning: w1 may still get requests if the agent-check of plug-in web " +
-      `answers "ready". See 'serf plugin status' on lb`,
-    ]);
+    assert.doesNotMatch(stderr, /may still get requests/);
   }
 });

@@ -1,7 +1,7 @@
 /**
  * Takes over sites that serve already, by the steps of "If the backend has servers already" in
  * `docs/guides/haproxy.md`, and by the advice of the commands. Then the agents and HAProxy start
- * again, which shows whether that advice lasts. Requests run throughout.
+ * again, which shows whether that advice lasts. Requests run throughout. At last a member is drained.
  *
  * `test/packaging/takeover_test.ts` does the same with the package, systemd and `serf-root`.
  */
@@ -324,6 +324,24 @@ class Operator {
     await cluster.eventually("HAProxy is back", isSettled);
   }
 
+  /** Drains web1. A line that the site has kept for it must stop that, until it is deleted as advised. */
+  async drain(): Promise<void> {
+    const { cluster, haproxy, site: { kept = [] } } = this;
+    const drain = () =>
+      agentOf(cluster, "web1").command("ours", "drain", ["-wait", "-force"]);
+    if (kept.includes("s1")) {
+      const { code, stdout } = await drain();
+      assert.equal(code, 1);
+      const [, line] = /the line "(.*?)" .* Delete it/.exec(stdout) ?? [];
+      haproxy.edit(`${line} `, "# ");
+      await haproxy.reload();
+    }
+    const { code, stdout, stderr } = await drain();
+    assert.equal(code, 0, stdout + stderr);
+    assert.match(stdout, /backend web/);
+    assert.doesNotMatch(stdout + stderr, /may (still )?get requests/);
+  }
+
   async remove(): Promise<void> {
     await agentOf(this.cluster, "lb")
       .command("ours", "plugin", ["remove", "haproxy"]);
@@ -536,11 +554,9 @@ async function takeOver(
     assert.deepEqual(unchecked.map(({ svname }) => svname), []);
     if (isSticky) await assertSticky(haproxy);
 
-    const drain = await agentOf(cluster, "web1")
-      .command("ours", "drain", ["-wait", "-force"]);
-    const output = drain.stdout + drain.stderr;
-    assert.equal(drain.code, 0, output);
-    assert.equal(output.match(/sticky clients/g)?.length ?? 0, +isSticky);
+    await operator.drain();
+    const remaining = Object.keys(await sharesOf(haproxy));
+    assert.deepEqual(remaining.filter((each) => /^web1/.test(each)), []);
   } finally {
     await operator.remove();
   }

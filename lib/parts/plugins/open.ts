@@ -7,6 +7,7 @@ import type { LoadedPart, PartAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
 import type { ClusterFacts } from "./lists/member_store.ts";
+import { addressesAnswer, MemberAddresses } from "./member_addresses.ts";
 import { portWarnings } from "./port_warnings.ts";
 
 /** The settings of other parts that name a path on disk. */
@@ -19,7 +20,7 @@ interface StatePaths {
 type Timeouts = ReturnType<ClusterFacts["timeouts"]>;
 
 interface HostingAgent
-  extends Pick<PartAgent, "log" | "metrics" | "node" | "views"> {
+  extends Pick<PartAgent, "answer" | "log" | "metrics" | "node" | "views"> {
   readonly exchange: Pick<AgentPluginsOptions, "pushedFiles"> | undefined;
   readonly process: { readonly configPaths: readonly string[] };
 }
@@ -41,6 +42,7 @@ export const part: LoadedPart<
         departureOf: (name) => agent.node.engine.departureOf(name),
         timeouts: () => timeouts,
       },
+      addresses: new MemberAddresses(agent),
       metrics: agent.metrics,
       pushedFiles: agent.exchange?.pushedFiles,
       stateDirectory: stateDirectoryOf(settings),
@@ -54,6 +56,7 @@ export const part: LoadedPart<
     return {
       service,
       answers: answersOf(plugins, agent),
+      answerer: () => (query) => agent.answer(query, addressesAnswer()),
       whyNotes: (subject) => plugins.findings(subject),
       // Plug-ins start after the join, because until then the member list has only the local
       // member.

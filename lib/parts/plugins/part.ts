@@ -30,5 +30,6 @@ export const plugins = {
     releasePlugin: requests.releasePlugin,
     retryPlugins: requests.retryPlugins,
   },
+  queries: ["serf-addresses"],
   load: () => import("./open.ts"),
 } as const satisfies Part;

@@ -33,7 +33,7 @@ export interface AnsweringAgent {
   readonly plugins:
     & Pick<
       AgentPlugins,
-      "areLoaded" | "drainVerdict" | "drainWarning" | "downMembers" | "lists"
+      "areLoaded" | "drainVerdict" | "downMembers" | "lists"
     >
     & { readonly balancerCount: number };
 }
@@ -111,7 +111,7 @@ function confirmation(
   const left = new Set(awayAt(agent, "left"));
   const text = [
     emptiedListWarning(agent.plugins.lists(), new Set(nodes), left),
-    agent.plugins.drainWarning(nodes),
+    verdict.warning,
   ].filter(Boolean).join(", and ");
   const unmanaged = fewNames(verdict.unmanaged);
   return {

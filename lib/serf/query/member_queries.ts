@@ -74,6 +74,10 @@ export const MEMBER_QUERIES = {
     needsKey: "to change",
     changes: "its key rotation record",
   },
+  "serf-addresses": {
+    ...READ_ONLY,
+    costs: "one listing of its network interfaces",
+  },
   "serf-checks": {
     ...READ_ONLY,
     costs: "one read of its health check states",

@@ -51,6 +51,8 @@ export interface Note {
   readonly copied?: readonly string[];
   /** What is done directly before. */
   readonly first?: string;
+  /** What is done directly afterwards. */
+  readonly last?: string;
   /** Flags of the agent that the page names in prose, or in its settings. */
   readonly more?: string;
   /** What a reader writes in the place of words. */

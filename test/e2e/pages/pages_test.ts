@@ -243,6 +243,7 @@ class Reader {
     } else if (note.file !== undefined) {
       await this.write(note.file, block.text);
     }
+    await this.succeed(note.last);
   }
 
   async read(path: string): Promise<string> {

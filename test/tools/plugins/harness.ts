@@ -18,7 +18,10 @@ import {
   checkEntries,
   type RawEntry,
 } from "../../../lib/parts/plugins/entry.ts";
-import { AgentPlugins } from "../../../lib/parts/plugins/agent_plugins.ts";
+import {
+  AgentPlugins,
+  type DrainVerdict,
+} from "../../../lib/parts/plugins/agent_plugins.ts";
 import type { PushedFiles } from "../../../lib/parts/plugins/plugin.ts";
 import type { RpcPlugin } from "../../../lib/rpc/protocol.ts";
 import type { ViewMember } from "../../../lib/views/member.ts";
@@ -52,6 +55,12 @@ export class PluginBench implements AsyncDisposable {
   /** Lines of the log: "WARN agent: Plug-in web: ...". */
   readonly log: string[] = [];
   readonly host: AgentPlugins;
+  /** Members of the cluster that the plug-ins do not select. */
+  readonly outsiders: ViewMember[] = [];
+  /** What members answer when they are asked for their addresses. */
+  readonly otherAddresses = new Map<string, readonly string[]>();
+  /** The members that have been asked. */
+  readonly asked: string[] = [];
   readonly #views: FakeViews;
   #checked: readonly CheckedEntry[] = [];
   /** The warnings that the log or a status has had since `takeInterference`. */
@@ -83,6 +92,14 @@ export class PluginBench implements AsyncDisposable {
     this.host = new AgentPlugins({
       views: this.#views,
       cluster: NO_OTHERS,
+      addresses: {
+        members: () => [...this.#views.published.current, ...this.outsiders],
+        local: () => [],
+        ask: (node) => {
+          this.asked.push(node);
+          return Promise.resolve(this.otherAddresses.get(node) ?? []);
+        },
+      },
       metrics: this.metrics,
       ...(pushedFiles && { pushedFiles }),
       log: (level, text) => {
@@ -142,6 +159,28 @@ export class PluginBench implements AsyncDisposable {
   async failure(): Promise<string> {
     await until("a failure", () => this.status.error !== null);
     return this.status.error?.text ?? "";
+  }
+
+  /** Why the plug-ins have not followed the drain of these members, or its end. */
+  async lag(
+    nodes: Iterable<string>,
+    isDraining: boolean,
+  ): Promise<string | undefined> {
+    return (await this.host.drainVerdict(new Set(nodes), isDraining)).lag;
+  }
+
+  /** Waits as `drain -wait` does, until the plug-ins confirm the change or name an obstacle. */
+  async verdict(node: string, isDraining = true): Promise<DrainVerdict> {
+    let last: DrainVerdict | undefined;
+    try {
+      await until("a verdict", async () => {
+        last = await this.host.drainVerdict(new Set([node]), isDraining);
+        return last.lag === undefined || last.obstacle !== undefined;
+      });
+    } catch (cause) {
+      throw new Error(`No verdict: ${last?.lag}`, { cause });
+    }
+    return last as DrainVerdict;
   }
 
   /** Returns the warnings about interference that have appeared since the last call. */

@@ -24,7 +24,7 @@
 
 /** The queries that agents answer themselves; see `lib/serf/query/member_queries.ts`. */
 const INTERNAL_QUERY =
-  /^(_serf_.*|serf-(checks|config|drain|drain-note|encrypt|rollout))$/;
+  /^(_serf_.*|serf-(addresses|checks|config|drain|drain-note|encrypt|rollout))$/;
 /** The icon and the text for each member event, except `member-update`. */
 const MEMBER_EVENTS = new Map([
   ["member-join", { kind: "joined", text: "joined" }],

@@ -55,8 +55,8 @@ testVirtual(
       [drained.code, drained.stderr.match(/.*may still.*/)?.[0]],
       [
         0,
-        "Warning: a may still get requests through a line that plug-in h0 does " +
-        "not manage. See 'serf plugin status' on a.",
+        `Warning: a may still get requests through the block "serf old" in ${FILE}. ` +
+        "See 'serf plugin status' on a.",
       ],
     );
     const undone = await a.serf("drain", "-wait", "-undo");

@@ -186,7 +186,7 @@ test("it has to include the file, and to list no member itself", async (nginx) =
   );
 });
 
-test("a drain warns of a member that a hand-written line keeps in use", async (nginx) => {
+test("a drain stops at a member that a hand-written line keeps in use", async (nginx) => {
   const portOf = Object.fromEntries(
     ["used", "down", "both", "unlisted"].map((
       name,
@@ -209,10 +209,11 @@ test("a drain warns of a member that a hand-written line keeps in use", async (n
   );
   await using plugin = await PluginBench.start(entryFor(nginx), members);
   await plugin.verified();
-  assert.deepEqual(
-    Object.keys(portOf).filter((name) => plugin.host.drainWarning([name])),
-    ["used", "both"],
-  );
+  const stopped: string[] = [];
+  for (const name of Object.keys(portOf)) {
+    if ((await plugin.verdict(name)).obstacle) stopped.push(name);
+  }
+  assert.deepEqual(stopped, ["used", "both"]);
 });
 
 test("one error does not suspend the only server that gets traffic", async (nginx) => {

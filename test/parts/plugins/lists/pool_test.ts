@@ -58,7 +58,7 @@ Deno.test("a pool without a healthy server is an alarm, and says nothing about t
   ]);
   // A rollout does not wait for a drain that the pool will never follow.
   assert.equal(
-    await plugin.host.drainLagText(new Set(["c1"]), false),
+    await plugin.lag(["c1"], false),
     undefined,
   );
   plugin.set([cache("failed")]);

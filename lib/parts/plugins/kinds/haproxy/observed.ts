@@ -26,6 +26,10 @@ export interface ObservedProcess extends BackendReport {
   readonly hasStaticWeights: boolean;
   /** Whether the file has had `option external-check` since the process has started. */
   readonly hasExternalCheck: boolean;
+  /** The same for `Backend.isSticky`. */
+  readonly isSticky: boolean;
+  /** The same for `Backend.persists`. */
+  readonly persists: boolean;
 }
 
 /** The value before HAProxy's first answer. Its process id is empty. */
@@ -39,20 +43,17 @@ export const NOT_OBSERVED: ObservedProcess = {
   refusedArgs: new Map(),
   hasStaticWeights: false,
   hasExternalCheck: false,
+  isSticky: false,
+  persists: false,
 };
 
 /** Stands for fixed arguments of which we only know that they are not the wanted ones. */
 const OTHER_ARGS = "?";
 
-/**
- * Takes in HAProxy's newest report, and forgets the servers that are gone.
- *
- * @param hasExternalCheck whether the file has that option now
- */
+/** Takes in HAProxy's newest report, and forgets the servers that are gone. */
 export function withReport(
   last: ObservedProcess,
   report: BackendReport,
-  hasExternalCheck: boolean,
 ): ObservedProcess {
   const isRunning = (name: string) => report.running.has(name);
   const known = report.startedMs === last.startedMs ? [...last.knownArgs] : [];
@@ -62,7 +63,7 @@ export function withReport(
     report.processId !== last.processId ||
     report.uptimeSeconds < last.uptimeSeconds
   ) {
-    return { ...NOT_OBSERVED, ...report, knownArgs, hasExternalCheck };
+    return { ...NOT_OBSERVED, ...report, knownArgs };
   }
   return {
     ...last,
@@ -72,6 +73,20 @@ export function withReport(
     fixedArgs: new Map(
       last.fixedArgs.entries().filter(([name]) => isRunning(name)),
     ),
+  };
+}
+
+/** Records what the file says now. The process keeps it, whatever the file says later. */
+export function withFile(
+  last: ObservedProcess,
+  file: Pick<ObservedProcess, "hasExternalCheck" | "isSticky" | "persists">,
+): ObservedProcess {
+  const before = last.processId === "" ? NOT_OBSERVED : last;
+  return {
+    ...last,
+    hasExternalCheck: before.hasExternalCheck || file.hasExternalCheck,
+    isSticky: before.isSticky || file.isSticky,
+    persists: before.persists || file.persists,
   };
 }
 

@@ -34,7 +34,7 @@ import { fileWarnings } from "./warnings.ts";
 const WEIGHT_MAX = 256;
 
 export interface RenderingInputs
-  extends KnownServers, Pick<ObservedProcess, "refusedArgs"> {
+  extends KnownServers, Pick<ObservedProcess, "refusedArgs" | "isSticky"> {
   readonly options: {
     readonly file: string;
     readonly backend: string;
@@ -70,7 +70,7 @@ export interface Rendering {
 }
 
 export function render(inputs: RenderingInputs): Rendering {
-  const { options, members, block, backend, refusedArgs } = inputs;
+  const { options, members, block, backend, refusedArgs, isSticky } = inputs;
   const { port, slots: count, server_args: args } = options;
   const { servers, remarks } = proxyServers(members, {
     port,
@@ -86,7 +86,7 @@ export function render(inputs: RenderingInputs): Rendering {
   ];
   const serverOf = (name: string, server?: Server, id?: number) => {
     const weight = server === undefined ? 1 : weightOf(server);
-    return haproxyServer(name, server, { args, words, weight, id });
+    return haproxyServer(name, server, { args, words, weight, id, isSticky });
   };
   const slots = count === 0
     ? servers
@@ -109,7 +109,7 @@ export function render(inputs: RenderingInputs): Rendering {
   } else {
     const slotOf = (name: string, server?: Server): HaproxyServer => ({
       ...serverOf(name, server),
-      ...(server && { owner: server.name, member: server.member.name }),
+      ...(server && { owner: server.name }),
     });
     wanted = slots.map((server, i) => slotOf(`slot${i + 1}`, server));
     const waiting = servers.filter((server) => !slots.includes(server));
@@ -120,10 +120,11 @@ export function render(inputs: RenderingInputs): Rendering {
       ),
     );
   }
-  const expectedUp = new Map(wanted.flatMap(({ name, mode }, i) => {
-    const member = slots[i]?.member.name;
-    return mode === "ready" && member !== undefined ? [[name, member]] : [];
-  }));
+  const expectedUp = new Map(
+    wanted.flatMap(({ name, mode, member }) =>
+      mode === "ready" && member !== undefined ? [[name, member]] : []
+    ),
+  );
   const warnings = [
     ...(members.length > 0 && servers.length === 0
       ? [`backend ${options.backend} has no servers, so its clients get errors`]
@@ -158,6 +159,7 @@ const IS_SAME: Comparisons = {
   processId: Object.is,
   hasExternalCheck: Object.is,
   refusedArgs: Object.is,
+  isSticky: Object.is,
   running: (a, b) => haveSameEntries(a, b, ({ id }) => id),
   fixedArgs: (a, b) => haveSameEntries(a, b, (args) => args),
 };

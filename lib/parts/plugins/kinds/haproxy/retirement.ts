@@ -121,6 +121,21 @@ export function retirementCommands(
   ];
 }
 
+/** Returns the commands for the wanted servers that have waited for their last connection to end. */
+export function idleCommands(
+  { backend, wanted, running }: Pick<
+    RetirementInput,
+    "backend" | "wanted" | "running"
+  >,
+): string[][] {
+  return wanted.flatMap(({ name, awaitsIdle }) => {
+    const actual = awaitsIdle && running.get(name);
+    return actual?.mode === "drain" && actual.connections === 0
+      ? [[`set server ${backend}/${name} state maint`]]
+      : [];
+  });
+}
+
 /** Finds the wanted server that takes over the address of an unwanted one, if it is in service. */
 export function replacementOf(
   { ip, port }: RunningServer,

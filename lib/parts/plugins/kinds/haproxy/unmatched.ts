@@ -210,9 +210,7 @@ function templateFindings(
     {
       isGood: false,
       text: oneLine(
-        `Drains do not stop "${first.name}", which lists ${
-          [...names].join(", ")
-        }`,
+        `Drains fail while "${first.name}" lists ${[...names].join(", ")}`,
       ),
       advice: differs
         ? "Keep it: its servers differ from these members in weight, state or backup. " +

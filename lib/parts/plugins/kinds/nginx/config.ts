@@ -99,11 +99,11 @@ export class NginxConfig {
     return this.#resolve(block, file, []);
   }
 
-  /** The directives of each upstream of `http` and `stream`. */
-  upstreams(): Placed[][] {
+  /** The name and the directives of each upstream of `http` and `stream`. */
+  upstreams(): { readonly name: string; readonly body: Placed[] }[] {
     return this.main.flatMap((context) => this.within(context))
       .filter(({ words: [name] }) => name === "upstream")
-      .map((upstream) => this.within(upstream));
+      .map((each) => ({ name: each.words[1] ?? "", body: this.within(each) }));
   }
 
   /** @param including the files that are being resolved, which must not include themselves */

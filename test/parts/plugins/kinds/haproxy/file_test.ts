@@ -101,15 +101,16 @@ testWithHaproxy(
     // A drain does not wait for the file.
     await until(
       "the drain",
-      async () =>
-        await plugin.host.drainLagText(new Set(["a"]), true) === undefined,
+      async () => await plugin.lag(["a"], true) === undefined,
     );
     // It warns of the file instead, but only for a member of this backend.
+    const warningFor = async (node: string): Promise<string | undefined> =>
+      (await plugin.verdict(node)).warning;
     assert.match(
-      plugin.host.drainWarning(["a"]) ?? "",
+      await warningFor("a") ?? "",
       /^may get requests after a reload, because plug-in haproxy cannot update/,
     );
-    assert.equal(plugin.host.drainWarning(["c"]), undefined);
+    assert.equal(await warningFor("c"), undefined);
     // Nobody claims that an HAProxy which does not run has the members.
     await haproxy.stop();
     await until("the error", () => plugin.status.warnings?.length === 1);
@@ -118,7 +119,7 @@ testWithHaproxy(
     haproxy.edit("blance", "balance");
     await haproxy.run();
     await plugin.inStep();
-    assert.equal(plugin.host.drainWarning(["a"]), undefined);
+    assert.equal(await warningFor("a"), undefined);
     assert.match(await Deno.readTextFile(haproxy.file), /server b 127/);
   },
 );

@@ -37,7 +37,7 @@ Deno.test("withReport() keeps only what is still true", () => {
       running: runningServers(servers),
     };
     assert.deepEqual(
-      withReport(USED, report, false),
+      withReport(USED, report),
       { ...kept, ...report },
       what,
     );

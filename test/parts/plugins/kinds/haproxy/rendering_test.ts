@@ -80,6 +80,7 @@ const INPUTS: {
   reminderLines: fc.subarray(["# server_args have changed"]),
   processId: fc.constantFrom("", "7"),
   hasExternalCheck: fc.boolean(),
+  isSticky: fc.boolean(),
   refusedArgs: fc.subarray(["tcp-ut"])
     .map((names) => new Map(names.map((name) => [name, 1]))),
   running: mapOf(fc.record({ id: fc.constantFrom(...IDS) })),
@@ -154,8 +155,7 @@ Deno.test("a running plug-in says what a new one says, after any change of membe
   const cycle = async (plugin: LivePlugin): Promise<unknown[]> => {
     await plugin.prepare?.(site.text);
     const text = plugin.render(site.members, site.text);
-    const { warnings, hasStickyClients } = plugin;
-    return [text, warnings, plugin.lineWarnings?.(true), hasStickyClients];
+    return [text, plugin.warnings, plugin.lineWarnings?.(true)];
   };
   for (const step of fc.sample(change, 150)) {
     site = { ...site, ...step };

@@ -112,10 +112,10 @@ testWithHaproxy(
     plugin.set([a({ drain: "yes" }), serving(haproxy, "b")()]);
     await until(
       "the drain",
-      async () =>
-        await plugin.host.drainLagText(new Set(["a"]), true) === undefined,
+      async () => await plugin.lag(["a"], true) === undefined,
     );
-    assert.match(await haproxy.states(), /^a:DRAIN/);
+    // What is not understood may bind clients to a server.
+    assert.match(await haproxy.states(), /^a:MAINT/);
     // With defaults of its own, the file inherits nothing.
     const text = await Deno.readTextFile(file);
     await Deno.writeTextFile(file, `defaults\n ${TIMEOUTS}${text}`);

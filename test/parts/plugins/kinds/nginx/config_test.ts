@@ -52,7 +52,9 @@ include sites/*; }`,
     ["http"],
   ]);
   assert.deepEqual(
-    config.upstreams().flat().map(({ file, words }) => [file.path, words[1]]),
+    config.upstreams().flatMap(({ body }) => body).map((
+      { file, words },
+    ) => [file.path, words[1]]),
     [["/s", "a"], ["/etc/n+x/sites/web", "b"]],
   );
 });
@@ -76,7 +78,7 @@ Deno.test("NginxConfig finds the files of each kind of mask", () => {
     ...Object.fromEntries(paths.map((path) => [path, "server a;"])),
   }));
   assert.deepEqual(
-    config.upstreams().map((each) => each.map(({ file }) => file.path)),
+    config.upstreams().map(({ body }) => body.map(({ file }) => file.path)),
     Object.values(cases),
   );
 });
@@ -98,7 +100,9 @@ Deno.test("NginxConfig does not try each file against each include", () => {
     return test.call(this, text);
   };
   try {
-    const servers = new NginxConfig(dump).upstreams().flat();
+    const servers = new NginxConfig(dump).upstreams().flatMap(({ body }) =>
+      body
+    );
     assert.equal(servers.length, 2 * sites.length);
   } finally {
     RegExp.prototype.test = test;

@@ -16,6 +16,7 @@ function adviceFor(
   isInSync = true,
 ): string[] {
   const usual = {
+    upstream: "web",
     isBackup: false,
     isOff: false,
     weight: 1,

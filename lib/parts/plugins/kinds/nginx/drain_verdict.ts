@@ -1,0 +1,100 @@
+/**
+ * The rule for drains: nginx has a member out only if no active worker has a server for it in the
+ * upstream. The plug-in's cycle sees to our own line. This looks at the hand-written lines, and at the
+ * workers of an old master, which never read the file again.
+ *
+ * nginx cannot be asked for its servers, so the lines that were read at its last reload stand for
+ * them. The files on disk decide only whether waiting helps: a line that they no longer have will go
+ * with the next reload, which may be in progress.
+ */
+
+import { splitHostPort } from "../../../../kit/address.ts";
+import { oneLine } from "../../../../kit/visible.ts";
+import type { Endpoint } from "../../lists/server_owners.ts";
+import type { Drain, DrainJudgement } from "../../plugin.ts";
+import type { Neighbours } from "./hand_written.ts";
+import type { OldMaster } from "./workers.ts";
+
+/** A package's upgrade ends the old master by itself within this time, ms. */
+const UPGRADE_MS = 10_000;
+
+export interface DrainedUpstream {
+  /** The `port` option. */
+  readonly port: string;
+  /** The drained members that our file has. */
+  readonly listed: readonly string[];
+  readonly oldMaster: OldMaster | undefined;
+  /** What the active workers have; `undefined` if nginx does not show its configuration to us. */
+  readonly running: Neighbours | undefined;
+  /** Reads what a reload would give them; `undefined` if nginx refuses its files. */
+  reread(): Promise<Neighbours | undefined>;
+}
+
+export async function judgeDrain(
+  drain: Drain,
+  upstream: DrainedUpstream,
+): Promise<DrainJudgement> {
+  const { port, listed, oldMaster, running } = upstream;
+  const [first] = listed;
+  if (oldMaster !== undefined && first !== undefined) {
+    const { pid, upgradeAgeMs } = oldMaster;
+    const text =
+      `the workers of nginx's old master, process ${pid}, may still have ${
+        oneLine(first)
+      }`;
+    return upgradeAgeMs < UPGRADE_MS
+      ? { lag: text }
+      : { obstacle: `${text}. Finish the upgrade there: kill -QUIT ${pid}` };
+  }
+  if (running === undefined) {
+    const warning =
+      "may still get requests through hand-written lines, because the agent cannot read nginx's configuration";
+    return first === undefined ? {} : { warning };
+  }
+  const line = await lineIn(running, drain, port);
+  if (line === undefined) {
+    const others = (await running.elsewhere()).filter(({ file, endpoint }) =>
+      !drain.pluginFiles.has(file) &&
+      drain.owners.ownerOf(endpointOf(endpoint), port) !== undefined
+    );
+    return { unmanaged: others.map(({ upstream }) => `upstream ${upstream}`) };
+  }
+  const staying = await lineIn(await upstream.reread() ?? running, drain, port);
+  if (staying === undefined) {
+    return {
+      lag: `nginx still has the line "server ${line.name}". ` +
+        "If that lasts, reload nginx",
+    };
+  }
+  const { name, node } = staying;
+  return {
+    obstacle:
+      `the line "server ${name}" of upstream ${staying.upstream} lists ${
+        oneLine(node)
+      }` +
+      (listed.includes(node)
+        ? " too. Delete it and reload nginx, unless 'serf plugin status' there names a step that comes first"
+        : `, which is not in the plug-in's list. Add "down" to it, and reload nginx`),
+  };
+}
+
+/** Finds a hand-written line that sends requests to one of the members. */
+async function lineIn(
+  { listed }: Neighbours,
+  { owners }: Drain,
+  port: string,
+): Promise<Record<"name" | "upstream" | "node", string> | undefined> {
+  const open = [...listed].filter(([, { isOff }]) => !isOff)
+    .map(([endpoint, line]) => ({ ...line, ...endpointOf(endpoint) }));
+  await owners.learn(open);
+  for (const line of open) {
+    const node = owners.ownerOf(line, port);
+    if (node !== undefined) return { ...line, node };
+  }
+  return undefined;
+}
+
+function endpointOf(text: string): Endpoint {
+  const { host: ip, port } = splitHostPort(text);
+  return { ip, port };
+}

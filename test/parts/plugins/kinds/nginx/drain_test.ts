@@ -1,0 +1,152 @@
+/** A drain is confirmed only if a real nginx sends the member no new request. */
+
+import assert from "node:assert/strict";
+import { viewMember } from "../../../../tools/fake_agent.ts";
+import { PluginBench } from "../../../../tools/plugins/harness.ts";
+import { lacks, pathOf } from "../../../../tools/programs.ts";
+import { run } from "../../../../tools/run.ts";
+import { until } from "../../../../tools/until.ts";
+import { NginxBench } from "./bench.ts";
+
+const DRAINED = { drain: "yes" };
+
+function test(name: string, use: (nginx: NginxBench) => Promise<void>): void {
+  const ignore = Deno.build.os !== "linux" || lacks("nginx", "pgrep");
+  Deno.test(`nginx: ${name}`, { ignore }, async () => {
+    await using nginx = await NginxBench.start();
+    await use(nginx);
+  });
+}
+
+function entryFor({ file, command }: NginxBench) {
+  return { use: "nginx", file, nginx: command, reload_every: "10ms" };
+}
+
+function serving(nginx: NginxBench, name: string) {
+  const port = nginx.serve(name);
+  return (tags = {}) =>
+    viewMember(name, { port, ...tags }, { ip: "127.0.0.1" });
+}
+
+function edit({ folder }: NginxBench, before: string, after: string): void {
+  const text = Deno.readTextFileSync(`${folder}/nginx.conf`);
+  assert.ok(text.includes(before));
+  Deno.writeTextFileSync(`${folder}/nginx.conf`, text.replace(before, after));
+}
+
+async function reload(nginx: NginxBench): Promise<void> {
+  const old = await nginx.children();
+  await run([`${pathOf("nginx")}`, ...nginx.command.slice(1), "-s", "reload"]);
+  await until(
+    "the reload",
+    async () => !(await nginx.children()).some((pid) => old.includes(pid)),
+  );
+}
+
+/** Who answers six requests, each name once. */
+async function answers(nginx: NginxBench): Promise<string> {
+  const names = new Set<string>();
+  for (let i = 0; i < 6; i++) names.add(await nginx.get());
+  return [...names].sort().join();
+}
+
+test("a hand-written line stops a drain exactly while the workers have it", async (nginx) => {
+  const [a, b] = [serving(nginx, "a"), serving(nginx, "b")];
+  await using plugin = await PluginBench.start(entryFor(nginx), [
+    a(DRAINED),
+    b(),
+  ]);
+  const verdict = () => plugin.host.drainVerdict(new Set(["a"]), true);
+  assert.equal((await plugin.verdict("a")).obstacle, undefined);
+
+  const line = `server 127.0.0.1:${a().service.port}`;
+  edit(nginx, "include web", `${line}; $&`);
+  await reload(nginx);
+  assert.equal(await answers(nginx), "a,b");
+  const { obstacle = "" } = await plugin.verdict("a");
+  assert.ok(obstacle.startsWith(`the line "${line}" of upstream web lists a`));
+
+  edit(nginx, `${line};`, "");
+  const waiting = await verdict();
+  assert.equal(waiting.obstacle, undefined);
+  assert.match(waiting.lag ?? "", /reload nginx/);
+  await reload(nginx);
+  assert.equal((await plugin.verdict("a")).obstacle, undefined);
+  assert.equal(await answers(nginx), "b");
+});
+
+test("a verdict knows other addresses, and names the upstreams without a plug-in", async (nginx) => {
+  const api = `${nginx.folder}/api.servers`;
+  Deno.writeTextFileSync(api, "server 127.0.0.2:8;\n");
+  // No request is made, so nginx connects to none of these addresses.
+  await nginx.repair(`
+    upstream tls { server 127.0.0.2:8443; }
+    upstream off { server 127.0.0.2:8443 down; server 192.0.2.98; }
+    upstream api { include api.servers; }
+  `);
+  edit(nginx, "include web", "server 192.0.2.3:9; server 192.0.2.99:9; $&");
+  const entry = entryFor(nginx);
+  await using plugin = await PluginBench.start(
+    [entry, { ...entry, name: "api", file: api, port: "8" }],
+    [2, 3].map((n) =>
+      viewMember(`m${n}`, { port: "9", ...DRAINED }, { ip: `127.0.0.${n}` })
+    ),
+  );
+  plugin.otherAddresses.set("m3", ["192.0.2.3"]);
+  const { obstacle, lists, unmanaged } = await plugin.verdict("m2");
+  assert.equal(obstacle, undefined);
+  assert.deepEqual(lists.map(({ name }) => name), [
+    "upstream web",
+    "upstream api",
+  ]);
+  assert.deepEqual(unmanaged, ["upstream tls"]);
+  assert.match(
+    (await plugin.verdict("m3")).obstacle ?? "",
+    /^the line "server 192.0.2.3:9" of upstream web lists m3/,
+  );
+});
+
+for (const ending of ["finished", "taken back"]) {
+  test(`no drain is confirmed until a binary upgrade is ${ending}`, async (nginx) => {
+    const pidIn = (name: string): Promise<number> =>
+      Deno.readTextFile(`${nginx.folder}/${name}`).then(Number, () => 0);
+    // nginx upgrades only as a daemon, and only if it was started by its full path.
+    await nginx.stop();
+    await run([`${pathOf("nginx")}`, ...nginx.command.slice(1)]);
+    await until("the master", async () => await pidIn("nginx.pid") > 0);
+    const old = await pidIn("nginx.pid");
+    try {
+      const [a, b] = [serving(nginx, "a"), serving(nginx, "b")];
+      await using plugin = await PluginBench.start(entryFor(nginx), [a(), b()]);
+      await plugin.verified();
+      Deno.kill(old, "SIGUSR2");
+      await until("the new master's worker", async () => {
+        const master = await pidIn("nginx.pid");
+        if (master === 0 || master === old) return false;
+        return (await run(["pgrep", "-P", `${master}`])).stdout !== "";
+      });
+      plugin.set([a(DRAINED), b()]);
+      await plugin.verified();
+      if (ending === "finished") {
+        const { obstacle = "" } = await plugin.verdict("a");
+        await run(["sh", "-c", /kill .*/.exec(obstacle)?.[0] ?? "false"]);
+      } else {
+        Deno.kill(await pidIn("nginx.pid"), "SIGQUIT");
+        await until(
+          "the old master",
+          async () => await pidIn("nginx.pid") === old,
+        );
+      }
+      await until("the drain", async () => {
+        const { lag, obstacle } = await plugin.verdict("a");
+        return (lag ?? obstacle) === undefined;
+      });
+      assert.equal(await answers(nginx), "b");
+      await until("no warning", () => plugin.status.warnings?.length === 0);
+      assert.equal(plugin.takeInterference().length, 1);
+    } finally {
+      // Both masters and their workers are in the process group of the daemon.
+      Deno.kill(-old, "SIGKILL");
+    }
+  });
+}
