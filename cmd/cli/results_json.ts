@@ -41,7 +41,7 @@ export function sortedResults(results: readonly ResultJson[]): ResultJson[] {
  * Converts the members of a rollout, or of the waves of a push.
  *
  * @param outputs what the handlers of failed members have printed
- * @param missed the statuses of members that were named, but not reached
+ * @param missed the statuses of members that were wanted, but not reached
  */
 export function rolloutResults(
   members: Rollout["members"],

@@ -104,6 +104,31 @@ export async function missedNames(
 }
 
 /**
+ * Selects the missed members that the user wants deployed. With `status=alive`, these are none: the
+ * rollout is for the members that it finds. Neither is a live member that no longer matches.
+ *
+ * @param missed their statuses
+ */
+export async function lackingMembers(
+  { plan: { where } }: Rollout,
+  missed: ReadonlyMap<string, string>,
+  client: RpcClient,
+): Promise<ReadonlyMap<string, string>> {
+  if (missed.size === 0) return missed;
+  const hasStatus = conditionsOfPlan(where).some(({ key }) => key === "status");
+  const matching = new Set(
+    (await listMembers(client, where)).map(({ name }) => name),
+  );
+  return new Map(
+    [...missed].filter(([name, status]) =>
+      hasStatus
+        ? status !== "alive" && matching.has(name)
+        : status !== "alive" || matching.has(name)
+    ),
+  );
+}
+
+/**
  * Returns the names that the conditions list, except names that another `name` condition excludes.
  */
 async function namesOf(

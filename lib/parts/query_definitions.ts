@@ -24,6 +24,7 @@ import {
 import { decodeDrainReport, type DrainReport } from "./rollout/drain.ts";
 import {
   decodeAnswer,
+  decodeRequest,
   encodeMessage,
   type RolloutAnswer,
   type RolloutRequest,
@@ -103,3 +104,10 @@ export const ROLLOUT: AgentQueryDefinition<RolloutRequest, RolloutAnswer> = {
   acks: true,
   isReliable: true,
 };
+
+/** Reads a query that this agent has recorded; `undefined` if it is no request of a rollout. */
+export function rolloutRequestIn(
+  { name, payload }: { readonly name: string; readonly payload: Uint8Array },
+): RolloutRequest | undefined {
+  return name === ROLLOUT.name ? decodeRequest(payload) : undefined;
+}

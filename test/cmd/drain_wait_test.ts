@@ -254,7 +254,7 @@ testVirtual(
       "deploy",
       "v1",
     );
-    assert.equal(rollout.code, 0);
+    assert.equal(rollout.code, 3);
     assert.deepEqual(rollout.stderr.match(/.*last server.*/g), [
       `Warning: w1 or w3 ${warning}.`,
     ]);

@@ -32,6 +32,7 @@ testVirtual(
       "role=web",
       "-batch=1",
       "-canary=n4",
+      "-unverified",
       "-settle=0s",
     ];
     const first = await fleet.rollout("n1", "deploy", "v42", ...options);
@@ -45,6 +46,7 @@ testVirtual(
         "  n4 ok after T: v42 runs\n" +
         "Wave 2: n1\n" +
         "  n1 failed after T: exit status 1: v42 runs\n" +
+        "n4: not verified, because no health check has tested the release\n" +
         "Stopped, because n1 failed: 1 failed, 2 waiting, 1 ok\n" +
         "Failed, but not drained (traffic continues while checks pass): n1\n" +
         "'serf rollout -resume -retry -where role=web deploy' also runs it again where it has failed\n" +
@@ -193,11 +195,11 @@ testVirtual(
     await fleet.rollout("n1", "deploy", "start", only, "-canary=n1");
     await cluster.until("web passes", async () => !(await n1.tags()).check);
 
-    // n1 goes first, and the release must not get past it.
+    // The drain excuses n1, but the release must be seen working somewhere.
     const { code, stdout } = await fleet.rollout("n1", "deploy", "stop");
     assert.equal(code, 1);
-    assert.match(stdout, /n1 failed after \S+: its check web fails/);
-    assert.deepEqual(fleet.runs, [3, 0]);
+    assert.match(stdout, /\nNo deployed member passes all its checks: /);
+    assert.deepEqual(fleet.runs, [3, 1]);
   },
 );
 
@@ -234,7 +236,7 @@ testVirtual(
     await cluster.spread();
     const flags = ["-drain", "-drain-wait=0s", "-batch=2"];
     const { code, stdout } = await fleet.rollout("n1", "deploy", ...flags);
-    assert.equal(code, 0, stdout);
+    assert.equal(code, 3, stdout);
     assert.match(stdout, /Wave 1: n1, n3\n[^]*Wave 2: n2\n/);
     assert.match(stdout, /\nDone, but not at n4: 3 ok\n.*: n4 \(left\)\n/);
     // An operator has given it up.
@@ -268,7 +270,7 @@ testVirtual(
 
     await n1.serf("tags", "-set=status=canary");
     const tagged = await fleet.rollout("n1", "deploy", "-where=status=canary");
-    assert.match(tagged.stdout, /\nWave 1: n1\n.*\nDone: 1 ok\n$/);
+    assert.match(tagged.stdout, /\nWave 1: n1\n.*\n.*\nDone: 1 ok\n$/);
     // Earlier releases had no `!=`, so it always means the status.
     const negated = await fleet.rollout("n1", "deploy", "-where=status!=alive");
     assert.match(negated.stdout, /^No live member matches\n/);
@@ -337,6 +339,7 @@ testVirtual(
       "deploy",
       "late",
       "-canary=n1",
+      "-unverified",
     );
     assert.equal(code, 1, stdout);
     assert.match(

@@ -23,7 +23,7 @@ testCluster("members with HashiCorp's agent take part", async (cluster) => {
       extraArgs: [`-event-handler=query:deploy=sh ${handler}`],
     });
   const ours = await start("n1");
-  const options = ["-settle=0s", "-batch=3", "-format=json"];
+  const options = ["-settle=0s", "-batch=3", "-unverified", "-format=json"];
   const deploy = async (at: number, ...args: string[]) => {
     const agent = cluster.agents[at] as Agent;
     const { code, stdout } = await agent.command("ours", "rollout", [

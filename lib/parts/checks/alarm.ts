@@ -10,7 +10,7 @@
  */
 
 /** After this time without an alarm, earlier alarms no longer count as flapping, ms. */
-export const FLAP_WINDOW_MS = 600_000;
+const FLAP_WINDOW_MS = 600_000;
 /** How long the second alarm stays published after its end, ms. It doubles for each further one. */
 const HOLD_MS = 10_000;
 const HOLD_MS_MAX = 300_000;

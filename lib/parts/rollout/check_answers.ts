@@ -1,6 +1,6 @@
 /**
  * An agent's answers to the request `check`: whether its plug-ins have followed the drain of other
- * members, whether their lists can spare those members, and which absent members have a load
+ * members, whether their lists can spare those members, what their own checks find, and which absent members have a load
  * balancer. `balancers.ts` is the side that asks.
  */
 
@@ -33,7 +33,7 @@ export interface AnsweringAgent {
   readonly plugins:
     & Pick<
       AgentPlugins,
-      "areLoaded" | "drainVerdict" | "downMembers" | "lists"
+      "areLoaded" | "balancerChecks" | "drainVerdict" | "downMembers" | "lists"
     >
     & { readonly balancerCount: number };
 }
@@ -48,15 +48,18 @@ export class CheckAnswers {
     const { plugins } = agent;
     const { balancerCount } = plugins;
     const { nodes, isDraining, asks, asksMarks } = request;
+    if (request.asksChecks) return checksAnswer(agent, nodes);
     const names = new Set(nodes);
     const verdict = await plugins.drainVerdict(names, isDraining);
     const progress = progressOf(agent, verdict);
+    const checked = plugins.balancerChecks().size;
     const answer: RolloutAnswer = {
       id: "",
       state: "unknown",
       ...progress,
       hasLists: balancerCount > 0 || plugins.lists().length > 0,
       balancers: balancerCount,
+      ...(checked > 0 && { checked }),
     };
     // These requests leave no space for further names.
     if (asksMarks) return { ...answer, ...marksOf(agent, nodes) };
@@ -79,6 +82,24 @@ export class CheckAnswers {
       ...(absent && { absent }),
     });
   }
+}
+
+/** Says what the load balancers' own checks have found about these members. */
+function checksAnswer(
+  { plugins }: AnsweringAgent,
+  nodes: readonly string[],
+): RolloutAnswer {
+  const checks = plugins.balancerChecks();
+  const passing = nodes.filter((node) => checks.get(node)?.passes);
+  const failing = nodes.filter((node) => checks.get(node)?.passes === false);
+  const text = checks.get(failing[0] ?? "")?.text;
+  const passesAny = checks.values().some(({ passes }) => passes);
+  return {
+    id: "",
+    state: "unknown",
+    ownChecks: { passing, failing, passesAny },
+    ...(text !== undefined && { text: cutText(text, TEXT_MAX) }),
+  };
 }
 
 function progressOf(

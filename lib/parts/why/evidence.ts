@@ -20,6 +20,7 @@ import type {
   FailingCheck,
 } from "../../views/traffic_text.ts";
 import type { AgentFinding } from "./balancers.ts";
+import type { FailedDeploy } from "./failed_deploy.ts";
 import { type ConnectivityResult, isAnswered, isTimely } from "./symptoms.ts";
 
 /** Whether the subject gets traffic, and which of the originator's plug-ins list it. */
@@ -53,6 +54,7 @@ export interface DiagnosisInput {
   readonly hasLists?: boolean;
   /** Whether the originator lists the subject as leaving. */
   readonly isLeaving?: boolean;
+  readonly failedDeploy?: FailedDeploy | undefined;
   /** The status with which the originator lists the subject, if that is a restored member. */
   readonly restoredText?: string | undefined;
   /** What load balancers report about the subject. */
@@ -108,6 +110,7 @@ export class Evidence {
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
   readonly isLeaving: boolean;
+  readonly failedDeploy: FailedDeploy | undefined;
   readonly traffic: ListedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
   /** The connectivity tests of the subject and of its reference members. */
@@ -128,6 +131,7 @@ export class Evidence {
     this.answerMs = given.answerMs ?? 0;
     this.check = given.checks?.[0];
     this.isLeaving = given.isLeaving ?? false;
+    this.failedDeploy = given.failedDeploy;
     this.traffic = given.traffic;
     this.balancers = given.balancers ?? [];
     this.subject = subject;

@@ -103,6 +103,9 @@ const BACKGROUND: readonly Cause[] = [
   "keysChanged",
 ];
 
+/** For this long, a failed deploy counts as a present problem, ms. */
+const DEPLOY_MS = 600_000;
+
 const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
   // --- It does not answer ---------------------------------------------------------
 
@@ -351,6 +354,16 @@ const HYPOTHESES: Readonly<Partial<Record<Cause, Hypothesis>>> = {
         return undefined;
       }
       return { blamed: [], detail: `plug-in ${plugin} selects no member` };
+    },
+  },
+  deployFailed: {
+    holds({ answers, failedDeploy }) {
+      if (!answers || failedDeploy === undefined) return undefined;
+      const { text, agoMs } = failedDeploy;
+      // Later on, somebody has probably repaired it by hand.
+      return agoMs < DEPLOY_MS
+        ? { isCertain: true, detail: text }
+        : { ...pastFinding(agoMs, text), advice: WORDS.deployFailed.advice };
     },
   },
 

@@ -83,6 +83,7 @@ export type Cause =
   | "balancerDown"
   // A plug-in has not applied the current server list.
   | "notInStep"
+  | "deployFailed"
   | "leaving"
   | "noPort"
   | "unselected"
@@ -278,6 +279,12 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who, { detail }) => `${who} is healthy again, but it ${detail}`,
     advice:
       "Find out what fails again and again; `serf timeline` shows when. To restore its traffic now, run `serf plugin release NAME` with the name of the plug-in, on each load balancer.",
+  },
+  deployFailed: {
+    says: (who, { detail }) =>
+      `${who} is up, but its last deploy has failed, in ${detail}`,
+    advice:
+      "Its checks can pass between two crashes. Unless you have repaired it since, roll out a release that works; `serf rollout -status` shows the other members.",
   },
   leaving: {
     says: (who) => `${who} answers, but this agent lists it as leaving`,

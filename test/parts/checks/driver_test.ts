@@ -51,7 +51,12 @@ function open() {
     /** It gives up instead of waiting for a further run. */
     verify() {
       const stop = new AbortController();
-      const rules = { ignored: [], mayWarn: [], awaitsReports: false };
+      const rules = {
+        ignored: [],
+        mayWarn: [],
+        endsDrain: false,
+        reportWaitMs: 0,
+      };
       const onWait = () => stop.abort();
       return driver.verify({ ...rules, stopSignal: stop.signal, onWait });
     },

@@ -46,7 +46,8 @@ async function verify(
     {
       ignored,
       mayWarn: [],
-      awaitsReports: true,
+      endsDrain: true,
+      reportWaitMs: 0,
       stopSignal: new AbortController().signal,
       onWait: () => {},
     },
@@ -119,11 +120,11 @@ Deno.test("verifyChecks() judges warnings, missing results and several checks", 
     [[warning], /^ok after 0,/, { mayWarn: ["warning"] }],
     [[slow, warning], /warning warns after 20,/],
     [[recovering], /^ok after 0,/],
-    [[recovering], /^ok after 20,/, { awaitsReports: true }],
-    [[passing], /^ok after 0,/, { awaitsReports: true }],
-    [[reported], /^ok after 0,/, { awaitsReports: true }],
+    [[recovering], /^ok after 20,/, { endsDrain: true }],
+    [[passing], /^ok after 0,/, { endsDrain: true }],
+    [[reported], /^ok after 0,/, { endsDrain: true }],
   ];
-  const rules = { ignored: [], mayWarn: [], awaitsReports: false };
+  const rules = { ignored: [], mayWarn: [], endsDrain: false, reportWaitMs: 0 };
   const stopSignal = new AbortController().signal;
   for (const [checks, expected, options] of cases) {
     let [nowMs, waits, runs] = [0, 0, 0];

@@ -160,7 +160,7 @@ testVirtual(
     assert.deepEqual([resumed.code, deploys], [0, ["w1", "w2"]]);
     assert.match(
       resumed.stdout,
-      /^Drains confirmed by plug-in servers-file at lb1\nNot asked: lb2\nDone: 2 ok$/m,
+      /^Drains confirmed by plug-in servers-file at lb1\nNot asked: lb2\n.*not verified.*\nDone: 2 ok$/m,
     );
   },
 );

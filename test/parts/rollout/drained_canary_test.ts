@@ -103,26 +103,50 @@ testVirtual(
 );
 
 testVirtual(
-  "a failing member that is drained and is not the canary gives a warning",
+  "a later drain excuses no member, not even in a retry, but a new rollout goes around it",
   async (cluster) => {
     const site = await Site.start(cluster);
-    site.releases.set("bad", downIn([3, Infinity]));
-    const command = cluster.at("op").spawn(
-      "rollout",
-      "deploy",
-      "bad",
-      "-where=name=n1",
-    );
-    await site.untilAge("bad", 6);
+    site.releases.set("new", downIn([3, Infinity]));
+    const args = ["rollout", "deploy", "new", "-where=role=web"];
+    const op = cluster.at("op");
+    const command = op.spawn(...args);
+    await site.untilAge("new", 6);
     await cluster.at("n1").serf("drain");
-    const { code, stderr } = await outcomeOf(command);
-    assert.equal(code, 0);
-    assert.ok(
-      stderr.includes(`n1 counts as ok, but has not settled: ${BEFORE_DRAIN}`),
-      stderr,
-    );
+    const { code, stdout } = await outcomeOf(command);
+    assert.ok(code === 1 && stdout.includes(BEFORE_DRAIN), stdout);
+    assert.match(stdout, /leave it drained, and repeat your first command\n/);
+    assert.equal((await op.serf(...args, "-resume", "-retry")).code, 1);
+    assert.deepEqual(site.fleet.runs, [2, 0]);
+
+    // The machine was to blame.
+    site.releases.delete("new");
+    cluster.at("n1").install("health", () => 2);
+    assert.equal((await op.serf(...args)).code, 0);
   },
 );
+
+for (const isFailureFirst of [true, false]) {
+  testVirtual(
+    `a canary that is drained in a later wave ${
+      isFailureFirst ? "after" : "before"
+    } its failure`,
+    async (cluster) => {
+      const site = await Site.start(cluster, {
+        checks: [{ name: "web", exec: ["health"], interval: "1s" }],
+      });
+      const n1 = cluster.at("n1");
+      const command = site.spawn("new");
+      await cluster.until("the second wave", () => site.fleet.log.length === 2);
+      if (!isFailureFirst) await n1.serf("drain");
+      n1.install("health", () => 2);
+      await cluster.pause(1_500);
+      await n1.serf("drain");
+      const { code, stdout } = await outcomeOf(command);
+      assert.equal(code, isFailureFirst ? 1 : 0, stdout);
+      if (isFailureFirst) assert.match(stdout, CANARY_FAILED);
+    },
+  );
+}
 
 for (const isBroken of [false, true]) {
   testVirtual(

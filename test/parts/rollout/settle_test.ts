@@ -103,7 +103,7 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
       `${stopped}Failed, but not drained (traffic continues while checks pass): n1\n` +
       `${advice}, with -canary n1 unless all other servers are down\n` +
       "Never force out a version that crashes, not even in a rollback. If this one is good, and servers " +
-      "without it fail that check too, run a new command with -settle=0s; -resume ignores it.\n" +
+      "without it fail that check too, run a new command with -settle=0s; -resume refuses it.\n" +
       "That flag lets a crash loop pass, and also ends the pause between waves\n",
   );
   assert.deepEqual(await site.fleet.drainsAt("op"), []);
@@ -234,7 +234,7 @@ testVirtual(
 );
 
 testVirtual(
-  "a check that was flapping by itself stops no release",
+  "a check that keeps flapping stops a release, until the report's flag is given",
   async (cluster) => {
     let isFlapping = false;
     cluster.install(
@@ -248,7 +248,6 @@ testVirtual(
         interval: "2s",
       }],
     });
-    // Neither a failed handler nor another check's crash loop is the cause.
     for (const release of ["typo", "bad"]) {
       site.releases.set("bad", loop(4, 5));
       if (release === "typo") {
@@ -258,7 +257,8 @@ testVirtual(
       site.fleet.broken.clear();
       isFlapping = true;
       await cluster.pause(20_000);
-      const { code, stdout } = await site.deploy("good");
+      assert.match((await site.deploy("good")).stdout, /with -settle=0s/);
+      const { code, stdout } = await site.deploy("good", "-settle=0s");
       assert.equal(code, 0, stdout);
       isFlapping = false;
       await cluster.pause(600_000);
@@ -456,21 +456,13 @@ testVirtual(
 );
 
 testVirtual(
-  "the command warns if -timeout cuts the watch short",
+  "a member that has not settled within -timeout fails",
   async (cluster) => {
     const site = await Site.start(cluster);
     site.releases.set("bad", loop(4, 5));
-    const { code, stderr, seconds } = await site.deploy("bad", "-timeout=20s");
-    assert.equal(code, 0);
-    // Each server has its handler, the settle time, and 10 s less than -timeout.
-    assert.ok(seconds > 42 && seconds < 48, `${seconds} s`);
-    assert.equal(
-      stderr,
-      ["n1", "n2"].map((name) =>
-        `Warning: ${name} counts as ok, but has not settled: -timeout has ended the wait, and ` +
-        "its check web has failed: exit status 2. Watch that check, and go back if this deploy is the cause.\n"
-      ).join(""),
-    );
+    const { code, stdout } = await site.deploy("bad", "-timeout=20s");
+    assert.match(stdout, /its check web has not settled within -timeout/);
+    assert.deepEqual([code, site.fleet.log], [1, ["n1 bad"]]);
     const steady = await site.deploy("good", "-timeout=5s");
     assert.deepEqual([steady.code, steady.stderr], [0, ""]);
   },
@@ -537,19 +529,14 @@ testVirtual(
 );
 
 testVirtual(
-  "a check that begins to flap in a deploy does not block the way back",
+  "a crash loop does not excuse the next one, nor block a good release",
   async (cluster) => {
     const site = await Site.start(cluster);
-    site.releases.set("new", loop(3, 3)).set("old", loop(3, 3));
+    site.releases.set("new", loop(4, 3)).set("fix", loop(4, 3));
     assert.match((await site.deploy("new")).stdout, CANARY_FAILED);
-    assert.equal((await site.deploy("old", "-where=name=n1")).code, 0);
-    assert.match((await site.deploy("new")).stdout, CANARY_FAILED);
-    const { code, stderr } = await site.deploy("old", "-where=name=n1");
-    assert.equal(code, 0);
-    assert.match(
-      stderr,
-      /^Warning: n1 counts as ok, but has not settled: its check web fails now and then, and failed before the deploy too: /,
-    );
+    assert.match((await site.deploy("fix")).stdout, CANARY_FAILED);
+    assert.deepEqual(site.fleet.runs, [2, 0]);
+    assert.equal((await site.deploy("old")).code, 0);
   },
 );
 
@@ -562,14 +549,6 @@ testVirtual(
     assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
     await cluster.at("n1").serf("drain");
     assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
-    const { code } = await site.fleet.rollout(
-      "op",
-      "deploy",
-      "bad",
-      "-where=name=n1",
-      "-drain",
-    );
-    assert.equal(code, 0, "any other drained member is given up");
   },
 );
 
@@ -609,18 +588,13 @@ testVirtual(
 );
 
 testVirtual(
-  "a release that has settled is no longer blamed for a flapping check",
+  "failures before the deploy do not excuse a crash loop",
   async (cluster) => {
     const site = await Site.start(cluster);
-    const deploy = async () =>
-      (await site.deploy("latest", "-where=name=n1")).code;
-    site.releases.set("latest", loop(3, 4));
-    assert.equal(await deploy(), 1);
-    site.releases.delete("latest");
-    assert.equal(await deploy(), 0);
-    site.releases.set("latest", loop(3, 4));
-    await cluster.pause(300_000);
-    assert.equal(await deploy(), 0);
+    site.releases.set("old", downIn([40, 55], [80, 95])).set("bad", loop(4, 3));
+    assert.equal((await site.deploy("old")).code, 0);
+    await cluster.pause(120_000);
+    assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
   },
 );
 
@@ -633,22 +607,25 @@ testVirtual(
       .set("old", (age, run) => isAlone() ? loop(3, 2)(age, run) : 0);
     assert.equal((await site.deploy("dies")).code, 0);
     await cluster.pause(120_000);
-    const { code, stdout, stderr } = await site.deploy("old");
+    // The guide says to give no canary then.
+    const { code, stdout, stderr } = await site.fleet.rollout(
+      "op",
+      "deploy",
+      "old",
+      "-where=role=web",
+    );
     assert.equal(code, 0, stdout);
-    assert.match(stderr, /^Warning: n1 counts as ok, but has not settled: /);
+    assert.match(stderr, /^Warning: checks fail at n1 /);
   },
 );
 
 testVirtual(
-  "a crash loop that passes a broken canary stops at the first healthy server",
+  "a crash loop stops at a canary that was broken before",
   async (cluster) => {
     const site = await Site.start(cluster);
     site.releases.set("dead", () => 2).set("bad", loop(4, 5));
     assert.match((await site.deploy("dead")).stdout, CANARY_FAILED);
-    assert.match(
-      (await site.deploy("bad")).stdout,
-      /\nStopped, because n2 failed: /,
-    );
+    assert.match((await site.deploy("bad")).stdout, CANARY_FAILED);
   },
 );
 

@@ -102,14 +102,17 @@ testVirtual(
 );
 
 testVirtual(
-  "the refusal of a second rollout does not advise to abort the first",
+  "the refusal of a second rollout advises to wait, and names -abort only for a bad release",
   async (cluster) => {
     const fleet = await Fleet.start(cluster, { ...servers(2), op: OPERATOR });
     const first = cluster.at("op").spawn("rollout", "deploy", "v2", WEB);
     await cluster.until("v2 has begun", () => fleet.log.length > 0);
     const { stdout } = await fleet.rollout("n0", "deploy", "v3", WEB);
     assert.match(stdout, /busy with rollout \w+ of deploy\. Wait until it has/);
-    assert.doesNotMatch(stdout, /-abort/);
+    assert.match(
+      stdout,
+      /To stop a bad release, run 'serf rollout -abort deploy'/,
+    );
     assert.equal((await outcomeOf(first)).code, 0);
     assert.equal((await fleet.rollout("n0", "deploy", "v3", WEB)).code, 0);
   },

@@ -7,7 +7,7 @@
  *
  * Asking all deployed members would take quadratic work, and in a large cluster an unrelated
  * failure at any of them would stop a good release. A member fails only if it reports a failure
- * itself, so a member that is unresponsive, gone or restarted does not fail here.
+ * itself. If it then goes silent, disappears or restarts, that failure stands.
  */
 
 import { formatDuration } from "../../../kit/duration.ts";
@@ -32,6 +32,7 @@ export class Rechecks {
   readonly #deployed: Set<string>;
   /** The deployed members that this command has not checked again yet. */
   readonly #unchecked: Set<string>;
+  #oldest: string | undefined;
 
   /**
    * @param by the id of the command that holds the lease
@@ -67,12 +68,16 @@ export class Rechecks {
   /**
    * Has the members repeat their checks, and waits for the results.
    *
-   * @returns the new state of each member that has done so
+   * @returns the new state of each member that has done so, and those whose agents have restarted
    * @throws {RolloutError} if the rollout was aborted, or another command has taken it over
    */
-  async run(): Promise<ReadonlyMap<string, RecheckReport>> {
+  async run(): Promise<{
+    readonly results: ReadonlyMap<string, RecheckReport>;
+    readonly restarted: readonly string[];
+  }> {
     const results = new Map<string, RecheckReport>();
-    if (!this.isPossible) return results;
+    const restarted: string[] = [];
+    if (!this.isPossible) return { results, restarted };
     const { id, plan: { timeoutMs } } = this.rollout;
     const { cluster, by } = this;
     const request = { do: "run", id, by, recheck: newRunId() } as const;
@@ -80,6 +85,7 @@ export class Rechecks {
     const latest = new Map<string, RolloutAnswer>();
     const lastResponseMs = new Map<string, number>();
     const finished = new Set<string>();
+    const failing = new Map<string, string>();
     let pending = await this.#choose();
     this.#unchecked.clear();
     const late = await pollUntilClear(timeoutMs, async () => {
@@ -88,14 +94,16 @@ export class Rechecks {
       for (const [node, answer] of answers) {
         const { refused, waitsFor, isChecking, state } = answer;
         if (refused !== undefined) throw refusalError(node, refused);
-        if (waitsFor !== undefined && !latest.get(node)?.waitsFor) {
-          this.onWait(node, waitsFor);
+        if (waitsFor !== undefined) {
+          if (!failing.has(node)) this.onWait(node, waitsFor);
+          failing.set(node, waitsFor);
         }
         latest.set(node, answer);
         lastResponseMs.set(node, cluster.now());
         if (isChecking) continue;
         finished.add(node);
         if (state === "ok" || state === "failed") results.set(node, answer);
+        else if (state === "unknown") restarted.push(node);
       }
       const alive = new Set(await cluster.alive());
       pending = pending.filter((node) =>
@@ -111,7 +119,17 @@ export class Rechecks {
       const isExcused = answer?.verified === "some" && !answer.waitsFor;
       if (answer && !isExcused) results.set(node, { state: "unknown", text });
     }
-    return results;
+    for (const [node, failure] of failing) {
+      if (results.has(node)) continue;
+      const then = restarted.includes(node) ? "restarted" : "went silent";
+      const text =
+        `was healthy at first, but ${failure}, and then its agent ${then}`;
+      results.set(node, { state: "failed", text });
+    }
+    return {
+      results,
+      restarted: restarted.filter((node) => !results.has(node)),
+    };
   }
 
   async #choose(): Promise<readonly string[]> {
@@ -128,7 +146,14 @@ export class Rechecks {
       servers.find((node) =>
         this.rollout.members.get(node)?.verified === "all"
       ) ?? servers[0];
-    return live.filter((node) => node === oldest || this.#unchecked.has(node));
+    // If the previous one is drained now, it may have failed first.
+    const previous = servers.includes(this.#oldest ?? "")
+      ? undefined
+      : this.#oldest;
+    this.#oldest = oldest;
+    return live.filter((node) =>
+      node === oldest || node === previous || this.#unchecked.has(node)
+    );
   }
 
   #canRepeat(node: string): boolean {

@@ -11,7 +11,13 @@ import type {
 
 export type MemberReport = Pick<
   RolloutAnswer,
-  "state" | "text" | "ms" | "isDrained" | "hasOutput" | "verified"
+  | "state"
+  | "text"
+  | "ms"
+  | "isDrained"
+  | "hasOutput"
+  | "verified"
+  | "silentCheck"
 >;
 
 export interface Rollout {
@@ -108,17 +114,23 @@ export function stopReason(rollout: Rollout): string | undefined {
 /** The report of a member in `unverifiedMembers`. */
 export const UNVERIFIED: MemberReport = {
   state: "unknown",
-  text: "a check fails; it was unhealthy before the deploy",
+  text: "a check fails; it was unhealthy or drained before the deploy",
 };
 
 /**
  * A release must be seen working somewhere. Returns the deployed members that have passed only some
  * of their checks, unless another one has passed all.
+ *
+ * @param verifiedOf which checks a member has passed; by default it goes by the member's own
  */
-export function unverifiedMembers(members: Rollout["members"]): string[] {
+export function unverifiedMembers(
+  members: Rollout["members"],
+  verifiedOf = (node: string): MemberReport["verified"] =>
+    members.get(node)?.verified,
+): string[] {
   const { all, some = [] } = Object.groupBy(
     namesIn(members, "ok"),
-    (node) => members.get(node)?.verified ?? "none",
+    (node) => verifiedOf(node) ?? "none",
   );
   return all === undefined ? some : [];
 }

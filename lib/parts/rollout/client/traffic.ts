@@ -20,7 +20,12 @@ import { pushedNameOf } from "../../pushed_files/file_reference.ts";
 import { GET_NOTES, type RolloutAnswer } from "../messages.ts";
 import { batchSize } from "../waves.ts";
 import { healthOf, isLeaving, type ViewMember } from "../../../views/member.ts";
-import { Balancers, type BalancerWait, type Coverage } from "../balancers.ts";
+import {
+  Balancers,
+  type BalancerWait,
+  type Coverage,
+  type OwnCheck,
+} from "../balancers.ts";
 import { pollBalancers, waitedText } from "./balancer_polling.ts";
 import { listText, OTHER_SERVER_MS, roleText } from "../last_server.ts";
 import { pollUntilClear } from "../../../operations/polling.ts";
@@ -42,6 +47,8 @@ import { type MemberSnapshot, Roles, type Wave } from "../roles.ts";
 
 /** A deployed member has failed if one of its checks stays critical for this long, ms. */
 const CRITICAL_MS = 20_000;
+/** The pause between the queries about a large wave, ms. Members answer 8 a second for a sender. */
+const PACE_MS = 250;
 /** How long the report of a stopped rollout waits for a member, before it goes by the tags, ms. */
 const REPORT_MS = 500;
 
@@ -102,10 +109,16 @@ export class RolloutTraffic {
     return this.#isMaintenance;
   }
 
+  /** The total is from the start, so that a resumed rollout keeps the size of its waves. */
+  get batchSize(): number {
+    const { plan: { batch, total }, members } = this.rollout;
+    return batchSize(batch, total ?? members.size);
+  }
+
   get #areAllDrained(): boolean {
     const { members, matching } = this.#snapshot;
     return members.filter(({ name }) => matching.has(name))
-      .every(isDrainedByOperator);
+      .every((member) => isDrainedByOperator(member));
   }
 
   get #drains(): boolean {
@@ -151,6 +164,21 @@ export class RolloutTraffic {
     ]);
   }
 
+  /** Whether the load balancers' own checks count. A member that may stop its service fails them. */
+  get hasOwnChecks(): boolean {
+    return this.#balancers.hasOwnChecks && !this.#isMaintenance &&
+      (this.#drains || !this.isForced);
+  }
+
+  /** See `Balancers.ownChecks`. */
+  async ownChecks(nodes: readonly string[]): Promise<readonly OwnCheck[]> {
+    if (!this.hasOwnChecks) return [];
+    return await this.#balancers.ownChecks(nodes, {
+      servers: [...this.rollout.members.keys()],
+      pace: () => this.cluster.pause(PACE_MS),
+    });
+  }
+
   wasDrained(node: string): boolean {
     return this.#drainedBefore.has(node);
   }
@@ -159,12 +187,15 @@ export class RolloutTraffic {
    * Chooses the next wave. The canary goes first, and alone. Members that have left, or no longer
    * match, are passed over.
    *
+   * @param busy how many members of earlier waves still run their handlers; fewer than `batchSize`
    * @returns no member if only such members are waiting
    * @throws {LastServerError} if each waiting member is the last server of its role or list
    */
-  async nextWave(waiting: readonly string[]): Promise<readonly string[]> {
-    const { plan: { batch, canary, total }, members } = this.rollout;
-    // The total is from the start, so that a resumed rollout keeps the size of its waves.
+  async nextWave(
+    waiting: readonly string[],
+    busy = 0,
+  ): Promise<readonly string[]> {
+    const { plan: { canary, total }, members } = this.rollout;
     const all = total ?? members.size;
     let nodes: readonly string[] = [];
     const obstacle = await pollUntilClear(OTHER_SERVER_MS, async () => {
@@ -177,7 +208,7 @@ export class RolloutTraffic {
       const isFirst = canary !== "" && namesIn(members, "ok").length === 0;
       const size = isFirst && !present.includes(canary)
         ? 1
-        : batchSize(batch, all);
+        : this.batchSize - busy;
       const lists = new Map<string, string>();
       const wave = await this.#choose(roles, candidates, size, all, lists);
       const [first] = wave.deferred;
@@ -303,15 +334,17 @@ export class RolloutTraffic {
 
   /**
    * Finds deployed members whose checks stay critical, by their tags. This is for members that
-   * cannot repeat their checks, because their agents have restarted.
+   * do not repeat their checks, as after a restart of their agents.
    *
+   * @param limitMs how long they may take to pass
    * @returns the reason for each unhealthy member, by name
    */
   async unhealthy(
     nodes: readonly string[],
+    limitMs: number = CRITICAL_MS,
   ): Promise<ReadonlyMap<string, string>> {
     let pending = nodes;
-    return await pollUntilClear(CRITICAL_MS, async () => {
+    return await pollUntilClear(limitMs, async () => {
       const critical = (await this.#alive(pending)).filter((member) =>
         !isDrained(member) && healthOf(member).state === "critical"
       );
@@ -427,9 +460,11 @@ function isDrained({ service }: ViewMember): boolean {
   return service.isDraining;
 }
 
-function isDrainedByOperator(member: ViewMember): boolean {
-  return isDrained(member) &&
-    failedRolloutIn(member.tags.get(DRAIN_REASON_TAG)) === undefined;
+/** The tag of a rollout's own drain may outlast that drain. */
+export function isDrainedByOperator(member: ViewMember, rollout = ""): boolean {
+  const reason = member.tags.get(DRAIN_REASON_TAG);
+  return isDrained(member) && failedRolloutIn(reason) === undefined &&
+    reason !== `rollout ${rollout}`;
 }
 
 function namesOf(members: readonly ViewMember[]): string[] {

@@ -52,7 +52,7 @@ async function finish(fleet: Fleet, ...args: string[]): Promise<Report> {
     ...args,
   );
   const { error, members = [], gone, away } = JSON.parse(stdout);
-  assert.equal(code, error ? 1 : 0, stdout);
+  assert.equal(code, error ? 1 : away?.length > 0 ? 3 : 0, stdout);
   const states = Object.fromEntries(
     members.map(({ name, state }: Record<string, string>) => [name, state]),
   );
@@ -113,6 +113,7 @@ testVirtual(
         fleet,
         ...BEGIN,
         "-canary=n3",
+        "-unverified",
         "-batch=1/3",
         "-max-failed=100",
       ),
@@ -127,7 +128,14 @@ testVirtual(
   async (cluster) => {
     const fleet = await start(cluster, servers(5));
     fleet.broken.add("n1").add("n3");
-    await finish(fleet, ...BEGIN, "-canary=n3", "-max-failed=1", "-settle=1s");
+    await finish(
+      fleet,
+      ...BEGIN,
+      "-canary=n3",
+      "-unverified",
+      "-max-failed=1",
+      "-settle=1s",
+    );
     for (let round = 0; round < 2; round++) {
       assert.equal(await errorOf(fleet, ...RESUME), CANARY_FAILED);
       assert.deepEqual(fleet.runs, [0, 0, 0, 1, 0]);
@@ -149,7 +157,7 @@ testVirtual(
     fleet.hung.add("n0");
     for (
       const [flags, error] of [[[], ONE_FAILED], [
-        ["-canary=n0"],
+        ["-canary=n0", "-unverified"],
         CANARY_FAILED,
       ]] as const
     ) {
@@ -300,7 +308,7 @@ testVirtual(
     await sicken(fleet, "n1");
     const { stderr } = await finish(fleet, ...BEGIN, "-batch=1/1");
     assert.deepEqual(stderr.match(/^Warning: .*check.*/gm), [
-      "Warning: checks fail at n1 (unhealthy before the deploy), so the service may be down there.",
+      "Warning: checks fail at n1 (unhealthy or drained before the deploy), so the service may be down there.",
     ]);
   },
 );
@@ -410,7 +418,7 @@ testVirtual(
   async (cluster) => {
     const fleet = await start(cluster, servers(3));
     fleet.broken.add("n1");
-    await finish(fleet, ...BEGIN, "-canary=n0");
+    await finish(fleet, ...BEGIN, "-canary=n0", "-unverified");
     fleet.broken.clear();
     await destroy(cluster, "n0");
     assert.equal(await errorOf(fleet, ...RETRY), "");

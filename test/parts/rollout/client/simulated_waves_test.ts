@@ -235,8 +235,8 @@ const CASES: Readonly<Record<string, Case>> = {
   "a release that fails slowly is found at the oldest live server":
     { members: "drained sick web web web web", settleMs,
       on: { start: works(), n2: works(50_000), n3: crash("n2") },
-      story: "n0, 30s, n1, 30s, n2, 30s, n3, 30s, n4, 30s: ok ok ok failed ok waiting",
-      says: /n3: was healthy at first/ },
+      story: "n0, 30s, n1, 30s, n2, 30s, n3, 30s, n4, 30s: ok ok failed failed ok waiting",
+      says: /n3: was healthy at first.*n2: the member is gone.*because 1 failed/ },
   "a rollout that stops does not wait for the load balancer":
     { drainMs, on: { start: works(0), n0: says("b1", '"isDraining":false', { plugins: "late" }) },
       story: "n0: failed waiting", says: /1 failed$/ },
@@ -405,9 +405,12 @@ async function play(given: Case): Promise<[FakeCluster, string, string]> {
     if (kind === "new") happen("start");
     else happen(kind, steps);
     const work = coordinator.run(
-      kind === "new"
-        ? { kind, plan: { ...PLAN, ...given } }
-        : { kind: "resume", name: "deploy", retries: kind === "retry" },
+      kind === "new" ? { kind, plan: { ...PLAN, ...given } } : {
+        kind: "resume",
+        name: "deploy",
+        retries: kind === "retry",
+        expected: { payload: { ...PLAN, ...given }.payload },
+      },
       ({ plan }) =>
         Promise.resolve(
           plan.name === PUSH.name ? happen("pushed", steps) : undefined,

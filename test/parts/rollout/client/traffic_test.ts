@@ -121,7 +121,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "the canary is not the last server either": {
     tags: [WEB, DRAINED],
-    args: [...DRAINING, "-canary=n0"],
+    args: [...DRAINING, "-canary=n0", "-unverified"],
     waves: "",
     error: lastServer("n0"),
   },
@@ -281,7 +281,7 @@ testVirtual(
     const { error, stdout } = await roll(cluster, DRAINING, {
       2: () => cluster.at("n3").restart(),
     });
-    assert.equal(error, "");
+    assert.equal(error, "Done, but not at n2, n3, and not confirmed by b1");
     assert.match(
       stdout,
       /^Not deployed, because they were away: n2 \(failed\), n3 \(alive\)$/m,
@@ -301,7 +301,7 @@ testVirtual(
     await op.restart({ snapshot_path: "/tmp/snapshot" });
     await cluster.spread();
     const { error, stdout } = await roll(cluster, DRAINING);
-    assert.equal(error, "");
+    assert.equal(error, "Done, but not at n9, and not confirmed by n9");
     assert.match(
       stdout,
       /^Not deployed, because they were away: n9 \(unknown\)$/m,

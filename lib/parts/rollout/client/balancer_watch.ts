@@ -1,0 +1,229 @@
+/**
+ * Judges deployed members by the load balancers' own checks, such as HAProxy's `check`. A member
+ * cannot see those, so the command polls the load balancers' agents while a wave settles. The rule
+ * and its excuses are those of `verifier.ts`:
+ *
+ * | Excuse                                  | It does not hold                                       |
+ * | --------------------------------------- | ------------------------------------------------------ |
+ * | the check failed before the wave        | on the canary, with a drain, or if a deploy has broken it |
+ * | an operator's drain, before the failure | on a canary that was drained before its wave           |
+ *
+ * A load balancer that had all its servers down may be cut off, or be a standby. That excuses the
+ * canary too, unless deploys have broken all those servers.
+ */
+
+import { Settling } from "../../checks/settling.ts";
+import { BALANCERS_MS, type OwnCheck } from "../balancers.ts";
+import type { RolloutCluster } from "./cluster.ts";
+import type { Rollout } from "./state.ts";
+import { isDrainedByOperator, type RolloutTraffic } from "./traffic.ts";
+
+const POLL_MS = 1_000;
+/** Until this long after the handlers, a result may be about the old release, ms. HAProxy checks every 2 s. */
+const STALE_MS = 4_000;
+
+/** A member whose check at a load balancer has not settled. */
+export interface BalancerFailure {
+  readonly text: string;
+  readonly agent: string;
+  /** Whether the deploy is the cause, so that the next deploy must repair it. */
+  readonly isNew: boolean;
+}
+
+interface Watched {
+  readonly settling: Settling;
+  last: OwnCheck;
+  /** The latest failure, which may have ended. */
+  failure?: string;
+}
+
+export class BalancerWatch {
+  /** For each member, its checks that failed before its wave, unless a deploy had broken them. */
+  readonly #older = new Map<string, readonly OwnCheck[]>();
+  readonly #passed = new Set<string>();
+
+  /** @param brokenAt for a member, the agent whose check its previous deploy has broken */
+  constructor(
+    private readonly cluster: RolloutCluster,
+    private readonly rollout: Rollout,
+    private readonly traffic: RolloutTraffic,
+    private readonly brokenAt: ReadonlyMap<string, string>,
+  ) {}
+
+  /** Whether a member has been seen to pass a load balancer's check since its deploy. */
+  hasPassed(node: string): boolean {
+    return this.#passed.has(node);
+  }
+
+  /** The checks that a member need not pass, because they failed before. */
+  excused(node: string): readonly OwnCheck[] {
+    const { canary, drainMs } = this.rollout.plan;
+    return (this.#older.get(node) ?? []).filter(({ hasAllDown }) =>
+      hasAllDown || node !== canary && drainMs === undefined
+    );
+  }
+
+  /**
+   * Records which checks fail before a wave.
+   *
+   * @param hasBegun whether an earlier command has deployed the wave, so that it may be the cause
+   */
+  async prepare(wave: readonly string[], hasBegun: boolean): Promise<void> {
+    const { members } = this.rollout;
+    const isBroken = (node: string, agent: string) =>
+      this.brokenAt.get(node) === agent;
+    const older = (await this.traffic.ownChecks(wave))
+      .filter(({ node, agent, failure, hasAllDown }) =>
+        failure !== undefined &&
+        (hasAllDown
+          ? members.keys().some((each) => !isBroken(each, agent))
+          : !hasBegun && !isBroken(node, agent))
+      );
+    for (const node of wave) this.#older.delete(node);
+    for (const [node, checks] of Map.groupBy(older, ({ node }) => node)) {
+      this.#older.set(node, checks);
+    }
+  }
+
+  /**
+   * Watches members for the settle time, and then until their checks have settled or failed.
+   *
+   * @param options.earlier a member of an earlier wave that is watched too
+   * @param options.onWait is called once for each member that delays the end of the settle time
+   */
+  async run(
+    wave: readonly string[],
+    { earlier, settleMs, signal, onWait }: {
+      readonly earlier: string | undefined;
+      readonly settleMs: number;
+      readonly signal: AbortSignal;
+      onWait(node: string, text: string): void;
+    },
+  ): Promise<ReadonlyMap<string, BalancerFailure>> {
+    const { cluster, traffic, rollout: { members, plan } } = this;
+    const failures = new Map<string, BalancerFailure>();
+    const watched = new Map<string, Map<string, Watched>>();
+    const shown = new Set<string>();
+    const startMs = cluster.now();
+    let lastMs = startMs;
+    let pending = [
+      ...new Set([...wave, ...earlier === undefined ? [] : [earlier]]),
+    ];
+    while (traffic.hasOwnChecks && !signal.aborted) {
+      const listed = new Map(
+        (await cluster.members()).map((each) => [each.name, each]),
+      );
+      pending = pending.filter((node) =>
+        members.get(node)?.state === "ok" &&
+        listed.get(node)?.status === "alive"
+      );
+      const results = Map.groupBy(
+        await traffic.ownChecks(pending),
+        ({ node }) => node,
+      );
+      const stepMs = cluster.now() - lastMs;
+      lastMs += stepMs;
+      const isOver = lastMs - startMs >= settleMs;
+      const isFresh = lastMs - startMs >= STALE_MS;
+      pending = pending.filter((node) => {
+        const checks = watched.get(node) ?? new Map<string, Watched>();
+        watched.set(node, checks);
+        const fail = ({ last: { agent }, failure }: Watched, verb: string) => {
+          const isNew = !this.#older.get(node)?.some((each) =>
+            each.agent === agent
+          );
+          const text =
+            `the check of the load balancer at ${agent} ${verb}: ${failure}`;
+          failures.set(node, { text, agent, isNew });
+          return false;
+        };
+        const member = listed.get(node);
+        const isDrained = member && isDrainedByOperator(member, plan.name) &&
+          !(node === plan.canary && wave.includes(node) &&
+            traffic.wasDrained(node));
+        if (isDrained) {
+          const unsettled = this.#unsettled(node, checks);
+          return unsettled !== undefined &&
+            fail(unsettled, "failed before the drain");
+        }
+        observe(checks, results.get(node) ?? [], stepMs, isOver);
+        const unsettled = this.#unsettled(node, checks);
+        if (unsettled?.settling.verdict === "failed") {
+          return fail(unsettled, "does not settle");
+        }
+        if (!isOver) return true;
+        if (unsettled !== undefined) {
+          if (!shown.has(node)) {
+            onWait(node, `${unsettled.failure} (at ${unsettled.last.agent})`);
+          }
+          shown.add(node);
+          return true;
+        }
+        const seen = [...checks.values()].filter(({ last }) => !last.isAssumed);
+        // Without a check of its own, the member has only these results to show for it.
+        const isNeeded = wave.includes(node) &&
+          members.get(node)?.verified === undefined;
+        const hasPassed = seen.some(isSettled);
+        // After an outage, the excused checks can show that the release repairs it.
+        const mayPass = seen.some(({ settling }) =>
+          settling.verdict !== "failed"
+        );
+        if (isNeeded && (hasPassed ? !isFresh : mayPass)) return true;
+        if (hasPassed) this.#passed.add(node);
+        return false;
+      });
+      if (pending.length === 0) break;
+      const leftMs = startMs + settleMs - cluster.now();
+      await cluster.pause(
+        leftMs > 0 ? Math.min(leftMs, POLL_MS) : POLL_MS,
+        signal,
+      );
+    }
+    return failures;
+  }
+
+  /** Finds a check of a member that has not settled, and has no excuse. */
+  #unsettled(
+    node: string,
+    checks: ReadonlyMap<string, Watched>,
+  ): Watched | undefined {
+    const excused = this.excused(node).map(({ agent }) => agent);
+    return checks.values().find((each) =>
+      !isSettled(each) && !excused.includes(each.last.agent)
+    );
+  }
+}
+
+function isSettled({ settling, last }: Watched): boolean {
+  return settling.verdict === "settled" && last.failure === undefined;
+}
+
+/**
+ * Takes in one poll. Silence ends no failure, and proves no success.
+ *
+ * @param checks one member's checks, by agent
+ */
+function observe(
+  checks: Map<string, Watched>,
+  results: readonly OwnCheck[],
+  stepMs: number,
+  isSettleTimeOver: boolean,
+): void {
+  for (const each of checks.values()) {
+    each.last = { ...each.last, isAssumed: true };
+  }
+  for (const last of results) {
+    const known = checks.get(last.agent) ??
+      { settling: new Settling(BALANCERS_MS) };
+    const { failure } = last;
+    checks.set(last.agent, {
+      ...known,
+      last,
+      ...(failure !== undefined && { failure }),
+    });
+  }
+  for (const { settling, last } of checks.values()) {
+    settling.observe(last.failure !== undefined, stepMs);
+    if (isSettleTimeOver) settling.endSettleTime();
+  }
+}
