@@ -198,13 +198,12 @@ testCluster("the dashboard acts on members", async (cluster, step) => {
     assert.equal(await tagOf(web), undefined);
     await dialog.getByLabel("Reason").fill(MARKUP);
     await page.keyboard.press("Enter");
-    await dialog.getByText(`${WEB} gets no new traffic`).waitFor();
+    await dialog.getByText(`${WEB} is drained until its agent stops`).waitFor();
     assert.equal(await tagOf(web), "yes");
     assert.equal(await tagOf(web, "drain.reason"), MARKUP);
     await audited("drainer", `drain ${WEB}`, "ok");
     const shown = await dialog.innerText();
     assert.match(shown, /was the last server of role web/);
-    assert.match(shown, /until its agent stops/);
     await page.keyboard.press("Enter");
     await dialog.waitFor({ state: "detached" });
     await panel.locator("button:focus").getByText("Undo drain…").waitFor();
