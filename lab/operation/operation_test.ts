@@ -1,4 +1,4 @@
-/** A minute of `deno task lab operation`: a fixed plan with what has caused outages. */
+/** Two minutes of `deno task lab operation`: fixed plans with what has caused outages. */
 
 import assert from "node:assert/strict";
 import { parsePlan } from "./plan.ts";
@@ -42,5 +42,23 @@ Deno.test({
         `No ${kind}\n${timeline}`,
       );
     }
+  },
+});
+
+/** HAProxy runs on while its agent is down. A drain must fail then, or move the requests. */
+const WITHOUT_BALANCER = parsePlan(
+  "0s crash lb for 30s; 1s drain w1 for 28s -wait",
+);
+
+Deno.test({
+  name:
+    "no request follows a successful drain while the balancer's agent is down",
+  ignore: MISSING !== undefined,
+  async fn() {
+    using logs = tempFolder({});
+    const setup = { serf: SERF, logFolder: logs.path };
+    const history = await playInSandbox(WITHOUT_BALANCER, setup);
+    const { violations } = judge(history);
+    assert.equal(violations.length, 0, timelineOf(history, violations));
   },
 });
