@@ -176,6 +176,7 @@ Deno.test("a command does it, names the member, or fails", () => {
     commands: [command("rollout", SERVERS, 10, { notDoneAt: ["w4"], ...more })],
   });
   assertBreaks(rollout({ output: "Done: 3 ok" }), "not done");
+  assertBreaks(rollout({ output: "Done: 3 ok", code: 3 }), "not done");
   assertBreaks(rollout({ output: "Wave 1: w4\n  w4 ok after 1s" }), "not done");
   assertBreaks(rollout({ output: "Done: 3 ok\nAway: w4" }));
   assertBreaks(rollout({ code: 1, isDisturbed: true }));

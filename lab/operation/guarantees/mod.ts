@@ -13,8 +13,12 @@ import { Findings } from "./findings.ts";
 import { checkDeployOrder } from "./deploy_order.ts";
 import { checkLists } from "./lists.ts";
 
+/** The exit code of a rollout that has missed absent members. Source: `docs/reference/rollouts.md`. */
+const MISSED_MEMBERS = 3;
+
 /** The violations are in the order of their times. One that lasts is reported once. */
-export function judge(history: History): Findings {
+export function judge(recorded: History): Findings {
+  const history = withSuccesses(recorded);
   const findings = checkEnd(history);
   checkLists(history, findings);
   checkCommands(history, findings);
@@ -26,9 +30,22 @@ export function judge(history: History): Findings {
 
 /** Whether nothing is wrong that more time could put right. */
 export function isSettled(history: History): boolean {
-  return checkEnd(history).violations.every(({ rule }) =>
+  return checkEnd(withSuccesses(history)).violations.every(({ rule }) =>
     rule === "drain ended" || rule === "event repeated"
   );
+}
+
+/**
+ * Gives the exit code 0 to the rollouts that have succeeded wherever they came. The checkers ask of
+ * each success that it names the members that it has missed.
+ */
+function withSuccesses(history: History): History {
+  const commands = history.commands.map((command) =>
+    command.args[0] === "rollout" && command.code === MISSED_MEMBERS
+      ? { ...command, code: 0 }
+      : command
+  );
+  return { ...history, commands };
 }
 
 function checkEnd(history: History): Findings {
