@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { testCluster } from "../tools/e2e/harness.ts";
+import { runCli } from "../tools/e2e/programs.ts";
 import { Process } from "../tools/process.ts";
 
 const SERVERS = ["w1", "w2"];
@@ -32,10 +33,15 @@ testCluster(
     );
     const releases = (): string[] =>
       files.map((file) => Deno.readTextFileSync(file).trim());
+    const checks = SERVERS.map(() => 0);
     for (const [i, name] of SERVERS.entries()) {
       const { host: hostname, port } = cluster.takeAddress();
-      const respond = () =>
-        new Response(name, { status: releases()[i] === "dead" ? 503 : 200 });
+      const respond = () => {
+        checks[i] = (checks[i] ?? 0) + 1;
+        return new Response(name, {
+          status: releases()[i] === "dead" ? 503 : 200,
+        });
+      };
       stack.use(Deno.serve({ hostname, port, onListen() {} }, respond));
       await start(name, {
         allow_drain: true,
@@ -73,9 +79,10 @@ backend web
         socket,
       }],
     });
-    await cluster.eventually("HAProxy has both servers", async () => {
+    await cluster.eventually("HAProxy has checked both servers", async () => {
       const { stdout } = await lb.command("ours", "why", ["w2"]);
-      return stdout.includes("HAProxy has w2 UP") || stdout;
+      return checks.every((count) => count > 2) &&
+          stdout.includes("HAProxy has w2 UP") || stdout;
     });
     const deploy = (...args: string[]) =>
       lb.command("ours", "rollout", [
@@ -111,17 +118,17 @@ backend web
     });
     await step("a staged push stops too, and its advice goes on", async () => {
       const args = [
-        "push",
         "-canary=w1",
         "-settle=1s",
         "app",
         cluster.writeFile("new", "dead"),
       ];
       const push = (...flags: string[]) =>
-        lb.command("ours", "config", [...args, ...flags], {
+        runCli("ours", ["config", "push", ...lb.rpcFlags, ...flags, ...args], {
           timeoutMs: 300_000,
         });
       const { code, stdout } = await push();
+      assert.match(stdout, /w1 failed .*load balancer at lb /);
       assert.deepEqual([code, releases()], [1, ["v0", "v0"]], stdout);
       const [flag = ""] = /-ignore-balancer=\S+/.exec(stdout) ?? [];
       assert.equal((await push(flag)).code, 0);
