@@ -172,8 +172,10 @@ function parseResponse(
         rest,
         length === Infinity ? input === "closed" : rest.length === length,
       ];
-  // The headers are incomplete if they end only with the line breaks that we appended.
-  const isWhole = isBodyWhole && head.length <= bytes.length;
+  // Scripts behind netcat often close after their last header line, and curl accepts that.
+  const isHeadWhole = head.length <= bytes.length ||
+    input === "closed" && text[bytes.length - 1] === "\n";
+  const isWhole = isBodyWhole && isHeadWhole;
   if (!isWhole && !isEnd) return undefined;
   return {
     status,

@@ -56,6 +56,7 @@ const ANSWERS: Readonly<
   passing: [
     ["200 OK: ok", ["HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"]],
     ["200: fine", ["HTTP/1.0 200\r\n\r\nfine", ""]],
+    ["200 Up", ["HTTP/1.1 200 Up\r\nServer: nc\r\n", ""]],
     ["204 No Content", ["HTTP/1.1 204 No Content\r\n\r\n"]],
     ["200 OK", [
       `HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n${EMPTY}`,
