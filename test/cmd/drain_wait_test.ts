@@ -295,3 +295,20 @@ testVirtual(
     await changes;
   },
 );
+
+testVirtual(
+  "a drain that has ended does not make its member count as a server later",
+  async (cluster) => {
+    const api = { "port.api": "9000" };
+    const lb = await startSite(cluster, { w1: api, w2: api }, [
+      { use: "servers-file", file: "/tmp/servers", port: "api" },
+    ]);
+    assert.equal((await lb.serf("drain", "-wait", "w1")).code, 0);
+    await lb.serf("drain", "-undo", "w1");
+    for (const name of ["w1", "w2"]) {
+      await cluster.at(name).serf("tags", "-set=check.api=critical:api");
+    }
+    await cluster.pause(20_000);
+    assert.doesNotMatch((await lb.serf("drain", "w1")).stderr, /last server/);
+  },
+);

@@ -96,6 +96,10 @@ export class AbsentBalancers {
           if (!this.#marks.has(name)) this.#marks.set(name, false);
         }
       }
+      // The command's agent may have been down when such a member was forced to leave.
+      for (const { gone = [] } of answers.values()) {
+        for (const name of gone) this.#marks.set(name, false);
+      }
     }
     return this.#marks;
   }

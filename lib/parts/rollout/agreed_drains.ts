@@ -33,6 +33,8 @@ interface Question {
   readonly isDraining: boolean;
   /** Whether the command drains them next, unless one is needed. */
   readonly reserves?: boolean | undefined;
+  /** Whether the command has reserved them. Otherwise their agreements are from earlier drains. */
+  readonly hasReserved?: boolean | undefined;
 }
 
 export class AgreedDrains {
@@ -41,7 +43,7 @@ export class AgreedDrains {
   /** Finds a list that cannot spare one of the members. */
   needed(
     plugins: Pick<AgentPlugins, "lists" | "downMembers">,
-    { nodes, isDraining, reserves }: Question,
+    { nodes, isDraining, reserves, hasReserved }: Question,
     nowMs: number,
   ): { readonly node: string; readonly plugin: string } | undefined {
     const names = new Set(nodes);
@@ -49,7 +51,7 @@ export class AgreedDrains {
     const lists = plugins.lists();
     if (!reserves) {
       return neededInLists(lists, down, names, isDraining) ??
-        this.#lostServer(lists, names);
+        (hasReserved ? this.#lostServer(lists, names) : undefined);
     }
     const rest = lists.map((list) => this.#withoutReserved(list, names, nowMs));
     const needed = neededInLists(rest, down, names, isDraining);

@@ -29,7 +29,7 @@ type CheckRequest = Extract<RolloutRequest, { do: "check" }>;
 type Fields = Partial<RolloutAnswer>;
 
 export interface AnsweringAgent {
-  readonly engine: Pick<SerfView, "awaySince" | "member">;
+  readonly engine: Pick<SerfView, "awaySince" | "member" | "metMember">;
   readonly plugins:
     & Pick<
       AgentPlugins,
@@ -163,15 +163,25 @@ function withDown(
 }
 
 /** Says what these members have announced about their plug-ins, if this agent knows it. */
-function marksOf({ engine }: AnsweringAgent, nodes: readonly string[]): Fields {
+function marksOf(agent: AnsweringAgent, nodes: readonly string[]): Fields {
+  const { engine } = agent;
+  const expected = new Set(awayAt(agent, "left"));
+  const { gone = [], others = [] } = Object.groupBy(
+    nodes,
+    (name) =>
+      engine.metMember(name)?.status === "left" && !expected.has(name)
+        ? "gone"
+        : "others",
+  );
   const marked = (hasBalancer: boolean) =>
-    nodes.filter((name) => engine.member(name)?.hasBalancer === hasBalancer);
-  return { withBalancer: marked(true), withoutLists: marked(false) };
+    others.filter((name) => engine.member(name)?.hasBalancer === hasBalancer);
+  return { gone, withBalancer: marked(true), withoutLists: marked(false) };
 }
 
+/** A snapshot may be older than a forced leave, so only members that we have met count. */
 function absentBalancers(agent: AnsweringAgent): string[] {
   return [...awayAt(agent, "failed"), ...awayAt(agent, "left")]
-    .filter((name) => agent.engine.member(name)?.hasBalancer);
+    .filter((name) => agent.engine.metMember(name)?.hasBalancer);
 }
 
 /** The members with this status that a rollout counts as absent. */

@@ -191,3 +191,24 @@ testVirtual(
     assert.equal((await drain(w1))[0], 0);
   },
 );
+
+for (const signal of ["SIGKILL", "SIGINT"] as const) {
+  testVirtual(
+    `a load balancer that got ${signal} stays forgotten when a member returns with an older snapshot`,
+    async (cluster) => {
+      const { w1, lb2 } = await startSite(cluster);
+      const w2 = cluster.at("w2");
+      await stop(cluster, w2);
+      await stop(cluster, lb2, signal);
+      await w1.serf("force-leave", "lb2");
+      await cluster.spread();
+      await w2.restart();
+      const [w3] = await cluster.start(["w3"], WEB);
+      await cluster.pause(10_000);
+      for (const member of [w2, w3]) {
+        const [code, text] = await drain(member);
+        assert.equal(code, 0, text);
+      }
+    },
+  );
+}

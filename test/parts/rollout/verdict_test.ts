@@ -381,3 +381,27 @@ testVirtual(
     assert.doesNotMatch(await why("n1"), /deploy/);
   },
 );
+
+testVirtual(
+  "a rollout has missed a member whose critical check displaces the tag that selects it",
+  async (cluster) => {
+    cluster.install("deploy", () => 0);
+    const app = "a".repeat(495);
+    const settings = { event_handlers: ["query:deploy=deploy"] };
+    const [n0] = await cluster.start(["n0"], {
+      ...settings,
+      tags: { app: "a" },
+    });
+    const [n1] = await cluster.start(["n1"], {
+      ...settings,
+      tags: { app },
+      checks: [{ name: "jobs", ttl: "1h" }],
+    });
+    await n1.serf("check", "fail", "jobs");
+    await cluster.pause(20_000);
+    const { code, stdout, stderr } = await n0
+      .serf("rollout", "deploy", "v1", "-where=app=a+");
+    assert.equal(code, 3, stdout);
+    assert.match(stderr, /n1 omits its tag app .* select it by name/);
+  },
+);
