@@ -3,17 +3,23 @@
  * maintenance. Afterwards it assumes that the server is up, and still reports the last result from
  * before.
  *
- *     drained ──▶ paused ──the drain ends──▶ starts DOWN, or is assumed up ──a check──▶ known
+ *     drained ──▶ paused ──the drain ends──▶ returning ──first results, or 20 s──▶ known
+ *
+ * A returning server is held in `drain`, where its checks run, as long as another server is up.
  *
  * Source: `srv_update_status` and `set_server_check_status` in HAProxy.
  */
 
-import { valueOf } from "./arguments.ts";
+import { hasFlag, valueOf } from "./arguments.ts";
 import type { HaproxyServer, RunningServer } from "./process.ts";
 
-/** The defaults of `rise`, and of `inter` in seconds. */
+/** The defaults of `rise`, and of `inter` and `agent-inter` in seconds. */
 const RISE = 2;
 const INTER_SECONDS = 2;
+/** The longest wait for the first results. A command waits a minute for the end of a drain. */
+const RETURN_MS_MAX = 20_000;
+/** A rollout waits a minute for a check to pass, so it cannot wait for one with a longer `inter`. */
+const AWAITED_INTER_SECONDS_MAX = 30;
 const UNIT_SECONDS: Readonly<Record<string, number>> = {
   us: 1e-6,
   s: 1,
@@ -25,6 +31,9 @@ const UNIT_SECONDS: Readonly<Record<string, number>> = {
 export class CheckHistory {
   #checked: ReadonlySet<string> = new Set();
   #paused: ReadonlyMap<string, boolean> = new Map();
+  /** When each returning member began to return, on the monotonic clock. */
+  #returning: ReadonlyMap<string, number> = new Map();
+  #held: ReadonlySet<string> = new Set();
 
   /** The names of the servers that HAProxy has checked since their last maintenance. */
   get checked(): ReadonlySet<string> {
@@ -39,14 +48,35 @@ export class CheckHistory {
     return this.#paused;
   }
 
-  /** Takes in a report of HAProxy. It must get one before each change of a server, and one after it. */
+  /** The members whose drain has ended, and whose first results are awaited. */
+  get returning(): string[] {
+    return [...this.#returning.keys()];
+  }
+
+  /** The names of their servers that stay in `drain` meanwhile. */
+  get held(): ReadonlySet<string> {
+    return this.#held;
+  }
+
+  /**
+   * Takes in a report of HAProxy. It must get one before each change of a server, and one after it.
+   *
+   * @returns the names of the servers whose hold has ended, and that the caller must make ready
+   */
   see(
     wanted: readonly HaproxyServer[],
     running: ReadonlyMap<string, RunningServer>,
-  ): void {
+    nowMs: number,
+  ): string[] {
     const checked = new Set<string>();
     const paused = new Map<string, boolean>();
-    for (const { name, member, allArgs, isPaused } of wanted) {
+    const returning = new Map<string, number>();
+    const held = new Set<string>();
+    const released: string[] = [];
+    const isAnyUp = wanted.some(({ name, mode, allArgs }) =>
+      mode === "ready" && running.get(name)?.isUp && !hasFlag(allArgs, "backup")
+    );
+    for (const { name, member, mode, allArgs, isPaused } of wanted) {
       const actual = running.get(name);
       const isChecking = actual !== undefined && actual.mode !== "maint";
       if (
@@ -55,15 +85,40 @@ export class CheckHistory {
       ) checked.add(name);
       if (member === undefined) continue;
       const before = this.#paused.get(member);
-      const isBack = actual?.mode === "ready" &&
-        (actual.check === "none" || checked.has(name));
-      if (isPaused || before !== undefined && !isBack) {
+      if (!isPaused && before === undefined) continue;
+      const sinceMs = this.#returning.get(member) ?? nowMs;
+      const isReturning = mode === "ready" && actual !== undefined &&
+        nowMs - sinceMs < returnMs(actual, allArgs, checked.has(name));
+      if (isReturning) returning.set(member, sinceMs);
+      if (isReturning && isAnyUp && actual.mode !== "ready") held.add(name);
+      else if (mode === "ready" && this.#held.has(name)) released.push(name);
+      if (isPaused || isReturning || mode === "maint") {
         paused.set(member, isChecking ? actual.passesChecks : before ?? true);
       }
     }
     this.#checked = checked;
     this.#paused = paused;
+    this.#returning = returning;
+    this.#held = held;
+    return released;
   }
+}
+
+/** Whether a server with these arguments is checked so rarely that nobody can wait for a result. */
+export function isRarelyChecked(args: readonly string[]): boolean {
+  return firstCheckSeconds(args) > AWAITED_INTER_SECONDS_MAX;
+}
+
+/** How long after the end of its drain a server's results are still awaited. */
+function returnMs(
+  { check, agentCheck }: RunningServer,
+  args: readonly string[],
+  isChecked: boolean,
+): number {
+  if (check !== "none" && !isChecked) return RETURN_MS_MAX;
+  if (agentCheck === "none") return 0;
+  // HAProxy does not tell a new answer of an agent check from an old one, so the time must.
+  return Math.min(RETURN_MS_MAX, (secondsOf(args, "agent-inter") + 1) * 1_000);
 }
 
 /**
@@ -75,12 +130,23 @@ function hasNewResult(
   args: readonly string[],
 ): boolean {
   if (checkScore !== Number(valueOf(args, "rise") ?? RISE)) return true;
-  const [, count, unit = ""] =
-    /^(\d+)(\w*)/.exec(valueOf(args, "inter") ?? "") ??
-      [];
-  const interSeconds = count === undefined
+  // HAProxy counts whole seconds.
+  return !isCheckRunning && unchangedSeconds >= firstCheckSeconds(args) + 1;
+}
+
+/** The longest time until the first check. During maintenance, HAProxy plans it by `downinter`. */
+function firstCheckSeconds(args: readonly string[]): number {
+  const down = args.includes("downinter") ? secondsOf(args, "downinter") : 0;
+  return Math.max(secondsOf(args, "inter"), down);
+}
+
+function secondsOf(
+  args: readonly string[],
+  name: "inter" | "downinter" | "agent-inter",
+): number {
+  const [, count, unit = ""] = /^(\d+)(\w*)/.exec(valueOf(args, name) ?? "") ??
+    [];
+  return count === undefined
     ? INTER_SECONDS
     : Number(count) * (UNIT_SECONDS[unit] ?? 1e-3);
-  // HAProxy counts whole seconds.
-  return !isCheckRunning && unchangedSeconds >= interSeconds + 1;
 }

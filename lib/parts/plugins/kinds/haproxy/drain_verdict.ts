@@ -6,6 +6,7 @@
  * helps: a line that it no longer has will go with the next reload, which may be in progress.
  */
 
+import { isLoopbackIp } from "../../../../kit/address.ts";
 import { oneLine } from "../../../../kit/visible.ts";
 import type { Drain, DrainJudgement } from "../../plugin.ts";
 import { type Backend, isOfTemplate } from "./config.ts";
@@ -24,6 +25,8 @@ export interface DrainedBackend {
   readonly hasCookies: boolean;
   /** Whether such clients stay even in maintenance. */
   readonly persists: boolean;
+  /** The names of the hand-written servers that are backups. */
+  readonly backups: readonly string[];
   /** Reads the backend from the file again. */
   reread(): Promise<Backend | undefined>;
 }
@@ -48,12 +51,18 @@ export async function judgeDrain(
   );
   const open = foreign.filter(isOpen);
   await owners.learn(open);
+  // A backup at localhost is the balancer's own error page, unless the list has the balancer.
+  const isErrorPage = ({ name, ip }: ServerReach, node: string): boolean =>
+    isLoopbackIp(ip) && backend.backups.includes(name) &&
+    !backend.wanted.some(({ member }) => member === node);
   const found = [
     ...open.map((server) => ({ server, node: owners.ownerOf(server, port) })),
     ...own.filter(isOpen)
       .map((server) => ({ server, node: wanted.get(server.name)?.member })),
   ].flatMap(({ server, node }) =>
-    node !== undefined && nodes.has(node) ? [{ server, node }] : []
+    node !== undefined && nodes.has(node) && !isErrorPage(server, node)
+      ? [{ server, node }]
+      : []
   );
   const [first] = found;
   if (first === undefined) {
@@ -117,8 +126,9 @@ function lagOf(
   if (own === undefined) {
     return `HAProxy still sends requests for ${member} to ${backend.name}/${name}. ${reload}`;
   }
+  const place = own.trackers ? ` in backend ${own.trackers.join(", ")}` : "";
   return own.awaitsIdle && accepts === "sticky"
-    ? `${member} keeps its sticky clients while it has connections, which "on-marked-down shutdown-sessions" would cut. ` +
+    ? `${member} keeps its sticky clients while it has connections, which "on-marked-down shutdown-sessions"${place} would cut. ` +
       "Close them, or remove that argument and reload HAProxy"
     : `HAProxy still has ${member} in service`;
 }

@@ -26,7 +26,7 @@ export interface ObservedProcess extends BackendReport {
   readonly hasStaticWeights: boolean;
   /** Whether the file has had `option external-check` since the process has started. */
   readonly hasExternalCheck: boolean;
-  /** The same for `Backend.isSticky`. */
+  /** The same for `Backend.isSticky`, or whether HAProxy has reported a cookie of a wanted server. */
   readonly isSticky: boolean;
   /** The same for `Backend.persists`. */
   readonly persists: boolean;
@@ -119,7 +119,7 @@ export function unexamined(
   return wanted.filter(({ name }) => !fixedArgs.has(name) && running.has(name));
 }
 
-/** Infers the arguments of these servers from HAProxy's statistics. */
+/** Infers the arguments of these servers, and whether they have sticky clients, from HAProxy's statistics. */
 export function withInferredArgs(
   last: ObservedProcess,
   servers: readonly HaproxyServer[],
@@ -135,5 +135,7 @@ export function withInferredArgs(
     const isSame = matchesArguments(actual, row, server.allArgs, needsCookie);
     fixedArgs.set(server.name, isSame ? server.fixedArgs : OTHER_ARGS);
   }
-  return { ...last, fixedArgs };
+  const isSticky = last.isSticky ||
+    servers.some(({ name }) => statistics.get(name)?.get("cookie"));
+  return { ...last, fixedArgs, isSticky };
 }

@@ -57,6 +57,33 @@ export function findReferences(
   return places;
 }
 
+/**
+ * Maps servers of a backend to the backends in which a server tracks them, and closes its
+ * connections when they go into maintenance.
+ */
+export function findCuttingTrackers(
+  backend: string,
+  sections: readonly Section[],
+): Map<string, string[]> {
+  const trackers = new Map<string, string[]>();
+  let inherited: string[] = [];
+  for (const { heading: { words: [kind, proxy = ""] }, body } of sections) {
+    const defaults = kind === "defaults" ? inherited = [] : [...inherited];
+    for (const { words } of body) {
+      const [keyword] = words;
+      if (keyword === "default-server") defaults.push(...words);
+      if (keyword !== "server" && keyword !== "server-template") continue;
+      const args = [...defaults, ...words];
+      if (!args.includes("shutdown-sessions")) continue;
+      const target = valueOf(args, "track") ?? "";
+      const [name, owner = proxy] = target.split("/").reverse();
+      if (!name || owner !== backend) continue;
+      trackers.set(name, [...trackers.get(name) ?? [], proxy]);
+    }
+  }
+  return trackers;
+}
+
 /** The words after the keyword. A server's own line names another server only with `track`. */
 function relevantText({ words: [keyword = "", ...rest] }: Statement): string {
   const isServer = /^(default-server|server|server-template)$/.test(keyword);

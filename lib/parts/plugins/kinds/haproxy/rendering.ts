@@ -86,7 +86,15 @@ export function render(inputs: RenderingInputs): Rendering {
   ];
   const serverOf = (name: string, server?: Server, id?: number) => {
     const weight = server === undefined ? 1 : weightOf(server);
-    return haproxyServer(name, server, { args, words, weight, id, isSticky });
+    const trackers = backend.trackers.get(name);
+    return haproxyServer(name, server, {
+      args,
+      words,
+      weight,
+      id,
+      isSticky,
+      trackers,
+    });
   };
   const slots = count === 0
     ? servers

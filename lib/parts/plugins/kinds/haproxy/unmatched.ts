@@ -114,7 +114,7 @@ function otherFindings(
   const states = others.map(stateOf);
   const labels = others
     .map(({ name }, i) => states[i] ? `${name} (${states[i]})` : name);
-  const text = "Drains do not stop these servers, which match no known " +
+  const text = "Drains cannot stop these servers, which match no known " +
     `member: ${labels.join(", ")}`;
   if (!mayHideMembers) return [{ isGood: true, text }];
   const advice = [

@@ -66,6 +66,8 @@ function agentProgram(haproxy: HaproxyBench, answer: string) {
     }
   })();
   return {
+    port,
+    say: (next: string): void => void (answer = next),
     args: `check inter 100ms agent-check agent-port ${port} agent-inter 100ms`,
     async answersAgain(): Promise<void> {
       const before = count;
@@ -140,7 +142,7 @@ for (const slots of [0, 2]) {
     async (haproxy) => {
       const port = haproxy.takePort();
       const [a, b] = [memberAt(port), serving(haproxy, "b")];
-      // The second check is far away, so only the plug-in can have the server down at once.
+      // The second check is far away, so only the plug-in can keep requests from the server.
       const entry = entryFor(haproxy, { slots, server_args: "check inter 1h" });
       const drained = [a("a", DRAINED), b()];
       {
@@ -156,7 +158,7 @@ for (const slots of [0, 2]) {
       await assertConfirmed(plugin, "a");
       plugin.set([a("a"), b()]);
       await plugin.verified();
-      assert.match(await plugin.lag(["a"], false) ?? "", /HAProxy has a DOWN/);
+      assert.match(await plugin.lag(["a"], false) ?? "", /not checked a yet/);
       assert.equal(await answers(haproxy), "b");
     },
     [...COOKIE, "retries 0"],
@@ -174,9 +176,158 @@ testWithHaproxy(
     await plugin.verified();
     assert.equal(await answers(haproxy), "a");
     assert.match(await plugin.lag(["a"], false) ?? "", /not checked a yet/);
-    assert.equal(plugin.host.balancerChecks().get("a")?.passes, false);
+    assert.equal(plugin.host.balancerChecks().get("a"), undefined);
   },
   COOKIE,
+);
+
+testWithHaproxy(
+  "a server that awaits its first check gets requests when the last other one is drained",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    const entry = entryFor(haproxy, { server_args: "check inter 1h" });
+    await using plugin = await PluginBench.start(entry, [a(DRAINED), b()]);
+    await assertConfirmed(plugin, "a");
+    plugin.set([a(), b()]);
+    await plugin.verified();
+    assert.equal(await answers(haproxy), "b");
+    plugin.set([a(), b(DRAINED)]);
+    await assertConfirmed(plugin, "b");
+    assert.equal(await answers(haproxy), "a");
+  },
+  COOKIE,
+);
+
+testWithHaproxy(
+  "the first result ends a drain, however large rise is, and a dead server stays out",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    const dead = memberAt(haproxy.takePort());
+    const args = "check inter 100ms rise 9999";
+    await using plugin = await PluginBench.start(
+      entryFor(haproxy, { server_args: args }),
+      [a(DRAINED), b(), dead("c", DRAINED)],
+    );
+    await assertConfirmed(plugin, "a");
+    plugin.set([a(), b(), dead("c")]);
+    await assertConfirmed(plugin, "a", false);
+    await until(
+      "the result",
+      async () => /has c DOWN/.test(await plugin.lag(["c"], false) ?? ""),
+    );
+    assert.equal(await answers(haproxy), "a,b");
+  },
+  [...COOKIE, "retries 0"],
+);
+
+testWithHaproxy(
+  "the drain of a member with the weight 0 ends",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    await using plugin = await PluginBench.start(entryFor(haproxy, FAST), [
+      a({ weight: "0", ...DRAINED }),
+      b(),
+    ]);
+    await assertConfirmed(plugin, "a");
+    plugin.set([a({ weight: "0" }), b()]);
+    await assertConfirmed(plugin, "a", false);
+    assert.equal(await haproxy.states(), "a:DRAIN b:UP");
+  },
+  COOKIE,
+);
+
+testWithHaproxy(
+  "after a drain, a server waits for the answer of its agent check",
+  async (haproxy) => {
+    await using agent = agentProgram(haproxy, "up");
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    const args = `agent-check agent-port ${agent.port} agent-inter 2s`;
+    await using plugin = await PluginBench.start(
+      entryFor(haproxy, { server_args: args }),
+      [a(DRAINED), b()],
+    );
+    await assertConfirmed(plugin, "a");
+    agent.say("down");
+    plugin.set([a(), b()]);
+    await until("the answer", async () => {
+      const lag = await plugin.lag(["a"], false);
+      assert.notEqual(lag, undefined);
+      return /has a DOWN/.test(lag ?? "");
+    });
+  },
+);
+
+testWithHaproxy(
+  "a cookie that only the running HAProxy has makes a backend sticky",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    {
+      await using before = await PluginBench.start(entryFor(haproxy), [a()]);
+      await before.verified();
+    }
+    const cookie = await firstVisit(haproxy);
+    for (const line of COOKIE) haproxy.edit(line, "");
+    await using plugin = await PluginBench.start(entryFor(haproxy), [
+      a(DRAINED),
+      b(),
+    ]);
+    await assertConfirmed(plugin, "a");
+    assert.equal(await answers(haproxy, cookie), "b");
+  },
+  COOKIE,
+);
+
+testWithHaproxy(
+  "a drain waits for the open requests of a server that tracks the member with shutdown-sessions",
+  async (haproxy) => {
+    using a = slowServer(haproxy, "a");
+    const b = serving(haproxy, "b");
+    await using plugin = await PluginBench.start(entryFor(haproxy, FAST), [
+      a.member(),
+      b(),
+    ]);
+    await plugin.verified();
+    const port = haproxy.takePort();
+    haproxy.edit(
+      "\nbackend web\n",
+      `
+listen ws
+  bind 127.0.0.1:${port}
+  default-server on-marked-down shutdown-sessions
+  server w 127.0.0.1:${a.member().service.port} track web/a$&`,
+    );
+    await haproxy.reload();
+    const open = fetch(`http://127.0.0.1:${port}`, {
+      headers: { connection: "close" },
+    });
+    await until(
+      "the request",
+      async () => (await haproxy.statistics("ws"))[0]?.scur === "1",
+    );
+    plugin.set([a.member(DRAINED), b()]);
+    await plugin.verified();
+    assert.match(await plugin.lag(["a"], true) ?? "", /in backend ws/);
+    a.finish();
+    assert.equal(await (await open).text(), "a");
+    await assertConfirmed(plugin, "a");
+  },
+  COOKIE,
+);
+
+testWithHaproxy(
+  "a backup at localhost stops the drain of the balancer only if its list has it",
+  async (haproxy) => {
+    const lb = memberAt("9")("lb", DRAINED);
+    const entry = entryFor(haproxy, { server_args: "" });
+    await using plugin = await PluginBench.start(entry, []);
+    plugin.outsiders.push(lb);
+    await plugin.verified();
+    await assertConfirmed(plugin, "lb");
+    plugin.outsiders.pop();
+    plugin.set([lb]);
+    assert.match((await plugin.verdict("lb")).obstacle ?? "", /server sorry/);
+  },
+  ["server sorry 127.0.0.1:9 backup"],
 );
 
 testWithHaproxy(
@@ -400,7 +551,7 @@ testWithHaproxy(
   async (haproxy) => {
     const a = serving(haproxy, "a");
     const entry = entryFor(haproxy, {
-      server_args: "check inter 1h fastinter 1h",
+      server_args: "check inter 30s",
     });
     haproxy.edit("defaults", "max-spread-checks 1ms\ndefaults");
     await using plugin = await PluginBench.start(entry, [a()]);

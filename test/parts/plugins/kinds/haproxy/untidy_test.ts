@@ -114,8 +114,8 @@ testWithHaproxy(
       "the drain",
       async () => await plugin.lag(["a"], true) === undefined,
     );
-    // What is not understood may bind clients to a server.
-    assert.match(await haproxy.states(), /^a:MAINT/);
+    // HAProxy reports no cookie, so the doubt does not make the backend sticky.
+    assert.match(await haproxy.states(), /^a:DRAIN/);
     // With defaults of its own, the file inherits nothing.
     const text = await Deno.readTextFile(file);
     await Deno.writeTextFile(file, `defaults\n ${TIMEOUTS}${text}`);
