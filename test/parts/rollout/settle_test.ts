@@ -103,7 +103,7 @@ testVirtual("a stopped rollout says what state it leaves", async (cluster) => {
       `${stopped}Failed, but not drained (traffic continues while checks pass): n1\n` +
       `${advice}, with -canary n1 unless all other servers are down\n` +
       "Never force out a version that crashes, not even in a rollback. If this one is good, and servers " +
-      "without it fail that check too, run a new command with -settle=0s; -resume refuses it.\n" +
+      "without it fail that check too, or it fails only under the load of servers that are down, run a new command with -settle=0s; -resume refuses it.\n" +
       "That flag lets a crash loop pass, and also ends the pause between waves\n",
   );
   assert.deepEqual(await site.fleet.drainsAt("op"), []);

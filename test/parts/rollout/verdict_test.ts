@@ -158,7 +158,7 @@ for (const age of [5, 15]) {
       await cluster.at("n1").restart();
       const { code, stdout } = await outcomeOf(command);
       assert.deepEqual([code, site.fleet.log], [1, ["n1 bad"]], stdout);
-      assert.match(stdout, /, with -canary n1 unless /);
+      assert.match(stdout, /n1 failed/);
       assert.equal((await site.deploy("old")).code, 0);
       assert.deepEqual(site.fleet.log.slice(1), ["n1 old", "n2 old"]);
     },
@@ -383,7 +383,7 @@ testVirtual(
 );
 
 testVirtual(
-  "a rollout has missed a member whose critical check displaces the tag that selects it",
+  "a rollout does not pass over a member whose critical check displaces the tag that selects it",
   async (cluster) => {
     cluster.install("deploy", () => 0);
     const app = "a".repeat(495);
@@ -399,9 +399,68 @@ testVirtual(
     });
     await n1.serf("check", "fail", "jobs");
     await cluster.pause(20_000);
-    const { code, stdout, stderr } = await n0
+    const { code, stdout } = await n0
       .serf("rollout", "deploy", "v1", "-where=app=a+");
-    assert.equal(code, 3, stdout);
-    assert.match(stderr, /n1 omits its tag app .* select it by name/);
+    assert.equal(code, 1, stdout);
+    assert.match(stdout, /^-where cannot test n1, which omits the tag app /);
+    const others = await n0
+      .serf("rollout", "deploy", "v1", "-where=app=a+", "-where=name!=n1");
+    assert.equal(others.code, 0, others.stdout);
+  },
+);
+
+const WITH_DISK = {
+  checks: [{ name: "web", exec: ["health"] }, { name: "disk", exec: ["df"] }],
+};
+
+testVirtual(
+  "a disk that fills after its wave does not block the way back",
+  async (cluster) => {
+    let isFull = false;
+    cluster.install("df", (_, { name }) => isFull && name === "n1" ? 2 : 0);
+    const fleet = await Fleet.start(cluster, {
+      ...servers(3, WITH_DISK),
+      op: OPERATOR,
+    });
+    fleet.deployMs = 30_000;
+    fleet.broken.add("n2");
+    const work = deploy(fleet, "v2", "-format=json");
+    await cluster.until("the last wave", () => fleet.log.includes("n2 v2"));
+    isFull = true;
+    assert.equal(statesOf(await work), "n0 ok, n1 failed, n2 failed");
+    fleet.broken.clear();
+    const back = await deploy(fleet, "v1");
+    assert.equal(back.code, 0, back.stdout);
+  },
+);
+
+testVirtual(
+  "a retry does not blame a member that was absent for its full disk",
+  async (cluster) => {
+    cluster.install("df", (_, { name }) => name === "n2" ? 2 : 0);
+    const fleet = await Fleet.start(cluster, {
+      ...servers(3, WITH_DISK),
+      op: OPERATOR,
+    });
+    await cluster.at("n2").stop("SIGINT");
+    assert.equal((await deploy(fleet, "v2")).code, 3);
+    await cluster.at("n2").restart();
+    await cluster.pause(30_000);
+    const { code, stdout } = await deploy(fleet, "-resume", "-retry");
+    assert.deepEqual([code, fleet.log.at(-1)], [0, "n2 v2"], stdout);
+  },
+);
+
+testVirtual(
+  "a healthy canary whose agent restarts is not verified, but does not fail",
+  async (cluster) => {
+    const site = await Site.start(cluster);
+    const command = site.spawn("good");
+    await site.untilAge("good", 3);
+    await cluster.at("n1").stop("SIGSTKFLT");
+    await cluster.at("n1").restart();
+    const { code, stdout } = await outcomeOf(command);
+    assert.equal(code, 0, stdout);
+    assert.match(stdout, /^n1: not verified, because the agent has restarted/m);
   },
 );

@@ -8,8 +8,8 @@
  * | the check failed before the wave        | on the canary, with a drain, or if a deploy has broken it |
  * | an operator's drain, before the failure | on a canary that was drained before its wave           |
  *
- * A load balancer that had all its servers down may be cut off, or be a standby. That excuses the
- * canary too, unless deploys have broken all those servers.
+ * A load balancer that had all its servers down, while another one had working servers, is cut off or
+ * a standby. That excuse always holds.
  */
 
 import { Settling } from "../../checks/settling.ts";
@@ -30,6 +30,10 @@ export interface BalancerFailure {
   readonly isNew: boolean;
 }
 
+interface OlderCheck extends OwnCheck {
+  readonly isCutOff: boolean;
+}
+
 interface Watched {
   readonly settling: Settling;
   last: OwnCheck;
@@ -39,7 +43,9 @@ interface Watched {
 
 export class BalancerWatch {
   /** For each member, its checks that failed before its wave, unless a deploy had broken them. */
-  readonly #older = new Map<string, readonly OwnCheck[]>();
+  readonly #older = new Map<string, readonly OlderCheck[]>();
+  /** The members that an earlier command has deployed. */
+  readonly #begun = new Set<string>();
   readonly #passed = new Set<string>();
 
   /** @param brokenAt for a member, the agent whose check its previous deploy has broken */
@@ -58,8 +64,8 @@ export class BalancerWatch {
   /** The checks that a member need not pass, because they failed before. */
   excused(node: string): readonly OwnCheck[] {
     const { canary, drainMs } = this.rollout.plan;
-    return (this.#older.get(node) ?? []).filter(({ hasAllDown }) =>
-      hasAllDown || node !== canary && drainMs === undefined
+    return (this.#older.get(node) ?? []).filter(({ isCutOff }) =>
+      isCutOff || node !== canary && drainMs === undefined
     );
   }
 
@@ -69,17 +75,21 @@ export class BalancerWatch {
    * @param hasBegun whether an earlier command has deployed the wave, so that it may be the cause
    */
   async prepare(wave: readonly string[], hasBegun: boolean): Promise<void> {
-    const { members } = this.rollout;
-    const isBroken = (node: string, agent: string) =>
-      this.brokenAt.get(node) === agent;
-    const older = (await this.traffic.ownChecks(wave))
-      .filter(({ node, agent, failure, hasAllDown }) =>
+    const all = await this.traffic.ownChecks(wave);
+    const works = all.some(({ hasAllDown, isAssumed }) =>
+      !hasAllDown && !isAssumed
+    );
+    const older = all
+      .map((each) => ({ ...each, isCutOff: each.hasAllDown && works }))
+      .filter(({ node, agent, failure, isCutOff }) =>
         failure !== undefined &&
-        (hasAllDown
-          ? members.keys().some((each) => !isBroken(each, agent))
-          : !hasBegun && !isBroken(node, agent))
+        (isCutOff || !hasBegun && this.brokenAt.get(node) !== agent)
       );
-    for (const node of wave) this.#older.delete(node);
+    for (const node of wave) {
+      this.#older.delete(node);
+      if (hasBegun) this.#begun.add(node);
+      else this.#begun.delete(node);
+    }
     for (const [node, checks] of Map.groupBy(older, ({ node }) => node)) {
       this.#older.set(node, checks);
     }
@@ -105,6 +115,8 @@ export class BalancerWatch {
     const watched = new Map<string, Map<string, Watched>>();
     const shown = new Set<string>();
     const startMs = cluster.now();
+    // The last wave has a shorter settle time, but as much time to start.
+    const graceMs = BALANCERS_MS + plan.settleMs - settleMs;
     let lastMs = startMs;
     let pending = [
       ...new Set([...wave, ...earlier === undefined ? [] : [earlier]]),
@@ -115,7 +127,8 @@ export class BalancerWatch {
       );
       pending = pending.filter((node) =>
         members.get(node)?.state === "ok" &&
-        listed.get(node)?.status === "alive"
+        // An agent that restarts may be back within the settle time.
+        (listed.get(node)?.status === "alive" || lastMs - startMs < settleMs)
       );
       const results = Map.groupBy(
         await traffic.ownChecks(pending),
@@ -138,15 +151,18 @@ export class BalancerWatch {
           return false;
         };
         const member = listed.get(node);
+        if (member?.status !== "alive") return true;
+        // Nobody has seen whether an interrupted canary failed before its drain.
+        const wasDrained = traffic.wasDrained(node) ||
+          this.#begun.has(node) && wave.length === 1;
         const isDrained = member && isDrainedByOperator(member, plan.name) &&
-          !(node === plan.canary && wave.includes(node) &&
-            traffic.wasDrained(node));
+          !(node === plan.canary && wave.includes(node) && wasDrained);
         if (isDrained) {
           const unsettled = this.#unsettled(node, checks);
           return unsettled !== undefined &&
             fail(unsettled, "failed before the drain");
         }
-        observe(checks, results.get(node) ?? [], stepMs, isOver);
+        observe(checks, results.get(node) ?? [], { stepMs, graceMs, isOver });
         const unsettled = this.#unsettled(node, checks);
         if (unsettled?.settling.verdict === "failed") {
           return fail(unsettled, "does not settle");
@@ -206,15 +222,20 @@ function isSettled({ settling, last }: Watched): boolean {
 function observe(
   checks: Map<string, Watched>,
   results: readonly OwnCheck[],
-  stepMs: number,
-  isSettleTimeOver: boolean,
+  { stepMs, graceMs, isOver }: {
+    readonly stepMs: number;
+    /** See `Settling`. */
+    readonly graceMs: number;
+    /** Whether the settle time is over. */
+    readonly isOver: boolean;
+  },
 ): void {
   for (const each of checks.values()) {
     each.last = { ...each.last, isAssumed: true };
   }
   for (const last of results) {
     const known = checks.get(last.agent) ??
-      { settling: new Settling(BALANCERS_MS) };
+      { settling: new Settling(graceMs) };
     const { failure } = last;
     checks.set(last.agent, {
       ...known,
@@ -224,6 +245,6 @@ function observe(
   }
   for (const { settling, last } of checks.values()) {
     settling.observe(last.failure !== undefined, stepMs);
-    if (isSettleTimeOver) settling.endSettleTime();
+    if (isOver) settling.endSettleTime();
   }
 }

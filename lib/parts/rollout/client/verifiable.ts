@@ -58,20 +58,22 @@ export async function requireVerifiable(
   const check = answers.get(silent[0] ?? "")?.silentCheck;
   const [cause, remedy] = unchecked.length > 0
     ? [
-      `No health check would test the release on ${shortList(unchecked)}`,
-      "Add a check",
+      `No health check would test the release on ${
+        shortList(unchecked)
+      }, so a bad release would pass the canary`,
+      "Add a check, or add -unverified to rely on the handler's exit code",
     ]
     : check !== undefined
     ? [
       `The check ${check} of ${shortList(silent)} has a ttl of over ${
         formatDuration(reportWaitMsOf(plan))
-      }`,
-      "Give a -timeout of twice that ttl",
+      }, so it cannot test the release`,
+      "Add -unverified to go on without its report; other checks still count",
     ]
     : [];
   if (cause === undefined) return;
   throw new RolloutError(
-    `${cause}, so a bad release would pass the canary`,
-    `Nothing was deployed. ${remedy}, or add -unverified to rely on the handler's exit code`,
+    cause,
+    `Nothing was deployed. ${remedy}`,
   );
 }

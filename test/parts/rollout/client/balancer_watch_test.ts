@@ -248,3 +248,32 @@ Deno.test("a stopped rollout does not count a server as ok that a load balancer 
   );
   assert.deepEqual([...states ?? []], ["ok", "failed", "failed"]);
 });
+
+Deno.test("the last wave has as much time to start as the others", async () => {
+  const slow: Release = (age) => age < 2 || age > 80;
+  assert.equal((await new Site().deploy(slow, { settleMs: 90_000 })).error, "");
+});
+
+Deno.test("the only load balancer's outage is no excuse on the canary", async () => {
+  const site = new Site();
+  for (const node of SERVERS) site.broken.add(node);
+  const { error } = await site.deploy(GOOD, { canary: "n0" });
+  assert.equal(error, "Stopped, because the canary failed");
+});
+
+Deno.test("a server that is absent for a moment is still judged", async () => {
+  const site = new Site();
+  const { clock } = site.cluster;
+  const release: Release = (age, node) => {
+    if (node === "n0" && age > 0.5 && age < 2) {
+      site.cluster.set(node, { status: "left" });
+      clock.pause(3_000).then(() => site.cluster.set(node, { status: "alive" }))
+        .catch(assert.ifError);
+    }
+    return age < 5;
+  };
+  const { error } = await site.deploy(release, { canary: "n0" });
+  assert.deepEqual([error, site.order], ["Stopped, because the canary failed", [
+    "n0",
+  ]]);
+});
