@@ -85,6 +85,7 @@ testCluster(
       }`;
       const settings = {
         allow_drain: true,
+        snapshot_path: `${cwd}/${name}.snapshot`,
         event_handlers: [
           `query:patch=${patch}`,
           "query:reboot,query:ready=true",
