@@ -3,21 +3,23 @@
  * maintenance. Afterwards it assumes that the server is up, and still reports the last result from
  * before.
  *
- *     drained ──▶ paused ──the drain ends──▶ returning ──first results, or 20 s──▶ known
+ *     drained ──▶ paused ──the drain ends──▶ returning ──first results, or 7 s──▶ known
  *
  * A returning server is held in `drain`, where its checks run, as long as another server is up.
+ * Sticky clients could reach it there, so after a maintenance it is also marked down meanwhile.
  *
  * Source: `srv_update_status` and `set_server_check_status` in HAProxy.
  */
 
-import { hasFlag, valueOf } from "./arguments.ts";
+import { valueOf } from "./arguments.ts";
 import type { HaproxyServer, RunningServer } from "./process.ts";
 
 /** The defaults of `rise`, and of `inter` and `agent-inter` in seconds. */
 const RISE = 2;
 const INTER_SECONDS = 2;
-/** The longest wait for the first results. A command waits a minute for the end of a drain. */
-const RETURN_MS_MAX = 20_000;
+/** The longest wait for the first results. The drain of its partner waits 10 s for another server. */
+const RETURN_MS_MAX = 7_000;
+const LOCALHOST = ["127.0.0.1", "::1"];
 /** A rollout waits a minute for a check to pass, so it cannot wait for one with a longer `inter`. */
 const AWAITED_INTER_SECONDS_MAX = 30;
 const UNIT_SECONDS: Readonly<Record<string, number>> = {
@@ -34,6 +36,8 @@ export class CheckHistory {
   /** When each returning member began to return, on the monotonic clock. */
   #returning: ReadonlyMap<string, number> = new Map();
   #held: ReadonlySet<string> = new Set();
+  /** The held servers that are marked down. */
+  #marked: ReadonlySet<string> = new Set();
 
   /** The names of the servers that HAProxy has checked since their last maintenance. */
   get checked(): ReadonlySet<string> {
@@ -61,7 +65,7 @@ export class CheckHistory {
   /**
    * Takes in a report of HAProxy. It must get one before each change of a server, and one after it.
    *
-   * @returns the names of the servers whose hold has ended, and that the caller must make ready
+   * @returns the changes that end holds, each as the arguments of `set server` after the backend
    */
   see(
     wanted: readonly HaproxyServer[],
@@ -73,15 +77,16 @@ export class CheckHistory {
     const returning = new Map<string, number>();
     const held = new Set<string>();
     const released: string[] = [];
-    const isAnyUp = wanted.some(({ name, mode, allArgs }) =>
-      mode === "ready" && running.get(name)?.isUp && !hasFlag(allArgs, "backup")
-    );
+    const marked = new Set<string>();
+    const isAnyUp = this.#paused.size > 0 && hasWorkingServer(wanted, running);
     for (const { name, member, mode, allArgs, isPaused } of wanted) {
       const actual = running.get(name);
       const isChecking = actual !== undefined && actual.mode !== "maint";
       if (
         isChecking && actual.lastCheck !== "none" &&
-        (this.#checked.has(name) || hasNewResult(actual, allArgs))
+        (this.#marked.has(name)
+          ? actual.checkScore > 0
+          : this.#checked.has(name) || hasNewResult(actual, allArgs))
       ) checked.add(name);
       if (member === undefined) continue;
       const before = this.#paused.get(member);
@@ -90,8 +95,15 @@ export class CheckHistory {
       const isReturning = mode === "ready" && actual !== undefined &&
         nowMs - sinceMs < returnMs(actual, allArgs, checked.has(name));
       if (isReturning) returning.set(member, sinceMs);
-      if (isReturning && isAnyUp && actual.mode !== "ready") held.add(name);
-      else if (mode === "ready" && this.#held.has(name)) released.push(name);
+      if (isReturning && isAnyUp && actual.mode !== "ready") {
+        held.add(name);
+        if (this.#marked.has(name) || startsDown(actual)) marked.add(name);
+      } else if (mode === "ready" && this.#held.has(name)) {
+        // If no server is up, this one is the clients' only chance.
+        const isUp = actual?.lastCheck !== "failed" || !isAnyUp;
+        if (this.#marked.has(name) && isUp) released.push(`${name} health up`);
+        released.push(`${name} state ready`);
+      }
       if (isPaused || isReturning || mode === "maint") {
         paused.set(member, isChecking ? actual.passesChecks : before ?? true);
       }
@@ -100,8 +112,26 @@ export class CheckHistory {
     this.#paused = paused;
     this.#returning = returning;
     this.#held = held;
+    this.#marked = marked;
     return released;
   }
+}
+
+/** Whether a server is marked down when its hold begins. */
+export function startsDown({ mode, check }: RunningServer): boolean {
+  return mode === "maint" && check === "on";
+}
+
+/** Whether a server is up, and stays so. A hand-written one at localhost may be an error page. */
+function hasWorkingServer(
+  wanted: readonly HaproxyServer[],
+  running: ReadonlyMap<string, RunningServer>,
+): boolean {
+  const modes = new Map(wanted.map(({ name, mode }) => [name, mode]));
+  return running.entries().some(([name, { isUp, ip }]) =>
+    isUp &&
+    (modes.has(name) ? modes.get(name) === "ready" : !LOCALHOST.includes(ip))
+  );
 }
 
 /** Whether a server with these arguments is checked so rarely that nobody can wait for a result. */
