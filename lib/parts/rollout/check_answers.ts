@@ -91,13 +91,16 @@ function checksAnswer(
 ): RolloutAnswer {
   const checks = plugins.balancerChecks();
   const passing = nodes.filter((node) => checks.get(node)?.passes);
-  const failing = nodes.filter((node) => checks.get(node)?.passes === false);
-  const text = checks.get(failing[0] ?? "")?.text;
-  const passesAny = checks.values().some(({ passes }) => passes);
+  const { failing = [], unsure = [] } = Object.groupBy(
+    nodes.filter((node) => checks.get(node)?.passes === false),
+    (node) => checks.get(node)?.isDown ? "failing" : "unsure",
+  );
+  const text = checks.get(failing[0] ?? unsure[0] ?? "")?.text;
+  const passesAny = checks.values().some(({ isDown }) => !isDown);
   return {
     id: "",
     state: "unknown",
-    ownChecks: { passing, failing, passesAny },
+    ownChecks: { passing, failing, unsure, passesAny },
     ...(text !== undefined && { text: cutText(text, TEXT_MAX) }),
   };
 }

@@ -8,8 +8,8 @@
  * | the check failed before the wave        | on the canary, with a drain, or if a deploy has broken it |
  * | an operator's drain, before the failure | on a canary that was drained before its wave           |
  *
- * A load balancer that had all its servers down, while another one had working servers, is cut off or
- * a standby. That excuse always holds.
+ * A load balancer that had all its servers down is cut off, or a standby, if another one has a working
+ * server. That excuse always holds.
  */
 
 import { Settling } from "../../checks/settling.ts";
@@ -46,6 +46,8 @@ export class BalancerWatch {
   readonly #older = new Map<string, readonly OlderCheck[]>();
   /** The members that an earlier command has deployed. */
   readonly #begun = new Set<string>();
+  /** The agents whose load balancers were seen with a working server before the current wave. */
+  #wereUp: ReadonlySet<string> = new Set();
   readonly #passed = new Set<string>();
 
   /** @param brokenAt for a member, the agent whose check its previous deploy has broken */
@@ -81,10 +83,13 @@ export class BalancerWatch {
     );
     const older = all
       .map((each) => ({ ...each, isCutOff: each.hasAllDown && works }))
-      .filter(({ node, agent, failure, isCutOff }) =>
-        failure !== undefined &&
+      .filter(({ node, agent, isDown, isCutOff }) =>
+        isDown &&
         (isCutOff || !hasBegun && this.brokenAt.get(node) !== agent)
       );
+    this.#wereUp = new Set(
+      all.filter(({ hasAllDown }) => !hasAllDown).map(({ agent }) => agent),
+    );
     for (const node of wave) {
       this.#older.delete(node);
       if (hasBegun) this.#begun.add(node);
@@ -134,6 +139,7 @@ export class BalancerWatch {
         await traffic.ownChecks(pending),
         ({ node }) => node,
       );
+      this.#excuseCutOff(results);
       const stepMs = cluster.now() - lastMs;
       lastMs += stepMs;
       const isOver = lastMs - startMs >= settleMs;
@@ -196,6 +202,25 @@ export class BalancerWatch {
       );
     }
     return failures;
+  }
+
+  /** After an outage, a load balancer proves to be cut off when a member passes at another one. */
+  #excuseCutOff(results: ReadonlyMap<string, readonly OwnCheck[]>): void {
+    for (const [node, checks] of results) {
+      const passes = checks.some(({ failure, isAssumed }) =>
+        failure === undefined && !isAssumed
+      );
+      const cutOff = checks.filter(({ agent, hasAllDown }) =>
+        passes && hasAllDown && !this.#wereUp.has(agent)
+      );
+      if (cutOff.length === 0) continue;
+      const others = (this.#older.get(node) ?? [])
+        .filter(({ agent }) => !cutOff.some((each) => each.agent === agent));
+      this.#older.set(node, [
+        ...others,
+        ...cutOff.map((each) => ({ ...each, isCutOff: true })),
+      ]);
+    }
   }
 
   /** Finds a check of a member that has not settled, and has no excuse. */

@@ -277,3 +277,30 @@ Deno.test("a server that is absent for a moment is still judged", async () => {
     "n0",
   ]]);
 });
+
+Deno.test("after an outage, a standby that is cut off does not block the way back", async () => {
+  const site = new Site();
+  site.addBalancer("b2", () => false);
+  await site.deploy(DEAD, { batch: "3" });
+  assert.equal((await site.deploy(GOOD, { canary: "n0" })).error, "");
+});
+
+Deno.test("a server that was not checked yet has no older problem", async () => {
+  const site = new Site();
+  const { says } = site.cluster.members.get("b1") ?? {};
+  site.cluster.set("b1", {
+    says: (request) =>
+      request.do === "check" && request.asksChecks && site.order.length === 0
+        ? {
+          ownChecks: {
+            passing: [],
+            failing: [],
+            unsure: request.nodes,
+            passesAny: true,
+          },
+        }
+        : says?.(request) ?? false,
+  });
+  const { error } = await site.deploy(DEAD);
+  assert.deepEqual([error, site.order], ["Stopped, because 1 failed", ["n0"]]);
+});

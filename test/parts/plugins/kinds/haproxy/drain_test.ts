@@ -186,11 +186,14 @@ testWithHaproxy(
   async (haproxy) => {
     const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
     const entry = entryFor(haproxy, { server_args: "check inter 1h" });
-    await using plugin = await PluginBench.start(entry, [a(DRAINED), b()]);
+    await using plugin = await PluginBench.start(entry, [a()]);
+    await plugin.verified();
+    const cookie = await firstVisit(haproxy);
+    plugin.set([a(DRAINED), b()]);
     await assertConfirmed(plugin, "a");
     plugin.set([a(), b()]);
     await plugin.verified();
-    assert.equal(await answers(haproxy), "b");
+    assert.equal(await answers(haproxy, cookie), "b");
     plugin.set([a(), b(DRAINED)]);
     await assertConfirmed(plugin, "b");
     assert.equal(await answers(haproxy), "a");
@@ -565,6 +568,7 @@ testWithHaproxy(
     await plugin.verified();
     assert.deepEqual(check(), {
       passes: false,
+      isDown: false,
       text: "HAProxy has a UP, but has not checked it yet",
     });
 
