@@ -6,7 +6,8 @@
  *     drained ──▶ paused ──the drain ends──▶ returning ──first results, or 7 s──▶ known
  *
  * A returning server is held in `drain`, where its checks run, as long as another server is up.
- * Sticky clients could reach it there, so after a maintenance it is also marked down meanwhile.
+ * Sticky clients could reach it there, so after a maintenance it is also marked down, until a
+ * check passes. That may outlast the hold.
  *
  * Source: `srv_update_status` and `set_server_check_status` in HAProxy.
  */
@@ -36,7 +37,7 @@ export class CheckHistory {
   /** When each returning member began to return, on the monotonic clock. */
   #returning: ReadonlyMap<string, number> = new Map();
   #held: ReadonlySet<string> = new Set();
-  /** The held servers that are marked down. */
+  /** The servers that were marked down, and have had no result since. */
   #marked: ReadonlySet<string> = new Set();
 
   /** The names of the servers that HAProxy has checked since their last maintenance. */
@@ -78,7 +79,8 @@ export class CheckHistory {
     const held = new Set<string>();
     const released: string[] = [];
     const marked = new Set<string>();
-    const isAnyUp = this.#paused.size > 0 && hasWorkingServer(wanted, running);
+    const isAnyUp = this.#paused.size + this.#marked.size > 0 &&
+      hasWorkingServer(wanted, running);
     for (const { name, member, mode, allArgs, isPaused } of wanted) {
       const actual = running.get(name);
       const isChecking = actual !== undefined && actual.mode !== "maint";
@@ -90,18 +92,30 @@ export class CheckHistory {
       ) checked.add(name);
       if (member === undefined) continue;
       const before = this.#paused.get(member);
-      if (!isPaused && before === undefined) continue;
+      const wasMarked = this.#marked.has(name);
+      if (!isPaused && before === undefined && !wasMarked) continue;
       const sinceMs = this.#returning.get(member) ?? nowMs;
-      const isReturning = mode === "ready" && actual !== undefined &&
+      const isReturning = before !== undefined && mode === "ready" &&
+        actual !== undefined &&
         nowMs - sinceMs < returnMs(actual, allArgs, checked.has(name));
+      const isHeld = isReturning && isAnyUp && actual.mode !== "ready";
       if (isReturning) returning.set(member, sinceMs);
-      if (isReturning && isAnyUp && actual.mode !== "ready") {
-        held.add(name);
-        if (this.#marked.has(name) || startsDown(actual)) marked.add(name);
-      } else if (mode === "ready" && this.#held.has(name)) {
-        // If no server is up, this one is the clients' only chance.
-        const isUp = actual?.lastCheck !== "failed" || !isAnyUp;
-        if (this.#marked.has(name) && isUp) released.push(`${name} health up`);
+      if (isHeld) held.add(name);
+      if (isHeld && startsDown(actual)) {
+        marked.add(name);
+      } else if (wasMarked && mode === "ready" && actual !== undefined) {
+        const { lastCheck, agentCheck } = actual;
+        const hasResult = checked.has(name) ||
+          lastCheck === "failed" && !isReturning;
+        // "health up" saves the other `rise` checks, but would override an agent check. If no
+        // server is up, this one is the clients' only chance.
+        const isUp = hasResult
+          ? lastCheck === "passed" && agentCheck === "none"
+          : !isAnyUp;
+        if (isUp) released.push(`${name} health up`);
+        else if (!hasResult) marked.add(name);
+      }
+      if (!isHeld && mode === "ready" && this.#held.has(name)) {
         released.push(`${name} state ready`);
       }
       if (isPaused || isReturning || mode === "maint") {

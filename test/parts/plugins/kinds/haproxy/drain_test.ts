@@ -202,6 +202,26 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
+  "a returning server without a result stays out after its hold",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    const entry = entryFor(haproxy, { server_args: "check inter 1h" });
+    await using plugin = await PluginBench.start(entry, [a(DRAINED), b()]);
+    await assertConfirmed(plugin, "a");
+    plugin.set([a(), b()]);
+    await until(
+      "the end of the hold",
+      async () => /has a DOWN/.test(await plugin.lag(["a"], false) ?? ""),
+    );
+    assert.equal(await answers(haproxy), "b");
+    plugin.set([a(), b(DRAINED)]);
+    await assertConfirmed(plugin, "b");
+    assert.equal(await answers(haproxy), "a");
+  },
+  COOKIE,
+);
+
+testWithHaproxy(
   "the first result ends a drain, however large rise is, and a dead server stays out",
   async (haproxy) => {
     const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
