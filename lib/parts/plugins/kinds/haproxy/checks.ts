@@ -36,8 +36,10 @@ export class CheckHistory {
   #paused: ReadonlyMap<string, boolean> = new Map();
   /** When each returning member began to return, on the monotonic clock. */
   #returning: ReadonlyMap<string, number> = new Map();
+  /** The members whose servers are marked down, and have had no result. */
+  #unchecked: readonly string[] = [];
   #held: ReadonlySet<string> = new Set();
-  /** The servers that were marked down, and have had no result since. */
+  /** The servers that were marked down, and have neither failed a check nor come up since. */
   #marked: ReadonlySet<string> = new Set();
 
   /** The names of the servers that HAProxy has checked since their last maintenance. */
@@ -55,7 +57,7 @@ export class CheckHistory {
 
   /** The members whose drain has ended, and whose first results are awaited. */
   get returning(): string[] {
-    return [...this.#returning.keys()];
+    return [...this.#returning.keys(), ...this.#unchecked];
   }
 
   /** The names of their servers that stay in `drain` meanwhile. */
@@ -78,6 +80,7 @@ export class CheckHistory {
     const returning = new Map<string, number>();
     const held = new Set<string>();
     const released: string[] = [];
+    const unchecked: string[] = [];
     const marked = new Set<string>();
     const isAnyUp = this.#paused.size + this.#marked.size > 0 &&
       hasWorkingServer(wanted, running);
@@ -110,10 +113,12 @@ export class CheckHistory {
         // "health up" saves the other `rise` checks, but would override an agent check. If no
         // server is up, this one is the clients' only chance.
         const isUp = hasResult
-          ? lastCheck === "passed" && agentCheck === "none"
+          ? lastCheck === "passed" && (agentCheck === "none" || !isAnyUp)
           : !isAnyUp;
+        const isRising = lastCheck === "passed" && !actual.passesChecks;
         if (isUp) released.push(`${name} health up`);
-        else if (!hasResult) marked.add(name);
+        else if (!hasResult || isRising) marked.add(name);
+        if (!isUp && !hasResult) unchecked.push(member);
       }
       if (!isHeld && mode === "ready" && this.#held.has(name)) {
         released.push(`${name} state ready`);
@@ -127,6 +132,7 @@ export class CheckHistory {
     this.#returning = returning;
     this.#held = held;
     this.#marked = marked;
+    this.#unchecked = unchecked;
     return released;
   }
 }

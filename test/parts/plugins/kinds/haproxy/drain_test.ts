@@ -211,9 +211,30 @@ testWithHaproxy(
     plugin.set([a(), b()]);
     await until(
       "the end of the hold",
-      async () => /has a DOWN/.test(await plugin.lag(["a"], false) ?? ""),
+      () => plugin.host.downMembers().includes("a"),
     );
+    assert.match(await plugin.lag(["a"], false) ?? "", /not checked a yet/);
     assert.equal(await answers(haproxy), "b");
+    plugin.set([a(), b(DRAINED)]);
+    await assertConfirmed(plugin, "b");
+    assert.equal(await answers(haproxy), "a");
+  },
+  COOKIE,
+);
+
+testWithHaproxy(
+  "a server with an agent check that is still rising gets requests when the last other one is drained",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    await using agent = agentProgram(haproxy, "100%");
+    const entry = entryFor(haproxy, { server_args: `${agent.args} rise 9999` });
+    await using plugin = await PluginBench.start(entry, [a(DRAINED), b()]);
+    await assertConfirmed(plugin, "a");
+    plugin.set([a(), b()]);
+    await until(
+      "the end of the hold",
+      () => plugin.host.downMembers().includes("a"),
+    );
     plugin.set([a(), b(DRAINED)]);
     await assertConfirmed(plugin, "b");
     assert.equal(await answers(haproxy), "a");
