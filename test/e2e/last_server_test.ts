@@ -348,11 +348,15 @@ for (const [name, layout] of Object.entries(SITES)) {
 
 const BROKEN: List = { name: "web", down: SERVERS, serving: [] };
 
-testSite("a rollback goes on if HAProxy has all servers down", {
+// Some services fail their checks because they are drained, and work again once the drain ends.
+testSite("a drained server is needed although it fails, unless with -force", {
   lists: [BROKEN],
 }, async (site) => {
-  const { code, stdout } = await site.rollout();
-  assert.equal(code, 0, stdout);
+  const stopped = await site.rollout();
+  assert.equal(stopped.code, 1, stopped.stdout);
+  assert.match(stopped.stdout, /no other server of plug-in web[^]*-force/);
+  const forced = await site.rollout("-force");
+  assert.equal(forced.code, 0, forced.stdout);
   await site.reaches(BROKEN, SERVERS);
 });
 

@@ -64,8 +64,6 @@ export class RolloutTraffic {
   #snapshot: MemberSnapshot = { members: [], matching: new Set() };
   /** The members that were already drained before the current wave began. */
   #drainedBefore: ReadonlySet<string> = new Set();
-  /** The members that a load balancer had down then. */
-  #downBefore: ReadonlySet<string> = new Set();
   #missedAtFirst: ReadonlyMap<string, string> = new Map();
   readonly #unconfirmed = new Map<string, string>();
   #isMaintenance = false;
@@ -228,7 +226,6 @@ export class RolloutTraffic {
     this.#isMaintenance &&= this.#areAllDrained;
     const drained = this.#snapshot.members.filter(isDrained);
     this.#drainedBefore = new Set(drained.map(({ name }) => name));
-    this.#downBefore = this.#balancers.down;
     if (this.#drains) await this.#warnOfAbsentBalancers();
     return nodes;
   }
@@ -251,13 +248,8 @@ export class RolloutTraffic {
       );
     const node = roles.neededDrainedServer(ours);
     if (node !== undefined) throw stop(node, roleText(roles.roleOf(node)));
-    const { up = [], down = [] } = Object.groupBy(
-      ours.filter((node) => !roles.isSingle(node)),
-      (node) => this.#downBefore.has(node) ? "down" : "up",
-    );
-    // Agents report no drained member as down, so only the lists in which it worked can need it.
-    const needed = await this.#balancers.neededServer(up, true) ??
-      await this.#balancers.neededServer(down, false);
+    const needed = await this.#balancers
+      .neededServer(ours.filter((node) => !roles.isSingle(node)), true);
     if (needed !== undefined) throw stop(needed.node, listText(needed));
   }
 
