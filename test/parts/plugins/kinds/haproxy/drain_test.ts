@@ -59,8 +59,12 @@ function agentProgram(haproxy: HaproxyBench, answer: string) {
   const port = haproxy.takePort();
   const listener = Deno.listen({ hostname: "127.0.0.1", port: Number(port) });
   let count = 0;
+  let isOpen = true;
   const answering = (async () => {
-    for await (using conn of listener) {
+    while (isOpen) {
+      // HAProxy may reset a connection before we have accepted it.
+      using conn = await listener.accept().catch(() => undefined);
+      if (conn === undefined) continue;
       await conn.write(utf8Bytes(`${answer}\n`)).catch(() => {});
       count++;
     }
@@ -74,6 +78,7 @@ function agentProgram(haproxy: HaproxyBench, answer: string) {
       await until("answers of the agent check", () => count > before + 6);
     },
     async [Symbol.asyncDispose](): Promise<void> {
+      isOpen = false;
       listener.close();
       await answering;
     },
