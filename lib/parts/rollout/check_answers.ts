@@ -33,7 +33,12 @@ export interface AnsweringAgent {
   readonly plugins:
     & Pick<
       AgentPlugins,
-      "areLoaded" | "balancerChecks" | "drainVerdict" | "downMembers" | "lists"
+      | "areLoaded"
+      | "balancerChecks"
+      | "checkTimes"
+      | "drainVerdict"
+      | "downMembers"
+      | "lists"
     >
     & { readonly balancerCount: number };
 }
@@ -75,11 +80,13 @@ export class CheckAnswers {
     if (!isDraining) this.#agreed.forget(nodes);
     else if (isReady) this.#agreed.noteApplied(nodes);
     if (progress.isStuck) return answer;
+    const checkTimes = isDraining ? undefined : plugins.checkTimes();
     const [absent] = groupsOf(absentBalancers(agent), LIST_BYTES_MAX);
     return withDown(agent, {
       ...answer,
       ...(isReady && nodes.length > 0 && confirmation(agent, request, verdict)),
       ...(absent && { absent }),
+      ...(checkTimes && { checkTimes }),
     });
   }
 }
@@ -158,9 +165,9 @@ function withDown(
   { plugins }: AnsweringAgent,
   answer: RolloutAnswer,
 ): RolloutAnswer {
-  const { lists, unmanaged, absent } = answer;
+  const { lists, unmanaged, absent, checkTimes } = answer;
   const usedBytes =
-    utf8Bytes(JSON.stringify([lists, unmanaged, absent])).length;
+    utf8Bytes(JSON.stringify([lists, unmanaged, absent, checkTimes])).length;
   const [down] = groupsOf(plugins.downMembers(), NAMES_BYTES_MAX - usedBytes);
   return down === undefined ? answer : { ...answer, down };
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { BalancerQueries } from "../../../lib/parts/rollout/absent_balancers.ts";
 import { Balancers } from "../../../lib/parts/rollout/balancers.ts";
 import { pollBalancers } from "../../../lib/parts/rollout/client/balancer_polling.ts";
+import { otherServerMs } from "../../../lib/parts/rollout/last_server.ts";
 import type { RolloutAnswer } from "../../../lib/parts/rollout/messages.ts";
 
 function hasDown(server: string): RolloutAnswer {
@@ -69,3 +70,33 @@ Deno.test("a load balancer that cannot follow ends the wait at once, even if ano
     ["lb1"],
   ]);
 });
+
+for (
+  const [riseMs, undoMs, partnerMs] of [
+    [4_000, 60_000, 10_000],
+    [150_000, 156_000, 156_000],
+    [7_200_000, 600_000, 600_000],
+  ] as const
+) {
+  Deno.test(`commands outwait a server that needs ${riseMs} ms to come up, up to a limit`, async () => {
+    const checkTimes = { staleMs: 0, riseMs };
+    const answers = new Map<string, RolloutAnswer>([
+      ["lb", { ...hasDown("w1"), plugins: "late", checkTimes }],
+    ]);
+    const balancers = new Balancers({
+      ...listing(() => ["lb"]),
+      ask: () => Promise.resolve({ acks: new Set(["lb"]), answers }),
+    }, { isAwaited: () => true });
+    const check = balancers.check(false);
+    let nowMs = 0;
+    await pollBalancers(() => check(["w1"]), {
+      now: () => nowMs,
+      pause: () => Promise.resolve(nowMs += 1_000),
+    });
+    assert.deepEqual([nowMs, otherServerMs(balancers)], [undoMs, partnerMs]);
+
+    answers.set("lb", { ...hasDown("w1"), down: [], checkTimes });
+    await balancers.refreshDown();
+    assert.equal(otherServerMs(balancers), 10_000);
+  });
+}

@@ -1,8 +1,10 @@
 /** Waits for the load balancers, for as long as the reason to wait is worth it. */
 
 import { formatDuration } from "../../../kit/duration.ts";
-import { pollUntilClear } from "../../../operations/polling.ts";
-import { monotonicMs, pause } from "../../../system/clock.ts";
+import {
+  type PollingClock,
+  pollUntilClear,
+} from "../../../operations/polling.ts";
 import { BALANCERS_MS, type BalancerWait } from "../balancers.ts";
 
 /**
@@ -10,21 +12,11 @@ import { BALANCERS_MS, type BalancerWait } from "../balancers.ts";
  *
  * @returns that reason; `undefined` if they are ready
  */
-export async function pollBalancers(
+export function pollBalancers(
   poll: () => Promise<BalancerWait | undefined>,
-  clock: {
-    now(): number;
-    pause(ms: number): Promise<unknown>;
-  } = { now: monotonicMs, pause },
+  clock?: PollingClock,
 ): Promise<BalancerWait | undefined> {
-  const startMs = clock.now();
-  let last: BalancerWait | undefined;
-  await pollUntilClear(BALANCERS_MS, async () => {
-    last = await poll();
-    const isOver = clock.now() - startMs >= (last?.limitMs ?? BALANCERS_MS);
-    return isOver ? undefined : last;
-  }, clock);
-  return last;
+  return pollUntilClear(({ limitMs = BALANCERS_MS }) => limitMs, poll, clock);
 }
 
 /** Says how long a command has waited in vain, such as " after 1m0s". */

@@ -7,12 +7,13 @@
  *
  * A returning server is held in `drain`, where its checks run, as long as another server is up.
  * Sticky clients could reach it there, so after a maintenance it is also marked down, until a
- * check passes. That may outlast the hold.
+ * check passes. That may outlast the hold, so commands wait as long as `checkTimesOf` says.
  *
  * Source: `srv_update_status` and `set_server_check_status` in HAProxy.
  */
 
-import { valueOf } from "./arguments.ts";
+import type { CheckTimes } from "../../plugin.ts";
+import { hasFlag, valueOf } from "./arguments.ts";
 import type { HaproxyServer, RunningServer } from "./process.ts";
 
 /** The defaults of `rise`, and of `inter` and `agent-inter` in seconds. */
@@ -21,7 +22,7 @@ const INTER_SECONDS = 2;
 /** The longest wait for the first results. The drain of its partner waits 10 s for another server. */
 const RETURN_MS_MAX = 7_000;
 const LOCALHOST = ["127.0.0.1", "::1"];
-/** A rollout waits a minute for a check to pass, so it cannot wait for one with a longer `inter`. */
+/** A rarer check says nothing about a deploy, or each wave would take minutes. */
 const AWAITED_INTER_SECONDS_MAX = 30;
 const UNIT_SECONDS: Readonly<Record<string, number>> = {
   us: 1e-6,
@@ -154,9 +155,36 @@ function hasWorkingServer(
   );
 }
 
-/** Whether a server with these arguments is checked so rarely that nobody can wait for a result. */
-export function isRarelyChecked(args: readonly string[]): boolean {
-  return firstCheckSeconds(args) > AWAITED_INTER_SECONDS_MAX;
+/**
+ * Whether the next check of a server with these arguments is too far off to judge a deploy.
+ *
+ * @param isChecked whether it has been checked since its last maintenance
+ */
+export function isRarelyChecked(
+  args: readonly string[],
+  isChecked: boolean,
+): boolean {
+  const seconds = isChecked
+    ? secondsOf(args, "inter")
+    : firstCheckSeconds(args);
+  return seconds > AWAITED_INTER_SECONDS_MAX;
+}
+
+/** The times of a server with these arguments; `undefined` if it has no health check. */
+export function checkTimesOf(args: readonly string[]): CheckTimes | undefined {
+  if (!hasFlag(args, "check")) return undefined;
+  const inter = secondsOf(args, "inter");
+  return {
+    // A check that gets no answer fails after another `inter`.
+    staleMs: isRarelyChecked(args, true) ? 0 : Math.ceil(2 * inter * 1_000),
+    riseMs: Math.ceil(
+      (firstCheckSeconds(args) + (riseOf(args) - 1) * inter) * 1_000,
+    ),
+  };
+}
+
+function riseOf(args: readonly string[]): number {
+  return Number(valueOf(args, "rise") ?? RISE);
 }
 
 /** How long after the end of its drain a server's results are still awaited. */
@@ -179,7 +207,7 @@ function hasNewResult(
   { checkScore, isCheckRunning, unchangedSeconds }: RunningServer,
   args: readonly string[],
 ): boolean {
-  if (checkScore !== Number(valueOf(args, "rise") ?? RISE)) return true;
+  if (checkScore !== riseOf(args)) return true;
   // HAProxy counts whole seconds.
   return !isCheckRunning && unchangedSeconds >= firstCheckSeconds(args) + 1;
 }

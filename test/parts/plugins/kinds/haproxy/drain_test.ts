@@ -627,3 +627,34 @@ testWithHaproxy(
     );
   },
 );
+
+testWithHaproxy(
+  "the plug-in says how long its checks take, and a rare one judges no deploy",
+  async (haproxy) => {
+    const a = serving(haproxy, "a");
+    const args = "check inter 1m downinter 2m rise 3";
+    haproxy.edit("defaults", "max-spread-checks 1ms\ndefaults");
+    await using plugin = await PluginBench.start(
+      entryFor(haproxy, { server_args: args }),
+      [a()],
+    );
+    await plugin.verified();
+    await haproxy.reload();
+    await until(
+      "the first check",
+      async () => /OK$/.test((await haproxy.column("check_status")).a ?? ""),
+    );
+    await plugin.verified();
+    assert.deepEqual(
+      [plugin.host.checkTimes(), plugin.host.balancerChecks().size],
+      [{ staleMs: 0, riseMs: 240_000 }, 0],
+    );
+
+    await plugin.change(entryFor(haproxy, { server_args: "check" }));
+    await plugin.verified();
+    assert.deepEqual(plugin.host.checkTimes(), {
+      staleMs: 4_000,
+      riseMs: 4_000,
+    });
+  },
+);
