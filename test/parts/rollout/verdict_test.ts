@@ -278,7 +278,7 @@ testVirtual(
     assert.equal(same.code, 0, same.stdout);
     assert.doesNotMatch(same.stderr, /Ignoring/);
     assert.equal(
-      (await deploy(fleet, "-resume")).code,
+      (await deploy(fleet, "-resume", "v2")).code,
       0,
       "it can be repeated",
     );
@@ -304,7 +304,26 @@ testVirtual(
       assert.match(stdout, /has failed to begin/);
       assert.deepEqual([code, fleet.log.length], [1, length]);
       assert.equal((await deploy(fleet, "-resume", "-retry", "v2")).code, 0);
+      // The command of a later rollout may not have reached its agent.
+      const again = await deploy(fleet, "-resume", "-retry");
+      assert.match(again.stdout, /has already succeeded/);
+      assert.equal(again.code, 1);
     }
+  },
+);
+
+testVirtual(
+  "-resume needs no payload for each absent member that returns",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, { ...servers(3), op: OPERATOR });
+    for (const name of ["n1", "n2"]) await cluster.at(name).stop("SIGINT");
+    const codes = [(await deploy(fleet, "v2")).code];
+    for (const name of ["n1", "n2"]) {
+      await cluster.at(name).restart();
+      await cluster.spread();
+      codes.push((await deploy(fleet, "-resume", "-retry")).code);
+    }
+    assert.deepEqual([codes, fleet.runs], [[3, 3, 0], [1, 1, 1]]);
   },
 );
 

@@ -182,7 +182,7 @@ testVirtual(
     const { error, gone } = await finish(fleet, ...RESUME);
     assert.deepEqual([error, gone], [ONE_FAILED, 1]);
     assert.equal(await errorOf(fleet, ...RETRY), "");
-    assert.equal(await errorOf(fleet, ...RESUME), "");
+    assert.equal(await errorOf(fleet, ...RESUME, "v42"), "");
     assert.deepEqual(fleet.runs, [1, 1, 1, 1, 1]);
   },
 );
