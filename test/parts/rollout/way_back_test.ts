@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { Outcome } from "../../tools/run.ts";
 import { outcomeOf, testVirtual } from "../../tools/virtual/cluster.ts";
-import { CHECKED, Fleet, OPERATOR } from "./fleet.ts";
+import { CHECKED, Fleet, OPERATOR, servers } from "./fleet.ts";
 import { downIn, loop, PUSHED, Site } from "./releases.ts";
 
 const GUIDE = Deno.readTextFileSync(
@@ -21,7 +21,7 @@ function rollOut(
 
 /** The flags that a report names for a new command. */
 function advisedFlags({ stdout }: Outcome): string[] {
-  return (stdout.match(/-canary \S+|-settle=0s/g) ?? [])
+  return (stdout.match(/(?<=with )-canary \S+|-settle=0s/g) ?? [])
     .map((flag) => flag.replace(" ", "="));
 }
 
@@ -87,6 +87,86 @@ testVirtual("the way back begins with the crash loop", async (cluster) => {
   assert.equal((await rollOut(site, "good", "-drain", canary)).code, 0);
   assert.deepEqual(site.fleet.log, ["n2 bad", "n2 good", "n1 good"]);
 });
+
+for (const stop of ["-abort", "Ctrl-C"]) {
+  for (
+    const [when, looping, flags, seconds] of [
+      ["in its handler", "n2", ["-canary=n2"], 0],
+      ["while it settles", "n2", ["-canary=n2", "-drain"], 9],
+      ["in the last wave", "n2", [], 5],
+      ["after its own wave", "n1", [], 15],
+    ] as const
+  ) {
+    testVirtual(
+      `after ${stop}, the way back begins with a crash loop ${when}`,
+      async (cluster) => {
+        const site = await Site.start(cluster, TOLERANT);
+        const { fleet } = site;
+        let sinceS = Infinity;
+        cluster.install("health", (_, { name }) => {
+          const isBad = fleet.deployed.get(name)?.release === "bad";
+          const age = Math.max(0, site.now - sinceS);
+          return isBad && name === looping ? loop(4, 3)(age, 0) as number : 0;
+        });
+        const command = cluster.at("op")
+          .spawn("rollout", "deploy", "bad", "-where=role=web", ...flags);
+        await cluster.until("n2 begins", () => fleet.log.includes("n2 bad"));
+        // The first server is not watched, so it must be down when it is asked again.
+        sinceS = site.now + (looping === "n1" ? 7 : 0);
+        await cluster.pause(seconds * 1_000);
+        if (stop === "Ctrl-C") command.signal("SIGINT");
+        else await fleet.rollout("op", "-abort", "deploy");
+        const advised = advisedFlags(await outcomeOf(command));
+        assert.deepEqual(advised, [`-canary=${looping}`]);
+
+        await cluster.pause(5_000);
+        const back = await rollOut(site, "good", "-drain", ...advised);
+        assert.equal(back.code, 0, back.stdout);
+        assert.equal(fleet.log.at(-2), `${looping} good`);
+      },
+    );
+  }
+}
+
+testVirtual(
+  "after an abort, a server that was drained or unhealthy is no canary",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, {
+      ...servers(3, CHECKED),
+      op: OPERATOR,
+    });
+    fleet.isHealthy = (name) => name !== "n0";
+    await cluster.at("n1").serf("drain");
+    await cluster.pause(60_000);
+    const stopped = rollOut({ fleet }, "v2", "-batch=2");
+    await cluster.until("the first wave", () => fleet.deployed.size === 2);
+    await cluster.pause(5_000);
+    await fleet.rollout("op", "-abort", "deploy");
+    assert.deepEqual(advisedFlags(await stopped), []);
+  },
+);
+
+testVirtual(
+  "the report leads past servers that were down before the rollback",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, {
+      ...servers(4, CHECKED),
+      op: OPERATOR,
+    });
+    fleet.isHealthy = (name) => name > "n1";
+    await cluster.pause(60_000);
+    const flags = ["-drain"];
+    for (const node of ["n0", "n1"]) {
+      const { stdout } = await rollOut({ fleet }, "v1", ...flags);
+      const [, flag = ""] = /add -where '(.+)'/.exec(stdout) ?? [];
+      assert.equal(flag, `name!=${node}`, stdout);
+      flags.push(`-where=${flag}`);
+    }
+    const back = await rollOut({ fleet }, "v1", ...flags);
+    assert.equal(back.code, 0, back.stdout);
+    assert.deepEqual(fleet.log, ["n0 v1", "n1 v1", "n2 v1", "n3 v1"]);
+  },
+);
 
 testVirtual(
   "the report names the first member that has failed while it settled",
