@@ -50,7 +50,7 @@ export interface PartServices {
   readonly pushedFiles: FileExchange;
   readonly snapshot: SnapshotStore;
   readonly journal: Journal;
-  readonly plugins: AgentPlugins & { readonly balancerCount: number };
+  readonly plugins: AgentPlugins;
   readonly handlers: EventHandlers;
   readonly checks: ServiceHealth;
 }

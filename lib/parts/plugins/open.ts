@@ -28,10 +28,7 @@ interface HostingAgent
 export const part: LoadedPart<
   ParsedPlugins & StatePaths & Timeouts,
   HostingAgent,
-  AgentPlugins & {
-    /** How many of the plug-ins in the settings enforce drains, even before they start. */
-    readonly balancerCount: number;
-  }
+  AgentPlugins
 > = {
   open(agent, settings) {
     let timeouts: Timeouts = settings;
@@ -47,14 +44,9 @@ export const part: LoadedPart<
       pushedFiles: agent.exchange?.pushedFiles,
       stateDirectory: stateDirectoryOf(settings),
       log: (level, text) => agent.log(level, text),
-    });
-    const countOf = ({ plugins }: ParsedPlugins) =>
-      plugins.filter(({ kind }) => kind.enforcesDrains).length;
-    const service = Object.assign(plugins, {
-      balancerCount: countOf(settings),
-    });
+    }, settings.plugins);
     return {
-      service,
+      service: plugins,
       answers: answersOf(plugins, agent),
       answerer: () => (query) => agent.answer(query, addressesAnswer()),
       whyNotes: (subject) => plugins.findings(subject),
@@ -63,7 +55,6 @@ export const part: LoadedPart<
       start: () => plugins.replace(settings.plugins),
       reload: (next) => () => {
         timeouts = next;
-        service.balancerCount = countOf(next);
         agent.node.callEngine((engine, nowMs) =>
           engine.announceBalancer(next.hasBalancer, nowMs)
         );

@@ -30,17 +30,16 @@ type Fields = Partial<RolloutAnswer>;
 
 export interface AnsweringAgent {
   readonly engine: Pick<SerfView, "awaySince" | "member" | "metMember">;
-  readonly plugins:
-    & Pick<
-      AgentPlugins,
-      | "areLoaded"
-      | "balancerChecks"
-      | "checkTimes"
-      | "drainVerdict"
-      | "downMembers"
-      | "lists"
-    >
-    & { readonly balancerCount: number };
+  readonly plugins: Pick<
+    AgentPlugins,
+    | "areLoaded"
+    | "balancerChecks"
+    | "balancerCount"
+    | "checkTimes"
+    | "drainVerdict"
+    | "downMembers"
+    | "lists"
+  >;
 }
 
 export class CheckAnswers {
