@@ -1,7 +1,8 @@
 /**
  * Takes over sites that serve already, by the steps of "If the backend has servers already" in
  * `docs/guides/haproxy.md`, and by the advice of the commands. Then the agents and HAProxy start
- * again, which shows whether that advice lasts. Requests run throughout. At last a member is drained.
+ * again, which shows whether that advice lasts. Requests run throughout. At last a member is drained,
+ * and some sites get a rollout.
  *
  * `test/packaging/takeover_test.ts` does the same with the package, systemd and `serf-root`.
  */
@@ -56,6 +57,8 @@ interface Site {
   /** What the status finally lists as matched to no member. */
   readonly others?: readonly string[];
   readonly isSticky?: boolean;
+  /** Whether to run a rollout too. That takes long, so only sites that drain differently do. */
+  readonly hasRollout?: boolean;
 }
 
 const each = (args: string): string[] => [1, 2, 3].map((n) => `${n}: ${args}`);
@@ -104,6 +107,7 @@ const SITES: Readonly<Record<string, Site>> = {
       ...[1, 2, 3].map((n) => `${n}: check cookie c${n}`),
     ],
     isSticky: true,
+    hasRollout: true,
   },
   "a host name": {
     service: "proxy",
@@ -114,6 +118,7 @@ const SITES: Readonly<Record<string, Site>> = {
     service: "tls",
     lines: ["balance static-rr", ...each("check ssl verify none")],
     flags: ["-set=slots=4"],
+    hasRollout: true,
   },
   "lines of other machines": {
     lines: [
@@ -342,6 +347,18 @@ class Operator {
     assert.doesNotMatch(stdout + stderr, /may (still )?get requests/);
   }
 
+  /** Ends the drain of web1, and deploys all members, each while it is drained. */
+  async rollOut(): Promise<void> {
+    await changeTags(this.cluster, "web1", ["drain", "-undo"]);
+    const { code, stdout, stderr } = await agentOf(this.cluster, "lb")
+      .command("ours", "rollout", [
+        ...["-where=role=web", "-drain", "-drain-wait=0s", "-settle=0s"],
+        ...["deploy", "v2"],
+      ]);
+    assert.equal(code, 0, stdout + stderr);
+    assert.match(stdout, /3 ok/);
+  }
+
   async remove(): Promise<void> {
     await agentOf(this.cluster, "lb")
       .command("ours", "plugin", ["remove", "haproxy"]);
@@ -436,7 +453,10 @@ const storedTags = new Map<string, Tags>();
 /** Writes a member's settings, and returns their path. */
 function writeSettings(cluster: Cluster, node: string, tags: Tags): string {
   storedTags.set(node, tags);
-  return cluster.writeFile(`${node}/serf.json`, JSON.stringify({ tags }));
+  return cluster.writeFile(
+    `${node}/serf.json`,
+    JSON.stringify({ tags, allow_drain: true }),
+  );
 }
 
 /** Adds tags to a member's settings, without telling its agent. */
@@ -557,6 +577,10 @@ async function takeOver(
     await operator.drain();
     const remaining = Object.keys(await sharesOf(haproxy));
     assert.deepEqual(remaining.filter((each) => /^web1/.test(each)), []);
+    if (site.hasRollout) {
+      const answers = await answersDuring(haproxy, () => operator.rollOut());
+      assert.match([...answers].join(), /^(\w+\/\w+,?)+$/);
+    }
   } finally {
     await operator.remove();
   }
@@ -592,6 +616,7 @@ testCluster(
           `-config-file=${settings}`,
           // A drain needs this to outlast a restart.
           `-snapshot=${dirname(settings)}/snapshot`,
+          "-event-handler=query:deploy=true",
         ],
         join: [lb.gossip.text],
       });
