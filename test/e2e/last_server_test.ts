@@ -117,6 +117,7 @@ class Site implements AsyncDisposable {
   readonly #stack = new AsyncDisposableStack();
   /** For each list, a function that sends it a request. */
   readonly #clients = new Map<List, () => Promise<string>>();
+  #areAllDown = false;
 
   constructor(
     private readonly cluster: Cluster,
@@ -142,6 +143,11 @@ class Site implements AsyncDisposable {
   rollout(...more: string[]): Promise<CliResult> {
     const flags = ["-where=role=web", "-drain", "-drain-wait=0s", "-settle=0s"];
     return this.serf("rollout", ...flags, ...more, "deploy", "v1");
+  }
+
+  /** Makes every server fail in every list, until its deploy. */
+  breakServers(): void {
+    this.#areAllDown = true;
   }
 
   /** Runs `serf drain -wait`, while all lists get requests that must not fail. */
@@ -207,7 +213,10 @@ class Site implements AsyncDisposable {
       // The client of nginx sends no path.
       const from = new URL(url).pathname.slice(1) || "nginx";
       const isDown = Deno.readTextFileSync(release) === "" &&
-        lists.some((list) => list.name === from && list.down?.includes(name));
+        (this.#areAllDown ||
+          lists.some((list) =>
+            list.name === from && list.down?.includes(name)
+          ));
       return new Response(name, { status: isDown ? 503 : 200 });
     };
     const serve = (): string => {
@@ -348,16 +357,37 @@ for (const [name, layout] of Object.entries(SITES)) {
 
 const BROKEN: List = { name: "web", down: SERVERS, serving: [] };
 
+const ALL_DOWN: Readonly<Record<string, readonly List[]>> = {
+  "alone": [],
+  "beside a backend in which they work": [{ name: "api", serving: SERVERS }],
+  "beside nginx": [{ name: "nginx", serving: SERVERS }],
+};
+
+for (const [name, others] of Object.entries(ALL_DOWN)) {
+  testSite(`a rollback goes on if a backend has all servers down, ${name}`, {
+    lists: [BROKEN, ...others],
+  }, async (site) => {
+    const { code, stdout } = await site.rollout();
+    assert.equal(code, 0, stdout);
+    await site.reaches(BROKEN, SERVERS);
+  });
+}
+
+const HEALTHY: List = { name: "web", serving: SERVERS };
+
 // Some services fail their checks because they are drained, and work again once the drain ends.
 testSite("a drained server is needed although it fails, unless with -force", {
-  lists: [BROKEN],
+  lists: [HEALTHY],
 }, async (site) => {
-  const stopped = await site.rollout();
+  const rollout = site.rollout("-drain-wait=5m");
+  await site.reaches(HEALTHY, ["w2", "w3"]);
+  site.breakServers();
+  const stopped = await rollout;
   assert.equal(stopped.code, 1, stopped.stdout);
   assert.match(stopped.stdout, /no other server of plug-in web[^]*-force/);
   const forced = await site.rollout("-force");
   assert.equal(forced.code, 0, forced.stdout);
-  await site.reaches(BROKEN, SERVERS);
+  await site.reaches(HEALTHY, SERVERS);
 });
 
 /** Only w3 passes HAProxy's checks, and nginx beside it lists only the other two. */

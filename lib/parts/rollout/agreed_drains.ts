@@ -5,13 +5,18 @@
  *     agreed ──the lists have the drain, or `RESERVED_MS` pass──▶ applied ──undone──▶ forgotten
  *
  * While a drain is agreed, its member counts as drained for every other command that wants to begin
- * one. Until it is forgotten, the agent knows in which lists the member was a server. The checks of
- * a drained member cannot tell that, because a drain can change their results.
+ * one. Until it is forgotten, the agent knows in which lists the member was a server, and whether it
+ * was down. The checks of a drained member cannot tell that, because a drain can change their results.
  */
 
 import { putNewest } from "../../kit/bounded_map.ts";
 import type { AgentPlugins, ServerList } from "../plugins/agent_plugins.ts";
-import { listsServedBy, listsWithoutServer, neededInLists } from "./servers.ts";
+import {
+  listsServedBy,
+  listsWithoutServer,
+  neededInLists,
+  neededInUncheckedLists,
+} from "./servers.ts";
 
 /**
  * How long an agreement counts if its drain does not arrive, ms. It is less than `OTHER_SERVER_MS`,
@@ -25,6 +30,8 @@ interface Agreement {
   reservedUntilMs: number;
   /** The plug-ins in whose lists the member was a working server. */
   readonly plugins: readonly string[];
+  /** Whether the member failed the health checks of any list. */
+  readonly wasDown: boolean;
 }
 
 interface Question {
@@ -50,8 +57,13 @@ export class AgreedDrains {
     const down = plugins.downMembers();
     const lists = plugins.lists();
     if (!reserves) {
-      return neededInLists(lists, down, names, isDraining) ??
-        (hasReserved ? this.#lostServer(lists, names) : undefined);
+      if (!hasReserved) return neededInLists(lists, down, names, isDraining);
+      // A member that was down is needed only by the lists in which it worked, or may have worked.
+      const wereDown = nodes
+        .filter((node) => this.#agreements.get(node)?.wasDown);
+      return neededInLists(lists, [...down, ...wereDown], names, isDraining) ??
+        this.#lostServer(lists, names) ??
+        (isDraining ? neededInUncheckedLists(lists, names) : undefined);
     }
     const rest = lists.map((list) => this.#withoutReserved(list, names, nowMs));
     const needed = neededInLists(rest, down, names, isDraining);
@@ -61,6 +73,7 @@ export class AgreedDrains {
       const agreement = {
         reservedUntilMs: nowMs + RESERVED_MS,
         plugins: served.get(node) ?? [],
+        wasDown: down.includes(node),
       };
       putNewest(this.#agreements, node, agreement, MEMBERS_MAX);
     }
