@@ -79,7 +79,7 @@ export class CheckAnswers {
     if (!isDraining) this.#agreed.forget(nodes);
     else if (isReady) this.#agreed.noteApplied(nodes);
     if (progress.isStuck) return answer;
-    const checkTimes = isDraining ? undefined : plugins.checkTimes();
+    const checkTimes = isDraining ? undefined : plugins.checkTimes(names);
     const [absent] = groupsOf(absentBalancers(agent), LIST_BYTES_MAX);
     return withDown(agent, {
       ...answer,
@@ -103,10 +103,12 @@ function checksAnswer(
   );
   const text = checks.get(failing[0] ?? unsure[0] ?? "")?.text;
   const passesAny = checks.values().some(({ isDown }) => !isDown);
+  const checkTimes = plugins.checkTimes(new Set(nodes));
   return {
     id: "",
     state: "unknown",
     ownChecks: { passing, failing, unsure, passesAny },
+    ...(checkTimes && { checkTimes }),
     ...(text !== undefined && { text: cutText(text, TEXT_MAX) }),
   };
 }

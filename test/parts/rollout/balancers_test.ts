@@ -93,9 +93,10 @@ for (
       now: () => nowMs,
       pause: () => Promise.resolve(nowMs += 1_000),
     });
+    await balancers.refreshDown();
     assert.deepEqual([nowMs, otherServerMs(balancers)], [undoMs, partnerMs]);
 
-    answers.set("lb", { ...hasDown("w1"), down: [], checkTimes });
+    answers.set("lb", hasDown("w1"));
     await balancers.refreshDown();
     assert.equal(otherServerMs(balancers), 10_000);
   });

@@ -3,11 +3,11 @@
  * maintenance. Afterwards it assumes that the server is up, and still reports the last result from
  * before.
  *
- *     drained ──▶ paused ──the drain ends──▶ returning ──first results, or 7 s──▶ known
+ *     drained ──▶ paused ──the drain ends──▶ returning ──first results──▶ known
  *
- * A returning server is held in `drain`, where its checks run, as long as another server is up.
- * Sticky clients could reach it there, so after a maintenance it is also marked down, until a
- * check passes. That may outlast the hold, so commands wait as long as `checkTimesOf` says.
+ * As long as another server is up, a returning one is held in `drain`, where its checks run. Sticky
+ * clients could reach it there, so after a maintenance it is also marked down, until a check
+ * passes. That may outlast the hold. Commands wait for both, as long as `checkTimesOf` says.
  *
  * Source: `srv_update_status` and `set_server_check_status` in HAProxy.
  */
@@ -19,7 +19,7 @@ import type { HaproxyServer, RunningServer } from "./process.ts";
 /** The defaults of `rise`, and of `inter` and `agent-inter` in seconds. */
 const RISE = 2;
 const INTER_SECONDS = 2;
-/** The longest wait for the first results. The drain of its partner waits 10 s for another server. */
+/** The longest hold for the first result of a health check. */
 const RETURN_MS_MAX = 7_000;
 const LOCALHOST = ["127.0.0.1", "::1"];
 /** A rarer check says nothing about a deploy, or each wave would take minutes. */
@@ -42,6 +42,7 @@ export class CheckHistory {
   #held: ReadonlySet<string> = new Set();
   /** The servers that were marked down, and have neither failed a check nor come up since. */
   #marked: ReadonlySet<string> = new Set();
+  #hasReport = false;
 
   /** The names of the servers that HAProxy has checked since their last maintenance. */
   get checked(): ReadonlySet<string> {
@@ -76,6 +77,8 @@ export class CheckHistory {
     running: ReadonlyMap<string, RunningServer>,
     nowMs: number,
   ): string[] {
+    if (!this.#hasReport) this.#marked = markedEarlier(wanted, running);
+    this.#hasReport ||= wanted.length > 0;
     const checked = new Set<string>();
     const paused = new Map<string, boolean>();
     const returning = new Map<string, number>();
@@ -143,15 +146,35 @@ export function startsDown({ mode, check }: RunningServer): boolean {
   return mode === "maint" && check === "on";
 }
 
-/** Whether a server is up, and stays so. A hand-written one at localhost may be an error page. */
+/** Finds the servers that an earlier run of the plug-in has marked down: no check has failed them. */
+function markedEarlier(
+  wanted: readonly HaproxyServer[],
+  running: ReadonlyMap<string, RunningServer>,
+): Set<string> {
+  return new Set(
+    wanted.filter(({ name, allArgs }) => {
+      const actual = running.get(name);
+      return actual?.check === "on" && actual.mode !== "maint" &&
+        !actual.passesChecks && actual.checkScore === 0 &&
+        actual.lastCheck !== "failed" && !allArgs.includes("init-state");
+    }).map(({ name }) => name),
+  );
+}
+
+/**
+ * Whether a server is up, and stays so. A hand-written one may be an error page, so it counts only if
+ * it is checked, and is not at localhost.
+ */
 function hasWorkingServer(
   wanted: readonly HaproxyServer[],
   running: ReadonlyMap<string, RunningServer>,
 ): boolean {
   const modes = new Map(wanted.map(({ name, mode }) => [name, mode]));
-  return running.entries().some(([name, { isUp, ip }]) =>
+  return running.entries().some(([name, { isUp, ip, check }]) =>
     isUp &&
-    (modes.has(name) ? modes.get(name) === "ready" : !LOCALHOST.includes(ip))
+    (modes.has(name)
+      ? modes.get(name) === "ready"
+      : check === "on" && !LOCALHOST.includes(ip))
   );
 }
 
@@ -170,16 +193,16 @@ export function isRarelyChecked(
   return seconds > AWAITED_INTER_SECONDS_MAX;
 }
 
-/** The times of a server with these arguments; `undefined` if it has no health check. */
-export function checkTimesOf(args: readonly string[]): CheckTimes | undefined {
-  if (!hasFlag(args, "check")) return undefined;
+/** The times of a server with these arguments. Each is 0 if it has no check that counts. */
+export function checkTimesOf(args: readonly string[]): CheckTimes {
+  const agentMs = hasFlag(args, "agent-check") ? agentAnswerMs(args) : 0;
+  if (!hasFlag(args, "check")) return { staleMs: 0, riseMs: agentMs };
   const inter = secondsOf(args, "inter");
+  const riseSeconds = firstCheckSeconds(args) + (riseOf(args) - 1) * inter;
   return {
     // A check that gets no answer fails after another `inter`.
     staleMs: isRarelyChecked(args, true) ? 0 : Math.ceil(2 * inter * 1_000),
-    riseMs: Math.ceil(
-      (firstCheckSeconds(args) + (riseOf(args) - 1) * inter) * 1_000,
-    ),
+    riseMs: Math.max(agentMs, Math.ceil(riseSeconds * 1_000)),
   };
 }
 
@@ -193,10 +216,15 @@ function returnMs(
   args: readonly string[],
   isChecked: boolean,
 ): number {
-  if (check !== "none" && !isChecked) return RETURN_MS_MAX;
-  if (agentCheck === "none") return 0;
-  // HAProxy does not tell a new answer of an agent check from an old one, so the time must.
-  return Math.min(RETURN_MS_MAX, (secondsOf(args, "agent-inter") + 1) * 1_000);
+  return Math.max(
+    check !== "none" && !isChecked ? RETURN_MS_MAX : 0,
+    agentCheck === "none" ? 0 : agentAnswerMs(args),
+  );
+}
+
+/** HAProxy does not tell a new answer of an agent check from an old one, so the time must. */
+function agentAnswerMs(args: readonly string[]): number {
+  return Math.ceil((secondsOf(args, "agent-inter") + 1) * 1_000);
 }
 
 /**

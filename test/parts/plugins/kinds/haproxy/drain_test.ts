@@ -646,15 +646,39 @@ testWithHaproxy(
     );
     await plugin.verified();
     assert.deepEqual(
-      [plugin.host.checkTimes(), plugin.host.balancerChecks().size],
+      [plugin.host.checkTimes(new Set("a")), plugin.host.balancerChecks().size],
       [{ staleMs: 0, riseMs: 240_000 }, 0],
     );
 
     await plugin.change(entryFor(haproxy, { server_args: "check" }));
     await plugin.verified();
-    assert.deepEqual(plugin.host.checkTimes(), {
+    assert.equal(plugin.host.checkTimes(new Set("b")), undefined);
+    assert.deepEqual(plugin.host.checkTimes(new Set("a")), {
       staleMs: 4_000,
       riseMs: 4_000,
     });
   },
+);
+
+testWithHaproxy(
+  "a server that awaits its first check is still the last resort after a restart of the agent",
+  async (haproxy) => {
+    const [a, b] = [serving(haproxy, "a"), serving(haproxy, "b")];
+    const entry = entryFor(haproxy, { server_args: "check inter 1h" });
+    {
+      await using before = await PluginBench.start(entry, [a(DRAINED), b()]);
+      await assertConfirmed(before, "a");
+      assert.equal(before.host.checkTimes(new Set()), undefined);
+      before.set([a(), b()]);
+      await before.verified();
+      assert.equal(before.host.checkTimes(new Set())?.riseMs, 7_200_000);
+    }
+    await using plugin = await PluginBench.start(entry, [a(), b()]);
+    await plugin.verified();
+    assert.equal(await answers(haproxy), "b");
+    plugin.set([a(), b(DRAINED)]);
+    await assertConfirmed(plugin, "b");
+    assert.equal(await answers(haproxy), "a");
+  },
+  COOKIE,
 );
