@@ -21,6 +21,8 @@ const RISE = 2;
 const INTER_SECONDS = 2;
 /** The longest hold for the first result of a health check. */
 const RETURN_MS_MAX = 7_000;
+/** A hand-written server may be an error page, so it stands in only until a default check has a result. */
+const STAND_IN_MS = 4_000;
 const LOCALHOST = ["127.0.0.1", "::1"];
 /** A rarer check says nothing about a deploy, or each wave would take minutes. */
 const AWAITED_INTER_SECONDS_MAX = 30;
@@ -77,7 +79,10 @@ export class CheckHistory {
     running: ReadonlyMap<string, RunningServer>,
     nowMs: number,
   ): string[] {
-    if (!this.#hasReport) this.#marked = markedEarlier(wanted, running);
+    if (!this.#hasReport) {
+      this.#marked = markedEarlier(wanted, running);
+      this.#paused = heldEarlier(wanted, running);
+    }
     this.#hasReport ||= wanted.length > 0;
     const checked = new Set<string>();
     const paused = new Map<string, boolean>();
@@ -86,8 +91,9 @@ export class CheckHistory {
     const released: string[] = [];
     const unchecked: string[] = [];
     const marked = new Set<string>();
-    const isAnyUp = this.#paused.size + this.#marked.size > 0 &&
-      hasWorkingServer(wanted, running);
+    const other = this.#paused.size + this.#marked.size > 0
+      ? workingServer(wanted, running)
+      : "none";
     for (const { name, member, mode, allArgs, isPaused } of wanted) {
       const actual = running.get(name);
       const isChecking = actual !== undefined && actual.mode !== "maint";
@@ -105,6 +111,9 @@ export class CheckHistory {
       const isReturning = before !== undefined && mode === "ready" &&
         actual !== undefined &&
         nowMs - sinceMs < returnMs(actual, allArgs, checked.has(name));
+      const isAnyUp = other === "member" || other === "handWritten" &&
+          (actual?.lastCheck === "failed" ||
+            isReturning && nowMs - sinceMs < STAND_IN_MS);
       const isHeld = isReturning && isAnyUp && actual.mode !== "ready";
       if (isReturning) returning.set(member, sinceMs);
       if (isHeld) held.add(name);
@@ -119,9 +128,8 @@ export class CheckHistory {
         const isUp = hasResult
           ? lastCheck === "passed" && (agentCheck === "none" || !isAnyUp)
           : !isAnyUp;
-        const isRising = lastCheck === "passed" && !actual.passesChecks;
         if (isUp) released.push(`${name} health up`);
-        else if (!hasResult || isRising) marked.add(name);
+        else if (!hasResult || isRising(actual, allArgs)) marked.add(name);
         if (!isUp && !hasResult) unchecked.push(member);
       }
       if (!isHeld && mode === "ready" && this.#held.has(name)) {
@@ -161,21 +169,41 @@ function markedEarlier(
   );
 }
 
-/**
- * Whether a server is up, and stays so. A hand-written one may be an error page, so it counts only if
- * it is checked, and is not at localhost.
- */
-function hasWorkingServer(
+/** Finds the members that an earlier run of the plug-in has left waiting for their agent checks. */
+function heldEarlier(
   wanted: readonly HaproxyServer[],
   running: ReadonlyMap<string, RunningServer>,
-): boolean {
+): Map<string, boolean> {
+  return new Map(wanted.flatMap(({ name, member, mode }) => {
+    const actual = running.get(name);
+    const isHeld = mode === "ready" && actual?.mode === "drain" &&
+      actual.agentCheck !== "none";
+    return isHeld && member !== undefined
+      ? [[member, actual.passesChecks]]
+      : [];
+  }));
+}
+
+/** The best kind of server that is up, and stays so. One that is unchecked, or at localhost, must be a member's. */
+function workingServer(
+  wanted: readonly HaproxyServer[],
+  running: ReadonlyMap<string, RunningServer>,
+): "member" | "handWritten" | "none" {
   const modes = new Map(wanted.map(({ name, mode }) => [name, mode]));
-  return running.entries().some(([name, { isUp, ip, check }]) =>
-    isUp &&
-    (modes.has(name)
-      ? modes.get(name) === "ready"
-      : check === "on" && !LOCALHOST.includes(ip))
+  const up = [...running].filter(([, { isUp }]) => isUp);
+  if (up.some(([name]) => modes.get(name) === "ready")) return "member";
+  const hasOther = up.some(([name, { ip, check }]) =>
+    !modes.has(name) && check === "on" && !LOCALHOST.includes(ip)
   );
+  return hasOther ? "handWritten" : "none";
+}
+
+/** Whether a server is down, and passes its health checks, but has not passed `rise` of them. */
+export function isRising(
+  { passesChecks, lastCheck, checkScore }: RunningServer,
+  args: readonly string[],
+): boolean {
+  return !passesChecks && lastCheck === "passed" && checkScore < riseOf(args);
 }
 
 /**
