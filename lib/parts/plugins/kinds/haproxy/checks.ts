@@ -21,8 +21,6 @@ const RISE = 2;
 const INTER_SECONDS = 2;
 /** The longest hold for the first result of a health check. */
 const RETURN_MS_MAX = 7_000;
-/** A hand-written server may be an error page, so it stands in only until a default check has a result. */
-const STAND_IN_MS = 4_000;
 const LOCALHOST = ["127.0.0.1", "::1"];
 /** A rarer check says nothing about a deploy, or each wave would take minutes. */
 const AWAITED_INTER_SECONDS_MAX = 30;
@@ -91,9 +89,8 @@ export class CheckHistory {
     const released: string[] = [];
     const unchecked: string[] = [];
     const marked = new Set<string>();
-    const other = this.#paused.size + this.#marked.size > 0
-      ? workingServer(wanted, running)
-      : "none";
+    const isAnyUp = this.#paused.size + this.#marked.size > 0 &&
+      hasWorkingServer(wanted, running);
     for (const { name, member, mode, allArgs, isPaused } of wanted) {
       const actual = running.get(name);
       const isChecking = actual !== undefined && actual.mode !== "maint";
@@ -111,9 +108,6 @@ export class CheckHistory {
       const isReturning = before !== undefined && mode === "ready" &&
         actual !== undefined &&
         nowMs - sinceMs < returnMs(actual, allArgs, checked.has(name));
-      const isAnyUp = other === "member" || other === "handWritten" &&
-          (actual?.lastCheck === "failed" ||
-            isReturning && nowMs - sinceMs < STAND_IN_MS);
       const isHeld = isReturning && isAnyUp && actual.mode !== "ready";
       if (isReturning) returning.set(member, sinceMs);
       if (isHeld) held.add(name);
@@ -184,18 +178,21 @@ function heldEarlier(
   }));
 }
 
-/** The best kind of server that is up, and stays so. One that is unchecked, or at localhost, must be a member's. */
-function workingServer(
+/**
+ * Whether a server is up, and stays so. A hand-written one may be an error page, so it counts only if
+ * it is checked, and is not at localhost.
+ */
+function hasWorkingServer(
   wanted: readonly HaproxyServer[],
   running: ReadonlyMap<string, RunningServer>,
-): "member" | "handWritten" | "none" {
+): boolean {
   const modes = new Map(wanted.map(({ name, mode }) => [name, mode]));
-  const up = [...running].filter(([, { isUp }]) => isUp);
-  if (up.some(([name]) => modes.get(name) === "ready")) return "member";
-  const hasOther = up.some(([name, { ip, check }]) =>
-    !modes.has(name) && check === "on" && !LOCALHOST.includes(ip)
+  return running.entries().some(([name, { isUp, ip, check }]) =>
+    isUp &&
+    (modes.has(name)
+      ? modes.get(name) === "ready"
+      : check === "on" && !LOCALHOST.includes(ip))
   );
-  return hasOther ? "handWritten" : "none";
 }
 
 /** Whether a server is down, and passes its health checks, but has not passed `rise` of them. */

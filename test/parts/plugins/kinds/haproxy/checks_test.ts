@@ -54,12 +54,10 @@ for (const agentCheck of ["off", "on"] as const) {
   });
 }
 
-Deno.test("a hand-written server may be an error page, so it holds a healthy one only briefly", () => {
+Deno.test("it is not held for a hand-written server that may be an error page", () => {
   const args = "check agent-check agent-inter 40s";
   const paused = { mode: "drain", agentCheck: "off" } as const;
-  const failing = { ...paused, lastCheck: "failed" } as const;
-  assert.deepEqual(holds(args, paused, {}, [0, 5]), [true, false]);
-  assert.deepEqual(holds(args, failing, {}, [0, 5]), [true, true]);
+  assert.deepEqual(holds(args, paused, {}, [0, 40]), [true, true]);
   assert.deepEqual(holds(args, paused, { check: "none" }, [0]), [false]);
   assert.deepEqual(holds(args, paused, { ip: "127.0.0.1" }, [0]), [false]);
 });
