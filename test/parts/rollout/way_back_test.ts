@@ -129,6 +129,23 @@ for (const stop of ["-abort", "Ctrl-C"]) {
 }
 
 testVirtual(
+  "after Ctrl-C, the way back begins with a server that has died since its wave",
+  async (cluster) => {
+    const fleet = await Fleet.start(cluster, {
+      ...servers(2, CHECKED),
+      op: OPERATOR,
+    });
+    const command = cluster.at("op")
+      .spawn("rollout", "deploy", "v2", "-where=role=web", "-batch=1");
+    await cluster.until("the second wave", () => fleet.deployed.size === 2);
+    fleet.isHealthy = (name) => name !== "n0";
+    await cluster.pause(8_000);
+    command.signal("SIGINT");
+    assert.deepEqual(advisedFlags(await outcomeOf(command)), ["-canary=n0"]);
+  },
+);
+
+testVirtual(
   "after an abort, a server that was drained or unhealthy is no canary",
   async (cluster) => {
     const fleet = await Fleet.start(cluster, {
