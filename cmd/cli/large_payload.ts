@@ -7,6 +7,8 @@ import { FILE_BYTES_MAX } from "../../lib/parts/pushed_files/limits.ts";
 import type { AgentCall } from "./command.ts";
 import type { Wait } from "./progress.ts";
 
+const OTHERS_READ = 0o004;
+
 /**
  * The countdown while two other members copy the payload, which the command
  * waits for.
@@ -27,8 +29,7 @@ export async function readPayloadFile(
 ): Promise<Uint8Array | undefined> {
   try {
     const { readStream } = await import("../../lib/disk/read_user_file.ts");
-    // Deno does not let most programs open /dev/stdin by its path.
-    const { readable } = path === "-" || path === "/dev/stdin"
+    const { readable } = isStandardInput(path)
       ? Deno.stdin
       : await Deno.open(path);
     const bytes = await readStream(readable, FILE_BYTES_MAX);
@@ -42,6 +43,19 @@ export async function readPayloadFile(
     call.fail(`Error: ${fileErrorText("open", path, error)}`);
     return undefined;
   }
+}
+
+/** Whether some users cannot read what `readPayloadFile` reads. Files on Windows have no such mode. */
+export async function isPrivateSource(path: string): Promise<boolean> {
+  if (isStandardInput(path)) return true;
+  if (Deno.build.os === "windows") return false;
+  const { mode } = await Deno.stat(path).catch(() => ({ mode: 0 }));
+  return ((mode ?? 0) & OTHERS_READ) === 0;
+}
+
+/** Deno does not let most programs open /dev/stdin by its path. */
+function isStandardInput(path: string): boolean {
+  return path === "-" || path === "/dev/stdin";
 }
 
 /**

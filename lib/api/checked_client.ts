@@ -104,7 +104,11 @@ checkCalls(RpcClient, {
   pushConfig: {
     name: is.text,
     content: is.payload,
-    options: is.maybe({ displace: is.list(is.text) }),
+    options: is.maybe({
+      displace: is.list(is.text),
+      isPrivate: is.flag,
+      trustsClock: is.flag,
+    }),
   },
   keyHabits: { record: is.optional(is.text) },
 });

@@ -11,7 +11,10 @@ const PART_BYTES = 524_288;
  * @param send sends one part; its result after the last one is returned
  */
 export async function sendInParts<Result>(
-  event: Pick<RpcEventPart, "name" | "isConfig" | "coalesce" | "displace">,
+  event: Pick<
+    RpcEventPart,
+    "name" | "isConfig" | "coalesce" | "displace" | "isPrivate" | "trustsClock"
+  >,
   payload: Uint8Array,
   send: (part: RpcEventPart) => Promise<Result>,
 ): Promise<Result> {

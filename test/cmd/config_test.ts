@@ -119,14 +119,14 @@ Deno.test("each action of serf config has a help of its own", async () => {
   }
 });
 
-Deno.test("an empty file is an error at a terminal, and a warning in a script", async () => {
+Deno.test("an empty file is an error, at a terminal and in a script", async () => {
   using folder = tempFolder({ empty: "" });
-  const terminal = new FakeTerminal();
-  terminal.isTerminal = true;
-  const args = ["config", "push", "app", folder.at("empty")];
-  const { code, stdout } = await serf(args, { terminal });
-  assert.equal(code, 1);
-  assert.match(stdout, /empty is empty\. .* push it with -allow-empty\n$/);
-  const { stderr } = await serf(args);
-  assert.match(stderr, /empty is empty\. .* serf config rollback app\n/);
+  for (const isTerminal of [true, false]) {
+    const terminal = new FakeTerminal();
+    terminal.isTerminal = isTerminal;
+    const args = ["config", "push", "app", folder.at("empty")];
+    const { code, stdout } = await serf(args, { terminal });
+    assert.equal(code, 1);
+    assert.match(stdout, /empty is empty\. .* push it with -allow-empty\n$/);
+  }
 });

@@ -270,7 +270,9 @@ class Folder implements AsyncDisposable {
       store,
       random: new Random(1),
       fetch: ({ sha256 }) => Promise.resolve({ isStored: store.has(sha256) }),
-      fetchPeerTable: () => Promise.resolve(undefined),
+      fetchPeerTables: () => [],
+      keyMarks: () => [""],
+      hasMetNobody: () => false,
       log: () => {},
     });
     await keeper.load((text) => this.said.push(text));

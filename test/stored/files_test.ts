@@ -169,7 +169,9 @@ Deno.test("the directory of pushed files gives back any content, and its version
       await first.writePushedTable(encodeStoredTable([version], {}));
       const second = await FileStore.open(folder.path, () => true, metrics);
       assert.deepEqual(await second.read(sha256), content);
-      assert.deepEqual(await second.readPushedTable(assert.fail), [version]);
+      assert.deepEqual(await second.readPushedTable(assert.fail), {
+        versions: [version],
+      });
     },
   );
   await fc.assert(property, FEW_RUNS);

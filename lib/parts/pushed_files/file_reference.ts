@@ -25,6 +25,8 @@ export interface FileReference {
   readonly holders: readonly string[];
   /** When a config was pushed, ms since 1970; the latest push wins. Other files have no time. */
   readonly pushedMs?: number;
+  /** See `Push.isPrivate`. */
+  readonly isPrivate?: true;
 }
 
 /** The event that announces a push is named `config:NAME`. */
@@ -71,7 +73,7 @@ export function pushedNameOf(event: string): string | undefined {
 }
 
 export function encodeFileReference(
-  { sha256, size, holders, pushedMs }: FileReference,
+  { sha256, size, holders, pushedMs, isPrivate }: FileReference,
 ): Uint8Array {
   return utf8Bytes(JSON.stringify({
     claim: 1,
@@ -79,6 +81,7 @@ export function encodeFileReference(
     size,
     from: holders,
     ...(pushedMs !== undefined && { at: pushedMs }),
+    private: isPrivate,
   }));
 }
 
@@ -103,6 +106,7 @@ export function decodeFileReference(
     size,
     holders: from,
     ...(at !== undefined && { pushedMs: at }),
+    ...(fields.private === true && { isPrivate: true }),
   };
 }
 

@@ -10,6 +10,7 @@ import {
   CHUNK_BYTES,
   decodeRequest,
   encodeAnswer,
+  type FileAnswer,
   type FileRequest,
 } from "./frames.ts";
 import {
@@ -38,7 +39,7 @@ import { chunksOf } from "./store.ts";
 
 export interface FilePortOptions extends FileDependencies {
   /** Returns our table of configs, encoded for other members. */
-  configs(): string;
+  configs(): Extract<FileAnswer, { text: string }>;
   /** Fetches a file at the invitation of another member. Returns whether it is then stored. */
   take(request: Extract<FileRequest, { kind: "take" }>): Promise<boolean>;
 }
@@ -177,7 +178,7 @@ export class FilePort {
         break;
       }
       case "configs":
-        await conn.write(encodeAnswer({ kind: "configs", text: configs() }));
+        await conn.write(encodeAnswer(configs()));
         break;
     }
     await conn.waitForEnd();

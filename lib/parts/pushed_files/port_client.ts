@@ -15,7 +15,8 @@ import { INVITED_MS_MAX } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { connectTcp } from "../../net/connect.ts";
 import { FrameConn } from "./frame_conn.ts";
-import { decodePushedTable, type PushedVersion } from "./pushed_table.ts";
+import type { PeerTable } from "./brought_files.ts";
+import { decodePushedTable, lastEntryIn } from "./pushed_table.ts";
 import type { PartialFile } from "./store.ts";
 
 /** Timeout for connecting to another member, ms. */
@@ -96,7 +97,7 @@ export async function fetchPushedTable(
   from: HostPort,
   sealer: FrameSealer,
   signal: AbortSignal,
-): Promise<PushedVersion[] | undefined> {
+): Promise<Omit<PeerTable, "from"> | undefined> {
   const { answer, conn } = await sendRequest(
     from,
     { kind: "configs" },
@@ -104,9 +105,14 @@ export async function fetchPushedTable(
     signal,
   );
   conn?.close();
-  return answer?.kind === "configs"
-    ? decodePushedTable(answer.text)
-    : undefined;
+  if (answer === undefined || !("text" in answer)) return undefined;
+  const { marks, uptime_ms: uptimeMs } = lastEntryIn(answer.text);
+  return {
+    versions: decodePushedTable(answer.text),
+    uptimeMs: typeof uptimeMs === "number" ? uptimeMs : undefined,
+    ...(answer.kind === "brought" &&
+      { marks: Array.isArray(marks) ? marks.map(String) : [] }),
+  };
 }
 
 /**

@@ -26,6 +26,8 @@ export interface Push {
   readonly size: number;
   /** When it was pushed, ms since 1970. */
   readonly pushedMs: number;
+  /** Set if not all users could read its source. */
+  readonly isPrivate?: true;
 }
 
 export interface PushedVersion extends Push {
@@ -94,11 +96,14 @@ export class PushedTable {
     const known = this.#versions.get(name);
     const isNewest = known === undefined || isNewer(version, known);
     const newest = isNewest ? version : known;
-    const before = earlierThan(newest, [
+    const all = [
       ...pushesOf(version),
       ...(known === undefined ? [] : pushesOf(known)),
-    ]);
-    this.#versions.set(name, { ...newest, before });
+    ];
+    this.#versions.set(name, {
+      ...withPrivacy(newest, all),
+      before: earlierThan(newest, all).map((push) => withPrivacy(push, all)),
+    });
     if (!isNewest) return false;
     for (const gone of namesBeyondLimits(this.all())) {
       this.#versions.delete(gone);
@@ -120,6 +125,10 @@ export class PushedTable {
     if (isThere) this.#versions.delete(name);
   }
 
+  clear(): void {
+    this.#versions.clear();
+  }
+
   /** Returns the time for a new push: `nowMs`, or just after the known version if that is later. */
   pushTime(name: string, nowMs: number): number {
     return Math.max(nowMs, (this.#versions.get(name)?.pushedMs ?? 0) + 1);
@@ -139,9 +148,18 @@ function namesBeyondLimits(versions: readonly PushedVersion[]): string[] {
 
 /** Returns a version and its history as one list, the newest first. */
 export function pushesOf(
-  { sha256, size, pushedMs, before = [] }: PushedVersion,
+  { sha256, size, pushedMs, isPrivate, before = [] }: PushedVersion,
 ): readonly Push[] {
-  return [{ sha256, size, pushedMs }, ...before];
+  return [{ sha256, size, pushedMs, ...isPrivate && { isPrivate } }, ...before];
+}
+
+/** A push is private if any report of it says so, because an agent of 0.2.15 passes it on without that. */
+function withPrivacy<P extends Push>(push: P, reports: readonly Push[]): P {
+  const isPrivate = reports.some((each) =>
+    each.isPrivate && each.sha256 === push.sha256 &&
+    each.pushedMs === push.pushedMs
+  );
+  return isPrivate ? { ...push, isPrivate } : push;
 }
 
 /** Builds the history of a version. If the same content was pushed twice, the later push stays. */
@@ -157,9 +175,16 @@ function earlierThan(
     .slice(0, PUSHED_VERSIONS_MAX - 1);
 }
 
-/** Encodes a table for other members. */
-export function encodePushedTable(versions: readonly PushedVersion[]): string {
-  return JSON.stringify(versions.map(entryOf));
+/**
+ * Encodes a table for other members.
+ *
+ * @param last an extra entry about the member; see `lastEntryIn`
+ */
+export function encodePushedTable(
+  versions: readonly PushedVersion[],
+  last?: Readonly<Record<string, unknown>>,
+): string {
+  return JSON.stringify([...versions.map(entryOf), ...last ? [last] : []]);
 }
 
 /**
@@ -183,16 +208,26 @@ function entryOf({ name, before = [], ...push }: PushedVersion) {
   };
 }
 
-function encodePush({ sha256, size, pushedMs }: Push) {
-  return { sha256, size, at: pushedMs };
+function encodePush({ sha256, size, pushedMs, isPrivate }: Push) {
+  return { sha256, size, at: pushedMs, private: isPrivate };
 }
 
 /** Returns a list with the push, or an empty list if the value is invalid. */
 function decodePush(value: unknown): Push[] {
-  const { sha256, size, at } = Object(value);
+  const { sha256, size, at, private: isPrivate } = Object(value);
   return isSha256(sha256) && isFileSize(size) && isPushTime(at)
-    ? [{ sha256, size, pushedMs: at }]
+    ? [{ sha256, size, pushedMs: at, ...isPrivate === true && { isPrivate } }]
     : [];
+}
+
+/** Reads the extra entry of an encoded table. It is empty if there is none. */
+export function lastEntryIn(text: string): Readonly<Record<string, unknown>> {
+  try {
+    const last = Object(JSON.parse(text).at(-1));
+    return "name" in last ? {} : last;
+  } catch {
+    return {};
+  }
 }
 
 /** Reads the table of another member. Invalid entries and unknown fields are dropped. */
@@ -216,12 +251,13 @@ export function decodeStoredTable(text: string): PushedVersion[] | undefined {
   }
   if (!Array.isArray(entries)) return undefined;
   return entries.slice(0, PUSHED_FILES_MAX).flatMap((entry) => {
-    const { name, sha256, size, at, before, ...more } = Object(entry);
+    const { name, sha256, size, at, private: isPrivate, before, ...more } =
+      Object(entry);
     if (!isPushedName(name)) return [];
     const earlier = Array.isArray(before)
       ? before.slice(0, PUSHED_VERSIONS_MAX).flatMap(decodePush)
       : [];
-    return decodePush({ sha256, size, at }).map((push) => ({
+    return decodePush({ sha256, size, at, private: isPrivate }).map((push) => ({
       name,
       ...push,
       before: earlier,

@@ -117,7 +117,7 @@ testVirtual(
 
 for (const signal of ["SIGINT", "SIGKILL"] as const) {
   testVirtual(
-    `a member that ends with ${signal} blocks a push without waves until it is forced out`,
+    `a member that ends with ${signal} is named by a staged push that no live member can try`,
     async (cluster) => {
       const fleet = await Fleet.start(cluster, "a");
       const settings = { ...CARRIER, snapshot_path: "/tmp/snapshot" };
@@ -125,12 +125,12 @@ for (const signal of ["SIGINT", "SIGKILL"] as const) {
       await fleet.first.stop(signal);
       await cluster.pause(60_000);
       const push = () => outcomeOf(fleet.startPushAt(ci, "one\n", "-batch=1"));
-      assert.match((await push()).stdout, /^Nothing was pushed/);
+      assert.match((await push()).stdout, /, and a would get it untested/);
       await ci.restart();
       await cluster.pause(10_000);
-      assert.match((await push()).stdout, /^Nothing was pushed/);
+      assert.match((await push()).stdout, /, and a would get it untested/);
       await ci.serf("force-leave", "a");
-      assert.equal((await push()).code, 0);
+      assert.match((await push()).stdout, /so none can try it/);
     },
   );
 }
@@ -227,7 +227,7 @@ testVirtual(
 );
 
 testVirtual(
-  "a push warns once if no member has a plug-in for the name, and counts only members that have one",
+  "a push warns, and a staged one fails, if no member has a plug-in for the name, and counts only members that have one",
   async (cluster) => {
     const fleet = await Fleet.start(cluster, "a", "b");
     await cluster.start(["carrier"], CARRIER);
@@ -241,7 +241,7 @@ testVirtual(
       ],
     );
     const staged = await fleet.config("push", "-batch=1", "apq", "/tmp/new");
-    assert.equal(staged.stderr.match(/Warning/g)?.length, 1);
+    assert.deepEqual([staged.code, staged.stderr], [1, ""]);
     assert.equal((await fleet.push("one\n")).stderr, "");
     const { stdout } = await fleet.push("not b\n");
     assert.match(stdout, /\nRefused by 1 of 2 members that use it\n/);

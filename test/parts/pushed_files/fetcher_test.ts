@@ -52,7 +52,7 @@ class Node implements Disposable {
       // In a large cluster, a member may send more copies.
       peers: () =>
         new Map(Array.from({ length: 99 }, (_, i) => [`${i}`, LOCAL])),
-      configs: () => "[]",
+      configs: () => ({ kind: "configs", text: "[]" }),
       take: () => Promise.resolve(false),
     });
     return node;

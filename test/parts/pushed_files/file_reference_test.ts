@@ -183,3 +183,19 @@ Deno.test("decodePushedTable() leaves out what is not valid", () => {
     assert.deepEqual(decodePushedTable(none), []);
   }
 });
+
+Deno.test("a push stays private if a member of 0.2.15 reports it too", () => {
+  const plain = { name: "app", sha256: "1".repeat(64), size: 1, pushedMs: 1 };
+  const secret = { ...plain, isPrivate: true } as const;
+  for (const order of [[plain, secret], [secret, plain]]) {
+    const table = new PushedTable();
+    for (const each of order) table.put(each);
+    assert.equal(table.get("app")?.isPrivate, true);
+    table.put({ ...plain, sha256: "2".repeat(64), pushedMs: 2 });
+    const [later] = decodePushedTable(encodePushedTable(table.all()));
+    assert.deepEqual([later?.isPrivate, later?.before?.[0]?.isPrivate], [
+      undefined,
+      true,
+    ]);
+  }
+});
