@@ -1,7 +1,7 @@
 /** An option without effect gets a warning that says what to do, and the command still succeeds. */
 
 import assert from "node:assert/strict";
-import { FILE, Fleet, syncWith } from "../parts/pushed_files/fleet.ts";
+import { Fleet } from "../parts/pushed_files/fleet.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { outcomeOf, testVirtual } from "../tools/virtual/cluster.ts";
@@ -9,25 +9,6 @@ import { outcomeOf, testVirtual } from "../tools/virtual/cluster.ts";
 const KEYRING = "/tmp/keyring";
 const [ONE, TWO] = [1, 2].map((n) => new Uint8Array(16).fill(n).toBase64());
 const DEPLOYED = { allow_drain: true, event_handlers: ["query:deploy=deploy"] };
-
-testVirtual(
-  "config-sync warns of where, and installs the file",
-  async (cluster) => {
-    const fleet = await Fleet.start(cluster, "a");
-    const [b] = await cluster.start(["b"], syncWith({ where: { role: "db" } }));
-    const warning = /"where" has no effect: .* Remove "where"/;
-    assert.match(b.log, warning);
-    assert.doesNotMatch(fleet.first.log, warning);
-    assert.equal((await fleet.push("one\n")).code, 0);
-    assert.equal(fleet.fileOf("b"), "one\n");
-    const { code, stderr } = await b.serf(
-      ...["plugin", "install", "config-sync", "-dry-run", "-where=role=db"],
-      ...["-set=config=app", `-set=file=${FILE}`],
-    );
-    assert.equal(code, 0);
-    assert.match(stderr, warning);
-  },
-);
 
 for (const advice of [`-remove=${TWO}`, "-rotate"]) {
   testVirtual(

@@ -11,6 +11,11 @@ interface Settings {
   readonly plugins: readonly RawEntry[];
 }
 
+interface OwnSettings {
+  readonly nodeName: string;
+  readonly tags: ReadonlyMap<string, string>;
+}
+
 export interface ParsedPlugins {
   readonly plugins: readonly CheckedEntry[];
   /** See `Member.hasBalancer`. */
@@ -66,7 +71,7 @@ export function writtenFiles({ plugins }: ParsedPlugins): WrittenFile[] {
 
 /** Collects the warnings of the plug-ins, and checks that they can write their files. */
 export async function pluginWarnings(
-  { plugins }: Settings,
+  { plugins, nodeName: ownName, tags }: Settings & OwnSettings,
 ): Promise<string[]> {
   if (plugins.length === 0) return [];
   const { checkEntries } = await import("./entry.ts");
@@ -74,7 +79,8 @@ export async function pluginWarnings(
   // An invalid entry is an error, which `parsePlugins` reports.
   const entries = await checkEntries(plugins).catch(() => []);
   const warnings: string[] = [];
-  for (const { name, plugin, likelyErrors, whereWarnings } of entries) {
+  for (const entry of entries) {
+    const { name, plugin, purpose, likelyErrors, whereWarnings } = entry;
     const { warnings: others = [] } = plugin;
     const renderError = plugin.mode === "pushedFile"
       ? undefined
@@ -87,6 +93,9 @@ export async function pluginWarnings(
         `The plug-in ${name}: ${text}`
       ),
     );
+    if (purpose === "file" && !entry.selectsOwn({ name: ownName, tags })) {
+      continue;
+    }
     const warning = await writeWarning(name, plugin);
     if (warning !== undefined) warnings.push(warning);
   }

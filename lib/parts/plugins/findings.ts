@@ -21,6 +21,10 @@ export interface PluginFinding {
 export const NO_MEMBER_SELECTED =
   "no member that it selects was seen since the start";
 
+/** The state of a plug-in for a pushed file on a member that it does not concern. */
+export const NOT_SELECTED =
+  'not used, because "where" does not select this member';
+
 /** The finding about a member of a cache pool. */
 export const KEPT_IN_POOL =
   "the cache pool retains it, with its share of the keys";
@@ -100,6 +104,7 @@ export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
   }
   const { level, text } = worstFinding(status) ?? {};
   if (level !== undefined && text !== undefined) return { level, text };
+  if (status.selected === false) return { level: "ok", text: NOT_SELECTED };
   if (warning !== undefined) return { level: "warn", text: warning };
   return { level: "ok", text: isInSync ? "in step" : "applies a change" };
 }

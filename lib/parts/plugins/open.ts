@@ -3,6 +3,7 @@
 import type { RpcHandlers } from "../../rpc/port/rpc_handlers.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import { directoryOf } from "../../disk/paths.ts";
+import type { SerfEvent } from "../../serf/event.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
@@ -20,9 +21,11 @@ interface StatePaths {
 type Timeouts = ReturnType<ClusterFacts["timeouts"]>;
 
 interface HostingAgent
-  extends Pick<PartAgent, "answer" | "log" | "metrics" | "node" | "views"> {
+  extends
+    Pick<PartAgent, "answer" | "log" | "metrics" | "name" | "node" | "views"> {
   readonly exchange: Pick<AgentPluginsOptions, "pushedFiles"> | undefined;
   readonly process: { readonly configPaths: readonly string[] };
+  subscribeEvents(listener: (event: SerfEvent) => void): () => void;
 }
 
 export const part: LoadedPart<
@@ -40,11 +43,18 @@ export const part: LoadedPart<
         timeouts: () => timeouts,
       },
       addresses: new MemberAddresses(agent),
+      self: () => agent.node.engine.localMember(),
       metrics: agent.metrics,
       pushedFiles: agent.exchange?.pushedFiles,
       stateDirectory: stateDirectoryOf(settings),
       log: (level, text) => agent.log(level, text),
     }, settings.plugins);
+    const unsubscribe = agent.subscribeEvents((event) => {
+      // A change of the tags is an update, unless it is coalesced with our own join.
+      const isOwn = "members" in event &&
+        event.members.some(({ name }) => name === agent.name);
+      if (isOwn) plugins.handleOwnTags();
+    });
     return {
       service: plugins,
       answers: answersOf(plugins, agent),
@@ -69,7 +79,10 @@ export const part: LoadedPart<
       },
       changeWarnings: ({ plugins: before }, { plugins: next }) =>
         portWarnings({ before, next }, () => agent.node.engine.members()),
-      close: () => plugins.close(),
+      close() {
+        unsubscribe();
+        return plugins.close();
+      },
     };
   },
 };

@@ -3,7 +3,7 @@
  * version that it got last.
  *
  * Several plug-ins can use one config. A version is in use when all of them use it, and refused as
- * soon as one of them refuses it.
+ * soon as one of them refuses it. A plug-in whose `where` does not select this member does not count.
  */
 
 import type { PushedProblem, PushedSubscription } from "../plugins/plugin.ts";
@@ -16,6 +16,7 @@ export type ConfigUse =
 interface Subscriber {
   readonly name: string;
   readonly listener: () => void;
+  readonly isActive: () => boolean;
   /** Undefined until the plug-in has reported, and again after each `wake`. */
   outcome?:
     | {
@@ -29,8 +30,12 @@ interface Subscriber {
 export class Subscribers {
   readonly #all = new Set<Subscriber>();
 
-  add(name: string, listener: () => void): PushedSubscription {
-    const subscriber: Subscriber = { name, listener };
+  add(
+    name: string,
+    listener: () => void,
+    isActive: () => boolean = () => true,
+  ): PushedSubscription {
+    const subscriber: Subscriber = { name, listener, isActive };
     this.#all.add(subscriber);
     return {
       report(sha256, problem, hasGoodFile = false) {
@@ -42,7 +47,8 @@ export class Subscribers {
 
   /** Tells the plug-ins of a config to read it again. */
   wake(name: string): void {
-    for (const subscriber of this.#of(name)) {
+    for (const subscriber of this.#all) {
+      if (subscriber.name !== name) continue;
       // Even the same content needs a new report, because the cause of a refusal may be gone.
       subscriber.outcome = undefined;
       subscriber.listener();
@@ -74,6 +80,8 @@ export class Subscribers {
   }
 
   #of(name: string): Subscriber[] {
-    return [...this.#all].filter((each) => each.name === name);
+    return [...this.#all].filter((each) =>
+      each.name === name && each.isActive()
+    );
   }
 }

@@ -26,7 +26,8 @@ const ONLY_ASKS =
 
 /** The reason for each `KIND.OPTION` without a row. */
 export const EXEMPTIONS: Readonly<Record<string, string>> = {
-  "config-sync.where": "A pushed file does not depend on the members",
+  "config-sync.where":
+    "It changes no program, but whether the member has the plug-in; see `config_where_test.ts`",
   "dns-forward.address": ONLY_ASKS,
   "dns-forward.domain": ONLY_ASKS,
   "dns-forward.where": ONLY_ASKS,

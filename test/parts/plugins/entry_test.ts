@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { settingFinding } from "../../../lib/parts/plugins/programs/inspect.ts";
+import { pluginWarnings } from "../../../lib/parts/plugins/configured.ts";
 import { checkEntries } from "../../../lib/parts/plugins/entry.ts";
-import { rawEntry } from "../../tools/plugins/harness.ts";
+import { type EntryJson, rawEntry } from "../../tools/plugins/harness.ts";
 
 Deno.test("a port is a number or the name of a tag", async () => {
   const portOf = async (port: unknown) => {
@@ -38,4 +39,55 @@ Deno.test("a condition that selects more than it seems to gets a warning", async
   }
   assert.match(await warningsOf({ "status!": "faild" }), /no status 'faild'/);
   assert.equal(await warningsOf({ role: "", "status!": "left" }), "");
+});
+
+Deno.test("an option that a kind would ignore is a likely error", async () => {
+  const errorsOf = async (entry: EntryJson) => {
+    const [checked] = await checkEntries([rawEntry(entry)]);
+    return checked?.likelyErrors.join() ?? "";
+  };
+  const file = `${Deno.cwd()}/file`;
+  const sync = { use: "config-sync", config: "app", file };
+  const list = { use: "servers-file", file, signal: "SIGUSR1" };
+  const pool = { use: "twemproxy", pool: "cache", file };
+  const wrong = [
+    [{ use: "dns-forward", where: { role: "web" } }, /remove "where"/],
+    [{ ...sync, where: { status: "failed" } }, /remove "status"/],
+    [{ ...sync, where: { "tag.drain!": "yes" } }, /remove "tag\.drain"/],
+    [{ ...sync, where: { "tag.check.db": "" } }, /remove "tag\.check\.db"/],
+    [list, /"signal" needs "pid_file"/],
+    [{ ...pool, restart: ["true"], pid_file: file }, /remove "pid_file"/],
+  ] as const;
+  for (const [entry, error] of wrong) {
+    assert.match(await errorsOf(entry), error);
+  }
+  const right = [
+    { use: "dns-forward" },
+    { ...sync, where: { role: "web", status: "alive" } },
+    { ...list, pid_file: file, where: { "tag.drain!": "yes" } },
+    { ...pool, restart: ["true"] },
+    { ...pool, pid_file: file },
+  ];
+  for (const entry of right) assert.equal(await errorsOf(entry), "");
+});
+
+Deno.test({
+  name: "only a member that installs a pushed file must be able to write it",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    // A directory cannot be written as a file.
+    const file = await Deno.makeTempDir();
+    const where = { role: "web" };
+    const plugins = [
+      rawEntry({ use: "config-sync", config: "a", file, where }),
+    ];
+    const warningsOf = (role: string) =>
+      pluginWarnings({
+        plugins,
+        nodeName: "a",
+        tags: new Map([["role", role]]),
+      });
+    assert.match((await warningsOf("web")).join(), /cannot write/);
+    assert.deepEqual(await warningsOf("db"), []);
+  },
 });

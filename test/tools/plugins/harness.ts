@@ -92,6 +92,7 @@ export class PluginBench implements AsyncDisposable {
     this.host = new AgentPlugins({
       views: this.#views,
       cluster: NO_OTHERS,
+      self: () => ({ name: "self" }),
       addresses: {
         members: () => [...this.#views.published.current, ...this.outsiders],
         local: () => [],

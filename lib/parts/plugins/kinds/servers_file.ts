@@ -39,6 +39,7 @@ const FORMATS: Readonly<Record<string, (servers: Server[]) => string>> = {
 };
 
 const SIGNALS = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
+const DEFAULT_SIGNAL = "SIGHUP";
 
 const OPTIONS = {
   file: pathOption("The file to write"),
@@ -48,7 +49,7 @@ const OPTIONS = {
   pid_file: omittable(
     pathOption("The pid file of the process that gets a signal after a change"),
   ),
-  signal: textOption(`That signal: ${SIGNALS.join(", ")}`, "SIGHUP"),
+  signal: textOption(`That signal: ${SIGNALS.join(", ")}`, DEFAULT_SIGNAL),
 };
 
 export const KIND: PluginKind<typeof OPTIONS> = {
@@ -78,6 +79,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     return {
       mode: "ownFile",
       file,
+      likelyErrors: pidFile === undefined && signal !== DEFAULT_SIGNAL
+        ? ['"signal" needs "pid_file", which names the process that gets it']
+        : [],
       render: (members) =>
         write(
           serversOf(members, port).filter(({ state, isStandby }) =>
