@@ -34,7 +34,7 @@ const HOLDS_NO_SECRET = `
   config-sync.config config-sync.mode dns-forward.address dns-forward.domain dnsmasq.domain
   dnsmasq.shared_name dnsmasq.server haproxy.backend hosts.domain hosts.shared_name hosts.block
   nagios.host nagios.services servers-file.format servers-file.signal template.format
-  twemproxy.pool zone.zone zone.shared_name zone.name_servers zone.views zone.server
+  template.mode twemproxy.pool zone.zone zone.shared_name zone.name_servers zone.views zone.server
 `.trim().split(/\s+/);
 const TYPES_WITHOUT_SECRETS = [
   "boolean",

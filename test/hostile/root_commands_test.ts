@@ -283,14 +283,14 @@ Deno.test("root changes only servers in a file", {
     assert.equal(present(), "all is new\n");
   });
 
-  await t.step("and leaves only the old file", async () => {
+  await t.step("and keeps the old file elsewhere", async () => {
     const names = () =>
       [...Deno.readDirSync(folders.root)].map(({ name }) => name);
     // The script removes its directory after it has answered.
-    await until("the script has ended", () => names().length <= 3);
-    const kept = ".haproxy.cfg.serf.old";
-    assert.deepEqual(names().sort(), [kept, "haproxy.cfg", "secret"]);
-    assert.equal(Deno.readTextFileSync(`${folders.root}/${kept}`), servers);
+    await until("the script has ended", () => names().length <= 2);
+    assert.deepEqual(names().sort(), ["haproxy.cfg", "secret"]);
+    const kept = `${root.copies}${folders.root}/haproxy.cfg`;
+    assert.equal(Deno.readTextFileSync(kept), servers);
   });
 });
 

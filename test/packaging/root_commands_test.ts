@@ -156,11 +156,66 @@ Deno.test({
       assert.equal(await permissionsOf("/etc/pool.conf"), "root 644\n");
     });
 
+    await t.step(
+      "a private template, for a service of another user",
+      async () => {
+        await machine.call(`
+        echo '{{ "secret" }}' > /etc/serf/secret.liquid
+        chgrp serf /etc/serf/secret.liquid && chmod 640 /etc/serf/secret.liquid
+        echo 'for f in /var/lib/serf/secret /var/lib/serf/made/secret; do
+          ! test -e $f || cat $f || exit; done' > /opt/app
+        printf '%s\\n' [Unit] StartLimitIntervalSec=0 [Service] Type=oneshot User=app \\
+          'ExecStart=sh /opt/app' > /etc/systemd/system/app.service
+        chmod 644 /opt/app && systemctl daemon-reload`);
+        const template = "template -set=template=/etc/serf/secret.liquid";
+        await install(`${template} -name=of-root -set=file=/etc/secret`);
+        await until("the file", () => exists("/etc/secret"));
+        assert.equal(await permissionsOf("/etc/secret"), "root 640\n");
+
+        await install(
+          `${template} -name=secret -set=file=/var/lib/serf/secret ` +
+            "-set=reload='systemctl restart app'",
+        );
+        let advice: string | undefined;
+        await until("the advice", async () => {
+          const { stdout } = await machine.run("serf plugin status secret");
+          advice = /"mode": "0640".*'(install [^']*)'/s.exec(stdout)?.[1];
+          return advice !== undefined;
+        });
+        await machine.call(`
+        ${
+          advice?.replace("GROUP", "app").replace(
+            "DIRECTORY",
+            "/var/lib/serf/made",
+          )
+        }
+        sed -i 's|"/var/lib/serf/secret"|"/var/lib/serf/made/secret", "mode": "0640"|' \\
+          /etc/serf/plugin-secret.json
+        serf reload`);
+        await until(
+          "the result",
+          async () =>
+            (await machine.run("serf plugin status secret")).stdout.includes(
+              ": written",
+            ),
+        );
+        await machine.call(`
+        runuser -u app -- grep secret /var/lib/serf/made/secret
+        ! runuser -u nobody -- cat /var/lib/serf/made/secret /etc/secret 2>&1 | grep -x secret`);
+      },
+    );
+
     await t.step("an upgrade", async () => {
       // The agent could put anything into a file that it owns, and root would load it.
       const said = await machine.call(`
         chown serf /etc/nginx/serf.servers
+        echo mine > /etc/.pool.conf.serf.old
         dpkg --install /opt/next.deb 2>&1`);
+      assert.equal(await exists("/etc/.pool.conf.serf.old"), false);
+      assert.equal(
+        await machine.call("cat /var/lib/serf-root/etc/pool.conf"),
+        "mine\n",
+      );
       const [, remedy] = /then run: (.*)/.exec(said) ?? assert.fail(said);
       await machine.call(`${remedy} && /usr/libexec/serf/serf-root --review`);
       assert.equal(await machine.call(owner), "serf\n");

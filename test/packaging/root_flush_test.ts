@@ -88,14 +88,21 @@ Deno.test(
         folder.write("etc/file", BEFORE);
         const check = `test -s ${folder.at("etc/.file.serf.new")}`;
         const list = folder.write("commands", prefix + check);
-        const { stdout } = await run([...through, SCRIPT, list, "nobody"], {
+        const { stdout } = await run([
+          ...through,
+          SCRIPT,
+          list,
+          "nobody",
+          folder.at("copies"),
+        ], {
           stdin: requestFor(check),
         });
         assert.match(stdout, answer);
         assert.equal(folder.read("etc/file"), content);
-        assert.deepEqual(
-          readdirSync(folder.at("etc")).sort(),
-          prefix && content === AFTER ? [".file.serf.old", "file"] : ["file"],
+        assert.deepEqual(readdirSync(folder.at("etc")), ["file"]);
+        assert.equal(
+          existsSync(folder.at("copies") + folder.at("etc/file")),
+          prefix !== "" && content === AFTER,
         );
       }
     }
@@ -114,7 +121,16 @@ Deno.test("root replaces a file only if the agent learns that at once", {
 { cat answer; ls -A etc; flock -n etc echo unlocked; } > before-flush`;
   Deno.chmodSync(folder.write("bin/sync", sync), 0o755);
   const answerTo = (path: string): Promise<unknown> =>
-    run(["sh", "-c", `"$@" > ${path}`, "sh", SCRIPT, list, "nobody"], {
+    run([
+      "sh",
+      "-c",
+      `"$@" > ${path}`,
+      "sh",
+      SCRIPT,
+      list,
+      "nobody",
+      folder.at("copies"),
+    ], {
       cwd: folder.path,
       env: { PATH: `${folder.at("bin")}:${Deno.env.get("PATH")}` },
       stdin: requestFor(check),
@@ -128,6 +144,6 @@ Deno.test("root replaces a file only if the agent learns that at once", {
   assert.equal(folder.read("etc/file"), AFTER);
   assert.equal(
     folder.read("before-flush").trim(),
-    "exit 0\n.file.serf.old\nfile\nunlocked",
+    "exit 0\nfile\nunlocked",
   );
 });

@@ -246,17 +246,21 @@ Deno.test("our scripts flush what they store", {
   for (const name of ["pushed", "servers", "handler"]) {
     folder.write(`disk/${name}/file`, "# by hand\n");
   }
+  const copies = folder.at("disk/copies");
   const trace = new DiskTrace(folder.at("disk"));
   for (const [name, prefix] of [["pushed", "any-content "], ["servers", ""]]) {
     const check = `test -s ${folder.at(`disk/${name}/.file.serf.new`)}`;
     const list = folder.write("commands", prefix + check);
     const { stdout } = await run(
-      [...trace.through, "packaging/root/serf-root", list, "nobody"],
+      [...trace.through, "packaging/root/serf-root", list, "nobody", copies],
       { stdin: `write-file 6 644 ${check}\n# new\n` },
     );
     assert.equal(stdout.trim(), "exit 0");
   }
-  assert.equal(folder.read("disk/pushed/.file.serf.old"), "# by hand\n");
+  assert.equal(
+    Deno.readTextFileSync(copies + folder.at("disk/pushed/file")),
+    "# by hand\n",
+  );
 
   Deno.chmodSync(folder.write("serf", "#!/bin/sh\n"), 0o755);
   await run([...trace.through, "packaging/handlers/haproxy.sh"], {

@@ -226,6 +226,7 @@ const PLUGINS: Readonly<
     template: ["/none/template", "FOLDER/out", "FOLDER"],
     file: ["FOLDER/in", "FOLDER"],
     format: ["jinja"],
+    mode: ["rw", "999", "0"],
     check: [["true"], ["nginx", "-t", "-c", "{file"]],
   }],
   exec: [{ command: ["true"] }, {

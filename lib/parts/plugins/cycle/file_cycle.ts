@@ -24,6 +24,7 @@ import { Backup } from "../files/backup.ts";
 import { isBareExit } from "../programs/command.ts";
 import type { CycleOutcome, CycleRequest } from "./cycle_outcome.ts";
 import { FileWriter, isSame } from "../files/file_writer.ts";
+import { octalMode } from "../files/new_file_mode.ts";
 import { lineDiff } from "../files/line_diff.ts";
 import {
   contentFor,
@@ -40,11 +41,18 @@ import {
   wasLoaded,
 } from "./retry_rule.ts";
 import { backoffMs } from "./schedule.ts";
-import { digestOf, LastReload, PendingMark } from "../files/side_files.ts";
+import {
+  digestOf,
+  LastReload,
+  moveSideFiles,
+  PendingMark,
+  type Places,
+} from "../files/side_files.ts";
 import {
   type FileContent,
   readTarget,
   readTargetBytes,
+  removeCandidate,
   removeTarget,
   runExclusive,
 } from "../files/target_file.ts";
@@ -75,7 +83,8 @@ export class FileCycle {
   readonly #plugin: Exclude<FilePlugin, LivePlugin>;
   readonly #applier: Applier;
   readonly #writer: FileWriter;
-  readonly #optionsText: string;
+  readonly #options: PluginOptions;
+  readonly #places: Places;
   /** Absent if the file is shared. */
   readonly #lastReload: LastReload | undefined;
   /** Absent unless the plug-in owns a whole file, and has a program that could refuse it. */
@@ -116,8 +125,13 @@ export class FileCycle {
     const places = { file: plugin.file, stateDirectory };
     this.#plugin = plugin;
     this.#applier = applier;
-    this.#writer = new FileWriter(plugin, () => this.#mark?.set());
-    this.#optionsText = JSON.stringify(options);
+    this.#writer = new FileWriter(
+      plugin,
+      stateDirectory,
+      () => this.#mark?.set(),
+    );
+    this.#options = options;
+    this.#places = places;
     if (plugin.mode === "sharedFile") return;
     this.#lastReload = new LastReload(places, options.reload);
     if (plugin.apply === undefined) return;
@@ -152,6 +166,13 @@ export class FileCycle {
 
   /** Finds out what the previous agent has left undone. */
   async #recover(): Promise<void> {
+    const { file, mode } = this.#plugin;
+    if (mode !== "sharedFile") {
+      await runExclusive(file, async () => {
+        await moveSideFiles(this.#places);
+        await removeCandidate(file);
+      });
+    }
     const saved = await this.#backup?.read();
     // The file still equals its backup if the agent was killed during the check.
     const isReplaced = saved !== undefined &&
@@ -404,8 +425,14 @@ export class FileCycle {
 
   async #restore(old: FileContent | undefined): Promise<void> {
     await this.#mark?.set();
+    // The unwanted content is the agent's, also if the previous agent has written it.
+    this.#writer.isOwnFile = true;
     if (old === undefined) await removeTarget(this.#plugin.file);
-    else if (!await this.#backup?.moveBack()) await this.#writer.replace(old);
+    else {
+      await this.#writer.replace(old).catch(async (error) => {
+        if (!await this.#backup?.moveBack()) throw error;
+      });
+    }
     this.#writer.lastWritten = old;
     this.#failedReloads = 0;
     this.#applier.phase = "changed";
@@ -459,7 +486,13 @@ export class FileCycle {
     const id = plugin.mode === "pushedFile"
       ? plugin.pushId()
       : await digestOf(text);
-    const key = await digestOf(`${id} ${this.#optionsText}`);
+    // The keys are stored, so this text must stay the same: that of a pushed file has the mode in
+    // effect as its third option.
+    const { config, file, mode = octalMode(plugin.fileMode) } = this.#options;
+    const options = plugin.mode === "pushedFile"
+      ? { config, file, mode, ...this.#options }
+      : this.#options;
+    const key = await digestOf(`${id} ${JSON.stringify(options)}`);
     return { key, kind: this.#kind };
   }
 

@@ -1,7 +1,7 @@
 /**
  * Remembers the contents that were rolled back, and when `retry_rule.ts` lets them be tried again.
  *
- * They are stored in `.NAME.serf.refused`, so that a start of the agent is no attempt. The waits
+ * They are stored in a side file (`side_files.ts`), so that a start of the agent is no attempt. The waits
  * begin anew at each start, whatever the clock says. If the file cannot be written, they are kept
  * only in memory.
  *
@@ -10,9 +10,7 @@
  * A stored entry may have only the first two or three fields.
  */
 
-import { utf8Bytes } from "../../../kit/bytes.ts";
 import { monotonicMs } from "../../../system/clock.ts";
-import { replaceFile } from "../../../disk/atomic_file.ts";
 import { seededRandom } from "../../../system/entropy.ts";
 import {
   afterAttempt,
@@ -26,10 +24,14 @@ import {
   keepsNewFile,
   retryWaitMs,
 } from "./retry_rule.ts";
-import { basePaths, isRegularFile, type Places } from "../files/side_files.ts";
-import { readTarget, siblingPath } from "../files/target_file.ts";
+import {
+  findSideFile,
+  type Places,
+  sidePaths,
+  writeSideFile,
+} from "../files/side_files.ts";
+import { readTarget } from "../files/target_file.ts";
 
-const PRIVATE_MODE = 0o600;
 /** How many refusals are remembered. The oldest is dropped. */
 const REFUSALS_MAX = 8;
 /** A refusal without `ATTEMPTS` was stored as final, and an upgrade must not restart a service. It waits for the operator. */
@@ -91,8 +93,8 @@ export class Refusals {
 
   /** Reads those of an earlier run of the agent. A damaged file only costs another attempt. */
   async load(): Promise<void> {
-    const path = await this.#path();
-    if (!await isRegularFile(path)) return;
+    const path = await findSideFile(this.#places, "refused");
+    if (path === undefined) return;
     try {
       this.#stored = await readTarget(path) ?? "";
       const { refusals } = JSON.parse(this.#stored);
@@ -193,17 +195,11 @@ export class Refusals {
   async #store(text: string): Promise<void> {
     if (text === this.#stored) return;
     this.#stored = text;
-    const path = await this.#path();
-    const change = text === ""
-      ? Deno.remove(path)
-      : replaceFile(path, utf8Bytes(text), { mode: PRIVATE_MODE });
+    const [path, beside] = await sidePaths(this.#places, "refused");
+    const change = text === "" ? Deno.remove(path) : writeSideFile(path, text);
     await change.catch(() => {});
-  }
-
-  /** The agent's directory is preferred, because this file may stay for long. */
-  async #path(): Promise<string> {
-    const [target, fallback] = await basePaths(this.#places);
-    return siblingPath(fallback ?? target, "refused");
+    // One that could not be moved is out of date now.
+    if (beside !== undefined) await Deno.remove(beside).catch(() => {});
   }
 }
 

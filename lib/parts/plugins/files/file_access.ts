@@ -17,7 +17,10 @@ import { directoryOf } from "../../../disk/paths.ts";
 import { failureText, runProgram } from "../../../process/program.ts";
 import { systemTool } from "../../../platform/children.ts";
 
-const GROUP_READ = 0o040;
+/** The permissions of a new file for all users, and for its owner alone. */
+export const PUBLIC_MODE = 0o644;
+export const PRIVATE_MODE = 0o600;
+export const GROUP_READ = 0o040;
 export const OTHERS_READ = 0o004;
 /** A user is refused by the bits of the group even if those of the others would allow it. */
 const ALL_READ = 0o044;
@@ -62,7 +65,7 @@ export async function copyAccess(
  */
 export async function isPublic(
   file: string,
-  newMode: number = 0o644,
+  newMode: number = PUBLIC_MODE,
 ): Promise<boolean> {
   if (Deno.build.os === "windows") return false;
   let path = await pathWithoutLinks(file);

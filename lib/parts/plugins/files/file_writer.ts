@@ -7,6 +7,7 @@ import {
   installFile,
   type InstallOptions,
 } from "./install_file.ts";
+import { keepOriginal } from "./original_file.ts";
 import { type FilePlugin, PluginError } from "../plugin.ts";
 import { backoffMs } from "../cycle/schedule.ts";
 import {
@@ -38,13 +39,16 @@ export class FileWriter {
   /** The last failure to write, unless a write has succeeded since. */
   failure: WriteFailure | undefined;
   readonly #plugin: FilePlugin;
+  readonly #stateDirectory: string | undefined;
   readonly #beforeChange: InstallOptions["beforeChange"];
 
   constructor(
     plugin: FilePlugin,
+    stateDirectory?: string,
     beforeChange: InstallOptions["beforeChange"] = () => undefined,
   ) {
     this.#plugin = plugin;
+    this.#stateDirectory = stateDirectory;
     this.#beforeChange = beforeChange;
   }
 
@@ -93,6 +97,7 @@ export class FileWriter {
   async isRefused(content: FileContent): Promise<boolean> {
     let isRefused = false;
     await writeTarget(this.#plugin.file, content, {
+      mode: this.#plugin.fileMode,
       check: async (candidate) => {
         await this.#plugin.check?.(candidate).catch(() => isRefused = true);
         throw new PluginError("The candidate was only to be checked");
@@ -106,9 +111,15 @@ export class FileWriter {
     content: FileContent,
     check?: TargetOptions["check"],
   ): Promise<void> {
+    const { file, blockName } = this.#plugin;
+    const places = { file, stateDirectory: this.#stateDirectory };
     await installFile(this.#plugin, content, {
-      check,
-      keepsOld: this.#plugin.blockName === undefined && !this.isOwnFile,
+      // Root keeps the original of a file that it writes.
+      check: async (candidate) => {
+        await check?.(candidate);
+        if (blockName !== undefined || this.isOwnFile) return;
+        await keepOriginal(places, content);
+      },
       beforeChange: this.#beforeChange,
     });
     this.lastWritten = content;

@@ -1,43 +1,114 @@
 /**
- * Hidden files in which a plug-in remembers, across restarts of the agent, whether it should run its
- * command:
+ * The side files of a plug-in's file: what the agent remembers about it across restarts.
  *
- *     .NAME.serf.pending    empty; the other program may not have loaded the file yet
- *     .NAME.serf.reload     the digest of the `reload` command that has loaded it
- *     .NAME.serf.refused    the content that was rolled back (`refusals.ts`)
+ *     .NAME.ID.serf.pending    empty; the other program may not have loaded the file yet
+ *     .NAME.ID.serf.reload     the digest of the `reload` command that has loaded it
+ *     .NAME.ID.serf.refused    the content that was rolled back (`refusals.ts`)
+ *     .NAME.ID.serf.backup     the last good content, during a change (`backup.ts`)
+ *     .NAME.ID.serf.absent     the same, if there was no file
+ *     .NAME.ID.serf.old        what somebody had written before the agent came (`original_file.ts`)
  *
- * Like the backup, they are next to the file or in a directory of the agent. If neither can be
- * written, they are kept only in memory, which never fails a change.
+ * They are in the agent's state directory, because the other program may load every file of its own
+ * directory. Only an agent without a state directory keeps them beside the file, without `ID`.
+ * They are private, whatever the file's mode: its directory may be all that protects the file.
  */
 
-import { utf8Bytes } from "../../../kit/bytes.ts";
+import { equalBytes } from "../../../kit/bytes.ts";
 import { replaceFile, targetOf } from "../../../disk/atomic_file.ts";
+import { removeAndFlush } from "../../../disk/flush.ts";
 import { fileNameOf, pathIn } from "../../../disk/paths.ts";
+import { PRIVATE_MODE } from "./file_access.ts";
 import {
   bytesOf,
   type FileContent,
   readTarget,
+  readTargetBytes,
   siblingPath,
 } from "./target_file.ts";
 
-const PRIVATE_MODE = 0o600;
+/** The kinds that an agent may find beside the file. */
+const MOVABLE_KINDS = [
+  "backup",
+  "absent",
+  "pending",
+  "refused",
+  "old",
+] as const;
+type SideKind = typeof MOVABLE_KINDS[number] | "reload";
 
-/** Where the hidden files of a plug-in's file may be. */
+/** Where the side files of a plug-in's file may be. */
 export interface Places {
   readonly file: string;
   /** A directory of the agent that survives a restart. */
   readonly stateDirectory: string | undefined;
 }
 
-/** The paths from which hidden names are derived: the file, then a name in the agent's directory. */
-export async function basePaths(
+/** The path at which a side file is written, and then any other at which it may still be. */
+export async function sidePaths(
   { file, stateDirectory }: Places,
-): Promise<readonly [target: string, ...fallback: string[]]> {
+  kind: SideKind,
+): Promise<readonly [own: string, beside?: string]> {
   const target = await targetOf(file).catch(() => file);
-  if (stateDirectory === undefined) return [target];
+  const beside = siblingPath(target, kind);
+  if (stateDirectory === undefined) return [beside];
   // Files in different directories may have the same name.
   const id = (await digestOf(file)).slice(0, 16);
-  return [target, pathIn(stateDirectory, `${fileNameOf(target)}.${id}`)];
+  const base = pathIn(stateDirectory, `${fileNameOf(target)}.${id}`);
+  return [siblingPath(base, kind), beside];
+}
+
+/** The path of a side file that exists, or `undefined`. */
+export async function findSideFile(
+  places: Places,
+  kind: SideKind,
+): Promise<string | undefined> {
+  for (const path of await sidePaths(places, kind)) {
+    if (path !== undefined && await isRegularFile(path)) return path;
+  }
+  return undefined;
+}
+
+/**
+ * Writes a side file, and flushes it.
+ *
+ * @throws {Error} the system's error
+ */
+export async function writeSideFile(
+  path: string,
+  content: FileContent,
+): Promise<void> {
+  // Others may write the directory, so a link is not followed.
+  if (!await isRegularFile(path)) await Deno.remove(path).catch(() => {});
+  await replaceFile(path, bytesOf(content), { mode: PRIVATE_MODE });
+}
+
+/**
+ * Moves the side files that are beside the file into the state directory. One that cannot be moved,
+ * as onto a full disk, stays in use where it is. Never rejects.
+ */
+export async function moveSideFiles(places: Places): Promise<void> {
+  for (const kind of MOVABLE_KINDS) {
+    const [own, beside] = await sidePaths(places, kind);
+    if (beside === undefined || !await isRegularFile(beside)) continue;
+    let copy: string | undefined;
+    try {
+      const content = await readTargetBytes(beside);
+      if (content === undefined) continue;
+      const present = await readTargetBytes(own);
+      // The file in the state directory is the one in use, but either original may be the operator's.
+      if (present === undefined) copy = own;
+      else if (kind === "old" && !equalBytes(present, content)) {
+        copy = `${own}.2`;
+      }
+      if (copy !== undefined) await writeSideFile(copy, content);
+      await removeAndFlush(beside);
+    } catch {
+      // Of two backups, only one would be discarded.
+      if (copy !== undefined && await isRegularFile(beside)) {
+        await removeAndFlush(copy).catch(() => {});
+      }
+    }
+  }
 }
 
 /** Whether a regular file exists. A link is not followed, because others may write the directory. */
@@ -71,25 +142,19 @@ export class PendingMark {
    * @returns `undefined` if that run had no place for a mark
    */
   async load(): Promise<boolean | undefined> {
-    const paths = await this.#paths();
-    for (const path of paths) {
-      if (!await isRegularFile(path)) continue;
-      this.#path = path;
-      return true;
-    }
+    this.#path = await findSideFile(this.#places, "pending");
+    if (this.#path !== undefined) return true;
     if (this.#places.stateDirectory !== undefined) return false;
-    const probe = `${paths[0]}.test`;
+    const [path] = await sidePaths(this.#places, "pending");
+    const probe = `${path}.test`;
     await createEmpty(probe);
     return await Deno.remove(probe).then(() => false, () => undefined);
   }
 
   async set(): Promise<void> {
     if (this.#path !== undefined) return;
-    for (const path of await this.#paths()) {
-      if (!await createEmpty(path)) continue;
-      this.#path = path;
-      return;
-    }
+    const [path] = await sidePaths(this.#places, "pending");
+    if (await createEmpty(path)) this.#path = path;
   }
 
   /** If the mark cannot be removed, the next call tries again. */
@@ -97,11 +162,6 @@ export class PendingMark {
     if (this.#path === undefined) return;
     await Deno.remove(this.#path).catch(() => {});
     if (!await isRegularFile(this.#path)) this.#path = undefined;
-  }
-
-  async #paths(): Promise<string[]> {
-    const bases = await basePaths(this.#places);
-    return bases.map((base) => siblingPath(base, "pending"));
   }
 }
 
@@ -155,10 +215,7 @@ export class LastReload {
   async #write(text: string): Promise<void> {
     const path = await this.#path();
     if (path === undefined) lastReloads.set(this.#places.file, text);
-    else {
-      await replaceFile(path, utf8Bytes(text), { mode: PRIVATE_MODE })
-        .catch(() => {});
-    }
+    else await writeSideFile(path, text).catch(() => {});
   }
 
   async #read(): Promise<string | undefined> {
@@ -170,7 +227,8 @@ export class LastReload {
 
   /** This file is permanent, so it is never put into the other program's directory. */
   async #path(): Promise<string | undefined> {
-    const [, fallback] = await basePaths(this.#places);
-    return fallback === undefined ? undefined : siblingPath(fallback, "reload");
+    if (this.#places.stateDirectory === undefined) return undefined;
+    const [path] = await sidePaths(this.#places, "reload");
+    return path;
   }
 }

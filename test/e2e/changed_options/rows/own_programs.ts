@@ -48,11 +48,25 @@ echo $$ >> ended
 `;
 const EXEC_COMMAND = ["sh", "$DIR/program"];
 
+const MODE: Row = {
+  option: "mode",
+  a: "0644",
+  b: "0600",
+  advice: [{
+    from: /"mode" applies only to a new file.* chmod/,
+    async follow(site) {
+      await site.run(["chmod", "600", "$DIR/a"]);
+      // This saves the wait for the next cycle, which ends the warning.
+      await site.reload();
+    },
+  }],
+};
+
 export const TEMPLATE: Target = {
   programs: [],
   entry: { use: "template", template: "$DIR/a.liquid", ...FILE_OPTIONS },
   start: writeTemplates,
-  look: loadedLines,
+  look: loadedLinesAndMode,
   rows: [
     WHERE,
     PORT,
@@ -61,6 +75,7 @@ export const TEMPLATE: Target = {
     { option: "template", a: "$DIR/a.liquid", b: "$DIR/b.liquid" },
     { option: "format", a: undefined, b: "yaml" },
     intervalRow("reload_every"),
+    MODE,
   ],
 };
 
@@ -128,28 +143,13 @@ export const CONFIG_SYNC: Target = {
       );
     }
   },
-  look(site) {
-    const { mode } = Deno.statSync(site.fill(`${site.options.file}`));
-    return [...loadedLines(site), `mode ${mode?.toString(8)}`];
-  },
+  look: loadedLinesAndMode,
   rows: [
     ...FILE_ROWS,
     CHECK,
     { option: "config", a: "one", b: "two" },
     { ...commandRow("verify", ["true"]), showsAtNextWrite: true },
-    {
-      option: "mode",
-      a: "0644",
-      b: "0600",
-      advice: [{
-        from: /"mode" applies only to a new file.* chmod/,
-        async follow(site) {
-          await site.run(["chmod", "600", "$DIR/a"]);
-          // This saves the wait for the next cycle, which ends the warning.
-          await site.reload();
-        },
-      }],
-    },
+    MODE,
   ],
 };
 
@@ -196,4 +196,9 @@ function writeTemplates(site: Site): void {
 
 function loadedLines(site: Site): string[] {
   return site.lines("$DIR/loaded");
+}
+
+function loadedLinesAndMode(site: Site): string[] {
+  const { mode } = Deno.statSync(site.fill(`${site.options.file}`));
+  return [...loadedLines(site), `mode ${mode?.toString(8)}`];
 }

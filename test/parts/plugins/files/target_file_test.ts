@@ -148,7 +148,7 @@ Deno.test("a public file keeps its group if it cannot keep its owner", {
 });
 
 Deno.test(
-  "a replaced file keeps its ACL, and so does the copy of the old one",
+  "a replaced file keeps its ACL",
   {
     ignore: lacks("setfacl"),
   },
@@ -161,8 +161,7 @@ Deno.test(
       (await run(["getfacl", "-cp", path])).stdout;
     const before = await aclOf(file);
     assert.match(before, /^group::---$/m);
-    await writeTarget(file, "generated\n", { keepsOld: true });
+    await writeTarget(file, "generated\n", {});
     assert.equal(await aclOf(file), before);
-    assert.equal(await aclOf(folder.at(".file.serf.old")), before);
   },
 );

@@ -1,7 +1,7 @@
 /** The files that root writes for the agent are whole, and no more readable than their mode. */
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { utf8Bytes } from "../../../../lib/kit/bytes.ts";
 import {
   runAsRoot,
@@ -279,3 +279,56 @@ Deno.test("root locks the directory while it checks a file", {
   root.allow(check);
   assert.equal((await writeAsRoot(check, utf8Bytes("# new\n"))).code, 75);
 });
+
+Deno.test("root keeps its copy of a file where only root finds it", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  using folder = publicFolder();
+  folder.write("app", "by hand");
+  const check = allowAnyContent(root, folder.path);
+  for (const text of ["first", "second"]) {
+    assert.equal((await writeAsRoot(check, utf8Bytes(text))).code, 0);
+  }
+  assert.deepEqual(readdirSync(folder.path), ["app"]);
+  const copy = root.copies + folder.at("app");
+  assert.equal(Deno.readTextFileSync(copy), "by hand");
+  assert.equal(accessOf(copy), "0:0 600");
+});
+
+for (const when of ["a write", "an upgrade"]) {
+  Deno.test(`root moves a copy that is beside its file, at ${when}`, {
+    ignore: lacksRootSide(),
+  }, async () => {
+    await using root = await RootSide.start();
+    using folder = publicFolder();
+    folder.write("app", "pushed");
+    const check = allowAnyContent(root, folder.path);
+    const move = async (text: string): Promise<string[]> => {
+      folder.write(".app.serf.old", text);
+      const { code } = when === "a write"
+        ? await writeAsRoot(check, utf8Bytes("new"))
+        : await run([
+          SCRIPT,
+          "--move-copies",
+          root.list,
+          "nobody",
+          root.copies,
+        ]);
+      assert.equal(code === 0, when === "a write" || text !== "no room");
+      return readdirSync(folder.path).sort();
+    };
+    const copy = root.copies + folder.at("app");
+    // A file in the place of a directory makes the copy fail.
+    const obstacle = `${root.copies}/${folder.path.split("/")[1]}`;
+    Deno.writeTextFileSync(obstacle, "");
+    assert.deepEqual(await move("no room"), [".app.serf.old", "app"]);
+    Deno.removeSync(obstacle);
+    assert.deepEqual(await move("by hand"), ["app"]);
+    assert.deepEqual(await move("after a downgrade"), ["app"]);
+    assert.deepEqual(
+      [copy, `${copy}.2`].map((path) => Deno.readTextFileSync(path)),
+      ["by hand", "after a downgrade"],
+    );
+  });
+}

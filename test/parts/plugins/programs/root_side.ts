@@ -43,6 +43,8 @@ export class RootSide implements AsyncDisposable {
   /** Has `serf-root.sock`, which is in `/run` of a real machine. */
   readonly folder: string = Deno.makeTempDirSync({ prefix: "serf_root_" });
   readonly list = `${this.folder}/commands`;
+  /** Stands for `/var/lib/serf-root`. */
+  readonly copies: string = Deno.makeTempDirSync({ prefix: "serf_copies_" });
   readonly #before = { ...ROOT_SOCKET };
   readonly #process: Deno.ChildProcess;
 
@@ -69,7 +71,7 @@ export class RootSide implements AsyncDisposable {
     this.#process = new Deno.Command("systemd-socket-activate", {
       args: [
         ...["-a", "--inetd", "-l", ROOT_SOCKET.path],
-        ...[script, this.list, "nobody"],
+        ...[script, this.list, "nobody", this.copies],
       ],
       stderr: "null",
     }).spawn();
@@ -106,5 +108,6 @@ export class RootSide implements AsyncDisposable {
     Object.assign(ROOT_SOCKET, this.#before);
     await endProcess(this.#process);
     Deno.removeSync(this.folder, { recursive: true });
+    Deno.removeSync(this.copies, { recursive: true });
   }
 }
