@@ -140,6 +140,27 @@ Deno.test({
       }
     });
 
+    await t.step("a machine that gets its plug-in after the push", async () => {
+      for (const [source, readers] of [["600", ""], ["644", "app"]]) {
+        const name = `late${source}`;
+        await machine.call(`
+          echo content > /opt/${name} && chmod ${source} /opt/${name}
+          serf config push -rpc-addr=127.0.0.3:7373 ${name} /opt/${name}`);
+        // The agent writes the first file, and root the second.
+        for (const [index, directory] of ["/var/lib/serf", "/etc"].entries()) {
+          const file = `${directory}/${name}`;
+          await install(
+            `config-sync -name=${name}-${index} -set=config=${name} -set=file=${file}`,
+          );
+          await until("the file", () => exists(file));
+          const found = await machine.call(
+            `runuser -u app -- grep -qs content ${file} && printf app || :`,
+          );
+          assert.equal(found, readers, file);
+        }
+      }
+    });
+
     await t.step("a template", async () => {
       const template = "/etc/serf/pool.liquid";
       Deno.writeTextFileSync(
