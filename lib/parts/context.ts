@@ -28,6 +28,7 @@ import type {
   ProcessContext,
   ServiceHealth,
 } from "./part.ts";
+import type { DnsService } from "./dns_service.ts";
 import type { AgentPlugins } from "./plugins/agent_plugins.ts";
 import type { FileExchange } from "./pushed_files/exchange.ts";
 import type { TelemetryService } from "./telemetry/open.ts";
@@ -53,6 +54,7 @@ export interface PartServices {
   readonly plugins: AgentPlugins;
   readonly handlers: EventHandlers;
   readonly checks: ServiceHealth;
+  readonly dns: DnsService;
 }
 
 /** The services in a running agent. A service is `undefined` while its part is not open. */

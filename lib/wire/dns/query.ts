@@ -82,12 +82,21 @@ export function decodeQuery(
   };
 }
 
-/** The id of an answer to a NOTIFY; `undefined` for any other packet. */
-export function decodeNotifyAnswer(bytes: Uint8Array): number | undefined {
+export interface NotifyAnswer {
+  readonly id: number;
+  /** The response code (RCODE); 0 if the notification was accepted. */
+  readonly error: number;
+}
+
+/** Decodes an answer to a NOTIFY; `undefined` for any other packet. */
+export function decodeNotifyAnswer(
+  bytes: Uint8Array,
+): NotifyAnswer | undefined {
   if (bytes.length < HEADER_BYTES) return undefined;
   const flags = bytes[2] as number;
   const isNotify = ((flags >> 3) & 0xf) === OPCODE.NOTIFY;
-  return isNotify && (flags & ANSWER_FLAG) !== 0 ? uint16(bytes, 0) : undefined;
+  if (!isNotify || (flags & ANSWER_FLAG) === 0) return undefined;
+  return { id: uint16(bytes, 0), error: uint16(bytes, 2) & 0xf };
 }
 
 /** Reads the name of the question. As the first name of the packet, it cannot have a pointer. */
