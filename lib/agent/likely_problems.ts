@@ -84,7 +84,7 @@ function valueWarnings(settings: MergedSettings): string[] {
         `'${label}' begins or ends with white space, which is part of the value`,
       );
     }
-    if (takes.startsWith("an address") && /^[^/]+:\s*$/.test(value)) {
+    if (takes.startsWith("an address") && /^[^/]*[^/:]:\s*$/.test(value)) {
       warnings.push(
         `'${label}' has no port after its colon, perhaps a variable that is not set, ` +
           "so it means any port",

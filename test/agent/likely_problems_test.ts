@@ -9,6 +9,18 @@ Deno.test("likelyProblems() finds nothing in the defaults", async () => {
   assert.deepEqual(await likelyProblems(DEFAULT_SETTINGS), []);
 });
 
+Deno.test("likelyProblems() tells a missing port from the end of an IPv6 address", async () => {
+  const blamesVariable = async (bind: string) =>
+    (await likelyProblems({ ...DEFAULT_SETTINGS, bind }))
+      .some((text) => text.includes("no port after its colon"));
+  for (const bind of ["10.0.0.1:", "[::]:"]) {
+    assert.ok(await blamesVariable(bind), bind);
+  }
+  for (const bind of ["::", "fd00::"]) {
+    assert.ok(!await blamesVariable(bind), bind);
+  }
+});
+
 Deno.test("likelyProblems() names scripts and addresses that cannot work", {
   ignore: Deno.build.os === "windows",
 }, async () => {
