@@ -181,6 +181,11 @@ const PROGRAMS = {
     use: "a load balancer that follows the members",
     isInstalled: true,
   },
+  keepalived: {
+    debian: "keepalived",
+    use: "two load balancers with a floating address",
+    isInstalled: true,
+  },
   nutcracker: {
     debian: "nutcracker",
     use: "a pool of caches that follows the members",
