@@ -68,7 +68,7 @@ Deno.test("AnnouncedTags announces tags that fit unchanged, and refuses others",
       (protocolVersion, changes) => {
         const { core } = new Parts({ protocolVersion });
         Object.assign(core, { swim: SWIM });
-        const own = new AnnouncedTags(core);
+        const own = new AnnouncedTags(core, () => false);
         for (const tags of changes) {
           const before = { tags: core.tags, meta: own.meta };
           const bytes = metaBytes(tags, protocolVersion);
