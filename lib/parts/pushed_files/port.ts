@@ -39,7 +39,7 @@ import { chunksOf } from "./store.ts";
 
 export interface FilePortOptions extends FileDependencies {
   /** Returns our table of configs, encoded for other members. */
-  configs(): Extract<FileAnswer, { text: string }>;
+  configs(): FileAnswer;
   /** Fetches a file at the invitation of another member. Returns whether it is then stored. */
   take(request: Extract<FileRequest, { kind: "take" }>): Promise<boolean>;
 }

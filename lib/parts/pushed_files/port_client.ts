@@ -15,7 +15,7 @@ import { INVITED_MS_MAX } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { connectTcp } from "../../net/connect.ts";
 import { FrameConn } from "./frame_conn.ts";
-import type { PeerTable } from "./brought_files.ts";
+import { keyMarksIn, type PeerTable } from "./brought_files.ts";
 import { decodePushedTable, lastEntryIn } from "./pushed_table.ts";
 import type { PartialFile } from "./store.ts";
 
@@ -105,13 +105,11 @@ export async function fetchPushedTable(
     signal,
   );
   conn?.close();
-  if (answer === undefined || !("text" in answer)) return undefined;
-  const { marks, uptime_ms: uptimeMs } = lastEntryIn(answer.text);
+  if (answer?.kind === "brought") return { versions: [], isUndecided: true };
+  if (answer?.kind !== "configs") return undefined;
   return {
     versions: decodePushedTable(answer.text),
-    uptimeMs: typeof uptimeMs === "number" ? uptimeMs : undefined,
-    ...(answer.kind === "brought" &&
-      { marks: Array.isArray(marks) ? marks.map(String) : [] }),
+    keyMarks: keyMarksIn(lastEntryIn(answer.text).keys),
   };
 }
 

@@ -8,7 +8,7 @@ import {
   type VirtualCluster,
   type VirtualMember,
 } from "../../tools/virtual/cluster.ts";
-import { BODIES, FILE, Fleet, USER } from "./fleet.ts";
+import { FILE, Fleet, USER } from "./fleet.ts";
 
 const [OLD_KEY, NEW_KEY] = [1, 2].map((byte) =>
   new Uint8Array(32).fill(byte).toBase64()
@@ -57,7 +57,7 @@ async function stoppedSite(
 for (
   const [how, from, to] of [
     ["another key", keyed(OLD_KEY), keyed(NEW_KEY)],
-    ["no keys", USER, USER],
+    ["a key", USER, keyed(NEW_KEY)],
   ] as const
 ) {
   for (const isNewer of [false, true]) {
@@ -91,11 +91,11 @@ for (
 }
 
 testVirtual(
-  "a machine with another key installs nothing before it has found a cluster, and gives an empty one nothing",
+  "a machine with another key installs nothing before it has found a cluster",
   async (cluster) => {
     const [mover] = await stoppedSite(cluster, keyed(OLD_KEY));
     const [p1] = await cluster.start(["p1"], keyed(NEW_KEY));
-    await cluster.pause(10_000);
+    await push(p1, "own", "production\n");
     mover.disk.remove(FILE);
     await mover.restart({
       ...keyed(NEW_KEY),
@@ -130,13 +130,25 @@ const HARMLESS: Readonly<
     await cluster.pause(5_000);
     await cluster.start(["new", "other"], keyed(NEW_KEY));
   },
-  async "a restore among new machines that have a file of their own"(
+  async "a restore among new machines that have had a push"(
     cluster,
     [first],
   ) {
     const [fresh] = await cluster.start(["new", "other"], keyed(OLD_KEY));
-    await push(fresh, "own", "new\n");
+    await push(fresh, "app", "staging\n");
     await first?.restart();
+  },
+  async "a restore under a new key, among empty machines"(cluster, [first]) {
+    await cluster.start(["new", "other"], keyed(NEW_KEY));
+    await cluster.pause(60_000);
+    await first?.restart(keyed(NEW_KEY));
+  },
+  async "a new key that one machine gets much later"(cluster, [first, last]) {
+    await first?.restart(keyed(NEW_KEY));
+    await cluster.start(["new"], keyed(NEW_KEY));
+    await cluster.pause(60_000);
+    await first?.stop("SIGINT");
+    await last?.restart(keyed(NEW_KEY));
   },
   async "a fleet that is replaced machine by machine"(cluster, site) {
     for (const each of site) await each.restart();
@@ -176,20 +188,43 @@ for (const [what, story] of Object.entries(HARMLESS)) {
   });
 }
 
-for (const pushes of ["23456", "21"]) {
+for (const key of [OLD_KEY, NEW_KEY]) {
   testVirtual(
-    `a member that has missed the pushes ${pushes} has not moved`,
+    `a stale member that starts first takes no site back${
+      key === NEW_KEY ? ", under a new key too" : ""
+    }`,
     async (cluster) => {
-      const fleet = await Fleet.start(cluster, "a", "b");
+      const fleet = await Fleet.start(cluster);
+      const all = await cluster.start(["a", "stale", "rack"], keyed(OLD_KEY));
+      const [a, ...rack] = all;
       await fleet.push("1");
-      const b = cluster.at("b");
-      await b.stop("SIGINT");
-      for (const text of pushes) await fleet.push(text);
-      await b.restart();
-      await cluster.pause(5_000);
-      assert.equal(fleet.fileOf("b"), pushes.at(-1));
-      assert.doesNotMatch(b.log, SET_ASIDE);
-      assert.ok(!b.disk.list(BODIES).some(({ name }) => /aside/.test(name)));
+      for (const each of rack) await each.stop("SIGINT");
+      for (const text of "23456") await fleet.push(text);
+      await a.stop("SIGINT");
+      for (const each of [...rack, a]) {
+        await each.restart(keyed(key));
+        await cluster.pause(10_000);
+      }
+      await cluster.pause(300_000);
+      for (const { name, log } of all) {
+        assert.equal(fleet.fileOf(name), "6");
+        assert.doesNotMatch(log, SET_ASIDE);
+      }
     },
   );
 }
+
+testVirtual(
+  "a push in common does not vouch for a cluster that was made from a backup",
+  async (cluster) => {
+    const [production, staging] = await stoppedSite(cluster, keyed(OLD_KEY));
+    await staging.restart(keyed(NEW_KEY));
+    await push(staging, "app", "experiment\n");
+    await staging.stop("SIGINT");
+    await production.restart();
+    await staging.restart(keyed(OLD_KEY));
+    await cluster.pause(120_000);
+    assert.match(staging.log, SET_ASIDE);
+    assert.equal(production.disk.readText(FILE), "staging\n");
+  },
+);
