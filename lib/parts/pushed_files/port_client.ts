@@ -15,7 +15,7 @@ import { INVITED_MS_MAX } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { connectTcp } from "../../net/connect.ts";
 import { FrameConn } from "./frame_conn.ts";
-import { keyMarksIn, type PeerTable } from "./brought_files.ts";
+import { lineageIn, type PeerTable } from "./brought_files.ts";
 import { decodePushedTable, lastEntryIn } from "./pushed_table.ts";
 import type { PartialFile } from "./store.ts";
 
@@ -109,7 +109,7 @@ export async function fetchPushedTable(
   if (answer?.kind !== "configs") return undefined;
   return {
     versions: decodePushedTable(answer.text),
-    keyMarks: keyMarksIn(lastEntryIn(answer.text).keys),
+    ...lineageIn(lastEntryIn(answer.text)),
   };
 }
 

@@ -6,8 +6,9 @@ import {
   type Settings,
   testVirtual,
   type VirtualCluster,
-  type VirtualMember,
+  VirtualMember,
 } from "../../tools/virtual/cluster.ts";
+import { VirtualMachine } from "../../tools/virtual/machine.ts";
 import { FILE, Fleet, USER } from "./fleet.ts";
 
 const [OLD_KEY, NEW_KEY] = [1, 2].map((byte) =>
@@ -40,18 +41,40 @@ async function shown(
   return code === 0 ? stdout : undefined;
 }
 
-/** Starts a cluster whose members have `app` and `secret`, and stops it. */
+/**
+ * Starts a cluster whose members have `app` and `secret`, and stops it.
+ *
+ * @param meanwhile runs before it stops
+ */
 async function stoppedSite(
   cluster: VirtualCluster,
   settings: Settings,
+  meanwhile?: () => Promise<unknown>,
 ): Promise<readonly [VirtualMember, VirtualMember]> {
   await Fleet.start(cluster);
   const members = await cluster.start(["s1", "s2"], settings);
   await push(members[0], "app", "staging\n");
   await push(members[0], "secret", "of staging\n");
+  await meanwhile?.();
   await cluster.spread();
   for (const each of members) await each.stop("SIGINT");
   return members;
+}
+
+/** Starts `p1` as a cluster of its own, with one config. */
+async function startProduction(
+  cluster: VirtualCluster,
+  name: string,
+  clockErrorMs = 0,
+): Promise<void> {
+  const machine = new VirtualMachine(cluster.system, "p1", "10.0.1.1");
+  const p1 = new VirtualMember(cluster, machine, keyed(NEW_KEY));
+  p1.install("reload", () => 0);
+  p1.install("verify", () => 0);
+  cluster.members.push(p1);
+  await p1.ready();
+  machine.clockErrorMs = clockErrorMs;
+  await push(p1, name, "production\n");
 }
 
 for (
@@ -66,10 +89,12 @@ for (
         isNewer ? "newer" : "older"
       } files aside`,
       async (cluster) => {
-        const movers = await stoppedSite(cluster, from);
-        const [p1] = await cluster.start(["p1"], to);
-        p1.machine.clockErrorMs = isNewer ? -3_600_000 : 0;
-        await push(p1, "app", "production\n");
+        const movers = await stoppedSite(
+          cluster,
+          from,
+          () => startProduction(cluster, "app", isNewer ? -3_600_000 : 0),
+        );
+        const p1 = cluster.at("p1");
         for (const each of movers) each.disk.remove(FILE);
         await Promise.all(movers.map((each) => each.restart(to)));
         await cluster.pause(120_000);
@@ -93,9 +118,12 @@ for (
 testVirtual(
   "a machine with another key installs nothing before it has found a cluster",
   async (cluster) => {
-    const [mover] = await stoppedSite(cluster, keyed(OLD_KEY));
-    const [p1] = await cluster.start(["p1"], keyed(NEW_KEY));
-    await push(p1, "own", "production\n");
+    const [mover] = await stoppedSite(
+      cluster,
+      keyed(OLD_KEY),
+      () => startProduction(cluster, "own"),
+    );
+    const p1 = cluster.at("p1");
     mover.disk.remove(FILE);
     await mover.restart({
       ...keyed(NEW_KEY),
@@ -138,9 +166,13 @@ const HARMLESS: Readonly<
     await push(fresh, "app", "staging\n");
     await first?.restart();
   },
-  async "a restore under a new key, among empty machines"(cluster, [first]) {
-    await cluster.start(["new", "other"], keyed(NEW_KEY));
+  async "a restore under a new key, after a push to new machines"(
+    cluster,
+    [first],
+  ) {
+    const [fresh] = await cluster.start(["new", "other"], keyed(NEW_KEY));
     await cluster.pause(60_000);
+    await push(fresh, "app", "staging\n");
     await first?.restart(keyed(NEW_KEY));
   },
   async "a new key that one machine gets much later"(cluster, [first, last]) {
@@ -218,10 +250,10 @@ testVirtual(
   "a push in common does not vouch for a cluster that was made from a backup",
   async (cluster) => {
     const [production, staging] = await stoppedSite(cluster, keyed(OLD_KEY));
-    await staging.restart(keyed(NEW_KEY));
+    await production.restart();
+    await staging.restart({ ...keyed(NEW_KEY), start_join: [] });
     await push(staging, "app", "experiment\n");
     await staging.stop("SIGINT");
-    await production.restart();
     await staging.restart(keyed(OLD_KEY));
     await cluster.pause(120_000);
     assert.match(staging.log, SET_ASIDE);
