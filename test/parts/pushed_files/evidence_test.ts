@@ -148,16 +148,16 @@ testVirtual(
 );
 
 testVirtual(
-  "a push whose waves had no member with a plug-in pushes nothing",
+  "a push whose members with a plug-in have all left pushes nothing",
   async (cluster) => {
     const fleet = await startSite(cluster);
-    const flags = ["-canary=ci", "-settle=20s"];
-    const push = fleet.startPushAt(cluster.at("ci"), "fatal\n", ...flags);
-    await cluster.until("it settles", () => /next wave/.test(push.stdout));
+    const flags = ["-batch=1/1", "-settle=20s"];
+    const push = fleet.startPushAt(cluster.at("ci"), "two\n", ...flags);
+    await cluster.until("it settles", () => /last check/.test(push.stdout));
     for (const name of ["a", "b"]) await cluster.at(name).stop("SIGINT");
     const { code, stdout } = await outcomeOf(push);
     assert.equal(code, 1);
-    assert.match(stdout, /\nNo member has tried the file/);
+    assert.match(stdout, /a, b failed: 2 failed\nNothing was pushed/);
     for (const name of ["a", "b"]) await cluster.at(name).restart();
     await assertFiles(cluster, fleet, "one\n");
   },
