@@ -47,6 +47,7 @@ export const part: LoadedPart<
       metrics: agent.metrics,
       pushedFiles: agent.exchange?.pushedFiles,
       stateDirectory: stateDirectoryOf(settings),
+      snapshotPath: settings.snapshotPath,
       log: (level, text) => agent.log(level, text),
     }, settings.plugins);
     const unsubscribe = agent.subscribeEvents((event) => {

@@ -60,6 +60,7 @@ import {
 export interface FileCycleOptions {
   /** A directory of the agent that survives a restart, for the backup and the side files. */
   readonly stateDirectory?: string | undefined;
+  readonly snapshotPath?: string | undefined;
   /** The plug-in's options. Content that was refused with other options is tried again. */
   readonly options?: PluginOptions;
 }
@@ -120,14 +121,14 @@ export class FileCycle {
   constructor(
     plugin: Exclude<FilePlugin, LivePlugin>,
     applier: Applier,
-    { stateDirectory, options = {} }: FileCycleOptions,
+    { stateDirectory, snapshotPath, options = {} }: FileCycleOptions,
   ) {
-    const places = { file: plugin.file, stateDirectory };
+    const places = { file: plugin.file, stateDirectory, snapshotPath };
     this.#plugin = plugin;
     this.#applier = applier;
     this.#writer = new FileWriter(
       plugin,
-      stateDirectory,
+      places,
       () => this.#mark?.set(),
     );
     this.#options = options;
@@ -161,6 +162,8 @@ export class FileCycle {
       const reason = await this.#afterFailure(error as Error, members, outcome);
       outcome.refusal = await this.#refusalOfWanted();
       throw reason;
+    } finally {
+      this.#backup?.releaseRoom();
     }
   }
 
@@ -277,6 +280,7 @@ export class FileCycle {
         !isSame(before, good) && !isSame(text, good) &&
         !await writer.isRefused(before);
       await backup?.save(good);
+      await backup?.reserveRoom();
       outcome.hasUndoneEdit = await writer.replaceChecked(text, before);
       this.#stuck &&= {};
       if (backup !== undefined) this.#edit = keepsEdit ? before : undefined;
@@ -425,6 +429,7 @@ export class FileCycle {
 
   async #restore(old: FileContent | undefined): Promise<void> {
     await this.#mark?.set();
+    this.#backup?.releaseRoom();
     // The unwanted content is the agent's, also if the previous agent has written it.
     this.#writer.isOwnFile = true;
     if (old === undefined) await removeTarget(this.#plugin.file);

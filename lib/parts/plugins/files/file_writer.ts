@@ -8,6 +8,7 @@ import {
   type InstallOptions,
 } from "./install_file.ts";
 import { keepOriginal } from "./original_file.ts";
+import type { Places } from "./side_files.ts";
 import { type FilePlugin, PluginError } from "../plugin.ts";
 import { backoffMs } from "../cycle/schedule.ts";
 import {
@@ -39,16 +40,16 @@ export class FileWriter {
   /** The last failure to write, unless a write has succeeded since. */
   failure: WriteFailure | undefined;
   readonly #plugin: FilePlugin;
-  readonly #stateDirectory: string | undefined;
+  readonly #places: Places;
   readonly #beforeChange: InstallOptions["beforeChange"];
 
   constructor(
     plugin: FilePlugin,
-    stateDirectory?: string,
+    places: Places = { file: plugin.file, stateDirectory: undefined },
     beforeChange: InstallOptions["beforeChange"] = () => undefined,
   ) {
     this.#plugin = plugin;
-    this.#stateDirectory = stateDirectory;
+    this.#places = places;
     this.#beforeChange = beforeChange;
   }
 
@@ -111,14 +112,13 @@ export class FileWriter {
     content: FileContent,
     check?: TargetOptions["check"],
   ): Promise<void> {
-    const { file, blockName } = this.#plugin;
-    const places = { file, stateDirectory: this.#stateDirectory };
+    const { blockName } = this.#plugin;
     await installFile(this.#plugin, content, {
       // Root keeps the original of a file that it writes.
       check: async (candidate) => {
         await check?.(candidate);
         if (blockName !== undefined || this.isOwnFile) return;
-        await keepOriginal(places, content);
+        await keepOriginal(this.#places, content);
       },
       beforeChange: this.#beforeChange,
     });

@@ -26,9 +26,11 @@ export async function keepOriginal(
   const heading = headingOf(bytesOf(next));
   if (heading !== "" && headingOf(before) === heading) return;
   if (await findSideFile(places, "old") !== undefined) return;
-  const [path] = await sidePaths(places, "old");
+  const [own, beside] = await sidePaths(places, "old");
+  const path = beside ?? own;
   try {
-    await writeSideFile(path, before);
+    // A full disk of the agent must not block a file on another disk. The next start moves the copy.
+    await writeSideFile(own, before).catch(() => writeSideFile(path, before));
   } catch (error) {
     // It has no `cause`, which would count as a missing permission for the plug-in's file.
     throw new PluginError(

@@ -10,13 +10,16 @@
  *
  * They are in the agent's state directory, because the other program may load every file of its own
  * directory. Only an agent without a state directory keeps them beside the file, without `ID`.
+ * The last three are beside the snapshot if there is one, because `bodies_dir` may not last. The
+ * names of `backup` and `absent` then begin like the snapshot's, so that they go with it in a restore.
+ *
  * They are private, whatever the file's mode: its directory may be all that protects the file.
  */
 
 import { equalBytes } from "../../../kit/bytes.ts";
 import { replaceFile, targetOf } from "../../../disk/atomic_file.ts";
 import { removeAndFlush } from "../../../disk/flush.ts";
-import { fileNameOf, pathIn } from "../../../disk/paths.ts";
+import { directoryOf, fileNameOf, pathIn } from "../../../disk/paths.ts";
 import { PRIVATE_MODE } from "./file_access.ts";
 import {
   bytesOf,
@@ -41,20 +44,29 @@ export interface Places {
   readonly file: string;
   /** A directory of the agent that survives a restart. */
   readonly stateDirectory: string | undefined;
+  readonly snapshotPath?: string | undefined;
 }
 
 /** The path at which a side file is written, and then any other at which it may still be. */
 export async function sidePaths(
-  { file, stateDirectory }: Places,
+  { file, stateDirectory, snapshotPath }: Places,
   kind: SideKind,
-): Promise<readonly [own: string, beside?: string]> {
+): Promise<readonly [own: string, ...others: string[]]> {
   const target = await targetOf(file).catch(() => file);
   const beside = siblingPath(target, kind);
   if (stateDirectory === undefined) return [beside];
   // Files in different directories may have the same name.
   const id = (await digestOf(file)).slice(0, 16);
-  const base = pathIn(stateDirectory, `${fileNameOf(target)}.${id}`);
-  return [siblingPath(base, kind), beside];
+  const name = `${fileNameOf(target)}.${id}`;
+  const inState = siblingPath(pathIn(stateDirectory, name), kind);
+  const lasting = !snapshotPath
+    ? inState
+    : kind === "backup" || kind === "absent"
+    ? `${snapshotPath}.${name}.serf.${kind}`
+    : kind === "old"
+    ? siblingPath(pathIn(directoryOf(snapshotPath), name), kind)
+    : inState;
+  return lasting === inState ? [inState, beside] : [lasting, beside, inState];
 }
 
 /** The path of a side file that exists, or `undefined`. */
@@ -63,7 +75,7 @@ export async function findSideFile(
   kind: SideKind,
 ): Promise<string | undefined> {
   for (const path of await sidePaths(places, kind)) {
-    if (path !== undefined && await isRegularFile(path)) return path;
+    if (await isRegularFile(path)) return path;
   }
   return undefined;
 }

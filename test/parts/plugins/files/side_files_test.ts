@@ -25,7 +25,11 @@ class Site {
   #wanted: string | undefined;
   readonly #cycle: Cycle;
 
-  constructor(readonly directory: string, readonly stateDirectory: string) {
+  constructor(
+    readonly directory: string,
+    readonly stateDirectory: string,
+    readonly snapshotPath?: string,
+  ) {
     const file = this.file = `${directory}/app`;
     this.#cycle = new Cycle({
       mode: "pushedFile",
@@ -46,7 +50,11 @@ class Site {
           : Promise.resolve();
       },
       onCycleEnd() {},
-    }, { stateDirectory, options: { config: "app", file, reload: ["load"] } });
+    }, {
+      stateDirectory,
+      snapshotPath,
+      options: { config: "app", file, reload: ["load"] },
+    });
   }
 
   get contents(): string {
@@ -163,11 +171,8 @@ Deno.test("a full disk of the agent loses no copy, and stops no change", {
 
   folder.write("other/app", "by hand");
   const other = new Site(folder.at("other"), state.path);
-  assert.match(
-    await other.want("good") ?? "",
-    /^Cannot keep a copy .* no space/,
-  );
-  assert.equal(other.contents, "by hand");
+  assert.equal(await other.want("good"), undefined);
+  assert.equal(other.contents, "by hand+good");
 
   state.free();
   await new Site(folder.path, state.path).want("better");
@@ -201,3 +206,43 @@ for (const isSameDisk of [true, false]) {
     },
   );
 }
+
+for (const isRestore of [false, true]) {
+  Deno.test(`a backup ${isRestore ? "goes with the snapshot in a restore" : "outlasts bodies_dir"}`, async () => {
+    using folder = tempFolder({ app: "by hand" });
+    using bodies = tempFolder();
+    using empty = tempFolder();
+    using state = tempFolder();
+    const snapshot = state.at("snapshot");
+    await new Site(folder.path, bodies.path, snapshot).want("staged");
+    for (const name of readdirSync(state.path)) {
+      if (isRestore && name.startsWith("snapshot")) {
+        Deno.removeSync(state.at(name));
+      }
+    }
+    const site = new Site(folder.path, empty.path, snapshot);
+    await site.want(undefined);
+    assert.equal(site.contents, isRestore ? "staged" : "by hand");
+    assert.equal(Deno.readTextFileSync(await site.pathOfOriginal()), "by hand");
+  });
+}
+
+Deno.test(
+  "a longer file returns although the refused one has filled its disk",
+  {
+    ignore: lacksDisk(),
+  },
+  async () => {
+    using disk = SmallDisk.make();
+    using state = tempFolder();
+    const site = new Site(disk.path, state.path);
+    const good = "good".repeat(4_000);
+    await site.want(good);
+    site.duringReload = () => {
+      site.duringReload = () => {};
+      disk.fill();
+    };
+    assert.equal(await site.want("bad"), "no");
+    assert.equal(site.contents, good);
+  },
+);
